@@ -76,7 +76,7 @@ describe('what a member of an older build could not apply', () => {
 
 describe('a manifest with a wildcard', () => {
   const names = { dnsNames: ['web', '*.orders.svc'] };
-  const needed = versionNeeded({ kind: 'set-manifest', isNewForm: true });
+  const needed = versionNeeded({ kind: 'set-manifest', manifestVersion: 2 });
 
   it('waits for the last member that would refuse it, and is then in force', async () => {
     const world = new RotatingWorld(2);

@@ -13,6 +13,7 @@ export type { JsonArray, JsonObject, JsonValue } from './document/json.ts';
 export { privateMemberOf } from './document/jwk.ts';
 export { manifestDigest, parseManifest, type ParseOptions } from './document/parse.ts';
 export { isDnsName, isWildcard } from './document/names.ts';
+export { dnsNamesOf, hasOrdinal, SINGLE_ORDINAL } from './document/instances.ts';
 export { manifestFor } from './document/excerpt.ts';
 export * from './document/remember.ts';
 export { versionsOf } from './document/secrets.ts';

@@ -16,6 +16,12 @@ export const WORKLOADS_MAX: number = 10_000;
 export const FIRST_FORM_WORKLOADS_MAX: number = 1000;
 /** Names, addresses or secrets of one workload, each. */
 export const NAMES_PER_WORKLOAD_MAX: number = 64;
+/** Encrypted volumes of one pod. */
+export const VOLUMES_PER_WORKLOAD_MAX: number = 8;
+/** Encrypted volumes in one manifest, counting each ordinal. */
+export const VOLUMES_MAX: number = 16_384;
+/** Highest ordinal of a pod. Kubernetes stores it as a 32-bit signed integer. */
+export const ORDINAL_MAX: number = 2 ** 31 - 1;
 /** Highest version of a secret. */
 export const SECRET_VERSION_MAX: number = 1_000_000;
 /** Maximum number of previous versions of a secret that are delivered. */

@@ -12,7 +12,7 @@ it('tells a pod the manifest as it is, where the first release reads it', () => 
 it('leaves other workloads out where one has a wildcard, and nothing else', () => {
   const manifest = parse(bytesOf(edited(draft, { 'workloads/db/dnsNames': ['*.orders.svc'] })));
   const told = parse(manifestFor(manifest, 'web'));
-  expect(told.isNewForm).toBe(false);
+  expect(told.stateVersion).toBe(0);
   expect([...told.workloads]).toEqual([['web', manifest.workloads.get('web')]]);
   expect(told.coordinators).toEqual(manifest.coordinators);
   expect(told.owners).toEqual(manifest.owners);

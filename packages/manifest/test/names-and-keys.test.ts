@@ -237,9 +237,9 @@ describe('a name of a certificate', () => {
 
   it('changes the form of the manifest only where it has a wildcard', () => {
     const named = (name: string) => edited(base, { 'workloads/web/dnsNames': ['web', name] });
-    expect(parse(bytesOf(named('a.orders.svc'))).isNewForm).toBe(false);
+    expect(parse(bytesOf(named('a.orders.svc'))).stateVersion).toBe(0);
     const wide = parse(bytesOf(named('*.orders.svc')));
-    expect(wide.isNewForm).toBe(true);
+    expect(wide.stateVersion).toBe(2);
     expect(wide.workloads.get('web')?.dnsNames).toEqual(['web', '*.orders.svc']);
   });
 });

@@ -56,6 +56,8 @@ describe('a valid manifest', () => {
       ipAddresses: ['192.0.2.7', '2001:db8::7'],
       secrets: [{ name: 'database', kind: 'workload', version: 1, keep: 1 }],
       certificateLifetimeSeconds: 3600,
+      encryptedVolumes: [],
+      ordinals: { start: 0, count: 1, dnsNames: [] },
     });
     expect(manifest.workloads.get('db')).toMatchObject({
       dnsNames: [],

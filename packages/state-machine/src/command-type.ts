@@ -46,8 +46,8 @@ export interface ResultType<Result> {
 export interface VersionedFields {
   readonly step?: RotationStep;
   readonly action?: ProposedAction;
-  /** True if the command carries a manifest that the first release rejects. */
-  readonly isNewForm?: boolean;
+  /** The `stateVersion` of the manifest that the command carries. */
+  readonly manifestVersion?: number;
 }
 
 /** The read-only inputs of `decide`. They are the same on every replica. */

@@ -67,7 +67,7 @@ const REVOKED_MAX = 1000;
 
 export const SET_MANIFEST: KeyedCommandType<SetManifestCommand, ManifestSet> = {
   tag: 1,
-  since: ({ isNewForm }) => (isNewForm === true ? 2 : 0),
+  since: ({ manifestVersion = 0 }) => manifestVersion,
   codec: field.variant<SetManifestCommand>('set-manifest', {
     requestKey: field.key,
     manifest: field.bytes(MANIFEST_BYTES_MAX),

@@ -253,7 +253,7 @@ describe('a long history', () => {
     for (const view of [state, restored(state)]) {
       expect(view.manifestBytes(generation(last - room))).toBeUndefined();
       expect(view.manifestBytes(generation(last - room + 1))).toBeDefined();
-      expect(view.manifest?.isNewForm).toBe(true);
+      expect(view.manifest?.stateVersion).toBe(2);
     }
   });
 

@@ -128,10 +128,10 @@ describe('the table of what is applied since when', () => {
   });
 
   it('has manifests that the first release refuses from 2 on, also as proposals', () => {
-    expect(versionNeeded({ kind: 'set-manifest', isNewForm: true })).toBe(2);
+    expect(versionNeeded({ kind: 'set-manifest', manifestVersion: 2 })).toBe(2);
     const action = { kind: 'manifest', manifest: new Uint8Array(0) } as const;
-    expect(versionNeeded({ kind: 'approve', action, isNewForm: true })).toBe(2);
-    expect(versionNeeded({ kind: 'approve', action, isNewForm: false })).toBe(1);
+    expect(versionNeeded({ kind: 'approve', action, manifestVersion: 2 })).toBe(2);
+    expect(versionNeeded({ kind: 'approve', action, manifestVersion: 0 })).toBe(1);
   });
 
   it('demands for a proposal what the change itself demands', () => {

@@ -175,8 +175,8 @@ function neededFor(operation: Operation, { parseManifest }: PreparerOptions): nu
   if (operation.kind === 'issue') return versionNeeded({ kind: 'issue-certificate' });
   const manifest = manifestIn(operation);
   // A malformed manifest is rejected earlier, with its own error.
-  const isNewForm = manifest !== undefined && parseManifest(manifest).isNewForm;
-  return versionNeeded({ ...operation, isNewForm });
+  const manifestVersion = manifest === undefined ? 0 : parseManifest(manifest).stateVersion;
+  return versionNeeded({ ...operation, manifestVersion });
 }
 
 /** The manifest that an operation is about. */

@@ -63,11 +63,11 @@ export async function acceptableManifest(
  * Checked here, because an older leader could not parse a manifest with new features and so could
  * not explain its rejection.
  */
-function refuseOlderLeader(context: ServiceContext, { isNewForm }: ValidatedManifest): void {
+function refuseOlderLeader(context: ServiceContext, manifest: ValidatedManifest): void {
   const { cluster } = context.replica;
   const leader = cluster?.leader();
   const found = leader && cluster?.versions.versionOf(leader);
-  const needed = versionNeeded({ kind: 'set-manifest', isNewForm });
+  const needed = versionNeeded({ kind: 'set-manifest', manifestVersion: manifest.stateVersion });
   if (leader === undefined || found === undefined || found >= needed) return;
   throw refusalOf(tooOld({ slot: leader.slot, needed, found }));
 }

@@ -9,10 +9,10 @@ import type { ManifestContent } from './types.ts';
  * fetching the entries of the others.
  */
 export function manifestFor(
-  { bytes, isNewForm, textBeside, workloads }: ManifestContent,
+  { bytes, stateVersion, textBeside, workloads }: ManifestContent,
   workload: string,
 ): Uint8Array {
-  if (!isNewForm) return bytes;
+  if (stateVersion === 0) return bytes;
   const own = workloads.get(workload);
   const texts = own === undefined ? '' : `${JSON.stringify(workload)}:${own.text}`;
   return utf8(`${textBeside.slice(0, -1)},"workloads":{${texts}}}`);

@@ -21,6 +21,12 @@ import {
 import { ManifestError } from '../errors.ts';
 import { identityOf } from './diff.ts';
 import { checkUnique, readDocumentSlices } from './field.ts';
+import {
+  checkVolumeCount,
+  parseEncryptedVolumes,
+  parseOrdinals,
+  SINGLE_ORDINAL,
+} from './instances.ts';
 import { ROOT_PATH, type JsonValue } from './json.ts';
 import * as limits from '../limits.ts';
 import {
@@ -65,6 +71,8 @@ const WORKLOAD_FIELDS = [
   'ipAddresses',
   'secrets',
   'certificateLifetimeSeconds',
+  'encryptedVolumes',
+  'ordinals',
 ];
 const OWNER_FIELDS = ['name', 'publicKey', 'roles'];
 const OWNER_ROLES: readonly OwnerRole[] = ['update', 'recovery', 'membership', 'auditor'];
@@ -109,10 +117,7 @@ export function* parseManifestSlices(
     apiVersion: 'witan.dev/v1',
     coordinators: parseReferences(top.required('coordinators'), parseReferenceValues),
     workloads,
-    isNewForm:
-      copy.byteLength > limits.FIRST_FORM_BYTES_MAX ||
-      workloads.size > limits.FIRST_FORM_WORKLOADS_MAX ||
-      [...workloads.values()].some(({ dnsNames }) => dnsNames.some(isWildcard)),
+    stateVersion: stateVersionOf(copy, [...workloads.values()]),
     textBeside: JSON.stringify({ ...top.value, workloads: undefined }),
     owners,
     ...parseUpdateRules(top, owners),
@@ -120,6 +125,17 @@ export function* parseManifestSlices(
     membershipThreshold: parseThreshold(top, 'membershipThreshold', 'membership', owners),
   };
   return content as ValidatedManifest;
+}
+
+function stateVersionOf(bytes: Uint8Array, workloads: readonly Workload[]): number {
+  const needsThird = ({ encryptedVolumes, ordinals }: Workload): boolean =>
+    encryptedVolumes.length > 0 || ordinals !== SINGLE_ORDINAL;
+  if (workloads.some(needsThird)) return 3;
+  const needsSecond =
+    bytes.byteLength > limits.FIRST_FORM_BYTES_MAX ||
+    workloads.length > limits.FIRST_FORM_WORKLOADS_MAX ||
+    workloads.some(({ dnsNames }) => dnsNames.some(isWildcard));
+  return needsSecond ? 2 : 0;
 }
 
 /** The digest of a manifest: SHA-256 over its exact bytes. */
@@ -170,6 +186,7 @@ function* parseWorkloads(
     workloads.set(name, parseWorkload(name, workload, parse));
     yield;
   }
+  checkVolumeCount(workloads.values());
   return workloads;
 }
 
@@ -187,6 +204,8 @@ function parseWorkload(name: string, field: JsonField, parse: ParseReferenceValu
     certificateLifetimeSeconds: object
       .field('certificateLifetimeSeconds', limits.CERTIFICATE_LIFETIME_SECONDS_DEFAULT)
       .integer(limits.CERTIFICATE_LIFETIME_SECONDS_MIN, limits.CERTIFICATE_LIFETIME_SECONDS_MAX),
+    encryptedVolumes: parseEncryptedVolumes(object),
+    ordinals: parseOrdinals(object),
   };
 }
 

@@ -51,6 +51,14 @@ export interface SecretGrant {
   readonly keep: number;
 }
 
+/** The ordinals that the pods of a workload may have, as in a StatefulSet. */
+export interface Ordinals {
+  readonly start: number;
+  readonly count: number;
+  /** DNS SANs with the placeholder `{ordinal}`. A pod gets them for its own ordinal only. */
+  readonly dnsNames: readonly string[];
+}
+
 /** The manifest's entry for one kind of confidential pod. */
 export interface Workload {
   /** A DNS label, unique in the manifest. */
@@ -68,6 +76,9 @@ export interface Workload {
   /** Secrets that this workload receives. */
   readonly secrets: readonly SecretGrant[];
   readonly certificateLifetimeSeconds: number;
+  /** Names of the encrypted volumes. Each ordinal has its own volume under each name. */
+  readonly encryptedVolumes: readonly string[];
+  readonly ordinals: Ordinals;
 }
 
 /** The parsed tree, with the exact bytes that it came from. No caller may change either. */
@@ -81,10 +92,8 @@ export interface ManifestContent {
   readonly coordinators: readonly ReferenceValues[];
   /** By name. */
   readonly workloads: ReadonlyMap<string, Workload>;
-  /**
-   * Whether the first release would reject it: it has a wildcard or exceeds that release's limits.
-   */
-  readonly isNewForm: boolean;
+  /** The state version that every replica needs to accept it. 0 if the first release does. */
+  readonly stateVersion: number;
   /** The document without its workloads, as JSON. */
   readonly textBeside: string;
   readonly owners: readonly Owner[];

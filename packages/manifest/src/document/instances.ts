@@ -1,0 +1,82 @@
+/**
+ * The ordinals and encrypted volumes of a workload. The host chooses a pod's ordinal, so the
+ * manifest bounds the choice: a host can neither invent an instance nor grow the state (I10).
+ */
+import { itemPath, type JsonField, type JsonFields } from '@witan/core';
+import { ManifestError } from '../errors.ts';
+import * as limits from '../limits.ts';
+import { checkUnique } from './field.ts';
+import { isDnsName, readLabel } from './names.ts';
+import type { Ordinals, Workload } from './types.ts';
+
+const PLACEHOLDER = '{ordinal}';
+
+/** The ordinals of a workload that declares none. */
+export const SINGLE_ORDINAL: Ordinals = { start: 0, count: 1, dnsNames: [] };
+
+/** Reads the field `encryptedVolumes` of a workload. @throws ManifestError */
+export function parseEncryptedVolumes(workload: JsonFields): readonly string[] {
+  const list = workload.optional('encryptedVolumes');
+  if (list === undefined) return [];
+  return unique(list, list.list(1, limits.VOLUMES_PER_WORKLOAD_MAX).map(readLabel));
+}
+
+/** Reads the field `ordinals` of a workload. @throws ManifestError */
+export function parseOrdinals(workload: JsonFields): Ordinals {
+  const object = workload.optional('ordinals')?.object(['start', 'count', 'dnsNames']);
+  if (object === undefined) return SINGLE_ORDINAL;
+  const start = object.field('start', 0).integer(0, limits.ORDINAL_MAX);
+  const count = object.required('count').integer(1, limits.ORDINAL_MAX - start + 1);
+  const list = object.optional('dnsNames');
+  if (list === undefined) return { start, count, dnsNames: [] };
+  const templates = list
+    .list(0, limits.NAMES_PER_WORKLOAD_MAX)
+    .map((item) => readTemplate(item, start + count - 1));
+  return { start, count, dnsNames: unique(list, templates) };
+}
+
+/** @param last the highest ordinal, which gives the longest name */
+function readTemplate(field: JsonField, last: number): string {
+  const text = field.string();
+  if (text.includes(PLACEHOLDER) && isDnsName(expand(text, last))) return text;
+  throw field.invalid(`a host name that contains ${PLACEHOLDER}, such as db-${PLACEHOLDER}.db.svc`);
+}
+
+function unique(list: JsonField, names: readonly string[]): readonly string[] {
+  checkUnique(
+    names,
+    (name) => name,
+    (index) => itemPath(list.path, index),
+  );
+  return names;
+}
+
+function expand(template: string, ordinal: number): string {
+  return template.replaceAll(PLACEHOLDER, String(ordinal));
+}
+
+/** @throws ManifestError if the workloads have more volumes than a cluster can record */
+export function checkVolumeCount(workloads: Iterable<Workload>): void {
+  let found = 0;
+  for (const { encryptedVolumes, ordinals } of workloads) {
+    found += encryptedVolumes.length * ordinals.count;
+  }
+  if (found <= limits.VOLUMES_MAX) return;
+  const path = 'workloads.*.encryptedVolumes';
+  throw new ManifestError('MANIFEST_TOO_MANY', { path, expected: limits.VOLUMES_MAX, found });
+}
+
+/** Returns true if a pod of the workload may have this ordinal. */
+export function hasOrdinal({ ordinals }: Pick<Workload, 'ordinals'>, ordinal: number): boolean {
+  return ordinal >= ordinals.start && ordinal < ordinals.start + ordinals.count;
+}
+
+/** Returns the DNS SANs of one pod: the workload's names and those of the pod's ordinal. */
+export function dnsNamesOf(
+  workload: Pick<Workload, 'dnsNames' | 'ordinals'>,
+  ordinal: number | undefined,
+): readonly string[] {
+  if (ordinal === undefined || !hasOrdinal(workload, ordinal)) return workload.dnsNames;
+  const own = workload.ordinals.dnsNames.map((template) => expand(template, ordinal));
+  return [...new Set([...workload.dnsNames, ...own])];
+}
