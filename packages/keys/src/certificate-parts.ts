@@ -71,6 +71,7 @@ export const ORGANIZATION_OID = '2.5.4.10';
 /** Attribute types, by the last arc of their OID 2.5.4.x (RFC 5280 appendix A.1). */
 const COMMON_NAME = 3;
 const ORGANIZATION_NAME = 10;
+const ORGANIZATIONAL_UNIT = 11;
 /** Extensions, by the last arc of their OID 2.5.29.x (RFC 5280 section 4.2.1). */
 const SUBJECT_KEY_ID = 14;
 const ALTERNATIVE_NAMES = 17;
@@ -158,9 +159,13 @@ export function keyIdOf(p256Spki: Uint8Array): Uint8Array {
 }
 
 /** A subject, with the organization that tells whether the cluster is simulated (I11). */
-export function subjectName(commonName: string, simulated: boolean): Der {
+export function subjectName(commonName: string, simulated: boolean, unit?: string): Der {
   const organization = simulated ? SIMULATED_ORGANIZATION : ORGANIZATION;
-  return sequence(attribute(ORGANIZATION_NAME, organization), attribute(COMMON_NAME, commonName));
+  return sequence(
+    attribute(ORGANIZATION_NAME, organization),
+    ...(unit === undefined ? [] : [attribute(ORGANIZATIONAL_UNIT, unit)]),
+    attribute(COMMON_NAME, commonName),
+  );
 }
 
 /** A name without an organization, for certificates that carry no trust. */

@@ -28,6 +28,7 @@ import {
   type Validity,
 } from './certificate-fields.ts';
 import { KeysError } from './errors.ts';
+import { ordinalUnit } from './workload-identity.ts';
 import { isP256Key } from './node-crypto.ts';
 import { assertP256, isP256Spki, spkiOf } from './p256.ts';
 import {
@@ -83,6 +84,8 @@ export interface LeafCertificateRequest extends CommonRequest {
   readonly ipAddresses: readonly string[];
   /** spiffe://<trust domain>/workload/<name>; see `workloadSpiffeId`. */
   readonly uri: string;
+  /** The pod's ordinal in its StatefulSet, recorded in the subject; see `workloadIdentityOf`. */
+  readonly ordinal?: number | undefined;
 }
 
 /** A CA's certificate with its key, ready to sign. Load it once, not for every certificate. */
@@ -301,7 +304,7 @@ export function issueLeafCertificate(
   return sign(meshCa.signer, meshCa.validity, {
     ...request,
     simulated,
-    subject: subjectName(request.commonName, simulated),
+    subject: subjectName(request.commonName, simulated, ordinalUnit(request.ordinal)),
     spki: request.subjectSpki,
     extensions: [
       ...TLS_EXTENSIONS,

@@ -126,3 +126,4 @@ export {
   incarnationIdOf,
   type IncarnationIdentity,
 } from './identity.ts';
+export { workloadIdentityOf, type WorkloadIdentity } from './workload-identity.ts';

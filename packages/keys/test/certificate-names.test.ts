@@ -1,6 +1,6 @@
 /** Wildcards and addresses in certificates, as openssl and Node's TLS match them. */
 import { spawnSync } from 'node:child_process';
-import { generateKeyPairSync } from 'node:crypto';
+import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { isIP, type AddressInfo } from 'node:net';
@@ -20,6 +20,7 @@ import {
   randomSerial,
   seedFromBytes,
   spkiOf,
+  workloadIdentityOf,
   workloadSpiffeId,
 } from '@witan/keys';
 import { skipUnless } from '@witan/testkit/needs';
@@ -119,5 +120,28 @@ describe('a certificate with a wildcard and addresses', () => {
     const taken = async (names: readonly string[]) => await Promise.all(names.map(nodeTakes));
     expect(await taken(FITTING)).toEqual(FITTING.map(() => true));
     expect(await taken(OTHERS)).toEqual(OTHERS.map(() => false));
+  });
+});
+
+describe('the identity in a certificate', () => {
+  const spiffeId = workloadSpiffeId('c1c1.witan', 'db');
+
+  it.each([undefined, 0, 17])('has the ordinal %s', (ordinal) => {
+    const der = issueLeafCertificate(loadCertificateAuthority(meshCaKey, mesh), {
+      subjectSpki: spkiOf(privateKey),
+      commonName: 'ordinal-3',
+      dnsNames: ['db'],
+      ipAddresses: [],
+      uri: spiffeId,
+      ordinal,
+      serial: randomSerial(),
+      ...span,
+    });
+    const identity = workloadIdentityOf(new X509Certificate(der));
+    expect(identity).toEqual({ spiffeId, workload: 'db', ordinal });
+  });
+
+  it('is absent from a CA certificate', () => {
+    expect(workloadIdentityOf(new X509Certificate(mesh))).toBeUndefined();
   });
 });

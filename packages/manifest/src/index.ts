@@ -20,6 +20,17 @@ export { versionsOf } from './document/secrets.ts';
 export * from './document/types.ts';
 export { withdrawnWorkloads } from './document/withdrawn.ts';
 
+export * from './mesh/types.ts';
+export {
+  DEFAULT_CLUSTER_DOMAIN,
+  endpointText,
+  ordinalOf,
+  parseEndpoint,
+  readMesh,
+} from './mesh/parse.ts';
+export * from './mesh/view.ts';
+export * from './mesh/write.ts';
+
 export * from './approvals/approvals.ts';
 export * from './approvals/jws.ts';
 export * from './approvals/rotation.ts';

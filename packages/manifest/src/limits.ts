@@ -28,6 +28,12 @@ export const SECRET_VERSION_MAX: number = 1_000_000;
 export const SECRET_KEEP_MAX: number = 16;
 /** Default number of previous versions of a secret that are delivered. */
 export const SECRET_KEEP_DEFAULT: number = 1;
+/** The `mesh` section as JSON without whitespace, in bytes. */
+export const MESH_BYTES_MAX: number = 1024 * 1024;
+/** Items of one list in the `mesh` section, such as a workload's calls or a Service's members. */
+export const MESH_LIST_MAX: number = 256;
+/** Highest ID of a virtual address in the mesh. */
+export const MESH_ADDRESS_MAX: number = 65_535;
 /** Owners in one manifest. */
 export const OWNERS_MAX: number = 64;
 /** Approvals in one request or transition. */

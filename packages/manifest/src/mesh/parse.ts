@@ -1,0 +1,235 @@
+/** Parses and validates a `mesh` section: a manifest's, or the excerpt that a pod receives. */
+import { itemPath, utf8, type JsonField, type JsonFields } from '@witan/core';
+import { checkUnique, readDocument } from '../document/field.ts';
+import { isDnsName, isLabel, isWildcard, readLabel } from '../document/names.ts';
+import { ManifestError } from '../errors.ts';
+import * as limits from '../limits.ts';
+import type {
+  AddressId,
+  Mesh,
+  MeshEndpoint,
+  MeshIngress,
+  MeshMember,
+  MeshService,
+  MeshServicePort,
+  MeshWorkload,
+} from './types.ts';
+
+/** The cluster domain of a section that names none. */
+export const DEFAULT_CLUSTER_DOMAIN = 'cluster.local';
+
+const WORKLOAD_FIELDS = [
+  'namespace',
+  'address',
+  'calls',
+  'callsPods',
+  'ingress',
+  'egress',
+  'udpIn',
+  'udpOut',
+  'metrics',
+  'evidence',
+];
+const SERVICE_FIELDS = ['address', 'headless', 'publishNotReady', 'ports', 'members'];
+const PORT_MAX = 65_535;
+const ENDPOINT = /^([^:]{1,253}):([1-9][0-9]{0,4})$/;
+const MEMBER = /-(0|[1-9][0-9]{0,8})$/;
+
+/** What the parts of one section are checked against. */
+interface Scope {
+  readonly workloads: ReadonlySet<string>;
+  readonly addresses: Set<AddressId>;
+}
+
+/** Parses a section that is a document of its own. @throws ManifestError */
+export function readMesh(bytes: Uint8Array): Mesh {
+  checkSize(bytes.byteLength);
+  return parseMesh(readDocument(bytes), () => true);
+}
+
+/**
+ * @param isWorkload whether the manifest has a workload of this name
+ * @throws ManifestError
+ */
+export function parseMesh(field: JsonField, isWorkload: (name: string) => boolean): Mesh {
+  const section = field.object(['clusterDomain', 'workloads', 'services']);
+  checkSize(utf8(JSON.stringify(field.value)).byteLength);
+  const entries = section.required('workloads').object().entries(limits.WORKLOADS_MAX);
+  for (const [name, entry] of entries) {
+    if (!isLabel(name) || !isWorkload(name))
+      throw entry.invalid('a workload of the manifest', name);
+  }
+  const scope: Scope = { workloads: new Set(entries.map(([name]) => name)), addresses: new Set() };
+  const listed = section.field('services', {}).object().entries(limits.WORKLOADS_MAX);
+  const services = new Map(listed.map(([name, entry]) => [name, parseService(name, entry, scope)]));
+  return {
+    clusterDomain: readDomain(section.field('clusterDomain', DEFAULT_CLUSTER_DOMAIN)),
+    services,
+    workloads: new Map(
+      entries.map(([name, entry]) => [name, parseWorkload(name, entry, services, scope)]),
+    ),
+  };
+}
+
+/** Parses `NAME:PORT`; undefined if the text has another form. The name is not checked. */
+export function parseEndpoint(text: string): MeshEndpoint | undefined {
+  const [, name, port] = ENDPOINT.exec(text) ?? [];
+  return name === undefined || Number(port) > PORT_MAX ? undefined : { name, port: Number(port) };
+}
+
+/** Formats an endpoint as `NAME:PORT`. */
+export function endpointText({ name, port }: MeshEndpoint): string {
+  return `${name}:${port}`;
+}
+
+/** The ordinal in a pod name such as `db-0`; undefined if the name has none. */
+export function ordinalOf(podName: string): number | undefined {
+  const digits = isLabel(podName) ? MEMBER.exec(podName)?.[1] : undefined;
+  return digits === undefined ? undefined : Number(digits);
+}
+
+function checkSize(found: number): void {
+  if (found <= limits.MESH_BYTES_MAX) return;
+  const fields = { path: 'mesh', expected: limits.MESH_BYTES_MAX, found };
+  throw new ManifestError('MANIFEST_TOO_LARGE', fields);
+}
+
+function readDomain(field: JsonField): string {
+  const text = field.string();
+  // Leaves room for the member, Service and namespace in a name of 253 characters.
+  if (isDnsName(text) && !isWildcard(text) && text.length <= 57) return text;
+  throw field.invalid('a domain name of at most 57 characters');
+}
+
+function parseService(name: string, field: JsonField, scope: Scope): MeshService {
+  const labels = name.split('.');
+  if (labels.length !== 2 || !labels.every(isLabel)) throw field.invalid('NAME.NAMESPACE', name);
+  const service = field.object(SERVICE_FIELDS);
+  const named = service.optional('headless');
+  const headless = named && readLabel(named);
+  const ports = listOf(service, 'ports', (item) => parsePort(item, scope), portOf);
+  const behind = new Set(ports.flatMap(({ targets }) => targets.map((target) => target.name)));
+  const members = listOf(
+    service,
+    'members',
+    (item) => {
+      if (headless !== labels[0]) throw item.invalid('members only in a headless Service');
+      return parseMember(item, behind, scope);
+    },
+    (member) => member.name,
+  );
+  return {
+    name,
+    address: readAddress(service, scope),
+    headless,
+    publishNotReady: service.field('publishNotReady', false).boolean(),
+    ports,
+    members,
+  };
+}
+
+function parsePort(field: JsonField, scope: Scope): MeshServicePort {
+  const port = field.object(['name', 'port', 'targets']);
+  const name = port.optional('name');
+  port.required('targets').list(1, limits.MESH_LIST_MAX);
+  return {
+    name: name && readLabel(name),
+    port: readPort(port.required('port')),
+    targets: listOf(
+      port,
+      'targets',
+      (item) => readWorkloadPort(item, scope),
+      (target) => target.name,
+    ),
+  };
+}
+
+function parseMember(field: JsonField, behind: ReadonlySet<string>, scope: Scope): MeshMember {
+  const member = field.object(['name', 'workload', 'address']);
+  const [name, workload] = [member.required('name'), member.required('workload')];
+  const ordinal = ordinalOf(name.string());
+  if (ordinal === undefined) throw name.invalid('a pod name such as db-0');
+  if (!behind.has(workload.string())) throw workload.invalid('a workload behind the Service');
+  const address = readAddress(member, scope);
+  return { name: name.string(), ordinal, workload: workload.string(), address };
+}
+
+function parseWorkload(
+  name: string,
+  field: JsonField,
+  services: Mesh['services'],
+  scope: Scope,
+): MeshWorkload {
+  const workload = field.object(WORKLOAD_FIELDS);
+  const readCall = (item: JsonField): MeshEndpoint =>
+    readEndpoint(item, 'NAME.NAMESPACE:PORT of a Service in the mesh', (call) =>
+      (services.get(call.name)?.ports ?? []).some(({ port }) => port === call.port),
+    );
+  const readEgress = (item: JsonField): MeshEndpoint =>
+    readEndpoint(item, 'NAME:PORT with a host name or a wildcard', (to) => isDnsName(to.name));
+  return {
+    name,
+    namespace: readLabel(workload.required('namespace')),
+    address: readAddress(workload, scope),
+    calls: listOf(workload, 'calls', readCall, endpointText),
+    callsPods: listOf(workload, 'callsPods', (item) => readWorkloadPort(item, scope), portOf),
+    ingress: listOf(workload, 'ingress', parseIngress, portOf),
+    egress: listOf(workload, 'egress', readEgress, endpointText),
+    udpIn: listOf(workload, 'udpIn', readPort, String),
+    udpOut: listOf(workload, 'udpOut', readPort, String),
+    metrics: workload.field('metrics', false).boolean(),
+    evidence: workload.field('evidence', false).boolean(),
+  };
+}
+
+function parseIngress(field: JsonField): MeshIngress {
+  const ingress = field.object(['port', 'mode']);
+  const given = ingress.required('mode');
+  const mode = given.string();
+  if (mode !== 'tls' && mode !== 'open') throw given.invalid('tls or open');
+  return { port: readPort(ingress.required('port')), mode };
+}
+
+function readWorkloadPort(field: JsonField, { workloads }: Scope): MeshEndpoint {
+  const expected = 'WORKLOAD:PORT of a workload in the mesh';
+  return readEndpoint(field, expected, ({ name }) => workloads.has(name));
+}
+
+function readEndpoint(
+  field: JsonField,
+  expected: string,
+  isValid: (endpoint: MeshEndpoint) => boolean,
+): MeshEndpoint {
+  const endpoint = parseEndpoint(field.string());
+  if (endpoint === undefined || !isValid(endpoint)) throw field.invalid(expected);
+  return endpoint;
+}
+
+function readAddress(parent: JsonFields, { addresses }: Scope): AddressId {
+  const field = parent.required('address');
+  const address = field.integer(1, limits.MESH_ADDRESS_MAX);
+  if (addresses.has(address)) throw field.invalid('an address that nothing else in the mesh has');
+  addresses.add(address);
+  return address;
+}
+
+function readPort(field: JsonField): number {
+  return field.integer(1, PORT_MAX);
+}
+
+function portOf({ port }: { readonly port: number }): string {
+  return String(port);
+}
+
+/** Reads an optional list whose items have distinct keys. */
+function listOf<Item>(
+  parent: JsonFields,
+  name: string,
+  read: (item: JsonField) => Item,
+  keyOf: (item: Item) => string,
+): readonly Item[] {
+  const list = parent.field(name, []);
+  const items = list.list(0, limits.MESH_LIST_MAX).map((item) => read(item));
+  checkUnique(items, keyOf, (index) => itemPath(list.path, index));
+  return items;
+}

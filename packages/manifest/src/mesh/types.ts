@@ -1,0 +1,135 @@
+/**
+ * The service mesh: the manifest's `mesh` section, and the part of it that one pod uses.
+ */
+
+/**
+ * Identifies a virtual address: 1 to 65,535, unique in the manifest. Pods derive an IPv4 and an
+ * IPv6 address from it, which are the same in every pod.
+ */
+export type AddressId = number;
+
+/** A port that accepts callers from outside the mesh. */
+export interface MeshIngress {
+  readonly port: number;
+  /** `tls`: the proxy terminates TLS with the pod's certificate. `open`: bytes pass unchanged. */
+  readonly mode: 'tls' | 'open';
+}
+
+/** A destination and its TCP port, written `NAME:PORT`. */
+export interface MeshEndpoint {
+  readonly name: string;
+  readonly port: number;
+}
+
+/** Exceptions that are built into a pod's firewall. Changing them needs a new pod. */
+export interface MeshFirewall {
+  /** The pod's ports that receive unprotected UDP. */
+  readonly udpIn: readonly number[];
+  /** Remote ports to which the pod can send unprotected UDP. */
+  readonly udpOut: readonly number[];
+  /** Whether anyone can read the proxy's metrics. */
+  readonly metrics: boolean;
+  /** Whether application containers can reach the guest's evidence service. */
+  readonly evidence: boolean;
+}
+
+/** A workload in the mesh. */
+export interface MeshWorkload extends MeshFirewall {
+  readonly name: string;
+  /** Determines which Services it can call by their short names. */
+  readonly namespace: string;
+  /** The source address that servers see for its connections. */
+  readonly address: AddressId;
+  /** Services that it may call, each as `NAME.NAMESPACE` with one of the Service's ports. */
+  readonly calls: readonly MeshEndpoint[];
+  /** Workloads that it may call at any pod address. A port belongs to only one of them. */
+  readonly callsPods: readonly MeshEndpoint[];
+  readonly ingress: readonly MeshIngress[];
+  /** Host names or wildcards outside the mesh that it may connect to. */
+  readonly egress: readonly MeshEndpoint[];
+}
+
+/** A TCP port of a Service. */
+export interface MeshServicePort {
+  /** For SRV records; undefined if the port has no name. */
+  readonly name: string | undefined;
+  readonly port: number;
+  /** The workloads behind the port, each with its target port. */
+  readonly targets: readonly MeshEndpoint[];
+}
+
+/** A StatefulSet member that has its own name under a headless Service. */
+export interface MeshMember {
+  /** The pod's name, such as `db-0`. */
+  readonly name: string;
+  /** The number at the end of the name. */
+  readonly ordinal: number;
+  readonly workload: string;
+  readonly address: AddressId;
+}
+
+/** A Kubernetes Service whose pods are in the mesh. */
+export interface MeshService {
+  /** `NAME.NAMESPACE`. */
+  readonly name: string;
+  readonly address: AddressId;
+  /**
+   * The headless Service in the same namespace that lists its pods; its own name if it is headless.
+   * Undefined with session affinity: the proxy then connects to the cluster IP.
+   */
+  readonly headless: string | undefined;
+  /** Whether pods that are not ready accept its connections. */
+  readonly publishNotReady: boolean;
+  readonly ports: readonly MeshServicePort[];
+  readonly members: readonly MeshMember[];
+}
+
+/** The manifest's `mesh` section after validation. Every reference in it resolves. */
+export interface Mesh {
+  readonly clusterDomain: string;
+  readonly workloads: ReadonlyMap<string, MeshWorkload>;
+  readonly services: ReadonlyMap<string, MeshService>;
+}
+
+/** A Service or StatefulSet member as one pod sees it. */
+export interface MeshDestination {
+  /** `NAME.NAMESPACE` of the Service, for logs and metrics. */
+  readonly service: string;
+  /** Set for a StatefulSet member: the peer's certificate must have this ordinal. */
+  readonly ordinal: number | undefined;
+  /** Every name that resolves to it in this pod, the fully qualified one first. No final dot. */
+  readonly names: readonly string[];
+  readonly address: AddressId;
+  /** The fully qualified name to look up in the host's DNS. The answer is only a hint. */
+  readonly lookup: string;
+  /** `pods`: connect to an answer at the target port. `cluster-ip`: at the Service's port. */
+  readonly lookupGives: 'pods' | 'cluster-ip';
+  /** Whether the Service is headless, in which case its name stands for its members, if any. */
+  readonly isHeadless: boolean;
+  readonly publishNotReady: boolean;
+  /** All ports of the Service. The pod may only call those with `isAllowed`. */
+  readonly ports: readonly (MeshServicePort & { readonly isAllowed: boolean })[];
+}
+
+/** A workload that may call this pod. */
+export interface MeshCaller {
+  readonly workload: string;
+  readonly address: AddressId;
+  /** The pod's ports that it may connect to. */
+  readonly ports: readonly number[];
+}
+
+/** The rules of one pod. Whatever they do not list is denied. */
+export interface MeshView extends MeshFirewall {
+  readonly workload: string;
+  readonly clusterDomain: string;
+  /** The Services that the pod calls or belongs to, each followed by its members. */
+  readonly destinations: readonly MeshDestination[];
+  /** A connection to this port at any other address must reach this workload. */
+  readonly callsPods: readonly MeshEndpoint[];
+  /** The ports of the workloads above that also accept callers from outside the mesh. */
+  readonly peerIngress: readonly MeshEndpoint[];
+  readonly callers: readonly MeshCaller[];
+  readonly ingress: readonly MeshIngress[];
+  readonly egress: readonly MeshEndpoint[];
+}

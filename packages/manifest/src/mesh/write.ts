@@ -1,0 +1,48 @@
+/** Converts a mesh to the JSON of a `mesh` section. Fields with default values are omitted. */
+import type { JsonObject, JsonValue } from '../document/json.ts';
+import { DEFAULT_CLUSTER_DOMAIN, endpointText } from './parse.ts';
+import type { Mesh, MeshService, MeshWorkload } from './types.ts';
+
+/** The inverse of `parseMesh`. */
+export function meshJson({ clusterDomain, workloads, services }: Mesh): JsonObject {
+  return {
+    ...(clusterDomain !== DEFAULT_CLUSTER_DOMAIN && { clusterDomain }),
+    workloads: Object.fromEntries([...workloads].map(([name, one]) => [name, workloadJson(one)])),
+    services: Object.fromEntries([...services].map(([name, one]) => [name, serviceJson(one)])),
+  };
+}
+
+function workloadJson(workload: MeshWorkload): JsonObject {
+  return withoutDefaults({
+    namespace: workload.namespace,
+    address: workload.address,
+    calls: workload.calls.map(endpointText),
+    callsPods: workload.callsPods.map(endpointText),
+    ingress: workload.ingress.map(({ port, mode }) => ({ port, mode })),
+    egress: workload.egress.map(endpointText),
+    udpIn: workload.udpIn,
+    udpOut: workload.udpOut,
+    metrics: workload.metrics,
+    evidence: workload.evidence,
+  });
+}
+
+function serviceJson(service: MeshService): JsonObject {
+  return withoutDefaults({
+    address: service.address,
+    headless: service.headless,
+    publishNotReady: service.publishNotReady,
+    ports: service.ports.map(({ name, port, targets }) =>
+      withoutDefaults({ name, port, targets: targets.map(endpointText) }),
+    ),
+    members: service.members.map(({ name, workload, address }) => ({ name, workload, address })),
+  });
+}
+
+function withoutDefaults(fields: Readonly<Record<string, JsonValue | undefined>>): JsonObject {
+  const isSet = (entry: [string, JsonValue | undefined]): entry is [string, JsonValue] => {
+    const [, value] = entry;
+    return value !== undefined && value !== false && !(Array.isArray(value) && value.length === 0);
+  };
+  return Object.fromEntries(Object.entries(fields).filter(isSet));
+}

@@ -1,0 +1,136 @@
+import { utf8 } from '@witan/core';
+import { describe, expect, it } from 'vitest';
+import {
+  MESH_BYTES_MAX,
+  meshExcerpt,
+  meshJson,
+  meshViewOf,
+  readMesh,
+  type Mesh,
+} from '../src/index.ts';
+
+const SECTION = {
+  workloads: {
+    web: {
+      namespace: 'shop',
+      address: 1,
+      calls: ['db.shop:5432', 'cache.infra:80'],
+      ingress: [{ port: 8080, mode: 'open' }],
+      egress: ['*.example.com:443'],
+      udpIn: [8125],
+      evidence: true,
+    },
+    db: { namespace: 'shop', address: 2, calls: ['db.shop:8008'] },
+    cache: { namespace: 'infra', address: 3, callsPods: ['cache:7946'] },
+    canary: { namespace: 'infra', address: 4, ingress: [{ port: 6380, mode: 'tls' }] },
+    batch: { namespace: 'shop', address: 5, egress: ['private.example.com:443'] },
+  },
+  services: {
+    'db.shop': {
+      address: 10,
+      headless: 'db',
+      publishNotReady: true,
+      ports: [
+        { name: 'pg', port: 5432, targets: ['db:5432'] },
+        { port: 8008, targets: ['db:8008'] },
+      ],
+      members: [{ name: 'db-1', workload: 'db', address: 11 }],
+    },
+    'cache.infra': { address: 12, ports: [{ port: 80, targets: ['cache:6379', 'canary:6380'] }] },
+  },
+};
+
+const read = (section: unknown): Mesh => readMesh(utf8(JSON.stringify(section)));
+const MESH = read(SECTION);
+
+/** The sample with one value replaced. */
+function changed(path: readonly (string | number)[], value: unknown): unknown {
+  const copy: unknown = structuredClone(SECTION);
+  type Node = Record<string | number, unknown>;
+  const parent = path.slice(0, -1).reduce((node, key) => node[key] as Node, copy as Node);
+  parent[path.at(-1) ?? ''] = value;
+  return copy;
+}
+
+describe('the mesh section', () => {
+  it('is written as it was read', () => {
+    expect(meshJson(MESH)).toEqual(SECTION);
+  });
+
+  const db = ['services', 'db.shop'];
+  it.each([
+    [['workloads', 'web', 'calls'], ['db.shop:5433'], 'BAD_VALUE'],
+    [['workloads', 'web', 'calls'], ['db:5432'], 'BAD_VALUE'],
+    [['workloads', 'web', 'calls'], ['db.shop:05432'], 'BAD_VALUE'],
+    [['workloads', 'web', 'calls'], ['db.shop:5432', 'db.shop:5432'], 'DUPLICATE_VALUE'],
+    [['workloads', 'web', 'callsPods'], ['db:1', 'cache:1'], 'DUPLICATE_VALUE'],
+    [['workloads', 'web', 'callsPods'], ['nobody:1'], 'BAD_VALUE'],
+    [['workloads', 'web', 'egress'], ['*.com:443'], 'BAD_VALUE'],
+    [['workloads', 'web', 'egress'], ['10.0.0.1:443'], 'BAD_VALUE'],
+    [['workloads', 'web', 'egress'], ['example.com:65536'], 'BAD_VALUE'],
+    [['workloads', 'web', 'ingress'], [{ port: 1, mode: 'any' }], 'BAD_VALUE'],
+    [['workloads', 'web', 'udpIn'], Array.from({ length: 257 }, (_, at) => at + 1), 'TOO_MANY'],
+    [['workloads', 'web', 'address'], 11, 'BAD_VALUE'],
+    [['workloads', 'web', 'address'], 65_536, 'BAD_VALUE'],
+    [['workloads', 'web', 'callers'], [], 'UNKNOWN_FIELD'],
+    [[...db, 'headless'], 'db-witan', 'BAD_VALUE'],
+    [[...db, 'members', 0, 'name'], 'db-01', 'BAD_VALUE'],
+    [[...db, 'members', 0, 'workload'], 'web', 'BAD_VALUE'],
+    [[...db, 'ports', 0, 'targets'], [], 'EMPTY_LIST'],
+    [[...db, 'ports', 0, 'targets'], ['db:1', 'db:2'], 'DUPLICATE_VALUE'],
+    [[...db, 'ports', 0, 'port'], 8008, 'DUPLICATE_VALUE'],
+    [['services', 'a.b.c'], { address: 99 }, 'BAD_VALUE'],
+    [['clusterDomain'], '*.cluster.local', 'BAD_VALUE'],
+    [['clusterDomain'], 'x'.repeat(MESH_BYTES_MAX), 'TOO_LARGE'],
+  ])('refuses a bad value of %j (%#)', (path, value, code) => {
+    expect(() => read(changed(path, value))).toThrow(
+      expect.objectContaining({ code: `MANIFEST_${code}` }),
+    );
+  });
+});
+
+describe("a pod's view", () => {
+  it('has short names only for Services of its own namespace', () => {
+    const names = meshViewOf(MESH, 'web').destinations.map((one) => one.names);
+    expect(names).toEqual([
+      ['db.shop.svc.cluster.local', 'db.shop.svc', 'db.shop', 'db'],
+      ['db-1.db.shop.svc.cluster.local', 'db-1.db.shop.svc', 'db-1.db.shop', 'db-1.db'],
+      ['cache.infra.svc.cluster.local', 'cache.infra.svc', 'cache.infra'],
+    ]);
+  });
+
+  it('allows only the listed ports, and names the ordinal of a member', () => {
+    const [, member, cache] = meshViewOf(MESH, 'web').destinations;
+    expect(member).toMatchObject({
+      ordinal: 1,
+      lookup: 'db-1.db.shop.svc.cluster.local',
+      ports: [{ isAllowed: true }, { isAllowed: false }],
+    });
+    expect(cache).toMatchObject({ ordinal: undefined, lookupGives: 'cluster-ip' });
+  });
+
+  it('lists the called ports that also accept outside callers', () => {
+    expect(meshViewOf(MESH, 'web').peerIngress).toEqual([{ name: 'canary', port: 6380 }]);
+  });
+
+  it('lists callers by target port', () => {
+    expect(meshViewOf(MESH, 'db').callers).toEqual([
+      { workload: 'web', address: 1, ports: [5432] },
+      { workload: 'db', address: 2, ports: [8008] },
+    ]);
+    expect(meshViewOf(MESH, 'cache').callers.map(({ ports }) => ports)).toEqual([[6379], [7946]]);
+    expect(meshViewOf(MESH, 'canary').callers.map(({ ports }) => ports)).toEqual([[6380]]);
+  });
+
+  it('denies everything for a workload outside the mesh', () => {
+    const none = { destinations: [], callers: [], callsPods: [], ingress: [], egress: [] };
+    expect(meshViewOf(MESH, 'other')).toMatchObject(none);
+    expect(meshExcerpt(MESH, 'other')).toHaveLength(0);
+  });
+
+  it.each(Object.keys(SECTION.workloads))('of %s is the same from its excerpt', (name) => {
+    const excerpt = readMesh(meshExcerpt(MESH, name));
+    expect(meshViewOf(excerpt, name)).toEqual(meshViewOf(MESH, name));
+    expect(excerpt.workloads.has('batch')).toBe(name === 'batch');
+  });
+});
