@@ -5,14 +5,12 @@ const NODE = 'the node decides, and less of it is denial of service';
 const NETWORK = 'packets go through the host anyway';
 const NAME = "names of pods, addresses and identities are the host's word";
 const TWICE = 'nothing new';
-const FORM = 'a value from the host, of the declared form';
 const FEWER = 'optional for a container, which has less without it';
 const CONTENT = 'what the host copies is its word; see the initializer';
 
 const PROCESS = {
   ApparmorProfile: NODE,
   ConsoleSize: NODE,
-  'Env.#': FORM,
   'Env.# removed': FEWER,
   OOMScoreAdj: NODE,
   'Rlimits added': NODE,
@@ -51,7 +49,7 @@ export const HARMLESS: Readonly<Record<string, Fields>> = {
       'sandbox-uid': NAME,
     }),
     'OCI.Annotations.nerdctl/network-namespace': NAME,
-    'OCI.Hostname': NAME,
+    'OCI.Hostname': "empty, which keeps the sandbox's",
     'OCI.Linux.CgroupsPath': NODE,
     'OCI.Linux.MaskedPaths added': TWICE,
     'OCI.Linux.MaskedPaths.#': 'more of /proc than usual',

@@ -14,7 +14,7 @@ import type { Fields } from '../src/fields.ts';
 import { EnginesDisagree, openInBoth } from './both-engines.ts';
 import { policiesOf } from './of-deployment.ts';
 import { completed } from '../src/policy/messages.ts';
-import { startBefore } from '../src/policy/earlier.ts';
+import { hostnameIn, startBefore } from '../src/policy/earlier.ts';
 
 /** One case with its verdict. */
 export interface CaseResult {
@@ -64,7 +64,7 @@ async function runFolder(root: string, folder: string): Promise<readonly CaseRes
     ? read<Readonly<Record<string, readonly Expected[]>>>('expected.json')[key]
     : undefined;
   const messages = read<Messages>('messages.json');
-  const sandbox = { ...read<Fields>('sandbox.json'), ...sandboxIdOf(cases) };
+  const sandbox = { ...read<Fields>('sandbox.json'), ...sandboxIdOf(cases), ...hostnameOf(cases) };
   const first = completed('CreateSandboxRequest', sandbox, messages);
   const guest = await guestOf(root, folder);
   guest?.engine.allows('CreateSandboxRequest', first);
@@ -122,6 +122,11 @@ function answer({ engine, pod }: Guest, kind: string, request: Fields): Verdict 
   }
   const allowed = engine.allows(kind, request);
   return { allowed, refusedBy: allowed ? [] : engine.refusedBy(kind, request) };
+}
+
+function hostnameOf(cases: readonly TestCase[]): { readonly hostname?: string } {
+  const first = cases.find(({ kind }) => kind === 'CreateContainerRequest');
+  return first === undefined ? {} : { hostname: hostnameIn(first.request) };
 }
 
 function sandboxIdOf(cases: readonly TestCase[]): { readonly sandbox_id?: string } {

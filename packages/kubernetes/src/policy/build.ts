@@ -16,6 +16,7 @@ import { SANDBOX, type ContainerPolicy, type PodPolicy } from './document.ts';
 import { DEFAULT_PATH, environmentOf, type Environment } from './environment.ts';
 import { expand, expandStatic, type LookUp } from './expansion.ts';
 import { gpusOf } from './gpus.ts';
+import { hostnamePattern, hostnameVariables } from './hostname.ts';
 import {
   devicesOf,
   mountsOf,
@@ -57,6 +58,7 @@ export function podPolicy(source: PolicySource): PodPolicy {
   );
   const fsGroup = numberIn(mapIn(spec, 'securityContext'), 'fsGroup');
   return {
+    hostname: hostnamePattern(source),
     sharesProcesses: spec.value['shareProcessNamespace'] === true,
     fsGroups: fsGroup === undefined ? [] : [fsGroup],
     sysctls: sysctlsOf(spec),
@@ -114,6 +116,7 @@ function containerPolicy(
     environment: environment.fixed,
     shadowed: environment.shadowed,
     fromHost: environment.fromHost,
+    fromHostname: hostnameVariables(container, source),
     services,
     ...usersOf(container, spec, image),
     capabilities: capabilitiesOf(context),
@@ -189,6 +192,7 @@ function sandboxPolicy({ spec }: PolicySource, workload: readonly string[]): Con
     environment: [DEFAULT_PATH],
     shadowed: [],
     fromHost: [],
+    fromHostname: {},
     services: 'none',
     ...users,
     // If the pod sets no group, it is that of the node's pause image, or root.

@@ -11,6 +11,9 @@ export interface HostVariable {
   readonly optional: boolean;
 }
 
+/** What an environment variable repeats of the hostname: the pod's name, or its last number. */
+export type HostnamePart = 'name' | 'index';
+
 /** A mount, by one of `type` with `source`, `copied`, `memory` and `disk`. */
 export interface MountPolicy {
   readonly type?: string;
@@ -37,6 +40,8 @@ export interface ContainerPolicy {
   /** Entries of the image that a later one of the same name replaces. */
   readonly shadowed: readonly string[];
   readonly fromHost: readonly HostVariable[];
+  /** Those of `fromHost` whose value follows from the pod's hostname. */
+  readonly fromHostname: Readonly<Record<string, HostnamePart>>;
   /** The Services whose addresses may be passed as environment variables. */
   readonly services: 'all' | 'kubernetes' | 'none';
   readonly uid: number;
@@ -80,6 +85,8 @@ export interface ContainerPolicy {
 
 /** One pod. */
 export interface PodPolicy {
+  /** Pattern of its hostname, which is the same in all containers. */
+  readonly hostname: string;
   readonly sharesProcesses: boolean;
   /** Groups that its volumes may belong to: one or none. */
   readonly fsGroups: readonly number[];

@@ -4,8 +4,9 @@
  */
 import { isObject } from '@witan/core';
 import { type Fields } from '../fields.ts';
-import type { PodPolicy } from './document.ts';
+import type { ContainerPolicy, PodPolicy } from './document.ts';
 import type { PolicyEngine } from './engine.ts';
+import { splitEntry } from './environment.ts';
 
 /** The policy state of a new guest after its sandbox is created. */
 const SET_UP: Fields = { sandbox: 'earlier', containers: {}, names: {}, ran: {}, disks: {} };
@@ -14,7 +15,8 @@ const SET_UP: Fields = { sandbox: 'earlier', containers: {}, names: {}, ran: {},
 export function startBefore(engine: PolicyEngine, pod: PodPolicy, request: Fields): void {
   const name = containerIn(request);
   const { ended = [], running = [] } = pod.containers[name ?? ''] ?? {};
-  const state = { ...SET_UP, ...engine.state };
+  const hostname = hostnameIn(request, pod.containers[name ?? '']);
+  const state: Fields = { ...SET_UP, hostname, ...engine.state };
   const ran = Object.fromEntries([...ended, ...running].map((one) => [one, true]));
   const containers = state['containers'] as Fields;
   const live = Object.fromEntries(
@@ -32,14 +34,28 @@ export function startBefore(engine: PolicyEngine, pod: PodPolicy, request: Field
   };
 }
 
-/** Registers an id as a running container. */
-export function runAs(engine: PolicyEngine, id: string, name: string): void {
-  const state = { ...SET_UP, ...engine.state };
+/** Registers the container id of a request as the running container `name`. */
+export function runAs(engine: PolicyEngine, pod: PodPolicy, request: Fields, name: string): void {
+  const id = String(request['container_id']);
+  const hostname = hostnameIn(request, pod.containers[name]);
+  const state: Fields = { ...SET_UP, hostname, ...engine.state };
   engine.state = {
     ...state,
     names: { ...(state['names'] as Fields), [id]: name },
     containers: { ...(state['containers'] as Fields), [name]: { id, started: true } },
   };
+}
+
+/** The hostname of the sandbox that a request for a container or a process was meant for. */
+export function hostnameIn({ OCI, process }: Fields, container?: ContainerPolicy): string {
+  const { Hostname, Process = process } = isObject(OCI) ? OCI : {};
+  if (typeof Hostname === 'string' && Hostname !== '') return Hostname;
+  const sent: unknown = isObject(Process) && Process['Env'];
+  const variables = new Map(Array.isArray(sent) ? sent.map((one) => splitEntry(String(one))) : []);
+  const parts = Object.entries(container?.fromHostname ?? {});
+  const valueOf = (wanted: string): string | undefined =>
+    variables.get(parts.find(([, part]) => part === wanted)?.[0] ?? '');
+  return variables.get('HOSTNAME') ?? valueOf('name') ?? `earlier-${valueOf('index') ?? 0}`;
 }
 
 /** The declared container that a CreateContainerRequest refers to. */

@@ -91,7 +91,7 @@ export function answersOf(
     const id = whole['container_id'];
     const { names } = engine.state;
     const isKnown = typeof id !== 'string' || (isObject(names) && Object.hasOwn(names, id));
-    if (!isKnown && container !== undefined) runAs(engine, id, container);
+    if (!isKnown && container !== undefined) runAs(engine, pod, whole, container);
     const allowed = engine.allows(kind, whole);
     const refusedBy = allowed ? [] : engine.refusedBy(kind, whole);
     return { kind, allowed, rule: kind, refusedBy };

@@ -88,13 +88,20 @@ function isText(text: unknown): boolean {
 }
 
 /** Fields of a container that policies of earlier versions lack. */
-const LATER_FIELDS = { shadowed: [], rootPropagation: '', terminationLog: null, gpus: 0 };
+const LATER_FIELDS = {
+  shadowed: [],
+  fromHostname: {},
+  rootPropagation: '',
+  terminationLog: null,
+  gpus: 0,
+};
+const LATER_POD_FIELDS = { hostname: '^' };
 
 function withDefaults(pod: PodPolicy): PodPolicy {
   const containers = Object.entries(pod.containers).map(
     ([name, container]) => [name, { ...LATER_FIELDS, ...container }] as const,
   );
-  return { ...pod, containers: Object.fromEntries(containers) };
+  return { ...LATER_POD_FIELDS, ...pod, containers: Object.fromEntries(containers) };
 }
 
 /** Parses the output of `policyRego`. */

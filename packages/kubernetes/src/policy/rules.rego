@@ -120,6 +120,7 @@ is_loopback(address) if regex.match(`(?i)^[0:]*:(ffff:)?(127\.|7f[0-9a-f]{2}:[0-
 
 CreateSandboxRequest := {"allowed": true, "ops": [
 	{"op": "add", "path": "/pstate/sandbox", "value": input.sandbox_id},
+	{"op": "add", "path": "/pstate/hostname", "value": input.hostname},
 	{"op": "add", "path": "/pstate/containers", "value": {}}, # name: newest id, whether it was started, and signalled
 	{"op": "add", "path": "/pstate/names", "value": {}}, # id: name, for every id there ever was
 	{"op": "add", "path": "/pstate/ran", "value": {}}, # name: true, once it was started
@@ -127,6 +128,7 @@ CreateSandboxRequest := {"allowed": true, "ops": [
 ]} if {
 	not data.pstate.sandbox
 	regex.match("^[0-9a-f]{64}$", input.sandbox_id)
+	regex.match(pod.hostname, input.hostname)
 	input.guest_hook_path == ""
 	input.kernel_modules == []
 	may_share_processes(input.sandbox_pidns)
@@ -197,7 +199,7 @@ creation_refused_by := [condition | some condition in creation_conditions; not c
 creation_conditions := [
 	"declaration", "kind of container", "identity", "order", "annotations", "arguments", "environment", "user", "capabilities",
 	"privileges", "working directory", "terminal", "namespaces", "kernel settings", "hidden paths", "unused fields",
-	"root file system", "image", "mounts", "mount propagation", "storages", "disks", "devices", "GPUs",
+	"hostname", "root file system", "image", "mounts", "mount propagation", "storages", "disks", "devices", "GPUs",
 ]
 
 annotations := input.OCI.Annotations
@@ -377,11 +379,23 @@ creation["unused fields"] := true if {
 	every value in [input.stdin_port, input.stdout_port, input.stderr_port] { value == 0 }
 	not ".." in split(linux.CgroupsPath, "/")
 	startswith(input.OCI.Version, "1.")
-	regex.match(`^([a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?)?$`, input.OCI.Hostname)
 }
 
 # What runtime-rs leaves of hooks that ran on the host.
 no_hooks := {"Prestart": [], "CreateRuntime": [], "CreateContainer": [], "StartContainer": [], "Poststart": [], "Poststop": []}
+
+# All containers are the same replica. "environment" checks the value of HOSTNAME.
+creation["hostname"] := true if {
+	input.OCI.Hostname in {"", data.pstate.hostname}
+	has_hostname(process.Env)
+}
+
+has_hostname(_) if name == "SANDBOX"
+
+has_hostname(environment) if {
+	some entry in environment
+	startswith(entry, "HOSTNAME=")
+}
 
 creation["root file system"] := true if {
 	input.OCI.Root.Path == concat("", ["/run/kata-containers/", input.container_id, "/rootfs"])
@@ -661,10 +675,12 @@ is_given(variable, _) if variable.optional
 is_variable(key, entry, container) if {
 	some variable in container.fromHost
 	variable.name == key
-	regex.match(variable.form, substring(entry, count(key) + 1, -1))
+	value := substring(entry, count(key) + 1, -1)
+	regex.match(variable.form, value)
+	fits_hostname(object.get(container.fromHostname, key, "none"), value)
 }
 
-is_variable(_, entry, _) if regex.match(`^HOSTNAME=[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$`, entry)
+is_variable(_, entry, _) if entry == concat("", ["HOSTNAME=", data.pstate.hostname])
 
 is_variable(_, entry, container) if {
 	entry == "TERM=xterm"
@@ -677,6 +693,21 @@ is_variable(key, entry, container) if {
 	regex.match(service_names[container.services], key)
 	some form in service_forms
 	regex.match(form, entry)
+}
+
+fits_hostname(part, _) if part == "none"
+
+# The hostname is the pod's name, with or without a domain.
+fits_hostname(part, value) if {
+	part == "name"
+	startswith(concat("", [data.pstate.hostname, "."]), concat("", [value, "."]))
+}
+
+fits_hostname(part, value) if {
+	part == "index"
+	labels := split(data.pstate.hostname, ".")
+	words := split(labels[0], "-")
+	value == words[count(words) - 1]
 }
 
 is_fixed(key, container) if {

@@ -6,6 +6,7 @@ import { readRequests } from '../../src/policy/explain.ts';
 import { policyRego, readPolicyRego } from '../../src/policy/rego.ts';
 
 const podWith = (text: string): PodPolicy => ({
+  hostname: '^',
   sharesProcesses: false,
   fsGroups: [],
   sysctls: {},
