@@ -14,6 +14,7 @@ import type { ImageTarget } from './images.ts';
 
 const IMAGE = `registry.example.com/app@sha256:${'1'.repeat(64)}`;
 const POD = {
+  hostname: '^',
   sharesProcesses: false,
   fsGroups: [],
   sysctls: {},
