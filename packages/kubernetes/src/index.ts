@@ -2,7 +2,7 @@
 export { ANNOTATIONS } from './annotations.ts';
 export { KubernetesError, type KubernetesErrorCode, type KubernetesErrorFields } from './errors.ts';
 export { INITDATA_ANNOTATION, hostDataOf, type CoordinatorSettings } from './initdata.ts';
-export { OUTPUT_PATH } from './inject.ts';
+export { isOwnContainer } from './inject/index.ts';
 export { installation, type Installation } from './install/installation.ts';
 export { deployFiles } from './install/kustomize.ts';
 export {
@@ -29,7 +29,7 @@ export {
   type PodDemand,
   type Sizing,
 } from './machine-size.ts';
-export { INITIALIZER_NAME, isOwnContainer } from './names.ts';
+export { INITIALIZER_NAME, OUTPUT_PATH } from './names.ts';
 export {
   CONTAINER as COORDINATOR_NAME,
   coordinatorDemand,
@@ -43,12 +43,12 @@ export { toYaml } from './to-yaml.ts';
 export { answersOf, readRequests, type Answer, type RecordedRequest } from './policy/explain.ts';
 export { describePolicy, diffPolicies, type PolicyChange } from './policy/describe.ts';
 export { SANDBOX, type PodPolicy } from './policy/document.ts';
-export { hostInputsOf, type HostInput } from './policy/host-inputs.ts';
+export { hostInputsOf, type HostInput } from './host-inputs.ts';
 export { rulesOf, type Rules } from './policy/known-rules.ts';
 export { findPolicies, policyIn, type FoundPolicy } from './policy/find.ts';
 export { knownImages } from './policy/known-images.ts';
 export type { ReadPolicy } from './policy/rego.ts';
-export { type Images } from './policy/prepare.ts';
+export { type Images } from './inject/policy-inputs.ts';
 export {
   imagesOfDeployment,
   transformDeployment,

@@ -5,10 +5,10 @@ export const INITIALIZER_NAME: string = 'witan-initializer';
 /** Name of the sidecar that renews the initializer's output while the pod runs. */
 export const RENEWER_NAME: string = 'witan-renewer';
 
-/** Whether a container is one that Witan adds. */
-export function isOwnContainer({ name }: Readonly<Record<string, unknown>>): boolean {
-  return name === INITIALIZER_NAME || name === RENEWER_NAME;
-}
+/** Name of the volume with certificate, key and secrets. */
+export const OUTPUT_VOLUME: string = 'witan';
+/** Its mount path in every container. */
+export const OUTPUT_PATH: string = '/witan';
 
 /** Path of the launcher that discards a container's output; the initializer writes it. */
 export const LAUNCHER_PATH: string = '/witan/.discard-output';

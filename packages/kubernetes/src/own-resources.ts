@@ -3,9 +3,8 @@
  * pod's limits, so one limit in a pod that has none would decide the size of the whole machine.
  */
 import { textList } from '@witan/core';
-import { asFields, asText, invalid, optionalList, type Fields, type Located } from './fields.ts';
+import { asText, invalid, type Fields, type Located } from './fields.ts';
 import { limitOf } from './machine-size.ts';
-import { isOwnContainer } from './names.ts';
 import { mapIn } from './pods.ts';
 import { asMillis } from './quantity.ts';
 
@@ -35,14 +34,12 @@ const DEFAULTS: Readonly<Record<keyof OwnResources, Amounts>> = {
  */
 export function ownResources(
   spec: Located<Fields>,
+  applications: readonly Located<Fields>[],
   container: keyof OwnResources,
-  wishes: OwnResources = {},
-): Fields | undefined {
+  wishes: OwnResources,
+): Partial<Record<'requests' | 'limits', Record<string, string>>> | undefined {
   if (Object.keys(mapIn(spec, 'resources').value).length > 0) return undefined;
   const requests = { ...DEFAULTS[container], ...wishes[container] };
-  const applications = ['initContainers', 'containers']
-    .flatMap((list) => optionalList(spec, list).map(asFields))
-    .filter(({ value }) => !isOwnContainer(value));
   const limited = (['cpu', 'memory'] as const).filter((resource) =>
     applications.some((application) => limitOf(application, resource) > 0),
   );

@@ -1,7 +1,7 @@
 /** What a prepared pod needs of its virtual machine. */
 import { asFields, field, optionalList, type Fields, type Located } from './fields.ts';
 import { HYPERVISOR_ANNOTATION, podDemand, type PodDemand } from './machine-size.ts';
-import { isOwnContainer } from './names.ts';
+import { isOwnContainer } from './inject/index.ts';
 import { mapIn, type ConfidentialPod } from './pods.ts';
 import { asMillis } from './quantity.ts';
 
@@ -19,11 +19,10 @@ export interface PodMachine {
 const KERNEL_SETTINGS = ['kernel_params', 'kernel_verity_params', 'enable_iommu'];
 
 /**
- * @param prepared the pod's specification with Witan's additions
+ * @param pod with Witan's additions
  * @throws KubernetesError KUBERNETES_FIELD_INVALID for a size that is not a quantity
  */
-export function podMachine({ spec, annotations }: ConfidentialPod, prepared: Fields): PodMachine {
-  const whole = { ...spec, value: prepared };
+export function podMachine({ spec, annotations }: ConfidentialPod): PodMachine {
   const others = (list: string): readonly Fields[] =>
     optionalList(spec, list)
       .map((item) => asFields(item).value)
@@ -31,8 +30,8 @@ export function podMachine({ spec, annotations }: ConfidentialPod, prepared: Fie
   const lists = { initContainers: others('initContainers'), containers: others('containers') };
   return {
     applicationDemand: podDemand({ ...spec, value: { ...spec.value, ...lists } }, annotations),
-    demand: podDemand(whole, annotations),
-    volumeBytes: optionalList(whole, 'volumes').reduce((sum, one) => sum + memoryOf(one), 0),
+    demand: podDemand(spec, annotations),
+    volumeBytes: optionalList(spec, 'volumes').reduce((sum, one) => sum + memoryOf(one), 0),
     kernelAnnotations: KERNEL_SETTINGS.map((name) => HYPERVISOR_ANNOTATION + name).filter((key) => {
       const value = field(annotations, key)?.value ?? '';
       return value !== '' && value !== 'false';

@@ -8,7 +8,7 @@ import { canonicalJson } from './canonical-json.ts';
 import { KubernetesError } from './errors.ts';
 import { asFields, asText, field, invalid, optionalList, requiredField } from './fields.ts';
 import type { Fields, Located } from './fields.ts';
-import { isOwnContainer } from './names.ts';
+import { isOwnContainer } from './inject/index.ts';
 
 /** Pod fields that control scheduling and do not affect what runs. */
 const POD_FIELDS_IGNORED: ReadonlySet<string> = new Set([

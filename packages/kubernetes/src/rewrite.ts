@@ -1,6 +1,6 @@
 /**
  * Applies additions to a document and verifies that the result parses to the intended value.
- * Aliases are expanded if one blocks an edit or an anchor would copy an addition elsewhere.
+ * Aliases are expanded if an anchor would copy an addition elsewhere.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { load } from 'js-yaml';
@@ -8,7 +8,7 @@ import { visit } from 'yaml';
 import { KubernetesError } from './errors.ts';
 import type { Fields } from './fields.ts';
 import { DEPLOYMENT_CHARACTERS_MAX } from './limits.ts';
-import { editText, type YamlEdit } from './yaml-edit.ts';
+import { editText } from './yaml-edit.ts';
 import { readDocument, type SourceDocument } from './yaml-source.ts';
 import { VALUE_SCHEMA } from './yaml-schema.ts';
 import { isJson } from './yaml-stream.ts';
@@ -22,33 +22,26 @@ const OTHER_NEWLINES = /[\u0085\u2028\u2029]/;
  * @returns its new text
  * @throws KubernetesError KUBERNETES_EDIT_UNSAFE, KUBERNETES_YAML_ALIAS, KUBERNETES_YAML_AMBIGUOUS
  */
-export function rewrite(
-  document: SourceDocument,
-  edits: readonly YamlEdit[],
-  wanted: Fields,
-): string {
-  const { chunk, place } = document;
+export function rewrite(document: SourceDocument, wanted: Fields): string {
+  const { chunk, place, fields } = document;
+  if (isDeepStrictEqual(fields, wanted)) return chunk.text;
   if (!chunk.isJson && OTHER_NEWLINES.test(chunk.text)) {
     const expected = 'such characters as "\\u2028" in quotes';
     const found = 'U+0085, U+2028 or U+2029, which end a line for kubectl';
     throw new KubernetesError('KUBERNETES_YAML_AMBIGUOUS', { path: place, expected, found });
   }
-  const text = attempt(document, edits, wanted) ?? attempt(writtenOut(document), edits, wanted);
+  const text = attempt(document, wanted) ?? attempt(writtenOut(document), wanted);
   if (text !== undefined) return text;
   const expected = 'plain block YAML where containers and volumes are listed';
   const found = 'a form in which an addition would change more';
   throw new KubernetesError('KUBERNETES_EDIT_UNSAFE', { path: place, expected, found });
 }
 
-function attempt(
-  document: SourceDocument | undefined,
-  edits: readonly YamlEdit[],
-  wanted: Fields,
-): string | undefined {
+function attempt(document: SourceDocument | undefined, wanted: Fields): string | undefined {
   if (document === undefined) return undefined;
-  const { chunk, tree, place } = document;
+  const { chunk, tree, place, fields } = document;
   const isEnded = chunk.text.endsWith('\n');
-  const edited = editText({ text: withLastNewline(chunk.text), tree }, edits, wanted);
+  const edited = editText(withLastNewline(chunk.text), tree.contents, fields, wanted);
   if (edited === undefined) return undefined;
   const text = isEnded ? edited : edited.replace(/\r?\n$/, '');
   if (chunk.isJson && !isJson(text)) return undefined;

@@ -3,8 +3,9 @@ import { posix } from 'node:path';
 import { ANNOTATIONS } from './annotations.ts';
 import { KubernetesError, clip } from './errors.ts';
 import { asFields, field, optionalList, type Fields, type Located } from './fields.ts';
-import type { HostVolume, PinnedPod } from './pinned-contents.ts';
-import { hostInputsOf, type HostInput } from './policy/host-inputs.ts';
+import type { PodDraft } from './inject/injector.ts';
+import type { HostVolume } from './inject/pinned-contents.ts';
+import { hostInputsOf, type HostInput } from './host-inputs.ts';
 import { readPolicyRego } from './policy/rego.ts';
 
 /**
@@ -13,12 +14,12 @@ import { readPolicyRego } from './policy/rego.ts';
  * @throws KubernetesError KUBERNETES_CONTENT_UNKNOWN, KUBERNETES_POLICY_IMPOSSIBLE
  */
 export function checkStrict(
-  { left, spec }: PinnedPod,
+  pod: PodDraft,
   rego: string | undefined,
   accepted: ReadonlySet<string>,
 ): void {
-  refuseUnmeasured(left);
-  if (rego !== undefined) refuseHostInputs(rego, spec, accepted);
+  refuseUnmeasured(pod.hostVolumes);
+  if (rego !== undefined) refuseHostInputs(rego, pod, accepted);
 }
 
 /**
@@ -53,16 +54,13 @@ function hasObjects(volume: Located<Fields>): boolean {
 /** Refuses a policy under which the host chooses code, or fills a path without the owner's word. */
 function refuseHostInputs(
   rego: string,
-  spec: Located<Fields>,
+  { spec, applications }: PodDraft,
   accepted: ReadonlySet<string>,
 ): void {
   const pod = readPolicyRego(rego)?.pod;
   if (pod === undefined) throw hostDecides(spec.path, 'a policy that can be read back', 'another');
-  const containers = ['initContainers', 'containers'].flatMap((list) =>
-    optionalList(spec, list).map(asFields),
-  );
   for (const input of hostInputsOf(pod)) {
-    const container = containers.find(({ value }) => value['name'] === input.container) ?? spec;
+    const container = applications.find(({ value }) => value.name === input.container) ?? spec;
     const refusal = refusalOf(input, container, accepted);
     if (refusal !== undefined) throw hostDecides(container.path, ...refusal);
   }

@@ -3,12 +3,11 @@
  * initdata, and returns the values that the manifest must expect for each.
  */
 import { randomUUID } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import { bytesEqual, type Sha256Hex } from '@witan/core';
 import { readWishes } from './annotations.ts';
+import { draftOf, type Drafts } from './drafts.ts';
 import { KubernetesError, clip } from './errors.ts';
-import { field, type Fields, type Located } from './fields.ts';
-import { withLaunchers } from './hidden-output.ts';
+import { field } from './fields.ts';
 import { guestTexts, unpackAnnotation } from './guest-texts.ts';
 import {
   INITDATA_ANNOTATION,
@@ -18,26 +17,25 @@ import {
   type CoordinatorSettings,
 } from './initdata.ts';
 import type { WantedImage } from './images/reachable.ts';
-import { inject, type InjectionSettings } from './inject.ts';
+import { inject } from './inject/index.ts';
+import type { InjectionSettings } from './inject/injector.ts';
 import { objectsOf } from './objects.ts';
-import { pinContents, type HostVolume } from './pinned-contents.ts';
+import type { HostVolume } from './inject/pinned-contents.ts';
 import { podMachine, type PodMachine } from './pod-machine.ts';
 import { findPods, type ConfidentialPod } from './pods.ts';
 import { contentsOf, type FindContents } from './policy/contents.ts';
-import { withImageSettings } from './policy/image-settings.ts';
 import {
   agentPolicyOf,
   imagesIn,
   sourceOf,
   withoutDoubles,
   type Images,
-} from './policy/prepare.ts';
+} from './inject/policy-inputs.ts';
 import { checkContainers, isPinned, policyDocument } from './policy.ts';
 import { rewrite } from './rewrite.ts';
 import { checkRuntimeClass } from './runtime-classes.ts';
 import { serviceNames, type NamesOf } from './services.ts';
 import { checkStrict } from './strict.ts';
-import type { YamlEdit, YamlPath } from './yaml-edit.ts';
 import type { DeploymentFile, Source, SourceDocument } from './yaml-source.ts';
 
 /** Base64-encoded gzip starts with H4sI. */
@@ -126,10 +124,11 @@ export function transformDeployment(
     namesOf: serviceNames(objects, settings.namespace),
     contentsIn: contentsOf(objects, settings.namespace),
   };
-  const prepared = confidential.map((pod) => prepare(pod, known, settings));
+  const drafts: Drafts = new Map();
+  const prepared = confidential.map((pod) => prepare(draftOf(pod, drafts), known, settings));
   checkNames(prepared);
   return {
-    files: sources.map((source) => rewriteFile(source, prepared)),
+    files: sources.map((source) => rewriteFile(source, prepared, drafts)),
     workloads: prepared.map(({ workload }) => workload),
     outside,
   };
@@ -160,53 +159,41 @@ interface Known {
 interface Prepared {
   readonly pod: ConfidentialPod;
   readonly workload: DeployedWorkload;
-  readonly edits: readonly YamlEdit[];
-  /** The initdata annotation, and its placeholder in `edits` and `wanted`. */
+  /** The initdata annotation, and its placeholder in the draft. */
   readonly annotation: string;
   readonly standIn: string;
-  /** The intended values in the pod template, by path in the document. */
-  readonly wanted: readonly (readonly [YamlPath, unknown])[];
 }
 
+/** @param pod a draft, which is changed in place */
 function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings): Prepared {
   const images = checkContainers(pod.spec, settings.simulated === undefined);
   const wishes = readWishes(pod);
-  const specPath = [...pod.templatePath, 'spec'];
-  const runtimeClassName = settings.runtimeClassName ?? pod.runtimeClass;
-  const given = sourceOf(pod, wishes, known.contentsIn(pod.namespace), settings.images);
-  const isEnforced = settings.images !== undefined;
-  const ofImages = isEnforced ? withImageSettings(given, specPath) : { spec: pod.spec, edits: [] };
-  const launchers = withLaunchers({ ...given, spec: ofImages.spec }, specPath, isEnforced);
-  const source = { ...given, spec: launchers.spec };
-  const pinned = pinContents(source, specPath);
-  const own = { ...pod.spec, value: { ...pinned.spec.value, runtimeClassName } };
-  const volumes = Object.keys(pinned.contents);
-  const { renewer, allowOldTdxKernel, resources } = wishes;
-  const injection = { ...settings, renewer, allowOldTdxKernel, resources };
-  const { spec, edits } = inject(own, specPath, injection, volumes, source.contents);
   const { namespace, name, object } = pod;
   const { kind } = object;
+  const source = sourceOf(pod, wishes, known.contentsIn(namespace), settings.images);
+  const isEnforced = settings.images !== undefined;
+  const { template } = pod;
+  const injected = inject({ object: object.top, template, settings, wishes, source, isEnforced });
+  const spec = injected.spec.value;
+  spec.runtimeClassName = settings.runtimeClassName ?? pod.runtimeClass;
   const policy = policyDocument({ workload: wishes.name, namespace, kind, name }, spec);
-  const changing = new Set([...source.changing, ...freshVolumes(pinned.left)]);
-  const agentPolicy = isEnforced
-    ? agentPolicyOf({ ...source, changing }, spec, settings.initializerImage)
-    : undefined;
-  if (settings.strict === true) checkStrict(pinned, agentPolicy, changing);
+  const changing = new Set([...source.changing, ...freshVolumes(injected.hostVolumes)]);
+  const agentPolicy = isEnforced ? agentPolicyOf(injected, changing) : undefined;
+  if (settings.strict === true) checkStrict(injected, agentPolicy, changing);
   const initdata = podInitdata(
     { policy, agentPolicy, others: guestTexts(pod) },
     {
       kind: 'Workload',
       workload: wishes.name,
       coordinator: settings.coordinator,
-      ...(Object.keys(pinned.contents).length > 0 && { contents: pinned.contents }),
+      ...injected.measured,
     },
   );
   const annotation = annotationFor(pod, initdata);
   const isThere = pod.annotations.value[INITDATA_ANNOTATION] === annotation;
   const standIn = isThere ? annotation : standInForAnnotation();
   const names = known.namesOf(pod);
-  const specEdits = [...ofImages.edits, ...launchers.edits, ...pinned.edits, ...edits];
-  const annotationPath = [...pod.templatePath, 'metadata', 'annotations', INITDATA_ANNOTATION];
+  ((injected.template.value.metadata ??= {}).annotations ??= {})[INITDATA_ANNOTATION] = standIn;
   return {
     pod,
     workload: {
@@ -218,41 +205,16 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
       ipAddresses: wishes.ipAddresses,
       secrets: wishes.secrets,
       certificateLifetimeSeconds: wishes.certificateLifetimeSeconds,
-      needs: podMachine(pod, spec),
+      needs: podMachine(pod),
       policy,
       isEnforced,
-      hostVolumes: pinned.left.map(({ volume }) => volume),
+      hostVolumes: injected.hostVolumes.map(({ volume }) => volume),
       initdata,
       hostData: hostDataOf(initdata),
     },
     annotation,
     standIn,
-    edits: [
-      ...classEdits(pod, specPath, runtimeClassName),
-      ...lastWord(specEdits, specPath, spec),
-      ...annotationEdits(pod, standIn),
-    ],
-    wanted: [
-      [specPath, spec],
-      [annotationPath, standIn],
-    ],
   };
-}
-
-function classEdits(pod: ConfidentialPod, map: YamlPath, value: string): readonly YamlEdit[] {
-  return value === pod.runtimeClass ? [] : [{ kind: 'set', map, key: 'runtimeClassName', value }];
-}
-
-/** If the volume list is rewritten as a whole, drops other edits to it. */
-function lastWord(edits: readonly YamlEdit[], path: YamlPath, spec: Fields): readonly YamlEdit[] {
-  const isWhole = (edit: YamlEdit): boolean =>
-    edit.kind === 'set' && edit.key === 'volumes' && isDeepStrictEqual(edit.map, path);
-  if (!edits.some(isWhole)) return edits;
-  const list = [...path, 'volumes'];
-  const others = edits.filter(
-    (edit) => !isWhole(edit) && (edit.kind === 'set' || !isDeepStrictEqual(edit.list, list)),
-  );
-  return [...others, { kind: 'set', map: path, key: 'volumes', value: spec['volumes'] }];
 }
 
 /** Tokens and cluster-assigned fields also change while a pod runs. */
@@ -276,22 +238,6 @@ function standInForAnnotation(): string {
   return `H4sI${randomUUID().replaceAll('-', '')}`;
 }
 
-function annotationEdits(pod: ConfidentialPod, value: string): readonly YamlEdit[] {
-  const path: YamlPath = [...pod.templatePath, 'metadata'];
-  const key = INITDATA_ANNOTATION;
-  const metadata = field(pod.template, 'metadata');
-  if (metadata === undefined) {
-    const added = { annotations: { [key]: value } };
-    return [{ kind: 'set', map: pod.templatePath, key: 'metadata', value: added }];
-  }
-  const annotations = field(metadata as Located<Fields>, 'annotations');
-  if (annotations === undefined) {
-    return [{ kind: 'set', map: path, key: 'annotations', value: { [key]: value } }];
-  }
-  if (pod.annotations.value[key] === value) return [];
-  return [{ kind: 'set', map: [...path, 'annotations'], key, value }];
-}
-
 function checkNames(prepared: readonly Prepared[]): void {
   const seen = new Map<string, string>();
   for (const { pod, workload } of prepared) {
@@ -307,10 +253,17 @@ function checkNames(prepared: readonly Prepared[]): void {
   }
 }
 
-function rewriteFile({ file, documents }: Source, prepared: readonly Prepared[]): DeploymentFile {
-  const byDocument = Map.groupBy(prepared, ({ pod }) => pod.object.document);
+function rewriteFile(
+  { file, documents }: Source,
+  prepared: readonly Prepared[],
+  drafts: Drafts,
+): DeploymentFile {
+  const annotations = new Map(prepared.map(({ standIn, annotation }) => [standIn, annotation]));
   const textOf = (document: SourceDocument): string =>
-    rewriteDocument(document, byDocument.get(document) ?? []);
+    rewrite(document, drafts.get(document) ?? document.fields).replaceAll(
+      STAND_IN,
+      (found) => annotations.get(found) ?? found,
+    );
   if (documents.length > 1 && documents.every(({ chunk }) => chunk.isJson)) {
     // kubectl 1.20 crashes on JSON values one after the other; as YAML it takes them.
     return { ...file, text: documents.map((one) => `---\n${textOf(one).trim()}\n`).join('') };
@@ -323,25 +276,4 @@ function rewriteFile({ file, documents }: Source, prepared: readonly Prepared[])
     at = end;
   }
   return { ...file, text: pieces.join('') + file.text.slice(at) };
-}
-
-function rewriteDocument(document: SourceDocument, pods: readonly Prepared[]): string {
-  const edits = pods.flatMap((pod) => pod.edits);
-  if (edits.length === 0) return document.chunk.text;
-  const wanted = pods
-    .flatMap((pod) => pod.wanted)
-    .reduce<unknown>((root, [path, value]) => setAt(root, path, value), document.fields);
-  const annotations = new Map(pods.map(({ standIn, annotation }) => [standIn, annotation]));
-  const text = rewrite(document, edits, wanted as Fields);
-  return text.replaceAll(STAND_IN, (found) => annotations.get(found) ?? found);
-}
-
-function setAt(root: unknown, path: YamlPath, value: unknown): unknown {
-  const [key, ...rest] = path;
-  if (key === undefined) return value;
-  if (Array.isArray(root)) {
-    return root.map((item: unknown, index) => (index === key ? setAt(item, rest, value) : item));
-  }
-  const fields = (root ?? {}) as Fields;
-  return { ...fields, [key]: setAt(fields[key], rest, value) };
 }

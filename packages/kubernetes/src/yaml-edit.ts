@@ -1,21 +1,12 @@
 /**
  * Edits a YAML document in place, preserving all other bytes, comments and layout.
  *
- * There are three kinds of edit. Each becomes a text change at a position of the parsed tree.
- * rewrite.ts re-parses the result and compares it with the intended value, so an incorrect edit is
- * never written.
+ * The text changes are derived from the difference between the document's value and the intended
+ * one. rewrite.ts parses the result again and compares it, so an incorrect edit is never written.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isObject } from '@witan/core';
-import {
-  isMap,
-  isScalar,
-  isSeq,
-  type Document,
-  type ParsedNode,
-  type YAMLMap,
-  type YAMLSeq,
-} from 'yaml';
+import { isMap, isScalar, isSeq, type YAMLMap, type YAMLSeq } from 'yaml';
 import { type Fields } from './fields.ts';
 import {
   applyChanges,
@@ -27,144 +18,116 @@ import {
   newlineOf,
   renderLines,
   startOf,
-  startOfLine,
   type TextChange,
 } from './yaml-text.ts';
 
 /** A path from the document's root. */
 export type YamlPath = readonly (string | number)[];
 
-export type YamlEdit =
-  /** Adds a field to a map, or replaces its value. */
-  | {
-      readonly kind: 'set';
-      readonly map: YamlPath;
-      readonly key: string;
-      readonly value: unknown;
-    }
-  /** Adds an item to a list. */
-  | {
-      readonly kind: 'insert';
-      readonly list: YamlPath;
-      readonly at: 'start' | 'end';
-      readonly value: unknown;
-    }
-  /** Replaces an item of a list. */
-  | {
-      readonly kind: 'replace';
-      readonly list: YamlPath;
-      readonly index: number;
-      readonly value: unknown;
-    };
-
 type Change = Omit<TextChange, 'depth'>;
 
-interface Additions {
-  readonly fields: Fields;
-  readonly depth: number;
-}
-
-/** A document to edit. */
-export interface Editable {
+/** The text being edited, and the changes found so far. */
+interface Editor {
   readonly text: string;
-  /** Parsed from `text`. */
-  readonly tree: Document.Parsed<ParsedNode>;
+  readonly changes: TextChange[];
 }
 
 /**
- * Applies edits.
- * @param wanted the intended document
- * @returns undefined if that is impossible, for example because of an alias
+ * @param root the node that was parsed from `text`, with the value `before`
+ * @returns undefined if the difference cannot be written as edits
  */
 export function editText(
-  source: Editable,
-  edits: readonly YamlEdit[],
-  wanted: Fields,
+  text: string,
+  root: unknown,
+  before: Fields,
+  after: Fields,
 ): string | undefined {
   const changes: TextChange[] = [];
-  const additions = new Map<YAMLMap, Additions>();
-  for (const given of edits) {
-    const edit = reachable(source.tree, given, wanted);
-    const path = edit.kind === 'set' ? edit.map : edit.list;
-    const node = nodesOn(source.tree, path).at(-1);
-    const depth = path.length;
-    if (edit.kind === 'set') {
-      if (!isMap(node)) return undefined;
-      // Add the fields together: the separator depends on whether the map is empty.
-      const before = additions.get(node)?.fields;
-      additions.set(node, { fields: { ...before, [edit.key]: edit.value }, depth });
-    } else {
-      if (!isSeq(node) || node.items.length === 0) return undefined;
-      changes.push({ ...changeItems(source.text, node, edit), depth });
+  const isEdited = editInside({ text, changes }, root, before, after, 0);
+  return isEdited ? applyChanges(text, changes) : undefined;
+}
+
+/** @returns false if the node has to be replaced as a whole, like a scalar or an alias */
+function editInside(
+  editor: Editor,
+  node: unknown,
+  before: unknown,
+  after: unknown,
+  depth: number,
+): boolean {
+  if (isMap(node) && isObject(before) && isObject(after)) {
+    return editMap(editor, node, before, after, depth);
+  }
+  const areLists = isSeq(node) && Array.isArray(before) && Array.isArray(after);
+  return areLists && editList(editor, node, before, after, depth);
+}
+
+/** A value inherited through a merge key (`<<`) is written into the map, which overrides it. */
+function editMap(
+  editor: Editor,
+  map: YAMLMap,
+  before: Fields,
+  after: Fields,
+  depth: number,
+): boolean {
+  const { text, changes } = editor;
+  if (!Object.keys(before).every((key) => Object.hasOwn(after, key))) return false;
+  const missing: [string, unknown][] = [];
+  for (const [key, value] of Object.entries(after)) {
+    if (isDeepStrictEqual(before[key], value)) continue;
+    const pair = map.items.find((item) => isScalar(item.key) && item.key.value === key);
+    if (pair === undefined) missing.push([key, value]);
+    else if (!editInside(editor, pair.value, before[key], value, depth + 1)) {
+      changes.push({ ...replaceValue(text, pair.key, pair.value, value), depth });
     }
   }
-  for (const [map, { fields, depth }] of additions) {
-    changes.push(...setFields(source, map, fields).map((change) => ({ ...change, depth })));
-  }
-  return applyChanges(source.text, changes);
+  if (missing.length > 0) changes.push({ ...addFields(text, map, missing), depth });
+  return true;
 }
 
-/** The nodes along a path, from the root to the last one that is literally in the text. */
-function nodesOn(tree: Document.Parsed<ParsedNode>, path: YamlPath): readonly unknown[] {
-  let node: unknown = tree.contents;
-  const nodes = [node];
-  for (const part of path) {
-    node = isMap(node) || isSeq(node) ? node.get(part, true) : undefined;
-    if (node === undefined || node === null) break;
-    nodes.push(node);
-  }
-  return nodes;
-}
-
-/**
- * A value inherited through a merge key (`<<`) is written into the map, where it takes precedence.
- * An empty list is rewritten.
- */
-function reachable(tree: Document.Parsed<ParsedNode>, edit: YamlEdit, wanted: Fields): YamlEdit {
-  const path = edit.kind === 'set' ? edit.map : edit.list;
-  const all = nodesOn(tree, path);
-  const last = all.at(-1);
-  const isEmpty = isSeq(last) ? last.items.length === 0 : isScalar(last) && last.value === null;
-  const nodes = edit.kind === 'insert' && isEmpty ? all.slice(0, -1) : all;
-  const key = path[nodes.length - 1];
-  if (typeof key !== 'string' || !isMap(nodes.at(-1))) return edit;
-  const map = path.slice(0, nodes.length - 1);
-  return { kind: 'set', map, key, value: valueAt(wanted, [...map, key]) };
-}
-
-function valueAt(root: unknown, path: YamlPath): unknown {
-  return path.reduce<unknown>(
-    (value, part) => (value as Readonly<Record<string | number, unknown>>)[part],
-    root,
-  );
-}
-
-function setFields(source: Editable, map: YAMLMap, fields: Fields): readonly Change[] {
-  const { text, tree } = source;
-  const changes: Change[] = [];
-  const missing: [string, unknown][] = [];
-  for (const [key, value] of Object.entries(fields)) {
-    const pair = map.items.find((item) => isScalar(item.key) && item.key.value === key);
-    if (pair === undefined) {
-      missing.push([key, value]);
+/** Edits the items that stay, and inserts or removes the others. */
+function editList(
+  editor: Editor,
+  list: YAMLSeq,
+  before: readonly unknown[],
+  after: readonly unknown[],
+  depth: number,
+): boolean {
+  const { text, changes } = editor;
+  const targets = matchItems(before, after);
+  const lastKept = targets.findLastIndex((target) => target !== -1);
+  if (lastKept === -1) return false;
+  const add = (change: Change): number => changes.push({ ...change, depth });
+  let next = 0;
+  for (const [index, target] of targets.entries()) {
+    if (target === -1) {
+      add(removeItem(text, list, index, index < lastKept));
       continue;
     }
-    const old: unknown = pair.value;
-    const before: unknown = isMap(old) ? old.toJS(tree) : undefined;
-    const isGrown =
-      isMap(old) &&
-      isObject(before) &&
-      isObject(value) &&
-      Object.keys(before).every((k) => k in value);
-    if (isGrown) {
-      const changed = Object.entries(value).filter(([k, v]) => !isDeepStrictEqual(before[k], v));
-      changes.push(...setFields(source, old, Object.fromEntries(changed)));
-    } else {
-      changes.push(replaceValue(text, pair.key, old, value));
-    }
+    for (; next < target; next += 1) add(insertItem(text, list, index, after[next]));
+    next += 1;
+    const [node, old, value] = [list.items[index], before[index], after[target]];
+    if (isDeepStrictEqual(old, value) || editInside(editor, node, old, value, depth + 1)) continue;
+    add(replaceNode(text, node, value));
   }
-  if (missing.length > 0) changes.push(addFields(text, map, missing));
-  return changes;
+  for (const value of after.slice(next)) add(appendItem(text, list, value));
+  return true;
+}
+
+/** For each item, its index in the new list or -1. The indexes ascend. */
+function matchItems(before: readonly unknown[], after: readonly unknown[]): readonly number[] {
+  const keys = after.map(keyOf);
+  let next = 0;
+  return before.map((item) => {
+    const index = keys.indexOf(keyOf(item), next);
+    if (index !== -1) next = index + 1;
+    return index;
+  });
+}
+
+/** Identifies a list item like Kubernetes' merge keys do. Items without a key match in order. */
+function keyOf(item: unknown): unknown {
+  return isObject(item) ? (item['mountPath'] ?? item['name']) : item;
 }
 
 function addFields(
@@ -183,27 +146,40 @@ function addFields(
   return appendLines(text, map, column, Object.fromEntries(fields));
 }
 
-function changeItems(
-  text: string,
-  list: YAMLSeq,
-  edit: Exclude<YamlEdit, { readonly kind: 'set' }>,
-): Change {
-  const { value } = edit;
-  if (edit.kind === 'replace') return replaceNode(text, list.items[edit.index], value);
-  const start = startOf(list);
-  if (list.flow === true) {
-    if (edit.at === 'start') return insertion(start + 1, `${JSON.stringify(value)}, `);
-    return insertion(endOf(list.items.at(-1)), `, ${JSON.stringify(value)}`);
-  }
-  // A block list begins at its first dash.
+function insertItem(text: string, list: YAMLSeq, index: number, value: unknown): Change {
+  const start = startOfItem(text, list, index);
+  if (list.flow === true) return insertion(start, `${JSON.stringify(value)}, `);
   const column = columnOf(text, start);
-  if (edit.at === 'end') return appendLines(text, list, column, [value]);
   const lines = renderLines(text, [value], column) + newlineOf(text);
-  const indent = ' '.repeat(column);
-  const line = startOfLine(text, start);
-  // A dash may have others before it: - - a
-  if (text.slice(line, start).trim() !== '') return insertion(start, lines + indent);
-  return insertion(lineAbove(text, line), indent + lines);
+  return insertion(lineAbove(text, start - column), ' '.repeat(column) + lines);
+}
+
+function appendItem(text: string, list: YAMLSeq, value: unknown): Change {
+  if (list.flow === true) return insertion(endOf(list.items.at(-1)), `, ${JSON.stringify(value)}`);
+  return appendLines(text, list, columnOf(text, startOf(list)), [value]);
+}
+
+/** @param hasNext whether a later item stays; in flow style, that decides which comma goes */
+function removeItem(text: string, list: YAMLSeq, index: number, hasNext: boolean): Change {
+  const start = startOfItem(text, list, index);
+  const item = list.items[index];
+  if (list.flow !== true) {
+    const column = columnOf(text, start);
+    return { start: start - column, end: lineBehind(text, item, column), text: '' };
+  }
+  return hasNext
+    ? { start, end: startOfItem(text, list, index + 1), text: '' }
+    : { start: endOf(list.items[index - 1]), end: endOf(item), text: '' };
+}
+
+/** The offset of an item including its anchor or tag; in block style, of its dash. */
+function startOfItem(text: string, list: YAMLSeq, index: number): number {
+  const isFlow = list.flow === true;
+  if (index === 0) return startOf(list) + (isFlow ? 1 : 0);
+  const separator = isFlow ? /(?:\s|#.*)*,?[ \t]*/y : /(?:\s|#.*)*/y;
+  separator.lastIndex = endOf(list.items[index - 1]);
+  separator.test(text);
+  return separator.lastIndex;
 }
 
 function appendLines(text: string, collection: unknown, column: number, value: unknown): Change {

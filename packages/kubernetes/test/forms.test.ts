@@ -274,7 +274,7 @@ describe('additions that cannot be made', () => {
       'aliases that would fill more than the limit',
       'KUBERNETES_YAML_ALIAS',
       `x: &x ${'a'.repeat(DEPLOYMENT_CHARACTERS_MAX / 64)}\ny: [${'*x, '.repeat(70)}]\n` +
-        `z: &z [{name: a}]\n${pod('    volumeMounts: *z\n')}`,
+        `${pod('    volumeMounts: &z [{name: a}]\n')}z: *z\n`,
     ],
   ])('are refused: %s', (_what, code, yaml) => {
     expect(() => transform(yaml)).toThrow(expect.objectContaining({ code }));

@@ -3,8 +3,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { testData } from '@witan/testkit/needs';
-import { inject, type InjectionSettings } from '../src/inject.ts';
-import { IMAGE, pod, SETTINGS, transform } from './support/deployments.ts';
+import { IMAGE, pod, transform } from './support/deployments.ts';
 
 interface Context {
   readonly runAsUser?: number;
@@ -300,9 +299,7 @@ describe('the initializer', () => {
   });
 
   it('gets keys in place of hardware where the TEE is simulated, and no root', () => {
-    const settings: InjectionSettings = { ...SETTINGS, simulated: { secretName: 'keys' } };
-    const value = { ...specOf(pod()) };
-    const spec = inject({ value, path: 'spec' }, ['spec'], settings).spec as unknown as Spec;
+    const spec = specOf(transform(pod(), { simulated: { secretName: 'keys' } }).yaml);
     expect(variables(initializerOf(spec))['WITAN_SIM_KEYS']).toBe('/run/witan-simulated');
     expect(spec.volumes).toContainEqual({
       name: 'witan-simulated',

@@ -10,7 +10,7 @@ import { contentsOf } from '../src/policy/contents.ts';
 import type { PodPolicy } from '../src/policy/document.ts';
 import { knownImages } from '../src/policy/known-images.ts';
 import { readReachable } from '../src/images/reachable.ts';
-import { imagesIn, sourceOf } from '../src/policy/prepare.ts';
+import { imagesIn, sourceOf } from '../src/inject/policy-inputs.ts';
 
 const NO_WISHES = { logs: new Set<string>(), changing: new Set<string>() };
 

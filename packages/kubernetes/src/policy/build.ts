@@ -118,7 +118,7 @@ function containerPolicy(
     fromHost: environment.fromHost,
     fromHostname: hostnameVariables(container, source),
     services,
-    ...usersOf(container, spec, image),
+    ...usersOf(container, spec, image, source.injected?.has(name)),
     capabilities: capabilitiesOf(context),
     noNewPrivileges: context.value['allowPrivilegeEscalation'] === false,
     directory: textIn(container, 'workingDir') ?? (image.workingDirectory || '/'),

@@ -9,7 +9,6 @@ import {
   type Located,
 } from '../fields.ts';
 import type { ImageUser } from '../images/configuration.ts';
-import { isOwnContainer } from '../names.ts';
 import { mapIn } from '../pods.ts';
 import type { ContainerPolicy } from './document.ts';
 
@@ -70,6 +69,7 @@ export function usersOf(
   owner: Located<Fields>,
   spec: Located<Fields>,
   image: { readonly user: ImageUser },
+  isOwn: boolean = false,
 ): Users {
   const setting = (name: string): number | undefined =>
     numberIn(mapIn(owner, 'securityContext'), name) ??
@@ -78,7 +78,7 @@ export function usersOf(
   const gid = setting('runAsGroup');
   // Read the image's user only if needed, because its id may be unknown. Witan's own images define
   // their user in /etc/passwd, which a node that unpacks images reads.
-  const isOfImage = uid === undefined || (isOwnContainer(owner.value) && uid === image.user.uid);
+  const isOfImage = uid === undefined || (isOwn && uid === image.user.uid);
   const user = isOfImage ? image.user : { uid, gid: 0, groups: [] };
   // Without the image's files containerd falls back to the group of root.
   const gids = gid === undefined ? [...new Set([user.gid, 0])] : [gid];

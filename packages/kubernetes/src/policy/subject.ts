@@ -20,6 +20,8 @@ export interface PolicySource {
   readonly contents: FindContents;
   /** Containers whose output may leave the guest. */
   readonly logs: ReadonlySet<string>;
+  /** Names of the containers that Witan adds. */
+  readonly injected?: ReadonlySet<string>;
   /** Volumes that may change while the pod runs. */
   readonly changing: ReadonlySet<string>;
 }

@@ -12,7 +12,7 @@ import { podPolicy } from '../../src/policy/build.ts';
 import type { PodPolicy } from '../../src/policy/document.ts';
 import { knownImages } from '../../src/policy/known-images.ts';
 import { ownImage } from '../../src/policy/own-images.ts';
-import { imagesIn, sourceOf } from '../../src/policy/prepare.ts';
+import { imagesIn, sourceOf } from '../../src/inject/policy-inputs.ts';
 import { readSources } from '../../src/yaml-source.ts';
 import { openInBoth } from '../../testing/both-engines.ts';
 

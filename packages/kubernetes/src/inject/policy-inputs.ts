@@ -7,13 +7,14 @@ import { KubernetesError, clip } from '../errors.ts';
 import { asFields, asText, optionalList, type Fields, type Located } from '../fields.ts';
 import type { ImageConfiguration } from '../images/configuration.ts';
 import type { WantedImage } from '../images/reachable.ts';
-import { INITIALIZER_NAME, isOwnContainer, RENEWER_NAME } from '../names.ts';
+import { isOwnContainer, ownContainers } from './index.ts';
+import type { PodDraft } from './injector.ts';
 import { mapIn, type ConfidentialPod } from '../pods.ts';
-import { podPolicy } from './build.ts';
-import type { FindContents } from './contents.ts';
-import { ownImage } from './own-images.ts';
-import { policyRego } from './rego.ts';
-import type { PolicySource } from './subject.ts';
+import { podPolicy } from '../policy/build.ts';
+import type { FindContents } from '../policy/contents.ts';
+import { ownImage } from '../policy/own-images.ts';
+import { policyRego } from '../policy/rego.ts';
+import type { PolicySource } from '../policy/subject.ts';
 
 /** Image configurations by reference. */
 export type Images = ReadonlyMap<string, ImageConfiguration>;
@@ -60,7 +61,8 @@ export function sourceOf(
     annotations: pod.annotations.value,
     imageOf: (reference) => imageIn(images, reference),
     contents,
-    logs: new Set([INITIALIZER_NAME, RENEWER_NAME, ...wishes.logs]),
+    logs: new Set([...ownContainers().keys(), ...wishes.logs]),
+    injected: new Set(ownContainers().keys()),
     changing: wishes.changing,
   };
 }
@@ -75,14 +77,16 @@ function imageIn(images: Images, reference: Located): ImageConfiguration {
   });
 }
 
-/** The policy of a pod with the initializer in it. */
-export function agentPolicyOf(
-  source: PolicySource,
-  prepared: Fields,
-  initializerImage: string,
-): string {
-  const spec = { ...source.spec, value: prepared };
-  const imageOf: PolicySource['imageOf'] = (reference) =>
-    reference.value === initializerImage ? ownImage('initializer') : source.imageOf(reference);
-  return policyRego(podPolicy({ ...source, spec, imageOf }), source.spec.path);
+/**
+ * The guest policy of a pod after injection.
+ *
+ * @param changing volumes that the host may update while the pod runs
+ */
+export function agentPolicyOf({ source, own }: PodDraft, changing: ReadonlySet<string>): string {
+  const programs = new Map([...ownContainers()].map(([name, one]) => [own.get(name)?.image, one]));
+  const imageOf: PolicySource['imageOf'] = (reference) => {
+    const program = programs.get(asText(reference));
+    return program === undefined ? source.imageOf(reference) : ownImage(program);
+  };
+  return policyRego(podPolicy({ ...source, changing, imageOf }), source.spec.path);
 }

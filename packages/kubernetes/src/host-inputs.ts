@@ -1,7 +1,13 @@
 /** What a pod's policy leaves to the host in the application's containers. */
-import { isOwnContainer, LAUNCHER_PATH } from '../names.ts';
-import { SANDBOX, type ContainerPolicy, type PodPolicy, type PolicyText } from './document.ts';
-import { TOKEN } from './mounts.ts';
+import { isOwnContainer } from './inject/index.ts';
+import { withoutLauncher } from './inject/launcher.ts';
+import {
+  SANDBOX,
+  type ContainerPolicy,
+  type PodPolicy,
+  type PolicyText,
+} from './policy/document.ts';
+import { TOKEN } from './policy/mounts.ts';
 
 /** One thing that the host decides. */
 export interface HostInput {
@@ -69,11 +75,6 @@ function variablesOf(policy: ContainerPolicy): readonly Found[] {
     ...loaders.map((name): Found => ['loader', name]),
     ...fromHost.map(({ name }): Found => ['variable', name]),
   ];
-}
-
-/** The launcher takes one argument of its own. */
-function withoutLauncher(command: readonly PolicyText[]): readonly PolicyText[] {
-  return command[0] === LAUNCHER_PATH ? command.slice(2) : command;
 }
 
 function namesIn(text: PolicyText): readonly string[] {

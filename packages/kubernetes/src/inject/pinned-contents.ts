@@ -15,13 +15,14 @@ import {
   requiredField,
   type Fields,
   type Located,
-} from './fields.ts';
-import { HOST_PREFIX, isOwnContainer } from './names.ts';
-import { textIn } from './pods.ts';
-import type { Contents, ContentKind } from './policy/contents.ts';
-import { fieldValue } from './policy/field-references.ts';
-import type { PolicySource } from './policy/subject.ts';
-import type { YamlEdit, YamlPath } from './yaml-edit.ts';
+} from '../fields.ts';
+import type { Injector, PodDraft } from './injector.ts';
+import type { Volume } from './types.ts';
+import { HOST_PREFIX } from '../names.ts';
+import { textIn } from '../pods.ts';
+import type { Contents, ContentKind } from '../policy/contents.ts';
+import { fieldValue } from '../policy/field-references.ts';
+import type { PolicySource } from '../policy/subject.ts';
 
 const NAME_CHARACTERS_MAX = 63;
 
@@ -36,27 +37,19 @@ export interface HostVolume {
   readonly place: Located;
 }
 
-/** A pod specification with volumes in memory in place of the host's. */
-export interface PinnedPod {
-  readonly spec: Located<Fields>;
-  readonly edits: readonly YamlEdit[];
-  readonly contents: PinnedContents;
-  readonly left: readonly HostVolume[];
-}
-
 type Source = Omit<PolicySource, 'imageOf' | 'logs'>;
 
 /** The contents of a volume by path. */
 type Files = ReadonlyMap<string, { readonly content: Uint8Array; readonly isSecret: boolean }>;
 
-/** @param path of the pod specification in its document */
-export function pinContents(source: Source, path: YamlPath): PinnedPod {
-  const { spec } = source;
+/** Replaces the volumes whose contents are known, and records their digests. */
+export const pinnedContents: Injector = { inject };
+
+function inject({ spec, source, measured, hostVolumes }: PodDraft): void {
   const volumes = optionalList(spec, 'volumes').map(asFields);
   const nameOf = ({ value }: Located<Fields>): string => String(value['name']);
   const byName = new Map(volumes.map((volume) => [nameOf(volume), volume]));
   const contents: Record<string, Readonly<Record<string, string>>> = {};
-  const left: HostVolume[] = [];
   const wanted: Fields[] = [];
   const added: Fields[] = [];
   for (const volume of volumes) {
@@ -67,7 +60,7 @@ export function pinContents(source: Source, path: YamlPath): PinnedPod {
     const original = moved === undefined ? volume : { ...moved, value: { ...moved.value, name } };
     const found = isMounted(spec, name) ? filesOf(original, name, source) : undefined;
     if (found === undefined || typeof found === 'string') {
-      if (found !== undefined) left.push({ volume: name, reason: found, place: original });
+      if (found !== undefined) hostVolumes.push({ volume: name, reason: found, place: original });
       wanted.push(original.value);
       continue;
     }
@@ -77,9 +70,8 @@ export function pinContents(source: Source, path: YamlPath): PinnedPod {
   }
   const after = [...wanted, ...added];
   const before = volumes.map(({ value }) => value);
-  const edits = sameItems(before, after) ? [] : editsFor(before, after, path);
-  const value = edits.length === 0 ? spec.value : { ...spec.value, volumes: after };
-  return { spec: { ...spec, value }, edits, contents, left };
+  if (!sameItems(before, after)) spec.value.volumes = after as Volume[];
+  if (added.length > 0) measured.contents = contents;
 }
 
 /** Compares volumes regardless of order, because others may have been added between them. */
@@ -89,25 +81,10 @@ function sameItems(before: readonly unknown[], after: readonly unknown[]): boole
   return before.length === after.length && before.every((item) => isIn(after, item));
 }
 
-function editsFor(
-  before: readonly Fields[],
-  after: readonly Fields[],
-  path: YamlPath,
-): readonly YamlEdit[] {
-  const isFirstRun = !before.some(({ name }) => String(name).startsWith(HOST_PREFIX));
-  if (!isFirstRun) return [{ kind: 'set', map: path, key: 'volumes', value: after }];
-  const list = [...path, 'volumes'];
-  return after.flatMap((value, index): readonly YamlEdit[] => {
-    if (index >= before.length) return [{ kind: 'insert', list, at: 'end', value }];
-    return isDeepStrictEqual(before[index], value) ? [] : [{ kind: 'replace', list, index, value }];
-  });
-}
-
 /** The application's mounts of a volume. */
 function mountsOf(spec: Located<Fields>, name: string): readonly Fields[] {
   return ['initContainers', 'containers']
     .flatMap((list) => optionalList(spec, list).map(asFields))
-    .filter(({ value }) => !isOwnContainer(value))
     .flatMap((container) => optionalList(container, 'volumeMounts').map(({ value }) => value))
     .filter((mount): mount is Fields => isObject(mount) && mount['name'] === name);
 }

@@ -1,0 +1,107 @@
+/** Adds the init container that attests the pod and writes its certificate, key and secrets. */
+import { INITDATA_ANNOTATION } from '@witan/manifest';
+import { CONFIGFS_MOUNT, CONFIGFS_VOLUME } from '../guest-configfs.ts';
+import { HOST_PREFIX, INITIALIZER_NAME, OUTPUT_PATH, OUTPUT_VOLUME } from '../names.ts';
+import { ownResources, type OwnResources } from '../own-resources.ts';
+import { addContainer, addMounts, addVariables, addVolume } from './injector.ts';
+import type { Injector, PodDraft } from './injector.ts';
+import { usesLauncher } from './launcher.ts';
+import type { Container, Volume, VolumeMount } from './types.ts';
+import { addOutputGroup, initializerUser, OUTPUT_GROUP } from './users.ts';
+
+const INITDATA_VOLUME = 'witan-initdata';
+const INITDATA_DIRECTORY = '/run/witan-initdata';
+const INITDATA_FILE = 'initdata';
+/** Directories where the initializer reads host-provided volumes and writes the verified copies. */
+const HOST_DIRECTORY = '/run/witan-host';
+const CONTENTS_DIRECTORY = '/run/witan-contents';
+const SIMULATED_VOLUME = 'witan-simulated';
+const SIMULATED_DIRECTORY = '/run/witan-simulated';
+
+/** Adds the initializer, its volumes, and a shared group if containers run as other users. */
+export const initializer: Injector = { containers: { [INITIALIZER_NAME]: 'initializer' }, inject };
+
+function inject(pod: PodDraft): void {
+  const container = initializerContainer(pod, INITIALIZER_NAME, 'initializer');
+  for (const name of Object.keys(pod.measured.contents ?? {})) {
+    addMounts(
+      container,
+      { name: HOST_PREFIX + name, mountPath: `${HOST_DIRECTORY}/${name}`, readOnly: true },
+      { name, mountPath: `${CONTENTS_DIRECTORY}/${name}` },
+    );
+  }
+  if (pod.applications.some(usesLauncher)) addVariables(container, { WITAN_LAUNCHER: 'true' });
+  if (initializerUser(pod).needsGroup) addOutputGroup(pod);
+  addContainer(pod, container, 'init');
+  // In a confidential virtual machine this is encrypted memory that ends with the pod.
+  addVolume(pod, { name: OUTPUT_VOLUME, emptyDir: { medium: 'Memory', sizeLimit: '16Mi' } });
+  // The downward API is untrusted: the bytes must hash to the HOST_DATA in the pod's evidence.
+  const fieldRef = { fieldPath: `metadata.annotations['${INITDATA_ANNOTATION}']` };
+  const downwardAPI = { items: [{ path: INITDATA_FILE, fieldRef }] };
+  addVolume(pod, { name: INITDATA_VOLUME, downwardAPI });
+  addEvidenceVolume(pod);
+}
+
+/** Also removes the volume of an earlier run's settings: Pod Security checks unmounted ones too. */
+function addEvidenceVolume(pod: PodDraft): void {
+  const wanted = evidenceAccess(pod)?.volume;
+  const stale = [SIMULATED_VOLUME, CONFIGFS_VOLUME.name].filter((name) => name !== wanted?.name);
+  const spec = pod.spec.value;
+  if (pod.previous.size > 0) spec.volumes &&= spec.volumes.filter((v) => !stale.includes(v.name));
+  if (wanted !== undefined) addVolume(pod, wanted);
+}
+
+/**
+ * Evidence comes from the guest's configfs. A pod that forbids root has no such volume; its
+ * initializer asks the guest components.
+ */
+function evidenceAccess(pod: PodDraft): { volume: Volume; mount: VolumeMount } | undefined {
+  const { simulated } = pod.settings;
+  if (simulated !== undefined) {
+    return {
+      volume: { name: SIMULATED_VOLUME, secret: { secretName: simulated.secretName } },
+      mount: { name: SIMULATED_VOLUME, mountPath: SIMULATED_DIRECTORY, readOnly: true },
+    };
+  }
+  if (initializerUser(pod).runAsNonRoot) return undefined;
+  return { volume: { ...CONFIGFS_VOLUME }, mount: { ...CONFIGFS_MOUNT } };
+}
+
+/** A container that runs the initializer's program. It meets Pod Security where the pod does. */
+export function initializerContainer(
+  pod: PodDraft,
+  name: string,
+  role: keyof OwnResources,
+): Container {
+  const { settings, wishes } = pod;
+  const { runAsUser, runAsNonRoot, needsGroup } = initializerUser(pod);
+  const evidence = evidenceAccess(pod);
+  const resources = ownResources(pod.spec, pod.applications, role, wishes.resources);
+  const container: Container = {
+    name,
+    image: settings.initializerImage,
+    env: [],
+    ...(resources && { resources }),
+    securityContext: {
+      runAsUser,
+      runAsNonRoot,
+      allowPrivilegeEscalation: false,
+      readOnlyRootFilesystem: true,
+      capabilities: { drop: ['ALL'] },
+      seccompProfile: { type: 'RuntimeDefault' },
+    },
+    volumeMounts: [
+      { name: OUTPUT_VOLUME, mountPath: OUTPUT_PATH },
+      { name: INITDATA_VOLUME, mountPath: INITDATA_DIRECTORY, readOnly: true },
+      ...(evidence === undefined ? [] : [evidence.mount]),
+    ],
+  };
+  addVariables(container, {
+    WITAN_INITDATA: `${INITDATA_DIRECTORY}/${INITDATA_FILE}`,
+    WITAN_OUTPUT: OUTPUT_PATH,
+    ...(needsGroup && { WITAN_OUTPUT_GROUP: String(OUTPUT_GROUP) }),
+    ...(settings.simulated && { WITAN_SIM_KEYS: SIMULATED_DIRECTORY }),
+    ...(wishes.allowOldTdxKernel && { WITAN_ALLOW_OLD_TDX_KERNEL: 'true' }),
+  });
+  return container;
+}

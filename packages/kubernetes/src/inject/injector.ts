@@ -1,0 +1,114 @@
+/** The interface of an injector, and the operations that injectors share. */
+import { isDeepStrictEqual } from 'node:util';
+import type { WorkloadWishes } from '../annotations.ts';
+import { KubernetesError } from '../errors.ts';
+import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
+import type { HostVolume, PinnedContents } from './pinned-contents.ts';
+import type { OwnProgram } from '../policy/own-images.ts';
+import type { PolicySource } from '../policy/subject.ts';
+import type { Container, EnvVar, PodSpec, PodTemplate, Volume, VolumeMount } from './types.ts';
+
+/** One addition to confidential pods. */
+export interface Injector {
+  /** The containers that it may add, with the image of each. Their names are reserved. */
+  readonly containers?: Readonly<Record<string, OwnProgram>>;
+  /** Changes the draft. Running it on its own output must change nothing. */
+  readonly inject: (pod: PodDraft) => void;
+}
+
+/** Injection settings that do not come from the pod. */
+export interface InjectionSettings {
+  /** Image of the initializer, `name@sha256:<digest>`. */
+  readonly initializerImage: string;
+  /** Only for a simulated TEE: the Secret with the simulated hardware's keys (I11). */
+  readonly simulated?: { readonly secretName: string };
+}
+
+/** A container of the input, with its path there. */
+export interface InputContainer extends Located<Container> {
+  readonly isInit: boolean;
+  /** Position in its list. */
+  readonly index: number;
+  /** False for an init container that runs to completion. */
+  readonly keepsRunning: boolean;
+}
+
+/**
+ * A mutable copy of a pod, without the containers that an earlier run added. Its values come from
+ * YAML, so a field may be null or have a wrong type; the accessors of fields.ts validate.
+ */
+export interface PodDraft {
+  /** The object that contains the pod template, such as a StatefulSet. */
+  readonly object: Located<Fields>;
+  readonly template: Located<PodTemplate>;
+  readonly spec: Located<PodSpec>;
+  /** The owner's containers. */
+  readonly applications: readonly InputContainer[];
+  /** The containers that injectors have added so far. */
+  readonly own: Map<string, Container>;
+  /** The containers that an earlier run added. */
+  readonly previous: ReadonlyMap<string, InputContainer>;
+  readonly settings: InjectionSettings;
+  readonly wishes: WorkloadWishes;
+  readonly source: PolicySource;
+  /** Whether the pod gets a guest policy. Without one, image configurations are unknown. */
+  readonly isEnforced: boolean;
+  /** Additions to the initializer's settings in the initdata. */
+  readonly measured: { contents?: PinnedContents };
+  /** Volumes whose contents stay under the host's control. */
+  readonly hostVolumes: HostVolume[];
+}
+
+/**
+ * Adds one of Witan's containers.
+ *
+ * @param position `first`: before all init containers. `init`: before the owner's init containers.
+ *   `last`: after the main containers, because `kubectl logs` shows the first one by default.
+ */
+export function addContainer(
+  { spec, own, previous }: PodDraft,
+  container: Container,
+  position: 'first' | 'init' | 'last',
+): void {
+  const list = position === 'last' ? spec.value.containers : (spec.value.initContainers ??= []);
+  const before = previous.get(container.name);
+  const index = {
+    first: 0,
+    init: list.filter(({ name }) => own.has(name)).length,
+    last: before?.isInit === false ? before.index : list.length,
+  }[position];
+  list.splice(index, 0, container);
+  own.set(container.name, container);
+}
+
+/**
+ * Adds a volume, or updates the one that an earlier run added.
+ *
+ * @throws KubernetesError KUBERNETES_NAME_RESERVED if a volume of the owner has the name
+ */
+export function addVolume({ spec, previous }: PodDraft, volume: Volume): void {
+  const found = optionalList(spec, 'volumes').map(asFields);
+  const index = found.findIndex(({ value }) => value['name'] === volume.name);
+  const same = found[index];
+  if (same !== undefined && previous.size === 0 && !isDeepStrictEqual(same.value, volume)) {
+    throw reserved(same, `the volume ${volume.name} that Witan adds`, 'another volume');
+  }
+  (spec.value.volumes ??= [])[same === undefined ? found.length : index] = volume;
+}
+
+/** Appends the mounts that a container does not have yet. */
+export function addMounts(container: Container, ...mounts: readonly VolumeMount[]): void {
+  const list = (container.volumeMounts ??= []);
+  list.push(...mounts.filter((mount) => !list.some((one) => isDeepStrictEqual(one, mount))));
+}
+
+/** Appends environment variables. */
+export function addVariables(container: Container, values: Readonly<Record<string, string>>): void {
+  const added = Object.entries(values).map(([name, value]): EnvVar => ({ name, value }));
+  (container.env ??= []).push(...added);
+}
+
+/** The error for a name or path that only Witan may use. */
+export function reserved({ path }: Located, expected: string, found: string): KubernetesError {
+  return new KubernetesError('KUBERNETES_NAME_RESERVED', { path, expected, found });
+}

@@ -1,0 +1,30 @@
+/** Mounts the initializer's output in application containers, which cannot start without it. */
+import { posix } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { asFields, optionalList } from '../fields.ts';
+import { OUTPUT_PATH, OUTPUT_VOLUME } from '../names.ts';
+import { addMounts, reserved, type Injector, type PodDraft } from './injector.ts';
+import type { VolumeMount } from './types.ts';
+
+/** Any other mount of or in the output volume is refused. */
+export const startGate: Injector = { inject };
+
+function inject(pod: PodDraft): void {
+  for (const container of pod.applications) {
+    // The second mount is the gate: its mount point lies on the first, which is read-only, so the
+    // runtime cannot create the container until the initializer has created that directory.
+    const mounts: readonly VolumeMount[] = [
+      { name: OUTPUT_VOLUME, mountPath: OUTPUT_PATH, readOnly: true },
+      { name: OUTPUT_VOLUME, mountPath: `${OUTPUT_PATH}/.started`, readOnly: true },
+    ];
+    for (const mount of optionalList(container, 'volumeMounts').map(asFields)) {
+      const place = posix.resolve('/', String(mount.value['mountPath']));
+      const isWithin = `${place}/`.startsWith(`${OUTPUT_PATH}/`);
+      const isTaken = isWithin || mount.value['name'] === OUTPUT_VOLUME;
+      if (isTaken && !mounts.some((own) => isDeepStrictEqual(mount.value, own))) {
+        throw reserved(mount, 'a mount that Witan makes', `${OUTPUT_VOLUME} at ${OUTPUT_PATH}`);
+      }
+    }
+    addMounts(container.value, ...mounts);
+  }
+}
