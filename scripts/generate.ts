@@ -1,6 +1,6 @@
 /**
  * `npm run generate` writes all generated files: the protocol's types from proto/, docs/errors.md
- * from each package's errors.json, the other reference pages (scripts/reference), and the output
+ * from each package's error table, the other reference pages (scripts/reference), and the output
  * of `witan install` in deploy/. `--baseline` also records proto/ as the version that later changes
  * must not break; use it at a release, or state a reason. `--policy` also compiles rules.rego,
  * which needs `opa`.

@@ -1,102 +1,66 @@
 /**
- * Error codes and invariants: every package's union of codes equals its errors.json, docs/errors.md
- * is made from those files, no code stands in two packages, each one is named by a test, and so is
- * each invariant of docs/threat-model.md.
+ * Checks error codes and invariants: each code has a text, belongs to one package and is named by
+ * a test; docs/errors.md is up to date; and a test cites each invariant of docs/threat-model.md.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { sourceTrees, walk, SyntaxKind, type Node, type SourceFile } from './ast.ts';
-import { listPackages, readJson, readText } from './files.ts';
+import { splitErrorText } from '@witan/core';
+import { sourceTrees, walk, SyntaxKind, type Node } from './ast.ts';
+import { listPackages, readText } from './files.ts';
 import { type Finding, type GateReport } from './gate.ts';
 
 const invariantCount = 13;
 const pagePath = 'docs/errors.md';
 
-type Descriptions = Readonly<Record<string, string>>;
-
 interface Loose {
   readonly name?: { readonly text?: string };
-  readonly type?: Node;
-  readonly exprName?: { readonly text?: string };
+  readonly initializer?: { readonly text?: string };
   readonly text?: string;
 }
 
-/** Compares unions, errors.json, the page and the tests. */
+/** An entry of an error table. */
+export interface ErrorEntry {
+  readonly file: string;
+  readonly code: string;
+  readonly text: string;
+}
+
+/** Compares the error tables with the page and the tests. */
 export function checkErrors(root: string): GateReport {
   const findings: Finding[] = [];
   const owners = new Map<string, string>();
-  const testText = allTestText(root);
+  const named = new Set(allTestText(root).match(/\b[A-Z0-9_]+\b/g));
   for (const [name, folder] of listPackages(root)) {
-    const found = codesOf(root, folder);
-    const described = descriptionsOf(root, folder);
-    findings.push(...compareCodes(folder, found, described));
-    for (const code of found) {
-      const file = `${folder}/errors.json`;
+    for (const { file, code, text } of errorEntries(root, folder)) {
+      const report = (message: string): number => findings.push({ file, message });
       const owner = owners.get(code);
-      if (owner !== undefined) findings.push({ file, message: `${owner} has ${code} too` });
+      if (owner !== undefined) report(`${owner} has ${code} too`);
       owners.set(code, name);
-      if (!new RegExp(`\\b${code}\\b`).test(testText)) {
-        findings.push({ file, message: `no test produces or names ${code}` });
-      }
+      if (!/^[A-Z0-9]+(_[A-Z0-9]+)*$/.test(code)) report(`${code} is not in upper snake case`);
+      if (text.trim() === '') report(`${code} needs one string literal as its text`);
+      if (!named.has(code)) report(`no test produces or names ${code}`);
     }
   }
   if (owners.size > 0) findings.push(...pageFindings(root), ...invariantFindings(root));
   return { checkedCount: owners.size, checkedUnit: 'codes', findings };
 }
 
-function descriptionsOf(root: string, folder: string): Descriptions {
-  return (readJson(root, `${folder}/errors.json`) ?? {}) as Descriptions;
-}
-
-function compareCodes(
-  folder: string,
-  found: ReadonlySet<string>,
-  described: Descriptions,
-): readonly Finding[] {
-  const file = `${folder}/errors.json`;
-  const findings: Finding[] = [];
-  for (const code of found) {
-    if (!(code in described)) findings.push({ file, message: `does not describe ${code}` });
-  }
-  for (const [code, text] of Object.entries(described)) {
-    if (!found.has(code)) findings.push({ file, message: `describes ${code}, which is no code` });
-    if (!/^[A-Z0-9]+(_[A-Z0-9]+)*$/.test(code))
-      findings.push({ file, message: `misnames ${code}` });
-    if (text.trim() === '') findings.push({ file, message: `says nothing about ${code}` });
-  }
-  return findings;
-}
-
-/** Every string literal of the types named `...ErrorCode` in a package's sources. */
-function codesOf(root: string, folder: string): ReadonlySet<string> {
-  const codes = new Set<string>();
+/** The entries of all top-level constants named `...ERRORS` in a package's sources. */
+export function errorEntries(root: string, folder: string): readonly ErrorEntry[] {
+  const entries: ErrorEntry[] = [];
   for (const [file, tree] of sourceTrees(root)) {
-    if (!file.startsWith(`${folder}/src/`)) continue;
-    for (const node of tree.statements) {
-      if (node.kind !== SyntaxKind.TypeAliasDeclaration) continue;
-      const alias = node as Node & Loose;
-      if (alias.name?.text?.endsWith('ErrorCode') !== true || alias.type === undefined) continue;
-      collectLiterals(tree, alias.type, codes);
-    }
-  }
-  return codes;
-}
-
-/** A union of literals, or `(typeof LIST)[number]` with LIST in the same file. */
-function collectLiterals(tree: SourceFile, type: Node, codes: Set<string>): void {
-  walk(type, (node) => {
-    const { text, exprName } = node as Node & Loose;
-    if (node.kind === SyntaxKind.StringLiteral && text !== undefined) codes.add(text);
-    if (node.kind !== SyntaxKind.TypeQuery) return;
-    walk(tree, (other) => {
-      const named = (other as Node & Loose).name?.text;
-      if (other.kind !== SyntaxKind.VariableDeclaration || named !== exprName?.text) return;
-      walk(other, (item) => {
-        const literal = (item as Node & Loose).text;
-        if (item.kind === SyntaxKind.StringLiteral && literal !== undefined) codes.add(literal);
+    if (!file.startsWith(`${folder}/src/`) || !tree.text.includes('ERRORS = {')) continue;
+    walk(tree, (table) => {
+      if (table.kind !== SyntaxKind.VariableDeclaration) return;
+      if ((table as Node & Loose).name?.text?.endsWith('ERRORS') !== true) return;
+      walk(table, (node) => {
+        if (node.kind !== SyntaxKind.PropertyAssignment) return;
+        const { name, initializer } = node as Node & Loose;
+        entries.push({ file, code: name?.text ?? '', text: initializer?.text ?? '' });
       });
     });
-  });
+  }
+  return entries;
 }
 
 /** The gates' own tests name codes and invariants only as examples. */
@@ -113,7 +77,7 @@ function allTestText(root: string): string {
 function pageFindings(root: string): readonly Finding[] {
   const text = existsSync(join(root, pagePath)) ? readText(root, pagePath) : '';
   if (text === errorsPage(root)) return [];
-  return [{ file: pagePath, message: 'differs from the errors.json files; run npm run generate' }];
+  return [{ file: pagePath, message: 'differs from the error tables; run npm run generate' }];
 }
 
 /** An invariant counts as tested when a test's name, or a suite's, cites its number. */
@@ -146,15 +110,18 @@ export function errorsPage(root: string): string {
   const lines = [
     '# Error codes',
     '',
-    'Made by `npm run generate` from the `errors.json` of each package; do not edit. Codes are',
-    'stable: callers may branch on them, and a code is never given a second meaning. Messages are',
-    'not stable.',
+    'Generated by `npm run generate` from the error table of each package; do not edit. Codes are',
+    'stable, and programs may branch on them. Messages may change, and some errors have a more',
+    'specific message than the one shown here.',
   ];
   for (const [name, folder] of listPackages(root)) {
-    const rows = Object.entries(descriptionsOf(root, folder));
-    if (rows.length === 0) continue;
-    lines.push('', `## ${name}`, '', '| code | what happened, what to do |', '|---|---|');
-    for (const [code, text] of rows) lines.push(`| \`${code}\` | ${text.replaceAll('|', '\\|')} |`);
+    const entries = errorEntries(root, folder);
+    if (entries.length === 0) continue;
+    lines.push('', `## ${name}`, '', '| Code | Message | Next step |', '|---|---|---|');
+    for (const { code, text } of entries) {
+      const [message, nextStep = ''] = splitErrorText(text.replaceAll(/[|<]/g, '\\$&'));
+      lines.push(`| \`${code}\` | ${message} | ${nextStep} |`);
+    }
   }
   return `${lines.join('\n')}\n`;
 }

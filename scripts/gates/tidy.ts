@@ -48,7 +48,9 @@ function textFindings(file: string, text: string): readonly Finding[] {
   const hasColumnLimit = /\.(ts|mts|mjs|js|proto|sh)$/.test(file) || file === '.ci/run';
   for (const [index, content] of text.split('\n').entries()) {
     const line = index + 1;
-    if (hasColumnLimit && [...content].length > lineColumnsMax) {
+    // The text of an error is one string literal, which cannot be wrapped.
+    const isErrorText = file.endsWith('/errors.ts') && /^ {4}(['"]).*\1,$/.test(content);
+    if (hasColumnLimit && !isErrorText && [...content].length > lineColumnsMax) {
       findings.push({ file, line, message: `line has more than ${lineColumnsMax} columns` });
     }
     for (const [pattern, reason] of bannedText) {

@@ -2,20 +2,17 @@ import { describe, expect, it } from 'vitest';
 import { checkErrors, errorsPage } from '../../scripts/gates/error-codes.ts';
 import { rendered, tree } from './fixture.ts';
 
-const unions = `/** Errors. */
-export const LIST = ['A_THREE'] as const;
-export type AErrorCode = 'A_ONE' | 'A_TWO';
-export type AOtherErrorCode = (typeof LIST)[number];
+const tables = `/** Errors. */
+const ERRORS = { A_ONE: 'one; retry', A_TWO: 'two' } as const;
+const OTHER_ERRORS = { A_THREE: 'three' } as const;
 `;
-const descriptions = { A_ONE: 'One.', A_TWO: 'Two.', A_THREE: 'Three.' };
 const invariants = Array.from({ length: 13 }, (_, i) => `it('holds (I${i + 1})', () => {});`);
 const tests = `${invariants.join('\n')}\nexpect(codes).toEqual(['A_ONE', 'A_TWO', 'A_THREE']);\n`;
 
 function repository(changes: Readonly<Record<string, string>>): string {
   const files = {
     'packages/a/package.json': '{}',
-    'packages/a/src/errors.ts': unions,
-    'packages/a/errors.json': JSON.stringify(descriptions),
+    'packages/a/src/errors.ts': tables,
     'packages/a/test/a.test.ts': tests,
     ...changes,
   };
@@ -27,22 +24,21 @@ function findings(changes: Readonly<Record<string, string>>): string {
 }
 
 describe('the gate of error codes', () => {
-  it('accepts unions, descriptions, page and tests that agree', () => {
+  it('accepts tables, page and tests that agree', () => {
     const report = checkErrors(repository({}));
     expect(report).toMatchObject({ checkedCount: 3, findings: [] });
   });
 
-  it('refuses a code that errors.json lacks, in a union or in a list', () => {
-    const text = findings({ 'packages/a/errors.json': '{ "A_ONE": "One." }' });
-    expect(text).toContain('does not describe A_TWO');
-    expect(text).toContain('does not describe A_THREE');
+  it('lists message and next step on the page', () => {
+    expect(errorsPage(repository({}))).toContain('| `A_ONE` | one | retry |');
   });
 
-  it('refuses a description of a code that does not exist, or that says nothing', () => {
-    const json = JSON.stringify({ ...descriptions, A_TWO: ' ', A_FOUR: 'Four.' });
-    const text = findings({ 'packages/a/errors.json': json });
-    expect(text).toContain('describes A_FOUR, which is no code');
-    expect(text).toContain('says nothing about A_TWO');
+  it('refuses a misspelled code, and a text that is empty or computed', () => {
+    const source = "const ERRORS = { A_ONE: ' ', A_TWO: text(), aThree: 'three' } as const;";
+    const text = findings({ 'packages/a/src/errors.ts': source });
+    expect(text).toContain('A_ONE needs one string literal');
+    expect(text).toContain('A_TWO needs one string literal');
+    expect(text).toContain('aThree is not in upper snake case');
   });
 
   it('refuses a page that is not what would be made today', () => {
@@ -52,8 +48,7 @@ describe('the gate of error codes', () => {
   it('refuses a code in two packages', () => {
     const text = findings({
       'packages/b/package.json': '{}',
-      'packages/b/src/errors.ts': "/** E. */\nexport type BErrorCode = 'A_ONE';\n",
-      'packages/b/errors.json': '{ "A_ONE": "One." }',
+      'packages/b/src/errors.ts': "const ERRORS = { A_ONE: 'one' } as const;",
     });
     expect(text).toContain('a has A_ONE too');
   });

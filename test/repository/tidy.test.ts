@@ -42,6 +42,12 @@ describe('the tidy gate', () => {
     );
   });
 
+  it('allows a longer line only for the text of an error', () => {
+    const text = `${header}const ERRORS = {\n  A:\n    '${'x'.repeat(120)}',\n};\n`;
+    expect(findings({ 'packages/a/src/errors.ts': text })).toBe('');
+    expect(findings({ 'packages/a/src/a.ts': text })).toContain('more than 100 columns');
+  });
+
   it.each([
     ['a path of one machine', ['', 'home', 'ada', 'x'].join('/')],
     ['a package registry', ['https://registry', 'npmjs', 'org'].join('.')],

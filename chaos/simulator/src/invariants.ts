@@ -355,7 +355,7 @@ export function check(
 ): asserts holds {
   if (holds) return;
   const found = Object.entries(fields).map(([key, value]) => `${key}=${value ?? ''}`);
-  throw new SimulatorError('SIMULATOR_INVARIANT_VIOLATED', 'an invariant does not hold', {
+  throw new SimulatorError('SIMULATOR_INVARIANT_VIOLATED', {
     fields: { invariant, found: found.join(' ') },
   });
 }

@@ -72,7 +72,7 @@ function whole(name: string, text: string): number {
   const value = Number(text);
   if (Number.isSafeInteger(value) && value >= 0) return value;
   const fields = { name, found: text };
-  throw new SimulatorError('SIMULATOR_ARGUMENT_INVALID', 'not a whole number', { fields });
+  throw new SimulatorError('SIMULATOR_ARGUMENT_INVALID', { fields });
 }
 
 /** Adds up what is played, and says every few seconds how far it is. */
@@ -156,8 +156,7 @@ function ask(worker: ChildProcess, task: Task): Promise<Done> {
   return new Promise((resolve, reject) => {
     const onEnd = (code: number | null): void => {
       const fields = { from: task.from, code: code ?? -1 };
-      const message = 'a process that plays seeds has ended';
-      reject(new SimulatorError('SIMULATOR_WORKER_ENDED', message, { fields }));
+      reject(new SimulatorError('SIMULATOR_WORKER_ENDED', { fields }));
     };
     worker.once('exit', onEnd);
     worker.once('error', () => {

@@ -176,7 +176,7 @@ async function heal(world: World, failed: () => boolean): Promise<Healing> {
   });
   if (problem !== undefined && !failed()) {
     world.options.onViolation(
-      new SimulatorError('SIMULATOR_NOT_LIVE', 'the cluster did not recover in time', {
+      new SimulatorError('SIMULATOR_NOT_LIVE', {
         fields: { problem, phases: phasesOf(world) },
       }),
     );

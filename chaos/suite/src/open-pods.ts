@@ -53,7 +53,7 @@ export function openPods({ dist, loadImages, power }: PodChoice): OpenStage {
 async function prepareNodes(archive: string, loadImages: string | undefined): Promise<void> {
   const found = await Kubernetes.missing();
   if (found !== undefined) {
-    throw new SuiteError('SUITE_NO_KUBERNETES', 'there is no cluster to play on', {
+    throw new SuiteError('SUITE_NO_KUBERNETES', {
       fields: { expected: 'a cluster that KUBECONFIG names', found },
     });
   }

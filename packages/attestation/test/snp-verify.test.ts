@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { readFileSync } from 'node:fs';
+import { ATTESTATION_ERROR_CODES } from '../src/errors.ts';
 import { tcbBytes, type SnpProduct } from '../src/index.ts';
 import {
   authorityExtensions,
@@ -464,9 +464,7 @@ describe('a report is refused with its own code when', () => {
   });
 
   it('every code of the verifier stands in the table above', () => {
-    const documented = Object.keys(
-      JSON.parse(readFileSync(new URL('../errors.json', import.meta.url), 'utf8')) as object,
-    ).filter((code) => code.startsWith('SNP_'));
+    const documented = ATTESTATION_ERROR_CODES.filter((code) => code.startsWith('SNP_'));
     expect([...new Set(refused.map(([code]) => code))].toSorted()).toEqual(documented.toSorted());
   });
 

@@ -1,6 +1,6 @@
 /** One cause at a time: what a TDX verifier refuses, with which code, and what it still accepts. */
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { ATTESTATION_ERROR_CODES } from '../src/errors.ts';
 import { concatBytes, fromHex } from '@witan/core';
 import {
   endEntity,
@@ -29,9 +29,7 @@ describe('a quote is refused with its own code when', () => {
   });
 
   it('every code of the verifier stands in the table above', () => {
-    const documented = Object.keys(
-      JSON.parse(readFileSync(new URL('../errors.json', import.meta.url), 'utf8')) as object,
-    ).filter((code) => code.startsWith('TDX_'));
+    const documented = ATTESTATION_ERROR_CODES.filter((code) => code.startsWith('TDX_'));
     expect([...new Set(refused.map(([code]) => code))].toSorted()).toEqual(documented.toSorted());
   });
 });

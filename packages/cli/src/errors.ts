@@ -1,59 +1,101 @@
 /** CLI errors about user input. Errors from other packages keep their own codes. */
 import { CodedError, type CodedErrorOptions, type ErrorFields } from '@witan/core';
 
+const ERRORS = {
+  CLI_NO_FLOOR_KEEPER:
+    'these Coordinators have no floor keeper; configure floorKeeper in their initdata (docs/floor-keeper.md)',
+  CLI_USAGE: 'invalid usage; see --help',
+  CLI_FILE_UNREADABLE: 'cannot read the file; check its path, permissions and content',
+  CLI_FILE_EXISTS: 'the file already exists; remove it, or choose another path',
+  CLI_FILE_NOT_WRITTEN:
+    'cannot write the file; check the directory, its permissions and its free space',
+  CLI_RECEIPT_REFUSED:
+    'the receipt failed verification; do not rely on it, and compare it with a new one from witan receipt get',
+  CLI_REFERENCE_VALUES_INVALID:
+    'the reference values file is invalid; create it with witan evidence reference-values (docs/reference-values.md)',
+  CLI_FORWARDER_FAILED:
+    'the forwarder pod did not start; grant the RBAC permissions in docs/kubernetes.md, or run witan in a pod of the cluster',
+  CLI_GUEST_NOT_MEASURED:
+    'the reference values do not cover this pod; change the pod, or measure its guest with witan evidence reference-values --into FILE',
+  CLI_IMAGES_INVALID: 'the image list is invalid; pass the images.json that npm run images wrote',
+  CLI_KATA_INVALID:
+    'a file or setting of the Kata release is invalid; correct the setting with --drop-in, or see docs/reference-values.md',
+  CLI_KATA_UNSAFE:
+    'the host could run code in this guest; change the setting on the nodes, and here with --drop-in (docs/reference-values.md)',
+  CLI_KEY_LOCKED:
+    'the private key is encrypted; enter the passphrase at a terminal, or set WITAN_PASSPHRASE_FILE or WITAN_PASSPHRASE_COMMAND',
+  CLI_KEY_NOT_AN_OWNER:
+    'the key does not belong to an owner with the required role; use the key of an owner in the active manifest, or pass --cluster new if the Coordinators were reinstalled',
+  CLI_THRESHOLD_NOT_MET:
+    'too few owners have approved; pass more --owner-key options, or collect approvals with witan approve',
+  CLI_APPROVAL_UNREADABLE:
+    'the file does not contain an approval; create one with witan approve --out FILE',
+  CLI_LOCKS_OWNERS_OUT:
+    'this manifest can never be updated; add an owner with the update role, or pass --allow-no-updates',
+  CLI_POLICY_MISSING:
+    'the file contains no guest policy; generate the pod without --no-policy, and pass the generated YAML or initdata',
+  CLI_POLICY_REFUSES: 'the guest policy denies a request',
+  CLI_PORT_TAKEN: 'the port is already in use; pass another --port, or 0 for any free port',
+  CLI_PREPARED_STALE:
+    'the file was prepared for another change, or the cluster has changed since; rerun witan approve --prepare FILE, and sign the new bytes',
+  CLI_PROPOSAL_UNKNOWN: 'no such change is pending; list pending changes with witan approvals',
+  CLI_SIGNATURE_INVALID:
+    'the signature does not match the prepared bytes; sign exactly those bytes, with the command in the .txt file next to them',
+  CLI_IMAGE_UNKNOWN:
+    'no image is known for this build; build the images with npm run images, or pass --image',
+  CLI_INSTALLED_ALREADY:
+    'the reference values file belongs to another installation; pass --upgrade-from FILE to upgrade it, or another --reference-values for a second installation',
+  CLI_NO_ENDPOINT:
+    'no Coordinator endpoint is configured; pass --endpoint or --context, or set WITAN_ENDPOINTS',
+  CLI_NOTHING_TO_TRUST:
+    'no trusted manifest is available; pass the expected manifest with --manifest FILE',
+  CLI_CLUSTER_UNKNOWN:
+    'the cluster is not in the configuration directory; check the ID, or add the cluster with witan verify',
+  CLI_CONTEXT_UNKNOWN:
+    'the context does not exist; list contexts with witan context, or create one: witan context set NAME --endpoint HOST:PORT',
+  CLI_SECRET_UNKNOWN: 'no workload uses this secret; check the name against the active manifest',
+  CLI_SEED_COMMITMENT_DIFFERS:
+    "the cluster's next seed does not match the given commitment; compare the commitment in witan rotate status with the other owners",
+  CLI_SEED_NOT_PREPARED:
+    'the cluster has not recorded a next seed yet; run witan rotate seed prepare, and wait until witan rotate status shows the commitment',
+  CLI_SIMULATED_KEYS_MISSING:
+    'the simulated TEE keys of the running pods are missing; fetch them: kubectl get secret witan-simulated-tee -o json > witan-simulated-tee.json',
+  CLI_SLOT_UNKNOWN: 'the cluster has no such slot; list the slots with witan cluster members',
+  CLI_SLOTS_PENDING:
+    'the slots were changed, but timed out waiting for members to join or leave; start a replica for each vacant slot, and watch witan cluster members',
+  CLI_FLOOR_UNKNOWN:
+    'this machine has no floor for the cluster, so it cannot detect a rollback; run the command where the cluster was verified before, or pass --no-floor',
+  CLI_RECOVERY_WAITING: 'the cluster is still sealed',
+  CLI_STEP_FAILED:
+    'a deployment step failed; fix the error above and rerun the command, which skips completed steps',
+  CLI_STOP_UNSAFE:
+    'stopping this replica now would risk the quorum; retry when the other replicas are ready, or pass --wait SECONDS',
+  CLI_TOKEN_FAILED:
+    'the PKCS #11 token did not return a public key or signature; check the token with pkcs11-tool',
+  CLI_TRANSITION_STALE:
+    'the update is not based on the latest transition; review the changes with witan history, then retry',
+  CLI_ENDORSEMENTS_INCOMPLETE:
+    'the bundle is incomplete, because some endorsements could not be fetched',
+  CLI_KUBECTL_FAILED: 'kubectl failed; check KUBECONFIG, and that kubectl get pods works',
+  CLI_KUBECTL_MISSING:
+    'cannot start kubectl; install kubectl and put it on PATH, or pass --endpoint HOST:PORT',
+  CLI_NO_PODS:
+    'the namespace has no Coordinators of this name; find them with kubectl get pods -A, and pass --endpoint kubernetes:NAMESPACE/NAME',
+  CLI_NO_SHARES:
+    'no owner holds a recovery share; give owners the recovery role, and set recoveryThreshold in the manifest',
+  CLI_NOT_KEPT:
+    'the change is active, but the host can roll it back: no floor keeper has confirmed it; restore the connection to etcd, and check with witan floor get',
+  CLI_NOT_A_SHARE_OWNER:
+    'the owner holds no recovery share; list the shareholders with witan share list',
+  CLI_SHARE_MISMATCH:
+    'the share is not the one that was issued to its owner; fetch the latest share with witan share get, and decrypt it again',
+  CLI_UNHEALTHY: 'the cluster failed a health check',
+  CLI_VERIFICATION_FAILED:
+    'verification failed; do not trust this deployment until the failed checks are explained',
+} as const;
+
 /** Error codes for options and files. */
-export type CliErrorCode =
-  | 'CLI_NO_FLOOR_KEEPER'
-  | 'CLI_USAGE'
-  | 'CLI_FILE_UNREADABLE'
-  | 'CLI_FILE_EXISTS'
-  | 'CLI_FILE_NOT_WRITTEN'
-  | 'CLI_RECEIPT_REFUSED'
-  | 'CLI_REFERENCE_VALUES_INVALID'
-  | 'CLI_FORWARDER_FAILED'
-  | 'CLI_GUEST_NOT_MEASURED'
-  | 'CLI_IMAGES_INVALID'
-  | 'CLI_KATA_INVALID'
-  | 'CLI_KATA_UNSAFE'
-  | 'CLI_KEY_LOCKED'
-  | 'CLI_KEY_NOT_AN_OWNER'
-  | 'CLI_THRESHOLD_NOT_MET'
-  | 'CLI_APPROVAL_UNREADABLE'
-  | 'CLI_LOCKS_OWNERS_OUT'
-  | 'CLI_POLICY_MISSING'
-  | 'CLI_POLICY_REFUSES'
-  | 'CLI_PORT_TAKEN'
-  | 'CLI_PREPARED_STALE'
-  | 'CLI_PROPOSAL_UNKNOWN'
-  | 'CLI_SIGNATURE_INVALID'
-  | 'CLI_IMAGE_UNKNOWN'
-  | 'CLI_INSTALLED_ALREADY'
-  | 'CLI_NO_ENDPOINT'
-  | 'CLI_NOTHING_TO_TRUST'
-  | 'CLI_CLUSTER_UNKNOWN'
-  | 'CLI_CONTEXT_UNKNOWN'
-  | 'CLI_SECRET_UNKNOWN'
-  | 'CLI_SEED_COMMITMENT_DIFFERS'
-  | 'CLI_SEED_NOT_PREPARED'
-  | 'CLI_SIMULATED_KEYS_MISSING'
-  | 'CLI_SLOT_UNKNOWN'
-  | 'CLI_SLOTS_PENDING'
-  | 'CLI_FLOOR_UNKNOWN'
-  | 'CLI_RECOVERY_WAITING'
-  | 'CLI_STEP_FAILED'
-  | 'CLI_STOP_UNSAFE'
-  | 'CLI_TOKEN_FAILED'
-  | 'CLI_TRANSITION_STALE'
-  | 'CLI_ENDORSEMENTS_INCOMPLETE'
-  | 'CLI_KUBECTL_FAILED'
-  | 'CLI_KUBECTL_MISSING'
-  | 'CLI_NO_PODS'
-  | 'CLI_NO_SHARES'
-  | 'CLI_NOT_KEPT'
-  | 'CLI_NOT_A_SHARE_OWNER'
-  | 'CLI_SHARE_MISMATCH'
-  | 'CLI_UNHEALTHY'
-  | 'CLI_VERIFICATION_FAILED';
+export type CliErrorCode = keyof typeof ERRORS;
 
 /** Options of a CLI error. */
 export interface CliErrorOptions extends CodedErrorOptions {
@@ -65,18 +107,22 @@ export interface CliErrorOptions extends CodedErrorOptions {
 export class CliError extends CodedError<CliErrorCode> {
   readonly nearest: readonly string[];
 
-  constructor(code: CliErrorCode, message: string, options: CliErrorOptions = {}) {
-    super(code, message, options);
-    this.nearest = options.nearest ?? [];
+  constructor(
+    code: CliErrorCode,
+    ...details: [options?: CliErrorOptions] | [message: string, options?: CliErrorOptions]
+  ) {
+    super(code, ERRORS[code], ...details);
+    const [first, second] = details;
+    this.nearest = (typeof first === 'string' ? second : first)?.nearest ?? [];
   }
 }
 
 /** @param fields the option, its allowed values and the given value */
 export function wrongOption(fields: ErrorFields): CliError {
-  return new CliError('CLI_USAGE', 'an option is wrong; see --help', { fields });
+  return new CliError('CLI_USAGE', 'invalid option', { fields });
 }
 
 /** @param fields the option and its allowed values */
 export function missingOption(fields: ErrorFields): CliError {
-  return new CliError('CLI_USAGE', 'an option is missing; see --help', { fields });
+  return new CliError('CLI_USAGE', 'missing option', { fields });
 }

@@ -110,7 +110,7 @@ export interface Output {
 export async function refuseExisting(paths: readonly string[]): Promise<void> {
   for (const path of paths) {
     if (await exists(path)) {
-      throw new CliError('CLI_FILE_EXISTS', 'the file exists already', { fields: { path } });
+      throw new CliError('CLI_FILE_EXISTS', { fields: { path } });
     }
   }
 }
@@ -131,6 +131,6 @@ export async function writeOutput({ path, content, mode = 0o644 }: Output): Prom
   } catch (cause) {
     await rm(temporary, { force: true }).catch(() => undefined);
     const options = { fields: { path }, cause };
-    throw new CliError('CLI_FILE_NOT_WRITTEN', 'the file cannot be written', options);
+    throw new CliError('CLI_FILE_NOT_WRITTEN', options);
   }
 }

@@ -109,6 +109,5 @@ export function valuesFor(guest: MeasuredGuest, demand: PodDemand, who: string):
 /** The error for a pod whose measurement the reference values do not have. */
 export function notMeasured(path: string, expected: string, found: string): CliError {
   const fields = { path, expected, found };
-  const message = 'the reference values do not cover this pod';
-  return new CliError('CLI_GUEST_NOT_MEASURED', message, { fields });
+  return new CliError('CLI_GUEST_NOT_MEASURED', { fields });
 }

@@ -89,7 +89,7 @@ function parse(text: string, path: string): unknown {
     return JSON.parse(text);
   } catch (cause) {
     const fields = { path, expected: 'JSON' };
-    throw new CliError('CLI_IMAGES_INVALID', 'the list of images is not valid', { fields, cause });
+    throw new CliError('CLI_IMAGES_INVALID', { fields, cause });
   }
 }
 
@@ -105,5 +105,5 @@ function objectIn(
 function invalid(path: string, expected: string, value: unknown): CliError {
   const found = typeof value === 'string' ? value : typeof value;
   const fields = { path, expected, found };
-  return new CliError('CLI_IMAGES_INVALID', 'the list of images is not valid', { fields });
+  return new CliError('CLI_IMAGES_INVALID', { fields });
 }

@@ -34,8 +34,5 @@ export async function requireKept(
     printer.note(FIRST_MANIFEST);
     return;
   }
-  const message =
-    'the change is in force, but the host can roll it back: no floor keeper has confirmed it';
-  const nextStep = 'restore the connection to etcd, and check with witan floor get';
-  throw new CliError('CLI_NOT_KEPT', message, { fields: { reason: state.reason, nextStep } });
+  throw new CliError('CLI_NOT_KEPT', { fields: { reason: state.reason } });
 }

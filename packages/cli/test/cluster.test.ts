@@ -337,7 +337,7 @@ describe('verify', () => {
     const said = await test.desk.witan(['verify', ...test.endpoints()]);
     expect(said.code).toBe(2);
     expect(said.stderr).toContain('CLI_NOTHING_TO_TRUST');
-    expect(said.stderr).toContain('Next: give --manifest FILE');
+    expect(said.stderr).toContain('Next: pass --manifest FILE');
   });
 
   it('refuses a cluster that is not known here (exit 2)', async () => {

@@ -351,11 +351,4 @@ describe('the command line', () => {
     expect(said.code).toBe(1);
     expect(JSON.parse(said.stdout)).toMatchObject({ ok: false, error: { code: 'DEV_BROKEN' } });
   });
-
-  it('explains every one of its error codes', async () => {
-    const listed = JSON.parse(
-      await readFile(new URL('../errors.json', import.meta.url), 'utf8'),
-    ) as Record<string, string>;
-    for (const text of Object.values(listed)) expect(text).toMatch(/\.$/);
-  });
 });

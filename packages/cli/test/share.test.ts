@@ -134,7 +134,7 @@ describe('set', () => {
     const listed = await share('list', ...endpoints());
     expect(listed).toMatchObject({ code: 1 });
     expect(listed.stderr).toContain('CLI_NO_SHARES');
-    expect(listed.stderr).toContain('Next: give owners the role recovery');
+    expect(listed.stderr).toContain('Next: give owners the recovery role');
   });
 
   it('says that the manifest is in force when shares cannot be written (exit 1)', async () => {

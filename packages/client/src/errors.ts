@@ -4,76 +4,63 @@
  */
 import { CodedError, type ErrorFields } from '@witan/core';
 
-/** All error codes of the client. errors.json describes each. */
-export type ClientErrorCode =
-  | 'CLIENT_ENDPOINTS_INVALID'
-  | 'CLIENT_UNREACHABLE'
-  | 'CLIENT_ABORTED'
-  | 'CLIENT_COORDINATOR_REFUSED'
-  | 'CLIENT_EVIDENCE_REFUSED'
-  | 'CLIENT_CONFLICT'
-  | 'CLIENT_REQUEST_REFUSED'
-  | 'CLIENT_NO_MANIFEST'
-  | 'CLIENT_NOT_SERVED'
-  | 'CLIENT_ANSWER_MALFORMED'
-  | 'CLIENT_ANSWER_INCONSISTENT'
-  | 'CLIENT_MARK_INVALID'
-  | 'CLIENT_BELOW_FLOOR'
-  | 'CLIENT_HISTORY_FORKED'
-  | 'CLIENT_LOG_INCONSISTENT'
-  | 'CLIENT_OTHER_CLUSTER'
-  | 'CLIENT_FIRST_OWNERS_DIFFER'
-  | 'CLIENT_PIN_MISMATCH'
-  | 'CLIENT_SEED_LINK_UNCHECKED'
-  | 'CLIENT_MANIFEST_INVALID'
-  | 'CLIENT_COORDINATOR_UNLISTED'
-  | 'CLIENT_TRANSITION_INVALID'
-  | 'CLIENT_HISTORY_INVALID'
-  | 'CLIENT_CERTIFICATE_INVALID'
-  | 'CLIENT_STORE_FAILED'
-  | 'CLIENT_STORE_DAMAGED';
-
-const MESSAGES: Readonly<Record<ClientErrorCode, string>> = {
+const ERRORS = {
   CLIENT_ENDPOINTS_INVALID: 'the endpoints are not a list of HOST:PORT addresses',
-  CLIENT_UNREACHABLE: 'no Coordinator could serve the request in time',
-  CLIENT_ABORTED: 'this program aborted the operation before it was done',
-  CLIENT_COORDINATOR_REFUSED: 'the Coordinator did not prove that it is a trusted one',
+  CLIENT_UNREACHABLE:
+    'timed out waiting for a Coordinator to serve the request; check the addresses, and each replica with witan status',
+  CLIENT_ABORTED: 'the caller aborted the operation',
+  CLIENT_COORDINATOR_REFUSED:
+    'the Coordinator failed attestation; check that the manifest lists its measurement, and otherwise do not continue',
   CLIENT_EVIDENCE_REFUSED:
-    'the Coordinator refused the evidence of this machine; compare it with the manifest in force',
-  CLIENT_CONFLICT: 'another change came first, so this one does not build on the newest transition',
-  CLIENT_REQUEST_REFUSED: 'the Coordinator refused the request',
-  CLIENT_NO_MANIFEST: 'the cluster has no manifest yet; an owner has to set the first one',
-  CLIENT_NOT_SERVED: 'the Coordinator cannot serve this program yet',
+    "the Coordinator rejected this machine's evidence; check that the active manifest lists this workload's measurement and host data",
+  CLIENT_CONFLICT:
+    'another update was applied first; review it with witan history, then set the manifest again',
+  CLIENT_REQUEST_REFUSED: 'the Coordinator rejected the request',
+  CLIENT_NO_MANIFEST: 'the cluster has no manifest yet; set the first manifest with witan set',
+  CLIENT_NOT_SERVED:
+    'the Coordinator cannot serve this client yet; check witan status, and if all replicas were lost, have the owners run witan recover',
   CLIENT_ANSWER_MALFORMED:
-    'the answer of the Coordinator cannot be read; it may run another version',
-  CLIENT_ANSWER_INCONSISTENT:
-    'parts of the answer contradict each other; do not trust this Coordinator',
+    "the Coordinator's response is malformed; check whether it runs a different version",
+  CLIENT_ANSWER_INCONSISTENT: 'the response contradicts itself; do not trust this Coordinator',
   CLIENT_MARK_INVALID:
-    'the high-water mark of the answer is missing, or the cluster has not signed it',
-  CLIENT_BELOW_FLOOR: 'the answer is older than the newest state that was seen before',
-  CLIENT_HISTORY_FORKED: 'the history differs from the one that was seen before',
-  CLIENT_LOG_INCONSISTENT: 'the audit log does not continue the one that was seen before',
-  CLIENT_OTHER_CLUSTER: 'the answer comes from another cluster than the expected one',
+    "the response's high-water mark is missing or not signed by the cluster; do not trust the response, and try another replica",
+  CLIENT_BELOW_FLOOR:
+    'the response is older than a state that this client has seen; do not trust it, and ask the operators whether they restored a backup',
+  CLIENT_HISTORY_FORKED:
+    'the history differs from the one that this client has seen; do not trust the cluster, keep your files, and tell the other owners',
+  CLIENT_LOG_INCONSISTENT:
+    'the audit log does not extend the one that this client has seen; do not trust the cluster, keep your files, and tell the other owners',
+  CLIENT_OTHER_CLUSTER:
+    'the response is from a different cluster than expected; check the address, or pass --cluster new to the CLI if you expect a new cluster',
   CLIENT_FIRST_OWNERS_DIFFER:
-    "the owners in the pods' initdata did not approve this cluster's first manifest; " +
-    'check the endpoint, and see docs/trust.md',
-  CLIENT_PIN_MISMATCH: 'the root certificate or history key is not the pinned one',
-  CLIENT_SEED_LINK_UNCHECKED: "the owners' approval of a later history key cannot be checked",
+    "the owners in the pods' initdata did not approve this cluster's first manifest; check the endpoint, and see docs/trust.md",
+  CLIENT_PIN_MISMATCH:
+    'the root certificate or history key is not the pinned one; do not trust the response, because no owner-approved rotation leads to these keys',
+  CLIENT_SEED_LINK_UNCHECKED:
+    "cannot verify the owners' approval of a later history key; copy the cluster's record from an owner who followed the seed rotation, or run witan verify with an empty --config-dir",
   CLIENT_MANIFEST_INVALID:
-    'the manifest in the answer cannot be read; the cluster may run a newer version',
-  CLIENT_COORDINATOR_UNLISTED: 'the manifest does not list the Coordinator that answered',
-  CLIENT_TRANSITION_INVALID: 'the recorded transition is not the change that was asked for',
-  CLIENT_HISTORY_INVALID: 'the history is not one unbroken chain that the cluster has signed',
-  CLIENT_CERTIFICATE_INVALID: 'the certificate is malformed, expired, or for another key or name',
+    'the manifest in the response cannot be parsed; upgrade this client if the cluster runs a newer version',
+  CLIENT_COORDINATOR_UNLISTED:
+    'the manifest does not list the Coordinator that responded; add its reference values to the manifest, or try another replica',
+  CLIENT_TRANSITION_INVALID:
+    'the recorded transition differs from the requested change; do not trust the response, and try another replica',
+  CLIENT_HISTORY_INVALID:
+    'the history is not an unbroken chain signed by the cluster; do not trust the response, and try another replica',
+  CLIENT_CERTIFICATE_INVALID:
+    'the certificate is malformed, expired, or for another key or name; do not use it, and try another replica',
   CLIENT_STORE_FAILED:
-    'the directory of known clusters cannot be read or written; check its permissions',
-  CLIENT_STORE_DAMAGED: 'the record of a known cluster is damaged; restore its file from a backup',
-};
+    'cannot read or write the directory of known clusters; check its permissions',
+  CLIENT_STORE_DAMAGED:
+    'the record of a known cluster is corrupt; restore it from a backup, because rollback detection depends on it',
+} as const;
+
+/** All error codes of the client. */
+export type ClientErrorCode = keyof typeof ERRORS;
 
 /** An error of the client, with a code and details. */
 export class ClientError extends CodedError<ClientErrorCode> {
   constructor(code: ClientErrorCode, fields: ErrorFields = {}, cause?: unknown) {
-    super(code, MESSAGES[code], { fields, cause });
+    super(code, ERRORS[code], { fields, cause });
   }
 }
 

@@ -46,10 +46,7 @@ export function watchFirstManifest(
     checked = first;
     const refusal = refuseFirstManifest(owners, clusterId, first, crypto);
     if (refusal === undefined) return;
-    const message =
-      "the measured first owners did not approve this cluster's first manifest; if the cluster " +
-      'is yours, give witan install --owner the keys that did';
     const fields = { clusterId, expected: refusal.expected, found: refusal.found };
-    fatal(new CoordinatorError('COORDINATOR_FIRST_OWNERS_DIFFER', message, { fields }));
+    fatal(new CoordinatorError('COORDINATOR_FIRST_OWNERS_DIFFER', { fields }));
   };
 }

@@ -97,8 +97,7 @@ export async function readUnmeasured(file: string): Promise<Uint8Array> {
     if ((await stat(file)).size > INITDATA_BYTES_MAX) return new Uint8Array();
     return measuredBytesOf(await readFile(file), gunzip);
   } catch (cause) {
-    const message = 'the measured configuration cannot be read; check --initdata';
-    throw new CoordinatorError('COORDINATOR_INITDATA_UNREADABLE', message, {
+    throw new CoordinatorError('COORDINATOR_INITDATA_UNREADABLE', {
       fields: { file },
       cause,
     });

@@ -418,8 +418,7 @@ function idBytesOf(clusterId: ClusterId | undefined): Uint8Array | undefined {
 }
 
 function superseded({ mark, writtenBy }: KeptMark): CoordinatorError {
-  const message = 'the floor keeper knows another opening of this cluster, which goes on elsewhere';
-  return new CoordinatorError('COORDINATOR_SUPERSEDED', message, {
+  return new CoordinatorError('COORDINATOR_SUPERSEDED', {
     fields: { epoch: mark.epoch, index: mark.commitIndex, writtenBy },
   });
 }

@@ -3,7 +3,7 @@
  * guests call it; they differ in the evidence source and in the accepted roots (I11).
  */
 import type { EvidenceProvider } from '@witan/evidence';
-import { CodedError, describeError } from '@witan/core';
+import { CodedError, explainError } from '@witan/core';
 import { COORDINATOR_USAGE, parseConfig, type CoordinatorConfig } from './config.ts';
 import { excludeMemoryFromCoreDumps } from './core-dumps.ts';
 import { CoordinatorError } from './errors.ts';
@@ -88,7 +88,7 @@ async function serve(
       log,
       counters: metrics,
       onEnd: (end) => {
-        if (end.kind === 'fatal') stderr(`witan-coordinator: ${describeError(end.error)}\n`);
+        if (end.kind === 'fatal') stderr(`witan-coordinator: ${explainError(end.error)}\n`);
         ends.resolve(end.kind === 'removed' ? EXIT_REPLACED : EXIT_FAILED);
       },
     });
@@ -119,7 +119,7 @@ async function stopNode(
   try {
     await node.stop();
   } catch (error) {
-    log.warn('orderly stop failed', { error: describeError(error) });
+    log.warn('orderly stop failed', { error: explainError(error) });
   }
   clearTimeout(deadline);
 }
@@ -135,7 +135,7 @@ function failed(error: unknown, stderr: (text: string) => void): number {
     stderr(`witan-coordinator: ${error instanceof Error ? String(error.stack) : String(error)}\n`);
     return EXIT_FAILED;
   }
-  stderr(`witan-coordinator: ${describeError(error)}\n`);
+  stderr(`witan-coordinator: ${explainError(error)}\n`);
   const isUsage =
     error instanceof CoordinatorError && error.code.startsWith('COORDINATOR_INITDATA');
   if (error.code === 'COORDINATOR_USAGE' || isUsage) return EXIT_USAGE;

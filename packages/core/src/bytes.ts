@@ -10,13 +10,19 @@ declare const TextDecoder: new (
   options: { fatal: boolean; ignoreBOM: boolean },
 ) => { decode(bytes: Uint8Array): string };
 
+const ERRORS = {
+  BYTES_NOT_HEX: 'text is not an even number of hex digits; check where it was copied from',
+  BYTES_NOT_BASE64: 'text is not canonical base64; check where it was copied from',
+  BYTES_NOT_UTF8: 'bytes are not well-formed UTF-8; save the file as UTF-8',
+} as const;
+
 /** Codes of `BytesError`. */
-export type BytesErrorCode = 'BYTES_NOT_HEX' | 'BYTES_NOT_BASE64' | 'BYTES_NOT_UTF8';
+export type BytesErrorCode = keyof typeof ERRORS;
 
 /** Input that is not valid hex, base64 or UTF-8. */
 export class BytesError extends CodedError<BytesErrorCode> {
-  constructor(code: BytesErrorCode, message: string, fields: ErrorFields = {}) {
-    super(code, message, { fields });
+  constructor(code: BytesErrorCode, fields: ErrorFields = {}) {
+    super(code, ERRORS[code], { fields });
   }
 }
 
@@ -33,7 +39,7 @@ export function fromUtf8(bytes: Uint8Array): string {
   try {
     return decoder.decode(bytes);
   } catch {
-    throw new BytesError('BYTES_NOT_UTF8', 'bytes are not well-formed UTF-8');
+    throw new BytesError('BYTES_NOT_UTF8');
   }
 }
 
@@ -83,7 +89,7 @@ export function toHex(bytes: Uint8Array): string {
 /** @throws BytesError BYTES_NOT_HEX unless `text` is an even number of hex digits, either case */
 export function fromHex(text: string): Uint8Array<ArrayBuffer> {
   if (text.length % 2 !== 0 || !/^[0-9a-fA-F]*$/.test(text)) {
-    throw new BytesError('BYTES_NOT_HEX', 'text is not an even number of hex digits', {
+    throw new BytesError('BYTES_NOT_HEX', {
       length: text.length,
     });
   }
@@ -149,7 +155,7 @@ export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
 }
 
 function notBase64(length: number): BytesError {
-  return new BytesError('BYTES_NOT_BASE64', 'text is not canonical base64', { length });
+  return new BytesError('BYTES_NOT_BASE64', { length });
 }
 
 /** Base64 for URLs, without padding (RFC 4648 section 5, RFC 7515 section 2). */

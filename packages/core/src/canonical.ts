@@ -4,17 +4,23 @@
  * length, so no two different sequences of parts encode to the same bytes.
  */
 import { BytesError, concatBytes, fromUtf8, utf8 } from './bytes.ts';
-import { CodedError, type ErrorFields } from './errors.ts';
+import { CodedError, errorDetails, type PositionalErrorDetails } from './errors.ts';
 import { assert } from './assert.ts';
 
+const ERRORS = {
+  CANONICAL_TRUNCATED: 'value ends too early',
+  CANONICAL_TRAILING: 'trailing bytes after the value',
+  CANONICAL_TOO_LARGE: 'value exceeds its limit',
+  CANONICAL_BAD_VALUE: 'a field of a canonical encoding has an invalid value',
+} as const;
+
 /** Codes of `CanonicalError`. */
-export type CanonicalErrorCode =
-  'CANONICAL_TRUNCATED' | 'CANONICAL_TRAILING' | 'CANONICAL_TOO_LARGE' | 'CANONICAL_BAD_VALUE';
+export type CanonicalErrorCode = keyof typeof ERRORS;
 
 /** Bytes that are not a canonical encoding of the expected type. */
 export class CanonicalError extends CodedError<CanonicalErrorCode> {
-  constructor(code: CanonicalErrorCode, message: string, fields: ErrorFields = {}) {
-    super(code, message, { fields });
+  constructor(code: CanonicalErrorCode, ...details: PositionalErrorDetails) {
+    super(code, ERRORS[code], ...errorDetails(details));
   }
 }
 
@@ -225,7 +231,7 @@ export class CanonicalReader {
   /** Requires that no input is left. */
   end(): void {
     if (this.bytesLeft > 0) {
-      throw new CanonicalError('CANONICAL_TRAILING', 'trailing bytes after the value', {
+      throw new CanonicalError('CANONICAL_TRAILING', {
         found: this.bytesLeft,
       });
     }
@@ -233,7 +239,7 @@ export class CanonicalReader {
 
   #take(byteLength: number): number {
     if (byteLength > this.bytesLeft) {
-      throw new CanonicalError('CANONICAL_TRUNCATED', 'value ends too early', {
+      throw new CanonicalError('CANONICAL_TRUNCATED', {
         expected: byteLength,
         found: this.bytesLeft,
       });
@@ -245,7 +251,7 @@ export class CanonicalReader {
 }
 
 function tooLarge(unit: string, found: number, expected: number): CanonicalError {
-  return new CanonicalError('CANONICAL_TOO_LARGE', 'value exceeds its limit', {
+  return new CanonicalError('CANONICAL_TOO_LARGE', {
     unit,
     expected,
     found,

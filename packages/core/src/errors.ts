@@ -1,9 +1,10 @@
 /**
  * The base of every error that Witan throws on purpose.
  *
- * Each package has one subclass with a closed union of codes. Codes are API: they are documented in
- * docs/errors.md, never reused, and callers branch on them and on nothing else. Messages are
- * constant text; what varies goes into `fields`, which must never hold a secret (I10).
+ * Each package has one subclass and one table, `ERRORS`, that maps each code to its text:
+ * `message; next step`, or only a message. The type of the codes, the CLI's hints and
+ * docs/errors.md are derived from that table. Codes are API and are never reused. Texts are
+ * constant; variable values go into `fields`, which must never hold a secret (I10).
  */
 
 /** A value that may be logged beside an error. Never a secret. */
@@ -18,17 +19,53 @@ export interface CodedErrorOptions {
   readonly cause?: unknown;
 }
 
+/** Constructor arguments after the code. A message replaces the code's default message. */
+export type ErrorDetails =
+  [options?: CodedErrorOptions] | [message: string, options?: CodedErrorOptions];
+
+/** Like `ErrorDetails`, for error classes that take fields and cause as separate arguments. */
+export type PositionalErrorDetails =
+  | [fields?: ErrorFields, cause?: unknown]
+  | [message: string, fields?: ErrorFields, cause?: unknown];
+
+/** Converts positional arguments for the constructor of `CodedError`. */
+export function errorDetails(details: PositionalErrorDetails): ErrorDetails {
+  const [first, second, third] = details;
+  if (typeof first !== 'string') return [{ fields: first ?? {}, cause: second }];
+  return [first, { fields: (second ?? {}) as ErrorFields, cause: third }];
+}
+
+/** Splits `message; next step`. */
+export function splitErrorText(text: string): readonly [message: string, nextStep?: string] {
+  const at = text.indexOf('; ');
+  return at === -1 ? [text] : [text.slice(0, at), text.slice(at + 2)];
+}
+
 /** An operational error with a stable code. Bugs throw `InvariantViolation` instead. */
 export abstract class CodedError<Code extends string = string> extends Error {
   readonly code: Code;
   readonly fields: ErrorFields;
+  /** What the user can do about the error, if anything. */
+  readonly nextStep: string | undefined;
 
-  constructor(code: Code, message: string, options: CodedErrorOptions = {}) {
+  /** @param text the code's entry in its package's table */
+  constructor(code: Code, text: string, ...details: ErrorDetails) {
+    const [first, second] = details;
+    const options = (typeof first === 'string' ? second : first) ?? {};
+    const [message, nextStep] = splitErrorText(typeof first === 'string' ? first : text);
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
     this.fields = options.fields ?? {};
+    // A next step in the fields is specific to this occurrence, and is printed with them.
+    this.nextStep = 'nextStep' in this.fields ? undefined : (nextStep ?? splitErrorText(text)[1]);
     this.name = new.target.name;
   }
+}
+
+/** `describeError` followed by the next step, for errors that need an operator's attention. */
+export function explainError(error: unknown): string {
+  const nextStep = error instanceof CodedError ? error.nextStep : undefined;
+  return describeError(error) + (nextStep === undefined ? '' : `; ${nextStep}`);
 }
 
 /**

@@ -25,13 +25,17 @@ export type Sha256Hex = Brand<string, 'Sha256Hex'>;
 /** Milliseconds since 1970-01-01T00:00:00Z. */
 export type UnixMillis = Brand<number, 'UnixMillis'>;
 
+const ERRORS = {
+  ID_MALFORMED: 'the identifier is malformed',
+} as const;
+
 /** Code of `IdError`. */
-export type IdErrorCode = 'ID_MALFORMED';
+export type IdErrorCode = keyof typeof ERRORS;
 
 /** A malformed identifier in external input. */
 export class IdError extends CodedError<IdErrorCode> {
   constructor(fields: ErrorFields) {
-    super('ID_MALFORMED', 'identifier has not the required form', { fields });
+    super('ID_MALFORMED', ERRORS.ID_MALFORMED, { fields });
   }
 }
 

@@ -324,16 +324,14 @@ export class DevCluster {
 /** @throws DevClusterError DEVCLUSTER_INTERRUPTED */
 export function refuseInterrupted(signal: AbortSignal | undefined): void {
   if (signal?.aborted !== true) return;
-  const message = 'interrupted; what was started is stopped';
-  throw new DevClusterError('DEVCLUSTER_INTERRUPTED', message);
+  throw new DevClusterError('DEVCLUSTER_INTERRUPTED');
 }
 
 /** @throws DevClusterError DEVCLUSTER_EXISTS */
 export async function refuseSecond(layout: Layout): Promise<void> {
   const file = await readClusterFile(layout).catch(() => undefined);
   if (file === undefined || !isTeeSim(file.teeSimPid, layout)) return;
-  const message = 'a development cluster already runs here; stop it with `witan dev down`';
-  throw new DevClusterError('DEVCLUSTER_EXISTS', message, {
+  throw new DevClusterError('DEVCLUSTER_EXISTS', {
     fields: { directory: layout.directory, pid: file.teeSimPid },
   });
 }

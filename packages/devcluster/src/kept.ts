@@ -144,10 +144,8 @@ async function hasState(layout: Layout): Promise<boolean> {
 
 async function refuseTaken(index: number, address: string): Promise<void> {
   if (await isFree(Number(address.slice(address.lastIndexOf(':') + 1)))) return;
-  const message =
-    'another program listens where a slot has to be; end it, and run `witan dev up` again';
   const fields = { slot: `witan-${index}`, address };
-  throw new DevClusterError('DEVCLUSTER_PORT_TAKEN', message, { fields });
+  throw new DevClusterError('DEVCLUSTER_PORT_TAKEN', { fields });
 }
 
 /** @throws DevClusterError DEVCLUSTER_FILES_INCOMPLETE */
@@ -170,9 +168,6 @@ function incomplete(
   found: string,
   cause?: unknown,
 ): DevClusterError {
-  const message =
-    'state of a cluster is here, and not all that it needs to start again; put the files back, ' +
-    'or remove them with `witan dev down`';
   const fields = { directory, expected, found };
-  return new DevClusterError('DEVCLUSTER_FILES_INCOMPLETE', message, { fields, cause });
+  return new DevClusterError('DEVCLUSTER_FILES_INCOMPLETE', { fields, cause });
 }

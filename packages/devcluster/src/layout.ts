@@ -78,9 +78,8 @@ export async function makeDirectory(path: string, isEmptied = false): Promise<vo
     if (isEmptied) await rm(path, { recursive: true, force: true });
     await mkdir(path, { recursive: true, mode: 0o700 });
   } catch (cause) {
-    const message = 'the directory cannot be written; name another with --directory';
     const fields = { directory: path, expected: 'a place that this user may write to' };
-    throw new DevClusterError('DEVCLUSTER_DIRECTORY_NOT_WRITTEN', message, { fields, cause });
+    throw new DevClusterError('DEVCLUSTER_DIRECTORY_NOT_WRITTEN', { fields, cause });
   }
 }
 
@@ -100,8 +99,7 @@ export async function readClusterFile(layout: Layout): Promise<ClusterFile> {
   } catch {
     // Reported below.
   }
-  const message = 'cluster.json cannot be read; stop the processes and remove the directory';
-  throw new DevClusterError('DEVCLUSTER_STATE_UNREADABLE', message, {
+  throw new DevClusterError('DEVCLUSTER_STATE_UNREADABLE', {
     fields: { file: layout.state },
   });
 }

@@ -186,11 +186,8 @@ function refuseOther(options: UpCommandOptions, { endpoints, tee }: KeptCluster)
   ] as const;
   for (const [option, found, expected] of asked) {
     if (found === undefined || found === expected) continue;
-    const message =
-      'another kind of cluster was kept here; leave the option out to take it up, remove it with ' +
-      '`witan dev down`, or name another --directory';
     const fields = { option, expected, found };
-    throw new DevClusterError('DEVCLUSTER_KEPT_DIFFERS', message, { fields });
+    throw new DevClusterError('DEVCLUSTER_KEPT_DIFFERS', { fields });
   }
 }
 
@@ -224,7 +221,7 @@ export function oneOf<Kind extends string>(kinds: readonly Kind[], found: string
   const kind = kinds.find((known) => known === found);
   if (kind !== undefined) return kind;
   const fields = { expected: kinds.join(', '), found: found.slice(0, 32) };
-  throw new DevClusterError('DEVCLUSTER_TEE_UNKNOWN', 'no such TEE', { fields });
+  throw new DevClusterError('DEVCLUSTER_TEE_UNKNOWN', { fields });
 }
 
 function pick({ slot, address, pid, tee }: SlotState): Json {

@@ -1,5 +1,5 @@
 /** Notifies the pod's programs after each update of the credential files. */
-import { describeError } from '@witan/core';
+import { explainError } from '@witan/core';
 import { InitializerError } from './errors.ts';
 import { readIdentity } from './identity.ts';
 import { listenPrivately, type CloseSocket } from './private-socket.ts';
@@ -44,7 +44,7 @@ export async function openAnnouncer(
       if (!isChange) return;
       await reload(settings.reload).catch((error: unknown) => {
         if (!(error instanceof InitializerError)) throw error;
-        stderr(`witan-initializer: ${describeError(error)}\n`);
+        stderr(`witan-initializer: ${explainError(error)}\n`);
       });
     },
     close: async () => {

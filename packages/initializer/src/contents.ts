@@ -88,9 +88,6 @@ async function write(file: string, content: Uint8Array): Promise<void> {
 }
 
 function differs(place: Place, expected: string, found: string, cause?: unknown): InitializerError {
-  const message =
-    'a volume does not hold the files that this pod was generated from; apply those files, ' +
-    'or run witan generate again and set the new manifest';
   const fields = { ...place, expected, found };
-  return new InitializerError('INITIALIZER_CONTENT_DIFFERS', message, { fields, cause });
+  return new InitializerError('INITIALIZER_CONTENT_DIFFERS', { fields, cause });
 }

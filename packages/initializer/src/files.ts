@@ -105,9 +105,8 @@ async function writeSynced(
 function groupForbidden(group: number): (cause: unknown) => never {
   return (cause) => {
     if (!(cause instanceof Error && 'code' in cause && cause.code === 'EPERM')) throw cause;
-    const message = "the initializer is not in this group; add it to the pod's supplementalGroups";
     const options = { fields: { group }, cause };
-    throw new InitializerError('INITIALIZER_GROUP_FORBIDDEN', message, options);
+    throw new InitializerError('INITIALIZER_GROUP_FORBIDDEN', options);
   };
 }
 

@@ -44,9 +44,8 @@ export async function readUnmeasured(file: string): Promise<Uint8Array> {
     const isTooLarge = (await stat(file)).size > INITDATA_BYTES_MAX;
     return isTooLarge ? new Uint8Array() : measuredBytesOf(await readFile(file), gunzip);
   } catch (cause) {
-    const message = 'the initdata cannot be read; check WITAN_INITDATA';
     const options = { fields: { file }, cause };
-    throw new InitializerError('INITIALIZER_INITDATA_UNREADABLE', message, options);
+    throw new InitializerError('INITIALIZER_INITDATA_UNREADABLE', options);
   }
 }
 

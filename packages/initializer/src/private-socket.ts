@@ -74,8 +74,5 @@ async function listen(server: Server, path: string): Promise<void> {
 }
 
 function failed(fields: Readonly<Record<string, string>>, cause?: unknown): InitializerError {
-  const message =
-    'the socket of the Workload API cannot be made; name a short path in a directory that this ' +
-    'process may write to, and a group that it is in';
-  return new InitializerError('INITIALIZER_SOCKET_FAILED', message, { fields, cause });
+  return new InitializerError('INITIALIZER_SOCKET_FAILED', { fields, cause });
 }

@@ -44,13 +44,10 @@ async function signalProcess(pidFile: string, signal: NodeJS.Signals): Promise<v
       return;
     }
   } catch (cause) {
-    const message =
-      'the process cannot be signalled; it has to run, in the same process namespace and as the ' +
-      'same user';
-    throw failed(message, { pidFile, found }, cause);
+    throw failed('cannot signal the process', { pidFile, found }, cause);
   }
   const expected = 'the number of a process';
-  throw failed('the file holds no number of a process', { pidFile, expected, found });
+  throw failed('the PID file is invalid', { pidFile, expected, found });
 }
 
 function failed(

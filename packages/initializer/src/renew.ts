@@ -5,7 +5,7 @@
  */
 import { randomInt } from 'node:crypto';
 import { ClientError, pause, type Credentials, type Trust } from '@witan/client';
-import { bytesEqual, describeError } from '@witan/core';
+import { bytesEqual, explainError } from '@witan/core';
 
 /** Dependencies and settings of the renewal loop. */
 export interface RenewalOptions {
@@ -45,7 +45,7 @@ export async function keepRenewed(first: Credentials, options: RenewalOptions): 
       if (!(error instanceof ClientError)) throw error;
       if (signal.aborted) return;
       const until = new Date(held.credentials.notAfter).toISOString();
-      stderr(`witan-initializer: not renewed, valid until ${until}: ${describeError(error)}\n`);
+      stderr(`witan-initializer: not renewed, valid until ${until}: ${explainError(error)}\n`);
     }
   }
 }

@@ -16,7 +16,7 @@ import {
   type ClientEvent,
   type Credentials,
 } from '@witan/client';
-import { bytesEqual, CodedError, describeError, toHex } from '@witan/core';
+import { bytesEqual, CodedError, explainError, toHex } from '@witan/core';
 import { nodeRandom, systemClock } from '@witan/keys';
 import { standaloneReportData } from '@witan/transport';
 import {
@@ -111,7 +111,7 @@ export async function run(options: RunOptions): Promise<number> {
       endorsements.close();
     }
   } catch (error) {
-    stderr(`witan-initializer: ${describeError(error)}\n`);
+    stderr(`witan-initializer: ${explainError(error)}\n`);
     if (!(error instanceof CodedError)) return EXIT_GAVE_UP;
     return error.code === 'INITIALIZER_OUTPUT_FAILED' ? EXIT_GAVE_UP : EXIT_SETTINGS;
   } finally {
@@ -148,11 +148,8 @@ async function checkMeasured(
 /** @param measured the digest that the hardware measured at launch */
 function demandMeasured(measured: Uint8Array, ofFile: Uint8Array): void {
   if (bytesEqual(measured, ofFile)) return;
-  const message =
-    'the initdata is not the document that the hardware measured at launch; ' +
-    'start the pod with the initdata that witan generate made for it';
   const fields = { expected: toHex(measured), found: 'a file with another digest' };
-  throw new InitializerError('INITIALIZER_INITDATA_NOT_MEASURED', message, { fields });
+  throw new InitializerError('INITIALIZER_INITDATA_NOT_MEASURED', { fields });
 }
 
 interface Task {
@@ -203,7 +200,7 @@ async function obtain(task: Task): Promise<number> {
       return EXIT_OK;
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      stderr(`witan-initializer: ${describeError(error)}\n`);
+      stderr(`witan-initializer: ${explainError(error)}\n`);
       if (settings.once) return isRefusal(error) ? EXIT_REFUSED : EXIT_GAVE_UP;
     }
     const delayMs = backoffMs(attempt + 1, BACKOFF, nodeRandom);
@@ -288,7 +285,7 @@ function describeDone(credentials: Credentials, directory: string): string {
 function describeEvent(event: ClientEvent): string {
   switch (event.kind) {
     case 'attempt-failed':
-      return `witan-initializer: ${event.endpoint}: ${describeError(event.error)}\n`;
+      return `witan-initializer: ${event.endpoint}: ${explainError(event.error)}\n`;
     case 'connected':
       return `witan-initializer: attested ${event.endpoint} (${event.incarnation.slice(0, 16)})\n`;
     case 'simulated-tee':
@@ -303,7 +300,7 @@ function describeEvent(event: ClientEvent): string {
 
 function describeEndorsement(event: EndorsementEvent): string {
   if (!('error' in event)) return '';
-  return `witan-initializer: ${event.key}: ${describeError(event.error)}\n`;
+  return `witan-initializer: ${event.key}: ${explainError(event.error)}\n`;
 }
 
 /** Whether a retry under the same manifest would fail again. */

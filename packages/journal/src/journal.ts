@@ -93,8 +93,7 @@ export class SegmentedJournal implements DiskJournal {
     const { backlogBytesMax } = this.#settings;
     if (this.#backlogBytes + byteLength > backlogBytesMax) {
       const fields = { bytesMax: backlogBytesMax, waiting: this.#backlogBytes, found: byteLength };
-      const message = 'the write backlog is full';
-      throw new JournalError('JOURNAL_BACKLOG_FULL', message, { fields });
+      throw new JournalError('JOURNAL_BACKLOG_FULL', { fields });
     }
     this.#backlogBytes += byteLength;
     await new Promise<void>((resolve, reject) => {
@@ -114,8 +113,7 @@ export class SegmentedJournal implements DiskJournal {
     this.#checkStarted();
     if (this.#snapshotsPending >= SNAPSHOTS_PENDING_MAX) {
       const fields = { snapshotsMax: SNAPSHOTS_PENDING_MAX };
-      const message = 'the write backlog is full';
-      throw new JournalError('JOURNAL_BACKLOG_FULL', message, { fields });
+      throw new JournalError('JOURNAL_BACKLOG_FULL', { fields });
     }
     this.#snapshotsPending += 1;
     // Queue the cut now, so that all earlier appends come before it.
@@ -176,7 +174,7 @@ export class SegmentedJournal implements DiskJournal {
 
   #checkStarted(): void {
     if (!this.#started) {
-      throw new JournalError('JOURNAL_NOT_STARTED', 'no segment was started in this journal');
+      throw new JournalError('JOURNAL_NOT_STARTED');
     }
   }
 
@@ -341,14 +339,13 @@ function checkSnapshot(snapshot: SnapshotToSave): void {
 
 function noRoomFor(byteLength: number, directory: string): JournalError {
   const fields = { operation: 'save a snapshot', path: directory, bytesNeeded: byteLength };
-  return new JournalError('JOURNAL_DISK_FULL', 'the journal disk is full', { fields });
+  return new JournalError('JOURNAL_DISK_FULL', { fields });
 }
 
 function checkSize(what: string, found: number, min: number, max: number): void {
   if (found < min || found > max) {
     const fields = { what, min, max, found };
-    const message = 'value size is out of range for the journal';
-    throw new JournalError('JOURNAL_VALUE_SIZE', message, { fields });
+    throw new JournalError('JOURNAL_VALUE_SIZE', { fields });
   }
 }
 

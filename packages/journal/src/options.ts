@@ -126,7 +126,7 @@ function afterTimeout(delayMs: number, callback: () => void): () => void {
 export function settingsOf(options: JournalOptions): JournalSettings {
   const segmentBytesMax = options.segmentBytesMax ?? 16 * MIB;
   if (segmentBytesMax < SEGMENT_BYTES_MIN || segmentBytesMax > SEGMENT_BYTES_LIMIT) {
-    throw new JournalError('JOURNAL_VALUE_SIZE', 'value size is out of range for the journal', {
+    throw new JournalError('JOURNAL_VALUE_SIZE', {
       fields: {
         what: 'segmentBytesMax',
         min: SEGMENT_BYTES_MIN,

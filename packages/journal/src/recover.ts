@@ -206,7 +206,7 @@ class BoundedReader {
       throw readFailure(path, cause);
     }
     if (bytes === undefined) {
-      throw new JournalError('JOURNAL_RECOVERY_TOO_LARGE', 'the journal is too large to read', {
+      throw new JournalError('JOURNAL_RECOVERY_TOO_LARGE', {
         fields: { path, bytesMax: this.#bytesMax },
       });
     }

@@ -169,7 +169,7 @@ function integerAt(
 
 function unreadable(expected: string, found: string): KeysError {
   const fields = { expected, found };
-  return new KeysError('KEYS_SIGNATURE_UNREADABLE', 'file is not a signature for this key type', {
+  return new KeysError('KEYS_SIGNATURE_UNREADABLE', {
     fields,
   });
 }

@@ -103,18 +103,14 @@ export function checkValidity(inner: Validity, outer: Validity | undefined): voi
     (wholeSeconds(inner.notBefore) >= wholeSeconds(outer.notBefore) &&
       wholeSeconds(inner.notAfter) <= wholeSeconds(outer.notAfter));
   if (wholeSeconds(inner.notBefore) >= wholeSeconds(inner.notAfter) || !inside) {
-    throw new KeysError(
-      'KEYS_CERTIFICATE_VALIDITY',
-      'validity period is empty or exceeds that of the issuer',
-      {
-        fields: {
-          notBefore: inner.notBefore,
-          notAfter: inner.notAfter,
-          issuerNotBefore: outer?.notBefore ?? null,
-          issuerNotAfter: outer?.notAfter ?? null,
-        },
+    throw new KeysError('KEYS_CERTIFICATE_VALIDITY', {
+      fields: {
+        notBefore: inner.notBefore,
+        notAfter: inner.notAfter,
+        issuerNotBefore: outer?.notBefore ?? null,
+        issuerNotAfter: outer?.notAfter ?? null,
       },
-    );
+    });
   }
 }
 
@@ -130,7 +126,7 @@ export function dateOf(millis: number): Date {
 
 function invalid(field: string, expected: string, found: string): KeysError {
   const shown = found.slice(0, 100);
-  return new KeysError('KEYS_CERTIFICATE_FIELD_INVALID', 'certificate field is not acceptable', {
+  return new KeysError('KEYS_CERTIFICATE_FIELD_INVALID', {
     fields: { field, expected, found: shown },
   });
 }

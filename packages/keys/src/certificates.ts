@@ -121,8 +121,7 @@ export function loadCertificateAuthority(
   const { certificate } = read;
   if (!certificate.ca || !certificate.checkPrivateKey(privateKey)) {
     const fields = { ca: certificate.ca, subject: certificate.subject };
-    const message = 'certificate is not a CA certificate of this key';
-    throw new KeysError('KEYS_CERTIFICATE_ISSUER_MISMATCH', message, { fields });
+    throw new KeysError('KEYS_CERTIFICATE_ISSUER_MISMATCH', { fields });
   }
   return {
     certificateDer: Uint8Array.from(certificateDer),
@@ -322,14 +321,12 @@ function checkSubjectKey(spki: Uint8Array): void {
     key = createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' });
   } catch (cause) {
     const fields = { field: 'subjectSpki', byteLength: spki.byteLength };
-    const message = 'certificate field is not acceptable';
-    throw new KeysError('KEYS_CERTIFICATE_FIELD_INVALID', message, { fields, cause });
+    throw new KeysError('KEYS_CERTIFICATE_FIELD_INVALID', { fields, cause });
   }
   assertP256(key);
   if (!bytesEqual(spkiOf(key), spki)) {
     const fields = { field: 'subjectSpki', expected: 'canonical DER, uncompressed point' };
-    const message = 'certificate field is not acceptable';
-    throw new KeysError('KEYS_CERTIFICATE_FIELD_INVALID', message, { fields });
+    throw new KeysError('KEYS_CERTIFICATE_FIELD_INVALID', { fields });
   }
 }
 

@@ -190,7 +190,7 @@ function writePart(writer: CanonicalWriter, kind: PartKind, value: unknown): voi
     writer.text(value);
   } else {
     const fields = { expected: kind, bytesMax: CONTEXT_TEXT_BYTES_MAX };
-    throw new KeysError('KEYS_CONTEXT_INVALID', 'derivation context is invalid', {
+    throw new KeysError('KEYS_CONTEXT_INVALID', {
       fields,
     });
   }

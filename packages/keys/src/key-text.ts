@@ -143,7 +143,7 @@ function fromJwk(expected: string, read: () => KeyObject): KeyObject {
 
 function badJwk(expected: string, found: string): KeysError {
   const fields = { expected: `${expected} (JWK, RFC 7517)`, found };
-  return new KeysError('KEYS_JWK_UNREADABLE', 'text is not a suitable JWK', { fields });
+  return new KeysError('KEYS_JWK_UNREADABLE', { fields });
 }
 
 function quoted(value: unknown): string {
@@ -167,7 +167,7 @@ function checkPemKind(text: string, accepted: readonly string[]): string {
     });
   }
   if (kinds.length > 1 || !accepted.includes(kind)) {
-    throw new KeysError('KEYS_PEM_WRONG_KIND', 'PEM block has the wrong type', {
+    throw new KeysError('KEYS_PEM_WRONG_KIND', {
       fields: { expected, found: kinds.slice(0, 4).join(', ') },
     });
   }
@@ -178,7 +178,7 @@ function readPem(kind: string, read: () => KeyObject): KeyObject {
   try {
     return read();
   } catch (cause) {
-    throw new KeysError('KEYS_PEM_UNREADABLE', 'PEM block does not contain a readable key', {
+    throw new KeysError('KEYS_PEM_UNREADABLE', {
       fields: { kind },
       cause,
     });

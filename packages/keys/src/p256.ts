@@ -70,7 +70,7 @@ export function assertP256(key: KeyObject): void {
   const found = usual ? kind : 'P-256 in explicit parameters or compressed';
   if (found !== 'P-256') {
     const fields = { expected: 'P-256', found };
-    throw new KeysError('KEYS_KEY_NOT_P256', 'key is not on curve P-256', { fields });
+    throw new KeysError('KEYS_KEY_NOT_P256', { fields });
   }
   CHECKED.add(key);
 }

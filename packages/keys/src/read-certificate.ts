@@ -28,7 +28,7 @@ export function readCertificate(certificateDer: Uint8Array): ReadCertificate {
     const certificate = new X509Certificate(der);
     return { certificate, parts: AsnConvert.parse(der, Certificate).tbsCertificate };
   } catch (cause) {
-    throw new KeysError('KEYS_CERTIFICATE_UNREADABLE', 'bytes are not a DER certificate', {
+    throw new KeysError('KEYS_CERTIFICATE_UNREADABLE', {
       fields: { byteLength: certificateDer.byteLength },
       cause,
     });

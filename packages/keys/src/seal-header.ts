@@ -63,7 +63,7 @@ export function writeSealHeader(header: SealHeader): Uint8Array<ArrayBuffer> {
 export function parseSealHeader(sealed: Uint8Array): SealHeader {
   const version = sealed[0];
   if (version !== undefined && version !== SEAL_VERSION) {
-    throw new KeysError('KEYS_SEAL_VERSION_UNKNOWN', 'sealed value has an unknown version', {
+    throw new KeysError('KEYS_SEAL_VERSION_UNKNOWN', {
       fields: { expected: SEAL_VERSION, found: version },
     });
   }
@@ -86,5 +86,5 @@ export function parseSealHeader(sealed: Uint8Array): SealHeader {
 
 function malformedHeader(sealed: Uint8Array, cause?: unknown): KeysError {
   const fields = { found: sealed.byteLength };
-  return new KeysError('KEYS_SEAL_MALFORMED', 'bytes are not a sealed value', { fields, cause });
+  return new KeysError('KEYS_SEAL_MALFORMED', { fields, cause });
 }

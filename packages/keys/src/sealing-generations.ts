@@ -301,6 +301,5 @@ function secretOf(reader: CanonicalReader, length: number): Secret {
 }
 
 function malformed(check: string): KeysError {
-  const message = 'bytes are not a list of sealing generations';
-  return new KeysError('KEYS_SEAL_GENERATIONS_MALFORMED', message, { fields: { check } });
+  return new KeysError('KEYS_SEAL_GENERATIONS_MALFORMED', { fields: { check } });
 }

@@ -64,7 +64,7 @@ export class NonceCounter {
   /** @throws KeysError KEYS_SEAL_EXHAUSTED when the limit is reached, and forever after */
   next(): number {
     if (this.#next >= this.#limit) {
-      throw new KeysError('KEYS_SEAL_EXHAUSTED', 'this incarnation has used up its sealing key', {
+      throw new KeysError('KEYS_SEAL_EXHAUSTED', {
         fields: { sealsMax: this.#limit },
       });
     }
@@ -255,8 +255,7 @@ function* decrypt(
     decipher.final();
   } catch (cause) {
     plaintext.fill(0);
-    const message = 'sealed bytes are not authentic for this cluster, use and place';
-    throw new KeysError('KEYS_SEAL_NOT_AUTHENTIC', message, { cause });
+    throw new KeysError('KEYS_SEAL_NOT_AUTHENTIC', { cause });
   }
   return plaintext;
 }
@@ -283,7 +282,7 @@ function nonceOf(count: number): Uint8Array<ArrayBuffer> {
 
 function checkSize(what: string, found: number, expected: number): void {
   if (found > expected) {
-    throw new KeysError('KEYS_SEAL_TOO_LARGE', 'value is too large to be sealed or opened', {
+    throw new KeysError('KEYS_SEAL_TOO_LARGE', {
       fields: { what, bytesMax: expected, found },
     });
   }
@@ -292,12 +291,12 @@ function checkSize(what: string, found: number, expected: number): void {
 function checkUse(expected: SealUse, found: SealUse): void {
   if (expected !== found) {
     const fields = { expected, found };
-    throw new KeysError('KEYS_SEAL_USE_MISMATCH', 'bytes were sealed for another use', { fields });
+    throw new KeysError('KEYS_SEAL_USE_MISMATCH', { fields });
   }
 }
 
 function malformed(found: number): KeysError {
-  return new KeysError('KEYS_SEAL_MALFORMED', 'bytes are not a sealed value', {
+  return new KeysError('KEYS_SEAL_MALFORMED', {
     fields: { bytesMin: SEAL_OVERHEAD_BYTES, found },
   });
 }

@@ -30,7 +30,7 @@ export function createSeed(random: Random = nodeRandom): Seed {
  */
 export function seedFromBytes(bytes: Uint8Array): Seed {
   if (bytes.byteLength !== SEED_BYTES) {
-    throw new KeysError('KEYS_SEED_LENGTH', 'seed has a wrong length', {
+    throw new KeysError('KEYS_SEED_LENGTH', {
       fields: { expected: SEED_BYTES, found: bytes.byteLength },
     });
   }

@@ -4,27 +4,43 @@
  */
 import { CodedError, type FieldValue } from '@witan/core';
 
-/** Error codes for deployments; errors.json explains each. */
-export type KubernetesErrorCode =
-  | 'KUBERNETES_TOO_LARGE'
-  | 'KUBERNETES_TOO_MANY_DOCUMENTS'
-  | 'KUBERNETES_YAML_INVALID'
-  | 'KUBERNETES_YAML_AMBIGUOUS'
-  | 'KUBERNETES_YAML_ALIAS'
-  | 'KUBERNETES_KIND_UNSUPPORTED'
-  | 'KUBERNETES_FIELD_MISSING'
-  | 'KUBERNETES_FIELD_WRONG_TYPE'
-  | 'KUBERNETES_FIELD_INVALID'
-  | 'KUBERNETES_NAME_DUPLICATE'
-  | 'KUBERNETES_NAME_RESERVED'
-  | 'KUBERNETES_IMAGE_NOT_PINNED'
-  | 'KUBERNETES_NO_WORKLOAD'
-  | 'KUBERNETES_RUNTIME_CLASS_UNSUPPORTED'
-  | 'KUBERNETES_INITDATA_TOO_LARGE'
-  | 'KUBERNETES_EDIT_UNSAFE'
-  | 'KUBERNETES_CONTENT_UNKNOWN'
-  | 'KUBERNETES_IMAGE_UNKNOWN'
-  | 'KUBERNETES_POLICY_IMPOSSIBLE';
+const ERRORS = {
+  KUBERNETES_TOO_LARGE: 'the deployment is too large; generate from fewer files at once',
+  KUBERNETES_TOO_MANY_DOCUMENTS:
+    'the deployment has too many documents; generate from fewer files at once',
+  KUBERNETES_YAML_INVALID: 'the deployment is not valid YAML',
+  KUBERNETES_YAML_AMBIGUOUS:
+    'kubectl would parse this YAML differently from other programs; rewrite it as shown in expected',
+  KUBERNETES_YAML_ALIAS:
+    'the document is too large once its aliases are expanded; write the pod without aliases',
+  KUBERNETES_KIND_UNSUPPORTED:
+    'this kind requests confidential pods without a standard pod template; use a kind with a pod template, or remove the object',
+  KUBERNETES_FIELD_MISSING: 'a required field is missing',
+  KUBERNETES_FIELD_WRONG_TYPE:
+    'a field has the wrong type; quote strings that look like numbers or booleans',
+  KUBERNETES_FIELD_INVALID: 'a field or annotation has an invalid value',
+  KUBERNETES_NAME_DUPLICATE:
+    'two workloads have the same name; rename one with the annotation witan.dev/workload',
+  KUBERNETES_NAME_RESERVED: 'the name or path is reserved for Witan; rename it',
+  KUBERNETES_IMAGE_NOT_PINNED:
+    'an image of a confidential pod is not pinned by its digest; write the image as name@sha256:DIGEST',
+  KUBERNETES_NO_WORKLOAD:
+    'the deployment has no confidential pod; set runtimeClassName to one that starts with kata-',
+  KUBERNETES_RUNTIME_CLASS_UNSUPPORTED:
+    'Witan cannot attest pods of this runtime class; use an SEV-SNP or TDX class, or remove the pod from the input',
+  KUBERNETES_INITDATA_TOO_LARGE:
+    "the pod's initdata exceeds the annotation size limit; shrink the pod specification, for example with a ConfigMap",
+  KUBERNETES_EDIT_UNSAFE:
+    'cannot edit this YAML without changing other values; write the pod in plain block YAML',
+  KUBERNETES_CONTENT_UNKNOWN:
+    'a mounted ConfigMap or Secret is not in the input files; add it to the files, or list the volume in the annotation witan.dev/changing',
+  KUBERNETES_IMAGE_UNKNOWN:
+    'an image is missing from the image configurations file; add the image to the file, or omit --image-configurations to query the registries (only --no-policy generates pods without a policy)',
+  KUBERNETES_POLICY_IMPOSSIBLE: 'the guest policy cannot enforce this value',
+} as const;
+
+/** Error codes for deployments. */
+export type KubernetesErrorCode = keyof typeof ERRORS;
 
 /** Fields of every error of this package. */
 export interface KubernetesErrorFields {
@@ -34,36 +50,10 @@ export interface KubernetesErrorFields {
   readonly found: FieldValue;
 }
 
-const MESSAGES: Readonly<Record<KubernetesErrorCode, string>> = {
-  KUBERNETES_TOO_LARGE: 'the deployment is too large; generate from fewer files at once',
-  KUBERNETES_TOO_MANY_DOCUMENTS:
-    'the deployment has too many documents; generate from fewer files at once',
-  KUBERNETES_YAML_INVALID: 'the deployment is not valid YAML',
-  KUBERNETES_YAML_AMBIGUOUS: 'kubectl would read this place differently than other programs',
-  KUBERNETES_YAML_ALIAS:
-    'the document is too large with its aliases written out; write the pod without aliases',
-  KUBERNETES_KIND_UNSUPPORTED:
-    'an object of this kind asks for confidential pods in an unknown form',
-  KUBERNETES_FIELD_MISSING: 'a required field is missing',
-  KUBERNETES_FIELD_WRONG_TYPE: 'a field has a value of the wrong type',
-  KUBERNETES_FIELD_INVALID: 'a field has a value that is not allowed',
-  KUBERNETES_NAME_DUPLICATE: 'two workloads have the same name',
-  KUBERNETES_NAME_RESERVED: 'the name or path is reserved for what Witan adds; rename it',
-  KUBERNETES_IMAGE_NOT_PINNED: 'an image of a confidential pod is not pinned by its digest',
-  KUBERNETES_NO_WORKLOAD: 'the deployment has no confidential pod',
-  KUBERNETES_RUNTIME_CLASS_UNSUPPORTED: 'Witan cannot attest pods of this runtime class',
-  KUBERNETES_INITDATA_TOO_LARGE:
-    'the initdata of a pod does not fit into its annotation; make the pod simpler',
-  KUBERNETES_EDIT_UNSAFE: 'Witan cannot change this place without changing something else',
-  KUBERNETES_CONTENT_UNKNOWN: 'the files do not say what a volume contains',
-  KUBERNETES_IMAGE_UNKNOWN: 'the file of image configurations lacks an image',
-  KUBERNETES_POLICY_IMPOSSIBLE: 'the policy of a guest could not enforce this',
-};
-
 /** An invalid or unsupported deployment. */
 export class KubernetesError extends CodedError<KubernetesErrorCode> {
   constructor(code: KubernetesErrorCode, fields: KubernetesErrorFields, cause?: unknown) {
-    super(code, MESSAGES[code], { fields: { ...fields }, cause });
+    super(code, ERRORS[code], { fields: { ...fields }, cause });
   }
 }
 

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KubernetesError, type KubernetesErrorCode } from '../src/index.ts';
@@ -320,14 +319,5 @@ describe('any text', () => {
       }),
       { numRuns: 300 },
     );
-  });
-});
-
-describe('errors.json', () => {
-  it('explains every code that the table of bad input produces', () => {
-    const listed = JSON.parse(
-      readFileSync(new URL('../errors.json', import.meta.url), 'utf8'),
-    ) as Record<string, string>;
-    for (const { code } of CASES) expect(listed[code]).toMatch(/^.{20,}\.$/);
   });
 });

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '@witan/core';
 import { diffManifests, type ManifestChange } from '../src/index.ts';
@@ -86,18 +85,5 @@ describe('the difference of two manifests', () => {
       'removed coordinators[0]',
       'added coordinators[0]',
     ]);
-  });
-});
-
-describe('error codes', () => {
-  it('are each documented in errors.json, and nothing else is', () => {
-    const source = readFileSync(new URL('../src/errors.ts', import.meta.url), 'utf8');
-    const union = /ManifestErrorCode =([^;]*);/.exec(source)?.[1] ?? '';
-    const codes = [...union.matchAll(/'([A-Z_]+)'/g)].map((match) => match[1]);
-    const documented = JSON.parse(
-      readFileSync(new URL('../errors.json', import.meta.url), 'utf8'),
-    ) as Record<string, string>;
-    expect(codes.length).toBeGreaterThan(0);
-    expect(new Set(Object.keys(documented))).toEqual(new Set(codes));
   });
 });

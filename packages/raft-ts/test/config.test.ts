@@ -1,6 +1,4 @@
 /** Settings, starting from storage, and the list of error codes. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import {
   MemoryStorage,
@@ -123,17 +121,5 @@ describe('the loop around a node', () => {
     expect(ready.messages.map((message) => message.type)).toEqual(['MsgVoteResp']);
     expect(ready.hardState).toMatchObject({ term: 2, vote: 1 });
     expect(ready.mustSync).toBe(true);
-  });
-});
-
-describe('error codes', () => {
-  it('are listed in errors.json, each with a sentence, and nothing else is', () => {
-    const read = (path: string): string =>
-      readFileSync(join(import.meta.dirname, '..', path), 'utf8');
-    const union = /export type RaftErrorCode =([^;]*);/.exec(read('src/errors.ts'))?.[1] ?? '';
-    const codes = [...union.matchAll(/'(\w+)'/g)].map((match) => match[1] ?? '');
-    const listed = JSON.parse(read('errors.json')) as Record<string, string>;
-    expect(Object.keys(listed).toSorted()).toEqual(codes.toSorted());
-    for (const sentence of Object.values(listed)) expect(sentence).toMatch(/^[A-Z].*\.$/);
   });
 });

@@ -1,5 +1,4 @@
 import fc from 'fast-check';
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { CanonicalWriter, describeError, sha256Hex, unixMillis } from '@witan/core';
 import {
@@ -227,18 +226,5 @@ describe('a snapshot', () => {
       expect(describeError(error)).toContain('SNAPSHOT_MALFORMED');
     }
     expect.assertions(1);
-  });
-});
-
-describe('error codes', () => {
-  it('are each documented in errors.json, and nothing else is', () => {
-    const source = readFileSync(new URL('../src/errors.ts', import.meta.url), 'utf8');
-    const union = /StateMachineErrorCode =([^;]*);/.exec(source)?.[1] ?? '';
-    const codes = [...union.matchAll(/'([A-Z_]+)'/g)].map((match) => match[1]);
-    const documented = JSON.parse(
-      readFileSync(new URL('../errors.json', import.meta.url), 'utf8'),
-    ) as Record<string, string>;
-    expect(codes.length).toBeGreaterThan(0);
-    expect(new Set(Object.keys(documented))).toEqual(new Set(codes));
   });
 });

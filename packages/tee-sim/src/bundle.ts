@@ -39,7 +39,7 @@ export function readBundle(directory: string): Bundle | undefined {
     program: (name) => {
       const found = programs[`simulated-${name}`];
       if (found !== undefined) return found;
-      throw new TeeSimError('TEESIM_PROGRAM_UNKNOWN', 'there is no program with that name', {
+      throw new TeeSimError('TEESIM_PROGRAM_UNKNOWN', {
         fields: { expected: Object.keys(programs).join(', '), found: `simulated-${name}` },
       });
     },

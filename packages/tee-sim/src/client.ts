@@ -141,7 +141,7 @@ async function connected(directory: string): Promise<Socket> {
     const refuse = (cause: unknown): void => {
       socket.destroy();
       reject(
-        new TeeSimError('TEESIM_NOT_RUNNING', 'no daemon serves this directory', {
+        new TeeSimError('TEESIM_NOT_RUNNING', {
           fields: { directory, nextStep: 'start packages/tee-sim/src/main.ts serve' },
           cause,
         }),

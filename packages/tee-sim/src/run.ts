@@ -1,6 +1,6 @@
 /** The command line of the daemon. `main.ts` only turns the result into an exit code. */
 import { parseArgs } from 'node:util';
-import { describeError } from '@witan/core';
+import { explainError } from '@witan/core';
 import { productOfName, type SnpProduct } from '@witan/attestation';
 import { serve, type Daemon } from './daemon/serve.ts';
 import { TeeSimError } from './errors.ts';
@@ -41,7 +41,7 @@ export async function run(options: RunOptions): Promise<number> {
     unwatch();
     return 0;
   } catch (error) {
-    stderr(`tee-sim: ${describeError(error)}`);
+    stderr(`tee-sim: ${explainError(error)}`);
     return error instanceof TeeSimError && error.code === 'TEESIM_USAGE'
       ? EXIT_USAGE
       : EXIT_FAILURE;

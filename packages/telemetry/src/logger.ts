@@ -49,7 +49,7 @@ export interface LoggerOptions {
 export function parseLogLevel(text: string): LogLevel {
   const level = levels.find((known) => known === text);
   if (level === undefined) {
-    throw new TelemetryError('TELEMETRY_LEVEL_UNKNOWN', 'unknown log level', {
+    throw new TelemetryError('TELEMETRY_LEVEL_UNKNOWN', {
       expected: levels.join(', '),
       found: text.slice(0, 40),
     });

@@ -18,7 +18,7 @@ export function parseAddress(address: string): { readonly host: string; readonly
   const port = Number(match?.[3]);
   const fits = address.length <= ADDRESS_CHARS_MAX && port >= 1 && port <= 65_535;
   if (host === undefined || !fits) {
-    throw new TransportError('ADDRESS_MALFORMED', 'address is not host:port', {
+    throw new TransportError('ADDRESS_MALFORMED', {
       found: address.slice(0, ADDRESS_CHARS_MAX),
     });
   }

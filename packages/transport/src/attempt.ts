@@ -34,7 +34,7 @@ export class Attempt {
     if (this.raw.destroyed) return;
     this.#deadline = setTimeout(() => {
       const fields = { timeoutMs };
-      this.fail(new TransportError('HANDSHAKE_DEADLINE_EXCEEDED', 'handshake timed out', fields));
+      this.fail(new TransportError('HANDSHAKE_DEADLINE_EXCEEDED', fields));
     }, timeoutMs);
   }
 

@@ -41,7 +41,7 @@ export class AttestingCredentials extends ChannelCredentials {
       // grpc-js reconnects by itself, even after its client was closed.
       waitForReady: async () => {
         if (this.#used || this.#signal.aborted) {
-          throw new TransportError('CONNECTION_CLOSED', 'connection has ended');
+          throw new TransportError('CONNECTION_CLOSED');
         }
         this.#used = true;
       },

@@ -238,7 +238,7 @@ class Connection<Claims> implements AttestedConnection<Claims> {
   }
 
   #channel(): CallChannel {
-    if (this.#ended) throw new TransportError('CONNECTION_CLOSED', 'connection has ended');
+    if (this.#ended) throw new TransportError('CONNECTION_CLOSED');
     return {
       client: this.#dialled.client,
       ended: () => this.#ended,
@@ -264,7 +264,7 @@ class Connection<Claims> implements AttestedConnection<Claims> {
 }
 
 function tooSlow(timeoutMs: number): TransportError {
-  return new TransportError('HANDSHAKE_DEADLINE_EXCEEDED', 'handshake timed out', {
+  return new TransportError('HANDSHAKE_DEADLINE_EXCEEDED', {
     timeoutMs,
   });
 }

@@ -94,13 +94,13 @@ export function clientTlsOptions(identity: ChannelIdentity, tcp: Socket): Connec
 export function refuseWeakSession(socket: TLSSocket): void {
   const version = socket.getProtocol();
   if (version !== 'TLSv1.3') {
-    throw new TransportError('TLS_VERSION_REFUSED', 'TLS version is not 1.3', { found: version });
+    throw new TransportError('TLS_VERSION_REFUSED', { found: version });
   }
   if (socket.isSessionReused()) {
-    throw new TransportError('TLS_SESSION_REUSED', 'TLS session was resumed');
+    throw new TransportError('TLS_SESSION_REUSED');
   }
   if (socket.alpnProtocol !== CHANNEL_ALPN) {
-    throw new TransportError('TLS_PROTOCOL_REFUSED', 'unexpected ALPN protocol', {
+    throw new TransportError('TLS_PROTOCOL_REFUSED', {
       expected: CHANNEL_ALPN,
       found: String(socket.alpnProtocol).slice(0, 64),
     });
@@ -115,20 +115,15 @@ export function tlsFailure(cause: unknown): TransportError {
     case 'ERR_SSL_UNSUPPORTED_PROTOCOL':
     case 'ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION':
     case 'ERR_SSL_TLS_ALERT_PROTOCOL_VERSION':
-      return new TransportError('TLS_VERSION_REFUSED', 'TLS version is not 1.3', fields, cause);
+      return new TransportError('TLS_VERSION_REFUSED', fields, cause);
     case 'ERR_SSL_NO_APPLICATION_PROTOCOL':
     case 'ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL':
     case 'ERR_SSL_TLS_ALERT_NO_APPLICATION_PROTOCOL':
-      return new TransportError('TLS_PROTOCOL_REFUSED', 'unexpected ALPN protocol', fields, cause);
+      return new TransportError('TLS_PROTOCOL_REFUSED', fields, cause);
     case 'ERR_TLS_HANDSHAKE_TIMEOUT':
-      return new TransportError(
-        'HANDSHAKE_DEADLINE_EXCEEDED',
-        'handshake timed out',
-        { step: 'tls' },
-        cause,
-      );
+      return new TransportError('HANDSHAKE_DEADLINE_EXCEEDED', { step: 'tls' }, cause);
     default:
-      return new TransportError('TLS_HANDSHAKE_FAILED', 'TLS handshake failed', fields, cause);
+      return new TransportError('TLS_HANDSHAKE_FAILED', fields, cause);
   }
 }
 

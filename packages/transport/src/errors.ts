@@ -3,58 +3,71 @@
  * `RemoteError` is an error response from the peer. `PublicError` is thrown by a handler to be sent
  * to the caller; any other error of a handler stays local (see call-errors.ts).
  */
-import { CodedError, InvariantViolation, type ErrorFields } from '@witan/core';
+import {
+  CodedError,
+  errorDetails,
+  InvariantViolation,
+  type ErrorFields,
+  type PositionalErrorDetails,
+} from '@witan/core';
 
-/** Error codes of the channel; errors.json describes each. */
-export type TransportErrorCode =
-  | 'ADDRESS_MALFORMED'
-  | 'ADDRESS_UNRESOLVED'
-  | 'APPLICATION_DATA_EARLY'
-  | 'CALL_CANCELLED'
-  | 'CALL_DEADLINE_EXCEEDED'
-  | 'CONNECTION_CLOSED'
-  | 'CONNECTION_LOST'
-  | 'CONNECT_ABORTED'
-  | 'CONNECT_FAILED'
-  | 'EVIDENCE_REFUSED'
-  | 'EVIDENCE_TYPE_UNACCEPTED'
-  | 'EVIDENCE_UNAVAILABLE'
-  | 'FRAME_TOO_LARGE'
-  | 'FRAME_TYPE_UNKNOWN'
-  | 'FRAME_UNEXPECTED'
-  | 'HANDSHAKE_DEADLINE_EXCEEDED'
-  | 'HELLO_MALFORMED'
-  | 'HELLO_VERSION_UNSUPPORTED'
-  | 'IDENTITY_MISMATCH'
-  | 'LISTEN_FAILED'
-  | 'PEER_CERTIFICATE_MISSING'
-  | 'PEER_CERTIFICATE_REFUSED'
-  | 'PEER_CLOSED'
-  | 'PEER_IS_SELF'
-  | 'PEER_REFUSED'
-  | 'RESPONSE_MALFORMED'
-  | 'ROLE_REFUSED'
-  | 'SERVER_CLOSED'
-  | 'SERVICES_FAILED'
-  | 'TLS_HANDSHAKE_FAILED'
-  | 'TLS_PROTOCOL_REFUSED'
-  | 'TLS_SESSION_REUSED'
-  | 'TLS_VERSION_REFUSED'
-  | 'TOO_MANY_CONNECTIONS'
-  | 'TOO_MANY_HANDSHAKES'
-  | 'VERDICT_MALFORMED'
-  | 'VERIFIER_FAILED'
-  | 'VERIFIER_NOT_READY';
+const ERRORS = {
+  ADDRESS_MALFORMED: 'address is not host:port; write IPv6 addresses in brackets',
+  ADDRESS_UNRESOLVED:
+    'the host name does not resolve to an IP address; check the name and DNS, then retry',
+  APPLICATION_DATA_EARLY: 'peer did not wait for the verdict; treat it as hostile or broken',
+  CALL_CANCELLED: 'the caller cancelled the call',
+  CALL_DEADLINE_EXCEEDED:
+    'the call timed out and may or may not have taken effect; retry with the same idempotency key',
+  CONNECTION_CLOSED: 'connection has ended; open a new one',
+  CONNECTION_LOST:
+    'the connection closed during the call, which may or may not have taken effect; reconnect and retry with the same idempotency key',
+  CONNECT_ABORTED: 'the caller cancelled the connection attempt',
+  CONNECT_FAILED:
+    'a TCP or HTTP/2 connection to the address could not be established; check that the server is running and reachable',
+  EVIDENCE_REFUSED: "the verifier refused the peer's evidence",
+  EVIDENCE_TYPE_UNACCEPTED:
+    'peer accepts none of the local evidence types; use a peer whose reference values include this hardware',
+  EVIDENCE_UNAVAILABLE:
+    'this endpoint could not generate its evidence; see the cause, and check configfs-tsm or the simulated TEE',
+  FRAME_TOO_LARGE: 'frame exceeds the size limit',
+  FRAME_TYPE_UNKNOWN: 'frame has an unknown type',
+  FRAME_UNEXPECTED: 'frame came out of order',
+  HANDSHAKE_DEADLINE_EXCEEDED: 'handshake timed out',
+  HELLO_MALFORMED: 'HELLO is malformed',
+  HELLO_VERSION_UNSUPPORTED: 'peer uses an unsupported protocol version; upgrade the older side',
+  IDENTITY_MISMATCH:
+    'the private key, certificate and public key of the local identity do not match or are not P-256; create a new identity',
+  LISTEN_FAILED: 'cannot listen; see the cause, as the port may be in use',
+  PEER_CERTIFICATE_MISSING: 'peer sent no certificate',
+  PEER_CERTIFICATE_REFUSED:
+    "the peer's certificate is too large, unreadable or not for a P-256 key",
+  PEER_CLOSED: 'the connection closed before the attestation exchange finished; retry',
+  PEER_IS_SELF: 'peer uses the local key',
+  PEER_REFUSED: 'the peer rejected the connection',
+  RESPONSE_MALFORMED: "the server's response is malformed",
+  ROLE_REFUSED:
+    'this endpoint does not accept peers of that role; use the correct address for the role',
+  SERVER_CLOSED: 'server was closed',
+  SERVICES_FAILED: 'services for the peer could not be set up',
+  TLS_HANDSHAKE_FAILED: 'TLS handshake failed',
+  TLS_PROTOCOL_REFUSED: 'unexpected ALPN protocol',
+  TLS_SESSION_REUSED: 'TLS session was resumed',
+  TLS_VERSION_REFUSED: 'TLS version is not 1.3',
+  TOO_MANY_CONNECTIONS: 'too many connections; retry later',
+  TOO_MANY_HANDSHAKES: 'too many handshakes in flight; retry later',
+  VERDICT_MALFORMED: 'VERDICT is malformed',
+  VERIFIER_FAILED: 'verifier failed; see the cause',
+  VERIFIER_NOT_READY: 'verifier is not ready',
+} as const;
+
+/** Error codes of the channel. */
+export type TransportErrorCode = keyof typeof ERRORS;
 
 /** A locally detected failure of a channel or call. */
 export class TransportError extends CodedError<TransportErrorCode> {
-  constructor(
-    code: TransportErrorCode,
-    message: string,
-    fields: ErrorFields = {},
-    cause?: unknown,
-  ) {
-    super(code, message, { fields, cause });
+  constructor(code: TransportErrorCode, ...details: PositionalErrorDetails) {
+    super(code, ERRORS[code], ...errorDetails(details));
   }
 }
 
@@ -83,8 +96,10 @@ export interface CallErrorDetail {
   readonly fields: Readonly<Record<string, string>>;
 }
 
+const REMOTE_ERRORS = { REMOTE_ERROR: 'the server returned an error' } as const;
+
 /** The only code of `RemoteError`; the server's error is in its fields. */
-export type RemoteErrorCode = 'REMOTE_ERROR';
+export type RemoteErrorCode = keyof typeof REMOTE_ERRORS;
 
 /** An error response from the peer. Its text is unverified. */
 export class RemoteError extends CodedError<RemoteErrorCode> {
@@ -93,7 +108,7 @@ export class RemoteError extends CodedError<RemoteErrorCode> {
   readonly detail: CallErrorDetail | undefined;
 
   constructor(status: GrpcStatus, detail: CallErrorDetail | undefined) {
-    super('REMOTE_ERROR', 'the other end answered with an error', {
+    super('REMOTE_ERROR', REMOTE_ERRORS.REMOTE_ERROR, {
       fields: { status, ...(detail === undefined ? {} : { remoteCode: detail.code }) },
     });
     this.status = status;

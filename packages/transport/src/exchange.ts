@@ -104,7 +104,7 @@ export async function exchange<Claims>(
   refuseWeakSession(socket);
   const peerSpkiDer = peerSpki(socket);
   if (bytesEqual(peerSpkiDer, party.identity.spkiDer)) {
-    throw new TransportError('PEER_IS_SELF', 'peer uses the local key');
+    throw new TransportError('PEER_IS_SELF');
   }
   const session = await greet(socket, frames, party, peerSpkiDer);
   const admission = party.admit(session.peer.role);
@@ -138,7 +138,7 @@ async function proveAndJudge<Claims>(
       : undefined;
   await proving;
   if (frames.pendingBytes() > VERDICT_FRAME_BYTES) {
-    throw new TransportError('APPLICATION_DATA_EARLY', 'peer did not wait for the verdict');
+    throw new TransportError('APPLICATION_DATA_EARLY');
   }
   await frames.write({ type: 'verdict', payload: encodeVerdict('accepted') });
   await expectFrame(frames, 'verdict');
@@ -201,11 +201,10 @@ async function prove<Claims>(
   if (prover === undefined) return;
   const accepted = session.peer.evidenceTypes;
   if (accepted.length > 0 && !prover.evidenceTypes.some((type) => accepted.includes(type))) {
-    throw new TransportError(
-      'EVIDENCE_TYPE_UNACCEPTED',
-      'peer accepts none of the local evidence types',
-      { expected: accepted, found: prover.evidenceTypes },
-    );
+    throw new TransportError('EVIDENCE_TYPE_UNACCEPTED', {
+      expected: accepted,
+      found: prover.evidenceTypes,
+    });
   }
   const reportData = channelReportData({
     proverRole: party.role,
@@ -274,7 +273,7 @@ export async function askVerifier<Claims>(
     answer = await verifier.verify(request);
   } catch (cause) {
     throwIfBroken(cause);
-    throw new TransportError('VERIFIER_FAILED', 'verifier failed', {}, cause);
+    throw new TransportError('VERIFIER_FAILED', {}, cause);
   }
   if (!answer.ok && answer.notYet === true) throw notReady(answer.code, answer.detail);
   if (!answer.ok) throw refused(answer.code, answer.detail);
@@ -295,7 +294,7 @@ export async function judgeAgain<Claims>(
 
 function notReady(verifierCode: string, detail: string): TransportError {
   const fields = { verifierCode, detail };
-  return new TransportError('VERIFIER_NOT_READY', 'verifier is not ready', fields);
+  return new TransportError('VERIFIER_NOT_READY', fields);
 }
 
 function refused(verifierCode: string, detail: string): TransportError {
@@ -313,7 +312,7 @@ async function expectFrame(frames: FrameSocket, type: Frame['type']): Promise<Fr
     if (refusal !== undefined) throw refusal;
   }
   if (frame.type !== type) {
-    throw new TransportError('FRAME_UNEXPECTED', 'frame came out of order', {
+    throw new TransportError('FRAME_UNEXPECTED', {
       expected: type,
       found: frame.type,
     });

@@ -79,7 +79,7 @@ export class FrameParser {
     const typeByte = this.#buffer[0] ?? 0;
     const type = TYPES.get(typeByte);
     if (type === undefined) {
-      throw new TransportError('FRAME_TYPE_UNKNOWN', 'frame has an unknown type', {
+      throw new TransportError('FRAME_TYPE_UNKNOWN', {
         found: typeByte,
       });
     }
@@ -87,7 +87,7 @@ export class FrameParser {
     const payloadBytes = new DataView(this.#buffer.buffer).getUint32(1);
     const payloadBytesMax = this.#payloadBytesMax(type);
     if (payloadBytes > payloadBytesMax) {
-      throw new TransportError('FRAME_TOO_LARGE', 'frame exceeds the size limit', {
+      throw new TransportError('FRAME_TOO_LARGE', {
         type,
         expected: payloadBytesMax,
         found: payloadBytes,

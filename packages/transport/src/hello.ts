@@ -62,14 +62,10 @@ export function encodeHello(hello: Hello): Uint8Array {
 export function decodeHello(payload: Uint8Array): Hello {
   const version = ((payload[0] ?? 0) << 8) | (payload[1] ?? 0);
   if (payload.byteLength >= 2 && version !== CHANNEL_VERSION) {
-    throw new TransportError(
-      'HELLO_VERSION_UNSUPPORTED',
-      'peer uses an unsupported protocol version',
-      {
-        expected: CHANNEL_VERSION,
-        found: version,
-      },
-    );
+    throw new TransportError('HELLO_VERSION_UNSUPPORTED', {
+      expected: CHANNEL_VERSION,
+      found: version,
+    });
   }
   if (payload.byteLength < FIXED_BYTES) throw malformed('length', payload.byteLength);
   const role = decodeRole(payload[2] ?? 0);
@@ -114,5 +110,5 @@ function decodeEvidenceTypes(bytes: Uint8Array): readonly string[] {
 }
 
 function malformed(field: string, found: number): TransportError {
-  return new TransportError('HELLO_MALFORMED', 'HELLO is malformed', { field, found });
+  return new TransportError('HELLO_MALFORMED', { field, found });
 }

@@ -47,7 +47,7 @@ export function checkIdentity(identity: ChannelIdentity): void {
 export function peerSpki(socket: TLSSocket): Uint8Array {
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) {
-    throw new TransportError('PEER_CERTIFICATE_MISSING', 'peer sent no certificate');
+    throw new TransportError('PEER_CERTIFICATE_MISSING');
   }
   const { byteLength } = certificate.raw;
   if (byteLength > CERTIFICATE_BYTES_MAX) {

@@ -101,12 +101,7 @@ export class EstablishedConnection<Claims> {
     } catch (cause) {
       this.#trust.stop();
       throwIfBroken(cause);
-      throw new TransportError(
-        'SERVICES_FAILED',
-        'services for the peer could not be set up',
-        {},
-        cause,
-      );
+      throw new TransportError('SERVICES_FAILED', {}, cause);
     }
   }
 

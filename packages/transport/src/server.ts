@@ -147,11 +147,11 @@ class Listener<Claims> implements AttestedServer<Claims> {
   listen({ host, port }: ListenAddress): Promise<{ readonly port: number }> {
     return new Promise((resolve, reject) => {
       if (this.#closed !== undefined) {
-        reject(new TransportError('SERVER_CLOSED', 'server was closed'));
+        reject(new TransportError('SERVER_CLOSED'));
         return;
       }
       const onError = (cause: unknown): void => {
-        reject(new TransportError('LISTEN_FAILED', 'cannot listen', { host, port }, cause));
+        reject(new TransportError('LISTEN_FAILED', { host, port }, cause));
       };
       this.#tcp.once('error', onError);
       this.#tcp.listen({ host, port, backlog: LISTEN_BACKLOG }, () => {
@@ -196,7 +196,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
       this.#tcp.close(done);
       for (const attempt of this.#attempts.values()) {
         if (attempt.state !== 'established') {
-          attempt.fail(new TransportError('SERVER_CLOSED', 'server was closed'));
+          attempt.fail(new TransportError('SERVER_CLOSED'));
         }
       }
       for (const connection of this.#connections) connection.drain('server closed', graceMs);
@@ -233,15 +233,11 @@ class Listener<Claims> implements AttestedServer<Claims> {
   #enforceLimits(): void {
     const { connectionsMax, handshakesInFlightMax } = this.#limits;
     if (this.#handshakes.size > handshakesInFlightMax) {
-      const message = 'too many handshakes in flight';
       const fields = { expected: handshakesInFlightMax };
-      this.#evict(
-        [...this.#handshakes],
-        new TransportError('TOO_MANY_HANDSHAKES', message, fields),
-      );
+      this.#evict([...this.#handshakes], new TransportError('TOO_MANY_HANDSHAKES', fields));
     } else if (this.#attempts.size > connectionsMax) {
       const fields = { expected: connectionsMax };
-      const error = new TransportError('TOO_MANY_CONNECTIONS', 'too many connections', fields);
+      const error = new TransportError('TOO_MANY_CONNECTIONS', fields);
       this.#evict([...this.#attempts.values()], error);
     }
   }

@@ -32,7 +32,7 @@ export function encodeVerdict(verdict: Verdict): Uint8Array {
 export function decodeVerdict(payload: Uint8Array): Verdict {
   const verdict = payload.byteLength === 1 ? BY_BYTE[payload[0] ?? 0xff] : undefined;
   if (verdict === undefined) {
-    throw new TransportError('VERDICT_MALFORMED', 'VERDICT is malformed', {
+    throw new TransportError('VERDICT_MALFORMED', {
       length: payload.byteLength,
       found: payload[0] ?? null,
     });

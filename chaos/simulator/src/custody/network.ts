@@ -137,7 +137,7 @@ export class Network {
     this.#links.add(link);
     const stream = (method: DescMethod, ...call: CallRest): ReturnType<typeof startCall> => {
       if (this.#links.has(link)) return startCall(wire, method, ...call);
-      throw new TransportError('CONNECTION_CLOSED', 'connection has ended');
+      throw new TransportError('CONNECTION_CLOSED');
     };
     const unary = async (
       method: DescMethod,

@@ -102,7 +102,7 @@ function atom(token: string): Edn {
 }
 
 function malformed(check: string): SimulatorError {
-  return new SimulatorError('SIMULATOR_HISTORY_MALFORMED', 'the history cannot be read', {
+  return new SimulatorError('SIMULATOR_HISTORY_MALFORMED', {
     fields: { check },
   });
 }

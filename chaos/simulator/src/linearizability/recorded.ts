@@ -193,7 +193,7 @@ function textOf(value: Edn, nil: string = ''): string {
 }
 
 function malformed(line: number, check: string): SimulatorError {
-  return new SimulatorError('SIMULATOR_HISTORY_MALFORMED', 'the history cannot be read', {
+  return new SimulatorError('SIMULATOR_HISTORY_MALFORMED', {
     fields: { line, check },
   });
 }

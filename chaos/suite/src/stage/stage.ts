@@ -133,6 +133,5 @@ export function leaderOf(all: readonly ReplicaStatus[]): ReplicaStatus | undefin
 /** @throws SuiteError SUITE_ABILITY_LACKING with the reason of the stage */
 export function refuse({ lacking }: Pick<Stage, 'lacking'>, ability: Ability): Promise<never> {
   const fields = { expected: ability, found: lacking.get(ability) ?? '' };
-  const message = 'the stage cannot do this';
-  return Promise.reject(new SuiteError('SUITE_ABILITY_LACKING', message, { fields }));
+  return Promise.reject(new SuiteError('SUITE_ABILITY_LACKING', { fields }));
 }

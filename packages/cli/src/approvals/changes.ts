@@ -60,8 +60,7 @@ export function refuseLockout(
   if (!manifest.allowNoUpdates || allowed === true) return;
   const expected = 'an owner with the role update, or --allow-no-updates';
   const fields = { path: 'allowNoUpdates', expected, found: true };
-  const message = 'after this manifest no owner can ever change anything again';
-  throw new CliError('CLI_LOCKS_OWNERS_OUT', message, { fields });
+  throw new CliError('CLI_LOCKS_OWNERS_OUT', { fields });
 }
 
 /** A change as JSON. Values are omitted: they may be long and are in the manifests. */

@@ -183,8 +183,7 @@ async function attachTo(
   if (!isSame) {
     const expected = 'the bytes that were prepared for this very change, on the newest transition';
     const fields = { path: prepared, expected, found: 'other bytes' };
-    const message = 'the file was prepared for another change, or the cluster has changed since';
-    throw new CliError('CLI_PREPARED_STALE', message, { fields });
+    throw new CliError('CLI_PREPARED_STALE', { fields });
   }
   const { header } = parsed;
   const owner = inForce.owners.find(({ fingerprint }) => fingerprint === header.owner);
@@ -198,7 +197,7 @@ async function attachTo(
   if (!isJwsValid({ header, signature }, owner, what.content, nodeCrypto)) {
     const expected = `a signature by ${owner.name} (${header.algorithm}) over ${prepared}`;
     const fields = { path: signatureFile, expected, found: 'another signature' };
-    throw new CliError('CLI_SIGNATURE_INVALID', 'the signature does not match the prepared bytes', {
+    throw new CliError('CLI_SIGNATURE_INVALID', {
       fields,
     });
   }

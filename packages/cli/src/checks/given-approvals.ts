@@ -32,7 +32,7 @@ export async function readApprovals(paths: readonly string[]): Promise<readonly 
           expected: 'HEADER..SIGNATURE, a detached JWS',
           found: 'other bytes',
         };
-        throw new CliError('CLI_APPROVAL_UNREADABLE', 'the file does not contain an approval', {
+        throw new CliError('CLI_APPROVAL_UNREADABLE', {
           fields,
         });
       }
@@ -70,7 +70,7 @@ export function refuseTooFew(owners: readonly string[], inForce: Manifest): void
   const found = new Set(owners).size;
   if (found >= expected) return;
   const fields = { expected, found };
-  throw new CliError('CLI_THRESHOLD_NOT_MET', 'too few owners have approved', { fields });
+  throw new CliError('CLI_THRESHOLD_NOT_MET', { fields });
 }
 
 function textOf(bytes: Uint8Array): string {

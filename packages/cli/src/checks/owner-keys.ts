@@ -56,7 +56,7 @@ export function ownersOf(
   }
   if (keys.size < threshold && !othersFollow) {
     const fields = { expected: threshold, found: keys.size };
-    throw new CliError('CLI_THRESHOLD_NOT_MET', 'too few owners have approved', { fields });
+    throw new CliError('CLI_THRESHOLD_NOT_MET', { fields });
   }
   return [...keys.values()];
 }

@@ -17,13 +17,11 @@ export function wordsWithCommitment(
 ): string {
   if (words !== ACTIVATE_SEED) return words;
   if (commitment === undefined) {
-    const message = 'the cluster has not recorded a next seed yet';
-    throw new CliError('CLI_SEED_NOT_PREPARED', message, { fields: { expected: 'a commitment' } });
+    throw new CliError('CLI_SEED_NOT_PREPARED', { fields: { expected: 'a commitment' } });
   }
   if (expected !== undefined && expected !== commitment) {
-    const message = 'the next seed of the cluster is not the one to be approved';
     const fields = { expected: expected.slice(0, 80), found: commitment };
-    throw new CliError('CLI_SEED_COMMITMENT_DIFFERS', message, { fields });
+    throw new CliError('CLI_SEED_COMMITMENT_DIFFERS', { fields });
   }
   return `${words} ${commitment}`;
 }

@@ -13,6 +13,5 @@ export function checkTransition(deployment: Deployment, stated: string | undefin
   if (stated === undefined) return newest;
   const found = sha256Hex(stated);
   if (found === newest) return newest;
-  const message = 'the update does not build on the newest transition';
-  throw new CliError('CLI_TRANSITION_STALE', message, { fields: { expected: newest, found } });
+  throw new CliError('CLI_TRANSITION_STALE', { fields: { expected: newest, found } });
 }

@@ -80,8 +80,7 @@ export async function endorsementsExport(
   );
   if (missing.length === 0) return;
   const fields = { file, missing: missing.map(({ key }) => key).slice(0, 16) };
-  const message = 'the bundle is incomplete, because some endorsements could not be obtained';
-  throw new CliError('CLI_ENDORSEMENTS_INCOMPLETE', message, { fields });
+  throw new CliError('CLI_ENDORSEMENTS_INCOMPLETE', { fields });
 }
 
 /** Imports a bundle into the cache. @throws EndorsementsError, CliError CLI_FILE_UNREADABLE */

@@ -142,9 +142,7 @@ async function askReplicas(
     if (failed?.kind === 'failed' && answers.every(({ kind }) => kind === 'failed')) {
       throw failed.error;
     }
-    const message =
-      'these Coordinators have no floor keeper, because their measured configuration names none';
-    throw new CliError('CLI_NO_FLOOR_KEEPER', message);
+    throw new CliError('CLI_NO_FLOOR_KEEPER');
   } finally {
     client.close();
   }

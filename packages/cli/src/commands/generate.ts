@@ -114,7 +114,7 @@ export async function generate(context: CommandContext, options: GenerateOptions
   const written = { manifest: join(out, 'manifest.json'), deployments: paths };
   if (options.out === undefined && (await isOfOthers(written.manifest, MANIFEST_MARK))) {
     const fields = { path: written.manifest, nextStep: 'give --out another directory' };
-    throw new CliError('CLI_FILE_EXISTS', 'the file exists already', { fields });
+    throw new CliError('CLI_FILE_EXISTS', { fields });
   }
   const made = { ...deployment, manifest: checked, path: written.manifest, valuesPath };
   const { review, documents } = await reviewGenerated(made, options, former?.text);

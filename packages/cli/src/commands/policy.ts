@@ -109,7 +109,7 @@ export async function policyCheck(
   const [first] = refused;
   if (first === undefined) return;
   const fields = { found: `${refused.length} of ${answers.length}`, rule: first.rule };
-  throw new CliError('CLI_POLICY_REFUSES', 'the guest would refuse a request', { fields });
+  throw new CliError('CLI_POLICY_REFUSES', { fields });
 }
 
 function describeAnswer({ allowed, rule, refusedBy }: Answer): string {
@@ -133,5 +133,5 @@ async function policiesIn(file: string, { pod }: PolicyOptions): Promise<readonl
   const expected = 'a pod that witan generate has prepared, without --no-policy';
   const names = found.map(({ name }) => name).join(', ') || 'no confidential pod';
   const fields = { path: file, expected, found: names };
-  throw new CliError('CLI_POLICY_MISSING', 'no policy that a guest enforces', { fields });
+  throw new CliError('CLI_POLICY_MISSING', { fields });
 }

@@ -203,11 +203,7 @@ function compare(against: string, run: () => void): void {
   } catch (cause) {
     if (!(cause instanceof KeysError) || !MISMATCHES.includes(cause.code)) throw cause;
     const fields = { against, check: cause.code, ...cause.fields };
-    throw new CliError(
-      'CLI_SHARE_MISMATCH',
-      'the share is not the one that was dealt to its owner',
-      { fields, cause },
-    );
+    throw new CliError('CLI_SHARE_MISMATCH', { fields, cause });
   }
 }
 
@@ -222,7 +218,7 @@ async function fetchShares(context: CommandContext, options: TrustOptions): Prom
     const { recoveryHeader: header } = deployment;
     if (header !== undefined) return { deployment, header };
     const fields = { generation: deployment.mark.generation };
-    throw new CliError('CLI_NO_SHARES', 'no owner holds a recovery share', { fields });
+    throw new CliError('CLI_NO_SHARES', { fields });
   } catch (error) {
     if (!isUnanswered(error)) throw error;
     const shares = await sharesOfDisks(context, trust);

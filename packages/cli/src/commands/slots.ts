@@ -80,8 +80,7 @@ async function change(
     report(context, before, to, sent, pending);
     if (isSame) await requireKept(context.printer, client, false);
     if (pending === undefined) return;
-    const message = 'the slots were changed, but the members have not joined or left in time';
-    throw new CliError('CLI_SLOTS_PENDING', message, { fields: pending });
+    throw new CliError('CLI_SLOTS_PENDING', { fields: pending });
   });
 }
 

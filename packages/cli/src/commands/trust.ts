@@ -33,7 +33,7 @@ export async function trusted(context: CommandContext, options: TrustOptions): P
   const coordinators = [...(known?.coordinators ?? []), ...(expected?.coordinators ?? [])];
   if (coordinators.length === 0) {
     const message =
-      'it is unknown which Coordinators to trust; give --manifest, or --cluster for one of several';
+      'no trusted manifest is available; pass --manifest FILE, or select a cluster with --cluster';
     throw new CliError('CLI_NOTHING_TO_TRUST', message);
   }
   const held = pinned === undefined ? undefined : expectationsOf(pinned);

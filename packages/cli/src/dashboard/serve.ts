@@ -46,8 +46,7 @@ async function listen(server: Server, port: number): Promise<void> {
     await once(server, 'listening');
   } catch (cause) {
     const fields = { address: `${LOOPBACK}:${port}`, expected: 'a port that is free' };
-    const message = 'something else listens where the page would be served';
-    throw new CliError('CLI_PORT_TAKEN', message, { fields, cause });
+    throw new CliError('CLI_PORT_TAKEN', { fields, cause });
   }
 }
 

@@ -27,7 +27,7 @@ export async function doctor(context: CommandContext, options: StatusOptions): P
   );
   if (failed.length === 0) return;
   const fields = { found: failed.map(({ check }) => check).join(', ') };
-  throw new CliError('CLI_UNHEALTHY', 'something is wrong with the cluster', { fields });
+  throw new CliError('CLI_UNHEALTHY', { fields });
 }
 
 async function allFindings(

@@ -26,7 +26,7 @@ export async function coordinatorImage(
   if (reference !== undefined) return reference;
   const found = images === undefined ? 'no list of images' : [...images.keys()].join(', ');
   const fields = { expected: name, found };
-  throw new CliError('CLI_IMAGE_UNKNOWN', 'no image of this build is known', { fields });
+  throw new CliError('CLI_IMAGE_UNKNOWN', { fields });
 }
 
 /**

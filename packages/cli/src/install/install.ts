@@ -237,7 +237,7 @@ async function hardwareOf(
   const previousSecret = await readSimulatedKeys(path);
   if (previousSecret === undefined && options.upgradeFrom !== undefined) {
     const fields = { what: 'simulated hardware in use', path };
-    throw new CliError('CLI_SIMULATED_KEYS_MISSING', 'keys of the running pods are not here', {
+    throw new CliError('CLI_SIMULATED_KEYS_MISSING', {
       fields,
     });
   }

@@ -130,8 +130,7 @@ export async function writeReferenceValues(path: string, text: string): Promise<
         expected: 'the same installation, or --upgrade-from',
         found: 'another',
       };
-      const message = 'reference values of another installation are there already';
-      throw new CliError('CLI_INSTALLED_ALREADY', message, { fields });
+      throw new CliError('CLI_INSTALLED_ALREADY', { fields });
     }
   }
   await writeOutput({ path, content: text });

@@ -84,8 +84,7 @@ export class Forwarder {
     } catch (cause) {
       forwarder.close();
       const found = cause instanceof CliError ? String(cause.fields['found'] ?? cause.code) : '';
-      const message = 'the pod that leads to the Coordinators did not start';
-      throw new CliError('CLI_FORWARDER_FAILED', message, { fields: { pod, found }, cause });
+      throw new CliError('CLI_FORWARDER_FAILED', { fields: { pod, found }, cause });
     }
   }
 

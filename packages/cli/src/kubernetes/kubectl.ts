@@ -73,7 +73,7 @@ export async function kubectl(
     const code = await endOf(child);
     if (code === 0) return said.stdout;
     const fields = { command: argv.slice(0, 2).join(' '), found: lastLine(said.stderr) };
-    throw new CliError('CLI_KUBECTL_FAILED', 'kubectl failed', { fields });
+    throw new CliError('CLI_KUBECTL_FAILED', { fields });
   } finally {
     clearTimeout(timer);
     signal?.removeEventListener('abort', stop);
@@ -94,7 +94,7 @@ async function endOf(child: ChildProcess): Promise<number | null> {
 
 /** @param cause why it could not be started */
 export function kubectlMissing(cause: unknown): CliError {
-  return new CliError('CLI_KUBECTL_MISSING', 'kubectl cannot be started', { cause });
+  return new CliError('CLI_KUBECTL_MISSING', { cause });
 }
 
 /** The last line of a program's output, which explains why it exited. */

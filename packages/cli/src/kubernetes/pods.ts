@@ -85,7 +85,7 @@ export class KubernetesPods {
     const pods = output.split('\n').filter((line) => line !== '');
     if (pods.length === 0) {
       const fields = { namespace, name };
-      throw new CliError('CLI_NO_PODS', 'the namespace has no Coordinators of this name', {
+      throw new CliError('CLI_NO_PODS', {
         fields,
       });
     }

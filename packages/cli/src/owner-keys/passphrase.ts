@@ -28,7 +28,7 @@ async function said(context: CommandContext, path: string): Promise<string> {
 /** @param found never the passphrase */
 export function locked(path: string, expected: string, found: string): CliError {
   const fields = { path, expected, found };
-  return new CliError('CLI_KEY_LOCKED', 'the private key is encrypted', { fields });
+  return new CliError('CLI_KEY_LOCKED', { fields });
 }
 
 /** Strips the line ending that editors and commands add to a passphrase or PIN. */

@@ -114,5 +114,5 @@ async function ask(
 }
 
 function failed(fields: Readonly<Record<string, string>>): CliError {
-  return new CliError('CLI_TOKEN_FAILED', 'the token did not give what was asked for', { fields });
+  return new CliError('CLI_TOKEN_FAILED', { fields });
 }

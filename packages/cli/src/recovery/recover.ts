@@ -207,8 +207,7 @@ async function report(context: CommandContext, client: Client, outcome: Outcome)
     view === undefined ? '' : describeProgress(view, plan.nameOf),
   );
   const fields = { accepted: submitted.length, obstacle: view?.obstacle?.code ?? 'NONE' };
-  const message = 'the cluster is not open yet';
-  throw new CliError('CLI_RECOVERY_WAITING', message, { fields });
+  throw new CliError('CLI_RECOVERY_WAITING', { fields });
 }
 
 function openJson(

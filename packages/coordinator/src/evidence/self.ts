@@ -99,11 +99,8 @@ export async function checkMeasured(
 /** @param measured the digest that the hardware measured at launch */
 function demandMeasured(measured: Uint8Array, ofFile: Uint8Array): void {
   if (bytesEqual(measured, ofFile)) return;
-  const message =
-    'the configuration in use is not the one that was measured at launch; ' +
-    'launch the guest with this initdata';
   const fields = { expected: toHex(measured), found: 'a file with another digest' };
-  throw new CoordinatorError('COORDINATOR_INITDATA_NOT_MEASURED', message, { fields });
+  throw new CoordinatorError('COORDINATOR_INITDATA_NOT_MEASURED', { fields });
 }
 
 /**
@@ -158,8 +155,7 @@ function learnClaims(
 }
 
 function unusable(code: string, detail: string): CoordinatorError {
-  const message = 'evidence of this machine is not acceptable, so no peer would accept it either';
-  return new CoordinatorError('COORDINATOR_EVIDENCE_UNUSABLE', message, {
+  return new CoordinatorError('COORDINATOR_EVIDENCE_UNUSABLE', {
     fields: { code, detail },
   });
 }

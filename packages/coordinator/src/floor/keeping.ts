@@ -318,8 +318,7 @@ export class FloorKeeping {
  * The error for a write that is applied, but that a host can roll back until it is checkpointed.
  */
 export function notYetKept(reason = 'no answer yet'): ReplicaError {
-  const message = 'the change is replicated, and the floor keeper has not kept its mark';
-  return new ReplicaError('REPLICA_NOT_KEPT', message, { fields: { reason } });
+  return new ReplicaError('REPLICA_NOT_KEPT', { fields: { reason } });
 }
 
 /** The parts of a state whose changes are checkpointed immediately. */

@@ -134,7 +134,7 @@ function limitConnections(server: Server): void {
 function listen(server: Server, { host, port }: OperatorsPortOptions['listen']): Promise<void> {
   return new Promise((resolve, reject) => {
     const onError = (cause: unknown): void => {
-      reject(new TransportError('LISTEN_FAILED', 'cannot listen', { host, port }, cause));
+      reject(new TransportError('LISTEN_FAILED', { host, port }, cause));
     };
     server.once('error', onError);
     server.listen({ host, port }, () => {

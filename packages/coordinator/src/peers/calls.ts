@@ -39,8 +39,7 @@ const NOTICE_MS = 5_000;
 const REOPENING_MS = 60_000;
 
 export function unreachable(slot: SlotName, reason: string): CoordinatorError {
-  const message = 'slot is not reachable now';
-  return new CoordinatorError('COORDINATOR_PEER_UNREACHABLE', message, {
+  return new CoordinatorError('COORDINATOR_PEER_UNREACHABLE', {
     fields: { slot, reason },
   });
 }

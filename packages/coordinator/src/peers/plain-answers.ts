@@ -109,8 +109,7 @@ function parsed(bytes: Uint8Array): unknown {
 }
 
 function malformed(part: string, cause?: unknown): CoordinatorError {
-  const message = 'a peer sent something that does not fit the protocol';
-  return new CoordinatorError('COORDINATOR_WIRE_MALFORMED', message, {
+  return new CoordinatorError('COORDINATOR_WIRE_MALFORMED', {
     fields: { part },
     ...(cause === undefined ? {} : { cause }),
   });

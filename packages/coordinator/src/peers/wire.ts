@@ -280,6 +280,5 @@ export function toNumber(value: bigint): number {
 
 /** The error for a message that no peer of this version would send. */
 export function malformed(part: string): CoordinatorError {
-  const message = 'a peer sent something that does not fit the protocol';
-  return new CoordinatorError('COORDINATOR_WIRE_MALFORMED', message, { fields: { part } });
+  return new CoordinatorError('COORDINATOR_WIRE_MALFORMED', { fields: { part } });
 }

@@ -238,8 +238,7 @@ function mostTelling(refusals: readonly KeysError[]): KeysError {
   const rank = ({ code }: KeysError): number => TELLING.indexOf(code);
   const [best] = refusals.toSorted((left, right) => rank(left) - rank(right));
   if (best !== undefined) return best;
-  const message = 'no recovery header is known here yet, so that no share can be checked';
-  return new KeysError('KEYS_SHARE_HEADER_UNKNOWN', message);
+  return new KeysError('KEYS_SHARE_HEADER_UNKNOWN');
 }
 
 function headerOf(bytes: Uint8Array): RecoveryHeader | undefined {

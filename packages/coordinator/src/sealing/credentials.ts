@@ -82,10 +82,7 @@ function unreadable(
   reason: string,
   cause?: unknown,
 ): CoordinatorError {
-  const message =
-    'the credential for the sealing service cannot be read; check what puts it where the ' +
-    'measured configuration says';
-  return new CoordinatorError('COORDINATOR_SEALING_TOKEN_UNREADABLE', message, {
+  return new CoordinatorError('COORDINATOR_SEALING_TOKEN_UNREADABLE', {
     fields: { ...source, reason },
     ...(cause === undefined ? {} : { cause }),
   });

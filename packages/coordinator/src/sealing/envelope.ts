@@ -171,8 +171,7 @@ function decode(
 }
 
 function malformed(check: string, cause?: unknown): CoordinatorError {
-  const message = 'bytes are not a seed that this provider wrapped for this cluster';
-  return new CoordinatorError('COORDINATOR_SEALING_WRAPPED_MALFORMED', message, {
+  return new CoordinatorError('COORDINATOR_SEALING_WRAPPED_MALFORMED', {
     fields: { check },
     ...(cause === undefined ? {} : { cause }),
   });

@@ -3,7 +3,7 @@
  * wrapped form on this replica's disk. After a total loss, it offers the unwrapped seeds to the
  * recovery.
  */
-import { describeError, type ClusterId } from '@witan/core';
+import { explainError, type ClusterId } from '@witan/core';
 import { seedFromBytes, type TransitSettings } from '@witan/keys';
 import { seedInForce, type HeldSeed, type Scheduler, type SeedBundle } from '@witan/replica';
 import type { GaugeValues } from '@witan/telemetry';
@@ -154,7 +154,7 @@ export class SeedWrapping {
       onEvent('seed wrapped', { provider: provider.name });
     } catch (error) {
       if (!isMeant()) return;
-      onEvent('seed not wrapped yet', { provider: provider.name, error: describeError(error) });
+      onEvent('seed not wrapped yet', { provider: provider.name, error: explainError(error) });
       scheduler.after(retryMs, () => {
         if (isMeant()) void this.#wrap(clusterId, held, Math.min(retryMs * 2, RETRY_MS_MAX));
       });

@@ -3,7 +3,7 @@
  * are candidates: a recovery uses only a seed that decrypts a log, and applies the same freshness
  * rules to seeds from any source.
  */
-import { CodedError, describeError, type ClusterId } from '@witan/core';
+import { CodedError, explainError, type ClusterId } from '@witan/core';
 import type { Seed } from '@witan/keys';
 import { readSummaryUnverified } from '../storage/former-log.ts';
 import type { SealingProvider } from './envelope.ts';
@@ -47,7 +47,7 @@ export async function readWrappedSeeds(
       for (const wrapped of claims?.wrappedSeeds ?? []) found.push({ wrapped, clusterId });
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
-      onEvent('wrapped seed not read', { error: describeError(error) });
+      onEvent('wrapped seed not read', { error: explainError(error) });
     }
   }
   return found;
@@ -94,7 +94,7 @@ export class UnwrappedSeeds {
       return seed;
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
-      this.#onEvent('seed not unwrapped', { provider: name, error: describeError(error) });
+      this.#onEvent('seed not unwrapped', { provider: name, error: explainError(error) });
       return undefined;
     }
   }

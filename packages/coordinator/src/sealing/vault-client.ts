@@ -125,9 +125,8 @@ export class VaultClient {
       if (cause instanceof CoordinatorError) throw cause;
       const { host } = new URL(origin);
       if (timeout.aborted) {
-        const message = 'the sealing service did not answer in time; it is asked again';
         const fields = { host, timeoutMs: this.#timeoutMs };
-        throw new CoordinatorError('COORDINATOR_SEALING_TIMEOUT', message, { fields });
+        throw new CoordinatorError('COORDINATOR_SEALING_TIMEOUT', { fields });
       }
       const message =
         'the sealing service cannot be reached, or its certificate is not from a measured ' +
@@ -143,10 +142,7 @@ export class VaultClient {
     const target = URL.parse(location ?? '', from)?.origin;
     const isMeasured = target !== undefined && addresses.includes(target);
     if (isMeasured && redirects < REDIRECTS_MAX) return target;
-    const message =
-      'the sealing service redirects to where no token is sent; add the address to the measured ' +
-      'ones, or let standbys forward requests';
-    throw new CoordinatorError('COORDINATOR_SEALING_REDIRECT_REFUSED', message, {
+    throw new CoordinatorError('COORDINATOR_SEALING_REDIRECT_REFUSED', {
       fields: {
         host: new URL(from).host,
         expected: isMeasured ? `at most ${REDIRECTS_MAX} redirects` : addresses.join(', '),
@@ -225,10 +221,7 @@ export async function collect(
     length += chunk.byteLength;
     if (length > bytesMax) {
       incoming.destroy();
-      const message =
-        'the sealing service answered with more than is accepted; check that the address is that ' +
-        'of Vault or OpenBao';
-      throw new CoordinatorError('COORDINATOR_SEALING_TOO_LARGE', message, {
+      throw new CoordinatorError('COORDINATOR_SEALING_TOO_LARGE', {
         fields: { host, expected: `at most ${bytesMax} bytes` },
       });
     }
@@ -251,10 +244,7 @@ function membersOf(
 
 /** The error for a response that does not follow the published API. */
 export function unusable(fields: Readonly<Record<string, string>>): CoordinatorError {
-  const message =
-    'the sealing service did not answer as its published interface says; check that the address ' +
-    'is that of Vault or OpenBao';
-  return new CoordinatorError('COORDINATOR_SEALING_ANSWER_UNUSABLE', message, { fields });
+  return new CoordinatorError('COORDINATOR_SEALING_ANSWER_UNUSABLE', { fields });
 }
 
 /** The members of a JSON object; undefined for text that is no JSON. */

@@ -149,10 +149,7 @@ async function credentialsOf(login: Login): Promise<Readonly<Record<string, stri
 }
 
 function loginRefused(login: Login, { status, host }: VaultAnswer): CoordinatorError {
-  const message =
-    'the sealing service refuses the login; check the auth method, its role and what the role ' +
-    'demands of the credential';
-  return new CoordinatorError('COORDINATOR_SEALING_LOGIN_REFUSED', message, {
+  return new CoordinatorError('COORDINATOR_SEALING_LOGIN_REFUSED', {
     fields: { host, method: login.method, mount: login.mount, status },
   });
 }

@@ -7,7 +7,7 @@
  * messages are never parsed.
  */
 import { randomInt } from 'node:crypto';
-import { describeError, unixMillis, type UnixMillis } from '@witan/core';
+import { explainError, unixMillis, type UnixMillis } from '@witan/core';
 import { systemClock, type TransitSettings, type VaultLogin } from '@witan/keys';
 import type { Scheduler } from '@witan/replica';
 import { CoordinatorError } from '../errors.ts';
@@ -145,7 +145,7 @@ class VaultTransit implements KeyWrapper {
       this.#checkAfter(nextCheckMs(life));
     } catch (error) {
       if (this.#isClosed) return;
-      onEvent('sealing provider not ready', { provider: NAME, error: describeError(error) });
+      onEvent('sealing provider not ready', { provider: NAME, error: explainError(error) });
       this.#checkAfter(RETRY_MS);
     }
   }
@@ -160,11 +160,8 @@ class VaultTransit implements KeyWrapper {
     if (answer.status !== SUCCESS) throw this.#failure(answer);
     const { data } = answer;
     if (data['derived'] !== true) {
-      const message =
-        'the key of the sealing service was not made with derived=true; make one that is, and ' +
-        'measure its name';
       const fields = { key: this.#settings.key, expected: 'derived=true' };
-      throw new CoordinatorError('COORDINATOR_SEALING_KEY_UNSUITABLE', message, { fields });
+      throw new CoordinatorError('COORDINATOR_SEALING_KEY_UNSUITABLE', { fields });
     }
     const least = [data['min_decryption_version'], data['min_available_version']];
     const numbers = least.filter((value) => typeof value === 'number');
@@ -175,10 +172,7 @@ class VaultTransit implements KeyWrapper {
     try {
       const { minimum } = await this.#readKey();
       if (version >= minimum) return wrongCiphertext('not of this key and context');
-      const message =
-        'the key version that wrapped the seed was archived; lower min_decryption_version, or ' +
-        'recover with shares';
-      return new CoordinatorError('COORDINATOR_SEALING_KEY_VERSION_ARCHIVED', message, {
+      return new CoordinatorError('COORDINATOR_SEALING_KEY_VERSION_ARCHIVED', {
         fields: { expected: `at least ${minimum}`, found: version },
       });
     } catch (error) {
@@ -208,14 +202,10 @@ class VaultTransit implements KeyWrapper {
     const { mount, key } = this.#settings;
     const fields = { host, mount, key, status };
     if (status === 403) {
-      const message =
-        'the sealing service does not accept the token; it needs read on keys/NAME, and update ' +
-        'on encrypt/NAME and decrypt/NAME';
-      return new CoordinatorError('COORDINATOR_SEALING_FORBIDDEN', message, { fields });
+      return new CoordinatorError('COORDINATOR_SEALING_FORBIDDEN', { fields });
     }
     if (status === 404) {
-      const message = 'the sealing service has no such key or mount; check the measured names';
-      return new CoordinatorError('COORDINATOR_SEALING_KEY_MISSING', message, { fields });
+      return new CoordinatorError('COORDINATOR_SEALING_KEY_MISSING', { fields });
     }
     return statusError(answer);
   }
@@ -250,9 +240,6 @@ function base64(bytes: Uint8Array): string {
 }
 
 function wrongCiphertext(reason: string): CoordinatorError {
-  const message =
-    'the sealing service does not open what lies on the disk, which is of another key or ' +
-    'cluster, or was altered; recover with shares';
   const fields = { reason };
-  return new CoordinatorError('COORDINATOR_SEALING_CIPHERTEXT_REFUSED', message, { fields });
+  return new CoordinatorError('COORDINATOR_SEALING_CIPHERTEXT_REFUSED', { fields });
 }

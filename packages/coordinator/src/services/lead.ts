@@ -117,9 +117,8 @@ async function answerHere(
     case 'stepDown':
       return leaderQueries.stepDown(toNumber(question.value.term), timeoutMs);
     default: {
-      const message = 'a peer sent something that does not fit the protocol';
       const fields = { part: 'question' };
-      throw new CoordinatorError('COORDINATOR_WIRE_MALFORMED', message, { fields });
+      throw new CoordinatorError('COORDINATOR_WIRE_MALFORMED', { fields });
     }
   }
 }

@@ -173,7 +173,7 @@ export class Writer {
   #cluster(): Cluster {
     const cluster = this.#options.cluster();
     if (cluster === undefined) {
-      throw new ReplicaError('REPLICA_NO_CLUSTER', 'this replica belongs to no cluster yet');
+      throw new ReplicaError('REPLICA_NO_CLUSTER');
     }
     return cluster;
   }

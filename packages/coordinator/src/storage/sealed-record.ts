@@ -102,8 +102,7 @@ export function unreadable(
   fields: Readonly<Record<string, string | number>> = {},
   cause?: unknown,
 ): CoordinatorError {
-  const message = 'a sealed log cannot be read back';
-  return new CoordinatorError('COORDINATOR_SEALED_LOG_UNREADABLE', message, {
+  return new CoordinatorError('COORDINATOR_SEALED_LOG_UNREADABLE', {
     fields: { check, ...fields },
     ...(cause === undefined ? {} : { cause }),
   });

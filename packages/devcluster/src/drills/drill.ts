@@ -53,7 +53,6 @@ export function refuseFailed(reports: readonly DrillReport[]): void {
     claims.map((claim) => `${drill}: ${claim}`),
   );
   if (failures.length === 0) return;
-  const message = 'something did not hold that must hold against a host';
   const fields = { found: failures.join('; ').slice(0, 2_000) };
-  throw new DevClusterError('DEVCLUSTER_DRILL_FAILED', message, { fields });
+  throw new DevClusterError('DEVCLUSTER_DRILL_FAILED', { fields });
 }

@@ -4,7 +4,7 @@
  */
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { CodedError, describeError } from '@witan/core';
+import { CodedError, explainError } from '@witan/core';
 import { REPOSITORY_ROOT } from '@witan/tee-sim';
 import { upCluster, type DevCluster } from '../cluster.ts';
 import { DevClusterError } from '../errors.ts';
@@ -91,7 +91,7 @@ export async function quickstart(options: QuickstartOptions): Promise<Quickstart
 }
 
 function describe(error: unknown): string {
-  if (error instanceof CodedError) return describeError(error);
+  if (error instanceof CodedError) return explainError(error);
   return error instanceof Error ? (error.stack ?? error.message) : String(error);
 }
 

@@ -16,7 +16,7 @@ export class KnownKind<Kind extends AnyEvidenceKind> {
   /** @throws AttesterError ATTESTER_KIND_UNKNOWN if the kind has not been detected yet */
   get(): Kind {
     if (this.#kind !== undefined) return this.#kind;
-    throw new AttesterError('ATTESTER_KIND_UNKNOWN', 'the kind of evidence is not known yet', {
+    throw new AttesterError('ATTESTER_KIND_UNKNOWN', {
       fields: {
         expected: this.#accept.join(', '),
         nextStep: 'collect evidence first, or accept one kind only',
@@ -32,7 +32,7 @@ export class KnownKind<Kind extends AnyEvidenceKind> {
   learn(found: AnyEvidenceKind | undefined, source: string): Kind {
     const kind = this.#accept.find((accepted) => accepted === found);
     if (kind === undefined) {
-      throw new AttesterError('ATTESTER_PROVIDER_UNKNOWN', 'the TEE type is not accepted', {
+      throw new AttesterError('ATTESTER_PROVIDER_UNKNOWN', {
         fields: {
           expected: this.#accept.join(', '),
           found: source.slice(0, 64),

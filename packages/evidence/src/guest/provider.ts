@@ -35,7 +35,7 @@ export interface EvidenceProvider<out Kind extends AnyEvidenceKind = 'snp'> {
    * @throws AttesterError ATTESTER_KIND_UNKNOWN before that
    */
   readonly kind: Kind;
-  /** @throws AttesterError when the hardware gives none; see errors.json */
+  /** @throws AttesterError if the hardware returns no evidence */
   collect(reportData: Uint8Array, options?: CollectOptions): Promise<EvidenceOf<Kind>>;
   /**
    * MRCONFIGID of a TDX guest (48 bytes), read from the hardware without going through the host.

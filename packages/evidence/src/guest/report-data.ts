@@ -17,7 +17,7 @@ const BODY_DESCRIPTOR_BYTES = 6;
 /** @throws AttesterError ATTESTER_REPORT_DATA_SIZE */
 export function demandReportDataSize(reportData: Uint8Array): void {
   if (reportData.byteLength === REPORT_DATA_BYTES) return;
-  throw new AttesterError('ATTESTER_REPORT_DATA_SIZE', 'report data has the wrong size', {
+  throw new AttesterError('ATTESTER_REPORT_DATA_SIZE', {
     fields: { expected: REPORT_DATA_BYTES, found: reportData.byteLength },
   });
 }
@@ -59,7 +59,7 @@ export function tdxQuoteOver(
 
 function demandAtLeast(source: string, bytes: Uint8Array, byteLength: number): void {
   if (bytes.byteLength >= byteLength) return;
-  throw new AttesterError('ATTESTER_REPORT_SIZE', 'the report is too short', {
+  throw new AttesterError('ATTESTER_REPORT_SIZE', {
     fields: { source, expected: `at least ${byteLength}`, found: bytes.byteLength },
   });
 }

@@ -36,7 +36,7 @@ export function retryPolicy(options: RetryOptions = {}): RetryPolicy {
 /** @throws AttesterError ATTESTER_ABORTED when `signal` has fired */
 export function throwIfAborted(signal: AbortSignal | undefined): void {
   if (signal?.aborted !== true) return;
-  throw new AttesterError('ATTESTER_ABORTED', 'the caller cancelled the request', {
+  throw new AttesterError('ATTESTER_ABORTED', {
     cause: signal.reason,
   });
 }

@@ -58,10 +58,9 @@ export async function requireLocalConfigId(
 ): Promise<Uint8Array | undefined> {
   const register = await provider.localConfigId?.();
   if (register !== undefined || kind === 'snp' || allowOldKernel) return register;
-  const message = 'the kernel does not show MRCONFIGID, so the initdata cannot be verified';
   const nextStep =
     'use a guest kernel of Linux 6.16 or newer with /sys mounted, or accept the risk with ' +
     'WITAN_ALLOW_OLD_TDX_KERNEL=true (docs/attestation.md)';
   const fields = { expected: TD_CONFIG_ID_PATH, found: 'no such file', nextStep };
-  throw new AttesterError('ATTESTER_REGISTER_MISSING', message, { fields });
+  throw new AttesterError('ATTESTER_REGISTER_MISSING', { fields });
 }

@@ -41,10 +41,9 @@ export function snpRequestError(
   const errno = errnoOf(cause) ?? 'unknown';
   const isRequest = step === 'outblob' || step === 'auxblob';
   if (!isRequest || !VMPCK_DISABLED.has(errno)) return undefined;
-  const message = 'the kernel has disabled its key to the SEV firmware';
   const nextStep = 'restart the pod or VM: its kernel can produce no more reports';
   const fields = { step, path, errno, nextStep };
-  return new AttesterError('ATTESTER_VMPCK_DISABLED', message, { fields, cause });
+  return new AttesterError('ATTESTER_VMPCK_DISABLED', { fields, cause });
 }
 
 const REST_NEXT = 'boot the guest with agent.guest_components_rest_api=attestation';

@@ -70,7 +70,7 @@ export function createTsmProvider<Kind extends TsmKind = 'snp'>(
     privlevel !== undefined &&
     !(Number.isInteger(privlevel) && privlevel >= 0 && privlevel <= 3)
   ) {
-    throw new AttesterError('ATTESTER_PRIVLEVEL_RANGE', 'the privilege level is not a VMPL', {
+    throw new AttesterError('ATTESTER_PRIVLEVEL_RANGE', {
       fields: { expected: 'a whole number from 0 to 3', found: privlevel },
     });
   }
@@ -275,7 +275,7 @@ async function removeItem(path: string, fs: TsmFileSystem): Promise<void> {
     } catch (error) {
       if (errnoOf(error) === 'ENOENT') return;
       if (isTransient(error) && attempts < CLEANUP_ATTEMPTS_MAX) continue;
-      throw new AttesterError('ATTESTER_CLEANUP_FAILED', 'the report item cannot be removed', {
+      throw new AttesterError('ATTESTER_CLEANUP_FAILED', {
         fields: { path, errno: errnoOf(error) ?? 'unknown' },
         cause: error,
       });

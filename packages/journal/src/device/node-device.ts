@@ -81,8 +81,7 @@ export async function openNodeDevice(
     const byteLength = kind === 'file' ? (await handle.stat()).size : await sizeOf(handle);
     if (byteLength < DEVICE_BYTES_MIN) {
       const fields = { path, min: DEVICE_BYTES_MIN, found: byteLength };
-      const message = 'the block device is too small for a journal';
-      throw new JournalError('JOURNAL_DEVICE_TOO_SMALL', message, { fields });
+      throw new JournalError('JOURNAL_DEVICE_TOO_SMALL', { fields });
     }
     return new NodeDevice(byteLength, handle, durable, opened);
   } catch (error) {

@@ -44,9 +44,8 @@ export async function openStore(device: BlockDevice, path: string): Promise<Devi
 export function deviceFailure(path: string, cause: unknown): unknown {
   if (cause instanceof JournalError || !(cause instanceof Error) || !('code' in cause))
     return cause;
-  const message = 'the block device cannot be used';
   const fields = { path, systemCode: String(cause.code) };
-  return new JournalError('JOURNAL_DEVICE_UNUSABLE', message, { fields, cause });
+  return new JournalError('JOURNAL_DEVICE_UNUSABLE', { fields, cause });
 }
 
 /** @returns undefined if neither catalogue copy has our magic */
@@ -71,9 +70,8 @@ async function readContents(
     const message = 'the volume has an unknown format version';
     throw new JournalError('JOURNAL_VERSION_UNKNOWN', message, { fields });
   }
-  const message = 'both copies of the volume’s catalogue are damaged; the volume was not modified';
   const fields = { path, check: fault.check };
-  throw new JournalError('JOURNAL_DEVICE_DAMAGED', message, { fields });
+  throw new JournalError('JOURNAL_DEVICE_DAMAGED', { fields });
 }
 
 async function readPlace(device: BlockDevice, place: 0 | 1): Promise<Catalogue | CatalogueFault> {
@@ -97,8 +95,7 @@ async function format(device: BlockDevice, path: string): Promise<DeviceContents
     (await firstByte(device, 0, Math.min(MARKS_AT_START_BYTES, byteLength))) ??
     (await firstByte(device, Math.max(0, byteLength - MARKS_AT_END_BYTES), byteLength));
   if (offset !== undefined) {
-    const message = 'the volume contains data that Witan did not write; it was not modified';
-    throw new JournalError('JOURNAL_DEVICE_FOREIGN', message, { fields: { path, offset } });
+    throw new JournalError('JOURNAL_DEVICE_FOREIGN', { fields: { path, offset } });
   }
   const catalogue: Catalogue = { counter: 1, files: [] };
   await device.writeDurably(encodeCatalogue(catalogue), 0);

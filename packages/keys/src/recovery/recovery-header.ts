@@ -82,8 +82,7 @@ export function decodeRecoveryHeaderUnverified(bytes: Uint8Array): RecoveryHeade
     return decodeHeader(bytes);
   } catch (cause) {
     if (!(cause instanceof ManifestError)) throw cause;
-    const message = 'bytes are not a recovery header';
-    throw new KeysError('KEYS_RECOVERY_HEADER_MALFORMED', message, {
+    throw new KeysError('KEYS_RECOVERY_HEADER_MALFORMED', {
       fields: { check: String(cause.fields['path']) },
       cause,
     });
@@ -108,9 +107,7 @@ export function unwrapSeed(header: RecoveryHeader, recoveryKey: Uint8Array): See
     decipher.final();
     return seedFromBytes(seed);
   } catch (cause) {
-    const message =
-      'the recovery header cannot be decrypted: it was modified or belongs to other shares';
-    throw new KeysError('KEYS_RECOVERY_HEADER_NOT_AUTHENTIC', message, { cause });
+    throw new KeysError('KEYS_RECOVERY_HEADER_NOT_AUTHENTIC', { cause });
   } finally {
     seed.fill(0);
     key.fill(0);

@@ -76,7 +76,7 @@ export class ShareCollector {
     const { threshold } = this.#header;
     const needed = [...this.#shares.values()].slice(0, threshold);
     if (needed.length < threshold) {
-      throw new KeysError('KEYS_SHARES_TOO_FEW', 'not enough shares yet', {
+      throw new KeysError('KEYS_SHARES_TOO_FEW', {
         fields: { expected: threshold, found: needed.length },
       });
     }

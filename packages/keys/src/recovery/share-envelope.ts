@@ -103,8 +103,7 @@ async function decrypt(jwe: string, privateKey: KeyObject, owner: Sha256Hex): Pr
     return secret;
   } catch (cause) {
     if (cause instanceof KeysError) throw cause;
-    const message = 'the share cannot be decrypted with this key';
-    throw new KeysError('KEYS_SHARE_NOT_FOR_KEY', message, { fields: { owner }, cause });
+    throw new KeysError('KEYS_SHARE_NOT_FOR_KEY', { fields: { owner }, cause });
   }
 }
 
@@ -136,8 +135,7 @@ function ownerOf(privateKey: KeyObject): Sha256Hex {
 }
 
 function unsupported(found: string, cause?: unknown): KeysError {
-  const message = 'this key type cannot receive a share';
-  return new KeysError('KEYS_SHARE_OWNER_KEY_UNSUPPORTED', message, {
+  return new KeysError('KEYS_SHARE_OWNER_KEY_UNSUPPORTED', {
     fields: { expected: 'RSA of 3072 to 8192 bits, P-256 or P-384', found },
     ...(cause === undefined ? {} : { cause }),
   });

@@ -115,7 +115,7 @@ export function checkParameters(threshold: number, count: number): void {
 
 /** The error for a malformed share; it never quotes the input. */
 export function malformedShare(check: string): KeysError {
-  return new KeysError('KEYS_SHARE_MALFORMED', 'bytes are not a recovery share', {
+  return new KeysError('KEYS_SHARE_MALFORMED', {
     fields: { check },
   });
 }

@@ -211,13 +211,11 @@ export function busy(code: string, cause?: unknown): ReplicaError {
 }
 
 function outcomeUnknown(): ReplicaError {
-  const message = 'leadership was lost before the command was applied';
-  return new ReplicaError('REPLICA_OUTCOME_UNKNOWN', message);
+  return new ReplicaError('REPLICA_OUTCOME_UNKNOWN');
 }
 
 /** The error for a proposal whose index was taken by another entry. */
 function displaced(expected: Expected, { index, term }: EntryPlace): ReplicaError {
   if (expected.kind === 'command' || expected.term !== term) return notLeader(0);
-  const message = 'the configuration change was not possible when it was ordered';
-  return new ReplicaError('REPLICA_MEMBERSHIP_REFUSED', message, { fields: { index } });
+  return new ReplicaError('REPLICA_MEMBERSHIP_REFUSED', { fields: { index } });
 }

@@ -173,13 +173,13 @@ export class LeaderQueries {
 
   #ledBy({ leaderId, term }: EngineStatus, from: SlotName | undefined): StepDown {
     const to = this.#slotOf(leaderId);
-    if (to === undefined) throw new ReplicaError('REPLICA_NO_LEADER', 'the leader is not known');
+    if (to === undefined) throw new ReplicaError('REPLICA_NO_LEADER');
     return { from, to, term };
   }
 }
 
 function noSuccessor(slot: SlotName | undefined): ReplicaError {
-  return new ReplicaError('REPLICA_NO_SUCCESSOR', 'no other voter is reachable', {
+  return new ReplicaError('REPLICA_NO_SUCCESSOR', {
     fields: { leader: slot ?? '' },
   });
 }

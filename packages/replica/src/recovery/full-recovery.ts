@@ -262,8 +262,7 @@ export class FullRecovery {
     const found = recovery.shares.clusterOf(share);
     if (!custody.mayBind(found)) {
       const fields = { expected: custody.boundTo ?? 'the cluster that it has joined', found };
-      const message = 'this replica belongs to another cluster';
-      throw new ReplicaError('REPLICA_OTHER_CLUSTER', message, { fields });
+      throw new ReplicaError('REPLICA_OTHER_CLUSTER', { fields });
     }
     const { owner } = recovery.shares.add(share);
     custody.bind(found);

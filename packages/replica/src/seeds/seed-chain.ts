@@ -255,6 +255,5 @@ function missing(number: number): ReplicaError {
 }
 
 function malformed(check: string): ReplicaError {
-  const message = 'bytes are not the seeds of a cluster';
-  return new ReplicaError('REPLICA_SEEDS_MALFORMED', message, { fields: { check } });
+  return new ReplicaError('REPLICA_SEEDS_MALFORMED', { fields: { check } });
 }

@@ -150,7 +150,7 @@ function limit(what: string, expected: number): TeeSimError {
 }
 
 function tooLarge(): TeeSimError {
-  return new TeeSimError('TEESIM_REQUEST_TOO_LARGE', 'the request is too long', {
+  return new TeeSimError('TEESIM_REQUEST_TOO_LARGE', {
     fields: { expected: `at most ${CONTROL_LIMITS.lineBytesMax} bytes` },
   });
 }

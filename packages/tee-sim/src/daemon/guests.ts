@@ -79,7 +79,7 @@ export class Guests {
   signal(guestId: string, signal: GuestSignal): void {
     const guest = this.#get(guestId);
     if (guest.exit !== undefined || !guest.child.kill(signal)) {
-      throw new TeeSimError('TEESIM_GUEST_EXITED', 'the guest has ended', { fields: { guestId } });
+      throw new TeeSimError('TEESIM_GUEST_EXITED', { fields: { guestId } });
     }
   }
 
@@ -119,7 +119,7 @@ export class Guests {
   }
 
   #admit(): void {
-    if (this.#stopping) throw new TeeSimError('TEESIM_STOPPING', 'the daemon is stopping');
+    if (this.#stopping) throw new TeeSimError('TEESIM_STOPPING');
     const running = [...this.#guests.values()].filter((guest) => guest.exit === undefined).length;
     if (running + this.#launching >= CONTROL_LIMITS.guestsRunningMax) {
       throw new TeeSimError('TEESIM_LIMIT', 'too many guests are running', {
@@ -138,7 +138,7 @@ export class Guests {
     writeFileSync(initdataPath, request.initdata, { mode: 0o600, flag: 'wx' });
     try {
       // Between admission and here the daemon may have begun to stop.
-      if (this.#stopping) throw new TeeSimError('TEESIM_STOPPING', 'the daemon is stopping');
+      if (this.#stopping) throw new TeeSimError('TEESIM_STOPPING');
       const child = spawnGuest(request, program, initdataPath);
       const exited = exitOf(guestId, child);
       const pid = await spawned(child, program);
@@ -185,7 +185,7 @@ export class Guests {
   #get(guestId: string): Guest {
     const guest = this.#guests.get(guestId);
     if (guest !== undefined) return guest;
-    throw new TeeSimError('TEESIM_GUEST_UNKNOWN', 'there is no guest with that id', {
+    throw new TeeSimError('TEESIM_GUEST_UNKNOWN', {
       fields: { guestId: guestId.slice(0, 64) },
     });
   }
@@ -292,7 +292,7 @@ function linkOf(child: ChildProcess): Duplex {
 }
 
 function launchFailed(program: MeasuredProgram, cause: unknown): TeeSimError {
-  return new TeeSimError('TEESIM_LAUNCH_FAILED', 'the guest cannot be started', {
+  return new TeeSimError('TEESIM_LAUNCH_FAILED', {
     fields: { program: program.name, entry: program.entryPath },
     cause,
   });

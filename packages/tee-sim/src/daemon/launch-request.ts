@@ -124,7 +124,7 @@ export function readProgram(reader: FieldReader): ProgramSpec {
     const name = reader.text('program', 64);
     const known = programNamed(name);
     if (known !== undefined) return known;
-    throw new TeeSimError('TEESIM_PROGRAM_UNKNOWN', 'there is no program with that name', {
+    throw new TeeSimError('TEESIM_PROGRAM_UNKNOWN', {
       fields: { expected: PROGRAMS.map((program) => program.name).join(', '), found: name },
     });
   }
@@ -153,7 +153,7 @@ function readEnvironment(reader: FieldReader, field: string): Readonly<Record<st
   const env: Record<string, string> = {};
   for (const name of names) {
     if (REFUSED_ENVIRONMENT.test(name)) {
-      throw new TeeSimError('TEESIM_ENV_REFUSED', 'the variable would escape the measurement', {
+      throw new TeeSimError('TEESIM_ENV_REFUSED', {
         fields: { variable: name },
       });
     }

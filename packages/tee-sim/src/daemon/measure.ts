@@ -144,7 +144,7 @@ async function digestOf(program: string, path: string): Promise<Uint8Array> {
 }
 
 function invalid(program: string, what: string, expected: string, found: string): TeeSimError {
-  return new TeeSimError('TEESIM_PROGRAM_INVALID', 'the program is not described properly', {
+  return new TeeSimError('TEESIM_PROGRAM_INVALID', {
     fields: { program, what, expected, found },
   });
 }

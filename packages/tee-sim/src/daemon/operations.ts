@@ -113,7 +113,7 @@ export async function operate(
 function guestSignal(name: string): GuestSignal {
   const signal = GUEST_SIGNALS.find((known) => known === name);
   if (signal !== undefined) return signal;
-  throw new TeeSimError('TEESIM_SIGNAL_REFUSED', 'the signal may not be sent to a guest', {
+  throw new TeeSimError('TEESIM_SIGNAL_REFUSED', {
     fields: { expected: GUEST_SIGNALS.join(', '), found: name },
   });
 }

@@ -59,7 +59,7 @@ async function answers(socketPath: string): Promise<boolean> {
 }
 
 function alreadyRunning(directory: string): TeeSimError {
-  return new TeeSimError('TEESIM_ALREADY_RUNNING', 'another daemon serves this directory', {
+  return new TeeSimError('TEESIM_ALREADY_RUNNING', {
     fields: { directory, nextStep: 'use it, or stop it first' },
   });
 }

@@ -14,7 +14,7 @@ export function preparePrivateDirectory(directory: string): void {
   const stat = lstatSync(directory);
   const uid = process.getuid?.();
   if (!stat.isDirectory() || (uid !== undefined && stat.uid !== uid)) {
-    throw new TeeSimError('TEESIM_DIRECTORY_UNSAFE', 'the directory is not ours', {
+    throw new TeeSimError('TEESIM_DIRECTORY_UNSAFE', {
       fields: { directory, expected: 'a directory of this user, not a symbolic link' },
     });
   }

@@ -108,7 +108,7 @@ function loadOrCreate(
   const text = readTextIfPresent(path);
   const stored = text === undefined ? create(product, nowMs) : parse(path, text);
   if (stored.product !== product) {
-    throw new TeeSimError('TEESIM_PRODUCT_MISMATCH', 'the directory holds another product line', {
+    throw new TeeSimError('TEESIM_PRODUCT_MISMATCH', {
       fields: { directory, expected: product, found: stored.product },
     });
   }
@@ -223,7 +223,7 @@ function parse(path: string, text: string): StoredHierarchy {
 }
 
 function corrupt(path: string, cause: unknown): TeeSimError {
-  return new TeeSimError('TEESIM_STATE_CORRUPT', 'the development hierarchy cannot be read', {
+  return new TeeSimError('TEESIM_STATE_CORRUPT', {
     fields: { path, nextStep: 'restore the file, or remove it and set new fingerprints' },
     cause,
   });

@@ -103,7 +103,7 @@ function parse(path: string, text: string): TdxRoot {
 }
 
 function corrupt(path: string, cause: unknown): TeeSimError {
-  return new TeeSimError('TEESIM_STATE_CORRUPT', 'the development hierarchy cannot be read', {
+  return new TeeSimError('TEESIM_STATE_CORRUPT', {
     fields: { path, nextStep: 'restore the file, or remove it and set new fingerprints' },
     cause,
   });

@@ -44,7 +44,7 @@ export function controlSocketPath(directory: string): string {
   const path = join(resolve(directory), SOCKET_NAME);
   const byteLength = Buffer.byteLength(path);
   if (byteLength > SOCKET_PATH_BYTES_MAX) {
-    throw new TeeSimError('TEESIM_PATH_TOO_LONG', 'the path of the control socket is too long', {
+    throw new TeeSimError('TEESIM_PATH_TOO_LONG', {
       fields: {
         path,
         expected: `at most ${SOCKET_PATH_BYTES_MAX} bytes`,

@@ -53,7 +53,7 @@ export async function run(
   const { code, stdout, stderr } = await attempt(command, args, settings);
   if (code === 0) return stdout;
   const lines = (stderr.trim() || stdout.trim()).split('\n');
-  throw new SuiteError('SUITE_COMMAND_FAILED', 'a command failed', {
+  throw new SuiteError('SUITE_COMMAND_FAILED', {
     fields: {
       command: [command, ...args].join(' ').slice(0, 300),
       expected: 0,

@@ -96,7 +96,7 @@ export class Kubernetes {
       const pod = await this.json<Pod>('get', 'pod', name);
       if (pod.status.phase === 'Failed') {
         const said = (await this.kubectl('logs', name, '--tail=12')).trim();
-        throw new SuiteError('SUITE_POD_ENDED', 'a pod has ended that should run', {
+        throw new SuiteError('SUITE_POD_ENDED', {
           fields: { pod: name, said: said.replaceAll('\n', ' | ').slice(-2_000) },
         });
       }

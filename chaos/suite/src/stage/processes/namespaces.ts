@@ -110,7 +110,7 @@ async function run(argv: readonly string[], lines: readonly string[]): Promise<v
   const [said, ended] = await Promise.all([text(child.stderr), code]);
   if (ended === 0) return;
   const fields = { command: argv.join(' '), expected: 'exit code 0', found: said.slice(0, 500) };
-  throw new SuiteError('SUITE_NETWORK_FAILED', 'the network of the stage cannot be changed', {
+  throw new SuiteError('SUITE_NETWORK_FAILED', {
     fields,
   });
 }

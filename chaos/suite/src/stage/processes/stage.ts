@@ -192,7 +192,7 @@ export class ProcessStage implements Stage {
   async start(slot: string): Promise<void> {
     if (await this.isRunning(slot)) {
       const fields = { slot, expected: 'a slot without a process', nextStep: 'kill it first' };
-      throw new SuiteError('SUITE_SLOT_BUSY', 'the slot has a process', { fields });
+      throw new SuiteError('SUITE_SLOT_BUSY', { fields });
     }
     await this.#cluster.startSlot(slot);
   }

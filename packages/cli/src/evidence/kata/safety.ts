@@ -129,5 +129,5 @@ export function checkDefaultPolicy(options: DefaultPolicyOptions): readonly stri
 /** The error for a guest that its host could enter. */
 export function unsafe(expected: string, found: string): CliError {
   const fields = { expected, found };
-  return new CliError('CLI_KATA_UNSAFE', 'the host could run code in this guest', { fields });
+  return new CliError('CLI_KATA_UNSAFE', { fields });
 }

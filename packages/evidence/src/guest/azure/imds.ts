@@ -130,7 +130,7 @@ function certificates(pem: string): readonly Uint8Array[] {
 }
 
 function failed(path: string, found: string, cause?: unknown): AttesterError {
-  return new AttesterError('ATTESTER_IMDS', 'the metadata service returned no usable response', {
+  return new AttesterError('ATTESTER_IMDS', {
     fields: { path, found },
     cause,
   });

@@ -38,13 +38,9 @@ export function readParavisorReport(bytes: Uint8Array): ParavisorReport {
     const at = tee === 'snp' ? SNP_OFFSETS.reportData : TDREPORT_OFFSETS.reportData;
     const bound = hardwareReport.subarray(at, at + reportData.byteLength);
     if (!bytesEqual(bound, reportData)) {
-      throw new AttesterError(
-        'ATTESTER_HCL_MALFORMED',
-        'the hardware report binds different runtime data',
-        {
-          fields: { what: 'report data', expected: toHex(reportData), found: toHex(bound) },
-        },
-      );
+      throw new AttesterError('ATTESTER_HCL_MALFORMED', {
+        fields: { what: 'report data', expected: toHex(reportData), found: toHex(bound) },
+      });
     }
     return {
       kind: `az-${tee}`,

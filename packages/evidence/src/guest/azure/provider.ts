@@ -145,7 +145,7 @@ class Session<Kind extends AzureKind> {
       const report = readParavisorReport(await this.#readReport());
       if (report.userData === expected) return report;
       if (performance.now() >= deadlineMs) {
-        throw new AttesterError('ATTESTER_VTPM_STALE', 'the paravisor did not renew its report', {
+        throw new AttesterError('ATTESTER_VTPM_STALE', {
           fields: { expected, found: (report.userData ?? 'none').slice(0, 128) },
         });
       }
@@ -262,7 +262,7 @@ function deviceFailure(command: string, error: unknown): Transient {
     });
   }
   if (errno === 'EACCES' || errno === 'EPERM') {
-    throw new AttesterError('ATTESTER_FORBIDDEN', 'no permission to use the TPM', {
+    throw new AttesterError('ATTESTER_FORBIDDEN', {
       fields: { ...fields, nextStep: 'run as root in the guest, or give this user the device' },
       cause: error,
     });

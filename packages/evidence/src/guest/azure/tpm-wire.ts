@@ -72,7 +72,7 @@ export class TpmReader {
 
 /** The error for a malformed TPM response. */
 export function malformed(what: string, expected: string): AttesterError {
-  return new AttesterError('ATTESTER_TPM_MALFORMED', 'the TPM returned a malformed response', {
+  return new AttesterError('ATTESTER_TPM_MALFORMED', {
     fields: { what, expected },
   });
 }
