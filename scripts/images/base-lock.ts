@@ -12,8 +12,12 @@ export interface LockedPackage {
   readonly sha256: string;
   /** SPDX expression for the files below. */
   readonly licence: string;
+  /** Only in the initializer images, which run Debian's programs. */
+  readonly isTool?: boolean;
   readonly files: readonly string[];
 }
+
+type LockedPackages = Readonly<Record<string, LockedPackage>>;
 
 /** What base-lock.json holds. */
 export interface BaseLock {
@@ -25,7 +29,7 @@ export interface BaseLock {
   /** Name of the Debian release, and packages by name. */
   readonly debian: {
     readonly release: string;
-    readonly packages: Readonly<Record<string, LockedPackage>>;
+    readonly packages: LockedPackages;
   };
 }
 
@@ -36,6 +40,13 @@ export const RENEW: string = '`npm run images -- --renew-lock`, then commit base
 
 export async function readBaseLock(): Promise<BaseLock> {
   return JSON.parse(await readFile(FILE, 'utf8')) as BaseLock;
+}
+
+/** The packages of the tools layer, or those of the layer that every image has. */
+export function packagesOf({ debian }: BaseLock, layer: 'tools' | 'libraries'): LockedPackages {
+  const isTools = layer === 'tools';
+  const packages = Object.entries(debian.packages);
+  return Object.fromEntries(packages.filter(([, { isTool = false }]) => isTool === isTools));
 }
 
 /** Writes it as the repository formats JSON. */

@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RENEW, readBaseLock, writeBaseLock, type BaseLock } from './base-lock.ts';
+import { RENEW, packagesOf, readBaseLock, writeBaseLock, type BaseLock } from './base-lock.ts';
 import { debianFiles, renewedPackages } from './debian.ts';
 import { digestOf } from './layer.ts';
 import { ImageProblem } from './problem.ts';
@@ -18,11 +18,13 @@ export const USER_HOME: string = 'var/lib/witan';
 
 const PASSWD = `witan:x:${USER_ID}:${USER_ID}:Witan:/${USER_HOME}:/sbin/nologin\n`;
 
-/** Files of the two layers that all images share. */
+/** Files of the layers that images share. */
 export interface Base {
   readonly lock: BaseLock;
   readonly libraries: readonly TarEntry[];
   readonly node: readonly TarEntry[];
+  /** Debian's programs that the initializer runs, and their libraries. */
+  readonly tools: readonly TarEntry[];
 }
 
 /**
@@ -35,9 +37,10 @@ export async function readBase(root: string, cache: string): Promise<Base> {
   expectLocked('version of Node', version, lock.node.version);
   expectLocked('SHA-256 of Node', sha256(program), lock.node.sha256);
   expectLocked("SHA-256 of Node's licence", sha256(licence), lock.node.licenceSha256);
-  const libraries = await debianFiles(lock.debian.packages, cache);
+  const libraries = await debianFiles(packagesOf(lock, 'libraries'), cache);
   return {
     lock,
+    tools: await debianFiles(packagesOf(lock, 'tools'), cache),
     libraries: [...libraries, { path: 'etc/passwd', mode: 0o644, content: Buffer.from(PASSWD) }],
     node: [
       { path: 'usr/local/bin/node', mode: 0o755, content: program },

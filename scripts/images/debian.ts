@@ -36,7 +36,7 @@ export async function debianFiles(packages: Packages, cache: string): Promise<re
 async function fileEntry(name: string, directory: string, path: string): Promise<TarEntry> {
   try {
     const content = await readFile(await linkTarget(directory, path));
-    return { path, mode: path.includes('.so') ? 0o755 : 0o644, content };
+    return { path, mode: /\.so|bin\//.test(path) ? 0o755 : 0o644, content };
   } catch (cause) {
     throw new ImageProblem('FILE_UNUSABLE', {
       what: `${path} of Debian's package ${name}`,

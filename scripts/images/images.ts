@@ -1,6 +1,7 @@
 /** The images of this project: which program each one has, and what they share. */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { packagesOf } from './base-lock.ts';
 import { USER_HOME, USER_ID, type Base } from './base.ts';
 import { bundledPackages } from './bundled.ts';
 import { makeLayer, type Layer, type LayerCache } from './layer.ts';
@@ -16,6 +17,8 @@ interface ImageKind {
   readonly title: string;
   /** Runs on real hardware, so must not know the simulated TEE (I11). */
   readonly isProduction: boolean;
+  /** Includes the layer with Debian's programs. */
+  readonly hasTools?: boolean;
 }
 
 const KINDS = {
@@ -27,6 +30,7 @@ const KINDS = {
   initializer: {
     program: 'initializer',
     title: 'Witan initializer',
+    hasTools: true,
     isProduction: true,
   },
   'simulated-coordinator': {
@@ -37,6 +41,7 @@ const KINDS = {
   'simulated-initializer': {
     program: 'simulated-initializer',
     title: 'Witan initializer on a simulated TEE, which protects nothing',
+    hasTools: true,
     isProduction: false,
   },
   // The last one: it holds the digests of those above.
@@ -85,12 +90,13 @@ export async function makeImages(sources: ImageSources): Promise<readonly MadeIm
     await makeLayer("Debian's libraries for Node", base.libraries, layers),
     await makeLayer(`Node ${base.lock.node.version}`, base.node, layers),
   ];
+  const tools = await makeLayer("Debian's tools", base.tools, layers);
   const images: Image[] = [];
   const sboms: [string, string][] = [];
   const made: MadeImage[] = [];
   let list: ImageList = { node: `v${base.lock.node.version}`, images: {} };
   for (const [key, kind] of Object.entries(KINDS)) {
-    const { image, sbom } = await makeImage({ ...sources, shared, list }, key, kind);
+    const { image, sbom } = await makeImage({ ...sources, shared, tools, list }, key, kind);
     const { name, manifest, blobs } = image;
     const { digest } = manifest;
     images.push(image);
@@ -109,6 +115,7 @@ export async function makeImages(sources: ImageSources): Promise<readonly MadeIm
 
 interface Ingredients extends ImageSources {
   readonly shared: readonly Layer[];
+  readonly tools: Layer;
   /** Images made before this one. */
   readonly list: ImageList;
 }
@@ -127,7 +134,10 @@ async function makeImage(
   };
   const bundled = await bundledPackages(root, program.files);
   const name = `${REGISTRY}/${key}`;
-  const sbom = sbomOf({ name: `witan/${key}`, version, licence: license }, base.lock, bundled);
+  const { hasTools = false } = kind;
+  const packages = hasTools ? base.lock.debian.packages : packagesOf(base.lock, 'libraries');
+  const lock = { ...base.lock, debian: { ...base.lock.debian, packages } };
+  const sbom = sbomOf({ name: `witan/${key}`, version, licence: license }, lock, bundled);
   const files: readonly TarEntry[] = [
     ...program.files,
     ...bundled.flatMap(({ licenceFiles }) => licenceFiles),
@@ -143,7 +153,11 @@ async function makeImage(
     path: '/usr/local/bin:/usr/bin:/bin',
     directory: key === 'cli' ? `/${USER_HOME}` : '/',
     entrypoint: ['/usr/local/bin/node', program.entry],
-    layers: [...from.shared, await makeLayer(kind.title, files, from.layers)],
+    layers: [
+      ...from.shared,
+      ...(hasTools ? [from.tools] : []),
+      await makeLayer(kind.title, files, from.layers),
+    ],
   });
   return { image, sbom };
 }

@@ -28,10 +28,12 @@ const BASE: Base = {
       release: 'bookworm',
       packages: {
         'libstdc++6': { version: '1+deb1', sha256: '', licence: 'GPL-3.0-or-later', files: [] },
+        dmsetup: { version: '2', sha256: '', licence: 'GPL-2.0-only', isTool: true, files: [] },
       },
     },
   },
   libraries: [{ path: 'lib/libc.so.6', mode: 0o755, content: Buffer.from('library') }],
+  tools: [{ path: 'sbin/dmsetup', mode: 0o755, content: Buffer.from('tool') }],
   node: [{ path: 'usr/local/bin/node', mode: 0o755, content: Buffer.from('node') }],
 };
 

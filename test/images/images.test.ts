@@ -133,6 +133,18 @@ test('an image starts its program under the pinned Node as an ordinary user', as
   expect(await readJson(dist, 'sbom/coordinator.cdx.json')).toEqual(sbom);
 });
 
+test('only the initializer images have the tools and list them', async () => {
+  await using directory = await temporary();
+  await makeSmallImages(directory.path);
+  for (const key of KEYS) {
+    const place = join(directory.path, 'unpacked', key);
+    await unpackImage(directory.path, key, place);
+    const sbom = await readFile(join(directory.path, `sbom/${key}.cdx.json`), 'utf8');
+    const found = [(await readdir(place)).includes('sbin'), sbom.includes('dmsetup')];
+    expect(found).toEqual(found.map(() => key.endsWith('initializer')));
+  }
+});
+
 test('the command line has the digests of the other images, and the example', async () => {
   await using directory = await temporary();
   await makeSmallImages(directory.path);

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { buildInto } from '../../scripts/build/build.ts';
 import { readBase, type Base } from '../../scripts/images/base.ts';
@@ -81,5 +81,22 @@ describe('images of the real programs', () => {
     if (obstacle !== undefined) context.skip(obstacle);
     const said = await start(key, ['--help']);
     expect(said).toMatch(new RegExp(`^${usage} [^]*exit code 0$`));
+  });
+
+  test('every tool finds its libraries in the image', async (context) => {
+    if (obstacle !== undefined) context.skip(obstacle);
+    const { libraries, tools } = await readBase(root, join(cache, 'debian'));
+    const place = join(dist, 'tools');
+    for (const { path, mode, content = '' } of [...libraries, ...tools]) {
+      await mkdir(dirname(join(place, path)), { recursive: true });
+      await writeFile(join(place, path), content, { mode });
+    }
+    const programs = tools.filter(({ path }) => path.includes('bin/'));
+    expect(programs.map(({ path }) => path)).toContain('sbin/dmsetup');
+    for (const { path, mode } of programs) {
+      expect(mode).toBe(0o755);
+      const loader = '/lib64/ld-linux-x86-64.so.2';
+      expect(run('chroot', [place, loader, '--list', `/${path}`])).toMatch(/exit code 0$/);
+    }
   });
 });
