@@ -127,3 +127,4 @@ export {
   type IncarnationIdentity,
 } from './identity.ts';
 export { workloadIdentityOf, type WorkloadIdentity } from './workload-identity.ts';
+export * from './volume-disk.ts';
