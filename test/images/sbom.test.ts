@@ -51,6 +51,7 @@ test('names Node, libraries and bundled packages with versions and licences', as
         String.raw`^pkg:deb/debian/libstdc%2B%2B6@1%2Bdeb1\?arch=amd64&distro=bookworm$`,
         'GPL-3.0-or-later',
       ),
+      component('library', 'dmsetup', '^pkg:deb/debian/dmsetup@2', 'GPL-2.0-only'),
       component('library', '@grpc/grpc-js', `^pkg:npm/%40grpc/grpc-js@${VERSION}$`, 'Apache-2.0'),
       component('library', 'pino', `^pkg:npm/pino@${VERSION}$`, 'MIT'),
     ],
