@@ -4,12 +4,20 @@
  * in guest memory. The workload sees only the copy.
  */
 import { createHash, scryptSync, timingSafeEqual } from 'node:crypto';
-import { mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { chmod, chown, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { InitializerError } from './errors.ts';
 
 /** Digests by path, by volume. */
 export type ExpectedContents = ReadonlyMap<string, ReadonlyMap<string, string>>;
+
+/** Permissions of the copies. */
+export interface ContentAccess {
+  /** Modes by path, by volume. */
+  readonly modes?: ReadonlyMap<string, ReadonlyMap<string, number>>;
+  /** The group that all containers share. The pod's `fsGroup` has precedence. */
+  readonly group?: number | undefined;
+}
 
 /** Parent directories of the volumes, each of which is a subdirectory with its name. */
 export interface ContentPlaces {
@@ -27,7 +35,11 @@ export const CONTENT_PLACES: ContentPlaces = {
 
 /** The maximum size of a Kubernetes ConfigMap or Secret. */
 const FILE_BYTES_MAX = 1024 * 1024;
+/** For initdata from before modes were measured. */
 const FILE_MODE = 0o555;
+const SET_GROUP_ID = 0o2000;
+/** To chown(2): leave the owner as it is. */
+const SAME_USER = -1;
 /** Never a digest: the file can be an unsealed secret, and a digest lets the host guess it. */
 const OTHER = 'other content';
 
@@ -38,12 +50,14 @@ const OTHER = 'other content';
 export async function copyChecked(
   expected: ExpectedContents,
   places: ContentPlaces = CONTENT_PLACES,
+  { modes, group }: ContentAccess = {},
 ): Promise<void> {
   for (const [volume, files] of expected) {
     for (const [path, digest] of files) {
       const content = await readContent(join(places.host, volume, path), { volume, key: path });
       demandDigest(content, digest, { volume, key: path });
-      await write(join(places.checked, volume, path), content);
+      const mode = modes?.get(volume)?.get(path) ?? FILE_MODE;
+      await write(join(places.checked, volume, path), content, mode, group);
     }
   }
 }
@@ -76,11 +90,23 @@ function demandDigest(content: Uint8Array, expected: string, place: Place): void
 }
 
 /** Writes atomically, so that a reader never sees a partial file. */
-async function write(file: string, content: Uint8Array): Promise<void> {
+async function write(
+  file: string,
+  content: Uint8Array,
+  mode: number,
+  group: number | undefined,
+): Promise<void> {
+  // Kubernetes allows no key that starts with two dots.
+  const staged = join(dirname(file), '..new');
   try {
     await mkdir(dirname(file), { recursive: true, mode: 0o755 });
-    await writeFile(`${file}.new`, content, { mode: FILE_MODE });
-    await rename(`${file}.new`, file);
+    await rm(staged, { force: true });
+    await writeFile(staged, content, { mode: 0o600 });
+    // With fsGroup, the volume has the setgid bit and its files inherit that group.
+    const hasFsGroup = ((await stat(dirname(file))).mode & SET_GROUP_ID) !== 0;
+    if (group !== undefined && !hasFsGroup) await chown(staged, SAME_USER, group);
+    await chmod(staged, mode);
+    await rename(staged, file);
   } catch (cause) {
     const message = 'the checked files cannot be written; check the memory limit of the pod';
     throw new InitializerError('INITIALIZER_OUTPUT_FAILED', message, { fields: { file }, cause });

@@ -15,7 +15,7 @@ import {
   SETTINGS_ENTRY,
   type ClusterBinding,
 } from '@witan/manifest';
-import type { ExpectedContents } from './contents.ts';
+import type { ContentAccess, ExpectedContents } from './contents.ts';
 import { InitializerError } from './errors.ts';
 
 const ENDPOINTS_MAX = 64;
@@ -31,6 +31,7 @@ export interface WorkloadInitdata extends ClusterBinding {
   readonly coordinators: readonly ReferenceValues[];
   /** The expected contents of volumes. */
   readonly contents: ExpectedContents;
+  readonly modes: NonNullable<ContentAccess['modes']>;
 }
 
 /**
@@ -69,7 +70,8 @@ export function parseWorkloadInitdata(bytes: Uint8Array): WorkloadInitdata {
     endpoints: endpoints.map(({ value }) => String(value)),
     coordinators: referenceValuesOf(coordinator.field('referenceValues')),
     ...readClusterBinding(coordinator, nodeCrypto),
-    contents: contentsOf(settings.field('contents', {})),
+    contents: byFile(settings.field('contents', {}), digestOf),
+    modes: byFile(settings.field('modes', {}), modeOf),
   };
 }
 
@@ -88,15 +90,25 @@ function demandText(settings: JsonFields, name: string, expected: string): void 
   if (field.value !== expected) throw field.invalid(expected);
 }
 
-function contentsOf(contents: JsonField): ExpectedContents {
-  const volumes = contents.object().entries(Number.POSITIVE_INFINITY);
+/** Reads a map of volumes to maps of paths. */
+function byFile<Value>(
+  field: JsonField,
+  read: (path: string, value: JsonField) => Value,
+): ReadonlyMap<string, ReadonlyMap<string, Value>> {
+  const volumes = field.object().entries(Number.POSITIVE_INFINITY);
   return new Map(
     volumes.map(([volume, files]) => {
       if (!VOLUME.test(volume)) throw files.invalid('the name of a volume', volume);
-      const digests = files.object().entries(Number.POSITIVE_INFINITY);
-      return [volume, new Map(digests.map(([key, digest]) => [key, digestOf(key, digest)]))];
+      const entries = files.object().entries(Number.POSITIVE_INFINITY);
+      return [volume, new Map(entries.map(([path, value]) => [path, read(path, value)]))];
     }),
   );
+}
+
+function modeOf(_path: string, mode: JsonField): number {
+  const { value } = mode;
+  if (typeof value === 'number' && (value & 0o777) === value) return value;
+  throw mode.invalid('a file mode from 0 to 511');
 }
 
 function digestOf(key: string, digest: JsonField): string {

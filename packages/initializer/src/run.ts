@@ -89,7 +89,10 @@ export async function run(options: RunOptions): Promise<number> {
     await checkMeasured(bytes, options, stderr);
     const initdata = parseWorkloadInitdata(bytes);
     // Contents are checked before anything secret is in the pod. With --renew-only there are none.
-    if (settings.renew !== 'only') await copyChecked(initdata.contents, options.contentPlaces);
+    if (settings.renew !== 'only') {
+      const access = { modes: initdata.modes, group: settings.outputGroup };
+      await copyChecked(initdata.contents, options.contentPlaces, access);
+    }
     const endorsements = openEndorsements({
       settings: settings.endorsements,
       profile: options.profile,

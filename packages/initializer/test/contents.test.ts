@@ -1,5 +1,5 @@
 import { createHash, scryptSync } from 'node:crypto';
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -46,6 +46,17 @@ describe('contents of volumes', () => {
     const files = found.filter((one) => one.isFile()).map(({ name }) => name);
     expect(files.toSorted()).toEqual(['app.conf', 'more', 'password']);
     expect(await readFile(join(places.checked, 'login/password'), 'utf8')).toBe('hunter2');
+  });
+
+  it('get their measured modes, whatever the umask', async () => {
+    const files = { 'key.new': 'a', key: 'a', script: 'a', unmeasured: 'a' };
+    await host('v', files);
+    const digests = new Map(Object.keys(files).map((name) => [name, sha256('a')]));
+    const modes = new Map(Object.entries({ 'key.new': 0o400, key: 0o640, script: 0o777 }));
+    await copyChecked(new Map([['v', digests]]), places, { modes: new Map([['v', modes]]) });
+    const found = Object.keys(files).map((name) => stat(join(places.checked, 'v', name)));
+    const bits = (await Promise.all(found)).map(({ mode }) => mode & 0o777);
+    expect(bits).toEqual([0o400, 0o640, 0o777, 0o555]);
   });
 
   it.each([

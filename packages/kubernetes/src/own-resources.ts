@@ -1,11 +1,6 @@
-/**
- * Requests and limits of the containers that Witan adds. Kata sizes the virtual machine from the
- * pod's limits, so one limit in a pod that has none would decide the size of the whole machine.
- */
+/** Parses the annotations that set the CPU and memory of Witan's containers. */
 import { textList } from '@witan/core';
-import { asText, invalid, type Fields, type Located } from './fields.ts';
-import { limitOf } from './machine-size.ts';
-import { mapIn } from './pods.ts';
+import { asText, invalid, type Located } from './fields.ts';
 import { asMillis } from './quantity.ts';
 
 /** Kubernetes quantities for one container. */
@@ -18,33 +13,6 @@ export interface Amounts {
 export interface OwnResources {
   readonly initializer?: Partial<Amounts> | undefined;
   readonly renewer?: Partial<Amounts> | undefined;
-}
-
-/** The renewer is nearly always idle. */
-const DEFAULTS: Readonly<Record<keyof OwnResources, Amounts>> = {
-  initializer: { cpu: '250m', memory: '256Mi' },
-  renewer: { cpu: '50m', memory: '192Mi' },
-};
-
-/**
- * A container gets a limit only for a resource that the application limits too. It equals the
- * request, so a Guaranteed pod stays Guaranteed.
- *
- * @returns undefined if the pod has pod-level resources, which all containers share
- */
-export function ownResources(
-  spec: Located<Fields>,
-  applications: readonly Located<Fields>[],
-  container: keyof OwnResources,
-  wishes: OwnResources,
-): Partial<Record<'requests' | 'limits', Record<string, string>>> | undefined {
-  if (Object.keys(mapIn(spec, 'resources').value).length > 0) return undefined;
-  const requests = { ...DEFAULTS[container], ...wishes[container] };
-  const limited = (['cpu', 'memory'] as const).filter((resource) =>
-    applications.some((application) => limitOf(application, resource) > 0),
-  );
-  const limits = Object.fromEntries(limited.map((resource) => [resource, requests[resource]]));
-  return limited.length === 0 ? { requests } : { requests, limits };
 }
 
 /**

@@ -43,6 +43,10 @@ export function addGenerate(program: Command, run: RunCommand): void {
       'runtime class for all confidential pods (default: their own)',
     )
     .option(
+      '--kubernetes <version>',
+      'version of the cluster; 1.29 or later enables native sidecars (default: unknown)',
+    )
+    .option(
       '--coordinator-endpoint <host:port>',
       'Coordinator that the pods connect to (repeatable)',
       list,

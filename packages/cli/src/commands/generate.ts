@@ -46,6 +46,7 @@ import {
   readReferenceValues,
   type ReferenceValuesFile,
 } from '../reference-values-file.ts';
+import { minorOf } from '../kubernetes-version.ts';
 import { SIMULATED_WARNING, type Json } from '../printer.ts';
 import { checkRuntimeClass } from '../runtime-class.ts';
 
@@ -62,6 +63,8 @@ export interface GenerateOptions
   readonly namespace: string;
   /** Replaces the runtime class of every confidential pod. */
   readonly runtimeClass?: string;
+  /** The cluster's version, such as `1.34`. */
+  readonly kubernetes?: string;
   readonly initializerImage?: string;
   /** The registry that this build's images were pushed to. */
   readonly registry?: string;
@@ -94,6 +97,7 @@ export async function generate(context: CommandContext, options: GenerateOptions
     transformDeployment(sources, {
       images,
       strict: options.strict === true,
+      kubernetesMinor: options.kubernetes === undefined ? undefined : minorOf(options.kubernetes),
       coordinator: {
         endpoints: endpointsIn(options) ?? values.coordinatorEndpoints,
         referenceValues: values.coordinators,

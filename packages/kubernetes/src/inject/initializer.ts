@@ -2,10 +2,11 @@
 import { INITDATA_ANNOTATION } from '@witan/manifest';
 import { CONFIGFS_MOUNT, CONFIGFS_VOLUME } from '../guest-configfs.ts';
 import { HOST_PREFIX, INITIALIZER_NAME, OUTPUT_PATH, OUTPUT_VOLUME } from '../names.ts';
-import { ownResources, type OwnResources } from '../own-resources.ts';
+import type { OwnResources } from '../own-resources.ts';
 import { addContainer, addMounts, addVariables, addVolume } from './injector.ts';
 import type { Injector, PodDraft } from './injector.ts';
 import { usesLauncher } from './launcher.ts';
+import { defaultSize, resourcesOf } from './resources.ts';
 import type { Container, Volume, VolumeMount } from './types.ts';
 import { addOutputGroup, initializerUser, OUTPUT_GROUP } from './users.ts';
 
@@ -36,7 +37,9 @@ function inject(pod: PodDraft): void {
   // In a confidential virtual machine this is encrypted memory that ends with the pod.
   addVolume(pod, { name: OUTPUT_VOLUME, emptyDir: { medium: 'Memory', sizeLimit: '16Mi' } });
   // The downward API is untrusted: the bytes must hash to the HOST_DATA in the pod's evidence.
-  const fieldRef = { fieldPath: `metadata.annotations['${INITDATA_ANNOTATION}']` };
+  const fieldPath = `metadata.annotations['${INITDATA_ANNOTATION}']`;
+  // `items` is replaced as a whole, so without the default every apply would report a change.
+  const fieldRef = { apiVersion: 'v1', fieldPath };
   const downwardAPI = { items: [{ path: INITDATA_FILE, fieldRef }] };
   addVolume(pod, { name: INITDATA_VOLUME, downwardAPI });
   addEvidenceVolume(pod);
@@ -76,7 +79,7 @@ export function initializerContainer(
   const { settings, wishes } = pod;
   const { runAsUser, runAsNonRoot, needsGroup } = initializerUser(pod);
   const evidence = evidenceAccess(pod);
-  const resources = ownResources(pod.spec, pod.applications, role, wishes.resources);
+  const resources = resourcesOf(pod, defaultSize(pod, role), wishes.resources[role]);
   const container: Container = {
     name,
     image: settings.initializerImage,

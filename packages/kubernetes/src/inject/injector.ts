@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { WorkloadWishes } from '../annotations.ts';
 import { KubernetesError } from '../errors.ts';
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
-import type { HostVolume, PinnedContents } from './pinned-contents.ts';
+import type { HostVolume, PinnedContents, PinnedModes } from './pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
 import type { PolicySource } from '../policy/subject.ts';
 import type { Container, EnvVar, PodSpec, PodTemplate, Volume, VolumeMount } from './types.ts';
@@ -22,6 +22,8 @@ export interface InjectionSettings {
   readonly initializerImage: string;
   /** Only for a simulated TEE: the Secret with the simulated hardware's keys (I11). */
   readonly simulated?: { readonly secretName: string };
+  /** Minor version of the oldest API server or kubelet that runs the pods, if known. */
+  readonly kubernetesMinor?: number | undefined;
 }
 
 /** A container of the input, with its path there. */
@@ -54,7 +56,7 @@ export interface PodDraft {
   /** Whether the pod gets a guest policy. Without one, image configurations are unknown. */
   readonly isEnforced: boolean;
   /** Additions to the initializer's settings in the initdata. */
-  readonly measured: { contents?: PinnedContents };
+  readonly measured: { contents?: PinnedContents; modes?: PinnedModes };
   /** Volumes whose contents stay under the host's control. */
   readonly hostVolumes: HostVolume[];
 }

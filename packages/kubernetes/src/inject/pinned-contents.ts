@@ -16,6 +16,7 @@ import {
   type Fields,
   type Located,
 } from '../fields.ts';
+import { copyModes } from './file-modes.ts';
 import type { Injector, PodDraft } from './injector.ts';
 import type { Volume } from './types.ts';
 import { HOST_PREFIX } from '../names.ts';
@@ -29,6 +30,9 @@ const NAME_CHARACTERS_MAX = 63;
 /** Digests by path, by volume. */
 export type PinnedContents = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
+/** File modes by path, by volume. */
+export type PinnedModes = Readonly<Record<string, Readonly<Record<string, number>>>>;
+
 /** A volume that remains host-controlled, with the reason. */
 export interface HostVolume {
   readonly volume: string;
@@ -39,13 +43,21 @@ export interface HostVolume {
 
 type Source = Omit<PolicySource, 'imageOf' | 'logs'>;
 
+interface File {
+  readonly content: Uint8Array;
+  readonly isSecret: boolean;
+  /** The mode of its entry in `items`. */
+  readonly mode?: Located | undefined;
+}
+
 /** The contents of a volume by path. */
-type Files = ReadonlyMap<string, { readonly content: Uint8Array; readonly isSecret: boolean }>;
+type Files = ReadonlyMap<string, File>;
 
 /** Replaces the volumes whose contents are known, and records their digests. */
 export const pinnedContents: Injector = { inject };
 
-function inject({ spec, source, measured, hostVolumes }: PodDraft): void {
+function inject(pod: PodDraft): void {
+  const { spec, source, measured, hostVolumes } = pod;
   const volumes = optionalList(spec, 'volumes').map(asFields);
   const nameOf = ({ value }: Located<Fields>): string => String(value['name']);
   const byName = new Map(volumes.map((volume) => [nameOf(volume), volume]));
@@ -65,6 +77,7 @@ function inject({ spec, source, measured, hostVolumes }: PodDraft): void {
       continue;
     }
     contents[name] = digestsOf(name, found);
+    measured.modes = { ...measured.modes, [name]: copyModes(pod, original, found) };
     wanted.push({ name, emptyDir: { medium: 'Memory' } });
     added.push({ ...original.value, name: HOST_PREFIX + name });
   }
@@ -107,7 +120,7 @@ function filesOf(
   if (name.length + HOST_PREFIX.length > NAME_CHARACTERS_MAX) return 'unknowable';
   const projected = field(volume, 'projected');
   const parts = projected === undefined ? [volume] : optionalList(asFields(projected), 'sources');
-  const files = new Map<string, { readonly content: Uint8Array; readonly isSecret: boolean }>();
+  const files = new Map<string, File>();
   for (const part of parts) {
     const found = filesOfPart(asFields(part), source);
     if (typeof found === 'string') return found;
@@ -124,7 +137,7 @@ function filesOfPart(part: Located<Fields>, source: Source): Files | HostVolume[
   const downward = field(part, 'downwardAPI');
   // Tokens and certificates of the cluster are new for every pod.
   if (downward === undefined) return 'unknowable';
-  const files = new Map<string, { readonly content: Uint8Array; readonly isSecret: boolean }>();
+  const files = new Map<string, File>();
   for (const item of optionalList(asFields(downward), 'items').map(asFields)) {
     const reference = field(item, 'fieldRef');
     const path = reference && field(asFields(reference), 'fieldPath');
@@ -133,7 +146,11 @@ function filesOfPart(part: Located<Fields>, source: Source): Files | HostVolume[
     const value = fieldValue(path, source);
     if (!('text' in value)) return 'unknowable';
     const content = Buffer.from(value.text);
-    files.set(asText(requiredField(item, 'path')), { content, isSecret: false });
+    files.set(asText(requiredField(item, 'path')), {
+      content,
+      isSecret: false,
+      mode: field(item, 'mode'),
+    });
   }
   return files;
 }
@@ -159,11 +176,15 @@ function chosen(
   contents: Contents,
   isSecret: boolean,
 ): Files | HostVolume['reason'] {
-  const files = new Map<string, { readonly content: Uint8Array; readonly isSecret: boolean }>();
+  const files = new Map<string, File>();
   for (const item of items) {
     const content = contents.get(asText(requiredField(item, 'key')));
     if (content === undefined) return 'missing';
-    files.set(asText(requiredField(item, 'path')), { content, isSecret });
+    files.set(asText(requiredField(item, 'path')), {
+      content,
+      isSecret,
+      mode: field(item, 'mode'),
+    });
   }
   return files;
 }

@@ -46,7 +46,7 @@ const PASSED_ON = 'io.katacontainers.';
 export function podPolicy(source: PolicySource): PodPolicy {
   const { spec } = source;
   refuseNodeNamespaces(spec);
-  const ordered = inOrder(spec);
+  const ordered = inOrder(spec, source.injected);
   const containers = Object.fromEntries(
     ordered.map((one) => [one.name, containerPolicy(one, source)] as const),
   );

@@ -22,8 +22,16 @@ export interface Ordered {
 
 type Place = Pick<ContainerPolicy, 'ended' | 'running' | 'before' | 'neededBy'>;
 
-/** All containers of a pod, without its sandbox. */
-export function inOrder(spec: Located<Fields>): readonly Ordered[] {
+/**
+ * All containers of a pod, without its sandbox.
+ *
+ * @param injected Witan's containers. Its sidecars may be restarted while the application runs,
+ *   because the application fails closed without them.
+ */
+export function inOrder(
+  spec: Located<Fields>,
+  injected: ReadonlySet<string> = new Set(),
+): readonly Ordered[] {
   const read = (list: string) =>
     optionalList(spec, list).map((item) => {
       const container = asFields(item);
@@ -41,7 +49,8 @@ export function inOrder(spec: Located<Fields>): readonly Ordered[] {
   return [
     ...first.map(({ name, container, stays }, index) => {
       const later = [...first.slice(index + 1).map((one) => one.name), ...workload];
-      const place = { before: stays ? [] : later, neededBy: stays ? workload : [] };
+      const neededBy = stays && !injected.has(name) ? workload : [];
+      const place = { before: stays ? [] : later, neededBy };
       return { name, container, place: { ...after(first.slice(0, index)), ...place } };
     }),
     ...others.map(({ name, container }) => {
