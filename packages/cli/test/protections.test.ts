@@ -194,8 +194,8 @@ describe('what the host decides', () => {
 
   it.each<[string, Pod]>([
     ['a subPath', mounting(CONF, { subPath: 'text' })],
-    ['a claim', mounting({ persistentVolumeClaim: { claimName: 'c' } })],
-    ['a host path', mounting({ hostPath: { path: '/srv' } })],
+    ['a claim', mounting({ persistentVolumeClaim: { claimName: 'c' } }, { readOnly: true })],
+    ['a host path', mounting({ hostPath: { path: '/srv' } }, { readOnly: true })],
     ['a mix', mounting({ projected: { sources: [CONF, { serviceAccountToken: { path: 't' } }] } })],
   ])('is named for %s, which --strict takes only if it is listed', async (_what, pod) => {
     expect(shown([], [await initdata(pod)])).toMatch(
@@ -206,6 +206,12 @@ describe('what the host decides', () => {
     });
     const annotations = { 'witan.dev/changing': 'data' };
     expect(missing(await initdata({ ...pod, annotations, strict: true }))).toEqual([]);
+  });
+
+  it('is missing for a claim whose writes are lost', async () => {
+    const pod = mounting({ persistentVolumeClaim: { claimName: 'c' } });
+    expect(missing(await initdata(pod))).toEqual(['lost-writes']);
+    expect(shown([], [await initdata(pod)])).toContain('witan.dev/encrypted-volumes: data');
   });
 
   it.each<[string, Pod]>([

@@ -1,7 +1,7 @@
 /** Parses the Witan annotations of a pod template. */
 import { isIP } from 'node:net';
 import { textList } from '@witan/core';
-import { isDnsName } from '@witan/manifest';
+import { isDnsName, VOLUMES_PER_WORKLOAD_MAX } from '@witan/manifest';
 import { KubernetesError } from './errors.ts';
 import { asFields, asText, field, invalid, keyPath, optionalList, type Located } from './fields.ts';
 import { readAmounts, type OwnResources } from './own-resources.ts';
@@ -31,6 +31,10 @@ export const ANNOTATIONS: {
   readonly initializerResources: string;
   /** The same for the renewer. */
   readonly renewerResources: string;
+  /** Claims that the guest encrypts, by the names of their volumes, comma separated. */
+  readonly encryptedVolumes: string;
+  /** CPU and memory of the sidecar that opens them. */
+  readonly volumesResources: string;
 } = {
   workload: 'witan.dev/workload',
   dnsNames: 'witan.dev/dns-names',
@@ -42,6 +46,8 @@ export const ANNOTATIONS: {
   renewer: 'witan.dev/renewer',
   initializerResources: 'witan.dev/initializer-resources',
   renewerResources: 'witan.dev/renewer-resources',
+  encryptedVolumes: 'witan.dev/encrypted-volumes',
+  volumesResources: 'witan.dev/volumes-resources',
 };
 
 const LABEL = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -61,6 +67,7 @@ export interface WorkloadWishes {
   readonly logs: ReadonlySet<string>;
   /** Volumes whose contents the host decides, also while the pod runs. */
   readonly changing: ReadonlySet<string>;
+  readonly encryptedVolumes: readonly string[];
   readonly allowOldTdxKernel: boolean;
   /** Whether to add the renewer. Undefined: unless the pod runs its own. */
   readonly renewer: boolean | undefined;
@@ -93,13 +100,22 @@ export function readWishes(pod: ConfidentialPod): WorkloadWishes {
     certificateLifetimeSeconds: lifetime === undefined ? undefined : readLifetime(lifetime),
     logs: readParts(pod, ANNOTATIONS.logs, ['initContainers', 'containers']),
     changing: readParts(pod, ANNOTATIONS.changing, ['volumes']),
+    encryptedVolumes: readEncryptedVolumes(field(annotations, ANNOTATIONS.encryptedVolumes)),
     resources: {
       initializer: readAmounts(field(annotations, ANNOTATIONS.initializerResources)),
       renewer: readAmounts(field(annotations, ANNOTATIONS.renewerResources)),
+      volumes: readAmounts(field(annotations, ANNOTATIONS.volumesResources)),
     },
     allowOldTdxKernel: readSwitch(field(annotations, ANNOTATIONS.allowOldTdxKernel)),
     renewer: renewer === undefined ? undefined : readBoolean(renewer),
   };
+}
+
+function readEncryptedVolumes(located: Located | undefined): readonly string[] {
+  if (located === undefined) return [];
+  const names = readNames(located, isLabel, 'volume names');
+  if (names.length <= VOLUMES_PER_WORKLOAD_MAX) return names;
+  throw invalid(located, `at most ${VOLUMES_PER_WORKLOAD_MAX} volumes`);
 }
 
 function readBoolean(located: Located): boolean {

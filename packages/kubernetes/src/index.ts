@@ -18,6 +18,7 @@ export {
   type InstallTee,
 } from './install/settings.ts';
 export * from './limits.ts';
+export { describeLostWrites, lostWritesOf } from './lost-writes.ts';
 export {
   HYPERVISOR_ANNOTATION,
   machineSize,

@@ -4,6 +4,8 @@
 export const INITIALIZER_NAME: string = 'witan-initializer';
 /** Name of the sidecar that renews the initializer's output while the pod runs. */
 export const RENEWER_NAME: string = 'witan-renewer';
+/** Name of the sidecar that opens encrypted volumes. */
+export const VOLUMES_NAME: string = 'witan-volumes';
 
 /** Name of the volume with certificate, key and secrets. */
 export const OUTPUT_VOLUME: string = 'witan';

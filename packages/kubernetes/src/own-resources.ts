@@ -13,6 +13,7 @@ export interface Amounts {
 export interface OwnResources {
   readonly initializer?: Partial<Amounts> | undefined;
   readonly renewer?: Partial<Amounts> | undefined;
+  readonly volumes?: Partial<Amounts> | undefined;
 }
 
 /**

@@ -1,13 +1,15 @@
 /** The DNS names under which a deployment's Services expose a pod. */
+import type { Ordinals } from '@witan/manifest';
 import { asFields, asText, requiredField, type Fields, type Located } from './fields.ts';
 import type { KubernetesObject } from './objects.ts';
 import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from './pods.ts';
+import { numberIn } from './policy/security.ts';
 
 /** Maximum number of names per workload, as in the manifest. */
 const NAMES_MAX = 64;
 
-/** The cluster DNS names of a pod. */
-export type NamesOf = (pod: ConfidentialPod) => readonly string[];
+/** The cluster DNS names of a pod; with `hasOrdinals`, without those of single pods. */
+export type NamesOf = (pod: ConfidentialPod, hasOrdinals?: boolean) => readonly string[];
 
 /**
  * The cluster DNS names of every Service that selects a pod, from the short to the full one, in the
@@ -27,13 +29,16 @@ export function serviceNames(
     const [label] = Object.entries(selector);
     return label === undefined ? '' : labelKey(namespace, label);
   });
-  return (pod) => {
+  return (pod, hasOrdinals = false) => {
     const names = Object.entries(pod.labels)
       .flatMap((label) => byLabel.get(labelKey(pod.namespace, label)) ?? [])
       .filter(({ selector }) => selects(selector, pod.labels))
       .toSorted((left, right) => left.order - right.order)
       .flatMap(({ name }) => scoped(name, pod.namespace));
-    return [...new Set([...names, ...namesOfMembers(pod)])].slice(0, NAMES_MAX);
+    return [...new Set([...names, ...(hasOrdinals ? [] : namesOfMembers(pod))])].slice(
+      0,
+      NAMES_MAX,
+    );
   };
 }
 
@@ -76,6 +81,21 @@ function namesOfMembers({ object, name, namespace }: ConfidentialPod): readonly 
     (_, index) => start + index,
   );
   return members.flatMap((member) => scoped(`${name}-${member}.${service}`, namespace));
+}
+
+/**
+ * The manifest's `ordinals` for a StatefulSet: each pod gets only its own DNS names.
+ *
+ * @throws KubernetesError KUBERNETES_FIELD_INVALID
+ */
+export function ordinalsOf({ object, name, namespace }: ConfidentialPod): Ordinals {
+  const spec = mapIn(object.top, 'spec');
+  const service = textIn(spec, 'serviceName');
+  return {
+    start: numberIn(mapIn(spec, 'ordinals'), 'start') ?? 0,
+    count: Math.max(numberIn(spec, 'replicas') ?? 1, 1),
+    dnsNames: service ? scoped(`${name}-{ordinal}.${service}`, namespace) : [],
+  };
 }
 
 function scoped(name: string, namespace: string): readonly string[] {

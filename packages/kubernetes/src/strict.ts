@@ -6,6 +6,7 @@ import { asFields, field, optionalList, type Fields, type Located } from './fiel
 import type { PodDraft } from './inject/injector.ts';
 import type { HostVolume } from './inject/pinned-contents.ts';
 import { hostInputsOf, type HostInput } from './host-inputs.ts';
+import { lostWritesOf } from './lost-writes.ts';
 import { readPolicyRego } from './policy/rego.ts';
 
 /**
@@ -18,6 +19,11 @@ export function checkStrict(
   rego: string | undefined,
   accepted: ReadonlySet<string>,
 ): void {
+  const [lost] = lostWritesOf(pod.spec.value);
+  if (lost !== undefined) {
+    const expected = `a volume that keeps its data: ${lost.remedy}`;
+    throw hostDecides(pod.spec.path, expected, `volume ${lost.volume}, whose writes are lost`);
+  }
   refuseUnmeasured(pod.hostVolumes);
   if (rego !== undefined) refuseHostInputs(rego, pod, accepted);
 }
@@ -39,7 +45,7 @@ function refuseUnmeasured(left: readonly HostVolume[]): void {
     if (reason === 'changing' || !hasObjects(asFields(place))) continue;
     const remedy =
       reason === 'sub-path'
-        ? 'a mount without subPath'
+        ? 'a mount of a directory instead of a single file with subPath'
         : 'the ConfigMap or Secret in a volume of its own, with a name of up to 52 characters';
     throw hostDecides(place.path, `${remedy}, or ${listed}`, `unmeasured volume ${volume}`);
   }

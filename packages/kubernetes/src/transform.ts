@@ -4,21 +4,18 @@
  */
 import { randomUUID } from 'node:crypto';
 import { bytesEqual, type Sha256Hex } from '@witan/core';
+import type { Ordinals } from '@witan/manifest';
 import { readWishes } from './annotations.ts';
+import { claimsOf, type FindClaim } from './claims.ts';
 import { draftOf, type Drafts } from './drafts.ts';
 import { KubernetesError, clip } from './errors.ts';
 import { field } from './fields.ts';
 import { guestTexts, unpackAnnotation } from './guest-texts.ts';
-import {
-  INITDATA_ANNOTATION,
-  hostDataOf,
-  initdataAnnotation,
-  podInitdata,
-  type CoordinatorSettings,
-} from './initdata.ts';
+import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from './initdata.ts';
 import type { WantedImage } from './images/reachable.ts';
 import { inject } from './inject/index.ts';
-import type { InjectionSettings } from './inject/injector.ts';
+import type { InjectionSettings, PodDraft } from './inject/injector.ts';
+import { describeLostWrites, lostWritesOf } from './lost-writes.ts';
 import { objectsOf } from './objects.ts';
 import type { HostVolume } from './inject/pinned-contents.ts';
 import { podMachine, type PodMachine } from './pod-machine.ts';
@@ -34,7 +31,7 @@ import {
 import { checkContainers, isPinned, policyDocument } from './policy.ts';
 import { rewrite } from './rewrite.ts';
 import { checkRuntimeClass } from './runtime-classes.ts';
-import { serviceNames, type NamesOf } from './services.ts';
+import { ordinalsOf, serviceNames, type NamesOf } from './services.ts';
 import { checkStrict } from './strict.ts';
 import type { DeploymentFile, Source, SourceDocument } from './yaml-source.ts';
 
@@ -43,7 +40,6 @@ const STAND_IN = /H4sI[\da-f]{32}/g;
 
 /** Settings of the transformation. */
 export interface TransformSettings extends InjectionSettings {
-  readonly coordinator: CoordinatorSettings;
   /** Namespace of objects that name none. */
   readonly namespace: string;
   /** Takes the place of every confidential runtime class. */
@@ -77,6 +73,11 @@ export interface DeployedWorkload {
   readonly isEnforced: boolean;
   /** Volumes whose contents the host decides. */
   readonly hostVolumes: readonly string[];
+  readonly encryptedVolumes: readonly string[];
+  /** Undefined unless the pods' ordinals are part of their identity. */
+  readonly ordinals: Ordinals | undefined;
+  /** What the owner has to know about the changes to this pod. */
+  readonly warnings: readonly string[];
   /** The exact bytes that are measured. */
   readonly initdata: Uint8Array;
   /** SHA-256 of `initdata`. */
@@ -120,11 +121,12 @@ export function transformDeployment(
     });
   }
   if (settings.simulated === undefined) confidential.forEach(checkRuntimeClass);
+  const drafts: Drafts = new Map();
   const known: Known = {
+    claimsIn: claimsOf(objects, settings.namespace, drafts),
     namesOf: serviceNames(objects, settings.namespace),
     contentsIn: contentsOf(objects, settings.namespace),
   };
-  const drafts: Drafts = new Map();
   const prepared = confidential.map((pod) => prepare(draftOf(pod, drafts), known, settings));
   checkNames(prepared);
   return {
@@ -153,6 +155,7 @@ export function imagesOfDeployment(
 /** Information about a pod from the deployment's other objects. */
 interface Known {
   readonly namesOf: NamesOf;
+  readonly claimsIn: (namespace: string) => FindClaim;
   readonly contentsIn: (namespace: string) => FindContents;
 }
 
@@ -172,8 +175,8 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
   const { kind } = object;
   const source = sourceOf(pod, wishes, known.contentsIn(namespace), settings.images);
   const isEnforced = settings.images !== undefined;
-  const { template } = pod;
-  const injected = inject({ object: object.top, template, settings, wishes, source, isEnforced });
+  const inputs = { settings, wishes, source, isEnforced, findClaim: known.claimsIn(namespace) };
+  const injected = inject({ object: object.top, template: pod.template, ...inputs });
   const spec = injected.spec.value;
   spec.runtimeClassName = settings.runtimeClassName ?? pod.runtimeClass;
   const policy = policyDocument({ workload: wishes.name, namespace, kind, name }, spec);
@@ -192,7 +195,6 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
   const annotation = annotationFor(pod, initdata);
   const isThere = pod.annotations.value[INITDATA_ANNOTATION] === annotation;
   const standIn = isThere ? annotation : standInForAnnotation();
-  const names = known.namesOf(pod);
   ((injected.template.value.metadata ??= {}).annotations ??= {})[INITDATA_ANNOTATION] = standIn;
   return {
     pod,
@@ -201,7 +203,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
       object: `${kind} ${namespace}/${name}`,
       runtimeClass: pod.runtimeClass,
       images,
-      dnsNames: wishes.dnsNames ?? (names.length > 0 ? names : [wishes.name]),
+      ...identityOf(pod, injected, known),
       ipAddresses: wishes.ipAddresses,
       secrets: wishes.secrets,
       certificateLifetimeSeconds: wishes.certificateLifetimeSeconds,
@@ -209,12 +211,28 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
       policy,
       isEnforced,
       hostVolumes: injected.hostVolumes.map(({ volume }) => volume),
+      encryptedVolumes: wishes.encryptedVolumes,
+      warnings: [...injected.warnings, ...lostWritesOf(spec).map(describeLostWrites)],
       initdata,
       hostData: hostDataOf(initdata),
     },
     annotation,
     standIn,
   };
+}
+
+/** The DNS names in the certificates of a workload's pods. */
+function identityOf(
+  pod: ConfidentialPod,
+  { wishes, measured }: PodDraft,
+  known: Known,
+): Pick<DeployedWorkload, 'dnsNames' | 'ordinals'> {
+  const ordinals = measured.volumes?.ordinals === true ? ordinalsOf(pod) : undefined;
+  const { dnsNames } = wishes;
+  if (dnsNames !== undefined)
+    return { dnsNames, ordinals: ordinals && { ...ordinals, dnsNames: [] } };
+  const names = known.namesOf(pod, ordinals !== undefined);
+  return { dnsNames: names.length > 0 ? names : [wishes.name], ordinals };
 }
 
 /** Tokens and cluster-assigned fields also change while a pod runs. */

@@ -278,6 +278,7 @@ function warningsOf(
     ...tagged.map(
       ({ object }) => `${object} has images with tags; real hardware takes digests alone`,
     ),
+    ...workloads.flatMap(({ object, warnings }) => warnings.map((line) => `${object}: ${line}`)),
     ...dropped.map((name) => `workload ${name} of the former manifest is not in the new one`),
     ...(initializerImage === undefined
       ? [
@@ -340,6 +341,7 @@ function manifestText(
   },
 ): string {
   const entries = workloads.map((workload) => {
+    const { encryptedVolumes, ordinals } = workload;
     const before = former?.workloads[workload.name];
     const referenceValues = workload.machine.values.map(({ tee, fields }) => ({
       ...fields,
@@ -351,6 +353,8 @@ function manifestText(
       ipAddresses: addressesOf(workload, before),
       secrets: workload.secrets.map((name) => formerSecret(before, name) ?? name),
       certificateLifetimeSeconds: workload.certificateLifetimeSeconds ?? DEFAULT_LIFETIME_SECONDS,
+      ...(encryptedVolumes.length > 0 && { encryptedVolumes }),
+      ...(ordinals && { ordinals }),
     };
     return [workload.name, fields];
   });

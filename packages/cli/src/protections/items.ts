@@ -2,8 +2,10 @@
 import { isObject } from '@witan/core';
 import { isLoginHostReadable, parseTransitSettings } from '@witan/keys';
 import {
+  describeLostWrites,
   hostInputsOf,
   isOwnContainer,
+  lostWritesOf,
   OUTPUT_PATH,
   SANDBOX,
   type HostInput,
@@ -101,6 +103,17 @@ export const WORKLOAD_ITEMS: Items<Initdata> = {
     );
     const text = `no start gate: ${names.join(', ')} can start though the initializer failed`;
     return when(names.length > 0, 'missing', text);
+  },
+  'lost-writes': ({ spec }) =>
+    lostWritesOf(spec).map((one) => ['missing', describeLostWrites(one)]),
+  'encrypted-volumes': ({ settings, rules }) => {
+    const claims = [fieldsOf(settings['volumes'])['claims']].flat().filter(isObject);
+    const names = claims.map(({ name }) => String(name)).join(', ');
+    const isOn = claims.length > 0;
+    return [
+      ...when(isOn && rules?.state === 'current', 'ok', `the guest encrypts the volumes ${names}`),
+      ...when(isOn, 'host', `the host can replay old sectors of the encrypted volumes ${names}`),
+    ];
   },
   variables: hostInputs('variable', 'host', 'the host sets the environment variables'),
   files: hostInputs('files', 'host', 'the host supplies the files at'),

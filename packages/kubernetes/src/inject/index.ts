@@ -2,22 +2,26 @@
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
 import { pinnedContents } from './pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
+import { encryptedVolumes } from './encrypted-volumes.ts';
 import { imageSettings } from './image-settings.ts';
 import { initializer } from './initializer.ts';
 import { reserved, type Injector, type InputContainer, type PodDraft } from './injector.ts';
 import { launcher } from './launcher.ts';
 import { renewer } from './renewer.ts';
 import { startGate } from './start-gate.ts';
+import { subPaths } from './sub-paths.ts';
 import type { Container, PodSpec } from './types.ts';
 
 /** All injectors, in the order in which they run. */
 export const INJECTORS: readonly Injector[] = [
   imageSettings,
   launcher,
+  subPaths,
   pinnedContents,
   startGate,
   initializer,
   renewer,
+  encryptedVolumes,
 ];
 
 /** The image of each container that Witan can add, by container name. */
@@ -33,7 +37,7 @@ export function isOwnContainer({ name }: Fields): boolean {
 /** The inputs of the injectors. `object` contains `source.spec` and is changed in place. */
 export type Injection = Pick<
   PodDraft,
-  'object' | 'template' | 'settings' | 'wishes' | 'source' | 'isEnforced'
+  'object' | 'template' | 'settings' | 'wishes' | 'source' | 'isEnforced' | 'findClaim'
 >;
 
 /** @throws KubernetesError KUBERNETES_NAME_RESERVED, and errors for fields of the wrong form */
@@ -52,6 +56,7 @@ export function inject(injection: Injection): PodDraft {
     own: new Map(),
     measured: {},
     hostVolumes: [],
+    warnings: [],
   };
   for (const injector of INJECTORS) injector.inject(pod);
   for (const one of previous) checkReplaced(pod, one);

@@ -1,8 +1,11 @@
 /** The interface of an injector, and the operations that injectors share. */
 import { isDeepStrictEqual } from 'node:util';
 import type { WorkloadWishes } from '../annotations.ts';
+import type { FindClaim } from '../claims.ts';
 import { KubernetesError } from '../errors.ts';
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
+import type { CoordinatorSettings } from '../initdata.ts';
+import type { VolumeSettings } from './encrypted-volumes.ts';
 import type { HostVolume, PinnedContents, PinnedModes } from './pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
 import type { PolicySource } from '../policy/subject.ts';
@@ -18,6 +21,7 @@ export interface Injector {
 
 /** Injection settings that do not come from the pod. */
 export interface InjectionSettings {
+  readonly coordinator: CoordinatorSettings;
   /** Image of the initializer, `name@sha256:<digest>`. */
   readonly initializerImage: string;
   /** Only for a simulated TEE: the Secret with the simulated hardware's keys (I11). */
@@ -53,12 +57,15 @@ export interface PodDraft {
   readonly settings: InjectionSettings;
   readonly wishes: WorkloadWishes;
   readonly source: PolicySource;
+  readonly findClaim: FindClaim;
   /** Whether the pod gets a guest policy. Without one, image configurations are unknown. */
   readonly isEnforced: boolean;
   /** Additions to the initializer's settings in the initdata. */
-  readonly measured: { contents?: PinnedContents; modes?: PinnedModes };
+  readonly measured: { contents?: PinnedContents; modes?: PinnedModes; volumes?: VolumeSettings };
   /** Volumes whose contents stay under the host's control. */
   readonly hostVolumes: HostVolume[];
+  /** Changes of behavior that the owner has to know about. */
+  readonly warnings: string[];
 }
 
 /**

@@ -6,7 +6,9 @@ import type { PodDraft } from './injector.ts';
 const FIRST_MINOR = 29;
 
 /** Features that work only with native sidecars, and whether a pod uses each. */
-const FEATURES: readonly (readonly [name: string, isUsed: (pod: PodDraft) => boolean])[] = [];
+const FEATURES: readonly (readonly [name: string, isUsed: (pod: PodDraft) => boolean])[] = [
+  ['witan.dev/encrypted-volumes', (pod) => pod.wishes.encryptedVolumes.length > 0],
+];
 
 /**
  * An older cluster would wait forever for a sidecar to exit. So if the version is unknown, only a

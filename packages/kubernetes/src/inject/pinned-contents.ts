@@ -116,7 +116,7 @@ function filesOf(
   if (!kinds.some((kind) => field(volume, kind) !== undefined)) return undefined;
   if (source.changing.has(name)) return 'changing';
   const mounts = mountsOf(source.spec, name);
-  if (mounts.some((mount) => 'subPath' in mount || 'subPathExpr' in mount)) return 'sub-path';
+  if (mounts.some((mount) => mount['subPath'] || mount['subPathExpr'])) return 'sub-path';
   if (name.length + HOST_PREFIX.length > NAME_CHARACTERS_MAX) return 'unknowable';
   const projected = field(volume, 'projected');
   const parts = projected === undefined ? [volume] : optionalList(asFields(projected), 'sources');

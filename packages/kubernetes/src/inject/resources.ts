@@ -29,6 +29,10 @@ export function defaultSize(pod: PodDraft, role: keyof OwnResources): Size {
     const limits = { cpu: isNative ? '500m' : '50m', memory: '192Mi' };
     return { requests: { cpu: '10m', memory: '64Mi' }, limits };
   }
+  // The kernel encrypts in its own threads. The sidecar needs memory for mke2fs and e2fsck.
+  if (role === 'volumes') {
+    return { requests: { cpu: '10m', memory: '64Mi' }, limits: { cpu: '500m', memory: '256Mi' } };
+  }
   // An init container runs alone. Up to the largest limit of another, it adds nothing to the pod.
   const limits = pod.applications.map((one) => limitOf(one, 'cpu'));
   const millis = Math.ceil(Math.max(isNative ? 500 : 250, ...limits));

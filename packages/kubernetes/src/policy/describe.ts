@@ -55,7 +55,11 @@ function describeCommand(command: readonly PolicyText[]): string {
 }
 
 function describeMount(mount: MountPolicy): string {
-  if (mount.memory !== undefined) return `memory of the guest, volume ${mount.memory}`;
+  if (mount.memory !== undefined) {
+    const isPropagated = String(mount.options).includes('rslave');
+    const over = isPropagated ? ', or what another container mounts over it' : '';
+    return `memory of the guest, volume ${mount.memory}${over}`;
+  }
   if (mount.disk !== undefined) return `disk that the guest encrypts, volume ${mount.disk}`;
   if (mount.source !== undefined) return `the guest's own ${mount.source}`;
   return 'files that the host copies in';

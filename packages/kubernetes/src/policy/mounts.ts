@@ -23,7 +23,7 @@ export const TOKEN = 'serviceaccount';
 /** Volume types that Kubernetes populates and mounts read-only. */
 const TEXT_KINDS: readonly string[] = ['configMap', 'secret', 'projected', 'downwardAPI'];
 /** Paths under these directories refer to the guest's own. */
-const GUEST_PATHS = /^\/(sys|proc|dev)(\/|$)/;
+export const GUEST_PATHS: RegExp = /^\/(sys|proc|dev)(\/|$)/;
 const PROPAGATIONS: Readonly<Record<string, string>> = {
   None: 'rprivate',
   HostToContainer: 'rslave',
@@ -137,9 +137,9 @@ function mountOf(
   if (place === '/dev/shm' && medium !== 'Memory') {
     throw invalid(mount, 'an emptyDir with medium: Memory at /dev/shm; Kata ignores other volumes');
   }
+  const isPart = ['subPath', 'subPathExpr'].some((key) => textIn(mount, key));
   if (emptyDir !== undefined) {
-    const isPart = ['subPath', 'subPathExpr'].some((key) => Object.hasOwn(mount.value, key));
-    if (isPart) throw invalid(mount, 'an emptyDir without subPath, which Kata does not have');
+    if (isPart) throw invalid(mount, 'no subPath in a volume that Witan has added');
     if (medium === 'Memory') return { memory: String(name), options: allowed };
     if (medium === '') return { disk: String(name), options: allowed };
     throw invalid(volume ?? mount, 'an emptyDir on disk or in memory');
@@ -147,6 +147,7 @@ function mountOf(
   const { path = '' } = (hostPath ?? {}) as Fields;
   const source = posix.resolve('/', String(path));
   if (hostPath !== undefined && GUEST_PATHS.test(source)) {
+    if (isPart) throw invalid(mount, 'no subPath; append it to the path of the hostPath volume');
     return { type: 'bind', source, options: allowed };
   }
   return { copied: posix.basename(place), options: allowed };

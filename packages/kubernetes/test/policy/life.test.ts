@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { openInBoth } from '../../testing/both-engines.ts';
 import type { ImageConfigs } from '../../testing/host-types.ts';
 import { lifeOf } from '../../testing/host.ts';
+import { BOUND } from '../support/deployments.ts';
 import { coordinators, guestsOf, refusalsOf } from '../support/guest.ts';
 
 const example = (name: string): string =>
@@ -26,6 +27,12 @@ describe('a pod lives under its own policy', () => {
     const guests = await guestsOf(pinned, imagesIn(pinned));
     expect(guests.length).toBeGreaterThan(1);
     for (const guest of guests) expect(refusalsOf(guest)).toEqual([]);
+  });
+
+  it('for the pod of postgres.yaml', async () => {
+    const pinned = example('postgres.yaml').replace(':17', `@sha256:${'c'.repeat(64)}`);
+    const guests = await guestsOf(pinned, imagesIn(pinned), { ...BOUND, strict: true });
+    expect(guests.map((guest) => refusalsOf(guest))).toEqual([[]]);
   });
 
   it('which leads SPIFFE libraries to the socket of the renewer and to no other', async () => {

@@ -1,4 +1,5 @@
 /** Short deployments for tests. */
+import { expect } from 'vitest';
 import {
   readSources,
   transformDeployment,
@@ -12,6 +13,11 @@ export const SETTINGS: TransformSettings = {
   coordinator: { endpoints: ['witan.witan:7070'], referenceValues: [{ tee: 'snp' }] },
   initializerImage: `registry.example.com/initializer@sha256:${'a'.repeat(64)}`,
   namespace: 'default',
+};
+
+/** Settings under which pods accept only one cluster. */
+export const BOUND: Pick<TransformSettings, 'coordinator'> = {
+  coordinator: { ...SETTINGS.coordinator, clusterId: 'c'.repeat(64), rootCertificatePem: 'root' },
 };
 
 /** A pod with room for more of its specification, which is indented by two spaces. */
@@ -38,4 +44,12 @@ export function transform(
     ...settings,
   });
   return { ...result, yaml: result.files[0]?.text ?? '' };
+}
+
+/** Matches an error whose field `expected` contains this advice. */
+export function advising(advice: string): Error {
+  const fields = expect.objectContaining({
+    expected: expect.stringContaining(advice) as string,
+  }) as object;
+  return expect.objectContaining({ fields }) as Error;
 }

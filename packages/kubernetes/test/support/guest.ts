@@ -10,6 +10,7 @@ import {
   readSources,
   transformDeployment,
   type InstallSettings,
+  type TransformSettings,
 } from '../../src/index.ts';
 import type { PodPolicy } from '../../src/policy/document.ts';
 import { readPolicyRego } from '../../src/policy/rego.ts';
@@ -36,11 +37,15 @@ export interface Guest {
 }
 
 /** @param images `config` of each image of the application */
-export async function guestsOf(yaml: string, images: ImageConfigs): Promise<readonly Guest[]> {
+export async function guestsOf(
+  yaml: string,
+  images: ImageConfigs,
+  settings: Partial<TransformSettings> = {},
+): Promise<readonly Guest[]> {
   const sources = readSources([{ name: 'a.yaml', text: yaml }]);
   const read = knownImages(JSON.stringify(images), 'images.json');
   const { images: known } = await readReachable(imagesOfDeployment(sources), read);
-  const { files: made } = transformDeployment(sources, { ...SETTINGS, images: known });
+  const { files: made } = transformDeployment(sources, { ...SETTINGS, ...settings, images: known });
   const all = { ...images, [SETTINGS.initializerImage]: ownConfig('initializer') };
   return guestsIn(made[0]?.text ?? '', all);
 }
