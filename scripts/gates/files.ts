@@ -35,7 +35,11 @@ export function isSource(file: string): boolean {
 
 /** Whether a file is written by a tool; such files are compared, not judged. */
 export function isGenerated(file: string): boolean {
-  const directories = ['packages/protocol/src/', 'packages/kubernetes/src/policy/gen/'];
+  const directories = [
+    'packages/protocol/src/',
+    'packages/kubernetes/src/policy/gen/',
+    'packages/cli/src/gen/',
+  ];
   const isPage = /^docs\/(annotations|cli|environment|errors)\.md$/.test(file);
   return isPage || directories.some((directory) => file.startsWith(directory));
 }

@@ -1,19 +1,22 @@
-/** The generated reference pages in docs/, and the check that the committed ones are current. */
+/** The generated reference pages and result types, and the check that they are up to date. */
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readText } from '../gates/files.ts';
 import type { Finding } from '../gates/gate.ts';
+import { RESULT_SCHEMA, RESULT_TYPES, resultTypes } from './result-types.ts';
 import { coverageFindings, SETTING_KINDS, settingsPage } from './settings.ts';
 
 /** The text of each page, by its path. */
 export function referencePages(root: string): ReadonlyMap<string, string> {
   // A child process, so that the other gates do not pay for loading the programs.
   const main = join(import.meta.dirname, 'cli-main.ts');
-  return new Map([
+  const pages = new Map([
     ['docs/cli.md', execFileSync(process.execPath, [main], { encoding: 'utf8' })],
     ...SETTING_KINDS.map((kind) => [kind.page, settingsPage(root, kind)] as const),
   ]);
+  if (existsSync(join(root, RESULT_SCHEMA))) pages.set(RESULT_TYPES, resultTypes(root));
+  return pages;
 }
 
 /** Reports outdated pages and undescribed settings. A tree without docs/ has neither. */

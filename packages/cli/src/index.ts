@@ -2,7 +2,7 @@
 export type { CommandContext } from './context.ts';
 export { CliError, type CliErrorCode } from './errors.ts';
 export { describeStatuses } from './commands/status.ts';
-export { table, type Json, type Printer } from './printer.ts';
+export { table, type Output, type Printer } from './printer.ts';
 export { Forward, type PodName } from './kubernetes/forward.ts';
 export { finish, type RunCommand } from './options.ts';
 export type { ExtraCommands } from './program.ts';

@@ -2,7 +2,7 @@
 import type { FetchedLeaves, NumberedLeaf } from '@witan/client';
 import { toHex } from '@witan/core';
 import { LEAF_KINDS, type LogLeaf, type TreeHead } from '@witan/manifest';
-import type { Json } from './printer.ts';
+import type { Output } from './printer.ts';
 
 /** How many leaves there are of each kind. */
 export function countKinds(leaves: readonly NumberedLeaf[]): Readonly<Record<string, number>> {
@@ -18,8 +18,8 @@ export function describeCounts(leaves: readonly NumberedLeaf[]): string {
   return counts.length === 0 ? 'nothing' : counts.join(', ');
 }
 
-export function leafToJson(number: number, leaf: LogLeaf): Json {
-  return { number, ...(leaf as unknown as Readonly<Record<string, Json>>), time: timeOf(leaf) };
+export function leafToJson(number: number, leaf: LogLeaf): Output['Leaf'] {
+  return { number, ...leaf, time: timeOf(leaf) };
 }
 
 /** One table row: number, time, kind and summary. */
@@ -63,7 +63,7 @@ export function describeLeaf(leaf: LogLeaf): string {
   }
 }
 
-export function headToJson({ size, root }: TreeHead): { readonly [name: string]: Json } {
+export function headToJson({ size, root }: TreeHead): Output['LogHead'] {
   return { size, root: toHex(root) };
 }
 
@@ -88,9 +88,11 @@ export function describeReach(
 }
 
 /** The same as JSON. */
-export function reachToJson({ from, to, head }: Pick<FetchedLeaves, 'from' | 'to' | 'head'>): {
-  readonly [name: string]: Json;
-} {
+export function reachToJson({
+  from,
+  to,
+  head,
+}: Pick<FetchedLeaves, 'from' | 'to' | 'head'>): Output['LogReach'] {
   return { ...headToJson(head), from, to, complete: from === 0 && to === head.size };
 }
 

@@ -4,8 +4,11 @@
  */
 import { CodedError, describeError, isObject, printable, type FieldValue } from '@witan/core';
 import { CliError } from './errors.ts';
+import type { Output } from './gen/output.ts';
 import { nextStepOf } from './next-steps.ts';
 import type { OutputFormat } from './output-formats.ts';
+
+export type { Output };
 
 /** A JSON value. */
 export type Json =
@@ -22,8 +25,8 @@ const API_VERSION = 'witan.dev/v1';
 /** The output interface of a command. */
 export interface Printer {
   readonly format: OutputFormat;
-  /** Prints the result in the selected format. */
-  result(value: { readonly [name: string]: Json | undefined }, text: string): void;
+  /** Prints the result in the selected format. `Kind` names its definition in the schema. */
+  result<Kind extends keyof Output = never>(value: NoInfer<Output[Kind]>, text: string): void;
   /** Prints a progress message. */
   note(text: string): void;
   /** Prints an error. */
@@ -76,7 +79,7 @@ export function createPrinter(options: PrinterOptions): Printer {
   let answered = false;
   return {
     format,
-    result: (value, text) => {
+    result: (value: object, text: string) => {
       answered = true;
       if (format === 'text' || format === 'wide') stdout(forTerminal(text));
       else if (format === 'name') stdout(forTerminal(namesIn(value)));
@@ -110,9 +113,10 @@ function emphasised(text: string): string {
 const NAMES = ['name', 'slot', 'endpoint', 'id', 'serial', 'clusterId', 'generation'];
 
 /** The names of the items that a result lists, else the name of the result itself. */
-function namesIn(value: { readonly [name: string]: Json | undefined }): string {
-  const items = Object.values(value).find((one) => Array.isArray(one) && one.some(isObject));
-  const things = Array.isArray(items) ? items.filter(isObject) : [value];
+function namesIn(value: object): string {
+  const values: readonly unknown[] = Object.values(value);
+  const items = values.find((one) => Array.isArray(one) && one.some(isObject));
+  const things = Array.isArray(items) ? items.filter(isObject) : [value].filter(isObject);
   const names = things.flatMap((thing) => {
     const field = NAMES.find((name) => thing[name] !== undefined);
     return field === undefined ? [] : [String(thing[field])];

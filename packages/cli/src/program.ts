@@ -54,7 +54,10 @@ export function createProgram(run: RunCommand, commitOf?: () => string): Command
       run(options, (context) => {
         const commit = commitOf?.();
         const built = commit === undefined ? {} : { commit };
-        context.printer.result({ ok: true, version: VERSION, ...built }, versionLine(commit));
+        context.printer.result<'Version'>(
+          { ok: true, version: VERSION, ...built },
+          versionLine(commit),
+        );
         return Promise.resolve();
       }),
   );

@@ -2,7 +2,7 @@
 import type { VerifiedRecovery } from '@witan/client';
 import type { Trusted } from './commands/trust.ts';
 import { parseStored } from './context.ts';
-import { table, type Json } from './printer.ts';
+import { table, type Output } from './printer.ts';
 
 /** Names of owners by fingerprint, as far as the manifests that the user has say them. */
 export function ownerNames({
@@ -15,7 +15,9 @@ export function ownerNames({
   return (fingerprint) => names.get(fingerprint);
 }
 
-export function recoveriesToJson(recoveries: readonly VerifiedRecovery[]): Json {
+export function recoveriesToJson(
+  recoveries: readonly VerifiedRecovery[],
+): readonly Output['FullRecovery'][] {
   return recoveries.map((recovery) => ({
     ...recovery,
     participants: recovery.participants.map((participant) => ({ ...participant })),

@@ -6,7 +6,7 @@ import type { ClusterId, Sha256Hex } from '@witan/core';
 import { encodeRecoveryHeader, type ManifestContent, type RecoveryHeader } from '@witan/manifest';
 import type { ClusterOptions, CommandContext } from './context.ts';
 import { writeOutput } from './files.ts';
-import type { Json } from './printer.ts';
+import type { Output } from './printer.ts';
 
 const HEADER_FILE = 'recovery-header.bin';
 const SHARE_ENDING = '.share.jwe';
@@ -100,7 +100,7 @@ export function describeWritten(header: RecoveryHeader, { shares }: WrittenShare
 export function writtenToJson(
   header: RecoveryHeader,
   { shares, header: headerFile }: WrittenShares,
-): { readonly [name: string]: Json } {
+): NonNullable<Output['Set']['recovery']> {
   return {
     resharing: header.resharing,
     threshold: header.threshold,

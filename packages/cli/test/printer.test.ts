@@ -19,7 +19,7 @@ function printed(format: OutputFormat): { readonly out: string[]; readonly err: 
     colours: false,
   });
   printer.note(`note ${HOSTILE}\n`);
-  printer.result({ name: HOSTILE }, table([['NAME'], [HOSTILE]]));
+  printer.result({ name: HOSTILE } as never, table([['NAME'], [HOSTILE]]));
   const fields = { expected: 'a name', found: `${HOSTILE}\nVerified.` };
   printer.failure(new CliError('CLI_USAGE', 'no such name', { fields }));
   return { out, err };
@@ -59,7 +59,7 @@ it('prints YAML, names alone, and errors in each form', () => {
       { slot: 'witan-0', phase: 'serving' },
       { slot: 'witan-1', phase: 'on' },
     ];
-    printer.result({ ok: true, replicas }, 'for people\n');
+    printer.result({ ok: true, replicas } as never, 'for people\n');
     return out.join('');
   };
   expect(said('text')).toBe('for people\n');

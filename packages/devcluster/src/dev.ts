@@ -1,5 +1,5 @@
 /** Implements the `witan dev …` commands for a running cluster. */
-import { describeStatuses, type CommandContext, type Json } from '@witan/cli';
+import { describeStatuses, type CommandContext } from '@witan/cli';
 import { collectInGuest } from './collect.ts';
 import { attachCluster } from './cluster.ts';
 import { clientOf } from './harness.ts';
@@ -44,13 +44,12 @@ export async function status(context: CommandContext, options: DirectoryOptions)
     const replicas = answers.map((answer) =>
       answer.kind === 'ok' ? answer.status : { endpoint: answer.endpoint, code: answer.error.code },
     );
-    context.printer.result(
-      // Statuses are plain data.
+    context.printer.result<'DevStatus'>(
       {
         ok: true,
         simulated: true,
         processes,
-        replicas: JSON.parse(JSON.stringify(replicas)) as Json,
+        replicas,
       },
       `${describeStatuses(answers)}${processes
         .map(
@@ -79,7 +78,10 @@ export async function end(
     await cluster.tee.wait(cluster.slot(slot).guestId);
     const { pid } = cluster.slot(slot);
     const past = verb === 'kill' ? 'killed' : 'stopped';
-    context.printer.result({ ok: true, slot, pid, verb: past }, `${slot} ${past} (pid ${pid})\n`);
+    context.printer.result<'DevKill'>(
+      { ok: true, slot, pid, verb: past },
+      `${slot} ${past} (pid ${pid})\n`,
+    );
   } finally {
     cluster.tee.close();
   }
@@ -96,7 +98,7 @@ export async function start(
     const wanted = options.tee === undefined ? {} : { tee: oneOf(TEES, options.tee) };
     const { pid, tee } = await cluster.startSlot(slot, wanted);
     const text = `${slot} started on ${tee} (pid ${pid})\n`;
-    context.printer.result({ ok: true, slot, pid, tee, verb: 'started' }, text);
+    context.printer.result<'DevStart'>({ ok: true, slot, pid, tee, verb: 'started' }, text);
   } finally {
     cluster.tee.close();
   }
@@ -113,7 +115,7 @@ export async function resize(
     await resizeCluster(cluster, slotCountOf(count));
     const slots = cluster.slots.map(({ slot }) => slot);
     const { referenceValues } = cluster.layout;
-    context.printer.result(
+    context.printer.result<'DevSlots'>(
       { ok: true, slots, endpoints: cluster.endpoints, referenceValues },
       `Slots: ${slots.join(', ')}\n  export WITAN_ENDPOINTS=${cluster.endpoints.join(',')}\n` +
         'Where slots were added: set a manifest with the reference values, then\n' +
@@ -129,7 +131,7 @@ export async function collect(context: CommandContext, options: CollectOptions):
   const tee = oneOf(TEES, options.tee);
   const collected = await collectInGuest({ ...options, tee });
   const { out, reportData, trustRoot } = collected;
-  context.printer.result(
+  context.printer.result<'DevEvidenceCollect'>(
     { ok: true, simulated: true, tee, ...collected },
     `Evidence written: ${out}. SIMULATED TEE: for development only.\nVerify it with\n` +
       `  witan evidence verify ${out} --trust-root ${trustRoot} --report-data ${reportData}\n`,

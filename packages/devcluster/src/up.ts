@@ -1,7 +1,7 @@
 /** `witan dev up` and `witan dev down`. */
 import { existsSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
-import { forget, keptShares, remember, type CommandContext, type Json } from '@witan/cli';
+import { forget, keptShares, remember, type CommandContext, type Output } from '@witan/cli';
 import type { ReplicaStatus } from '@witan/client';
 import { downCluster, refuseInterrupted, upCluster, type DevCluster } from './cluster.ts';
 import { DIRECTORY, TEE_CHOICES } from './defaults.ts';
@@ -87,7 +87,7 @@ async function finishUp(
     const met = { ...named, cluster: clusterId, isCurrent: true };
     await remember({ printer, signal, ...context }, {}, met);
     const { referenceValues, directory } = cluster.layout;
-    printer.result(
+    printer.result<'DevUp'>(
       {
         ok: true,
         simulated: true,
@@ -206,7 +206,7 @@ export async function down(context: CommandContext, options: DownCommandOptions)
   if (!isKept) await forget(context, endpoints);
   const { directory } = layout;
   const next = isKept ? 'Its files are kept. Start it again with: witan dev up\n' : '';
-  context.printer.result({ ok: true, directory }, `Stopped. ${directory}\n${next}`);
+  context.printer.result<'DevDown'>({ ok: true, directory }, `Stopped. ${directory}\n${next}`);
 }
 
 /** @throws DevClusterError DEVCLUSTER_SLOT_UNKNOWN */
@@ -224,6 +224,6 @@ export function oneOf<Kind extends string>(kinds: readonly Kind[], found: string
   throw new DevClusterError('DEVCLUSTER_TEE_UNKNOWN', { fields });
 }
 
-function pick({ slot, address, pid, tee }: SlotState): Json {
+function pick({ slot, address, pid, tee }: SlotState): Output['DevUp']['slots'][number] {
   return { slot, address, pid, tee };
 }

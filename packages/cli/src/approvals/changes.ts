@@ -1,7 +1,7 @@
 /** A human-readable diff of two manifests, for the owners who approve the change. */
 import type { ManifestChange, ValidatedManifest } from '@witan/manifest';
 import { CliError } from '../errors.ts';
-import type { Json } from '../printer.ts';
+import type { Output } from '../printer.ts';
 
 const CHANGES_SHOWN = 40;
 /** Characters shown at each end of a long value; enough to tell digests and keys apart. */
@@ -64,6 +64,6 @@ export function refuseLockout(
 }
 
 /** A change as JSON. Values are omitted: they may be long and are in the manifests. */
-export function changeToJson({ kind, path }: ManifestChange): Json {
+export function changeToJson({ kind, path }: ManifestChange): Output['Change'] {
   return { kind, path };
 }

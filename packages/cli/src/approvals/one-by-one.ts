@@ -98,7 +98,7 @@ export function reportPrepared(
   { path, owner }: Signed & { readonly kind: 'prepared' },
   { proposal }: Pick<Change, 'proposal'>,
 ): void {
-  printer.result(
+  printer.result<'Approve'>(
     { ok: true, prepared: path, summary: `${path}.txt`, owner: owner.name, proposal },
     `${owner.name} has to sign the bytes of ${path}; what they mean is in ${path}.txt.\n` +
       `Then give both: --prepare ${path} --attach SIGNATURE. Nothing was sent.\n`,
@@ -120,5 +120,5 @@ export function reportGiven(
   const owner = names.join(', ');
   const { clusterId } = change;
   const json = { ok: true, clusterId, owner, proposal, ...change.json, inEffect, count, needed };
-  printer.result(json, `${text}  change  ${proposal}\n`);
+  printer.result<'Approve'>(json, `${text}  change  ${proposal}\n`);
 }

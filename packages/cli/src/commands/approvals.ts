@@ -5,7 +5,7 @@ import { approvalRule, type ValidatedManifest } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { writeOutput } from '../files.ts';
-import type { Json } from '../printer.ts';
+import type { Output } from '../printer.ts';
 import { unknownName } from '../unknown-name.ts';
 import { withClient } from './cluster.ts';
 import type { TrustOptions } from './trust.ts';
@@ -25,7 +25,10 @@ export async function approvals(context: CommandContext, options: ApprovalsOptio
   await withClient(context, options, async (client) => {
     const deployment = await client.getDeployment();
     if (deployment.kind === 'founded') {
-      context.printer.result({ ok: true, changes: [] }, 'No manifest is in force yet.\n');
+      context.printer.result<'Approvals'>(
+        { ok: true, changes: [] },
+        'No manifest is in force yet.\n',
+      );
       return;
     }
     const { changes, transitionHash } = await client.getPending(wanted);
@@ -35,7 +38,7 @@ export async function approvals(context: CommandContext, options: ApprovalsOptio
     const none = 'Nothing waits for approvals.\n';
     const written = wanted === undefined ? '' : `Written to ${String(options.out)}.\n`;
     const text = described.map((one) => one.text).join('') + written;
-    context.printer.result(
+    context.printer.result<'Approvals'>(
       { ok: true, transitionHash, changes: described.map(({ json }) => json) },
       changes.length === 0 ? none : text,
     );
@@ -61,7 +64,7 @@ export function describeChange(
   change: PendingChange,
   manifest: ValidatedManifest,
 ): {
-  readonly json: { readonly [name: string]: Json };
+  readonly json: Output['Approvals']['changes'][number];
   readonly text: string;
   readonly what: string;
   /** Number of currently valid approvals. */
@@ -120,7 +123,7 @@ function describeMissing(missing: readonly string[], needed: number): string {
 
 function describeAction(action: PendingChange['action']): {
   readonly what: string;
-  readonly json: { readonly [name: string]: Json };
+  readonly json: Partial<Output['Approvals']['changes'][number]>;
 } {
   switch (action.kind) {
     case 'manifest':

@@ -102,7 +102,7 @@ async function give(
 
 /** Rerunning the command must not propose the same change again. */
 function reportInForce({ printer }: CommandContext, clusterId: string, digest: string): void {
-  printer.result(
+  printer.result<'Approve'>(
     { ok: true, clusterId, manifestDigest: digest, inEffect: true, sent: false },
     'The manifest is in force. Nothing was signed or sent.\n',
   );
@@ -212,7 +212,7 @@ async function signAndSend(
   if (options.out !== undefined) {
     await writeOutput({ path: options.out, content: approval.signature });
     const { proposal } = change;
-    context.printer.result(
+    context.printer.result<'Approve'>(
       { ok: true, owner: owner.name, proposal, ...change.json, written: options.out },
       `The approval of ${owner.name} is in ${options.out}. Nothing was sent.\n`,
     );
@@ -273,7 +273,7 @@ async function withdraw(
       `What ${name} signed for it is void if it expires by ${voidUntil}.\n`
     : `${name} had withdrawn this before.\n`;
   const json = { ok: true, proposal, owner: name, withdrawn: true, isNew };
-  context.printer.result(isNew ? { ...json, voidUntil } : json, text);
+  context.printer.result<'Approve'>(isNew ? { ...json, voidUntil } : json, text);
 }
 
 function unsettled(): CliError {

@@ -8,7 +8,7 @@ import type { CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { HOLDER_HEAD, rowOfHolders, sortHolders, type Holders } from '../holders.ts';
 import { describeReach, reachToJson, timeOf } from '../leaves.ts';
-import { SIMULATED_WARNING, table, type Json } from '../printer.ts';
+import { SIMULATED_WARNING, table, type Output } from '../printer.ts';
 import { describeRecoveries, recoveriesToJson } from '../recoveries.ts';
 import { unknownName } from '../unknown-name.ts';
 import { numberOf } from './receipt.ts';
@@ -29,8 +29,15 @@ export interface AuditApprovalsOptions extends AuditOptions {
 
 type Kind<Name extends LogLeaf['kind']> = LogLeaf & { readonly kind: Name };
 
+type AuditKind = 'AuditApprovals' | 'AuditMeasurements' | 'AuditRecoveries' | 'AuditSecret';
+
+/** The fields that are specific to one audit query. */
+type Specific<Result> = Result extends unknown
+  ? Omit<Result, 'ok' | 'simulated' | 'clusterId' | 'log'>
+  : never;
+
 interface Answer {
-  readonly json: { readonly [name: string]: Json };
+  readonly json: Specific<Output[AuditKind]>;
   readonly text: string;
 }
 
@@ -116,7 +123,7 @@ export async function auditMeasurements(
   });
 }
 
-const toJson = (holders: Holders): Json => ({ ...holders });
+const toJson = (holders: Holders): Output['Holders'] => ({ ...holders });
 
 /** Every release of a secret. @throws CliError, ClientError */
 export async function auditSecret(
@@ -214,7 +221,7 @@ async function answer(
     const { json, text } = await question(client, fetched);
     const { simulated, mark } = fetched;
     const { clusterId } = mark;
-    context.printer.result(
+    context.printer.result<AuditKind>(
       { ok: true, simulated, clusterId, log: reachToJson(fetched), ...json },
       `${simulated ? SIMULATED_WARNING : ''}${text}${describeReach(fetched)}`,
     );

@@ -2,7 +2,7 @@
 import { pause, type Client, type MembersAnswer, type StopAnswer } from '@witan/client';
 import type { CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
-import { table, type Json } from '../printer.ts';
+import { table, type Output } from '../printer.ts';
 import { nearestNames, unknownName } from '../unknown-name.ts';
 import { trusted, type TrustOptions } from './trust.ts';
 
@@ -21,7 +21,10 @@ const WAIT_SECONDS_MAX = 3600;
 /** @throws CliError, ClientError */
 export async function members(context: CommandContext, options: TrustOptions): Promise<void> {
   const answer = await withClient(context, options, (client) => client.getMembers());
-  context.printer.result({ ok: true, ...membersToJson(answer) }, describeMembers(answer));
+  context.printer.result<'ClusterMembers'>(
+    { ok: true, ...membersToJson(answer) },
+    describeMembers(answer),
+  );
 }
 
 /**
@@ -48,7 +51,7 @@ export async function canStop(
   const { safe, code, needed, ready, missing, holder, reservedMs } = answer;
   const text = safe ? `${slot} may stop: ${explain(answer)}${reservation(answer)}\n` : '';
   const facts = { slot, code, needed, holder, reservedMs };
-  context.printer.result({ ok: safe, safe, ...facts, ready, missing }, text);
+  context.printer.result<'ClusterCanStop'>({ ok: safe, safe, ...facts, ready, missing }, text);
   if (safe) return;
   const fields = { ...facts, ready: ready.join(','), missing: missing.join(',') };
   const nearest = code === 'SLOT_UNKNOWN' ? nearestNames(slot, [...ready, ...missing]) : [];
@@ -68,7 +71,7 @@ async function stays(
     throw new CliError('CLI_STOP_UNSAFE', explain(answer), { fields: { slot, code }, nearest });
   }
   const text = `${slot} stays, and no longer keeps others from stopping.\n`;
-  context.printer.result({ ok: true, slot, released: true }, text);
+  context.printer.result<'ClusterCanStop'>({ ok: true, slot, released: true }, text);
 }
 
 /** @throws CliError CLI_SLOT_UNKNOWN and others; ClientError */
@@ -84,7 +87,10 @@ export async function stepDown(context: CommandContext, options: StepDownOptions
     if (options.ifLeader !== undefined && options.ifLeader !== leader) {
       const { term } = before;
       const text = `${options.ifLeader} does not lead; ${leader} does.\n`;
-      printer.result({ ok: true, changed: false, from: '', to: leader, term }, text);
+      printer.result<'ClusterStepDown'>(
+        { ok: true, changed: false, from: '', to: leader, term },
+        text,
+      );
       return;
     }
     const { from, to, term } = await client.stepDown(before.term);
@@ -92,7 +98,10 @@ export async function stepDown(context: CommandContext, options: StepDownOptions
     const text = changed
       ? `${leader} has stepped down; ${to} leads in term ${term}.\n`
       : `Another term had begun: ${to} leads in term ${term}.\n`;
-    printer.result({ ok: true, changed, from: from === '' ? leader : from, to, term }, text);
+    printer.result<'ClusterStepDown'>(
+      { ok: true, changed, from: from === '' ? leader : from, to, term },
+      text,
+    );
   });
 }
 
@@ -115,7 +124,7 @@ export async function withClient<Value>(
   }
 }
 
-function membersToJson(answer: MembersAnswer): { readonly [name: string]: Json } {
+function membersToJson(answer: MembersAnswer): Omit<Output['ClusterMembers'], 'ok'> {
   const taken = new Set(answer.members.map(({ slot }) => slot));
   return {
     clusterId: answer.clusterId,

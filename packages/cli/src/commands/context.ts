@@ -96,5 +96,8 @@ function show({ printer }: CommandContext, { current, all }: Contexts): void {
     rows.length === 0
       ? 'No cluster has a name yet. witan context set NAME --endpoint HOST:PORT gives one.\n'
       : table([['', 'NAME', 'ENDPOINTS', 'CLUSTER'], ...rows]);
-  printer.result({ ok: true, ...(current === undefined ? {} : { current }), contexts }, text);
+  printer.result<'ContextList'>(
+    { ok: true, ...(current === undefined ? {} : { current }), contexts },
+    text,
+  );
 }

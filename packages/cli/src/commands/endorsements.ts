@@ -23,7 +23,7 @@ import { CliError, wrongOption } from '../errors.ts';
 import { readEvidenceFile } from '../evidence/evidence-file.ts';
 import { readTrustRoots, warnOfRoots } from '../evidence/trust-roots.ts';
 import { refuseExisting } from '../files.ts';
-import { table, type Json } from '../printer.ts';
+import { table, type Output } from '../printer.ts';
 
 /** Options that all three commands take, as commander gives them. */
 export interface CacheOptions {
@@ -66,7 +66,7 @@ export async function endorsementsExport(
   const missing = done.gathered.filter(({ source }) => source === 'missing');
   const { file, bytes, sha256, manifest } = done;
   const rows = manifest.map((entry) => [entry.key, isoOf(entry.validUntil), entry.sha256]);
-  context.printer.result(
+  context.printer.result<'EndorsementsExport'>(
     {
       ok: missing.length === 0,
       file,
@@ -99,7 +99,7 @@ export async function endorsementsImport(
   ];
   const { directory } = store;
   const counts = `${imported.length} imported, ${keptNewer.length} not needed`;
-  context.printer.result(
+  context.printer.result<'EndorsementsImport'>(
     { ok: true, file, directory, imported, keptNewer, expired },
     `${table(rows)}${counts}, ${expired.length} not valid now, in ${directory}\n`,
   );
@@ -119,8 +119,8 @@ export async function endorsementsList(
     fetchedAt,
     validUntil,
   ]);
-  const listed = items.map((item): Json => ({ ...item }));
-  context.printer.result(
+  const listed = items.map((item) => ({ ...item }));
+  context.printer.result<'EndorsementsList'>(
     { ok: true, directory, items: listed },
     items.length === 0
       ? `Nothing in ${directory}\n`
@@ -212,7 +212,10 @@ function usage(option: string, expected: string, found: string): CliError {
   return wrongOption(fields);
 }
 
-function describeMissing({ key, problem }: GatheredPart): Json {
+function describeMissing({
+  key,
+  problem,
+}: GatheredPart): Output['EndorsementsExport']['missing'][number] {
   const description = problem === undefined ? '' : describeError(problem);
   return { key, code: problem?.code ?? '', description };
 }

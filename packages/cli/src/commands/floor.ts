@@ -26,7 +26,7 @@ import { pinnedDeployment, storeOf, verifiedCluster, type CommandContext } from 
 import { CliError } from '../errors.ts';
 import { readInput, readText } from '../files.ts';
 import { describeKeptState, newestKeeper, type KeeperReport } from '../floor-text.ts';
-import type { Json } from '../printer.ts';
+import type { Output } from '../printer.ts';
 import { clientFor, type StatusOptions } from './status.ts';
 
 /** Interval at which `watch` polls a replica, in milliseconds. */
@@ -112,7 +112,10 @@ export async function floorIdentity(context: CommandContext, options: FloorOptio
 certificates with these, and restart it. Do not share that etcd with other owners.
 With etcd's access control, let the user ${user} read and write the key
 ${key}\n`);
-  context.printer.result({ ok: true, authorities, user, key }, authorities.join(''));
+  context.printer.result<'FloorIdentity'>(
+    { ok: true, authorities, user, key },
+    authorities.join(''),
+  );
 }
 
 interface Asked extends KeeperReport {
@@ -214,7 +217,7 @@ function show(
 ): void {
   if (value === undefined) {
     const text = failure === '' ? 'The keeper holds no mark.\n' : `No mark yet: ${failure}\n`;
-    context.printer.result({ ok: true, kept: null, failure }, text);
+    context.printer.result<'FloorGet'>({ ok: true, kept: null, failure }, text);
     return;
   }
   const signed = decodeSignedKeptMark(value);
@@ -228,13 +231,13 @@ function show(
     throw new CliError('CLI_VERIFICATION_FAILED', message, { fields: { kind, expected, found } });
   }
   const isBehind = seen !== undefined && seen.kind !== 'ok';
-  context.printer.result(
+  context.printer.result<'FloorGet'>(
     { ok: true, kept: toJson(kept), verified: pinned !== undefined, behindSeen: isBehind, failure },
     describe(kept, pinned, isBehind, failure),
   );
 }
 
-function toJson({ mark, recovery, writtenBy }: KeptMark): Json {
+function toJson({ mark, recovery, writtenBy }: KeptMark): Output['FloorGet']['kept'] {
   const { clusterId, epoch, generation, commitIndex, transitionHash, timeMs } = mark;
   const time = new Date(timeMs).toISOString();
   const state = { clusterId, epoch, generation, commitIndex, transitionHash };

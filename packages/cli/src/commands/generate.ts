@@ -47,7 +47,7 @@ import {
   type ReferenceValuesFile,
 } from '../reference-values-file.ts';
 import { minorOf } from '../kubernetes-version.ts';
-import { SIMULATED_WARNING, type Json } from '../printer.ts';
+import { SIMULATED_WARNING, type Output } from '../printer.ts';
 import { checkRuntimeClass } from '../runtime-class.ts';
 
 export interface GenerateOptions
@@ -164,7 +164,7 @@ function report({ printer }: CommandContext, outcome: Outcome): void {
   const { deployment, workloads, values, ownership, written, out, warnings } = outcome;
   const simulated = isSimulated(values);
   if (printer.format !== 'json' && !simulated) printer.note(describePolicies(workloads));
-  printer.result(
+  printer.result<'Generate'>(
     {
       ok: true,
       simulated,
@@ -202,7 +202,10 @@ async function writeMade(
   }
 }
 
-function workloadToJson(workload: SizedWorkload, out: string): { readonly [name: string]: Json } {
+function workloadToJson(
+  workload: SizedWorkload,
+  out: string,
+): NonNullable<Output['Generate']['workloads']>[number] {
   const { name, object, hostData, dnsNames, ipAddresses, secrets } = workload;
   const { isEnforced, hostVolumes } = workload;
   const initdata = initdataFile(out, name);

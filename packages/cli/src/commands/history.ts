@@ -34,7 +34,7 @@ export async function history(context: CommandContext, options: TrustOptions): P
       record.approvedBy.map((owner) => nameOf(owner) ?? `${owner.slice(0, 12)}…`).join(', '),
     ]);
     const head = ['GEN', 'EPOCH', 'TIME (LEADER)', 'TRANSITION', 'MANIFEST', 'APPROVED BY'];
-    context.printer.result(
+    context.printer.result<'History'>(
       { ok: true, simulated, transitions: records, recoveries: recoveriesToJson(recoveries) },
       `${simulated ? SIMULATED_WARNING : ''}${table([head, ...rows])}` +
         describeRecoveries(recoveries, nameOf) +

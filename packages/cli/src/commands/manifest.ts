@@ -18,7 +18,7 @@ export async function manifest(context: CommandContext, options: TrustOptions): 
     if (simulated) context.printer.note(SIMULATED_WARNING);
     const { generation } = mark;
     const about = { clusterId, generation, transitionHash, manifestDigest, simulated };
-    context.printer.result({ ok: true, ...about, manifest: text }, text);
+    context.printer.result<'Manifest'>({ ok: true, ...about, manifest: text }, text);
   } finally {
     client.close();
   }

@@ -34,7 +34,7 @@ export async function ownerCreate(
   await writeOutput({ path: keyFile, content, mode: 0o600 });
   await writeOutput({ path: publicFile, content: pair.publicKeyPem });
   const use = type === 'ed25519' ? 'approves changes' : 'approves changes and opens a share';
-  context.printer.result(
+  context.printer.result<'OwnerCreate'>(
     {
       ok: true,
       name,

@@ -51,7 +51,7 @@ export async function policyShow(
       ...of(pod),
     };
   });
-  context.printer.result({ ok: true, pods }, text.join('\n'));
+  context.printer.result<'PolicyShow'>({ ok: true, pods }, text.join('\n'));
 }
 
 function of({ changing, containers }: PodPolicy): {
@@ -93,7 +93,7 @@ export async function policyCheck(
   const requests = readRequests(await readText(requestFile, 'request'), requestFile);
   const answers = answersOf(found.pod, requests, container);
   const refused = answers.filter(({ allowed }) => !allowed);
-  context.printer.result(
+  context.printer.result<'PolicyCheck'>(
     {
       ok: refused.length === 0,
       pod: found.name,

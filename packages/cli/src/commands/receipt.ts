@@ -49,7 +49,7 @@ export async function receiptGet(
       readonly [name: string]: string;
     };
     const said = `Leaf ${receipt.index}, ${leaf.kind}: ${describeLeaf(leaf)}, ${timeOf(leaf)}.\n`;
-    context.printer.result(
+    context.printer.result<'ReceiptGet'>(
       {
         ok: true,
         leaf: leafToJson(receipt.index, leaf),
@@ -108,7 +108,7 @@ export async function receiptVerify(
   const verified = checked(() => verifyReceipt(receipt, trust, nodeCrypto));
   const { leaf, mark, log, isUnderFormerKey } = verified;
   const { clusterId, epoch, generation, commitIndex } = mark;
-  context.printer.result(
+  context.printer.result<'ReceiptVerify'>(
     {
       ok: true,
       clusterId,

@@ -19,7 +19,7 @@ import { CliError } from '../errors.ts';
 import { keepDealt } from '../dealt-shares.ts';
 import { writeOutput } from '../files.ts';
 import { namesIn } from '../owner-names.ts';
-import { table, type Json } from '../printer.ts';
+import { table, type Output } from '../printer.ts';
 import { unknownName } from '../unknown-name.ts';
 import { withClient } from './cluster.ts';
 import type { TrustOptions } from './trust.ts';
@@ -72,7 +72,7 @@ export async function rotate(
     }
     const record = await client.rotate({ ...place, step, approvals });
     const after = await client.getRotations();
-    context.printer.result(
+    context.printer.result<'RotateRoot' | 'RotateSeed' | 'RotateSecret'>(
       { ok: true, ...recordToJson(record), approvedBy, ...statusToJson(after) },
       `Step ${record.number}: ${record.step}${versionOf(record)}.\n` +
         `Approved by ${approvedBy.join(', ')}.\n${describeNext(step, after)}`,
@@ -110,7 +110,7 @@ export async function rotations(context: CommandContext, options: TrustOptions):
   ]);
   const sealing = answer.sealingPending ? 'A new generation of sealing keys is to begin.\n' : '';
   const records = answer.records.map(recordToJson);
-  context.printer.result(
+  context.printer.result<'RotateStatus'>(
     { ok: true, clusterId: answer.clusterId, records, ...statusToJson(answer) },
     `${rows.length === 0 ? 'Nothing was rotated yet.\n' : table([head, ...rows])}` +
       `${describeCa('Root CA', answer.root)}${describeCa('Mesh CA', answer.meshCa)}` +
@@ -142,7 +142,7 @@ export async function revocations(
       ? ''
       : `${listsLeftOut} former mesh CAs have too many for a list: peers with lists refuse all ` +
         'that they have signed.\n');
-  context.printer.result(
+  context.printer.result<'Revocations'>(
     {
       ok: true,
       clusterId: answer.clusterId,
@@ -248,12 +248,14 @@ function versionOf({ step, version }: RecordedRotation): string {
   return step === 'sealing' || step.startsWith(CONFIRM) ? '' : `, version ${version}`;
 }
 
-function recordToJson(record: RecordedRotation): { readonly [name: string]: Json } {
+function recordToJson(record: RecordedRotation): Output['RotationStep'] {
   const { number, step, version, transitionHash, approvedBy, timeMs, index } = record;
   return { number, step, version, transitionHash, approvedBy, timeMs, index };
 }
 
-function statusToJson(answer: RotationsAnswer): { readonly [name: string]: Json } {
+function statusToJson(
+  answer: RotationsAnswer,
+): Omit<Output['RotateStatus'], 'ok' | 'clusterId' | 'records'> {
   const { root, meshCa, seed, sealingPending } = answer;
   const { phase, number, commitment = null, slotsLeft, neededBy } = seed;
   const seedJson = { phase, number, commitment, slotsLeft, neededBy };

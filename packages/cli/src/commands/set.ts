@@ -156,7 +156,7 @@ function reportSet({ printer }: CommandContext, report: Report): void {
   const { generation } = result.transition.transition;
   const root = toHex(nodeCrypto.hash('sha256', result.rootCertificate));
   const dealt = shares === undefined ? '' : describeDealt(shares.header, shares.files);
-  printer.result(
+  printer.result<'Set'>(
     {
       ok: true,
       clusterId,
@@ -191,14 +191,17 @@ function reportDryRun(
   changes: readonly ManifestChange[],
 ): void {
   const text = 'Dry run: nothing was sent. The same command without --dry-run sets the manifest.\n';
-  printer.result({ ok: true, dryRun: true, clusterId, changes: changes.map(changeToJson) }, text);
+  printer.result<'Set'>(
+    { ok: true, dryRun: true, clusterId, changes: changes.map(changeToJson) },
+    text,
+  );
 }
 
 /** The active manifest is not set again: a new generation would retire every certificate. */
 function reportUnchanged({ printer }: CommandContext, deployment: SettledDeployment): void {
   const { clusterId, mark, transitionHash, manifest, simulated } = deployment;
   const { generation } = mark;
-  printer.result(
+  printer.result<'Set'>(
     {
       ok: true,
       unchanged: true,

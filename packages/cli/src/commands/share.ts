@@ -23,7 +23,7 @@ import { parseStored, type CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { readInput, refuseExisting, writeOutput } from '../files.ts';
 import { readKeyFile } from '../owner-keys/key-file.ts';
-import { SIMULATED_WARNING, table, type Json } from '../printer.ts';
+import { SIMULATED_WARNING, table, type Output } from '../printer.ts';
 import { describeWritten, namedShares, writeShares, writtenToJson } from '../share-files.ts';
 import { unknownName } from '../unknown-name.ts';
 import { trusted, type Trusted, type TrustOptions } from './trust.ts';
@@ -69,7 +69,7 @@ export async function shareList(context: CommandContext, options: TrustOptions):
     fingerprint,
   ]);
   const head = ['OWNER', 'SHARE', 'NEEDED', 'RESHARING', 'KEY'];
-  context.printer.result(
+  context.printer.result<'ShareList'>(
     {
       ok: true,
       simulated,
@@ -109,21 +109,23 @@ export async function shareGet(context: CommandContext, options: ShareGetOptions
     const one = ({ owner, jwe }: { owner: string; jwe: string }): string =>
       chosen.length === 1 ? `${jwe}\n` : `${owner} ${jwe}\n`;
     if (simulated) context.printer.note(SIMULATED_WARNING);
-    context.printer.result(
+    context.printer.result<'ShareGet'>(
       { ok: true, simulated, clusterId, resharing, threshold, shares: chosen.map(toJson) },
       chosen.map(one).join(''),
     );
     return;
   }
   const written = await writeShares(options.out, header, chosen);
-  context.printer.result(
+  context.printer.result<'ShareGet'>(
     { ok: true, simulated, clusterId, ...writtenToJson(header, written) },
     `${simulated ? SIMULATED_WARNING : ''}${describeWritten(header, written)}` +
       `  header      ${written.header}\n`,
   );
 }
 
-function toJson(share: ReturnType<typeof namedShares>[number]): Json {
+function toJson(
+  share: ReturnType<typeof namedShares>[number],
+): Output['ShareGet']['shares'][number] {
   return { ...share };
 }
 
@@ -141,11 +143,11 @@ export async function shareOpen(context: CommandContext, options: ShareOpenOptio
       await writeOutput({ path: options.out, content: file.expose(), mode: 0o600 });
       const next = 'Keep it secret: with enough others it opens every secret of the cluster.';
       const text = `${describe(share)}  opened into ${options.out}\n${next}\n`;
-      context.printer.result({ ...said, file: options.out }, text);
+      context.printer.result<'ShareOpen'>({ ...said, file: options.out }, text);
       return;
     }
     const text = Buffer.from(file.expose()).toString('utf8');
-    context.printer.result({ ...said, share: text }, text);
+    context.printer.result<'ShareOpen'>({ ...said, share: text }, text);
   } finally {
     file.wipe();
     share.value.wipe();
@@ -183,7 +185,7 @@ export async function shareVerify(
     });
   }
   share.value.wipe();
-  context.printer.result(
+  context.printer.result<'ShareVerify'>(
     { ok: true, against, ...shareToJson(share) },
     `${describe(share)}  is the one that was dealt, by the ${against.join(' and the ')}\n`,
   );
@@ -280,7 +282,7 @@ function describe({ index, count, threshold, resharing, owner }: RecoveryShare):
   );
 }
 
-function shareToJson(share: RecoveryShare): { readonly [name: string]: Json } {
+function shareToJson(share: RecoveryShare): Omit<Output['ShareVerify'], 'ok' | 'against'> {
   const { clusterId, resharing, threshold, count, index, owner } = share;
   const commitment = commitmentOf(share);
   return { clusterId, resharing, threshold, count, index, fingerprint: owner, commitment };

@@ -132,7 +132,7 @@ function report(
   const base = { ok: pending === undefined, clusterId, number, slots, unchanged };
   if (unchanged) {
     const text = `The cluster has these slots already: ${slots.join(', ')}. Nothing was sent.\n`;
-    printer.result(base, text);
+    printer.result<'ClusterScale'>(base, text);
     return;
   }
   const added = slots.filter((slot) => !before.slots.includes(slot));
@@ -142,7 +142,7 @@ function report(
     ...(added.length === 0 ? [] : [`Vacant until processes start: ${added.join(', ')}.\n`]),
     ...(removed.length === 0 ? [] : [`Taken out one by one: ${removed.join(', ')}.\n`]),
   ];
-  printer.result(
+  printer.result<'ClusterScale'>(
     { ...base, added, removed, approvedBy, index: change.index },
     `The cluster has ${slots.length} slots now: ${slots.join(', ')}.\n${steps.join('')}` +
       `Approved by ${approvedBy.join(', ')}.\n`,

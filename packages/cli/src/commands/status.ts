@@ -14,7 +14,7 @@ import { connect, type CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { isoTime } from '../evidence/text.ts';
 import { describeKeeper } from '../floor-text.ts';
-import { SIMULATED_WARNING, table, type Json } from '../printer.ts';
+import { SIMULATED_WARNING, table, type Output } from '../printer.ts';
 import { readReferenceValues } from '../reference-values-file.ts';
 import { watchStatuses } from './watch-status.ts';
 import { trusted, type Trusted, type TrustOptions } from './trust.ts';
@@ -35,7 +35,7 @@ export async function status(context: CommandContext, options: StatusOptions): P
   const show = (answers: readonly EndpointStatus[]): void => {
     const ok = answers.some(({ kind }) => kind === 'ok');
     const replicas = answers.map(answerToJson);
-    context.printer.result(
+    context.printer.result<'Status'>(
       { ok, replicas },
       describeStatuses(answers, context.printer.format === 'wide'),
     );
@@ -73,8 +73,8 @@ async function coordinatorsIn(path: string) {
   return coordinators.map((value, index) => parseReferenceValues(value, `coordinators[${index}]`));
 }
 
-function answerToJson(answer: EndpointStatus): Json {
-  if (answer.kind === 'ok') return { reached: true, ...(answer.status as unknown as object) };
+function answerToJson(answer: EndpointStatus): Output['Status']['replicas'][number] {
+  if (answer.kind === 'ok') return { reached: true, ...answer.status };
   const { endpoint, error } = answer;
   return { reached: false, endpoint, code: error.code, error: describeError(error) };
 }

@@ -15,7 +15,7 @@ import { describeKeeper, newestKeeper } from '../floor-text.ts';
 import { countKinds, describeCounts, headToJson, leafToJson, rowOfLeaf } from '../leaves.ts';
 import { describeEnforcement, enforcementOf, type Enforcement } from '../policies.ts';
 import { writeOutput } from '../files.ts';
-import { SIMULATED_WARNING, table, type Json } from '../printer.ts';
+import { SIMULATED_WARNING, table, type Output } from '../printer.ts';
 import { inCluster } from '../protections/cluster-items.ts';
 import { readDocuments, type DocumentOptions } from '../protections/documents.ts';
 import { attestedReplicas } from '../protections/replicas.ts';
@@ -71,7 +71,7 @@ export async function verify(context: CommandContext, options: VerifyOptions): P
   };
   const isPinned = first && checked.ok;
   const verbose = options.verbose === true;
-  context.printer.result(
+  context.printer.result<'Verify'>(
     json,
     describe(report, { isPinned, nameOf, verbose, workloads, keeper, review }),
   );
@@ -149,7 +149,7 @@ function strictly(report: VerifyReport, review: Review): VerifyReport {
   return { ...report, ok: report.ok && ids.length === 0, checks: [...report.checks, check] };
 }
 
-function reportToJson(report: VerifyReport, first: boolean): { readonly [name: string]: Json } {
+function reportToJson(report: VerifyReport, first: boolean): Omit<Output['Verify'], 'workloads'> {
   const { ok, simulated, checks, replicas } = report;
   return {
     ok,
@@ -207,7 +207,7 @@ function describe(
   );
 }
 
-function logToJson(log: FollowedLog | undefined): Json {
+function logToJson(log: FollowedLog | undefined): Output['Verify']['log'] {
   if (log === undefined) return null;
   const { seen, head, events } = log;
   return {

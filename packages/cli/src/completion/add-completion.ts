@@ -27,7 +27,7 @@ export function addCompletion(program: Command, run: RunCommand): void {
         if (shell === undefined) {
           throw wrongOption({ option: 'shell', expected: SHELLS.join(', '), found: given });
         }
-        printer.result({ ok: true, shell, script: SCRIPTS[shell] }, SCRIPTS[shell]);
+        printer.result<'Completion'>({ ok: true, shell, script: SCRIPTS[shell] }, SCRIPTS[shell]);
         return Promise.resolve();
       }),
   );
@@ -39,7 +39,8 @@ export function addCompletion(program: Command, run: RunCommand): void {
         const found = await candidatesFor(program, words, namesFor(context));
         const write = FORMS[form] ?? FORMS['words'];
         const lines = found.map((candidate) => `${write?.(candidate) ?? ''}\n`);
-        context.printer.result({}, lines.join(''));
+        const script = lines.join('');
+        context.printer.result<'Completion'>({ ok: true, shell: form, script }, script);
       }),
     );
 }

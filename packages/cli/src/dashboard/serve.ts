@@ -30,7 +30,7 @@ export async function dashboard(context: CommandContext, options: DashboardOptio
   try {
     await listen(server, port);
     const url = `http://${LOOPBACK}:${portOf(server)}/`;
-    context.printer.result({ ok: true, url }, `${url}\nCtrl-C ends it.\n`);
+    context.printer.result<'Dashboard'>({ ok: true, url }, `${url}\nCtrl-C ends it.\n`);
     if (!context.signal.aborted) await once(context.signal, 'abort');
   } finally {
     server.close();

@@ -21,7 +21,7 @@ export async function doctor(context: CommandContext, options: StatusOptions): P
     ...new Set(findings.flatMap(({ next }) => (next === '' ? [] : [`Next: ${next}.`]))),
   ];
   const failed = findings.filter(({ state }) => state === 'failed');
-  context.printer.result(
+  context.printer.result<'Doctor'>(
     { ok: failed.length === 0, findings: findings.map((finding) => ({ ...finding })) },
     `${table([['STATE', 'CHECK', 'FOUND'], ...rows])}${steps.map((step) => `${step}\n`).join('')}`,
   );

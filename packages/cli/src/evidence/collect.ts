@@ -59,10 +59,10 @@ export async function collectEvidence(
   };
   if (out === undefined) {
     printer.note(`Verify it with ${checkWith}\n`);
-    printer.result(value, text);
+    printer.result<'EvidenceCollect'>(value, text);
     return;
   }
-  printer.result(
+  printer.result<'EvidenceCollect'>(
     value,
     `Evidence written: ${out} (${encoded.byteLength} bytes)\n` +
       `Verify it with    witan evidence verify ${out} ${checkWith}\n`,

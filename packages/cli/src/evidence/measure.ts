@@ -16,7 +16,7 @@ import { nodeCrypto } from '@witan/keys';
 import type { CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { refuseExisting, writeOutput } from '../files.ts';
-import { table, type Json } from '../printer.ts';
+import { table, type Json, type Output } from '../printer.ts';
 import { checkedTemplate, invalidValues } from '../values-template.ts';
 import { weakValueWarnings } from '../weak-values.ts';
 import { readBounded } from './input.ts';
@@ -90,7 +90,7 @@ export async function measureLaunch(
   const note = ec2
     ? '\nEC2 with more than one vCPU: no published digest confirms the further vCPUs.\n'
     : '';
-  printer.result(
+  printer.result<'EvidenceMeasure'>(
     {
       ok: true,
       launches: launches.map(launchToJson),
@@ -228,7 +228,9 @@ async function valuesWith(
   return Object.fromEntries(members);
 }
 
-function launchToJson(launch: SnpLaunchDigest): Json {
+function launchToJson(
+  launch: SnpLaunchDigest,
+): NonNullable<Output['EvidenceMeasure']['launches']>[number] {
   const { digest, vmm, vcpuCount, vcpuSignature, guestFeatures } = launch;
   return {
     digest,

@@ -15,7 +15,7 @@ import {
 } from '@witan/attestation';
 import { describeError, isAllZero } from '@witan/core';
 import type { CommandContext } from '../context.ts';
-import { table, type Json, type Printer } from '../printer.ts';
+import { table, type Printer, type Output } from '../printer.ts';
 import { readEvidenceFile, type EvidenceFile } from './evidence-file.ts';
 import type { Field } from './fields.ts';
 import { certificatesIn, type ShownCertificate } from './show-certificates.ts';
@@ -33,7 +33,7 @@ export async function showEvidence({ printer }: CommandContext, path: string): P
   if (other !== undefined) {
     const { format, encoding, sections, certificates } = other;
     const sound = sections.every(({ error }) => error === undefined);
-    printer.result(
+    printer.result<'EvidenceShow'>(
       { ...jsonOf({ ...other, path }), kind: format, encoding, structure: soundness(sound) },
       describeSections(path, other, sections, certificates),
     );
@@ -45,7 +45,7 @@ export async function showEvidence({ printer }: CommandContext, path: string): P
     const sections = azureSections(evidence);
     const certificates = certificatesIn(evidence);
     const sound = sections.every(({ error }) => error === undefined);
-    printer.result(
+    printer.result<'EvidenceShow'>(
       {
         ...jsonOf({ ...file, sections, certificates }),
         tee: evidence.kind,
@@ -71,7 +71,10 @@ function jsonOf({
   sections,
   certificates,
 }: Omit<ShownOther, 'certificates'> &
-  Pick<ShownOther, 'certificates'> & { readonly path: string }): Readonly<Record<string, Json>> {
+  Pick<ShownOther, 'certificates'> & { readonly path: string }): Omit<
+  Output['EvidenceShow'],
+  'structure'
+> {
   return {
     ok: true,
     path,
@@ -88,7 +91,7 @@ function jsonOf({
   };
 }
 
-function fieldToJson({ offset, size, ...field }: Field): Json {
+function fieldToJson({ offset, size, ...field }: Field): Output['Field'] {
   return { offset: offset ?? null, size: size ?? null, ...field };
 }
 
@@ -128,7 +131,7 @@ function showPlain(printer: Printer, file: EvidenceFile, evidence: Evidence): vo
   const certificates = certificatesIn(evidence);
   const refusal = structureOf(evidence);
   const notes = [...file.notes, ...trailingNote(evidence)];
-  printer.result(
+  printer.result<'EvidenceShow'>(
     {
       ok: true,
       path,

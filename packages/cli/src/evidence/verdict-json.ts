@@ -1,12 +1,12 @@
 /** The verification result as JSON. */
 import type { Check } from '@witan/attestation';
 import { toHex } from '@witan/core';
-import type { Json } from '../printer.ts';
+import type { Json, Output } from '../printer.ts';
 import { isoTime } from './text.ts';
 import type { Verification } from './verify.ts';
 
 /** One object; absent values are null. */
-export function verificationToJson(verification: Verification): { readonly [name: string]: Json } {
+export function verificationToJson(verification: Verification): Output['EvidenceVerify'] {
   const { file, now, origins, ignored, roots, judgement, reportData, compared } = verification;
   const { accepted, genuine, code, claims, validUntil } = judgement;
   return {
@@ -42,6 +42,11 @@ export function verificationToJson(verification: Verification): { readonly [name
   };
 }
 
-function checkToJson({ code, passed, expected, found }: Check): Json {
+function checkToJson({
+  code,
+  passed,
+  expected,
+  found,
+}: Check): Output['EvidenceVerify']['checks'][number] {
   return { code, passed, expected: expected ?? null, found: found ?? null };
 }

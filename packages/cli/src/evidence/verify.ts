@@ -75,7 +75,7 @@ export async function verifyEvidence(
   const text = describeVerification(verification);
   const written = judgement.accepted && token !== undefined ? `Token written: ${token.path}\n` : '';
   const json = verificationToJson(verification);
-  context.printer.result(
+  context.printer.result<'EvidenceVerify'>(
     { ...json, ...(written === '' ? {} : { token: token?.path }) },
     text + written,
   );

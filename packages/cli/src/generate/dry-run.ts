@@ -18,7 +18,7 @@ export async function reportDryRun(
       ? 'There is no manifest yet.\n'
       : describeDiff(changes, Infinity, manifest);
   const files = [manifest, ...deployments].map((path) => `  ${path}\n`).join('');
-  printer.result(
+  printer.result<'Generate'>(
     {
       ok: true,
       dryRun: true,

@@ -2,7 +2,7 @@
 import { machineSizes, MIB, stockSizing } from '@witan/kubernetes';
 import type { DeployedWorkload, Images, MachineSize } from '@witan/kubernetes';
 import { guestOf, notMeasured, valuesFor } from '../guests.ts';
-import type { Json } from '../printer.ts';
+import type { Output } from '../printer.ts';
 import type { ReferenceValuesFile, WorkloadValues } from '../reference-values-file.ts';
 
 /** One pod's machine. */
@@ -87,7 +87,12 @@ function memoryWarnings(
 }
 
 /** The member `machine` of a workload in JSON. */
-export function machineToJson({ vcpus, memoryMiB, applicationVcpus, alternative }: Machine): Json {
+export function machineToJson({
+  vcpus,
+  memoryMiB,
+  applicationVcpus,
+  alternative,
+}: Machine): NonNullable<Output['Generate']['workloads']>[number]['machine'] {
   return { vcpus, memoryMiB, applicationVcpus, alternative: alternative && { ...alternative } };
 }
 

@@ -11,7 +11,7 @@ import { CliError } from '../errors.ts';
 import { EXIT_FAILED } from '../exit-codes.ts';
 import { exists, readText, writeOutput } from '../files.ts';
 import { kubectl } from '../kubernetes/kubectl.ts';
-import type { Json } from '../printer.ts';
+import type { Output } from '../printer.ts';
 import { readReferenceValues } from '../reference-values-file.ts';
 
 /** Runs a `witan` command. @returns the exit code */
@@ -123,11 +123,11 @@ export async function deploy(
   const verify = ['verify', '--manifest', manifest, ...endpoint, ...config];
   const isText = isForPeople(context);
   const report = await steps.witan(verify, !isText);
-  const { protections } = JSON.parse(isText ? '{}' : report) as Record<string, Json>;
+  const { protections } = JSON.parse(isText ? '{}' : report) as Output['Verify'];
   const [key = ''] = owners.keys;
   const result = { ok: true, folder: options.out, manifest, ownerKey: key, protections };
   const kept = `Keep ${key}: it approves changes and opens the share that recovers the cluster.\n`;
-  context.printer.result(result, `${report}${kept}`);
+  context.printer.result<'Deploy'>(result, `${report}${kept}`);
 }
 
 /**
@@ -148,8 +148,10 @@ async function dryRun(
     const argv = await generateArguments(options, namespace, owners, former);
     const isText = isForPeople(context);
     const said = await steps.witan([...argv, '--dry-run'], !isText);
-    const { kind: _kind, ...result } = JSON.parse(isText ? '{}' : said) as Record<string, Json>;
-    context.printer.result({ ...result, folder: options.out }, said);
+    const { kind: _kind, ...result } = JSON.parse(isText ? '{}' : said) as Output['Generate'] & {
+      readonly kind?: string;
+    };
+    context.printer.result<'Deploy'>({ ...result, folder: options.out }, said);
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }

@@ -125,7 +125,7 @@ export async function install(
   const result = { ok: true, simulated: isSimulated, referenceValues, hostData };
   const { yaml, files } = made.installation;
   if (kustomize === undefined) {
-    context.printer.result({ ...result, yaml }, yaml);
+    context.printer.result<'Install'>({ ...result, yaml }, yaml);
     return;
   }
   for (const [path, content] of Object.entries(files)) {
@@ -133,7 +133,7 @@ export async function install(
     await writeOutput({ path: join(kustomize, path), content, mode });
   }
   const overlay = join(kustomize, 'overlays', tee);
-  context.printer.result({ ...result, overlay }, `kubectl apply -k ${overlay}\n`);
+  context.printer.result<'Install'>({ ...result, overlay }, `kubectl apply -k ${overlay}\n`);
 }
 
 /** Finishes an upgrade: future manifests need not list the replaced Coordinators. */
@@ -147,7 +147,7 @@ async function finishUpgrade(
       ? `${referenceValues} lists no replaced Coordinators.\n`
       : `${referenceValues} lists the new Coordinators alone.\n` +
         'Next: once no old pod runs, witan deploy or witan generate with --upgrade-done.\n';
-  printer.result({ ok: true, referenceValues, forgotten }, text);
+  printer.result<'Install'>({ ok: true, referenceValues, forgotten }, text);
 }
 
 /** An installation, and the Coordinators that it takes over from. */

@@ -5,7 +5,7 @@
 import type { ReferenceValues } from '@witan/attestation';
 import { printable } from '@witan/core';
 import type { CommandContext } from '../context.ts';
-import type { Json } from '../printer.ts';
+import type { Output } from '../printer.ts';
 import { changesOf, describeChangeSets, type ChangeSet } from './changes.ts';
 import { configurationOf, type Documents } from './documents.ts';
 import { formerOwnersOf } from './former-owners.ts';
@@ -161,7 +161,7 @@ export function describeReview(review: Review): string {
 }
 
 /** The member `protections` of a command's JSON. */
-export function reviewToJson(review: Review): Json {
+export function reviewToJson(review: Review): Output['Protections'] {
   return {
     missing: missingIn(review).length,
     items: review.items.map((item) => ({ ...item })),
@@ -186,8 +186,11 @@ export function showReview(context: CommandContext, review: Review): CommandCont
 export function withReview(context: CommandContext, review: Review): CommandContext {
   const { printer } = context;
   const { length } = missingIn(review);
-  const result: typeof printer.result = (value, text) => {
-    printer.result({ ...value, protections: reviewToJson(review) }, text);
+  const result: typeof printer.result = <Kind extends keyof Output>(
+    value: Output[Kind],
+    text: string,
+  ) => {
+    printer.result<Kind>({ ...value, protections: reviewToJson(review) }, text);
     if (length > 0 && printer.format !== 'json') {
       printer.note(`Missing protections: ${length}; see the list above.\n`);
     }

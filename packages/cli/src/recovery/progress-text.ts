@@ -1,6 +1,6 @@
 /** Describes the progress of a full recovery, its blockers and the next step. */
 import type { RecoveryObstacleView, RecoveryView } from '@witan/client';
-import type { Json } from '../printer.ts';
+import type { Output } from '../printer.ts';
 
 /** The name of an owner by fingerprint. */
 export type NameOf = (fingerprint: string) => string;
@@ -47,7 +47,7 @@ export function describeObstacle(
 }
 
 /** The progress as JSON. */
-export function progressToJson(view: RecoveryView): Json {
+export function progressToJson(view: RecoveryView): Output['Progress'] {
   const { obstacle, best, givenUp, shares } = view;
   return {
     ...view,

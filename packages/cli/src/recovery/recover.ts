@@ -24,7 +24,7 @@ import {
   type CommandContext,
 } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
-import { SIMULATED_WARNING, type Json } from '../printer.ts';
+import { SIMULATED_WARNING, type Output } from '../printer.ts';
 import { ownerNames } from '../recoveries.ts';
 import { describeProgress, progressToJson, type NameOf } from './progress-text.ts';
 import { approvedManifest, showApproved } from './approved-manifest.ts';
@@ -197,12 +197,12 @@ async function report(context: CommandContext, client: Client, outcome: Outcome)
     // Verified as any answer is: the floor, the history, and the recovery that began the epoch.
     const deployment = await client.getDeployment();
     if (deployment.kind === 'settled') {
-      context.printer.result(openJson(deployment, shares), openText(deployment));
+      context.printer.result<'Recover'>(openJson(deployment, shares), openText(deployment));
       return;
     }
   }
   const { view } = watched;
-  context.printer.result(
+  context.printer.result<'Recover'>(
     { ok: false, open: false, shares, progress: view === undefined ? null : progressToJson(view) },
     view === undefined ? '' : describeProgress(view, plan.nameOf),
   );
@@ -212,8 +212,8 @@ async function report(context: CommandContext, client: Client, outcome: Outcome)
 
 function openJson(
   { mark, clusterId, transitionHash, simulated, recovery }: SettledDeployment,
-  shares: Json,
-): { readonly [name: string]: Json } {
+  shares: Output['Recover']['shares'],
+): Output['Recover'] {
   return {
     ok: true,
     open: true,
@@ -252,7 +252,7 @@ async function showStatus(context: CommandContext, options: RecoverOptions): Pro
   const nameOf = named(ownerNames(trust));
   const view = furthestView(answers);
   const reached = answers.filter(({ kind }) => kind === 'ok').length;
-  context.printer.result(
+  context.printer.result<'Recover'>(
     {
       ok: reached > 0,
       replicas: answers.map(replicaToJson),
@@ -265,7 +265,7 @@ async function showStatus(context: CommandContext, options: RecoverOptions): Pro
   if (failed?.kind === 'failed') throw failed.error;
 }
 
-function replicaToJson(answer: EndpointStatus): Json {
+function replicaToJson(answer: EndpointStatus): NonNullable<Output['Recover']['replicas']>[number] {
   if (answer.kind === 'failed') {
     const { endpoint, error } = answer;
     return { reached: false, endpoint, code: error.code, error: describeError(error) };

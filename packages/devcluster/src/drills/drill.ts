@@ -2,7 +2,7 @@
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import type { CommandContext, Json } from '@witan/cli';
+import type { CommandContext } from '@witan/cli';
 import { DevClusterError } from '../errors.ts';
 import { describeReport, type DrillName, type DrillReport } from './report.ts';
 import { runDrill } from './run.ts';
@@ -20,10 +20,7 @@ export async function drillCommand(
 ): Promise<void> {
   const { printer, signal } = context;
   const report = await drillIn(options.directory, name, (text) => printer.note(text), signal);
-  printer.result(
-    JSON.parse(JSON.stringify(report)) as { readonly [name: string]: Json },
-    describeReport(report),
-  );
+  printer.result<'DrillClone'>(report, describeReport(report));
   refuseFailed([report]);
 }
 

@@ -1,6 +1,6 @@
 /** The quickstart command: shows each step and then a summary. */
 import { resolve } from 'node:path';
-import type { CommandContext, Json } from '@witan/cli';
+import type { CommandContext } from '@witan/cli';
 import { DevClusterError } from '../errors.ts';
 import type { TeeChoice } from '../reference-values.ts';
 import { quickstart } from './quickstart.ts';
@@ -34,10 +34,7 @@ export async function showQuickstart(
     witan: witanRunner(write),
     signal,
   });
-  printer.result(
-    JSON.parse(JSON.stringify(summary)) as { readonly [name: string]: Json },
-    describeSummary(summary, 'witan'),
-  );
+  printer.result<'Quickstart'>(summary, describeSummary(summary, 'witan'));
   if (summary.ok) return;
   const failed = summary.steps.filter(({ outcome }) => outcome !== 'done').map(({ name }) => name);
   const found = failed.length === 0 ? 'none began' : `not done: ${failed.join(', ')}`;

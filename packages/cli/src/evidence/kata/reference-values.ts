@@ -83,7 +83,7 @@ export async function kataReferenceValues(
   if (guest.tee === 'snp' && isRealHardware(checked)) warnings.push(SNP_ACPI_WARNING);
   for (const warning of warnings) context.printer.note(`Warning: ${warning}.\n`);
   const { commandLine } = measured;
-  context.printer.result(
+  context.printer.result<'EvidenceReferenceValues'>(
     { ok: true, out, runtimeClass, tee: guest.tee, kata, commandLine, warnings },
     describe(guest, measured, out),
   );
@@ -176,7 +176,10 @@ async function explain(
   const explanations = explainMeasurements(guest, lineOf, most, found);
   const ok = explanations.every(({ isMatched }) => isMatched);
   const json = explanations.map((one) => ({ ...one }));
-  printer.result({ ok, explanations: json }, describeExplanations(explanations));
+  printer.result<'EvidenceReferenceValues'>(
+    { ok, explanations: json },
+    describeExplanations(explanations),
+  );
   if (!ok) throw new CliError('CLI_VERIFICATION_FAILED', 'the measurement is not of this release');
 }
 
