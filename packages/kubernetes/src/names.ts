@@ -4,6 +4,8 @@
 export const INITIALIZER_NAME: string = 'witan-initializer';
 /** Name of the sidecar that renews the initializer's output while the pod runs. */
 export const RENEWER_NAME: string = 'witan-renewer';
+/** Name of the init container that copies the directories of a `subPath`. */
+export const COPIER_NAME: string = 'witan-sub-paths';
 /** Name of the sidecar that opens encrypted volumes. */
 export const VOLUMES_NAME: string = 'witan-volumes';
 

@@ -1,6 +1,12 @@
 /** Kata has no subPath, so `generate` gives each part of a volume a volume of its own. */
-import { describe, expect, it } from 'vitest';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readlinkSync, rmSync, statSync } from 'node:fs';
+import { symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, stringify } from 'yaml';
+import { COPY_SCRIPT } from '../src/inject/directory-copier.ts';
 import type { PodSpec } from '../src/inject/types.ts';
 import { advising, IMAGE, transform } from './support/deployments.ts';
 import { guestsOf, refusalsOf } from './support/guest.ts';
@@ -114,7 +120,7 @@ describe('an emptyDir', () => {
       `other /all/a/b ${b}`,
     ]);
     expect(transform(text).workloads[0]?.warnings).toEqual([
-      expect.stringContaining('a/b, a become mount points'),
+      expect.stringContaining('a, a/b become mount points'),
     ]);
   });
 
@@ -156,6 +162,51 @@ describe('an emptyDir', () => {
     ['subPathExpr', { app: [['/a', undefined, { subPathExpr: '$(APP)' }]], other: [['/all']] }],
   ])('is refused, with the advice: %s', (advice, mounts) => {
     expect(() => transform(podWith(SCRATCH, mounts))).toThrow(advising(advice));
+  });
+});
+
+describe('a directory that an init container prepares', () => {
+  const text = podWith(SCRATCH, {
+    init: [['/emptydir'], ['/tmp', 'tmp']],
+    app: [
+      ['/logs', 'logs'],
+      ['/tmp', 'tmp'],
+    ],
+  });
+
+  it('is no mount point there, and is copied afterwards', async () => {
+    expect(mountsOf(text)).toEqual([
+      'init /emptydir scratch',
+      'init /tmp scratch-tmp',
+      'init /emptydir/tmp scratch-tmp',
+      'app /logs scratch-logs',
+      'app /tmp scratch-tmp',
+    ]);
+    const [guest] = await guestsOf(text, { [IMAGE]: { Cmd: ['/app'], User: '1001:5' } });
+    expect(guest?.hosted.spec.initContainers?.slice(-2)).toMatchObject([
+      { name: 'init' },
+      {
+        name: 'witan-sub-paths',
+        args: ['scratch/logs', 'scratch-logs'],
+        securityContext: { runAsUser: 1001, runAsGroup: 5, capabilities: { drop: ['ALL'] } },
+      },
+    ]);
+    expect(guest && refusalsOf(guest)).toEqual([]);
+  });
+
+  it('keeps its links and modes; a missing one is skipped, and a file is refused', () => {
+    const cwd = mkdtempSync(join(tmpdir(), 'witan-sub-paths-'));
+    onTestFinished(() => rmSync(cwd, { recursive: true }));
+    mkdirSync(join(cwd, 'from/logs/old'), { recursive: true });
+    mkdirSync(join(cwd, 'to'));
+    writeFileSync(join(cwd, 'from/logs/old/run.sh'), 'true', { mode: 0o750 });
+    symlinkSync('/dev/stdout', join(cwd, 'from/logs/access.log'));
+    const copy = (...paths: readonly string[]) =>
+      spawnSync(process.execPath, ['-e', COPY_SCRIPT, '--', ...paths], { cwd, encoding: 'utf8' });
+    expect(copy('from/none', 'to', 'from/logs', 'to')).toMatchObject({ status: 0, stderr: '' });
+    expect(readlinkSync(join(cwd, 'to/access.log'))).toBe('/dev/stdout');
+    expect(statSync(join(cwd, 'to/old/run.sh')).mode & 0o777).toBe(0o750);
+    expect(copy('from/logs/old/run.sh', 'to').stderr).toContain('must be a directory');
   });
 });
 

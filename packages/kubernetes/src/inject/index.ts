@@ -1,5 +1,6 @@
 /** Runs the injectors on a confidential pod. Injection is idempotent. */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
+import { COPIER_NAME } from '../names.ts';
 import { pinnedContents } from './pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
 import { encryptedVolumes } from './encrypted-volumes.ts';
@@ -88,7 +89,8 @@ function checkReplaced({ spec, applications }: PodDraft, before: InputContainer)
   if (after.keepsRunning !== before.keepsRunning) {
     throw reserved(before, 'another name for an application container', name);
   }
-  if (before.isInit && applications.some((one) => one.isInit && one.index < before.index)) {
+  const isLate = applications.some((one) => one.isInit && one.index < before.index);
+  if (before.isInit && isLate && name !== COPIER_NAME) {
     throw reserved(before, `${name} before other init containers`, `at position ${before.index}`);
   }
 }

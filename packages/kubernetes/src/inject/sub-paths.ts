@@ -4,88 +4,52 @@
  * contents, and containers would not share what they write.
  */
 import { posix } from 'node:path';
-import { asFields, asText, field, invalid, optionalList, requiredField } from '../fields.ts';
+import { asFields, asText, field, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
-import { HOST_PREFIX } from '../names.ts';
+import { COPIER_NAME, HOST_PREFIX } from '../names.ts';
 import { mapIn, textIn } from '../pods.ts';
-import { addMounts, addVolume, type Injector, type PodDraft } from './injector.ts';
-import type { Container, Volume, VolumeMount } from './types.ts';
-import { below, mountPathOf, partName, remount, usesOf, type VolumeUse } from './volume-uses.ts';
+import { addCopier, earlierCopies } from './directory-copier.ts';
+import { lastWriter, splitEmptyDir, type UsedVolume } from './empty-dir-parts.ts';
+import { addVolume, type Injector, type PodDraft } from './injector.ts';
+import type { Volume } from './types.ts';
+import { below, partName, remount, usesOf, type VolumeUse } from './volume-uses.ts';
 
 /** Volume sources that list their files in `items`. */
 const ITEM_SOURCES: readonly string[] = ['configMap', 'secret', 'downwardAPI'];
 
 /** Splits `emptyDir` volumes, and the directories of volumes that Kubernetes fills. */
-export const subPaths: Injector = { inject };
+export const subPaths: Injector = { containers: { [COPIER_NAME]: 'initializer' }, inject };
 
 function inject(pod: PodDraft): void {
+  const volumes = volumesWithParts(pod);
+  const emptyDirs = volumes.filter(({ volume }) => field(volume, 'emptyDir') !== undefined);
+  const earlier = earlierCopies(pod);
+  const writer = earlier.writer ?? lastWriter(pod, emptyDirs);
+  const copies = emptyDirs.flatMap((one) => splitEmptyDir(pod, one, writer));
+  const all = [...earlier.copies, ...copies];
+  if (writer !== undefined && all.length > 0) addCopier(pod, writer, all);
+  for (const { name, volume, uses } of volumes) {
+    const hasFiles = [...ITEM_SOURCES, 'projected'].some((key) => field(volume, key) !== undefined);
+    if (hasFiles && !pod.source.changing.has(name)) splitFiles(pod, volume, uses);
+  }
+}
+
+function volumesWithParts(pod: PodDraft): readonly UsedVolume[] {
   // Simulated pods run as ordinary containers, where subPath works.
-  if (pod.settings.simulated !== undefined && !pod.isEnforced) return;
+  if (pod.settings.simulated !== undefined && !pod.isEnforced) return [];
   const volumes = new Map(
     optionalList(pod.spec, 'volumes')
       .map(asFields)
       .map((volume) => [asText(requiredField(volume, 'name')), volume]),
   );
-  for (const [name, volume] of volumes) {
+  return [...volumes].flatMap(([name, volume]) => {
     // An earlier run added these, and a part of them would stay empty.
     const isAdded = /^witan(-|$)/.test(name) || volumes.has(HOST_PREFIX + name);
-    if (isAdded && pod.previous.size > 0) continue;
-    const uses = usesOf(pod, name);
-    if (uses.every(({ subPath }) => subPath === '')) {
-      for (const use of uses) remount(use, name);
-    } else if (field(volume, 'emptyDir') !== undefined) {
-      splitEmptyDir(pod, volume, uses);
-    } else if ([...ITEM_SOURCES, 'projected'].some((key) => field(volume, key) !== undefined)) {
-      if (!pod.source.changing.has(name)) splitFiles(pod, volume, uses);
-    }
-  }
-}
-
-/** Each part becomes a volume. A mount of a directory above it also mounts the part there. */
-function splitEmptyDir(pod: PodDraft, volume: Located<Fields>, uses: readonly VolumeUse[]): void {
-  const name = String(volume.value['name']);
-  const volumes = new Map([['', name]]);
-  for (const { subPath } of uses) {
-    if (volumes.has(subPath)) continue;
-    const part = { ...structuredClone(volume.value), name: partName(pod, name, subPath) };
-    addVolume(pod, part);
-    volumes.set(subPath, part.name);
-  }
-  const nested = new Set<string>();
-  const added: (readonly [Container, VolumeMount])[] = [];
-  for (const use of uses) {
-    for (const [subPath, part] of volumes) {
-      const rest = below(use.subPath, subPath);
-      if (rest === undefined || isCovered(use, rest)) continue;
-      if (uses.some((one) => one.subPath === subPath && one.isVariable)) {
-        throw invalid(use.mount, 'a volume that no other container mounts with subPathExpr');
-      }
-      // The runtime creates the mount point, which fails in a read-only directory.
-      if (use.mount.value.readOnly === true && !nested.has(subPath)) {
-        throw invalid(use.mount, `a writable mount, because ${subPath} is mounted inside it`);
-      }
-      nested.add(subPath);
-      const { subPath: _subPath, subPathExpr: _expression, ...options } = use.mount.value;
-      const mountPath = posix.join(mountPathOf(use.mount), rest);
-      added.push([use.container.value, { ...options, name: part, mountPath }]);
-    }
-  }
-  for (const [container, mount] of added) addMounts(container, mount);
-  for (const use of uses) remount(use, volumes.get(use.subPath) ?? name);
-  if (nested.size === 0) return;
-  pod.warnings.push(
-    `in volume ${name}, ${[...nested].join(', ')} become mount points: each is a directory ` +
-      'that exists from the start and cannot be renamed or removed',
-  );
-}
-
-/** Whether another mount of the container hides this path inside a mount. */
-function isCovered({ container, mount }: VolumeUse, rest: string): boolean {
-  const top = mountPathOf(mount);
-  const path = posix.join(top, rest);
-  return optionalList(container, 'volumeMounts')
-    .map((item) => mountPathOf(asFields(item)))
-    .some((other) => below(top, other) !== undefined && `${path}/`.startsWith(`${other}/`));
+    const uses = isAdded && pod.previous.size > 0 ? [] : usesOf(pod, name);
+    if (uses.some(({ subPath }) => subPath !== '')) return [{ name, volume, uses }];
+    for (const use of uses) remount(use, name);
+    return [];
+  });
 }
 
 /**

@@ -1,0 +1,95 @@
+/**
+ * An init container that copies directories from one `emptyDir` to another. Charts let an init
+ * container create a directory, as in `cp -r logs /emptydir/logs`, and mount it with `subPath`.
+ * That directory must not exist beforehand, so it cannot be a mount point in the init container.
+ */
+import { asText, optionalList } from '../fields.ts';
+import { COPIER_NAME } from '../names.ts';
+import { mapIn } from '../pods.ts';
+import { ownImage } from '../policy/own-images.ts';
+import { numberIn } from '../policy/security.ts';
+import { initializerContainer } from './initializer.ts';
+import type { InputContainer, PodDraft } from './injector.ts';
+import type { Container } from './types.ts';
+
+/** A directory in one volume, and the volume that receives its contents. */
+export interface DirectoryCopy {
+  /** The volume's name, followed by the path in it. */
+  readonly from: string;
+  readonly to: string;
+}
+
+const DIRECTORY = '/run/witan-sub-paths';
+
+/** For `node -e`; the arguments are pairs of paths. Only root can keep the owners of files. */
+export const COPY_SCRIPT: string = `for (let at = 1; at < process.argv.length; at += 2) {
+  const [from, to] = process.argv.slice(at);
+  const found = fs.lstatSync(from, { throwIfNoEntry: false });
+  if (found === undefined) continue;
+  if (!found.isDirectory()) {
+    console.error(from + ': the subPath of an emptyDir must be a directory in a confidential pod');
+    process.exit(1);
+  }
+  fs.cpSync(from, to, { recursive: true, verbatimSymlinks: true, preserveTimestamps: true });
+  if (process.getuid() === 0) keepOwner(from, to);
+}
+function keepOwner(from, to) {
+  const found = fs.lstatSync(from);
+  fs.lchownSync(to, found.uid, found.gid);
+  if (!found.isSymbolicLink()) fs.chmodSync(to, found.mode);
+  if (!found.isDirectory()) return;
+  for (const name of fs.readdirSync(from)) keepOwner(from + '/' + name, to + '/' + name);
+}
+`;
+
+/** Adds the container after `writer`, with that container's user. */
+export function addCopier(
+  pod: PodDraft,
+  writer: InputContainer,
+  copies: readonly DirectoryCopy[],
+): void {
+  const volumes = new Set(copies.flatMap(({ from, to }) => [...from.split('/', 1), to]));
+  const { env: _env, ...base } = initializerContainer(pod, COPIER_NAME, 'initializer');
+  const copier: Container = {
+    ...base,
+    command: [...ownImage('initializer').entrypoint.slice(0, 1), '-e', COPY_SCRIPT, '--'],
+    // The kubelet expands $(NAME) and $$ in arguments.
+    args: copies.flatMap(({ from, to }) => [from.replaceAll('$', () => '$$'), to]),
+    workingDir: DIRECTORY,
+    securityContext: { ...base.securityContext, ...userOf(pod, writer) },
+    terminationMessagePolicy: 'FallbackToLogsOnError',
+    volumeMounts: [...volumes].map((name) => ({ name, mountPath: `${DIRECTORY}/${name}` })),
+  };
+  const list = (pod.spec.value.initContainers ??= []);
+  list.splice(list.indexOf(writer.value) + 1, 0, copier);
+}
+
+function userOf({ spec }: PodDraft, writer: InputContainer): Container['securityContext'] {
+  const [own, ofPod] = [mapIn(writer, 'securityContext'), mapIn(spec, 'securityContext')];
+  const idOf = (key: string): number | undefined => numberIn(own, key) ?? numberIn(ofPod, key);
+  const isNonRoot = (own.value['runAsNonRoot'] ?? ofPod.value['runAsNonRoot']) === true;
+  const runAsUser = idOf('runAsUser') ?? (isNonRoot ? ownImage('initializer').user.uid : 0);
+  const add = ['CHOWN', 'DAC_OVERRIDE', 'FOWNER', 'FSETID'];
+  return {
+    runAsUser,
+    runAsGroup: idOf('runAsGroup') ?? 0,
+    runAsNonRoot: runAsUser !== 0,
+    capabilities: { drop: ['ALL'], ...(runAsUser === 0 && { add }) },
+  };
+}
+
+/** The copies of an earlier run, and the init container that they followed. */
+export function earlierCopies({ previous, applications }: PodDraft): {
+  readonly writer: InputContainer | undefined;
+  readonly copies: readonly DirectoryCopy[];
+} {
+  const copier = previous.get(COPIER_NAME);
+  if (copier === undefined) return { writer: undefined, copies: [] };
+  const words = optionalList(copier, 'args').map((word) => asText(word));
+  const copies = words.flatMap((from, index) => {
+    const to = words[index + 1];
+    return index % 2 === 0 && to !== undefined ? [{ from: from.replaceAll('$$', '$'), to }] : [];
+  });
+  const writer = applications.findLast(({ isInit, index }) => isInit && index < copier.index);
+  return { writer, copies };
+}
