@@ -1,7 +1,7 @@
 /** Kata has no subPath, so `generate` gives each part of a volume a volume of its own. */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readlinkSync, rmSync, statSync } from 'node:fs';
-import { symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -199,13 +199,20 @@ describe('a directory that an init container prepares', () => {
     onTestFinished(() => rmSync(cwd, { recursive: true }));
     mkdirSync(join(cwd, 'from/logs/old'), { recursive: true });
     mkdirSync(join(cwd, 'to'));
-    writeFileSync(join(cwd, 'from/logs/old/run.sh'), 'true', { mode: 0o750 });
+    writeFileSync(join(cwd, 'from/logs/old/run.sh'), 'true');
     symlinkSync('/dev/stdout', join(cwd, 'from/logs/access.log'));
+    // As in a pod, the target belongs to root and the program runs as another user.
+    spawnSync('chmod', ['-R', 'a+rwX', cwd]);
+    chmodSync(join(cwd, 'from/logs/old/run.sh'), 0o705);
+    const user = process.getuid?.() === 0 ? 'process.setuid(1001);' : '';
     const copy = (...paths: readonly string[]) =>
-      spawnSync(process.execPath, ['-e', COPY_SCRIPT, '--', ...paths], { cwd, encoding: 'utf8' });
+      spawnSync(process.execPath, ['-e', user + COPY_SCRIPT, '--', ...paths], {
+        cwd,
+        encoding: 'utf8',
+      });
     expect(copy('from/none', 'to', 'from/logs', 'to')).toMatchObject({ status: 0, stderr: '' });
     expect(readlinkSync(join(cwd, 'to/access.log'))).toBe('/dev/stdout');
-    expect(statSync(join(cwd, 'to/old/run.sh')).mode & 0o777).toBe(0o750);
+    expect(statSync(join(cwd, 'to/old/run.sh')).mode & 0o777).toBe(0o705);
     expect(copy('from/logs/old/run.sh', 'to').stderr).toContain('must be a directory');
   });
 });

@@ -21,7 +21,10 @@ export interface DirectoryCopy {
 
 const DIRECTORY = '/run/witan-sub-paths';
 
-/** For `node -e`; the arguments are pairs of paths. Only root can keep the owners of files. */
+/**
+ * For `node -e`; the arguments are pairs of paths. Only root can keep the owners of files, or
+ * change the target directory itself.
+ */
 export const COPY_SCRIPT: string = `for (let at = 1; at < process.argv.length; at += 2) {
   const [from, to] = process.argv.slice(at);
   const found = fs.lstatSync(from, { throwIfNoEntry: false });
@@ -30,7 +33,8 @@ export const COPY_SCRIPT: string = `for (let at = 1; at < process.argv.length; a
     console.error(from + ': the subPath of an emptyDir must be a directory in a confidential pod');
     process.exit(1);
   }
-  fs.cpSync(from, to, { recursive: true, verbatimSymlinks: true, preserveTimestamps: true });
+  const options = { recursive: true, verbatimSymlinks: true, preserveTimestamps: true };
+  for (const name of fs.readdirSync(from)) fs.cpSync(from + '/' + name, to + '/' + name, options);
   if (process.getuid() === 0) keepOwner(from, to);
 }
 function keepOwner(from, to) {
