@@ -58,6 +58,8 @@ export function describeLeaf(leaf: LogLeaf): string {
       return `earlier certificates of ${leaf.workloads.join(', ')}`;
     case 'withdrawal':
       return `proposal ${short(leaf.proposal)} by ${short(leaf.owner)}`;
+    case 'volume':
+      return `${leaf.action} ${leaf.volume}, id ${leaf.id || 'none'}, counter ${leaf.counter}`;
     default:
       return leaf satisfies never;
   }

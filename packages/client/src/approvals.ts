@@ -2,9 +2,11 @@
 import { fromHex, toHex, type ClusterId, type Sha256Hex } from '@witan/core';
 import {
   isTransitionSignatureValid,
+  VOLUME_CHANGE_CHARS_MAX,
   type Approval,
   type RotationStep,
   type ValidatedManifest,
+  type VolumeChange,
 } from '@witan/manifest';
 import {
   ApprovalService,
@@ -34,7 +36,8 @@ import {
 export type ApprovedAction =
   | { readonly kind: 'manifest'; readonly manifest: ValidatedManifest }
   | { readonly kind: 'slots'; readonly number: number; readonly slots: readonly string[] }
-  | { readonly kind: 'rotation'; readonly number: number; readonly step: RotationStep };
+  | { readonly kind: 'rotation'; readonly number: number; readonly step: RotationStep }
+  | { readonly kind: 'volume'; readonly number: number; readonly change: VolumeChange };
 
 /** One owner's approval. */
 export interface ApproveRequest {
@@ -73,7 +76,9 @@ export interface PendingChange {
       }
     | { readonly kind: 'slots'; readonly number: number; readonly slots: readonly string[] }
     /** A rotation step, described in words. */
-    | { readonly kind: 'rotation'; readonly number: number; readonly step: string };
+    | { readonly kind: 'rotation'; readonly number: number; readonly step: string }
+    /** A change of an encrypted volume, as text. */
+    | { readonly kind: 'volume'; readonly number: number; readonly change: string };
   /** Includes expired approvals. */
   readonly approvals: readonly { readonly owner: Sha256Hex; readonly expiresMs: number }[];
   readonly withdrawnBy: readonly Sha256Hex[];
@@ -211,7 +216,11 @@ export async function fetchPending(
 }
 
 function actionFromWire(wire: WireProposal): PendingChange['action'] {
-  const { slots, rotation, manifest } = wire;
+  const { slots, rotation, volume, manifest } = wire;
+  if (volume !== undefined) {
+    const change = plainText(volume.change, VOLUME_CHANGE_CHARS_MAX);
+    return { kind: 'volume', number: Number(volume.number), change };
+  }
   if (slots !== undefined) {
     return { kind: 'slots', number: Number(slots.number), slots: slots.slots.map(plain) };
   }

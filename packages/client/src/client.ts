@@ -69,6 +69,13 @@ import { fetchTrust, type Trust } from './trust.ts';
 import { partToKeep } from './verify/kept-part.ts';
 import type { VerifyReport } from './verify/report.ts';
 import { verifyReplicas } from './verify/verify.ts';
+import {
+  fetchVolumes,
+  sendVolumeChange,
+  type ChangeVolumeRequest,
+  type VolumeList,
+} from './volume-admin.ts';
+import { volumeCalls, type RunVolumeCall, type VolumeCalls } from './volumes.ts';
 import type { HighWaterMark, LogLeaf, Receipt, Transition } from '@witan/manifest';
 
 /** One endpoint's answer, or why there is none. */
@@ -77,7 +84,7 @@ export type EndpointStatus =
   | { readonly kind: 'failed'; readonly endpoint: string; readonly error: ClientError };
 
 /** See `createClient`. All methods throw ClientError. */
-export interface Client {
+export interface Client extends VolumeCalls {
   /** The client's current expectations of the deployment. */
   readonly known: Expectations;
   /** The kind of owner changes that this client has sent; `first` means only the first manifest. */
@@ -132,6 +139,10 @@ export interface Client {
   rotate(request: RotateRequest): Promise<RecordedRotation>;
   /** The revoked certificates and the CRLs. */
   getRevocations(): Promise<RevocationsAnswer>;
+  /** Lists the encrypted volumes that have been used, optionally of one workload. */
+  listVolumes(workload?: string): Promise<VolumeList>;
+  /** Accepts a disk, or resets or erases a volume. Retries with the same request key. */
+  changeVolume(request: ChangeVolumeRequest): Promise<void>;
   /** Asks every endpoint for its own status, in parallel. */
   getStatus(): Promise<readonly EndpointStatus[]>;
   /** Attests every endpoint and checks the whole deployment. Stores the result if it passes. */
@@ -158,6 +169,20 @@ class CoordinatorClient implements Client {
   #recalled: Promise<void> | undefined;
   #changed: Client['changed'] = 'nothing';
   #isOwnersCluster = false;
+
+  readonly #runVolumeCall: RunVolumeCall = async (call) => {
+    const { settings } = this.#connector;
+    const { result, answer, manifest } = await this.#runAsWorkload((attempt) =>
+      call({ ...attempt, anchors: this.#anchors, settings }),
+    );
+    await this.#keep(answer, answer.mark.mark, manifest.bytes);
+    return result;
+  };
+  readonly #volumes: VolumeCalls = volumeCalls(this.#runVolumeCall);
+  readonly openVolume: VolumeCalls['openVolume'] = this.#volumes.openVolume;
+  readonly markVolumeReady: VolumeCalls['markVolumeReady'] = this.#volumes.markVolumeReady;
+  readonly advanceVolume: VolumeCalls['advanceVolume'] = this.#volumes.advanceVolume;
+  readonly confirmVolume: VolumeCalls['confirmVolume'] = this.#volumes.confirmVolume;
 
   constructor(options: ClientOptions) {
     this.#options = options;
@@ -322,6 +347,15 @@ class CoordinatorClient implements Client {
     );
     this.#anchors.accept(answer, answer.mark.mark);
     return result;
+  }
+
+  listVolumes(workload: string = ''): Promise<VolumeList> {
+    return this.#run((attempt) => fetchVolumes(attempt, this.#anchors, workload));
+  }
+
+  changeVolume(request: ChangeVolumeRequest): Promise<void> {
+    const requestKey = this.#requestKey();
+    return this.#change((attempt) => sendVolumeChange(attempt, request, requestKey, this.#anchors));
   }
 
   async getStatus(): Promise<readonly EndpointStatus[]> {

@@ -12,7 +12,12 @@ import {
   type UnixMillis,
 } from '@witan/core';
 import { isSimulatedCertificate, signP256, spkiOf, spkiOfCertificate } from '@witan/keys';
-import type { HighWaterMark, ValidatedManifest, Workload } from '@witan/manifest';
+import {
+  dnsNamesOf,
+  type HighWaterMark,
+  type ValidatedManifest,
+  type Workload,
+} from '@witan/manifest';
 import { WorkloadService, type IssueCredentialsResponse } from '@witan/protocol';
 import type { AnswerAnchors, Anchors } from './anchors.ts';
 import {
@@ -41,6 +46,10 @@ export interface CredentialsRequest {
   readonly privateKey: KeyObject;
   /** Name of the workload, needed if the evidence matches more than one entry. */
   readonly workload?: string;
+  /** The pod's ordinal. It selects the DNS names in the manifest's `ordinals`. */
+  readonly ordinal?: number | undefined;
+  /** The token under which the pod holds the encrypted volumes of its ordinal. */
+  readonly volumeToken?: Uint8Array | undefined;
 }
 
 /** A secret in one version. */
@@ -100,6 +109,8 @@ export async function fetchCredentials(
       publicKey,
       proofOfPossession: signP256(request.privateKey, proved),
       workload: request.workload ?? '',
+      ...(request.ordinal !== undefined && { ordinal: request.ordinal }),
+      volumeToken: request.volumeToken ?? new Uint8Array(),
     },
     { timeoutMs },
   );
@@ -119,7 +130,8 @@ export async function fetchCredentials(
     throw new ClientError('CLIENT_ANSWER_INCONSISTENT', fields);
   }
   const workload = workloadOf(manifest, wire.workload, request.workload);
-  const notAfter = checkCertificates(wire, workload, publicKey, settings);
+  const named = { ...workload, dnsNames: dnsNamesOf(workload, request.ordinal) };
+  const notAfter = checkCertificates(wire, named, publicKey, settings);
   const secretVersions = secretsOf(wire, workload);
   const simulated =
     isSimulated(manifest, wire.rootCertificate) ||

@@ -69,3 +69,13 @@ export type {
   RotationsAnswer,
 } from './rotations.ts';
 export type { Trust } from './trust.ts';
+export type { ChangeVolumeRequest, VolumeList, VolumeStatus } from './volume-admin.ts';
+export {
+  volumeRefusalOf,
+  volumeRefusalText,
+  type IssuedLabel,
+  type OpenedVolume,
+  type VolumeCalls,
+  type VolumeRef,
+  type VolumeRefusal,
+} from './volumes.ts';

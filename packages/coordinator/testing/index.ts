@@ -11,3 +11,4 @@ export { readSummaryUnverified } from '../src/storage/former-log.ts';
 export { startNode, type CoordinatorNode } from '../src/node.ts';
 export type { KeyWrapper } from '../src/sealing/envelope.ts';
 export { decodeOwner } from '../src/storage/journal-owner.ts';
+export { VolumeAuthority, type AuthorityOptions } from './volume-authority.ts';

@@ -56,6 +56,9 @@ export interface DerivationContexts {
   readonly 'ca/root-rotated': readonly [number: number];
   readonly 'ca/mesh-rotated': readonly [Generation, Sha256Hex, number: number];
   readonly 'ca/floor-keeper': readonly [number: number];
+  readonly 'volume/escrow': readonly [volumeId: string];
+  readonly 'volume/data': readonly [volumeId: string];
+  readonly 'volume/label': readonly [volumeId: string];
 }
 
 /** A label of the table. */
@@ -132,6 +135,21 @@ export const DERIVATIONS: Readonly<Record<DerivationLabel, Derivation>> = {
     parts: ['number'],
     byteLength: P256_SEED_BYTES,
     purpose: 'P-256 key of the CA of clients of the floor keeper, by the number of the root',
+  },
+  'volume/escrow': {
+    parts: ['text'],
+    byteLength: 32,
+    purpose: "AES-256-GCM key that wraps one encrypted volume's key in its labels",
+  },
+  'volume/data': {
+    parts: ['text'],
+    byteLength: 96,
+    purpose: 'dm-crypt key of one encrypted volume; derived from the volume key, not the seed',
+  },
+  'volume/label': {
+    parts: ['text'],
+    byteLength: 32,
+    purpose: "HMAC key of one encrypted volume's labels; derived from the volume key, not the seed",
   },
 };
 

@@ -52,6 +52,9 @@ const ERRORS = {
   KEYS_RECOVERY_HEADER_MALFORMED: 'bytes are not a recovery header; use another disk',
   KEYS_RECOVERY_HEADER_NOT_AUTHENTIC:
     'the recovery header cannot be decrypted: it was modified or belongs to other shares; use another disk',
+  KEYS_VOLUME_LABEL_MALFORMED: 'the volume label is malformed; use another copy of the disk',
+  KEYS_VOLUME_ESCROW_UNUSABLE:
+    "the volume key cannot be recovered from the label's escrow; use another copy of the disk",
 } as const;
 
 /** Codes of `KeysError`. */

@@ -128,3 +128,4 @@ export {
 } from './identity.ts';
 export { workloadIdentityOf, type WorkloadIdentity } from './workload-identity.ts';
 export * from './volume-disk.ts';
+export * from './volume-label.ts';

@@ -20,6 +20,7 @@ import {
   deriveMeshCaKey,
   deriveRootCaKey,
   deriveSecret,
+  deriveVolumeDataKey,
   seedFromBytes,
   signP256,
   spkiOf,
@@ -38,6 +39,7 @@ const SEED_BYTES = Uint8Array.from({ length: 32 }, (_, i) => i);
 const SEED = seedFromBytes(SEED_BYTES);
 const CLUSTER = clusterId('c1'.repeat(32));
 const INCARNATION = incarnationId('1c'.repeat(32));
+const VOLUME = '1d'.repeat(16);
 const ENTROPY = new Uint8Array(32).fill(0xe7);
 const TRANSITION = sha256Hex('7a'.repeat(32));
 
@@ -138,6 +140,26 @@ const KNOWN: readonly (readonly [string, string, string, string])[] = [
     hexOf(deriveSealingRoot(SEED, CLUSTER, 4, new Secret(ENTROPY))),
     hkdf(SEED_BYTES, infoOf('seal/generation', number(4)), 32, ENTROPY),
     '773adc5d1f58f20f7c539ef34c1d3a401cebeccf47eb7a3e64caa95e626ed3ae',
+  ],
+  [
+    'volume/escrow',
+    hexOf(derive(SEED, CLUSTER, 'volume/escrow', [VOLUME])),
+    hkdf(SEED_BYTES, infoOf('volume/escrow', name(VOLUME)), 32),
+    '29096b5c86944b6b9167ea82110a931257e8ff7aad5c6839e0e247c1219a9fd7',
+  ],
+  [
+    'volume/label',
+    hexOf(derive(SEED, CLUSTER, 'volume/label', [VOLUME])),
+    hkdf(SEED_BYTES, infoOf('volume/label', name(VOLUME)), 32),
+    '564c79f459eab37d2ea5950785cf9128a045130f0987b36aded194c7b95d1397',
+  ],
+  [
+    'volume/data',
+    hexOf(deriveVolumeDataKey(SEED, { clusterId: CLUSTER, id: VOLUME })),
+    hkdf(SEED_BYTES, infoOf('volume/data', name(VOLUME)), 96),
+    '9fceb780889cc96aa555bd0e85a033121e7ab762994b9a343c8601d9a47d32e4' +
+      'be06ca4db9a036a7d7551eadb20865ddaeeb7cd3c09141a8ea5285fa1e45ef88' +
+      'cddb391ff234c23d5d979d61091daec64fa58c00fb51489561a9b54eff0ed037',
   ],
   [
     'ca/root',

@@ -35,6 +35,7 @@ export * from './approvals/approvals.ts';
 export * from './approvals/jws.ts';
 export * from './approvals/rotation.ts';
 export * from './approvals/slot-change.ts';
+export * from './approvals/volume-change.ts';
 
 export * from './seeds/seed-link.ts';
 

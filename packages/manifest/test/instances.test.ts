@@ -49,6 +49,14 @@ describe('ordinals and encrypted volumes', () => {
     ['a fixed name', { ordinals: { count: 2, dnsNames: ['db.svc'] } }, 'MANIFEST_BAD_VALUE'],
     ['a name too long at 10', { ordinals: { count: 11, dnsNames: [long] } }, 'MANIFEST_BAD_VALUE'],
     [
+      'more names than a certificate takes',
+      {
+        dnsNames: Array.from({ length: 64 }, (_, at) => `n${at}.svc`),
+        ordinals: { count: 1, dnsNames: ['db-{ordinal}.svc'] },
+      },
+      'MANIFEST_TOO_MANY',
+    ],
+    [
       'too many volumes (I10)',
       { encryptedVolumes: ['a', 'b'], ordinals: { count: 8193 } },
       'MANIFEST_TOO_MANY',

@@ -6,6 +6,7 @@ import {
   manifestDigest,
   rotationBytes,
   slotChangeBytes,
+  volumeChangeBytes,
   type Approval,
 } from '@witan/manifest';
 import type { DecideContext } from './command-type.ts';
@@ -26,6 +27,7 @@ export function contentOf(
   }
   const place = { clusterId, epoch, previousTransition, number: action.number };
   if (action.kind === 'rotation') return rotationBytes({ ...place, step: action.step });
+  if (action.kind === 'volume') return volumeChangeBytes({ ...place, change: action.change });
   return slotChangeBytes({ ...place, from, to: action.slots });
 }
 
@@ -39,6 +41,7 @@ export const ROLE_OF: Readonly<Record<ProposedAction['kind'], 'update' | 'member
   manifest: 'update',
   slots: 'membership',
   rotation: 'update',
+  volume: 'update',
 };
 
 /** Returns a refusal if an owner has withdrawn one of these approvals. */

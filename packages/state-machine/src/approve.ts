@@ -12,6 +12,7 @@ import {
   isRaw,
   manifestDigest,
   rotationText,
+  volumeChangeText,
   type Approval,
 } from '@witan/manifest';
 import { contentOf, proposalId, refuseWithdrawn, ROLE_OF } from './approval-content.ts';
@@ -32,6 +33,7 @@ import { refuseStep, ROTATE } from './rotate.ts';
 import { SET_MANIFEST } from './set-manifest.ts';
 import { refuseSlots } from './slot-changes.ts';
 import type { StateView } from './view.ts';
+import { CHANGE_VOLUME, refuseVolumeChange } from './volumes/change-volume.ts';
 
 export interface ApproveCommand {
   readonly kind: 'approve';
@@ -61,8 +63,13 @@ export type ApproveCode =
 export const APPROVE: CommandType<ApproveCommand, ApprovalRecorded> = {
   tag: 5,
   // A replica that stores a proposal must also support the proposed change.
-  since: ({ action, ...rest }) =>
-    Math.max(1, action?.kind === 'rotation' ? ROTATE.since(action) : SET_MANIFEST.since(rest)),
+  since: ({ action, ...rest }) => {
+    if (action?.kind === 'volume') return CHANGE_VOLUME.since({});
+    return Math.max(
+      1,
+      action?.kind === 'rotation' ? ROTATE.since(action) : SET_MANIFEST.since(rest),
+    );
+  },
   codec: field.variant<ApproveCommand>('approve', {
     previousTransition: field.digest,
     action: { write: writeAction, read: readAction },
@@ -93,6 +100,7 @@ function refuseAction(view: StateView, action: ProposedAction): Refused | undefi
     return refused('PROPOSAL_NEEDS_MANIFEST', 'manifest', expected, 'none');
   }
   if (action.kind === 'rotation') return refuseStep(view, action);
+  if (action.kind === 'volume') return refuseVolumeChange(view, action);
   return action.kind === 'slots' ? refuseSlots(view, action) : undefined;
 }
 
@@ -156,6 +164,7 @@ function record(
 function describe(action: ProposedAction, crypto: Crypto): string {
   if (action.kind === 'manifest') return `manifest ${manifestDigest(action.manifest, crypto)}`;
   if (action.kind === 'slots') return `slots ${action.number + 1}`;
+  if (action.kind === 'volume') return `volume ${volumeChangeText(action.change)}`;
   return `rotation ${action.number + 1}: ${rotationText(action.step)}`;
 }
 

@@ -40,6 +40,14 @@ import {
 } from './slot-changes.ts';
 import { USE_VERSION, type UseVersionCommand, type VersionInUse } from './versions.ts';
 import {
+  CHANGE_VOLUME,
+  type ChangeVolumeCode,
+  type ChangeVolumeCommand,
+  type VolumeChanged,
+} from './volumes/change-volume.ts';
+import type { VolumeCode } from './volumes/record.ts';
+import { USE_VOLUME, type UseVolumeCommand, type VolumeUsed } from './volumes/use-volume.ts';
+import {
   WITHDRAW,
   type ApprovalWithdrawn,
   type WithdrawCode,
@@ -89,7 +97,9 @@ export type Command =
   | ApproveCommand
   | WithdrawCommand
   | UseVersionCommand
-  | SeedCandidateCommand;
+  | SeedCandidateCommand
+  | UseVolumeCommand
+  | ChangeVolumeCommand;
 
 /** The result of an accepted command. */
 export type Success =
@@ -101,11 +111,20 @@ export type Success =
   | ApprovalRecorded
   | ApprovalWithdrawn
   | VersionInUse
-  | CandidateRecorded;
+  | CandidateRecorded
+  | VolumeUsed
+  | VolumeChanged;
 
 /** Refusal codes that are specific to one command. */
 export type CommandCode =
-  SetManifestCode | ChangeSlotsCode | RotateCode | ApproveCode | WithdrawCode | SeedCandidateCode;
+  | SetManifestCode
+  | ChangeSlotsCode
+  | RotateCode
+  | ApproveCode
+  | WithdrawCode
+  | SeedCandidateCode
+  | VolumeCode
+  | ChangeVolumeCode;
 
 const COMMANDS: { readonly [One in Command as One['kind']]: TypeOf<One> } = {
   noop: NOOP,
@@ -117,9 +136,11 @@ const COMMANDS: { readonly [One in Command as One['kind']]: TypeOf<One> } = {
   withdraw: WITHDRAW,
   'use-version': USE_VERSION,
   'seed-candidate': SEED_CANDIDATE,
+  'use-volume': USE_VOLUME,
+  'change-volume': CHANGE_VOLUME,
 };
 
-const PLAIN_KINDS = ['change-slots', 'withdraw'] as const;
+const PLAIN_KINDS = ['change-slots', 'withdraw', 'use-volume', 'change-volume'] as const;
 
 /** A command to which the leader adds only `timeMs`. It needs no code in the leader. */
 export type PlainCommand = Extract<Command, { kind: (typeof PLAIN_KINDS)[number] }>;

@@ -35,14 +35,15 @@ export class HeldCertificates implements HeldView {
     this.#source = source;
   }
 
-  /** Adds a certificate to `table` and updates the cache. */
-  add(record: IssuedIdentity, table: IssuedTable): void {
+  /** Adds a certificate to `table` and updates the cache. @returns the pruned records */
+  add(record: IssuedIdentity, table: IssuedTable): readonly IssuedIdentity[] {
     const pruned = table.add(record);
     if (this.#left?.changed(record, pruned) === false) this.#left = undefined;
+    return pruned;
   }
 
   /**
-   * Invalidates the cache after a rotation step, or after a manifest that may revoke certificates.
+   * Invalidates the cache after a rotation step, or after a command that may revoke certificates.
    */
   forget(): void {
     this.#left = undefined;

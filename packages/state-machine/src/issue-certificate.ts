@@ -6,6 +6,8 @@ import type { KeyedCommandType } from './command-type.ts';
 import * as field from './fields.ts';
 import * as limits from './limits.ts';
 import type { StateView } from './view.ts';
+import { POD_INSTANCE, type PodInstance } from './volumes/table.ts';
+import { refuseInstance } from './volumes/use-volume.ts';
 
 /** A certificate that the cluster agreed to issue. */
 export interface IssuedIdentity {
@@ -34,6 +36,8 @@ export interface IssueCertificateCommand extends Omit<IssuedIdentity, 'index'> {
     /** The measurement in the evidence, as hex; at most 64 bytes. */
     readonly measurement: string;
   };
+  /** Present only if the workload has `ordinals` or encrypted volumes. */
+  readonly instance?: PodInstance | undefined;
 }
 
 export interface Issued {
@@ -74,6 +78,7 @@ export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued
         timeMs: field.time,
         measurement: field.hexBytes(limits.MEASUREMENT_BYTES_MAX),
       }),
+      instance: field.trailing(POD_INSTANCE),
     }),
     (command) => {
       if (command.notAfterMs > command.notBeforeMs) return command;
@@ -82,18 +87,21 @@ export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued
   ),
   result: { tag: 1, codec: field.variant<Issued>('issued', { record: ISSUED_IDENTITY }) },
 
-  writeRequest(writer, { workload, spkiSha256 }) {
+  writeRequest(writer, { workload, spkiSha256, instance }) {
     field.digest.write(writer.text(workload), spkiSha256);
+    field.trailing(POD_INSTANCE).write(writer, instance);
   },
 
   decide(command, { view, issued, index }) {
-    const { serial, workload, generation, notBeforeMs } = command;
+    const { serial, workload, generation, notBeforeMs, instance } = command;
     if (generation !== view.generation) {
       return { kind: 'stale-generation', expected: view.generation, found: generation };
     }
     if (view.manifest?.workloads.has(workload) !== true) {
       return { kind: 'unknown-workload', workload };
     }
+    const refusal = refuseInstance(view, workload, instance);
+    if (refusal !== undefined) return refusal;
     if (issued.get(serial) !== undefined) return { kind: 'serial-taken', serial };
     if (issued.isFullAt(notBeforeMs)) return { kind: 'issued-full', expected: limits.ISSUED_MAX };
     const { spkiSha256, evidenceSha256, notAfterMs, servedBy } = command;
@@ -110,7 +118,11 @@ export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued
     };
     return {
       result: { kind: 'issued', record },
-      apply: (state) => state.held.add(record, state.issued),
+      apply({ held, issued: table, volumes }) {
+        for (const pruned of held.add(record, table)) volumes.pruneCertificate(pruned.serial);
+        if (instance === undefined) return;
+        volumes.addCertificate({ serial, workload, ...instance, revokedAtMs: undefined });
+      },
       audit: () => ({ timeMs: command.recorded.timeMs, events: eventsOf(view, command) }),
     };
   },

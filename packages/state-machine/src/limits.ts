@@ -47,6 +47,10 @@ export const PROPOSALS_PER_OWNER_MAX: number = 2;
 export const PROPOSALS_BYTES_MAX: number = 128 * 1024 * 1024;
 /** Number of proposals from which one owner may withdraw under one manifest. */
 export const WITHDRAWALS_PER_OWNER_MAX: number = 16;
+/** Length of an encrypted volume's key. */
+export const VOLUME_KEY_BYTES: number = 32;
+/** Number of volume names in the lifetime of a cluster, including erased volumes. */
+export const VOLUME_RECORDS_MAX: number = 65_536;
 /** Number of slots in a cluster. */
 export const SLOTS_MAX: number = 64;
 /** Number of slot changes in the lifetime of a cluster. */

@@ -28,7 +28,10 @@ import { Sections } from './sections.ts';
 import { Seeds } from './seeds.ts';
 import { Versions } from './versions.ts';
 import type { StateView } from './view.ts';
+import { VolumeTable } from './volumes/table.ts';
 
+/** The snapshot format with the volume table. A cluster writes it once that has an entry. */
+const SNAPSHOT_VERSION_VOLUMES = 9;
 /** The snapshot format that includes seed rotations and the active state version. */
 const SNAPSHOT_VERSION = 8;
 /** The format without them. A cluster writes it until it activates a state version. */
@@ -47,6 +50,7 @@ export interface Parts {
   readonly log: AuditLog;
   readonly proposals: ProposalTable;
   readonly versions: Versions;
+  readonly volumes: VolumeTable;
   readonly sections: Sections;
 }
 
@@ -74,7 +78,9 @@ function* readParts(
     log: yield* AuditLog.read(reader, options.crypto),
     proposals: yield* ProposalTable.read(reader, ledger.head),
   };
-  const isAnnounced = options.version === SNAPSHOT_VERSION;
+  const hasVolumes = options.version === SNAPSHOT_VERSION_VOLUMES;
+  const volumes = hasVolumes ? yield* VolumeTable.read(reader) : new VolumeTable();
+  const isAnnounced = options.version >= SNAPSHOT_VERSION;
   if (isAnnounced) seeds.restore(reader);
   const versions = isAnnounced ? Versions.read(reader) : new Versions();
   // Verified last, because each seed has its own history key.
@@ -87,7 +93,7 @@ function* readParts(
     throw new StateMachineError('STATE_VERSION_UNKNOWN', fields);
   }
   const known = COMMAND_TYPES.flatMap(({ section }) => section ?? []);
-  return { ...parts, versions, sections: Sections.read(reader, known) };
+  return { ...parts, versions, volumes, sections: Sections.read(reader, known) };
 }
 
 /**
@@ -100,9 +106,14 @@ function checkSnapshotHead(bytes: Uint8Array, bytesMax: number = SNAPSHOT_BYTES_
     throw new StateMachineError('SNAPSHOT_TOO_LARGE', fields);
   }
   const version = bytes[0];
-  const known = [undefined, SNAPSHOT_VERSION_UNANNOUNCED, SNAPSHOT_VERSION];
+  const known = [
+    undefined,
+    SNAPSHOT_VERSION_UNANNOUNCED,
+    SNAPSHOT_VERSION,
+    SNAPSHOT_VERSION_VOLUMES,
+  ];
   if (known.includes(version)) return bytesMax;
-  const fields = { expected: SNAPSHOT_VERSION, found: Number(version) };
+  const fields = { expected: SNAPSHOT_VERSION_VOLUMES, found: Number(version) };
   throw new StateMachineError('SNAPSHOT_VERSION_UNKNOWN', fields);
 }
 
@@ -146,9 +157,10 @@ export function historyKeysFor(
  */
 export function writeSnapshot(parts: Parts): Slices<readonly Uint8Array[]> {
   const { seeds } = parts.lifecycle.rotations;
-  const isAnnounced = parts.versions.inUse > 0 || !seeds.isUntouched;
+  const hasVolumes = !parts.volumes.isEmpty;
+  const isAnnounced = parts.versions.inUse > 0 || !seeds.isUntouched || hasVolumes;
   const version = isAnnounced ? SNAPSHOT_VERSION : SNAPSHOT_VERSION_UNANNOUNCED;
-  const writer = new CanonicalWriter().u8(version);
+  const writer = new CanonicalWriter().u8(hasVolumes ? SNAPSHOT_VERSION_VOLUMES : version);
   writeHex(writer, parts.clusterId);
   writer.u64(parts.epoch).u64(parts.appliedIndex);
   const { membership, ledger, issued, requests, lifecycle, log, proposals, versions } = parts;
@@ -168,6 +180,7 @@ export function writeSnapshot(parts: Parts): Slices<readonly Uint8Array[]> {
     writeBytes(writer, keys.finish()),
     log.write(writer),
     proposals.write(writer),
+    ...(hasVolumes ? [parts.volumes.write(writer)] : []),
     writeBytes(writer, tail.finish()),
   ]);
 }

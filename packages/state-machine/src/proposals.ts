@@ -27,17 +27,21 @@ import {
   rotationText,
   writeApproval,
   type Approval,
+  volumeNameText,
   type RotationStep,
+  type VolumeChange,
 } from '@witan/manifest';
 import { badValue, readHex, writeHex } from './codec.ts';
 import * as limits from './limits.ts';
 import { readStep } from './rotations.ts';
+import { volumeChange } from './volumes/record.ts';
 
 /** A change that owners can approve one at a time. */
 export type ProposedAction =
   | { readonly kind: 'manifest'; readonly manifest: Uint8Array }
   | { readonly kind: 'slots'; readonly number: number; readonly slots: readonly SlotName[] }
-  | { readonly kind: 'rotation'; readonly number: number; readonly step: RotationStep };
+  | { readonly kind: 'rotation'; readonly number: number; readonly step: RotationStep }
+  | { readonly kind: 'volume'; readonly number: number; readonly change: VolumeChange };
 
 /** A change that does not have enough approvals yet. */
 export interface Proposal {
@@ -198,6 +202,15 @@ export class ProposalTable {
     }
   }
 
+  /** Called when a volume is changed, which makes the other proposals for it stale. */
+  dropVolume(name: string): void {
+    for (const [id, { action }] of this.#proposals) {
+      if (action.kind === 'volume' && volumeNameText(action.change) === name) {
+        this.#proposals.delete(id);
+      }
+    }
+  }
+
   /** Writes the table as it is at the time of the call. */
   write(writer: CanonicalWriter): Slices {
     return inOrder([
@@ -230,13 +243,14 @@ export class ProposalTable {
   }
 }
 
-const ACTIONS: readonly ProposedAction['kind'][] = ['manifest', 'slots', 'rotation'];
+const ACTIONS: readonly ProposedAction['kind'][] = ['manifest', 'slots', 'rotation', 'volume'];
 
 /** Appends an action. */
 export function writeAction(writer: CanonicalWriter, action: ProposedAction): void {
   writer.u8(ACTIONS.indexOf(action.kind));
   if (action.kind === 'manifest') writer.bytes(action.manifest);
   else if (action.kind === 'rotation') writer.u64(action.number).text(rotationText(action.step));
+  else if (action.kind === 'volume') volumeChange.write(writer.u64(action.number), action.change);
   else writer.u64(action.number).list(action.slots, (to, slot) => to.text(slot));
 }
 
@@ -246,6 +260,7 @@ export function readAction(reader: CanonicalReader): ProposedAction {
   if (kind === 'manifest') return { kind, manifest: reader.bytes(MANIFEST_BYTES_MAX) };
   if (kind === undefined) throw badValue('another kind of action');
   if (kind === 'rotation') return { kind, number: reader.u64(), step: readStep(reader) };
+  if (kind === 'volume') return { kind, number: reader.u64(), change: volumeChange.read(reader) };
   return {
     kind,
     number: reader.u64(),

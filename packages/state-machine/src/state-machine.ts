@@ -4,7 +4,7 @@
  *
  * Input is assumed to be committed, but not to be valid: a malformed or forbidden command produces
  * a result, so no proposer can crash a replica (I10). Callers must check that a view is current
- * (I5). The state contains no secret keys, except encrypted inside recovery shares.
+ * (I5). The state contains the keys of encrypted volumes, so it leaves memory only when sealed.
  */
 import {
   assert,
@@ -56,6 +56,7 @@ import type { RotationsView } from './rotations.ts';
 import { Sections } from './sections.ts';
 import type { SlotChange } from './slot-changes.ts';
 import { Versions, type VersionsView } from './versions.ts';
+import { VolumeTable } from './volumes/table.ts';
 import { floorOf, type ApplyResult, type MembershipResult, type StateView } from './view.ts';
 
 /** The state and the methods that change it. Other code gets a read-only `StateView`. */
@@ -109,6 +110,7 @@ export class StateMachine implements StateView {
       log: new AuditLog(options.crypto),
       proposals: new ProposalTable(),
       versions: new Versions(),
+      volumes: new VolumeTable(),
       sections: new Sections(),
     };
     return new StateMachine(parts, options);
@@ -203,10 +205,13 @@ export class StateMachine implements StateView {
   }
 
   get revocationNumber(): number {
-    return this.#lifecycle.revocations.number;
+    return this.#lifecycle.revocations.number + this.#parts.volumes.revocations;
   }
 
   revocationOf(record: IssuedIdentity): Revocation | undefined {
+    const { serial, workload, index } = record;
+    const timeMs = this.volumes.certificateOf(serial)?.revokedAtMs;
+    if (timeMs !== undefined) return { workload, beforeIndex: index + 1, timeMs };
     return this.#lifecycle.revocations.of(record);
   }
 
@@ -240,6 +245,10 @@ export class StateMachine implements StateView {
 
   get versions(): VersionsView {
     return this.#versions;
+  }
+
+  get volumes(): StateView['volumes'] {
+    return this.#parts.volumes;
   }
 
   get sections(): StateView['sections'] {

@@ -24,6 +24,7 @@ import type { RotationsView } from './rotations.ts';
 import type { CommandResult, IssuedIdentity } from './results.ts';
 import type { Sections } from './sections.ts';
 import type { VersionsView } from './versions.ts';
+import type { VolumesView } from './volumes/table.ts';
 
 /** The outcome of applying one log entry. */
 export interface ApplyResult {
@@ -96,6 +97,8 @@ export interface StateView {
   readonly proposals: readonly Proposal[];
   /** Approvals that were withdrawn under the active manifest. */
   readonly withdrawals: readonly Withdrawal[];
+  /** The records of encrypted volumes. They contain keys. */
+  readonly volumes: VolumesView;
   /** State that belongs to individual commands. */
   readonly sections: Pick<Sections, 'get'>;
   /** Number of stored certificate records. */

@@ -11,11 +11,16 @@ export {
   changeSlots,
   foundedState,
   historyKey,
+  issue,
   key,
   manifestBytes,
+  newState,
   owner,
+  reopened,
+  restored,
   rotate,
   setManifest,
+  type State,
 } from './support.ts';
 export { AuditLog } from '../src/audit-log.ts';
 export { LeafWindow } from '../src/leaf-window.ts';

@@ -123,6 +123,22 @@ export const METRICS = {
   term: { kind: 'gauge', help: 'Raft term of this replica.' },
   volume_bytes: { kind: 'gauge', help: 'Size of the volume that holds the journal, in bytes.' },
   volume_free_bytes: { kind: 'gauge', help: 'Free space on the journal volume, in bytes.' },
+  encrypted_volumes: {
+    kind: 'gauge',
+    help: 'Records of encrypted volumes, including erased ones.',
+  },
+  encrypted_volume_changes: {
+    kind: 'counter',
+    help: "Owners' changes of encrypted volumes submitted through this replica.",
+  },
+  encrypted_volume_opens: {
+    kind: 'counter',
+    help: 'Encrypted volumes opened through this replica.',
+  },
+  encrypted_volume_opens_refused: {
+    kind: 'counter',
+    help: 'Requests to open an encrypted volume that this replica refused.',
+  },
   workloads_refused: {
     kind: 'counter',
     help: 'Workload requests whose evidence matches no policy in the manifest.',

@@ -5,7 +5,13 @@
  */
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { fromHex, type Sha256Hex } from '@witan/core';
-import { rotationText, type Approval, type RotationStep } from '@witan/manifest';
+import {
+  rotationText,
+  volumeChangeText,
+  type Approval,
+  type RotationStep,
+  type VolumeChange,
+} from '@witan/manifest';
 import type {
   ApprovalSchema,
   ApproveRequestSchema,
@@ -17,7 +23,8 @@ import type {
 export type ActionToSend =
   | { readonly kind: 'manifest'; readonly manifest: Uint8Array }
   | { readonly kind: 'slots'; readonly number: number; readonly slots: readonly string[] }
-  | { readonly kind: 'rotation'; readonly number: number; readonly step: RotationStep };
+  | { readonly kind: 'rotation'; readonly number: number; readonly step: RotationStep }
+  | { readonly kind: 'volume'; readonly number: number; readonly change: VolumeChange };
 
 /** One owner's approval of a change. */
 export interface ApprovalToSend {
@@ -73,6 +80,10 @@ function actionMessage(action: ActionToSend): ActionMessage {
     case 'rotation': {
       const { number, step } = action;
       return { case: 'rotation', value: { number: BigInt(number), step: rotationText(step) } };
+    }
+    case 'volume': {
+      const value = { number: BigInt(action.number), change: volumeChangeText(action.change) };
+      return { case: 'volume', value };
     }
     default:
       return action satisfies never;

@@ -8,8 +8,12 @@ import {
   rotationBytes,
   rotationText,
   slotChangeBytes,
+  volumeChangeBytes,
+  volumeChangeText,
+  volumeNameText,
   type RotationStep,
   type ValidatedManifest,
+  type VolumeChange,
 } from '@witan/manifest';
 import type { Json } from '../printer.ts';
 import { describeDiff } from './changes.ts';
@@ -20,7 +24,7 @@ export interface Place {
   readonly previousTransition: Sha256Hex;
 }
 
-/** The position of a slot change or a rotation step. */
+/** The position of a slot change, a rotation step or a volume change. */
 export interface NumberedPlace extends Place {
   readonly epoch: Epoch;
   /** Number of earlier changes of the same kind. */
@@ -101,6 +105,38 @@ export function rotationChange(place: NumberedPlace, step: RotationStep): Change
     note: lines,
     json: { step: words, number },
     done: `Step ${number + 1} was taken: ${words}`,
+  });
+}
+
+/** The consequences of each action, for those who sign it, and the message afterwards. */
+const VOLUME_TEXTS: Readonly<Record<VolumeChange['action'], { effect: string; done: string }>> = {
+  accept: {
+    effect: 'Only this copy of the disk opens next. Data written after it is given up.',
+    done: 'now opens only the accepted disk',
+  },
+  reset: {
+    effect: 'The next blank disk becomes a new, empty volume. The current data is given up.',
+    done: 'now takes a blank disk',
+  },
+  erase: {
+    effect: 'The cluster deletes the key and never opens this data again. This cannot be undone.',
+    done: 'is erased',
+  },
+};
+
+export function volumeChange(place: NumberedPlace, change: VolumeChange): Change {
+  const text = volumeChangeText(change);
+  const { number } = place;
+  const { effect, done } = VOLUME_TEXTS[change.action];
+  const lines =
+    `  volume      ${text}\n  effect      ${effect}\n` +
+    '              A pod that holds the volume loses it and its certificate.\n';
+  return changeOf(place, 'update', volumeChangeBytes({ ...place, change }), {
+    action: { kind: 'volume', number, change },
+    summary: `Approval of a change of an encrypted volume.\n${numberedText(place)}${lines}`,
+    note: lines,
+    json: { change: text, number },
+    done: `Volume ${volumeNameText(change)} ${done}`,
   });
 }
 

@@ -136,6 +136,10 @@ function describeAction(action: PendingChange['action']): {
       const { step, number } = action;
       return { what: `rotation ${number + 1}: ${step}`, json: { step, number } };
     }
+    case 'volume': {
+      const { change, number } = action;
+      return { what: `volume ${change}`, json: { change, number } };
+    }
     default:
       return action satisfies never;
   }

@@ -6,10 +6,17 @@ import {
   NO_TRANSITION,
   revocationBytes,
   rotationOfText,
+  volumeChangeOfText,
   type ValidatedManifest,
 } from '@witan/manifest';
 import { refuseLockout } from '../approvals/changes.ts';
-import { manifestChange, rotationChange, slotChange, type Change } from '../approvals/change.ts';
+import {
+  manifestChange,
+  rotationChange,
+  slotChange,
+  volumeChange,
+  type Change,
+} from '../approvals/change.ts';
 import { reportGiven, reportPrepared, sendEach } from '../approvals/one-by-one.ts';
 import { signAs, type SigningOptions } from '../approvals/signing.ts';
 import { noteClocks } from '../checks/clocks.ts';
@@ -133,6 +140,10 @@ async function pendingChange(
     if (action.kind === 'rotation') {
       const step = rotationOfText(action.step);
       return step === undefined ? undefined : rotationChange(numbered, step);
+    }
+    if (action.kind === 'volume') {
+      const asked = volumeChangeOfText(action.change);
+      return asked === undefined ? undefined : volumeChange(numbered, asked);
     }
     const { slots } = await client.getMembers();
     return slotChange(numbered, slots.map(slotName), action.slots.map(slotName));

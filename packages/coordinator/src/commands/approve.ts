@@ -50,6 +50,8 @@ export function completedBy(
       return { kind: 'change-slots', number: action.number, slots: action.slots, ...change };
     case 'rotation':
       return { kind: 'rotate', number: action.number, step: action.step, ...change };
+    case 'volume':
+      return { kind: 'change-volume', number: action.number, change: action.change, ...change };
     default:
       return action satisfies never;
   }

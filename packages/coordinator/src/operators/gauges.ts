@@ -35,6 +35,7 @@ export function replicaGauges(context: ServiceContext, journalWaits: boolean): G
     ...(status.role === 'leader' ? { members_reachable: reachable(status) } : {}),
     generation: cluster.generation,
     epoch: cluster.epoch,
+    encrypted_volumes: cluster.state.machine.volumes.size,
     reused_index: cluster.reusedIndex,
     ...(rootCertificate === undefined
       ? {}

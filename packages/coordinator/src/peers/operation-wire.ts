@@ -9,14 +9,18 @@ import {
   ManifestError,
   rotationOfText,
   rotationText,
+  volumeChangeOfText,
   type Approval,
+  type VolumeChange,
 } from '@witan/manifest';
 import {
   ExecuteRequestSchema,
   type Approval as WireApproval,
   type ApproveRequest,
   type ChangeSlotsRequest,
+  type ChangeVolumeRequest,
   type ExecuteRequest,
+  type IssueOperation,
   type ProposedAction as WireAction,
   type RotateRequest,
   type WithdrawRequest,
@@ -27,6 +31,7 @@ import {
   isPlain,
   requestKey,
   SLOTS_MAX,
+  type PodInstance,
   type ProposedAction,
   type SetManifestCommand,
 } from '@witan/state-machine';
@@ -74,6 +79,10 @@ function messageOf(
           generation: BigInt(operation.generation),
           servedBy: operation.servedBy,
           measurement: fromHex(operation.measurement),
+          ...(operation.instance && {
+            ordinal: operation.instance.ordinal,
+            volumeTokenSha256: fromHex(operation.instance.tokenSha256 ?? ''),
+          }),
         },
       };
     default:
@@ -125,6 +134,7 @@ export function operationFromWire({ operation }: ExecuteRequest): Operation {
         generation: generation(toNumber(operation.value.generation)),
         servedBy: slotName(operation.value.servedBy),
         measurement: toHex(operation.value.measurement),
+        instance: instanceFromWire(operation.value),
       };
     case 'changeSlots':
       return changeSlotsFromWire(operation.value);
@@ -156,6 +166,32 @@ export function changeSlotsFromWire(
     slots: wire.slots.slice(0, 64).map(slotName),
     approvals: wire.approvals.slice(0, 64).map(approvalFromWire),
   };
+}
+
+function instanceFromWire({ ordinal, volumeTokenSha256 }: IssueOperation): PodInstance | undefined {
+  if (ordinal === undefined) return undefined;
+  const token = toHex(volumeTokenSha256);
+  return { ordinal, tokenSha256: token === '' ? undefined : sha256Hex(token) };
+}
+
+/** @throws CodedError of the field that is not acceptable */
+export function changeVolumeFromWire(wire: ChangeVolumeRequest): Operation {
+  return {
+    kind: 'change-volume',
+    requestKey: requestKey(wire.requestKey),
+    previousTransition: sha256Hex(toHex(wire.previousTransition)),
+    ...volumeActionFromWire(wire),
+    approvals: wire.approvals.slice(0, 64).map(oneApproval),
+  };
+}
+
+function volumeActionFromWire(wire: Pick<ChangeVolumeRequest, 'number' | 'change'>): {
+  readonly number: number;
+  readonly change: VolumeChange;
+} {
+  const change = volumeChangeOfText(wire.change);
+  if (change === undefined) throw malformed('change');
+  return { number: toNumber(wire.number), change };
 }
 
 /** @throws CodedError of the field that is not acceptable */
@@ -209,6 +245,8 @@ function actionFromWire(wire: WireAction | undefined): ProposedAction {
       if (step === undefined) throw malformed('step');
       return { kind: 'rotation', number: toNumber(number), step };
     }
+    case 'volume':
+      return { kind: 'volume', ...volumeActionFromWire(wire.action.value) };
     default:
       throw malformed('action');
   }

@@ -1,6 +1,6 @@
 /** The approval service: owners approve one by one, at any replica. */
 import { fromHex, toHex, type Sha256Hex } from '@witan/core';
-import { expiryOf, manifestDigest, rotationText } from '@witan/manifest';
+import { expiryOf, manifestDigest, rotationText, volumeChangeText } from '@witan/manifest';
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import {
   ApprovalService,
@@ -97,6 +97,7 @@ async function approve(
   if (result.kind === 'manifest-set') context.counters.count('manifests_set');
   if (result.kind === 'slots-changed') context.counters.count('slots_changed');
   if (result.kind === 'rotated') context.counters.count('rotation_steps');
+  if (result.kind === 'volume-changed') context.counters.count('encrypted_volume_changes');
   const highWaterMark = context.signing.mark(cluster);
   return { ...common, inEffect: true, ...effect, highWaterMark };
 }
@@ -126,8 +127,13 @@ function describe(
 function effectOf(
   { crypto }: ServiceContext,
   view: View,
-  { action, previousTransition }: ApproveOperation,
+  { action, previousTransition, requestKey }: ApproveOperation,
 ) {
+  if (action.kind === 'volume') {
+    const result = view.resultOf(requestKey);
+    const isIt = result?.kind === 'volume-changed' && result.number === action.number + 1;
+    return isIt ? { count: result.count } : undefined;
+  }
   if (action.kind === 'slots') {
     const change = view.slotChanges.find(
       ({ number, transition, slots }) =>
@@ -178,6 +184,10 @@ function proposalToWire(
   if (action.kind === 'rotation') {
     const rotation = { number: BigInt(action.number), step: rotationText(action.step) };
     return { ...common, rotation };
+  }
+  if (action.kind === 'volume') {
+    const volume = { number: BigInt(action.number), change: volumeChangeText(action.change) };
+    return { ...common, volume };
   }
   return { ...common, manifestDigest: fromHex(manifestDigest(action.manifest, crypto)) };
 }

@@ -10,6 +10,8 @@ import { clockService, peerService, stopService } from './peer.ts';
 import { recoveryService } from './recovery.ts';
 import { rotationService } from './rotation.ts';
 import { userService } from './user.ts';
+import { volumeAdminService } from './volume-admin.ts';
+import { volumeService } from './volumes.ts';
 import { workloadService } from './workload.ts';
 
 /** Call once: each service holds state that its connections share. */
@@ -23,7 +25,7 @@ export function servicesByRole(
       stopService(context),
       clockService(context),
     ],
-    initializer: [workloadService(context)],
+    initializer: [workloadService(context), volumeService(context)],
     client: [
       userService(context),
       auditService(context),
@@ -31,6 +33,7 @@ export function servicesByRole(
       recoveryService(context),
       rotationService(context),
       approvalService(context),
+      volumeAdminService(context),
     ],
   };
 }

@@ -4,6 +4,7 @@
  * manifests and large ones are slow to parse, so each is parsed once.
  */
 import { fromUtf8, generation, type UnixMillis } from '@witan/core';
+import { dnsNamesOf, hasOrdinal, SINGLE_ORDINAL, type Ordinals } from '@witan/manifest';
 import type { IssuedIdentity, StateView } from '@witan/state-machine';
 import { isSimulated, type Accepting } from '../evidence/simulated.ts';
 
@@ -11,6 +12,7 @@ import { isSimulated, type Accepting } from '../evidence/simulated.ts';
 interface Names {
   readonly dnsNames: readonly string[];
   readonly ipAddresses: readonly string[];
+  readonly ordinals: Ordinals;
 }
 
 /** The cached facts of a previous manifest. */
@@ -25,12 +27,21 @@ export interface FormerManifest {
 interface Document {
   readonly coordinators: readonly Accepting[];
   readonly workloads: Readonly<
-    Record<string, Partial<Names> & { readonly referenceValues: readonly Accepting[] }>
+    Record<
+      string,
+      Partial<Omit<Names, 'ordinals'>> & {
+        readonly ordinals?: Partial<Ordinals>;
+        readonly referenceValues: readonly Accepting[];
+      }
+    >
   >;
 }
 
-type View = Pick<StateView, 'generation' | 'manifest' | 'manifestBytes' | 'transitions'>;
-type Issue = Pick<IssuedIdentity, 'generation' | 'workload'>;
+type View = Pick<
+  StateView,
+  'generation' | 'manifest' | 'manifestBytes' | 'transitions' | 'volumes'
+>;
+type Issue = Pick<IssuedIdentity, 'generation' | 'workload' | 'serial'>;
 
 /** A lazy cache of one cluster's previous manifests. */
 export class FormerManifests {
@@ -47,9 +58,9 @@ export class FormerManifests {
   }
 
   /**
-   * Finds certificates with a DNS name or IP address that the active manifest no longer grants to
-   * their workload. This is derived from the manifests in the state, so every replica gets the same
-   * result (I5) and no command is needed. A name that is granted again is valid again.
+   * Finds certificates with a DNS name, IP address or ordinal that the active manifest no longer
+   * grants to their workload. This is derived from the state, so every replica gets the same result
+   * (I5) and no command is needed. A name that is granted again is valid again.
    *
    * @returns a function that gives the earliest time at which a certificate may have had a
    *   withdrawn name (that of the manifest after its own), or undefined if it has none. A manifest
@@ -59,23 +70,24 @@ export class FormerManifests {
   takenNames(view: View): (record: Issue) => UnixMillis | undefined {
     const known = new Map<string, boolean>();
     return (record) => {
-      const place = `${record.generation} ${record.workload}`;
-      const isTaken = known.get(place) ?? this.#hasTooMany(view, record);
+      const ordinal = view.volumes.certificateOf(record.serial)?.ordinal;
+      const place = `${record.generation} ${record.workload} ${ordinal ?? ''}`;
+      const isTaken = known.get(place) ?? this.#hasTooMany(view, record, ordinal);
       known.set(place, isTaken);
       // Generations count from 1, so this is the transition to the next one.
       return isTaken ? view.transitions[record.generation]?.transition.timeMs : undefined;
     };
   }
 
-  #hasTooMany(view: View, { generation: number, workload }: Issue): boolean {
+  #hasTooMany(view: View, { generation: number, workload }: Issue, ordinal?: number): boolean {
     const now = view.manifest?.workloads.get(workload);
     // All certificates of a workload that was dropped are revoked anyway.
     if (number === view.generation || now === undefined) return false;
     const then = this.of(view, number)?.names.get(workload);
     if (then === undefined) return true;
-    const isGiven = (name: string): boolean =>
-      now.dnsNames.includes(name) || now.ipAddresses.includes(name);
-    return ![...then.dnsNames, ...then.ipAddresses].every(isGiven);
+    if (ordinal !== undefined && !hasOrdinal(now, ordinal)) return true;
+    const given = [...dnsNamesOf(now, ordinal), ...now.ipAddresses];
+    return ![...dnsNamesOf(then, ordinal), ...then.ipAddresses].every((one) => given.includes(one));
   }
 }
 
@@ -83,8 +95,8 @@ export class FormerManifests {
 function read(bytes: Uint8Array): FormerManifest {
   const { coordinators, workloads } = JSON.parse(fromUtf8(bytes)) as Document;
   const entries = Object.entries(workloads);
-  const names = entries.map(([name, { dnsNames = [], ipAddresses = [] }]) => {
-    return [name, { dnsNames, ipAddresses }] as const;
+  const names = entries.map(([name, { dnsNames = [], ipAddresses = [], ordinals }]) => {
+    return [name, { dnsNames, ipAddresses, ordinals: { ...SINGLE_ORDINAL, ...ordinals } }] as const;
   });
   return {
     names: new Map(names),

@@ -48,7 +48,7 @@ export function trustVersion({ generation: number, rotations }: StateView): numb
 
 /** A revoked certificate. */
 export interface RevokedIdentity extends IssuedIdentity {
-  /** The clock of the leader that set the manifest. */
+  /** The leader's clock at the revocation. */
   readonly revokedAt: UnixMillis;
 }
 
@@ -245,7 +245,7 @@ function revokedByIssuer(
   return { issuers: sorted, revoked: all };
 }
 
-/** Prefers short CRLs. The active manifest's CAs have revoked nothing, so they always fit. */
+/** Prefers short CRLs. The active manifest's CAs revoke only displaced holders of volumes. */
 function withinBudget(issuers: readonly Issuer[], bytesMax: number): readonly Issuer[] {
   let left = bytesMax;
   const kept = new Set<Issuer>();

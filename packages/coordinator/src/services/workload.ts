@@ -8,14 +8,19 @@ import type { MessageInitShape } from '@bufbuild/protobuf';
 import { decodeEvidence } from '@witan/attestation';
 import { CanonicalWriter, fromHex, generation, sha256Hex, toHex, unixMillis } from '@witan/core';
 import { issueLeafCertificate, workloadSpiffeId } from '@witan/keys';
-import { manifestFor, type Workload } from '@witan/manifest';
+import { dnsNamesOf, manifestFor, SINGLE_ORDINAL, type Workload } from '@witan/manifest';
 import {
   WorkloadService,
   type IssueCredentialsRequest,
   type IssueCredentialsResponseSchema,
 } from '@witan/protocol';
 import type { Cluster } from '@witan/replica';
-import { requestKey, type IssuedIdentity } from '@witan/state-machine';
+import {
+  refuseInstance,
+  requestKey,
+  type IssuedIdentity,
+  type PodInstance,
+} from '@witan/state-machine';
 import {
   PublicError,
   serviceRegistration,
@@ -40,6 +45,7 @@ import {
 import { historyOf } from './whole-history.ts';
 import { releasedSecrets } from './secrets.ts';
 import { trustOf } from './trust.ts';
+import { tokenDigest, volumeRefusal } from './volume-steps.ts';
 import { seedOf } from '../commands/seed-parts.ts';
 
 type WorkloadClaims = PeerClaims & { readonly kind: 'workload' };
@@ -93,6 +99,7 @@ async function issueCredentials(
     const cluster = clusterOf(context);
     const claims = await judgeNow(context, peer);
     const name = chooseWorkload(claims, request.workload);
+    const instance = instanceOf(cluster.state.machine.manifest?.workloads.get(name), request);
     const operation: Operation = {
       kind: 'issue',
       requestKey: keyOf(context, request.requestKey, spkiSha256, name, [
@@ -105,6 +112,7 @@ async function issueCredentials(
       generation: generation(claims.generation),
       servedBy: context.slot,
       measurement: claims.claims.measurements[0]?.value ?? '',
+      instance,
     };
     const written = await publicly(context.writer.execute(operation, WRITE_MS));
     await publicly(cluster.engine.waitApplied(written.index, { timeoutMs: READ_MS }));
@@ -115,10 +123,26 @@ async function issueCredentials(
     const isCurrent =
       record?.generation === machine.generation && isUnrotatedSince(machine, record);
     if (record === undefined || workload === undefined || !isCurrent) continue;
+    // The record may be the stored result of a retry, from before the pod was displaced.
+    const refusal = refuseInstance(machine, name, instance);
+    if (refusal !== undefined) throw volumeRefusal(refusal);
     context.counters.count('certificates_issued');
     return handOut(context, cluster, workload, record, request.publicKey);
   }
   throw new PublicError('UNAVAILABLE', 'MANIFEST_CHANGING', 'the manifest keeps changing');
+}
+
+/** The ordinal and token of a request, if the workload has any use for them. */
+function instanceOf(
+  workload: Workload | undefined,
+  { ordinal, volumeToken }: IssueCredentialsRequest,
+): PodInstance | undefined {
+  if (workload === undefined || ordinal === undefined) return undefined;
+  if (workload.encryptedVolumes.length === 0) {
+    return workload.ordinals === SINGLE_ORDINAL ? undefined : { ordinal, tokenSha256: undefined };
+  }
+  const hasToken = volumeToken.byteLength > 0;
+  return { ordinal, tokenSha256: hasToken ? tokenDigest(volumeToken) : undefined };
 }
 
 /**
@@ -149,11 +173,13 @@ export function handOut(
   if (authority === undefined || manifest === undefined || rootCertificate === undefined) {
     throw new Error('a cluster that issues has a manifest and its certificates');
   }
+  const ordinal = cluster.state.machine.volumes.certificateOf(record.serial)?.ordinal;
   const notAfterMs = Math.min(record.notAfterMs, authority.validity.notAfter);
   const certificate = issueLeafCertificate(authority, {
     subjectSpki: publicKey,
     commonName: workload.name,
-    dnsNames: workload.dnsNames,
+    dnsNames: dnsNamesOf(workload, ordinal),
+    ordinal,
     ipAddresses: workload.ipAddresses,
     uri: workloadSpiffeId(trustDomain(cluster), workload.name),
     serial: fromHex(record.serial),
@@ -189,7 +215,7 @@ export function trustDomain(cluster: Cluster): string {
 }
 
 /** Appraises the channel's evidence against the active manifest, which may have changed since. */
-async function judgeNow(
+export async function judgeNow(
   context: ServiceContext,
   peer: AttestedPeer<PeerClaims>,
 ): Promise<WorkloadClaims> {
@@ -208,7 +234,7 @@ async function judgeNow(
 }
 
 /** The evidence selects the workload. A name only chooses between several matching entries. */
-function chooseWorkload(claims: WorkloadClaims, wanted: string): string {
+export function chooseWorkload(claims: WorkloadClaims, wanted: string): string {
   const { workloads } = claims;
   if (wanted !== '' && !workloads.includes(wanted)) throw refused('WORKLOAD_NOT_YOURS');
   const chosen = wanted === '' ? workloads[0] : wanted;
@@ -235,6 +261,8 @@ function issuedRecord({ result }: Written): IssuedIdentity | undefined {
         'REQUEST_KEY_REUSED',
         'the request key belongs to another request',
       );
+    case 'refused':
+      throw volumeRefusal(result);
     case 'issued-full':
       throw new PublicError('RESOURCE_EXHAUSTED', 'ISSUED_FULL', 'the identity is not recorded');
     default:

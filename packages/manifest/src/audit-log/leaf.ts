@@ -21,6 +21,7 @@ import {
   type SlotName,
   type UnixMillis,
 } from '@witan/core';
+import { VOLUME_ID_BYTES } from '../approvals/volume-change.ts';
 import { ManifestError } from '../errors.ts';
 import { LOG_LEAF_BYTES_MAX } from '../limits.ts';
 import { decodeRecord, readDigest, writeDigest } from '../records.ts';
@@ -114,6 +115,17 @@ export type LeafEvent =
       readonly owner: Sha256Hex;
       /** SHA-256 of what the owners sign. */
       readonly proposal: Sha256Hex;
+    }
+  /** A pod or the owners changed an encrypted volume. `create` and `open` release its data key. */
+  | {
+      readonly kind: 'volume';
+      /** `create`, `ready`, `open`, `grow`, `accept`, `reset` or `erase`. */
+      readonly action: string;
+      /** `WORKLOAD/VOLUME/ORDINAL`. */
+      readonly volume: string;
+      /** The volume ID as hex; empty if there is none. */
+      readonly id: string;
+      readonly counter: number;
     };
 
 /** One leaf of the audit log. */
@@ -133,6 +145,7 @@ export const LEAF_KINDS: readonly LeafKind[] = [
   'recovery',
   'revocation',
   'withdrawal',
+  'volume',
 ];
 
 /** The canonical encoding, which is hashed. */
@@ -202,6 +215,9 @@ function writeEvent(writer: CanonicalWriter, event: LeafEvent): void {
     case 'withdrawal':
       writeDigest(writer, event.owner);
       return writeDigest(writer, event.proposal);
+    case 'volume':
+      writer.text(event.action).text(event.volume).bytes(fromHex(event.id)).u64(event.counter);
+      return;
     default:
       return unreachable(event);
   }
@@ -264,6 +280,14 @@ function readEvent(reader: CanonicalReader, kind: LeafKind): LeafEvent {
       return { kind, workloads: reader.list(ITEMS_MAX, (from) => from.text(NAME_BYTES_MAX)) };
     case 'withdrawal':
       return { kind, owner: readHash(reader), proposal: readHash(reader) };
+    case 'volume':
+      return {
+        kind,
+        action: reader.text(NAME_BYTES_MAX),
+        volume: reader.text(NAME_BYTES_MAX),
+        id: toHex(reader.bytes(VOLUME_ID_BYTES)),
+        counter: reader.u64(),
+      };
     default:
       return unreachable(kind);
   }

@@ -21,8 +21,13 @@ export function parseEncryptedVolumes(workload: JsonFields): readonly string[] {
   return unique(list, list.list(1, limits.VOLUMES_PER_WORKLOAD_MAX).map(readLabel));
 }
 
-/** Reads the field `ordinals` of a workload. @throws ManifestError */
-export function parseOrdinals(workload: JsonFields): Ordinals {
+/**
+ * Reads the field `ordinals` of a workload.
+ *
+ * @param sharedNames number of the workload's `dnsNames`, which go into the same certificate
+ * @throws ManifestError
+ */
+export function parseOrdinals(workload: JsonFields, sharedNames: number): Ordinals {
   const object = workload.optional('ordinals')?.object(['start', 'count', 'dnsNames']);
   if (object === undefined) return SINGLE_ORDINAL;
   const start = object.field('start', 0).integer(0, limits.ORDINAL_MAX);
@@ -30,7 +35,7 @@ export function parseOrdinals(workload: JsonFields): Ordinals {
   const list = object.optional('dnsNames');
   if (list === undefined) return { start, count, dnsNames: [] };
   const templates = list
-    .list(0, limits.NAMES_PER_WORKLOAD_MAX)
+    .list(0, limits.NAMES_PER_WORKLOAD_MAX - sharedNames)
     .map((item) => readTemplate(item, start + count - 1));
   return { start, count, dnsNames: unique(list, templates) };
 }

@@ -193,19 +193,20 @@ function* parseWorkloads(
 function parseWorkload(name: string, field: JsonField, parse: ParseReferenceValues): Workload {
   const object = field.object(WORKLOAD_FIELDS);
   const references = object.required('referenceValues');
+  const dnsNames = parseNames(object, 'dnsNames', readDnsName);
   return {
     name,
     referenceValues: parseReferences(references, parse),
     text: JSON.stringify(field.value),
     referenceTexts: (references.value as readonly JsonValue[]).map(identityOf),
-    dnsNames: parseNames(object, 'dnsNames', readDnsName),
+    dnsNames,
     ipAddresses: parseNames(object, 'ipAddresses', readIpAddress, ipAddressKey),
     secrets: parseSecrets(object),
     certificateLifetimeSeconds: object
       .field('certificateLifetimeSeconds', limits.CERTIFICATE_LIFETIME_SECONDS_DEFAULT)
       .integer(limits.CERTIFICATE_LIFETIME_SECONDS_MIN, limits.CERTIFICATE_LIFETIME_SECONDS_MAX),
     encryptedVolumes: parseEncryptedVolumes(object),
-    ordinals: parseOrdinals(object),
+    ordinals: parseOrdinals(object, dnsNames.length),
   };
 }
 

@@ -786,6 +786,20 @@ export declare type IssueOperation = Message<"witan.peer.v1.IssueOperation"> & {
    * @generated from field: bytes measurement = 7;
    */
   measurement: Uint8Array;
+
+  /**
+   * The pod's ordinal, if the workload has `ordinals` or encrypted volumes.
+   *
+   * @generated from field: optional uint32 ordinal = 8;
+   */
+  ordinal?: number | undefined;
+
+  /**
+   * SHA-256 of the pod's volume token; empty if it has none.
+   *
+   * @generated from field: bytes volume_token_sha256 = 9;
+   */
+  volumeTokenSha256: Uint8Array;
 };
 
 /**

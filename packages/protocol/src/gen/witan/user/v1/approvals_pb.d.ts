@@ -48,6 +48,14 @@ export declare type ProposedAction = Message<"witan.user.v1.ProposedAction"> & {
      */
     value: ProposedAction_Rotation;
     case: "rotation";
+  } | {
+    /**
+     * A change of an encrypted volume.
+     *
+     * @generated from field: witan.user.v1.ProposedAction.Volume volume = 4;
+     */
+    value: ProposedAction_Volume;
+    case: "volume";
   } | { case: undefined; value?: undefined };
 };
 
@@ -110,6 +118,33 @@ export declare type ProposedAction_Rotation = Message<"witan.user.v1.ProposedAct
  * Use `create(ProposedAction_RotationSchema)` to create a new message.
  */
 export declare const ProposedAction_RotationSchema: GenMessage<ProposedAction_Rotation>;
+
+/**
+ * A change of an encrypted volume.
+ *
+ * @generated from message witan.user.v1.ProposedAction.Volume
+ */
+export declare type ProposedAction_Volume = Message<"witan.user.v1.ProposedAction.Volume"> & {
+  /**
+   * Number of earlier changes of this volume.
+   *
+   * @generated from field: uint64 number = 1;
+   */
+  number: bigint;
+
+  /**
+   * The change as text (packages/manifest, volumeChangeText).
+   *
+   * @generated from field: string change = 2;
+   */
+  change: string;
+};
+
+/**
+ * Describes the message witan.user.v1.ProposedAction.Volume.
+ * Use `create(ProposedAction_VolumeSchema)` to create a new message.
+ */
+export declare const ProposedAction_VolumeSchema: GenMessage<ProposedAction_Volume>;
 
 /**
  * One owner's approval of a change.
@@ -411,6 +446,13 @@ export declare type Proposal = Message<"witan.user.v1.Proposal"> & {
    * @generated from field: witan.user.v1.ProposedAction.Rotation rotation = 8;
    */
   rotation?: ProposedAction_Rotation | undefined;
+
+  /**
+   * The change of an encrypted volume; absent for other changes.
+   *
+   * @generated from field: witan.user.v1.ProposedAction.Volume volume = 9;
+   */
+  volume?: ProposedAction_Volume | undefined;
 };
 
 /**

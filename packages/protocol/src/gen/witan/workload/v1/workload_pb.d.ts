@@ -48,6 +48,20 @@ export declare type IssueCredentialsRequest = Message<"witan.workload.v1.IssueCr
    * @generated from field: string workload = 4;
    */
   workload: string;
+
+  /**
+   * The pod's ordinal. Ignored unless the workload has `ordinals` or encrypted volumes.
+   *
+   * @generated from field: optional uint32 ordinal = 5;
+   */
+  ordinal?: number | undefined;
+
+  /**
+   * The token under which the pod holds its encrypted volumes, 32 bytes; empty if it has none.
+   *
+   * @generated from field: bytes volume_token = 6;
+   */
+  volumeToken: Uint8Array;
 };
 
 /**

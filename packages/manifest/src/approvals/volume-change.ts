@@ -1,0 +1,92 @@
+/**
+ * Names of encrypted volumes, and the content that owners sign to change one. The content includes
+ * the cluster, epoch, active transition and the volume's number of earlier changes, so an approval
+ * is valid once.
+ */
+import { CanonicalWriter, type ClusterId, type Epoch, type Sha256Hex } from '@witan/core';
+import { isLabel } from '../document/names.ts';
+import { ORDINAL_MAX } from '../limits.ts';
+import { writeDigest } from '../records.ts';
+
+const LABEL = 'witan/volume-approval/v1';
+const DECIMAL = /^(0|[1-9][0-9]{0,14})$/;
+const VOLUME_ID = /^[0-9a-f]{32}$/;
+
+/** Length of a volume ID in bytes. */
+export const VOLUME_ID_BYTES: number = 16;
+/** Length of the longest `volumeChangeText`. */
+export const VOLUME_CHANGE_CHARS_MAX: number = 200;
+
+/** Identifies one encrypted volume in a cluster. */
+export interface VolumeName {
+  readonly workload: string;
+  readonly volume: string;
+  readonly ordinal: number;
+}
+
+/** An owners' decision about a volume. */
+export type VolumeChange = VolumeName &
+  (
+    | {
+        /** Only the disk whose label has this volume ID and counter may open next. */
+        readonly action: 'accept';
+        /** 32 hex digits. */
+        readonly id: string;
+        readonly counter: number;
+      }
+    /** `reset` lets a blank disk become a new, empty volume. `erase` deletes the key. */
+    | { readonly action: 'reset' | 'erase' }
+  );
+
+/** A volume change and its position in a cluster's history. */
+export interface VolumeChangeSubject {
+  readonly clusterId: ClusterId;
+  readonly epoch: Epoch;
+  /** Hash of the active manifest's transition. */
+  readonly previousTransition: Sha256Hex;
+  /** Number of earlier changes of this volume. */
+  readonly number: number;
+  readonly change: VolumeChange;
+}
+
+/** Formats a name as `WORKLOAD/VOLUME/ORDINAL`. */
+export function volumeNameText({ workload, volume, ordinal }: VolumeName): string {
+  return `${workload}/${volume}/${ordinal}`;
+}
+
+/** Parses the output of `volumeNameText`. @returns undefined for any other text */
+export function volumeNameOfText(text: string): VolumeName | undefined {
+  const [workload = '', volume = '', ordinal = '', extra] = text.split('/', 4);
+  const isName = isLabel(workload) && isLabel(volume) && extra === undefined;
+  if (!isName || !DECIMAL.test(ordinal) || Number(ordinal) > ORDINAL_MAX) return undefined;
+  return { workload, volume, ordinal: Number(ordinal) };
+}
+
+/** The canonical text of a change. It is signed and replicated, so it must never be reworded. */
+export function volumeChangeText(change: VolumeChange): string {
+  const text = `${change.action} ${volumeNameText(change)}`;
+  return change.action === 'accept' ? `${text} id ${change.id} counter ${change.counter}` : text;
+}
+
+/** Parses the output of `volumeChangeText`. @returns undefined for any other text */
+export function volumeChangeOfText(text: string): VolumeChange | undefined {
+  const [action, nameText = '', , id = '', , counter = ''] = text.split(' ', 6);
+  const name = volumeNameOfText(nameText);
+  if (name === undefined) return undefined;
+  let change: VolumeChange | undefined;
+  if (action === 'reset' || action === 'erase') change = { ...name, action };
+  // Counter 0 marks a disk that was never mounted.
+  if (action === 'accept' && VOLUME_ID.test(id) && DECIMAL.test(counter) && counter !== '0') {
+    change = { ...name, action, id, counter: Number(counter) };
+  }
+  return change !== undefined && volumeChangeText(change) === text ? change : undefined;
+}
+
+/** The exact bytes that owners sign. */
+export function volumeChangeBytes(subject: VolumeChangeSubject): Uint8Array {
+  const writer = new CanonicalWriter().text(LABEL);
+  writeDigest(writer, subject.clusterId);
+  writer.u64(subject.epoch);
+  writeDigest(writer, subject.previousTransition);
+  return writer.u64(subject.number).text(volumeChangeText(subject.change)).finish();
+}
