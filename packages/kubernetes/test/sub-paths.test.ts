@@ -203,7 +203,7 @@ describe('a directory that an init container prepares', () => {
     symlinkSync('/dev/stdout', join(cwd, 'from/logs/access.log'));
     // As in a pod, the target belongs to root and the program runs as another user.
     spawnSync('chmod', ['-R', 'a+rwX', cwd]);
-    chmodSync(join(cwd, 'from/logs/old/run.sh'), 0o705);
+    chmodSync(join(cwd, 'from/logs/old/run.sh'), 0o754);
     const user = process.getuid?.() === 0 ? 'process.setuid(1001);' : '';
     const copy = (...paths: readonly string[]) =>
       spawnSync(process.execPath, ['-e', user + COPY_SCRIPT, '--', ...paths], {
@@ -212,7 +212,7 @@ describe('a directory that an init container prepares', () => {
       });
     expect(copy('from/none', 'to', 'from/logs', 'to')).toMatchObject({ status: 0, stderr: '' });
     expect(readlinkSync(join(cwd, 'to/access.log'))).toBe('/dev/stdout');
-    expect(statSync(join(cwd, 'to/old/run.sh')).mode & 0o777).toBe(0o705);
+    expect(statSync(join(cwd, 'to/old/run.sh')).mode & 0o777).toBe(0o754);
     expect(copy('from/logs/old/run.sh', 'to').stderr).toContain('must be a directory');
   });
 });

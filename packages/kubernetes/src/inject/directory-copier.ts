@@ -22,27 +22,29 @@ export interface DirectoryCopy {
 const DIRECTORY = '/run/witan-sub-paths';
 
 /**
- * For `node -e`; the arguments are pairs of paths. Only root can keep the owners of files, or
- * change the target directory itself.
+ * For `node -e`; the arguments are pairs of paths. `fs.cpSync` fails on a link to /dev/stdout. Only
+ * root can keep the owners of files, or change the target directory itself.
  */
-export const COPY_SCRIPT: string = `for (let at = 1; at < process.argv.length; at += 2) {
-  const [from, to] = process.argv.slice(at);
-  const found = fs.lstatSync(from, { throwIfNoEntry: false });
-  if (found === undefined) continue;
-  if (!found.isDirectory()) {
-    console.error(from + ': the subPath of an emptyDir must be a directory in a confidential pod');
-    process.exit(1);
-  }
-  const options = { recursive: true, verbatimSymlinks: true, preserveTimestamps: true };
-  for (const name of fs.readdirSync(from)) fs.cpSync(from + '/' + name, to + '/' + name, options);
-  if (process.getuid() === 0) keepOwner(from, to);
-}
-function keepOwner(from, to) {
+export const COPY_SCRIPT: string = `const isRoot = process.getuid() === 0;
+function copy(from, to, isTop) {
   const found = fs.lstatSync(from);
-  fs.lchownSync(to, found.uid, found.gid);
+  if (!isTop) fs.rmSync(to, { recursive: true, force: true });
+  if (found.isDirectory()) {
+    fs.mkdirSync(to, { recursive: true });
+    for (const name of fs.readdirSync(from)) copy(from + '/' + name, to + '/' + name, false);
+  } else if (isTop || !(found.isFile() || found.isSymbolicLink())) {
+    console.error(from + ': a subPath must be a directory of regular files, directories and links');
+    process.exit(1);
+  } else if (found.isFile()) fs.copyFileSync(from, to);
+  else fs.symlinkSync(fs.readlinkSync(from), to);
+  if (isTop && !isRoot) return;
+  if (isRoot) fs.lchownSync(to, found.uid, found.gid);
   if (!found.isSymbolicLink()) fs.chmodSync(to, found.mode);
-  if (!found.isDirectory()) return;
-  for (const name of fs.readdirSync(from)) keepOwner(from + '/' + name, to + '/' + name);
+  fs.lutimesSync(to, found.atime, found.mtime);
+}
+for (let at = 1; at < process.argv.length; at += 2) {
+  const [from, to] = process.argv.slice(at);
+  if (fs.lstatSync(from, { throwIfNoEntry: false })) copy(from, to, true);
 }
 `;
 
