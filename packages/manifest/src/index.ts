@@ -28,6 +28,7 @@ export {
   parseEndpoint,
   readMesh,
 } from './mesh/parse.ts';
+export * from './mesh/settings.ts';
 export * from './mesh/view.ts';
 export * from './mesh/write.ts';
 

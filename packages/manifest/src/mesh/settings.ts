@@ -1,0 +1,117 @@
+/** The measured settings of a pod in the mesh, and the ports and group that its proxy uses. */
+import type { JsonField } from '@witan/core';
+import type { MeshFirewall } from './types.ts';
+
+/** The primary group of Witan's own containers. The firewall lets only this group leave the pod. */
+export const MESH_GROUP: number = 15006;
+
+/** Ports in a meshed pod that applications cannot use. */
+export const MESH_PORTS = {
+  /** Receives the connections that applications open. */
+  outbound: 15001,
+  /** Receives the connections that arrive from the network. */
+  inbound: 15006,
+  /** Serves `/ready` and `/probes/INDEX` over HTTP. */
+  status: 15020,
+  /** Serves `/metrics`, if the settings allow it. */
+  metrics: 15090,
+  dns: 15053,
+  /** The guest's evidence service. */
+  evidence: 8006,
+} as const;
+
+/** A probe or HTTP hook that the sidecar runs on behalf of the kubelet. */
+export type MeshProbe = {
+  readonly port: number;
+  readonly timeoutSeconds: number;
+  /**
+   * Set only for readiness probes. After this many consecutive failures, the pod refuses new
+   * connections to its Services.
+   */
+  readonly failureThreshold?: number;
+} & (
+  | {
+      readonly kind: 'http';
+      readonly path: string;
+      readonly scheme: 'HTTP' | 'HTTPS';
+      readonly headers: readonly { readonly name: string; readonly value: string }[];
+    }
+  | { readonly kind: 'tcp' }
+  | { readonly kind: 'grpc'; readonly service: string }
+);
+
+/** The `mesh` entry of a pod's `witan.json`. Its presence puts the pod in the mesh. */
+export interface MeshSettings extends MeshFirewall {
+  readonly hostAliases: readonly { readonly ip: string; readonly hostnames: readonly string[] }[];
+  readonly probes: readonly MeshProbe[];
+}
+
+const ITEMS_MAX = 256;
+const INT32_MAX = 0x7fff_ffff;
+const DNS_PORT = 53;
+
+/** Reads the settings. Every field is optional. Throws what `field` was created to throw. */
+export function readMeshSettings(field: JsonField): MeshSettings {
+  const fields = field.object(['udpIn', 'udpOut', 'evidence', 'metrics', 'hostAliases', 'probes']);
+  const list = (name: string): readonly JsonField[] => fields.field(name, []).list(0, ITEMS_MAX);
+  return {
+    udpIn: list('udpIn').map(readUdpPort),
+    udpOut: list('udpOut').map(readUdpPort),
+    metrics: fields.field('metrics', false).boolean(),
+    evidence: fields.field('evidence', false).boolean(),
+    hostAliases: list('hostAliases').map((item) => {
+      const alias = item.object(['ip', 'hostnames']);
+      const names = alias.field('hostnames', []).list(0, ITEMS_MAX);
+      return { ip: alias.required('ip').string(), hostnames: names.map((name) => name.string()) };
+    }),
+    probes: list('probes').map(readProbe),
+  };
+}
+
+/** Whether a port belongs to the proxy or the guest, and so is never forwarded to. */
+export function isReservedMeshPort(port: number): boolean {
+  return Object.values<number>(MESH_PORTS).includes(port);
+}
+
+function readPort(field: JsonField): number {
+  const port = field.integer(1, 65_535);
+  if (isReservedMeshPort(port)) throw field.invalid('a port that the mesh does not reserve');
+  return port;
+}
+
+function readUdpPort(field: JsonField): number {
+  if (field.value === DNS_PORT) throw field.invalid('a port other than 53');
+  return readPort(field);
+}
+
+function readProbe(field: JsonField): MeshProbe {
+  const fields = field.object();
+  const failureThreshold = fields.optional('failureThreshold')?.integer(1, INT32_MAX);
+  const common = {
+    port: readPort(fields.required('port')),
+    timeoutSeconds: fields.field('timeoutSeconds', 1).integer(1, INT32_MAX),
+    ...(failureThreshold !== undefined && { failureThreshold }),
+  };
+  const known = ['kind', 'port', 'timeoutSeconds', 'failureThreshold'];
+  const kind = fields.required('kind');
+  if (kind.value === 'tcp') {
+    fields.only(known);
+    return { kind: 'tcp', ...common };
+  }
+  if (kind.value === 'grpc') {
+    const service = fields.only([...known, 'service']).field('service', '');
+    return { kind: 'grpc', ...common, service: service.string() };
+  }
+  if (kind.value !== 'http') throw kind.invalid('http, tcp or grpc');
+  const scheme = fields.only([...known, 'path', 'scheme', 'headers']).field('scheme', 'HTTP');
+  if (scheme.value !== 'HTTP' && scheme.value !== 'HTTPS') throw scheme.invalid('HTTP or HTTPS');
+  const headers = fields
+    .field('headers', [])
+    .list(0, ITEMS_MAX)
+    .map((item) => {
+      const header = item.object(['name', 'value']);
+      return { name: header.required('name').string(), value: header.required('value').string() };
+    });
+  const path = fields.field('path', '/').string();
+  return { kind: 'http', ...common, path, scheme: scheme.value, headers };
+}
