@@ -27,6 +27,7 @@ const POD = {
       arguments: ['/app', ['--ip=', { variable: 'IP' }]],
       environment: ['A=b'],
       fromHost: [{ name: 'IP', form: '^[0-9.]+$', optional: false }],
+      fromHostname: {},
       services: 'all',
       uid: 1,
       gids: [1],
