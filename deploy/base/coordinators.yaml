@@ -1,4 +1,4 @@
-# Coordinators never talk to the API server: they get no token for it.
+# Coordinators never call the API server, so no token is mounted.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -8,7 +8,7 @@ metadata:
     app.kubernetes.io/instance: witan
 automountServiceAccountToken: false
 ---
-# For workloads and owners: replicas that serve, and no others.
+# Ready replicas, for workloads and owners.
 apiVersion: v1
 kind: Service
 metadata:
@@ -25,7 +25,7 @@ spec:
     app.kubernetes.io/name: witan
     app.kubernetes.io/instance: witan
 ---
-# For the replicas themselves. They have to find each other before any can be ready.
+# Peer discovery. Replicas must find each other before any of them is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -47,7 +47,7 @@ spec:
     app.kubernetes.io/name: witan
     app.kubernetes.io/instance: witan
 ---
-# For the first `witan set`, and for `witan recover`: no replica is ready before.
+# All replicas, ready or not, for the first `witan set` and for `witan recover`.
 apiVersion: v1
 kind: Service
 metadata:
@@ -65,7 +65,7 @@ spec:
     app.kubernetes.io/name: witan
     app.kubernetes.io/instance: witan
 ---
-# Draining nodes takes one replica at a time. Rollouts do not look at this.
+# Node drains evict one replica at a time. Rolling updates ignore this budget.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -80,9 +80,9 @@ spec:
       app.kubernetes.io/name: witan
       app.kubernetes.io/instance: witan
 ---
-# The attested port is for everybody, that of operators for pods of this cluster.
-# Coordinators call each other, vendors for endorsements, and the sealing provider and
-# floor keeper of their measured configuration: what they call is not limited.
+# The attested port is open to everyone, and the metrics port to pods in this cluster.
+# Egress is not restricted: Coordinators connect to each other, to AMD or Intel, and to
+# the sealing provider and the floor keeper.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,4 +1,4 @@
-# What Coordinators on all kinds of hardware have in common.
+# Objects that are the same for all hardware types.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,10 +1,10 @@
 # Two confidential workloads that talk over mutual TLS, on any cluster that has Witan's images.
 #
 #   witan deploy -f talk.yaml
-#   kubectl logs deployment/client      # who answered, by its certificate
+#   kubectl logs deployment/client      # shows the identity in the server's certificate
 #
-# Keys, certificates and the secret `greeting` are files in /witan, which the Coordinators have filled before the
-# program starts. Both print a JSON line; only a digest of the secret leaves the pod.
+# Keys, certificates and the secret `greeting` are written to /witan before the program starts. Both programs
+# print a JSON line with a digest of the secret. The pods meet the Pod Security Standard `restricted`.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -48,7 +48,7 @@ data:
         });
       });
       request.on('error', (error) => say({ error: String(error) }));
-      request.on('timeout', () => request.destroy(new Error('no answer in time')));
+      request.on('timeout', () => request.destroy(new Error('timed out')));
     };
     setInterval(ask, 500);
     process.on('SIGTERM', () => process.exit(0));
@@ -71,13 +71,20 @@ spec:
     metadata:
       labels: { app: server }
       annotations:
-        witan.dev/logs: server # output is hidden from the host, and so from kubectl, by default
+        witan.dev/logs: server # by default, logs are hidden from the host and from kubectl
         witan.dev/secrets: greeting
     spec:
       runtimeClassName: kata-qemu-snp
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile: { type: RuntimeDefault }
       containers:
         - name: server
           image: localhost/witan/cli:0.2.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           command: [/usr/local/bin/node, /programs/server.js]
           readinessProbe: { tcpSocket: { port: 8443 }, periodSeconds: 1 }
           volumeMounts: [{ name: programs, mountPath: /programs }]
@@ -93,13 +100,20 @@ spec:
     metadata:
       labels: { app: client }
       annotations:
-        witan.dev/logs: client # output is hidden from the host, and so from kubectl, by default
+        witan.dev/logs: client # by default, logs are hidden from the host and from kubectl
         witan.dev/secrets: greeting
     spec:
       runtimeClassName: kata-qemu-snp
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile: { type: RuntimeDefault }
       containers:
         - name: client
           image: localhost/witan/cli:0.2.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           command: [/usr/local/bin/node, /programs/client.js]
           volumeMounts: [{ name: programs, mountPath: /programs }]
       volumes: [{ name: programs, configMap: { name: programs } }]

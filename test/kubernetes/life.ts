@@ -2,7 +2,15 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { COORDINATORS, drain, runTemplate, uncordon, type NodePower, type Pod } from '@witan/suite';
+import {
+  COORDINATORS,
+  drain,
+  runTemplate,
+  uncordon,
+  type NodePower,
+  type Owner,
+  type Pod,
+} from '@witan/suite';
 import type { Stage, Told } from './stage.ts';
 import { deploy, prepare, type BuiltPlan } from './workloads.ts';
 
@@ -141,7 +149,7 @@ export async function change(stage: Stage, name: string, plan: BuiltPlan): Promi
 export async function loseEverything(stage: Stage): Promise<void> {
   const before = await heldByWorkloads(stage);
   const { epoch } = await members(stage);
-  const share = await findShare(stage);
+  const share = await findShare(stage.owner);
   const killAndRecover = async (): Promise<void> => {
     const args = ['--force', '--grace-period=0'];
     await stage.cluster.kubectl('delete', 'pods', '-l', COORDINATORS, ...args);
@@ -182,8 +190,8 @@ export async function demandHeld(stage: Stage, before: Held): Promise<void> {
 }
 
 /** The share that setting the manifest has written, encrypted to its owner. */
-async function findShare(stage: Stage): Promise<string> {
-  const directory = stage.owner.path('config/shares');
+export async function findShare(owner: Owner): Promise<string> {
+  const directory = owner.path('config/shares');
   const files = await readdir(directory, { recursive: true });
   const share = files.find((name) => name.endsWith('owner.share.jwe'));
   if (share === undefined) throw new Error('setting the manifest has written no share');

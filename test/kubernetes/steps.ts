@@ -2,7 +2,9 @@
 import { join } from 'node:path';
 import { runTemplate, type NodePower } from '@witan/suite';
 import { buildOf, nextBuild } from './builds.ts';
+import { checkDeploy } from './deploy-checks.ts';
 import { askThroughForwarder } from './forwarder.ts';
+import { checkChart, checkReapply } from './install-checks.ts';
 import { change, deleteLeaders, deleteTwo, drainNode, loseEverything, loseNode } from './life.ts';
 import { startServices, trustReplicas } from './services.ts';
 import type { Stage } from './stage.ts';
@@ -72,6 +74,9 @@ export const STEPS: Readonly<Record<string, Step>> = {
   forwarder: plain(async (stage) => {
     await stage.during('asked through a forwarder', () => askThroughForwarder(stage));
   }),
+  reapply: plain(checkReapply),
+  chart: { run: checkChart },
+  deploy: plain(checkDeploy),
   leaders: plain(async (stage, { leaders }) => {
     await deleteLeaders(stage, leaders);
   }),

@@ -1,4 +1,4 @@
-# SIMULATED: an ordinary container under the name of a confidential one.
+# SIMULATED: runs ordinary containers, which provide no confidentiality.
 apiVersion: node.k8s.io/v1
 kind: RuntimeClass
 metadata:

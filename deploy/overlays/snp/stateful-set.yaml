@@ -1,4 +1,4 @@
-# The replicas. Each start is a new identity, which the others have to let in first.
+# The replicas. A restarted replica has a new identity and must be admitted again.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -9,7 +9,7 @@ metadata:
 spec:
   serviceName: witan-peers
   replicas: 3
-  # A cluster is founded once all slots have answered.
+  # Bootstrap requires all replicas to be running.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -25,11 +25,10 @@ spec:
       serviceAccountName: witan
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # Longer than WITAN_STOP_WAIT. A replica that is told to stop asks the leader whether the
-      # others can do without it, waits for that, and hands its leadership over. A preStop
-      # hook would do the same, where commands may be run in a confidential pod from outside.
+      # Must exceed WITAN_STOP_WAIT. On SIGTERM, a replica waits until the others have a quorum
+      # without it, and transfers leadership. The guest policy does not allow a preStop hook.
       terminationGracePeriodSeconds: 270
-      # Block device and configfs belong to root. The virtual machine has no other tenant.
+      # Root owns the block device and configfs. The VM runs only this pod.
       securityContext:
         runAsUser: 0
         runAsGroup: 0
@@ -58,6 +57,7 @@ spec:
             - name: WITAN_SLOT
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.name
             - name: WITAN_LISTEN
               value: 0.0.0.0:7070
@@ -83,7 +83,7 @@ spec:
             timeoutSeconds: 5
             periodSeconds: 1
             failureThreshold: 300
-          # Rollouts replace the next replica when this one serves. Without it they end the cluster.
+          # Makes a rolling update wait for each replica. Without it, the cluster loses its quorum.
           readinessProbe:
             httpGet:
               path: /readyz
@@ -98,7 +98,7 @@ spec:
             timeoutSeconds: 5
             periodSeconds: 10
             failureThreshold: 6
-          # The number of processors is part of the launch digest that reference values name.
+          # The CPU limit sets the vCPU count, which is part of the launch measurement.
           resources:
             requests:
               cpu: '1'
@@ -118,23 +118,26 @@ spec:
               readOnly: true
             - name: witan-configfs
               mountPath: /sys/kernel/config
-          # File systems of the host do not reach a confidential machine; block devices do.
+          # A confidential VM shares no file system with the host, so it uses a block device.
           volumeDevices:
             - name: data
               devicePath: /dev/witan-data
-      # Evidence comes from configfs: that of the virtual machine, not of the host.
+      # Attestation uses configfs, which Kata mounts from the guest, not the host.
       volumes:
         - name: witan-initdata
           downwardAPI:
             items:
               - path: initdata
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.annotations['io.katacontainers.config.hypervisor.cc_init_data']
         - name: witan-configfs
           hostPath:
             path: /sys/kernel/config
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes:
@@ -143,3 +146,5 @@ spec:
         resources:
           requests:
             storage: 2Gi
+      status:
+        phase: Pending

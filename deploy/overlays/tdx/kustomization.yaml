@@ -1,4 +1,4 @@
-# `witan install --kustomize` writes installation: images, keys and what is measured.
+# `witan install --kustomize` generates installation, with the image, keys and initdata.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -76,6 +76,12 @@ const ERRORS = {
     'the update is not based on the latest transition; review the changes with witan history, then retry',
   CLI_ENDORSEMENTS_INCOMPLETE:
     'the bundle is incomplete, because some endorsements could not be fetched',
+  CLI_DEPLOYMENT_REJECTED:
+    'Kubernetes would reject the deployment, so the manifest was not changed; fix the errors above and rerun the command',
+  CLI_OLD_PODS_RUNNING:
+    'pods of the previous version are still running, and would lose their identity; finish the rollout or delete these pods, then rerun the command',
+  CLI_RECREATE_REQUIRED:
+    'a Pod or Job has changed or failed, and cannot be updated in place; wait for it to complete, or replace it with witan deploy -f FILES --recreate',
   CLI_KUBECTL_FAILED: 'kubectl failed; check KUBECONFIG, and that kubectl get pods works',
   CLI_KUBECTL_MISSING:
     'cannot start kubectl; install kubectl and put it on PATH, or pass --endpoint HOST:PORT',

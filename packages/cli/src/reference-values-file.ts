@@ -50,6 +50,7 @@ const FIELDS = [
   'firstOwners',
   'guests',
   'runtimeClass',
+  'installation',
 ];
 const KUBERNETES_NAME = /^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/;
 const WORKLOAD_ENTRIES_MAX = 16;

@@ -1,5 +1,5 @@
 /** Named clusters: which one a command means, and what a refusal says of an earlier one. */
-import { mkdir } from 'node:fs/promises';
+import { mkdir, utimes } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ClientError, type PinnedDeployment } from '@witan/client';
 import { clusterId } from '@witan/core';
@@ -27,6 +27,24 @@ function around(env: Readonly<Record<string, string>> = {}): Surroundings {
 }
 
 describe('witan context', () => {
+  it('keeps every context that concurrent commands set', async () => {
+    const names = Array.from({ length: 12 }, (_, at) => `c${at.toString(16)}`);
+    await Promise.all([
+      ...names.map((name) => desk.witan(['context', 'set', name, '--endpoint', 'a:1'])),
+      remember(around().context, {}, { endpoints: ['other:1'] }),
+    ]);
+    const { stdout } = await desk.witan(['context', 'list', '--output', 'name']);
+    expect(stdout.trim().split('\n')).toEqual([...names, 'other']);
+  });
+
+  it('reports a lock that a killed command left behind', async () => {
+    await mkdir(desk.path('config'));
+    await utimes(await desk.write('config/contexts.json.lock', ''), 0, 0);
+    const said = await desk.witan(['context', 'set', 'shop', '--endpoint', 'a:1']);
+    expect(said.code).toBe(1);
+    expect(said.stderr).toContain('contexts.json.lock');
+  });
+
   it('names clusters, chooses one, and forgets it', async () => {
     expect((await desk.witan(['context'])).stdout).toContain('No cluster has a name yet');
     await desk.witan(['context', 'set', 'shop', '--endpoint', 'a:1,b:2']);

@@ -29,12 +29,15 @@ beforeEach(async () => {
 });
 
 /** The pods of the Coordinators are those of this cluster. */
-async function isRunBy({ replicas }: Scene): Promise<void> {
+async function isRunBy(
+  { replicas }: Scene,
+  more?: Parameters<FakeKubectl['has']>[2],
+): Promise<void> {
   const ports = replicas.map(({ address }, index) => [
     `witan-${index}`,
     Number(address.split(':').at(-1)),
   ]);
-  await kubectl.has(Object.fromEntries(ports) as Readonly<Record<string, number>>);
+  await kubectl.has(Object.fromEntries(ports) as Readonly<Record<string, number>>, '', more);
 }
 
 interface Manifest {
@@ -70,21 +73,25 @@ describe('deploy', () => {
     expect(steps.map((line) => line.split(' ').slice(1, 3).join(' '))).toEqual([
       'witan owner',
       'witan generate',
-      'kubectl rollout',
+      // The namespace, then the dry runs of the objects and of their pods.
+      'kubectl apply',
+      'kubectl apply',
+      'kubectl create',
       'witan set',
       'kubectl apply',
       'kubectl apply',
-      ...Array.from({ length: 3 }, () => 'kubectl rollout'),
       'witan verify',
     ]);
+    expect(steps[1]).toContain('--kubernetes 1.34');
     const key = test.desk.path('out/keys/owner.key.pem');
     expect((await stat(key)).mode & 0o777).toBe(0o600);
     expect(said.stdout).toContain(`Keep ${key}`);
+    expect(said.stderr).toMatch(/^Recovery share of owner: .*owner\.share\.jwe$/m);
     expect(said.stderr).toContain('--namespace shop --filename witan-simulated-tee.json');
 
     // kubectl refuses objects of another namespace than one that it is given.
     const { lines } = await kubectl.calls();
-    const [applied = ''] = lines.filter((line) => line.startsWith('apply'));
+    const applied = lines.findLast((line) => line.startsWith('apply'));
     expect(applied).toBe(`apply --filename ${test.desk.path('out/made/shop.yaml')}`);
 
     const before = await readFile(key, 'utf8');
@@ -112,7 +119,7 @@ describe('deploy', () => {
     const said = await deploy('-f', file);
     expect(said).toMatchObject({ code: 0 });
     // Before anything is applied, people see what counts from now on.
-    const [before = ''] = said.stderr.split('$ kubectl apply');
+    const [before = ''] = said.stderr.split('$ kubectl apply --filename /');
     const kept =
       'former reference values still count, until --upgrade-done: workload storefront (1)';
     expect(before).toContain(kept);
@@ -172,22 +179,62 @@ describe('deploy', () => {
     }
   }, 120_000);
 
-  it('goes on to say what is wrong where the Coordinators do not come', async () => {
-    await kubectl.has({ 'witan-0': 0 }, '', { refuses: { rollout: 'error: timed out' } });
-    const said = await deploy('--timeout', '2');
+  it('runs set, which reports the cause, if the Coordinators never become ready', async () => {
+    const metadata = { name: 'witan', namespace: 'default' };
+    const live = [{ kind: 'StatefulSet', metadata, spec: { replicas: 3 } }];
+    await kubectl.has({ 'witan-0': 0 }, '', { live });
+    const said = await deploy('--timeout', '1');
     expect(said.code).toBe(1);
-    const { lines } = await kubectl.calls();
-    expect(lines).toContain(
-      'logs statefulset/witan --namespace default --container coordinator --tail 5',
-    );
+    expect(said.stderr).toContain('StatefulSet default/witan (0 of 3 pods are updated)');
     expect(said.stderr).toContain('command=witan set');
   });
+
+  it('reports every object that Kubernetes rejects, before the manifest changes', async () => {
+    const invalid = `The Job "once" is invalid: ${'x'.repeat(5_000)}: field is immutable`;
+    const patch = 'error when applying patch:\n{"data":{"password":"c2VjcmV0"}}\nto:';
+    const podSecurity = 'pods "orders-dry-run" is forbidden: violates PodSecurity "restricted"';
+    const quota = 'pods "receipts-dry-run" is forbidden: exceeded quota';
+    const refuses = {
+      'apply --dry-run': `${invalid}\n${patch}\nThe Service "orders" is invalid`,
+      'create --dry-run': `${podSecurity}\n${quota}`,
+    };
+    await isRunBy(test.scene, { refuses });
+    const said = await deploy();
+    expect(said.code).toBe(1);
+    expect(said.stderr).toMatch(
+      /immutable\nThe Service.*\n.*PodSecurity.*\n.*CLI_DEPLOYMENT_REJECTED/,
+    );
+    expect(said.stderr).not.toContain('c2VjcmV0');
+    expect(test.scene.cluster.manifests).toHaveLength(0);
+  });
+
+  it('shows the event that explains a stuck pod, even an ordinary one', async () => {
+    const owner = { kind: 'ReplicaSet', name: 'catalogue-5d8f' };
+    const event = (name: string, message: string): object => ({
+      kind: 'Event',
+      metadata: { namespace: 'shop' },
+      involvedObject: { kind: 'ReplicaSet', name },
+      reason: 'FailedCreate',
+      message,
+    });
+    const metadata = { name: 'catalogue', namespace: 'shop' };
+    const live = [
+      { kind: 'Deployment', metadata, spec: { replicas: 1 } },
+      event(owner.name, 'exceeded quota'),
+      event('catalogue-next-77aa', 'unrelated'),
+    ];
+    await isRunBy(test.scene, { live });
+    const said = await deploy('--timeout', '3');
+    expect(said.code).toBe(1);
+    expect(said.stderr).toContain('found=ReplicaSet catalogue-5d8f: FailedCreate: exceeded quota');
+    expect(said.stdout + said.stderr).not.toMatch(/Verified|unrelated/);
+  }, 60_000);
 
   it('ends at a step that fails, with its exit code, and applies nothing', async () => {
     const said = await deploy('--timeout', '1', '--endpoint', '127.0.0.1:1');
     expect(said.code).toBe(1);
     expect(said.stderr).toContain('CLI_STEP_FAILED');
     expect(said.stderr).toContain('command=witan set');
-    expect(said.stderr).not.toContain('$ kubectl');
+    expect(said.stderr).not.toContain('$ kubectl apply --filename /');
   });
 });

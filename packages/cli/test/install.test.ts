@@ -13,6 +13,12 @@ const GUEST = {
   minimumTcb: { bootloader: 1, tee: 0, snp: 1, microcode: 1 },
   measurement: ['cd'.repeat(48)],
 };
+const PLACEMENT = [
+  '--toleration=tee=snp:NoSchedule',
+  '--toleration=gpu',
+  '--node-selector=example.com/tee=true',
+  '--image-pull-secret=registry',
+];
 const digest = (byte: string): string => `sha256:${byte.repeat(32)}`;
 
 /** Hardware whose root is known by its key, which is made once. */
@@ -298,12 +304,42 @@ describe('install --upgrade-from', () => {
     const [first] = await hostDataIn('values.json');
     const before = await desk.write('before.json', await desk.read('values.json'));
     const said = await install('--simulated', '--replicas', '5', '--upgrade-from', before);
-    expect(said.stderr).toContain('--keep');
+    expect(said.stderr).toContain('witan cluster scale 5');
     const [second, ...rest] = await hostDataIn('values.json');
     expect(rest).toEqual([first]);
-    expect((await install('--upgrade-done')).stdout).toContain('the new Coordinators alone');
+    expect((await install('--upgrade-done')).stdout).toContain('only the new Coordinators');
     expect(await hostDataIn('values.json')).toEqual([second]);
     expect((await install('--upgrade-done')).stdout).toContain('no replaced');
+  });
+
+  it('keeps every option that it does not override', async () => {
+    const kept = ['--name=vault', '--namespace=shop', '--replicas=5', '--storage=9Gi'];
+    const more = ['--storage-class=fast', '--registry=example.com/w', '--kubernetes=1.20'];
+    const first = await install('--simulated', ...kept, ...more, ...PLACEMENT);
+    const again = await install('--simulated', '--upgrade-from', values);
+    expect(again.stdout).toBe(first.stdout);
+    expect(again.stderr).not.toMatch(/Changed|Assuming/);
+    const cleared = await install('--simulated', '--upgrade-from', values, '--toleration', '');
+    expect(cleared.stdout).not.toContain('tolerations');
+    expect(cleared.stderr).toContain('Changed --toleration from tee=snp:NoSchedule,gpu to none');
+    expect(measuredIn(cleared.stdout)).toEqual(measuredIn(first.stdout));
+  });
+
+  it('names the options that an older file does not record', async () => {
+    await install('--simulated', '--namespace', 'shop', '--replicas', '5');
+    const document = JSON.parse(await desk.read('values.json')) as object;
+    await desk.write('values.json', { ...document, installation: undefined });
+    const said = await install('--simulated', '--upgrade-from', values);
+    expect(said.stdout).toContain('namespace: shop');
+    expect(said.stderr).toContain('Assuming --replicas 3, --storage 2Gi');
+  });
+
+  it('puts cluster scale before apply, also when it is run again', async () => {
+    await install('--simulated');
+    for (const _run of [1, 2]) {
+      const { stderr } = await install('--simulated', '--replicas=1', '--upgrade-from', values);
+      expect(stderr).toMatch(/witan deploy.*witan cluster scale 1 .*kubectl apply.*witan recover/s);
+    }
   });
 
   it('makes no new keys for running pods', async () => {
@@ -372,6 +408,18 @@ describe('install --tee', () => {
 });
 
 describe('install', () => {
+  it('places the pods, in YAML and in the values of a chart', async () => {
+    const { stdout } = await install('--simulated', ...PLACEMENT);
+    await install('--simulated', ...PLACEMENT, '--helm', desk.path('chart'));
+    for (const yaml of [stdout, await desk.read('chart/values.yaml')]) {
+      expect(yaml.replaceAll(/\s+/g, ' ')).toContain(
+        "nodeSelector: example.com/tee: 'true' tolerations: - key: tee operator: Equal value: snp " +
+          'effect: NoSchedule - key: gpu operator: Exists imagePullSecrets: - name: registry',
+      );
+    }
+    expect((await stat(desk.path('chart/templates/secret.yaml'))).mode & 0o777).toBe(0o600);
+  });
+
   it('writes files for kustomize where it is asked to', async () => {
     const said = await install('--simulated', '--kustomize', desk.path('deploy'));
     expect(desk.plain(said.stdout)).toBe('kubectl apply -k DESK/deploy/overlays/simulated\n');
@@ -388,6 +436,10 @@ describe('install', () => {
     [['--simulated', '--namespace', 'a.b'], '--namespace'],
     [['--simulated', '--storage', 'big'], '--storage'],
     [['--simulated', '--kubernetes', '2'], '--kubernetes'],
+    [['--simulated', '--toleration', 'a=b:Never'], '--toleration'],
+    [['--simulated', '--node-selector', 'a'], '--node-selector'],
+    [['--simulated', '--image-pull-secret', 'A B'], '--image-pull-secret'],
+    [['--simulated', '--helm', 'a', '--kustomize', 'b'], '--helm'],
   ])('refuses %j and names the option', async (argv, option) => {
     const said = await install(...argv);
     expect(said.code).toBe(2);

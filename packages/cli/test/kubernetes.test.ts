@@ -1,7 +1,7 @@
 /** `--endpoint kubernetes:…`: real attested servers behind a kubectl of the test's own. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFile, readdir } from 'node:fs/promises';
+import { readFile, readdir, writeFile } from 'node:fs/promises';
 import { connect, createServer, type AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { ClientError } from '@witan/client';
@@ -115,6 +115,40 @@ describe('pods of Kubernetes', () => {
     }
   });
 
+  it('are looked up in the namespace of the kubectl context by default', async () => {
+    await kubectl.has(pods(), '', { namespace: 'team' });
+    const found = new KubernetesPods(kubectl.env, new AbortController().signal, () => undefined);
+    expect(await found.endpointsBehind('kubernetes')).toContain(
+      'witan-0.witan-peers.team.svc:7070',
+    );
+  });
+
+  it('are found by a user who can list only one namespace', async () => {
+    const refuses = { 'get pods --all-namespaces': 'Error from server (Forbidden): pods' };
+    await kubectl.has({ 'team/witan': 1 }, '', { refuses });
+    const found = new KubernetesPods(kubectl.env, new AbortController().signal, () => undefined);
+    expect(await found.installations()).toEqual(['kubernetes:team/witan']);
+  });
+
+  it('stay in their Kubernetes cluster after kubectl config use-context', async () => {
+    const { desk } = test;
+    const env = { ...kubectl.env, KUBECONFIG: desk.path('kubeconfig') };
+    await kubectl.has(pods(), '', { kubeContext: 'production' });
+    const files = [
+      '--manifest',
+      desk.path('manifest.json'),
+      '--owner-key',
+      desk.path('alice.key.pem'),
+    ];
+    await desk.witan(['set', ...files, ...SHOP], undefined, env);
+    await kubectl.has(pods(), '', { kubeContext: 'staging' });
+    const before = (await kubectl.calls()).lines.length;
+    expect(await desk.witan(['status'], undefined, env)).toMatchObject({ code: 0 });
+    const lines = (await kubectl.calls()).lines.slice(before);
+    expect(lines.join()).toMatch(/get pods.*port-forward/);
+    expect(lines.filter((line) => !line.includes('--context=production'))).toEqual([]);
+  });
+
   it('may be named in the environment, with another installation', async () => {
     const env = { ...kubectl.env, WITAN_ENDPOINTS: 'kubernetes:shop/other' };
     await test.desk.witan(
@@ -134,7 +168,8 @@ describe('pods whose runtime has no port-forward', () => {
     (await kubectl.calls()).lines.filter((line) => line.startsWith('delete pod '));
 
   it('are reached through one pod, which is removed in the end', async () => {
-    await kubectl.has(pods(), '', { runtime: 'kata-qemu-snp' });
+    const placement = '{"tee":"snp"}|[{"key":"tee"}]|[{"name":"registry"}]';
+    await kubectl.has(pods(), '', { runtime: 'kata-qemu-snp', placement });
     const done = await set();
     expect(done).toMatchObject({ code: 0 });
     const [made, ...more] = (await kubectl.created()) as readonly {
@@ -146,6 +181,9 @@ describe('pods whose runtime has no port-forward', () => {
     expect(made).toMatchObject({
       metadata: { labels: { 'app.kubernetes.io/name': 'witan-forwarder' } },
       spec: {
+        nodeSelector: { tee: 'snp' },
+        tolerations: [{ key: 'tee' }],
+        imagePullSecrets: [{ name: 'registry' }],
         activeDeadlineSeconds: 3600,
         restartPolicy: 'Never',
         securityContext: { runAsNonRoot: true },
@@ -232,6 +270,20 @@ describe('a clear error says', () => {
     expect(said.stderr).toContain('CLI_KUBECTL_FAILED');
     expect(said.stderr).toContain('localhost:8080 was refused');
     expect(said.stderr).toContain('KUBECONFIG');
+  });
+
+  it('what a credential plugin asks for, while kubectl waits', async () => {
+    const prompt = 'Open https://login.example.com/device and enter ABCD';
+    const script = `#!/bin/sh\necho '${prompt}' >&2\nexec /bin/sleep 60\n`;
+    await writeFile(test.desk.path('bin/kubectl'), script);
+    const stop = new AbortController();
+    const notes: string[] = [];
+    const found = new KubernetesPods(kubectl.env, stop.signal, (note) => {
+      notes.push(note);
+      stop.abort();
+    });
+    await expect(found.endpointsBehind('kubernetes:shop')).rejects.toThrow('kubectl failed');
+    expect(notes).toEqual([`kubectl: ${prompt}\n`]);
   });
 
   it('that there are no such pods', async () => {

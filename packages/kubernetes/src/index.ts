@@ -3,6 +3,7 @@ export { ANNOTATIONS } from './annotations.ts';
 export { KubernetesError, type KubernetesErrorCode, type KubernetesErrorFields } from './errors.ts';
 export { INITDATA_ANNOTATION, hostDataOf, type CoordinatorSettings } from './initdata.ts';
 export { isOwnContainer } from './inject/index.ts';
+export { helmChart } from './install/helm.ts';
 export { installation, type Installation } from './install/installation.ts';
 export { deployFiles } from './install/kustomize.ts';
 export {
@@ -16,6 +17,8 @@ export {
   STORAGE,
   type InstallSettings,
   type InstallTee,
+  type Placement,
+  type Toleration,
 } from './install/settings.ts';
 export * from './limits.ts';
 export { describeLostWrites, lostWritesOf } from './lost-writes.ts';
@@ -36,6 +39,7 @@ export {
   coordinatorDemand,
   RUNTIME_CLASSES,
 } from './install/stateful-set.ts';
+export { objectsOf } from './objects.ts';
 export { readSources, type DeploymentFile, type Source } from './yaml-source.ts';
 export type { ImageConfiguration, ReadImage } from './images/configuration.ts';
 export { isPinned } from './policy.ts';

@@ -6,10 +6,12 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { readInitdata } from '@witan/manifest';
+import { skipUnless } from '@witan/testkit/needs';
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import {
   deployFiles,
+  helmChart,
   hostDataOf,
   installation,
   SERVICE_ACCOUNT_TOKEN,
@@ -36,6 +38,11 @@ const SETTINGS: InstallSettings = {
   sealing: undefined,
   simulatedFiles: { 'root.pem': "line one\nit's line two\n", 'on.json': 'on' },
 };
+const PLACEMENT = {
+  nodeSelector: { tee: 'true' },
+  tolerations: [{ key: 'tee', operator: 'Exists' }],
+  imagePullSecrets: [{ name: 'registry' }],
+} as const;
 const REAL = { developmentRoots: [], simulatedFiles: {} };
 
 interface Container {
@@ -84,13 +91,34 @@ function statefulSetIn(yaml: string): Parsed {
   return found;
 }
 
+function byKey(yaml: string): object {
+  const objects = objectsIn(yaml);
+  return Object.fromEntries(objects.map((one) => [`${one.kind} ${one.metadata.name}`, one]));
+}
+
+/** Runs a tool on a temporary directory with these files. */
+function render(files: Readonly<Record<string, string>>, tool: (path: string) => string): string {
+  const directory = mkdtempSync(join(tmpdir(), 'witan-render-'));
+  try {
+    for (const [path, text] of Object.entries(files)) {
+      mkdirSync(dirname(join(directory, path)), { recursive: true });
+      writeFileSync(join(directory, path), text);
+    }
+    return tool(directory);
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+}
+
+const needsHelm = skipUnless(spawnSync('helm', ['version']).status === 0, 'helm is not installed');
+
 const CASES: readonly (readonly [string, InstallSettings])[] = [
   ['simulated', SETTINGS],
   ['snp', { ...SETTINGS, ...REAL, tee: 'snp' }],
   ['tdx', { ...SETTINGS, ...REAL, tee: 'tdx', storageClass: undefined }],
   ['simulated', { ...SETTINGS, credentialFile: SERVICE_ACCOUNT_TOKEN }],
   ['snp', { ...SETTINGS, ...REAL, tee: 'snp', credentialFile: '/run/witan/token' }],
-  ['tdx', { ...SETTINGS, ...REAL, tee: 'tdx', allowOldTdxKernel: true }],
+  ['tdx', { ...SETTINGS, ...REAL, tee: 'tdx', allowOldTdxKernel: true, placement: PLACEMENT }],
 ];
 
 describe.each(CASES)('an installation on %s', (tee, settings) => {
@@ -143,21 +171,17 @@ describe.each(CASES)('an installation on %s', (tee, settings) => {
 
   it('becomes what kustomize makes of its files', ({ skip }) => {
     skip(!knowsComponents(), 'no kubectl of version 1.21 or newer is here');
-    const directory = mkdtempSync(join(tmpdir(), 'witan-kustomize-'));
-    try {
-      for (const [path, text] of Object.entries(installation(settings).files)) {
-        mkdirSync(dirname(join(directory, path)), { recursive: true });
-        writeFileSync(join(directory, path), text);
-      }
-      const argv = ['kustomize', join(directory, 'overlays', tee)];
-      const made = execFileSync(KUBECTL, argv, { encoding: 'utf8' });
-      const key = ({ kind, metadata }: Parsed): string => `${kind} ${metadata.name}`;
-      const byKey = (text: string): object =>
-        Object.fromEntries(objectsIn(text).map((object) => [key(object), object]));
-      expect(byKey(made)).toEqual(byKey(yaml));
-    } finally {
-      rmSync(directory, { recursive: true });
-    }
+    const made = render(installation(settings).files, (directory) =>
+      execFileSync(KUBECTL, ['kustomize', join(directory, 'overlays', tee)], { encoding: 'utf8' }),
+    );
+    expect(byKey(made)).toEqual(byKey(yaml));
+  });
+
+  it('equals the output of helm template for its chart', needsHelm, () => {
+    const made = render(helmChart(settings, '1.2.3'), (directory) =>
+      execFileSync('helm', ['template', directory, '--namespace', 'shop'], { encoding: 'utf8' }),
+    );
+    expect(byKey(made.replace(/^ +annotations:\n +helm.sh.*\n/m, ''))).toEqual(byKey(yaml));
   });
 
   it('has no field that Kubernetes does not know', needsSchema, () => {

@@ -25,6 +25,10 @@ export function addContext(program: Command, run: RunCommand): void {
     .description('name a cluster, or change what a name stands for')
     .option('--endpoint <host:port>', 'Coordinator, or kubernetes:NAMESPACE (repeatable)', list)
     .option('--cluster <id>', 'id of the cluster, where it was verified before')
+    .option(
+      '--kube-context <name>',
+      'kubeconfig context for kubernetes: endpoints (default: the current one)',
+    )
     .option(...CONFIG_DIR);
   finish(set, 'witan context set shop --endpoint kubernetes:shop').action(
     (name: string, options: SetContextOptions & JsonOption) =>

@@ -1,8 +1,14 @@
 /** `witan context …`: manages the user's named clusters. */
 import { clusterId, textList } from '@witan/core';
 import type { CommandContext } from '../context.ts';
-import { readContexts, writeContexts, type Contexts, type NamedCluster } from '../contexts/file.ts';
+import {
+  readContexts,
+  updateContexts,
+  type Contexts,
+  type NamedCluster,
+} from '../contexts/file.ts';
 import { contextNamed, settingsDirectory } from '../contexts/find.ts';
+import { kubeContextFor } from '../contexts/remember.ts';
 import { missingOption, wrongOption } from '../errors.ts';
 import { table } from '../printer.ts';
 
@@ -15,6 +21,7 @@ export interface ContextOptions {
 export interface SetContextOptions extends ContextOptions {
   readonly endpoint?: readonly string[];
   readonly cluster?: string;
+  readonly kubeContext?: string;
 }
 
 /** Lists the named clusters. */
@@ -28,8 +35,7 @@ export async function contextUse(
   name: string,
   options: ContextOptions,
 ): Promise<void> {
-  const before = await readContexts(settingsDirectory(context, options));
-  await write(context, options, { ...before, current: contextNamed(before.all, name).name });
+  await update(context, options, ({ all }) => ({ all, current: contextNamed(all, name).name }));
 }
 
 /** Creates or updates a context. @throws CliError CLI_USAGE */
@@ -41,19 +47,27 @@ export async function contextSet(
   if (!/^[\w.-]{1,100}$/.test(name)) {
     throw wrongOption({ option: 'name', expected: 'letters, digits, . _ -', found: name });
   }
-  const before = await readContexts(settingsDirectory(context, options));
-  const known = before.all.find((one) => one.name === name);
   const given = (options.endpoint ?? []).flatMap(textList);
-  const endpoints = given.length > 0 ? given : known?.endpoints;
-  if (endpoints === undefined) {
-    throw missingOption({ option: '--endpoint', expected: 'HOST:PORT or kubernetes:NAMESPACE' });
-  }
-  // A new address may point to a different cluster.
-  const kept = given.length > 0 ? undefined : known?.cluster;
-  const cluster = options.cluster === undefined ? kept : clusterId(options.cluster);
-  const next: NamedCluster = { name, endpoints, ...(cluster === undefined ? {} : { cluster }) };
-  const all = [...before.all.filter((one) => one !== known), next];
-  await write(context, options, { current: before.current ?? name, all });
+  const givenKubeContext = options.kubeContext ?? (await kubeContextFor(context, given));
+  await update(context, options, (before) => {
+    const known = before.all.find((one) => one.name === name);
+    const endpoints = given.length > 0 ? given : known?.endpoints;
+    if (endpoints === undefined) {
+      throw missingOption({ option: '--endpoint', expected: 'HOST:PORT or kubernetes:NAMESPACE' });
+    }
+    // A new address may point to a different cluster.
+    const kept = given.length > 0 ? undefined : known;
+    const cluster = options.cluster === undefined ? kept?.cluster : clusterId(options.cluster);
+    const kubeContext = givenKubeContext ?? kept?.kubeContext ?? '';
+    const next: NamedCluster = {
+      name,
+      endpoints,
+      ...(cluster !== undefined && { cluster }),
+      ...(kubeContext !== '' && { kubeContext }),
+    };
+    const all = [...before.all.filter((one) => one !== known), next];
+    return { current: before.current ?? name, all };
+  });
 }
 
 /** Removes a context. @throws CliError CLI_CONTEXT_UNKNOWN */
@@ -62,34 +76,27 @@ export async function contextRemove(
   name: string,
   options: ContextOptions,
 ): Promise<void> {
-  const before = await readContexts(settingsDirectory(context, options));
-  const gone = contextNamed(before.all, name);
-  const rest = before.all.filter((one) => one !== gone);
-  const { current } = before;
-  const isLost = current === undefined || current === gone.name;
-  await write(context, options, { all: rest, ...(isLost ? {} : { current }) });
+  await update(context, options, ({ current, all }) => {
+    const removed = contextNamed(all, name);
+    const isKept = current !== undefined && current !== removed.name;
+    return { all: all.filter((one) => one !== removed), ...(isKept && { current }) };
+  });
 }
 
-async function write(
+async function update(
   context: CommandContext,
   options: ContextOptions,
-  contexts: Contexts,
+  change: (before: Contexts) => Contexts,
 ): Promise<void> {
-  await writeContexts(settingsDirectory(context, options), contexts);
-  show(context, contexts);
+  show(context, await updateContexts(settingsDirectory(context, options), change));
 }
 
 function show({ printer }: CommandContext, { current, all }: Contexts): void {
-  const contexts = all.map(({ name, endpoints, cluster }) => ({
-    name,
-    current: name === current,
-    endpoints,
-    ...(cluster === undefined ? {} : { cluster }),
-  }));
+  const contexts = all.map(({ name, ...rest }) => ({ name, current: name === current, ...rest }));
   const rows = contexts.map((one) => [
     one.current ? '*' : '',
     one.name,
-    one.endpoints.join(','),
+    one.endpoints.join(',') + (one.kubeContext === undefined ? '' : ` (${one.kubeContext})`),
     one.cluster?.slice(0, 16) ?? '',
   ]);
   const text =

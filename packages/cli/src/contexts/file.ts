@@ -4,9 +4,10 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fromUtf8, JsonField } from '@witan/core';
+import { JsonField } from '@witan/core';
 import { CliError } from '../errors.ts';
-import { writeOutput } from '../files.ts';
+import { decodeText, writeOutput } from '../files.ts';
+import { withLock } from './lock.ts';
 
 /** One named cluster. */
 export interface NamedCluster {
@@ -15,6 +16,8 @@ export interface NamedCluster {
   readonly endpoints: readonly string[];
   /** Its id, once it is known. */
   readonly cluster?: string;
+  /** The kubeconfig context in which `kubernetes:` endpoints are resolved. */
+  readonly kubeContext?: string;
 }
 
 /** Everything in the file. */
@@ -51,7 +54,7 @@ function decode(bytes: Uint8Array, path: string): Contexts {
     unreadable(path, { place, expected });
   let parsed: unknown;
   try {
-    parsed = JSON.parse(fromUtf8(bytes));
+    parsed = JSON.parse(decodeText(bytes, path, 'contexts'));
   } catch (cause) {
     throw unreadable(path, { expected: 'JSON' }, cause);
   }
@@ -65,6 +68,7 @@ function decode(bytes: Uint8Array, path: string): Contexts {
     .map((item): NamedCluster => {
       const fields = item.object();
       const cluster = fields.optional('cluster')?.string();
+      const kubeContext = fields.optional('kubeContext')?.string();
       return {
         name: fields.field('name').string(),
         endpoints: fields
@@ -72,17 +76,36 @@ function decode(bytes: Uint8Array, path: string): Contexts {
           .list(1, ENDPOINTS_MAX)
           .map((one) => one.string()),
         ...(cluster === undefined ? {} : { cluster }),
+        ...(kubeContext === undefined ? {} : { kubeContext }),
       };
     });
   return { ...(current === undefined ? {} : { current }), all };
 }
 
-/** @throws CliError CLI_FILE_NOT_WRITTEN */
-export async function writeContexts(directory: string, { current, all }: Contexts): Promise<void> {
+/**
+ * Changes the file under a lock, so that concurrent commands do not lose each other's changes.
+ *
+ * @returns the new contents
+ * @throws CliError CLI_FILE_UNREADABLE, CLI_FILE_NOT_WRITTEN
+ */
+export async function updateContexts(
+  directory: string,
+  change: (before: Contexts) => Contexts,
+): Promise<Contexts> {
+  // Most commands change nothing, and should not need write access.
+  const seen = await readContexts(directory);
+  if (serialize(change(seen)) === serialize(seen)) return seen;
+  return await withLock(contextsFile(directory), async () => {
+    const after = change(await readContexts(directory));
+    await writeOutput({ path: contextsFile(directory), content: serialize(after), mode: 0o600 });
+    return after;
+  });
+}
+
+function serialize({ current, all }: Contexts): string {
   const contexts = all.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const record = { apiVersion: API_VERSION, kind: 'Contexts', current, contexts };
-  const content = `${JSON.stringify(record, null, 2)}\n`;
-  await writeOutput({ path: contextsFile(directory), content, mode: 0o600 });
+  return `${JSON.stringify(record, null, 2)}\n`;
 }
 
 function unreadable(

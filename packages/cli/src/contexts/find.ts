@@ -1,10 +1,9 @@
 /** Determines the target cluster from options, environment variables or defaults. */
-import { join } from 'node:path';
 import { configDirectory } from '@witan/client';
 import { textList } from '@witan/core';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
-import { exists } from '../files.ts';
+import { hasKubeconfig } from '../kubernetes/kubeconfig.ts';
 import { unknownName } from '../unknown-name.ts';
 import { readContexts, type NamedCluster } from './file.ts';
 
@@ -54,6 +53,7 @@ async function named(
 ): Promise<Target> {
   const { all } = await readContexts(settingsDirectory(context, options));
   const found = contextNamed(all, name);
+  context.kubernetes.kubeContext = found.kubeContext;
   return { endpoints: found.endpoints, context: found };
 }
 
@@ -67,7 +67,7 @@ export function contextNamed(all: readonly NamedCluster[], name: string): NamedC
 
 /** The only installation that kubectl finds in any namespace. @throws CliError CLI_NO_ENDPOINT */
 async function onlyInstallation(context: CommandContext): Promise<string> {
-  const message = 'no Coordinator is named; give --endpoint HOST:PORT or --context NAME';
+  const message = 'no Coordinator was specified; pass --endpoint HOST:PORT or --context NAME';
   if (!(await hasKubeconfig(context.env))) throw new CliError('CLI_NO_ENDPOINT', message);
   const found = await context.kubernetes.installations().catch((cause: unknown) => {
     throw new CliError('CLI_NO_ENDPOINT', message, { cause });
@@ -76,13 +76,4 @@ async function onlyInstallation(context: CommandContext): Promise<string> {
   if (only !== undefined && others.length === 0) return only;
   const fields = { expected: 'one installation', found: found.join(', ') || 'none' };
   throw new CliError('CLI_NO_ENDPOINT', message, { fields });
-}
-
-/** Without a kubeconfig, kubectl would connect to whatever listens on its default local port. */
-async function hasKubeconfig(env: CommandContext['env']): Promise<boolean> {
-  if ((env['KUBECONFIG'] ?? '') !== '') return true;
-  for (const home of [env['HOME'] ?? '', env['USERPROFILE'] ?? '']) {
-    if (home !== '' && (await exists(join(home, '.kube', 'config')))) return true;
-  }
-  return false;
 }

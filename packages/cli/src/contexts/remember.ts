@@ -1,7 +1,9 @@
 /** Saves a context for a cluster that a command has just created or contacted. */
 import { describeError } from '@witan/core';
 import type { ClusterOptions, CommandContext } from '../context.ts';
-import { readContexts, writeContexts, type NamedCluster } from './file.ts';
+import { currentKubeContext } from '../kubernetes/kubeconfig.ts';
+import { isKubernetesEndpoint } from '../kubernetes/pods.ts';
+import { updateContexts, type NamedCluster } from './file.ts';
 import { findTarget, settingsDirectory } from './find.ts';
 
 /** A cluster to remember. */
@@ -10,6 +12,7 @@ export interface Met {
   readonly name?: string;
   readonly endpoints: readonly string[];
   readonly cluster?: string;
+  readonly kubeContext?: string | undefined;
   /** Makes it the current context; otherwise it becomes current only if none is. */
   readonly isCurrent?: boolean;
 }
@@ -25,19 +28,24 @@ export async function remember(
 ): Promise<void> {
   const directory = settingsDirectory(context, options);
   try {
-    const before = await readContexts(directory);
-    const known = knownAs(before.all, met);
-    const name = known?.name ?? freeName(before.all, met.name ?? nameOf(met.endpoints));
-    const { endpoints, cluster = known?.cluster } = met;
-    const next: NamedCluster = { name, endpoints, ...(cluster === undefined ? {} : { cluster }) };
-    const isCurrent = met.isCurrent === true || before.current === undefined;
-    const current = isCurrent ? name : before.current;
-    const all = [...before.all.filter((one) => one.name !== name), next];
-    if (isDeepSame(known, next) && current === before.current) return;
-    await writeContexts(directory, { ...(current === undefined ? {} : { current }), all });
-    if (known !== undefined && current === before.current) return;
-    const use = isCurrent ? 'commands use it now' : `witan context use ${name}`;
-    context.printer.note(`Context ${name} names this cluster: ${use}.\n`);
+    let note = '';
+    await updateContexts(directory, (before) => {
+      const known = knownAs(before.all, met);
+      const name = known?.name ?? freeName(before.all, met.name ?? nameOf(met.endpoints));
+      const { endpoints, cluster = known?.cluster, kubeContext = known?.kubeContext } = met;
+      const next: NamedCluster = {
+        name,
+        endpoints,
+        ...(cluster !== undefined && { cluster }),
+        ...(kubeContext !== undefined && { kubeContext }),
+      };
+      const current = met.isCurrent === true ? name : (before.current ?? name);
+      const use = current === name ? 'commands use it now' : `witan context use ${name}`;
+      const isNews = known === undefined || current !== before.current;
+      note = isNews ? `Context ${name} names this cluster: ${use}.\n` : '';
+      return { current, all: [...before.all.filter((one) => one.name !== name), next] };
+    });
+    if (note !== '') context.printer.note(note);
   } catch (error) {
     context.printer.note(`No context was kept: ${describeError(error)}.\n`);
   }
@@ -45,12 +53,20 @@ export async function remember(
 
 /** Removes the contexts of a deleted cluster. */
 export async function forget(context: CommandContext, endpoints: readonly string[]): Promise<void> {
-  const directory = settingsDirectory(context, {});
-  const { current, all } = await readContexts(directory);
-  const rest = all.filter((one) => !one.endpoints.some((each) => endpoints.includes(each)));
-  if (rest.length === all.length) return;
-  const isKept = rest.some(({ name }) => name === current);
-  await writeContexts(directory, { all: rest, ...(isKept ? { current: current ?? '' } : {}) });
+  await updateContexts(settingsDirectory(context, {}), ({ current, all }) => {
+    const rest = all.filter((one) => !one.endpoints.some((each) => endpoints.includes(each)));
+    const isKept = current !== undefined && rest.some(({ name }) => name === current);
+    return { all: rest, ...(isKept && { current }) };
+  });
+}
+
+/** The kubeconfig context to record for these endpoints, if they need one. */
+export async function kubeContextFor(
+  { env, kubernetes }: CommandContext,
+  endpoints: readonly string[],
+): Promise<string | undefined> {
+  if (!endpoints.some(isKubernetesEndpoint)) return undefined;
+  return kubernetes.kubeContext ?? (await currentKubeContext(env));
 }
 
 /** Saves a context for the cluster at the endpoints that the options select. */
@@ -61,20 +77,22 @@ export async function rememberTarget(
 ): Promise<void> {
   const { endpoints, context: named } = await findTarget(context, options);
   const name = named === undefined ? {} : { name: named.name };
-  await remember(context, options, { ...name, endpoints, cluster });
+  const kubeContext = await kubeContextFor(context, endpoints);
+  await remember(context, options, { ...name, endpoints, cluster, kubeContext });
 }
 
 /** Matches by name, then by id, and last by address, which another cluster may have taken over. */
 function knownAs(all: readonly NamedCluster[], met: Met): NamedCluster | undefined {
   if (met.name !== undefined) return all.find((one) => one.name === met.name);
+  // The same `kubernetes:` endpoint in another Kubernetes cluster is another address.
+  const isNearby = ({ kubeContext }: NamedCluster): boolean =>
+    kubeContext === undefined || met.kubeContext === undefined || kubeContext === met.kubeContext;
   return (
     all.find((one) => one.cluster !== undefined && one.cluster === met.cluster) ??
-    all.find((one) => one.endpoints.some((endpoint) => met.endpoints.includes(endpoint)))
+    all.find(
+      (one) => isNearby(one) && one.endpoints.some((endpoint) => met.endpoints.includes(endpoint)),
+    )
   );
-}
-
-function isDeepSame(left: NamedCluster | undefined, right: NamedCluster): boolean {
-  return JSON.stringify(left) === JSON.stringify(right);
 }
 
 /** `kubernetes:shop/witan` becomes `shop`; `witan-0.example.org:7070` loses its port. */

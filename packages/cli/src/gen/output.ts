@@ -37,7 +37,7 @@ export interface Output {
 
   readonly Completion: { readonly "ok": boolean; readonly "shell": string; readonly "script": string };
 
-  readonly Context: { readonly "name": string; readonly "current": boolean; readonly "endpoints": readonly (string)[]; readonly "cluster"?: string | undefined };
+  readonly Context: { readonly "name": string; readonly "current": boolean; readonly "endpoints": readonly (string)[]; readonly "kubeContext"?: string | undefined; readonly "cluster"?: string | undefined };
 
   readonly ContextList: { readonly "ok": boolean; readonly "current"?: string | undefined; readonly "contexts": readonly (Output['Context'])[] };
 
@@ -119,7 +119,7 @@ export interface Output {
 
   readonly Holders: { readonly "workload": string; readonly "measurement": string; readonly "certificates": number; readonly "keys": number; readonly "generations": readonly (number)[]; readonly "validUntil": string };
 
-  readonly Install: { readonly "ok": boolean; readonly "simulated"?: boolean | undefined; readonly "referenceValues": string; readonly "hostData"?: string | undefined; readonly "yaml"?: string | undefined; readonly "overlay"?: string | undefined; readonly "forgotten"?: number | undefined };
+  readonly Install: { readonly "ok": boolean; readonly "simulated"?: boolean | undefined; readonly "referenceValues": string; readonly "hostData"?: string | undefined; readonly "yaml"?: string | undefined; readonly "overlay"?: string | undefined; readonly "chart"?: string | undefined; readonly "forgotten"?: number | undefined };
 
   readonly Leaf: { readonly "number": number; readonly "index": number; readonly "epoch": number; readonly "generation": number; readonly "timeMs": number; readonly "kind": string; readonly "time": string };
 

@@ -1,7 +1,8 @@
 /** The options of `witan deploy`, for commander. */
 import type { Command } from 'commander';
 import { finish, type JsonOption, list, type RunCommand } from '../options.ts';
-import type { DeployOptions, RunWitan } from './deploy.ts';
+import type { RunWitan } from '../deploy/steps.ts';
+import type { DeployOptions } from './deploy.ts';
 import { SIMULATED_KEYS } from './file-names.ts';
 
 /** Adds the command; `generate` has to be there already. */
@@ -9,14 +10,10 @@ export function addDeploy(program: Command, run: RunCommand, runWitan: RunWitan)
   const command = program
     .command('deploy')
     .description('deploy in one step: generate, set, kubectl apply and verify')
-    .requiredOption(
-      '-f, --file <path>',
-      'YAML file or directory of the deployment (repeatable)',
-      list,
-    )
+    .requiredOption('-f, --file <path>', 'YAML file or directory to deploy (repeatable)', list)
     .option(
       '--out <dir>',
-      'directory for keys, manifest and generated deployment',
+      'output directory for keys, the manifest and generated YAML',
       'witan-deployment',
     )
     .option(
@@ -26,33 +23,34 @@ export function addDeploy(program: Command, run: RunCommand, runWitan: RunWitan)
       list,
     )
     .option('--owner-key <file>', 'private key of another owner who approves (repeatable)', list)
-    .option('--keep <manifest>', 'manifest in force, if this directory has not deployed it')
-    .option('--dry-run', 'write and apply nothing; show what would change in the manifest')
+    .option('--keep <manifest>', 'active manifest, if it was not deployed from this directory')
+    .option('--dry-run', 'show the manifest changes without writing or applying anything')
     .option(
       '--reference-values <file>',
-      'file that witan install wrote',
+      'reference values file from witan install',
       'witan-reference-values.json',
     )
     .option(
       '--namespace <name>',
-      'namespace of objects that do not name one (default: the one of kubectl)',
+      'namespace for objects without one (default: from the kubectl context)',
     )
     .option(
       '--endpoint <host:port>',
-      'Coordinator to use (repeatable; default: the pods of witan install)',
+      'Coordinator address (repeatable; default: the installed pods)',
       list,
     )
     .option(
       '--cluster <id>',
-      'use this verified cluster; "new" after a new installation of Coordinators',
+      'use this verified cluster; "new" after reinstalling the Coordinators',
     )
-    .option('--upgrade-done', 'drop replaced reference values, because no old pod runs any more')
+    .option('--upgrade-done', 'stop accepting the previous pods; fails if any is still running')
+    .option('--recreate', 'delete and recreate Pods and Jobs that cannot be updated in place')
     .option(
       '--simulated-keys <file>',
-      'keys of simulated hardware, to copy to other namespaces',
+      'keys of the simulated TEE, which are copied to the workloads’ namespaces',
       SIMULATED_KEYS,
     )
-    .option('--timeout <seconds>', 'give up on a step after this many seconds', '180');
+    .option('--timeout <seconds>', 'timeout of each step', '180');
   finish(command, 'witan deploy -f app/');
   const forGenerate = inheritOptions(command, program);
   command.action((options: DeployOptions & JsonOption) =>

@@ -13,61 +13,49 @@ export function addInstall(
 ): void {
   const command = program
     .command('install')
-    .description('print the Kubernetes objects of a Coordinator cluster, for kubectl apply -f -');
-  withHardware(command)
+    .description('generate the Kubernetes objects of a Coordinator cluster');
+  withPlacement(withHardware(command))
     .option(
       '--owner <file>',
       'public key of an owner who approves the first manifest (repeatable; default: anyone ' +
-        'may set it, or in an upgrade those in use)',
+        'can set it)',
       list,
     )
     .option('--threshold <n>', 'number of these owners who must approve it (default: 1)')
-    .option('--name <name>', 'name of the Kubernetes objects', 'witan')
-    .option('--namespace <name>', 'namespace of the Kubernetes objects', 'default')
-    .option('--replicas <n>', 'number of Coordinators: 1, 3, 5 or 7', '3')
-    .option(
-      '--image <image>',
-      'Coordinator image, pinned by digest (default: the one of this build)',
-    )
-    .option(
-      '--registry <prefix>',
-      'registry and path to which the images of this build were pushed',
-    )
+    .option('--name <name>', 'name of the Kubernetes objects (default: witan)')
+    .option('--namespace <name>', 'namespace of the Kubernetes objects (default: default)')
+    .option('--replicas <n>', 'number of Coordinators: 1, 3, 5 or 7 (default: 3)')
+    .option('--image <image>', 'Coordinator image, pinned by digest (default: from this build)')
+    .option('--registry <prefix>', 'registry prefix under which this build’s images were pushed')
     .option(
       '--settings <file>',
-      'JSON file with the sealing provider, floor keeper, aa.toml and cdh.toml ' +
-        '(default: none, or in an upgrade those in use)',
+      'JSON file with the sealing provider, floor keeper, aa.toml and cdh.toml',
     )
-    .option('--storage <size>', 'size of the volume of each Coordinator', STORAGE)
-    .option(
-      '--storage-class <name>',
-      'storage class of the volumes (default: the one of the Kubernetes cluster)',
-    )
+    .option('--storage <size>', `volume size of each Coordinator (default: ${STORAGE})`)
+    .option('--storage-class <name>', 'StorageClass of the volumes (default: the cluster’s)')
     .option(
       '--kubernetes <version>',
-      'oldest Kubernetes version that the objects must work with',
-      `1.${KUBERNETES_MINOR}`,
+      `oldest Kubernetes version to support (default: 1.${KUBERNETES_MINOR})`,
     )
     .option(
       '--reference-values <file>',
-      'file to write the Coordinators’ expected measurements to',
+      'output file for the Coordinators’ expected measurements',
       'witan-reference-values.json',
     )
     .option(
       '--upgrade-from <file>',
-      'upgrade running Coordinators; FILE has the reference values in use',
+      'upgrade the Coordinators with these reference values; keeps their owners, settings, size, ' +
+        'storage, registry and placement unless overridden',
     )
     .option(
       '--upgrade-done',
-      'after an upgrade: drop the old Coordinators from the reference values; prints no YAML',
+      'remove the replaced Coordinators from the reference values; prints no YAML',
     )
-    .option(
-      '--kustomize <dir>',
-      'write a directory for kubectl apply -k instead of one YAML document',
-    )
+    .option('--kustomize <dir>', 'write kustomize files instead of printing YAML')
+    .option('--helm <dir>', 'write a Helm chart instead of printing YAML')
     .option(
       '--simulated-keys <file>',
-      'keys of simulated hardware (default: beside the reference values)',
+      'keys of the simulated TEE (default: next to the reference values)',
     );
   finish(command, 'witan install --simulated | kubectl apply -f -').action(
     (options: InstallOptions & JsonOption) =>
@@ -77,26 +65,33 @@ export function addInstall(
   );
 }
 
-/** Adds the options for the machines, and for the risks that an owner accepts on them. */
+function withPlacement(command: Command): Command {
+  return command
+    .option('--node-selector <key=value>', 'run only on nodes with this label (repeatable)', list)
+    .option('--toleration <taint>', 'tolerate the taint KEY[=VALUE][:EFFECT] (repeatable)', list)
+    .option('--image-pull-secret <name>', 'Secret with registry credentials (repeatable)', list);
+}
+
+/** Adds the options for the hardware, and for the risks that an owner accepts on it. */
 function withHardware(command: Command): Command {
   return command
-    .option('--simulated', 'use simulated hardware, which protects nothing (development only)')
-    .option('--tee <type>', 'type of the confidential machines: snp or tdx')
+    .option('--simulated', 'use a simulated TEE, which provides no protection (development only)')
+    .option('--tee <type>', 'TEE of the nodes: snp or tdx')
     .option(
       '--reference-values-from <file>',
-      'file that witan evidence reference-values wrote; required with --tee',
+      'output of witan evidence reference-values; required with --tee',
     )
     .option(
       '--runtime-class <name>',
-      'runtime class, such as kata-qemu-snp-runtime-rs (default: the one in use or measured, ' +
+      'runtime class, such as kata-qemu-snp-runtime-rs (default: the current or measured class, ' +
         'else kata-qemu-snp or kata-qemu-tdx)',
     )
     .option(
       '--allow-host-readable-login',
-      'accept a Vault login whose credential the host can read, and open the seed with',
+      'allow a Vault login whose credential the host can read and use to decrypt the seed',
     )
     .option(
       '--allow-old-tdx-kernel',
-      'accept a TDX guest kernel before Linux 6.16, where the host can swap the initdata',
+      'allow a TDX guest kernel before Linux 6.16, on which the host can swap the initdata',
     );
 }

@@ -5,19 +5,21 @@
 import { copyFile, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { COORDINATOR_NAME, INITIALIZER_NAME } from '@witan/kubernetes';
-import { connect, type CommandContext } from '../context.ts';
+import { connect, readManifest, timeoutMsOf, type CommandContext } from '../context.ts';
+import { readObjects, titleOf, type KubeObject } from '../deploy/objects.ts';
+import { planChanges, type Plan } from '../deploy/plan.ts';
+import { dryRunOnServer, refuseOldPods } from '../deploy/preflight.ts';
+import { Steps, type RunWitan } from '../deploy/steps.ts';
+import { waitForPods } from '../deploy/wait.ts';
 import { CliError } from '../errors.ts';
-import { EXIT_FAILED } from '../exit-codes.ts';
 import { exists, readText, writeOutput } from '../files.ts';
-import { kubectl } from '../kubernetes/kubectl.ts';
+import { currentNamespace } from '../kubernetes/kubeconfig.ts';
 import type { Output } from '../printer.ts';
 import { readReferenceValues } from '../reference-values-file.ts';
+import { readInstalled } from './reference-values.ts';
+import { shellWord } from './shell-word.ts';
 
-/** Runs a `witan` command. @returns the exit code */
-export type RunWitan = (argv: readonly string[], stdout: (text: string) => void) => Promise<number>;
-
-/** Options as commander gives them. */
+/** Parsed command-line options. */
 export interface DeployOptions {
   readonly file: readonly string[];
   readonly out: string;
@@ -40,6 +42,8 @@ export interface DeployOptions {
   readonly forGenerate?: readonly string[];
   /** Drops replaced reference values, because no old pod is running. */
   readonly upgradeDone?: boolean;
+  /** Deletes and recreates Pods and Jobs that cannot be updated in place. */
+  readonly recreate?: boolean;
   /** `new` for a cluster that was bootstrapped since the last deployment. */
   readonly cluster?: string;
 }
@@ -50,7 +54,14 @@ interface Generated {
   readonly manifest: string;
   readonly deployments: readonly string[];
   /** Kind, namespace and name, as in `Deployment shop/web`. */
-  readonly workloads: readonly { readonly object: string }[];
+  readonly workloads: readonly { readonly object: string; readonly hostData: string }[];
+}
+
+/** Output of `witan set --json`. */
+interface SetResult {
+  readonly recovery?: {
+    readonly shares: readonly { readonly owner: string; readonly file: string }[];
+  };
 }
 
 /** Output of `witan manifest --json`. */
@@ -70,64 +81,155 @@ const NEW_CLUSTER = 'new';
 const DEFAULT_OWNER = 'owner';
 /** No owner's name looks like this. */
 const KEY_FILE = /[/\\]|\.(pem|jwk|json)$/;
-/** Kinds that `kubectl rollout status` supports. */
-const ROLLED_OUT: readonly string[] = ['Deployment', 'StatefulSet', 'DaemonSet'];
 
-/** @throws CliError CLI_STEP_FAILED, with the exit code of the step; and those of kubectl */
+/** @throws CliError CLI_STEP_FAILED, with the exit code of the step; and those of the checks */
 export async function deploy(
   context: CommandContext,
   options: DeployOptions,
   runWitan: RunWitan,
 ): Promise<void> {
-  const steps = new Steps(context, options, runWitan);
+  const steps = new Steps(context, timeoutMsOf(options), runWitan);
   const { coordinatorEndpoints } = await readReferenceValues(options.referenceValues);
   const installed = installedAt(coordinatorEndpoints[0] ?? '');
-  const endpoint = ['--endpoint', ...(options.endpoint ?? [installed.endpoint]).slice(0, 1)];
+  const endpoint = (options.endpoint ?? [installed.endpoint]).flatMap((one) => ['--endpoint', one]);
   const config = options.configDir === undefined ? [] : ['--config-dir', options.configDir];
   const cluster = options.cluster === undefined ? [] : ['--cluster', options.cluster];
   const asked = [...endpoint, '--timeout', options.timeout, ...cluster, ...config];
-  const namespace = options.namespace ?? (await namespaceOfKubectl(context));
+  const { env, signal, printer } = context;
+  const namespace = options.namespace ?? (await currentNamespace(env, { signal }));
+  const target = ['--namespace', namespace, ...(await versionFlag(steps, options))];
   if (options.dryRun === true) {
-    await dryRun(context, steps, options, { asked, namespace });
+    await dryRun(context, steps, options, { asked, target });
     return;
   }
   const owners = await ownersOf(steps, options, options.out);
   const previous = await fetchInForce(steps, options, asked, inForce(options));
-  const argv = await generateArguments(options, namespace, owners, inForce(options));
+  const argv = await generateArguments(options, target, owners, inForce(options));
   const isFirst = previous.length === 0 && options.endpoint === undefined;
   const isNew = options.cluster === NEW_CLUSTER;
-  if (isFirst && isNew) await steps.founding(installed);
-  const pin = isNew ? ['--new-cluster', await clusterIdAt(context, options, endpoint)] : [];
+  if (isFirst && isNew) await waitForCoordinators(steps, installed);
+  const pin = isNew ? ['--new-cluster', await clusterIdAt(context, options, installed)] : [];
   const generated = JSON.parse(await steps.witan([...argv, ...pin])) as Generated;
   const { manifest } = generated;
-  if (isFirst && !isNew) await steps.founding(installed);
+  const objects = await readObjects(generated.deployments, namespace);
+  const plan = await planChanges(steps, objects, options.recreate === true);
+  if (options.upgradeDone === true && previous.length > 0) {
+    await checkUpgradeDone(steps, options, { generated, plan, installed });
+  }
+  await dryRunOnServer(steps, plan, namespaceFlag(options));
+  if (isFirst && !isNew) await waitForCoordinators(steps, installed);
   const approved = [...owners.keys.flatMap((path) => ['--owner-key', path]), ...previous];
-  await steps.witan(['set', '--manifest', manifest, ...approved, ...asked]);
+  const set = await steps.witan(['set', '--manifest', manifest, ...approved, ...asked]);
   // The next update must keep this manifest's reference values.
   await copyFile(manifest, inForce(options));
-  const objects = generated.workloads.map(({ object }) => object.split(/[ /]/, 3));
-  const elsewhere = objects
-    .map(([, namespace = '']) => namespace)
-    .filter((namespace) => namespace !== installed.namespace);
-  const files = generated.deployments.flatMap((path) => ['--filename', path]);
-  const where = options.namespace === undefined ? [] : ['--namespace', options.namespace];
-  await steps.kubectl(['apply', ...where, ...files]);
-  // Apply this after the other objects, which may create the namespace.
-  for (const namespace of generated.simulated ? new Set(elsewhere) : []) {
-    await steps.kubectl(['apply', '--namespace', namespace, '--filename', options.simulatedKeys]);
+  for (const { owner, file } of (JSON.parse(set) as SetResult).recovery?.shares ?? []) {
+    printer.note(`Recovery share of ${owner}: ${file}\n`);
   }
-  for (const [kind = '', namespace = '', name = ''] of objects) {
-    if (!ROLLED_OUT.includes(kind)) continue;
-    await steps.rollout(`${kind.toLowerCase()}/${name}`, namespace);
-  }
-  const verify = ['verify', '--manifest', manifest, ...endpoint, ...config];
+  await apply(steps, options, { generated, plan, installed }, objects.length);
+  const digests = new Map(generated.workloads.map((one) => [one.hostData, namespaceOf(one)]));
+  await waitForPods(steps, { objects: plan.apply, digests });
+  const trust = ['--manifest', manifest, ...endpoint, ...config];
   const isText = isForPeople(context);
-  const report = await steps.witan(verify, !isText);
+  const report = await steps.witan(['verify', ...trust], !isText);
   const { protections } = JSON.parse(isText ? '{}' : report) as Output['Verify'];
   const [key = ''] = owners.keys;
+  printer.note(await scaleHint(steps, options, trust, owners.keys));
   const result = { ok: true, folder: options.out, manifest, ownerKey: key, protections };
-  const kept = `Keep ${key}: it approves changes and opens the share that recovers the cluster.\n`;
-  context.printer.result<'Deploy'>(result, `${report}${kept}`);
+  printer.result<'Deploy'>(
+    result,
+    `${report}Keep ${key}: it approves changes and decrypts its share.\n`,
+  );
+}
+
+/** A generated deployment, and its destination. */
+interface Change {
+  readonly generated: Generated;
+  readonly plan: Plan;
+  readonly installed: Installed;
+}
+
+async function checkUpgradeDone(
+  steps: Steps,
+  options: DeployOptions,
+  { generated, plan, installed }: Change,
+): Promise<void> {
+  const ofCoordinators = options.endpoint === undefined ? [installed.namespace] : [];
+  const pods = await steps.pods([...ofCoordinators, ...generated.workloads.map(namespaceOf)]);
+  const recreated = new Set(plan.recreate.map(titleOf));
+  const staying = pods.filter((pod) => !recreated.has(titleOf(pod)));
+  const before = await readManifest(inForce(options));
+  refuseOldPods(staying, before, await readManifest(generated.manifest));
+}
+
+/** @param count the number of objects in the generated files */
+async function apply(
+  steps: Steps,
+  options: DeployOptions,
+  { generated, plan, installed }: Change,
+  count: number,
+): Promise<void> {
+  for (const namespace of generated.simulated
+    ? new Set(generated.workloads.map(namespaceOf))
+    : []) {
+    if (namespace === installed.namespace) continue;
+    await steps.kubectl(['apply', '--namespace', namespace, '--filename', options.simulatedKeys]);
+  }
+  for (const { kind, metadata } of plan.recreate) {
+    const object = [`${kind.toLowerCase()}/${metadata.name}`, '--namespace', metadata.namespace];
+    await steps.kubectl(['delete', ...object, '--cascade=foreground', '--ignore-not-found']);
+  }
+  const command = ['apply', ...namespaceFlag(options)];
+  if (plan.apply.length === count) {
+    const files = generated.deployments.flatMap((path) => ['--filename', path]);
+    await steps.kubectl([...command, ...files]);
+  } else if (plan.apply.length > 0) {
+    await steps.kubectl([...command, '--filename=-'], plan.apply);
+  }
+}
+
+/**
+ * Waits until every Coordinator pod belongs to the latest installation. Older pods may still be
+ * terminating and would be rejected. If some never start, the next step reports why.
+ */
+async function waitForCoordinators(steps: Steps, { name, namespace }: Installed): Promise<void> {
+  const object: KubeObject = {
+    apiVersion: 'apps/v1',
+    kind: 'StatefulSet',
+    metadata: { name, namespace },
+  };
+  await waitForPods(steps, { objects: [object] }).catch((error: unknown) => {
+    if (!(error instanceof CliError)) throw error;
+    // A user who deploys workloads may have no access to the StatefulSet.
+    if (error.code !== 'CLI_STEP_FAILED' && error.code !== 'CLI_KUBECTL_FAILED') throw error;
+  });
+}
+
+/** During an upgrade that changes the size, warns against applying the StatefulSet too early. */
+async function scaleHint(
+  steps: Steps,
+  { referenceValues }: DeployOptions,
+  trust: readonly string[],
+  keys: readonly string[],
+): Promise<string> {
+  const { options, replaced } = await readInstalled(referenceValues);
+  if (replaced.length === 0 || options.replicas === undefined) return '';
+  const members = await steps.witan(['cluster', 'members', ...trust]);
+  const { slots } = JSON.parse(members) as { readonly slots: readonly string[] };
+  if (slots.length === Number(options.replicas)) return '';
+  const argv = [options.replicas, ...keys.flatMap((key) => ['--owner-key', key]), ...trust];
+  return (
+    `Warning: the cluster has ${slots.length} slots, and the new installation has ` +
+    `${options.replicas}. Applying it before this command has succeeded can lose the quorum.\n` +
+    `Next: witan cluster scale ${argv.map(shellWord).join(' ')}\n`
+  );
+}
+
+function namespaceFlag({ namespace }: DeployOptions): readonly string[] {
+  return namespace === undefined ? [] : ['--namespace', namespace];
+}
+
+function namespaceOf({ object }: { readonly object: string }): string {
+  return object.split(/[ /]/)[1] ?? '';
 }
 
 /**
@@ -137,7 +239,7 @@ async function dryRun(
   context: CommandContext,
   steps: Steps,
   options: DeployOptions,
-  { asked, namespace }: { readonly asked: readonly string[]; readonly namespace: string },
+  { asked, target }: Readonly<Record<'asked' | 'target', readonly string[]>>,
 ): Promise<void> {
   const scratch = await mkdtemp(join(tmpdir(), 'witan-dry-run-'));
   try {
@@ -145,7 +247,7 @@ async function dryRun(
     const former = inForce({ out: scratch });
     if (await exists(inForce(options))) await copyFile(inForce(options), former);
     await fetchInForce(steps, options, asked, former);
-    const argv = await generateArguments(options, namespace, owners, former);
+    const argv = await generateArguments(options, target, owners, former);
     const isText = isForPeople(context);
     const said = await steps.witan([...argv, '--dry-run'], !isText);
     const { kind: _kind, ...result } = JSON.parse(isText ? '{}' : said) as Output['Generate'] & {
@@ -171,7 +273,7 @@ interface Owners {
 }
 
 /**
- * The named owner's key is made on first use; what an owner has already is never replaced.
+ * Creates the named owner's key on first use. An existing key is never replaced.
  *
  * @param root directory below which a new key is written
  */
@@ -221,8 +323,9 @@ async function fetchInForce(
 async function clusterIdAt(
   context: CommandContext,
   options: DeployOptions,
-  [, ...endpoint]: readonly string[],
+  installed: Installed,
 ): Promise<string> {
+  const { endpoint = [installed.endpoint] } = options;
   const { coordinatorValues } = await readReferenceValues(options.referenceValues);
   const client = await connect(context, { ...options, endpoint }, coordinatorValues);
   try {
@@ -232,22 +335,23 @@ async function clusterIdAt(
   }
 }
 
-/** Where kubectl puts objects that name no namespace. */
-async function namespaceOfKubectl({ env, signal }: CommandContext): Promise<string> {
-  const argv = ['config', 'view', '--minify', '--output', 'jsonpath={..namespace}'];
-  try {
-    return (await kubectl(env, argv, { signal })).trim() || 'default';
-  } catch (error) {
-    // Without a context there is no setting.
-    if (error instanceof CliError && error.code === 'CLI_KUBECTL_FAILED') return 'default';
-    throw error;
-  }
+/** Tells `generate` the version of the API server, unless the user has given one. */
+async function versionFlag(steps: Steps, options: DeployOptions): Promise<readonly string[]> {
+  if (options.forGenerate?.includes('--kubernetes') === true) return [];
+  const { stdout } = await steps.query(['version', '--output=json']);
+  const version = /"serverVersion":[^}]*"gitVersion": ?"v(1\.\d+)/.exec(stdout)?.[1];
+  if (version !== undefined) return ['--kubernetes', version];
+  steps.noteOnce('Warning: the Kubernetes version is unknown, so native sidecars are not used.');
+  return [];
 }
 
-/** @param former path of the active manifest, if any */
+/**
+ * @param target options that describe the Kubernetes cluster
+ * @param former path of the active manifest, if any
+ */
 async function generateArguments(
   options: DeployOptions,
-  namespace: string,
+  target: readonly string[],
   { publicKeys, areListed }: Owners,
   former: string,
 ): Promise<readonly string[]> {
@@ -261,8 +365,7 @@ async function generateArguments(
     referenceValues,
     ...(isUpdate ? ['--keep', former, ...(isDone ? ['--upgrade-done'] : [])] : []),
     ...(isUpdate && !areListed ? [] : publicKeys.flatMap((path) => ['--owner', path])),
-    '--namespace',
-    namespace,
+    ...target,
     '--out',
     join(out, 'made'),
     ...forGenerate,
@@ -277,67 +380,4 @@ function inForce({ out }: Pick<DeployOptions, 'out'>): string {
 function installedAt(service: string): Installed {
   const [name = '', namespace = ''] = service.split(/[.:]/);
   return { name, namespace, endpoint: `kubernetes:${namespace}/${name}` };
-}
-
-/** Runs commands one after the other, and shows them first. */
-class Steps {
-  readonly #context: CommandContext;
-  readonly #options: DeployOptions;
-  readonly #runWitan: RunWitan;
-
-  constructor(context: CommandContext, options: DeployOptions, runWitan: RunWitan) {
-    this.#context = context;
-    this.#options = options;
-    this.#runWitan = runWitan;
-  }
-
-  /** @returns the command's output, as JSON or text */
-  async witan(argv: readonly string[], json = true): Promise<string> {
-    this.#show('witan', argv);
-    let said = '';
-    const exitCode = await this.#runWitan(json ? [...argv, '--json'] : argv, (text) => {
-      said += text;
-    });
-    if (exitCode === 0) return said;
-    if (!json) this.#context.printer.note(said);
-    const fields = { command: `witan ${argv[0]}`, exitCode };
-    throw new CliError('CLI_STEP_FAILED', 'a step did not succeed', { fields });
-  }
-
-  async kubectl(argv: readonly string[]): Promise<void> {
-    this.#show('kubectl', argv);
-    const { env, signal, printer } = this.#context;
-    const timeoutMs = Number(this.#options.timeout) * 1000 + 5_000;
-    printer.note(await kubectl(env, argv, { signal, timeoutMs }));
-  }
-
-  /**
-   * Waits until every Coordinator pod belongs to the latest installation. Older pods may still be
-   * terminating and would be rejected. If some never start, the next step reports why.
-   */
-  async founding({ name, namespace }: Installed): Promise<void> {
-    await this.rollout(`statefulset/${name}`, namespace, COORDINATOR_NAME).catch(
-      (error: unknown) => {
-        if (!(error instanceof CliError) || error.code !== 'CLI_STEP_FAILED') throw error;
-      },
-    );
-  }
-
-  /** Waits for a rollout. On failure, shows the last log lines of one container. */
-  async rollout(object: string, namespace: string, container = INITIALIZER_NAME): Promise<void> {
-    const where = [object, '--namespace', namespace];
-    try {
-      await this.kubectl(['rollout', 'status', ...where, `--timeout=${this.#options.timeout}s`]);
-    } catch (cause) {
-      if (!(cause instanceof CliError) || cause.code !== 'CLI_KUBECTL_FAILED') throw cause;
-      const lines = ['--container', container, '--tail', '5'];
-      await this.kubectl(['logs', ...where, ...lines]).catch(() => undefined);
-      const fields = { command: 'kubectl rollout status', exitCode: EXIT_FAILED };
-      throw new CliError('CLI_STEP_FAILED', 'pods did not become ready', { fields, cause });
-    }
-  }
-
-  #show(program: string, argv: readonly string[]): void {
-    this.#context.printer.note(`$ ${program} ${argv.join(' ')}\n`);
-  }
 }

@@ -10,11 +10,11 @@ export interface FirstOwnerOptions {
 }
 
 const NO_OWNERS =
-  'Warning: without --owner, whoever reaches these Coordinators first can set their first ' +
-  'manifest and take the seed.\n';
+  'Warning: without --owner, anyone who can reach these Coordinators can set the first ' +
+  'manifest and obtain the seed.\n';
 
 /**
- * @param inUse those of the Coordinators that are upgraded, which stay unless others are given
+ * @param inUse the current first owners, which an upgrade keeps by default
  * @throws CliError CLI_USAGE, CLI_FILE_UNREADABLE; KeysError
  */
 export async function firstOwnersFor(
@@ -28,7 +28,7 @@ export async function firstOwnersFor(
   }
   const { owners, thresholds } = await readOwnership({ ...options, shares: false }, undefined);
   if (new Set(owners.map(({ publicKey }) => publicKey)).size < owners.length) {
-    throw wrongOption({ option: '--owner', expected: 'distinct keys', found: 'a key twice' });
+    throw wrongOption({ option: '--owner', expected: 'distinct keys', found: 'a duplicate key' });
   }
   return firstOwnersOf(owners, thresholds.updateThreshold);
 }

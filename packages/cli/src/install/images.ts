@@ -10,21 +10,20 @@ import type { MeasuredImages, Values } from './reference-values.ts';
 const COORDINATORS = 'Coordinators';
 
 /**
- * The image by its digest: the one that was asked for, else the one of this very build.
+ * The Coordinator image of this build, pinned by digest.
  *
  * @throws CliError CLI_IMAGE_UNKNOWN and those of the list of images
  */
 export async function coordinatorImage(
   { env }: CommandContext,
   tee: InstallTee,
-  options: { readonly image?: string; readonly registry?: string },
+  registry: string | undefined,
 ): Promise<string> {
-  if (options.image !== undefined) return options.image;
   const name = tee === 'simulated' ? 'simulated-coordinator' : 'coordinator';
-  const images = await readImages(env, options.registry);
+  const images = await readImages(env, registry);
   const reference = images?.get(name)?.reference;
   if (reference !== undefined) return reference;
-  const found = images === undefined ? 'no list of images' : [...images.keys()].join(', ');
+  const found = images === undefined ? 'no images.json' : [...images.keys()].join(', ');
   const fields = { expected: name, found };
   throw new CliError('CLI_IMAGE_UNKNOWN', { fields });
 }
@@ -34,7 +33,7 @@ export async function coordinatorImage(
  * entry as `witan evidence measure` writes it, or entries under `coordinators` and, if they differ,
  * `workload`. None of them has the digest of the initdata yet.
  *
- * @param runtimeClass the one that was asked for or is in use
+ * @param runtimeClass the requested or current runtime class
  * @throws CliError CLI_FILE_UNREADABLE, CLI_REFERENCE_VALUES_INVALID, CLI_GUEST_NOT_MEASURED
  */
 export async function readMeasuredImages(
@@ -69,7 +68,7 @@ function ofGuests(
   const ofTee = guests.filter(({ values }) => values['tee'] === tee);
   const classes = ofTee.map(({ runtimeClass }) => runtimeClass);
   const [first] = classes;
-  if (first === undefined) throw invalidValues('guests', `one for ${tee}`, 'none');
+  if (first === undefined) throw invalidValues('guests', `an entry for ${tee}`, 'none');
   const runtimeClass = wanted ?? classes.find((name) => name === RUNTIME_CLASSES[tee]) ?? first;
   const guest = guestOf(ofTee, runtimeClass, COORDINATORS);
   const coordinatorValues = [valuesFor(guest, coordinatorDemand(), COORDINATORS)];

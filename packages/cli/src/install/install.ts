@@ -2,17 +2,17 @@
  * `witan install`: prints the Coordinators' Kubernetes objects as YAML for `kubectl apply -f -`,
  * and writes their reference values to a file.
  */
-import { dirname, join } from 'node:path';
+import { dirname, isAbsolute, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import {
+  helmChart,
   installation,
-  REPLICAS,
   type Installation,
   type InstallSettings,
   type InstallTee,
 } from '@witan/kubernetes';
 import type { CommandContext } from '../context.ts';
-import { CliError } from '../errors.ts';
+import { CliError, wrongOption } from '../errors.ts';
 import { remember } from '../contexts/remember.ts';
 import { writeOutput } from '../files.ts';
 import { SIMULATED_WARNING } from '../printer.ts';
@@ -20,6 +20,7 @@ import { writeCoordinatorInitdata } from '../protections/documents.ts';
 import type { SimulatedTee } from '../run.ts';
 import { checkRuntimeClass } from '../runtime-class.ts';
 import { checkedTemplate } from '../values-template.ts';
+import { VERSION } from '../version.ts';
 import { weakValueWarnings } from '../weak-values.ts';
 import { coordinatorImage, readMeasuredImages } from './images.ts';
 import {
@@ -33,29 +34,31 @@ import {
 } from './reference-values.ts';
 import { SIMULATED_KEYS } from './file-names.ts';
 import { firstOwnersFor, warnWithoutOwners, type FirstOwnerOptions } from './first-owners.ts';
+import { nextCommands } from './next-commands.ts';
+import {
+  describeChanges,
+  mergeOptions,
+  settingsOfOptions,
+  type RecordedOptions,
+} from './recorded-options.ts';
 import { checkRisks, type RiskOptions } from './risks.ts';
 import { readServices, settingsOf, type Services } from './services.ts';
+import { shellWord } from './shell-word.ts';
 import { readSimulatedKeys, writeSimulatedKeys, type SecretFiles } from './simulated-keys.ts';
 
-/** Options as commander gives them. */
-export interface InstallOptions extends FirstOwnerOptions, RiskOptions {
+/** Parsed command-line options. */
+export interface InstallOptions extends FirstOwnerOptions, RiskOptions, Partial<RecordedOptions> {
   readonly simulated?: boolean;
   readonly tee?: string;
   readonly runtimeClass?: string;
   readonly referenceValuesFrom?: string;
-  readonly name: string;
-  readonly namespace: string;
-  readonly replicas: string;
   readonly image?: string;
-  readonly registry?: string;
-  readonly storage: string;
-  readonly storageClass?: string;
-  readonly kubernetes: string;
   readonly referenceValues: string;
   readonly settings?: string;
   readonly upgradeFrom?: string;
   readonly simulatedKeys?: string;
   readonly kustomize?: string;
+  readonly helm?: string;
   readonly upgradeDone?: boolean;
 }
 
@@ -65,11 +68,11 @@ interface Hardware extends MeasuredImages {
   readonly files: SecretFiles;
 }
 
-const DEVELOPMENT = 'a witan for development, or --tee';
-const NAME = /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/;
-const NAMESPACE = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
-const QUANTITY = /^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$/;
-const VERSION = /^v?1\.(\d{1,3})(\.\d+)?\+?$/;
+const DEVELOPMENT = 'a development build of witan, or --tee';
+const NO_SIMULATION = 'a build without a simulated TEE';
+const GUEST_PULL =
+  'Warning: a confidential guest pulls its image itself, and does not receive imagePullSecrets. ' +
+  'Configure its registry credentials in cdh.toml, with --settings.\n';
 
 /** @throws CliError, KubernetesError, AttestationError; no YAML is printed then */
 export async function install(
@@ -82,13 +85,18 @@ export async function install(
     return;
   }
   const tee = teeOf(options, simulatedTee);
-  const plain = plainSettings(options);
-  const image = await coordinatorImage(context, tee, options);
-  const { upgradeFrom } = options;
+  if (options.helm !== undefined && options.kustomize !== undefined) {
+    throw usage('--helm', 'either --helm or --kustomize', 'both');
+  }
+  const { upgradeFrom, referenceValues } = options;
   const inUse = upgradeFrom === undefined ? undefined : await readInstalled(upgradeFrom);
+  const recorded = mergeOptions(options, inUse?.options);
+  const plain = settingsOfOptions(recorded);
+  const registry = recorded.registry === '' ? undefined : recorded.registry;
+  const image = options.image ?? (await coordinatorImage(context, tee, registry));
   const services = await servicesOf(options, inUse);
   const firstOwners = await firstOwnersFor(options, inUse?.firstOwners);
-  const warnings = checkRisks(options, tee, services) + warnWithoutOwners(firstOwners);
+  const risks = checkRisks(options, tee, services) + warnWithoutOwners(firstOwners);
   const hardware = await hardwareOf(options, tee, simulatedTee, inUse);
   const made = installOver(inUse, hardware, {
     ...plain,
@@ -102,38 +110,67 @@ export async function install(
     peers: [],
     simulatedFiles: hardware.files,
   });
-  const { name, namespace } = plain;
   const isSimulated = tee === 'simulated';
-  const { hostData } = made.installation;
-  const text = referenceValuesText({
-    ...hardware,
-    ...made,
-    services,
-    firstOwners,
-    name,
-    namespace,
-    isSimulated,
-    hostData,
-  });
-  await writeReferenceValues(options.referenceValues, text);
-  await writeCoordinatorInitdata(options.referenceValues, made.installation.initdata);
+  const { hostData, initdata } = made.installation;
+  const { replaced } = made;
+  const values = { ...hardware, replaced, services, firstOwners, isSimulated, hostData };
+  await writeReferenceValues(
+    referenceValues,
+    referenceValuesText({ ...values, options: recorded }),
+  );
+  await writeCoordinatorInitdata(referenceValues, initdata);
   if (isSimulated) await writeSimulatedKeys(keysFile(options), hardware.files);
-  context.printer.note(weakValues(hardware));
-  context.printer.note(warnings + notes(options, made, isSimulated) + kept(options, services));
-  await remember(context, {}, { endpoints: [`kubernetes:${namespace}/${name}`] });
-  const { referenceValues, kustomize } = options;
+  const output = await writeObjects(options, made);
+  const notes = [
+    weakValues(hardware),
+    risks,
+    !isSimulated && recorded.imagePullSecret.length > 0 ? GUEST_PULL : '',
+    isSimulated ? SIMULATED_WARNING : '',
+    inUse === undefined ? '' : describeChanges(inUse.options, recorded, options),
+    inherited(options, services),
+    `Image: ${image}\nReference values: ${referenceValues}\n`,
+    nextCommands({ ...plain, referenceValues, isUpgrade: replaced.length > 0, ...output }),
+  ];
+  context.printer.note(notes.join(''));
+  await remember(context, {}, { endpoints: [`kubernetes:${plain.namespace}/${plain.name}`] });
   const result = { ok: true, simulated: isSimulated, referenceValues, hostData };
+  context.printer.result<'Install'>({ ...result, ...output.fields }, output.text);
+}
+
+/** The generated objects in the requested form. */
+interface Rendered {
+  /** The command that applies them. */
+  readonly apply: string;
+  /** For standard output, as JSON fields and as text. */
+  readonly fields: { readonly yaml?: string; readonly overlay?: string; readonly chart?: string };
+  readonly text: string;
+}
+
+async function writeObjects({ helm, kustomize }: InstallOptions, made: Made): Promise<Rendered> {
+  const { name, namespace, tee } = made.settings;
   const { yaml, files } = made.installation;
-  if (kustomize === undefined) {
-    context.printer.result<'Install'>({ ...result, yaml }, yaml);
-    return;
+  if (helm !== undefined) {
+    await writeFiles(helm, helmChart(made.settings, VERSION));
+    // Helm takes a bare name for a chart in a repository.
+    const chart = shellWord(isAbsolute(helm) || helm.startsWith('.') ? helm : `./${helm}`);
+    const apply = `helm upgrade --install ${name} ${chart} --namespace ${namespace}`;
+    return { apply, fields: { chart: helm }, text: `${apply}\n` };
   }
+  if (kustomize !== undefined) {
+    await writeFiles(kustomize, files);
+    const overlay = join(kustomize, 'overlays', tee);
+    const apply = `kubectl apply -k ${shellWord(overlay)}`;
+    return { apply, fields: { overlay }, text: `${apply}\n` };
+  }
+  const apply = 'kubectl apply -f FILE    # the YAML that this command printed';
+  return { apply, fields: { yaml }, text: yaml };
+}
+
+async function writeFiles(directory: string, files: Installation['files']): Promise<void> {
   for (const [path, content] of Object.entries(files)) {
     const mode = path.endsWith('/secret.yaml') ? 0o600 : 0o644;
-    await writeOutput({ path: join(kustomize, path), content, mode });
+    await writeOutput({ path: join(directory, path), content, mode });
   }
-  const overlay = join(kustomize, 'overlays', tee);
-  context.printer.result<'Install'>({ ...result, overlay }, `kubectl apply -k ${overlay}\n`);
 }
 
 /** Finishes an upgrade: future manifests need not list the replaced Coordinators. */
@@ -145,13 +182,14 @@ async function finishUpgrade(
   const text =
     forgotten === 0
       ? `${referenceValues} lists no replaced Coordinators.\n`
-      : `${referenceValues} lists the new Coordinators alone.\n` +
-        'Next: once no old pod runs, witan deploy or witan generate with --upgrade-done.\n';
+      : `${referenceValues} now lists only the new Coordinators.\n` +
+        'Next: when no old pod is running, run witan deploy -f FILES --upgrade-done.\n';
   printer.result<'Install'>({ ok: true, referenceValues, forgotten }, text);
 }
 
 /** An installation, and the Coordinators that it takes over from. */
 interface Made {
+  readonly settings: InstallSettings;
   readonly installation: Installation;
   readonly replaced: readonly unknown[];
 }
@@ -165,49 +203,24 @@ function installOver(
   images: MeasuredImages,
   settings: InstallSettings,
 ): Made {
-  if (inUse === undefined) return { installation: installation(settings), replaced: [] };
-  const again = installation({ ...settings, peers: inUse.replaced });
-  if (isDeepStrictEqual(inUse.newest, coordinatorsWith(images, again.hostData))) {
-    return { installation: again, replaced: inUse.replaced };
-  }
-  return {
-    installation: installation({ ...settings, peers: inUse.newest }),
-    replaced: inUse.newest,
+  const over = (peers: readonly unknown[]): Made => {
+    const complete = { ...settings, peers };
+    return { settings: complete, installation: installation(complete), replaced: peers };
   };
+  if (inUse === undefined) return over([]);
+  const again = over(inUse.replaced);
+  const coordinators = coordinatorsWith(images, again.installation.hostData);
+  return isDeepStrictEqual(inUse.newest, coordinators) ? again : over(inUse.newest);
 }
 
 function teeOf(options: InstallOptions, simulatedTee: SimulatedTee | undefined): InstallTee {
   const { simulated, tee } = options;
   if (simulated === true && tee === undefined) {
     if (simulatedTee !== undefined) return 'simulated';
-    throw usage(
-      '--simulated',
-      'a witan for development, or --tee',
-      'one without simulated hardware',
-    );
+    throw usage('--simulated', DEVELOPMENT, NO_SIMULATION);
   }
   if (simulated !== true && (tee === 'snp' || tee === 'tdx')) return tee;
-  throw usage('--tee', 'snp or tdx, or else --simulated', tee ?? '');
-}
-
-function plainSettings(
-  options: InstallOptions,
-): Pick<
-  InstallSettings,
-  'name' | 'namespace' | 'replicas' | 'storage' | 'storageClass' | 'kubernetesMinor'
-> {
-  const { name, namespace, storage, storageClass } = options;
-  const replicas = Number(options.replicas);
-  const minor = VERSION.exec(options.kubernetes)?.[1];
-  if (!NAME.test(name)) throw usage('--name', 'a DNS label of at most 40 characters', name);
-  if (!NAMESPACE.test(namespace)) throw usage('--namespace', 'a DNS label', namespace);
-  if (!REPLICAS.includes(replicas))
-    throw usage('--replicas', REPLICAS.join(', '), options.replicas);
-  if (!QUANTITY.test(storage)) throw usage('--storage', 'a size such as 1Gi', storage);
-  if (minor === undefined)
-    throw usage('--kubernetes', 'a version such as 1.30', options.kubernetes);
-  const kubernetesMinor = Number(minor);
-  return { name, namespace, replicas, storage, storageClass, kubernetesMinor };
+  throw usage('--tee', 'snp or tdx, or --simulated instead', tee ?? '');
 }
 
 /** An upgrade or resize must keep the external services of the running Coordinators. */
@@ -242,7 +255,7 @@ async function hardwareOf(
     });
   }
   const made = await simulatedTee?.create(previousSecret === undefined ? {} : { previousSecret });
-  if (made === undefined) throw usage('--simulated', DEVELOPMENT, 'another');
+  if (made === undefined) throw usage('--simulated', DEVELOPMENT, NO_SIMULATION);
   return { tee, ...made };
 }
 
@@ -264,31 +277,13 @@ function rootsOf({ coordinatorValues }: MeasuredImages): readonly string[] {
   return [...new Set(roots)];
 }
 
-function notes(
-  { referenceValues, namespace }: InstallOptions,
-  made: Made,
-  simulated: boolean,
-): string {
-  const isUpgrade = made.replaced.length > 0;
-  const keep = isUpgrade ? '--keep ' : '';
-  const generate = `witan generate ${keep}--reference-values ${referenceValues}`;
-  const steps = [generate, `witan set --endpoint kubernetes:${namespace}`];
-  const apply = 'kubectl apply';
-  const next = isUpgrade ? [...steps, apply] : [apply, ...steps];
-  return (
-    (simulated ? SIMULATED_WARNING : '') +
-    `Reference values: ${referenceValues}\nNext: ${next.join(', then ')}.\n`
-  );
-}
-
 /** Reports the settings that an upgrade inherited. */
-function kept({ settings, upgradeFrom }: InstallOptions, services: Services): string {
+function inherited({ settings, upgradeFrom }: InstallOptions, services: Services): string {
   const names = Object.keys(settingsOf(services)).join(' and ');
   if (settings !== undefined || names === '') return '';
-  return `Kept from ${upgradeFrom ?? ''}: ${names}. Give --settings to change them.\n`;
+  return `Kept from ${upgradeFrom ?? ''}: ${names}. Pass --settings to change them.\n`;
 }
 
 function usage(option: string, expected: string, found: string): CliError {
-  const fields = { option, expected, found };
-  return new CliError('CLI_USAGE', 'an option is wrong; see --help', { fields });
+  return wrongOption({ option, expected, found });
 }

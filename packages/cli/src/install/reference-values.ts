@@ -7,11 +7,13 @@ import type { FirstOwnersJson } from '@witan/manifest';
 import { CliError } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
 import type { MeasuredGuest } from '../guests.ts';
+import { configurationOf } from '../protections/documents.ts';
 import {
   configurationFields,
   readReferenceValues,
   readValuesObject,
 } from '../reference-values-file.ts';
+import { readRecordedOptions, type RecordedOptions } from './recorded-options.ts';
 import { installedServices, settingsOf, type Services } from './services.ts';
 
 /** Reference values of one kind of guest. */
@@ -29,8 +31,7 @@ export interface MeasuredImages {
 
 /** Contents of the reference values file. */
 export interface InstalledValues extends MeasuredImages {
-  readonly name: string;
-  readonly namespace: string;
+  readonly options: RecordedOptions;
   readonly isSimulated: boolean;
   /** Configuration of the Coordinators. */
   readonly hostData: Sha256Hex;
@@ -43,7 +44,8 @@ export interface InstalledValues extends MeasuredImages {
 
 /** The Coordinators that a file names: those of the newest installation come first. */
 export interface Installed {
-  /** Services of the newest ones. */
+  readonly options: Partial<RecordedOptions>;
+  /** External services of the newest installation. */
   readonly services: Services;
   /** Their runtime class, if the file names it. */
   readonly runtimeClass?: string | undefined;
@@ -54,25 +56,18 @@ export interface Installed {
 
 /** @throws CliError CLI_FILE_UNREADABLE, CLI_REFERENCE_VALUES_INVALID */
 export async function readInstalled(path: string): Promise<Installed> {
-  const { coordinators, firstOwners } = await readReferenceValues(path);
-  const configuration = configurationOf(coordinators[0]);
-  const isNewest = (one: unknown): boolean => configurationOf(one) === configuration;
-  const { settings, runtimeClass } = await readValuesObject(path);
+  const values = await readReferenceValues(path);
+  const { coordinators, firstOwners } = values;
+  const digests = values.coordinatorValues.map(configurationOf);
+  const { settings, runtimeClass, installation } = await readValuesObject(path);
   return {
+    options: readRecordedOptions(installation, values.coordinatorEndpoints[0]),
     services: installedServices(settings),
     runtimeClass: typeof runtimeClass === 'string' ? runtimeClass : undefined,
     firstOwners,
-    newest: coordinators.filter(isNewest),
-    replaced: coordinators.filter((one) => !isNewest(one)),
+    newest: coordinators.filter((_, at) => digests[at] === digests[0]),
+    replaced: coordinators.filter((_, at) => digests[at] !== digests[0]),
   };
-}
-
-/** SHA-256 of the initdata that reference values name; TDX has it with zeros behind. */
-function configurationOf(values: unknown): string {
-  const { hostData, mrConfigId } = values as Readonly<Record<string, unknown>>;
-  return String(hostData ?? mrConfigId)
-    .slice(0, 64)
-    .toLowerCase();
 }
 
 /** Reference values of Coordinators that run these images with a given configuration. */
@@ -88,7 +83,8 @@ export function coordinatorsWith(
 
 /** @throws AttestationError where the values of an image are malformed */
 export function referenceValuesText(installed: InstalledValues): string {
-  const { name, namespace, hostData, isSimulated, replaced, workloadValues } = installed;
+  const { name, namespace } = installed.options;
+  const { hostData, isSimulated, replaced, workloadValues } = installed;
   const { guests, runtimeClass } = installed;
   const coordinators = coordinatorsWith(installed, hostData);
   const settings = settingsOf(installed.services);
@@ -107,6 +103,7 @@ export function referenceValuesText(installed: InstalledValues): string {
       : {}),
     ...(Object.keys(settings).length === 0 ? {} : { settings }),
     firstOwners: installed.firstOwners,
+    installation: installed.options,
     ...(runtimeClass !== undefined && { runtimeClass }),
     ...(guests !== undefined && { guests }),
   };
@@ -128,7 +125,7 @@ export async function writeReferenceValues(path: string, text: string): Promise<
       const fields = {
         path,
         expected: 'the same installation, or --upgrade-from',
-        found: 'another',
+        found: 'a different installation',
       };
       throw new CliError('CLI_INSTALLED_ALREADY', { fields });
     }

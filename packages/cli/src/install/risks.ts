@@ -10,7 +10,7 @@ export interface RiskOptions {
   readonly allowOldTdxKernel?: boolean;
 }
 
-const HOST_READABLE = 'the host can read the Vault credential, and open the seed with it';
+const HOST_READABLE = 'the host can read the Vault credential and use it to decrypt the seed';
 const OLD_KERNEL =
   'Warning: on a TDX kernel before Linux 6.16 the host can swap the initdata, and so obtain the ' +
   'seed.\n';

@@ -16,7 +16,7 @@ import { CliError } from '../errors.ts';
 import { readText } from '../files.ts';
 import { invalidValues } from '../reference-values-file.ts';
 
-/** Settings of the services, as they stand in the file, and the file that a login reads. */
+/** Settings of the services, as written in the file, and the file that a login reads. */
 export type Services = Pick<
   InstallSettings,
   'sealing' | 'floorKeeper' | 'credentialFile' | 'guestTexts'
@@ -32,17 +32,17 @@ const GUEST_TEXT_MAX = 32 * 1024;
 
 /** @throws CliError CLI_FILE_UNREADABLE, CLI_USAGE with the path of the wrong field */
 export async function readServices(file: string): Promise<Services> {
-  const text = await readText(file, 'settings of the Coordinators');
+  const text = await readText(file, 'Coordinator settings');
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch (cause) {
-    const fields = { option: OPTION, path: file, expected: 'a JSON object', found: 'no JSON' };
-    throw new CliError('CLI_FILE_UNREADABLE', 'settings are not JSON', { fields, cause });
+    const fields = { option: OPTION, path: file, expected: 'a JSON object', found: 'invalid JSON' };
+    throw new CliError('CLI_FILE_UNREADABLE', 'the settings are not valid JSON', { fields, cause });
   }
   return servicesIn(value, (path, expected, found) => {
     const fields = { option: OPTION, file, path, expected, found };
-    return new CliError('CLI_USAGE', 'a setting of the Coordinators is not valid', { fields });
+    return new CliError('CLI_USAGE', 'invalid Coordinator setting', { fields });
   });
 }
 
@@ -123,7 +123,7 @@ function sealingIn(value: unknown, refuse: Refuse): Omit<Services, 'floorKeeper'
   if (file === undefined) return { sealing };
   // Pods have no other files that could hold a credential.
   if (file !== SERVICE_ACCOUNT_TOKEN && posix.dirname(file) !== CREDENTIALS_DIRECTORY) {
-    const expected = `a file in ${CREDENTIALS_DIRECTORY}, where pods have their Secret`;
+    const expected = `a file in ${CREDENTIALS_DIRECTORY}, where the credentials Secret is mounted`;
     throw refuse(placeOf('sealing', field), expected, file);
   }
   return { sealing, credentialFile: file };

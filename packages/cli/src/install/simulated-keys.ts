@@ -14,7 +14,7 @@ export type SecretFiles = Readonly<Record<string, string>>;
 /** @returns undefined where there is no such file yet. @throws CliError CLI_FILE_UNREADABLE */
 export async function readSimulatedKeys(path: string): Promise<SecretFiles | undefined> {
   return (await exists(path))
-    ? filesIn(await readInput(path, 'simulated hardware'), path)
+    ? filesIn(await readInput(path, 'simulated TEE keys'), path)
     : undefined;
 }
 
@@ -43,7 +43,9 @@ function filesIn(bytes: Uint8Array, path: string): SecretFiles {
     const isUnreadable = [SyntaxError, TypeError, BytesError].some((kind) => error instanceof kind);
     if (!isUnreadable) throw error;
   }
-  const expected = `the Secret as kubectl get secret ${SIMULATED_SECRET} -o json writes it`;
-  const fields = { what: 'simulated hardware', path, expected };
-  throw new CliError('CLI_FILE_UNREADABLE', 'file has not the expected form', { fields });
+  const expected = `the output of kubectl get secret ${SIMULATED_SECRET} -o json`;
+  const fields = { what: 'simulated TEE keys', path, expected };
+  throw new CliError('CLI_FILE_UNREADABLE', 'the file is not a Kubernetes Secret in JSON format', {
+    fields,
+  });
 }

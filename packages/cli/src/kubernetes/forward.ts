@@ -3,12 +3,20 @@ import type { ChildProcess } from 'node:child_process';
 import { CodedError } from '@witan/core';
 import { GRPC_PORT } from '@witan/kubernetes/settings';
 import { TransportError } from '@witan/transport';
-import { kubectlMissing, lastLine, startKubectl, type Environment } from './kubectl.ts';
+import {
+  contextFlag,
+  kubectlMissing,
+  lastLine,
+  startKubectl,
+  type Environment,
+} from './kubectl.ts';
 
-/** Which pod to reach. */
+/** Identifies a pod. */
 export interface PodName {
   readonly namespace: string;
   readonly pod: string;
+  /** The kubeconfig context. Default: the current one. */
+  readonly kubeContext?: string | undefined;
 }
 
 const READY = /^Forwarding from (127\.0\.0\.1:\d+) ->/m;
@@ -23,8 +31,15 @@ export class Forward {
   #stderr = '';
   #isOver = false;
 
-  constructor(env: Environment, { namespace, pod }: PodName, port: number = GRPC_PORT) {
-    const target = ['--namespace', namespace, `pod/${pod}`, `:${port}`];
+  constructor(env: Environment, name: PodName, port: number = GRPC_PORT) {
+    const { namespace, pod, kubeContext } = name;
+    const target = [
+      ...contextFlag(kubeContext),
+      '--namespace',
+      namespace,
+      `pod/${pod}`,
+      `:${port}`,
+    ];
     this.#child = startKubectl(env, ['port-forward', '--address', '127.0.0.1', ...target]);
     this.#child.stderr?.setEncoding('utf8').on('data', (text: string) => {
       this.#stderr = (this.#stderr + text).slice(-STDERR_MAX);
@@ -40,7 +55,7 @@ export class Forward {
   }
 
   /** The last error message, or empty. */
-  get complaint(): string {
+  get lastError(): string {
     return lastLine(this.#stderr);
   }
 
@@ -52,7 +67,7 @@ export class Forward {
   async #start(pod: string): Promise<string> {
     const { promise, resolve, reject } = Promise.withResolvers<string>();
     const fail = (reason: string): void => {
-      const fields = { pod, reason: reason === '' ? 'kubectl ended' : reason };
+      const fields = { pod, reason: reason === '' ? 'kubectl exited' : reason };
       reject(
         new TransportError('CONNECT_FAILED', 'the pod cannot be reached through kubectl', fields),
       );
@@ -70,10 +85,10 @@ export class Forward {
     });
     this.#child.once('close', () => {
       this.#isOver = true;
-      fail(this.complaint);
+      fail(this.lastError);
     });
     const timer = setTimeout(() => {
-      fail(`no answer within ${START_MS / 1000} s`);
+      fail(`timed out after ${START_MS / 1000} s`);
     }, START_MS);
     try {
       return await promise;

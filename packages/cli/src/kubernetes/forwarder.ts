@@ -4,19 +4,23 @@
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { GRPC_PORT } from '@witan/kubernetes/settings';
+import { GRPC_PORT, type Placement } from '@witan/kubernetes/settings';
 import { CliError } from '../errors.ts';
 import type { PodName } from './forward.ts';
-import { kubectl, type Environment } from './kubectl.ts';
+import { contextFlag, kubectl, type Environment } from './kubectl.ts';
 
 /** The targets of a forwarder. */
 export interface ForwarderPlan {
   readonly namespace: string;
   /** Name of the installation. */
   readonly name: string;
-  /** An image that has Node where Witan's images have it. */
+  /** The kubeconfig context. Default: the current one. */
+  readonly kubeContext?: string | undefined;
+  /** The Coordinators' placement, so that the pod can be scheduled and can pull their image. */
+  readonly placement?: Placement;
+  /** An image with Node in /usr/local/bin. */
   readonly image: string;
-  /** `host:port` by pods. */
+  /** `host:port` by pod name. */
   readonly targets: ReadonlyMap<string, string>;
 }
 
@@ -55,7 +59,8 @@ export class Forwarder {
   private constructor(env: Environment, plan: ForwarderPlan) {
     this.#plan = plan;
     this.#pod = `${plan.name}-forwarder-${randomBytes(4).toString('hex')}`;
-    this.#remove = removal(env, ['delete', 'pod', this.#pod, '--namespace', plan.namespace]);
+    const where = ['--namespace', plan.namespace, ...contextFlag(plan.kubeContext)];
+    this.#remove = removal(env, ['delete', 'pod', this.#pod, ...where]);
   }
 
   /** @throws CliError CLI_FORWARDER_FAILED */
@@ -69,10 +74,10 @@ export class Forwarder {
     const { namespace } = plan;
     const pod = `${namespace}/${forwarder.#pod}`;
     note(
-      `The runtime of the Coordinators has no port-forward. Starting the pod ${pod}, which leads ` +
-        'to them and is removed in the end.\n',
+      `The Coordinators' runtime does not support port forwarding. Starting the pod ${pod} as a ` +
+        'temporary forwarder.\n',
     );
-    const where = ['--namespace', namespace];
+    const where = ['--namespace', namespace, ...contextFlag(plan.kubeContext)];
     const input = JSON.stringify(forwarderPod(forwarder.#pod, plan));
     const ready = ['--for=condition=Ready', `--timeout=${READY_SECONDS}s`];
     const timeoutMs = (READY_SECONDS + 5) * 1000;
@@ -88,10 +93,11 @@ export class Forwarder {
     }
   }
 
-  /** The forwarder pod and port that lead to a Coordinator pod. */
+  /** The forwarder pod and its port for a Coordinator pod. */
   entrance(pod: string): PodName & { readonly port: number } {
     const index = [...this.#plan.targets.keys()].indexOf(pod);
-    return { namespace: this.#plan.namespace, pod: this.#pod, port: GRPC_PORT + index };
+    const { namespace, kubeContext } = this.#plan;
+    return { namespace, kubeContext, pod: this.#pod, port: GRPC_PORT + index };
   }
 
   /** Deletes the pod. */
@@ -119,7 +125,7 @@ function removal(env: Environment, pod: readonly string[]): () => void {
 }
 
 /** Meets the Pod Security Standard `restricted`. */
-function forwarderPod(pod: string, { name, image, targets }: ForwarderPlan): object {
+function forwarderPod(pod: string, { name, image, targets, placement }: ForwarderPlan): object {
   return {
     apiVersion: 'v1',
     kind: 'Pod',
@@ -132,6 +138,7 @@ function forwarderPod(pod: string, { name, image, targets }: ForwarderPlan): obj
       },
     },
     spec: {
+      ...placement,
       activeDeadlineSeconds: DEADLINE_SECONDS,
       restartPolicy: 'Never',
       terminationGracePeriodSeconds: 0,

@@ -1,13 +1,17 @@
 /** Runs the user's `kubectl` with its configured cluster and credentials. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { CliError } from '../errors.ts';
+import { errorsIn, warningsIn } from './kubectl-messages.ts';
 
 /** Environment of the user, `KUBECONFIG` and `PATH` included. */
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Maximum captured output of kubectl, in characters. */
-const OUTPUT_MAX = 8 * 1024 * 1024;
+const OUTPUT_MAX = 256 * 1024 * 1024;
 const TIMEOUT_MS = 30_000;
+/** Time for the user to log in after a credential plugin has printed a prompt. */
+const LOGIN_TIMEOUT_MS = 300_000;
+const PROMPT_INTERVAL_MS = 2_000;
 
 /**
  * Execs kubectl and leaves a subshell that kills it when standard input closes, which happens even
@@ -41,10 +45,27 @@ export interface KubectlOptions {
   readonly timeoutMs?: number;
   /** Standard input. */
   readonly input?: string;
+  /** The kubeconfig context. Default: the current one. */
+  readonly kubeContext?: string | undefined;
+  /** Shows the prompt of a credential plugin while kubectl waits for the login. */
+  readonly note?: (text: string) => void;
+}
+
+/** The result of a kubectl run. */
+export interface KubectlResult {
+  readonly ok: boolean;
+  readonly stdout: string;
+  readonly errors: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+/** The flag that selects a kubeconfig context, if any. */
+export function contextFlag(kubeContext: string | undefined): readonly string[] {
+  return kubeContext === undefined ? [] : [`--context=${kubeContext}`];
 }
 
 /**
- * Runs kubectl to its end.
+ * Runs kubectl and waits for it to exit.
  *
  * @returns its standard output
  * @throws CliError CLI_KUBECTL_MISSING, CLI_KUBECTL_FAILED
@@ -52,32 +73,69 @@ export interface KubectlOptions {
 export async function kubectl(
   env: Environment,
   argv: readonly string[],
-  { signal, timeoutMs = TIMEOUT_MS, input = '' }: KubectlOptions = {},
+  options: KubectlOptions = {},
 ): Promise<string> {
-  const child = spawn('kubectl', argv, { env, stdio: 'pipe' });
-  const stop = (): void => {
+  const result = await tryKubectl(env, argv, options);
+  if (!result.ok) throw kubectlFailed(argv, result.errors);
+  return result.stdout;
+}
+
+/** Like `kubectl`, but returns a failure. @throws CliError CLI_KUBECTL_MISSING */
+export async function tryKubectl(
+  env: Environment,
+  argv: readonly string[],
+  options: KubectlOptions = {},
+): Promise<KubectlResult> {
+  const { signal, timeoutMs = TIMEOUT_MS, input = '', note } = options;
+  const flags = contextFlag(options.kubeContext);
+  const child = spawn('kubectl', [...argv, ...flags], { env, stdio: 'pipe' });
+  const output = { stdout: '', stderr: '', shown: 0 };
+  let killedFor: string | undefined;
+  const kill = (reason: string): void => {
+    killedFor = reason;
     child.kill();
   };
-  const timer = setTimeout(stop, timeoutMs);
-  signal?.addEventListener('abort', stop);
-  const said = { stdout: '', stderr: '' };
-  child.stdout?.setEncoding('utf8').on('data', (text: string) => {
-    said.stdout = (said.stdout + text).slice(0, OUTPUT_MAX);
-  });
-  child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-    said.stderr = (said.stderr + text).slice(-OUTPUT_MAX);
-  });
+  const interrupt = (): void => {
+    kill('interrupted');
+  };
+  const deadline = (ms: number): NodeJS.Timeout =>
+    setTimeout(kill, ms, `timed out after ${ms / 1000} s`);
+  let timer = deadline(timeoutMs);
+  // A message from a kubectl that keeps running is a login prompt.
+  const prompts = setInterval(() => {
+    const end = output.stderr.lastIndexOf('\n') + 1;
+    const lines = errorsIn(output.stderr.slice(output.shown, end), Infinity);
+    output.shown = end;
+    if (note === undefined || lines.length === 0) return;
+    note(lines.map((line) => `kubectl: ${line}\n`).join(''));
+    clearTimeout(timer);
+    timer = deadline(Math.max(timeoutMs, LOGIN_TIMEOUT_MS));
+  }, PROMPT_INTERVAL_MS);
+  signal?.addEventListener('abort', interrupt);
+  if (signal?.aborted === true) interrupt();
+  for (const stream of ['stdout', 'stderr'] as const) {
+    child[stream].setEncoding('utf8').on('data', (text: string) => {
+      if (output[stream].length > OUTPUT_MAX) kill(`more than ${OUTPUT_MAX} characters of output`);
+      else output[stream] += text;
+    });
+  }
   // Ignore write errors: a kubectl that exits early reports the reason itself.
-  child.stdin?.on('error', () => undefined).end(input);
+  child.stdin.on('error', () => undefined).end(input);
   try {
-    const code = await endOf(child);
-    if (code === 0) return said.stdout;
-    const fields = { command: argv.slice(0, 2).join(' '), found: lastLine(said.stderr) };
-    throw new CliError('CLI_KUBECTL_FAILED', { fields });
+    const ok = (await endOf(child)) === 0 && killedFor === undefined;
+    const errors = [...errorsIn(output.stderr), ...(killedFor === undefined ? [] : [killedFor])];
+    return { ok, stdout: output.stdout, errors, warnings: warningsIn(output.stderr) };
   } finally {
     clearTimeout(timer);
-    signal?.removeEventListener('abort', stop);
+    clearInterval(prompts);
+    signal?.removeEventListener('abort', interrupt);
   }
+}
+
+/** The error for a failed kubectl command, with all of its messages. */
+export function kubectlFailed(argv: readonly string[], errors: readonly string[]): CliError {
+  const fields = { command: argv.slice(0, 2).join(' '), found: errors.join(' | ') };
+  return new CliError('CLI_KUBECTL_FAILED', { fields });
 }
 
 /** @throws CliError CLI_KUBECTL_MISSING */
@@ -92,7 +150,7 @@ async function endOf(child: ChildProcess): Promise<number | null> {
   }
 }
 
-/** @param cause why it could not be started */
+/** @param cause the error of `spawn` */
 export function kubectlMissing(cause: unknown): CliError {
   return new CliError('CLI_KUBECTL_MISSING', { cause });
 }

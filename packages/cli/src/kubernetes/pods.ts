@@ -7,12 +7,18 @@
  */
 import { connect } from 'node:net';
 import type { ClientError } from '@witan/client';
-import { GRPC_PORT, SIMULATED_RUNTIME } from '@witan/kubernetes/settings';
+import { GRPC_PORT, SIMULATED_RUNTIME, type Placement } from '@witan/kubernetes/settings';
 import { TransportError } from '@witan/transport';
 import { CliError } from '../errors.ts';
 import { Forward, type PodName } from './forward.ts';
 import { Forwarder } from './forwarder.ts';
-import { kubectl, type Environment } from './kubectl.ts';
+import { currentNamespace } from './kubeconfig.ts';
+import { kubectl, type Environment, type KubectlOptions } from './kubectl.ts';
+
+/** Whether an endpoint is resolved through kubectl. */
+export function isKubernetesEndpoint(endpoint: string): boolean {
+  return ENDPOINT.test(endpoint);
+}
 
 /** An installation that an endpoint names. */
 interface Installed {
@@ -23,27 +29,32 @@ interface Installed {
 /** `kubernetes:7070` is a host and a port, as for every other name. */
 const ENDPOINT = /^kubernetes(?::(?!\d+$)([a-z0-9-]+)(?:\/([a-z0-9-]+))?)?$/;
 
-/** A pod, and what decides how it is reached. */
+/** A Coordinator pod. */
 interface Found extends PodName {
   /** Name of its installation. */
   readonly name: string;
-  /** Whether it listens, and its runtime may have no port-forward. */
-  readonly isDoubtful: boolean;
+  /** Whether it has started, with a runtime that may not support port forwarding. */
+  readonly mayNeedForwarder: boolean;
   readonly image: string;
+  readonly placement: Placement;
 }
 
-/** Fields queried for each pod, one line per pod. */
+const PLACEMENT_FIELDS = ['nodeSelector', 'tolerations', 'imagePullSecrets'] as const;
+/** Fields queried for each pod, one line per pod. kubectl prints maps and lists as JSON. */
 const POD_FIELDS = [
   '{.metadata.name}',
   '{.spec.runtimeClassName}',
   `{.status.containerStatuses[?(@.name=="coordinator")].started}`,
   `{.spec.containers[?(@.name=="coordinator")].image}`,
+  ...PLACEMENT_FIELDS.map((field) => `{.spec.${field}}`),
 ].join('|');
 /** A broken port-forward closes each connection immediately; a Coordinator waits for data. */
 const REFUSED_MS = 700;
 
 /** Finds the pods of installations, and keeps one port-forward for each pod that is called. */
 export class KubernetesPods {
+  /** The kubeconfig context to use. Default: the current one. */
+  kubeContext: string | undefined;
   readonly #env: Environment;
   readonly #signal: AbortSignal;
   readonly #note: (text: string) => void;
@@ -69,27 +80,38 @@ export class KubernetesPods {
   async endpointsBehind(given: string): Promise<readonly string[]> {
     const match = ENDPOINT.exec(given);
     if (match === null) return [given];
-    const [, namespace = 'default', name = 'witan'] = match;
+    const [, namespace, name = 'witan'] = match;
+    // `witan install` uses the namespace `default` regardless of kubectl's context.
+    const namespaces =
+      namespace === undefined
+        ? [...new Set([await currentNamespace(this.#env, this.#options()), 'default'])]
+        : [namespace];
     const selector = `app.kubernetes.io/name=witan,app.kubernetes.io/instance=${name}`;
-    const argv = [
-      'get',
-      'pods',
-      '--namespace',
-      namespace,
-      '--selector',
-      selector,
-      '--output',
-      `jsonpath={range .items[*]}${POD_FIELDS}{"\\n"}{end}`,
-    ];
-    const output = await kubectl(this.#env, argv, { signal: this.#signal });
-    const pods = output.split('\n').filter((line) => line !== '');
-    if (pods.length === 0) {
-      const fields = { namespace, name };
-      throw new CliError('CLI_NO_PODS', {
-        fields,
-      });
+    for (const one of namespaces) {
+      const pods = await this.#listPods(['--namespace', one], selector, POD_FIELDS);
+      if (pods.length > 0) {
+        return pods.map((line) => this.#endpointOf(line, { namespace: one, name }));
+      }
     }
-    return pods.map((line) => this.#endpointOf(line, { namespace, name }));
+    const { kubeContext } = this;
+    const fields = { namespace: namespaces.join(', '), name, ...(kubeContext && { kubeContext }) };
+    throw new CliError('CLI_NO_PODS', { fields });
+  }
+
+  #options(): KubectlOptions {
+    return { signal: this.#signal, kubeContext: this.kubeContext, note: this.#note };
+  }
+
+  /** @returns one line for each pod */
+  async #listPods(
+    scope: readonly string[],
+    selector: string,
+    fields: string,
+  ): Promise<readonly string[]> {
+    const output = `jsonpath={range .items[*]}${fields}{"\\n"}{end}`;
+    const argv = ['get', 'pods', ...scope, '--selector', selector, '--output', output];
+    const lines = (await kubectl(this.#env, argv, this.#options())).split('\n');
+    return lines.filter((line) => line !== '');
   }
 
   /**
@@ -115,7 +137,7 @@ export class KubernetesPods {
     const forward = new Forward(this.#env, pod);
     this.#forwards.set(key, forward);
     const address = await forward.address;
-    if (!pod.isDoubtful || this.#direct.has(installationOf(pod))) return address;
+    if (!pod.mayNeedForwarder || this.#direct.has(installationOf(pod))) return address;
     if (!(await refuses(address))) {
       this.#direct.add(installationOf(pod));
       return address;
@@ -126,17 +148,17 @@ export class KubernetesPods {
 
   /** A background request may outlive its command; a kubectl started then would block the exit. */
   #requireOpen(): void {
-    if (this.#isClosed) throw new TransportError('CONNECT_ABORTED', 'the command has ended');
+    if (this.#isClosed) throw new TransportError('CONNECT_ABORTED', 'the command has finished');
   }
 
-  /** One pod leads to all Coordinators of an installation. */
+  /** One forwarder pod serves all Coordinators of an installation. */
   #forwarderFor(pod: Found): Promise<Forwarder> {
     this.#requireOpen();
     const key = installationOf(pod);
-    const { namespace, name, image } = pod;
+    const { namespace, name, image, kubeContext, placement } = pod;
     const ofInstallation = [...this.#pods.values()].filter((one) => installationOf(one) === key);
     const targets = new Map(ofInstallation.map((one) => [one.pod, endpointOf(one)]));
-    const plan = { namespace, name, image, targets };
+    const plan = { namespace, name, image, kubeContext, placement, targets };
     const forwarder =
       this.#forwarders.get(key) ?? Forwarder.start(this.#env, plan, this.#signal, this.#note);
     this.#forwarders.set(key, forwarder);
@@ -154,7 +176,7 @@ export class KubernetesPods {
     try {
       return await forward.address;
     } catch (error) {
-      // It has a deadline: the next try starts another.
+      // The pod may have reached its deadline, so the next attempt starts a new one.
       this.#forwarders.delete(installationOf(pod));
       forwarder.close();
       throw error;
@@ -169,10 +191,10 @@ export class KubernetesPods {
     if (forward === undefined) return;
     this.#forwards.delete(pod);
     forward.close();
-    const { complaint } = forward;
-    if (complaint === '' || this.#told.has(pod)) return;
+    const { lastError } = forward;
+    if (lastError === '' || this.#told.has(pod)) return;
     this.#told.add(pod);
-    this.#note(`kubectl port-forward to ${pod}: ${explain(complaint)}\n`);
+    this.#note(`kubectl port-forward to ${pod}: ${explain(lastError)}\n`);
   }
 
   /** Stops all port-forwards and forwarder pods. */
@@ -193,22 +215,29 @@ export class KubernetesPods {
 
   async #findInstallations(): Promise<readonly string[]> {
     const path = '{.metadata.namespace}/{.metadata.labels.app\\.kubernetes\\.io/instance}';
-    const output = `jsonpath={range .items[*]}${path}{"\\n"}{end}`;
-    const selector = 'app.kubernetes.io/name=witan';
-    const argv = ['get', 'pods', '--all-namespaces', '--selector', selector, '--output', output];
-    const lines = (await kubectl(this.#env, argv, { signal: this.#signal })).split('\n');
-    const found = lines.filter((line) => line !== '').map((line) => `kubernetes:${line}`);
+    const list = (scope: readonly string[]): Promise<readonly string[]> =>
+      this.#listPods(scope, 'app.kubernetes.io/name=witan', path);
+    const lines = await list(['--all-namespaces']).catch((error: unknown) => {
+      const isForbidden =
+        error instanceof CliError && String(error.fields['found']).includes('(Forbidden)');
+      // The user may have access only to the namespace of kubectl's context.
+      if (isForbidden) return list([]);
+      throw error;
+    });
+    const found = lines.map((line) => `kubernetes:${line}`);
     const all = [...new Set(found)].toSorted();
     if (all.length === 1) {
-      this.#note(`Using ${all.join('')}, the only Coordinators that kubectl sees.\n`);
+      this.#note(`Using ${all.join('')}, the only installation that kubectl found.\n`);
     }
     return all;
   }
 
   #endpointOf(line: string, { namespace, name }: Installed): string {
-    const [pod = '', runtime = '', started = '', image = ''] = line.split('|');
-    const isDoubtful = started === 'true' && !['', SIMULATED_RUNTIME].includes(runtime);
-    const found = { namespace, name, pod, isDoubtful, image };
+    const [pod = '', runtime = '', started = '', image = '', ...rest] = line.split('|');
+    const mayNeedForwarder = started === 'true' && !['', SIMULATED_RUNTIME].includes(runtime);
+    const { kubeContext } = this;
+    const placement = placementIn(rest);
+    const found = { namespace, name, pod, kubeContext, mayNeedForwarder, image, placement };
     this.#pods.set(pod, found);
     return endpointOf(found);
   }
@@ -243,10 +272,19 @@ async function refuses(address: string): Promise<boolean> {
   }
 }
 
+/** kubectl before 1.19 prints Go syntax instead of JSON; such a field is left out. */
+function placementIn(values: readonly string[]): Placement {
+  const entries = PLACEMENT_FIELDS.flatMap((field, at) => {
+    const value = values[at] ?? '';
+    return /^(?:\{"|\[\{")/.test(value) ? [[field, JSON.parse(value) as unknown] as const] : [];
+  });
+  return Object.fromEntries(entries);
+}
+
 /** Shortens kubectl's error, which is long and mentions the node's namespaces. */
-function explain(complaint: string): string {
-  if (!/refused|portforward/.test(complaint)) return complaint;
-  return 'nothing answers on its port. It may be starting: kubectl logs says more';
+function explain(message: string): string {
+  if (!/refused|portforward|lost connection to pod/.test(message)) return message;
+  return 'nothing is listening on its port. The pod may be starting; check kubectl logs';
 }
 
 /** Replicas call each other `witan-0.witan-peers:7070`, without the namespace. */

@@ -11,22 +11,46 @@ const { connect, createServer } = require('node:net');
 const { join } = require('node:path');
 const argv = process.argv.slice(2);
 const state = JSON.parse(readFileSync(join(__dirname, 'state.json'), 'utf8'));
-const { pods, runtime = '', refuses = {} } = state;
-const fails = state.fails || refuses[argv[0]];
+const { pods, runtime = '', refuses = {}, live = [], kubeContext = '', namespace = '' } = state;
+const line = argv.join(' ');
+const refused = Object.keys(refuses).find((pattern) => new RegExp('^' + pattern).test(line));
+const fails = state.fails || refuses[refused];
 appendFileSync(join(__dirname, 'calls'), process.pid + ' ' + argv.join(' ') + '\\n');
 if (fails) {
-  console.error('a warning\\n' + fails);
+  console.error('Warning: a warning\\n' + fails);
   process.exit(1);
+} else if (argv[0] === 'config') {
+  console.log(argv[1] === 'view' ? namespace : kubeContext);
+} else if (argv[0] === 'version') {
+  const clientVersion = { gitVersion: 'v1.28.0' };
+  const serverVersion = { gitVersion: 'v1.34.3-eks' };
+  console.log(JSON.stringify({ clientVersion, serverVersion }, null, 2));
+} else if (argv.includes('--output=json')) {
+  const where = argv[argv.indexOf('--namespace') + 1];
+  const here = live.filter(({ metadata }) => metadata.namespace === where);
+  const counts = { replicas: 1, updatedReplicas: 1, readyReplicas: 1 };
+  const kinds = { deployment: 'Deployment', statefulset: 'StatefulSet' };
+  const items = argv.slice(1, argv.indexOf('--namespace')).flatMap((what) => {
+    const [kind, name] = what.split('/');
+    const found = here.filter((one) => {
+      const own = one.kind.toLowerCase();
+      return name === undefined ? own + 's' === kind : own === kind && one.metadata.name === name;
+    });
+    if (found.length > 0 || !kinds[kind]) return found;
+    const metadata = { name, namespace: where };
+    return [{ kind: kinds[kind], metadata, spec: { replicas: 1 }, status: counts }];
+  });
+  console.log(JSON.stringify({ items }));
 } else if (argv[0] === 'get') {
-  const fields = '|' + runtime + '|true|witan/coordinator@sha256:1';
-  const more = argv.includes('--all-namespaces') ? '' : fields;
+  const fields = '|' + runtime + '|true|witan/coordinator@sha256:1|' + (state.placement ?? '||');
+  const more = line.includes('runtimeClassName') ? fields : '';
   for (const name of Object.keys(pods)) console.log(name + more);
-} else if (argv[0] === 'create') {
+} else if (argv[0] === 'create' && !line.includes('--dry-run')) {
   const pod = JSON.parse(readFileSync(0, 'utf8'));
   appendFileSync(join(__dirname, 'created'), JSON.stringify(pod) + '\\n');
-} else if (argv[0] === 'wait' || argv[0] === 'delete') {
+} else if (argv[0] === 'create' || argv[0] === 'wait' || argv[0] === 'delete') {
   console.log('done');
-} else if (argv[0] === 'apply' || argv[0] === 'rollout') {
+} else if (argv[0] === 'apply' || argv[0] === 'logs') {
   console.log('done');
 } else if (argv[0] === 'port-forward') {
   const name = argv.find((part) => part.startsWith('pod/')).slice(4);
@@ -82,8 +106,14 @@ export class FakeKubectl {
     more: {
       /** The pods' runtime class, which has no port-forward. */
       readonly runtime?: string;
-      /** What it says instead of doing something, by verbs. */
+      /** Error messages by a pattern for the start of the command line. */
       readonly refuses?: Readonly<Record<string, string>>;
+      /** Objects in the cluster. Deployments and StatefulSets that are not listed are ready. */
+      readonly live?: readonly object[];
+      /** The pods' node selector, tolerations and pull secrets as JSON, separated by `|`. */
+      readonly placement?: string;
+      readonly kubeContext?: string;
+      readonly namespace?: string;
     } = {},
   ): Promise<void> {
     const state = JSON.stringify({ pods, fails, ...more });

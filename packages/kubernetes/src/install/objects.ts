@@ -1,4 +1,5 @@
 /** The objects around the Coordinators' StatefulSet. */
+import { toBase64, utf8 } from '@witan/core';
 import type { Fields } from '../fields.ts';
 import type { Explained } from './document.ts';
 import {
@@ -40,7 +41,7 @@ export function commonObjects(settings: Placed): readonly Explained[] {
 
 function serviceAccount(settings: Placed): Explained {
   return {
-    about: 'Coordinators never talk to the API server: they get no token for it.',
+    about: 'Coordinators never call the API server, so no token is mounted.',
     object: {
       apiVersion: 'v1',
       kind: 'ServiceAccount',
@@ -64,17 +65,17 @@ function services(settings: Placed): readonly Explained[] {
   const grpc = { name: 'grpc', port: GRPC_PORT, targetPort: 'grpc' };
   const operators = { name: 'operators', port: OPERATORS_PORT, targetPort: 'operators' };
   return [
-    service('', 'For workloads and owners: replicas that serve, and no others.', {
+    service('', 'Ready replicas, for workloads and owners.', {
       ports: [grpc],
     }),
     service(
       '-peers',
-      'For the replicas themselves. They have to find each other before any can be ready.',
+      'Peer discovery. Replicas must find each other before any of them is ready.',
       { clusterIP: 'None', publishNotReadyAddresses: true, ports: [grpc, operators] },
     ),
     service(
       '-all',
-      'For the first `witan set`, and for `witan recover`: no replica is ready before.',
+      'All replicas, ready or not, for the first `witan set` and for `witan recover`.',
       { publishNotReadyAddresses: true, ports: [grpc] },
     ),
   ];
@@ -84,7 +85,7 @@ function services(settings: Placed): readonly Explained[] {
 function disruptionBudget(settings: Placed): Explained {
   const version = settings.kubernetesMinor >= POLICY_V1_MINOR ? 'v1' : 'v1beta1';
   return {
-    about: 'Draining nodes takes one replica at a time. Rollouts do not look at this.',
+    about: 'Node drains evict one replica at a time. Rolling updates ignore this budget.',
     object: {
       apiVersion: `policy/${version}`,
       kind: 'PodDisruptionBudget',
@@ -98,9 +99,9 @@ function networkPolicy(settings: Placed): Explained {
   const port = (number: number): Fields => ({ protocol: 'TCP', port: number });
   return {
     about:
-      'The attested port is for everybody, that of operators for pods of this cluster.\n' +
-      'Coordinators call each other, vendors for endorsements, and the sealing provider and\n' +
-      'floor keeper of their measured configuration: what they call is not limited.',
+      'The attested port is open to everyone, and the metrics port to pods in this cluster.\n' +
+      'Egress is not restricted: Coordinators connect to each other, to AMD or Intel, and to\n' +
+      'the sealing provider and the floor keeper.',
     object: {
       apiVersion: 'networking.k8s.io/v1',
       kind: 'NetworkPolicy',
@@ -120,7 +121,7 @@ function networkPolicy(settings: Placed): Explained {
 /** Lets deployments for simulated hardware look like those for real hardware. */
 export function simulatedRuntimeClass(): Explained {
   return {
-    about: 'SIMULATED: an ordinary container under the name of a confidential one.',
+    about: 'SIMULATED: runs ordinary containers, which provide no confidentiality.',
     object: {
       apiVersion: 'node.k8s.io/v1',
       kind: 'RuntimeClass',
@@ -132,14 +133,18 @@ export function simulatedRuntimeClass(): Explained {
 
 /** Anyone who can read this Secret can forge simulated evidence. */
 export function simulatedSecret(settings: InstallSettings): Explained {
+  const data = Object.entries(settings.simulatedFiles).map(
+    ([name, text]) => [name, toBase64(utf8(text))] as const,
+  );
   return {
-    about: 'SIMULATED: keys in place of hardware. Whoever can read them can forge evidence.',
+    about: 'SIMULATED: keys of the simulated TEE. Anyone who reads them can forge evidence.',
     object: {
       apiVersion: 'v1',
       kind: 'Secret',
       metadata: metadata(settings, SIMULATED_SECRET),
       type: 'Opaque',
-      stringData: settings.simulatedFiles,
+      // With `stringData`, every apply would report a change.
+      data: Object.fromEntries(data),
     },
   };
 }

@@ -14,6 +14,21 @@ export const KUBERNETES_MINOR = 26;
 /** Supported replica counts. */
 export const REPLICAS: readonly number[] = [1, 3, 5, 7];
 
+/** A toleration of a node taint. */
+export interface Toleration {
+  readonly key: string;
+  readonly operator: 'Exists' | 'Equal';
+  readonly value?: string;
+  readonly effect?: string;
+}
+
+/** Pod fields that select nodes and registry credentials. They are not measured. */
+export interface Placement {
+  readonly nodeSelector?: Readonly<Record<string, string>>;
+  readonly tolerations?: readonly Toleration[];
+  readonly imagePullSecrets?: readonly { readonly name: string }[];
+}
+
 /** Settings of one installation. */
 export interface InstallSettings {
   /** Name of the objects and prefix of the slot names. */
@@ -30,6 +45,7 @@ export interface InstallSettings {
   readonly storage: string;
   /** Undefined: the cluster's default. */
   readonly storageClass: string | undefined;
+  readonly placement?: Placement;
   /** The Kubernetes minor version. */
   readonly kubernetesMinor: number;
   /** SHA-256 of simulated hardware's roots that are accepted before the first manifest. */

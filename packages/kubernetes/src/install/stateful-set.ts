@@ -88,9 +88,9 @@ function describe(settings: Described, annotation: string | undefined): Explaine
   const ofPod = notesOfPod(settings.tee).map(
     ([path, text]) => [[...template, 'spec', ...path], text] as const,
   );
-  const measured = 'Measured: slots, whom to trust before there is a manifest, what may run here.';
+  const measured = 'Measured initdata: the slots, the initially trusted peers and the policy.';
   return {
-    about: 'The replicas. Each start is a new identity, which the others have to let in first.',
+    about: 'The replicas. A restarted replica has a new identity and must be admitted again.',
     object: {
       apiVersion: 'apps/v1',
       kind: 'StatefulSet',
@@ -105,13 +105,13 @@ function describe(settings: Described, annotation: string | undefined): Explaine
             labels: selectorOf(settings),
             ...(annotation === undefined ? {} : { annotations: annotationsOf(annotation) }),
           },
-          spec: podSpec(settings),
+          spec: { ...settings.placement, ...podSpec(settings) },
         },
         volumeClaimTemplates: [dataClaim(settings)],
       },
     },
     notes: [
-      [['spec', 'podManagementPolicy'], 'A cluster is founded once all slots have answered.'],
+      [['spec', 'podManagementPolicy'], 'Bootstrap requires all replicas to be running.'],
       ...(annotation === undefined
         ? []
         : [[[...template, 'metadata', 'annotations', INITDATA_ANNOTATION], measured] as const]),
@@ -187,7 +187,7 @@ function podSpec(settings: Described): Fields {
           items: [
             {
               path: 'initdata',
-              fieldRef: { fieldPath: `metadata.annotations['${INITDATA_ANNOTATION}']` },
+              fieldRef: fieldRef(`metadata.annotations['${INITDATA_ANNOTATION}']`),
             },
           ],
         },
@@ -197,6 +197,11 @@ function podSpec(settings: Described): Fields {
         : { name: CONFIGFS_VOLUME, hostPath: { path: CONFIGFS_DIRECTORY } },
     ],
   };
+}
+
+/** Spells out the default `apiVersion`; otherwise every apply reports the field as changed. */
+function fieldRef(fieldPath: string): Fields {
+  return { apiVersion: 'v1', fieldPath };
 }
 
 /**
@@ -265,7 +270,7 @@ function container(settings: Described): Fields {
     imagePullPolicy: 'IfNotPresent',
     env: [
       ...riskVariables(settings),
-      { name: 'WITAN_SLOT', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } },
+      { name: 'WITAN_SLOT', valueFrom: { fieldRef: fieldRef('metadata.name') } },
       { name: 'WITAN_LISTEN', value: `0.0.0.0:${GRPC_PORT}` },
       { name: 'WITAN_OPERATORS', value: `0.0.0.0:${OPERATORS_PORT}` },
       { name: 'WITAN_PEERS', value: `{slot}.${name}-peers:${GRPC_PORT}` },
@@ -311,13 +316,18 @@ export function coordinatorDemand(): PodDemand {
   return podDemand({ value: spec, path: CONTAINER }, { value: {}, path: CONTAINER });
 }
 
-/** The PersistentVolumeClaim template, which a patch must repeat in full. */
+/**
+ * The PersistentVolumeClaim template, which a patch must repeat in full. It includes the fields
+ * that the API server adds, because server-side apply compares the whole list as one value.
+ */
 export function dataClaim({
   tee,
   storage,
   storageClass,
 }: Pick<InstallSettings, 'tee' | 'storage' | 'storageClass'>): Fields {
   return {
+    apiVersion: 'v1',
+    kind: 'PersistentVolumeClaim',
     metadata: { name: 'data' },
     spec: {
       accessModes: ['ReadWriteOnce'],
@@ -325,6 +335,7 @@ export function dataClaim({
       ...(storageClass === undefined ? {} : { storageClassName: storageClass }),
       resources: { requests: { storage } },
     },
+    status: { phase: 'Pending' },
   };
 }
 
@@ -334,30 +345,26 @@ function notesOfPod(tee: InstallTee): readonly Note[] {
   const notes: readonly Note[] = [
     [
       ['terminationGracePeriodSeconds'],
-      'Longer than WITAN_STOP_WAIT. A replica that is told to stop asks the leader whether the\n' +
-        'others can do without it, waits for that, and hands its leadership over. A preStop\n' +
-        'hook would do the same, where commands may be run in a confidential pod from outside.',
+      'Must exceed WITAN_STOP_WAIT. On SIGTERM, a replica waits until the others have a quorum\n' +
+        'without it, and transfers leadership. The guest policy does not allow a preStop hook.',
     ],
     [
       ['containers', 0, 'readinessProbe'],
-      'Rollouts replace the next replica when this one serves. Without it they end the cluster.',
+      'Makes a rolling update wait for each replica. Without it, the cluster loses its quorum.',
     ],
   ];
   if (tee === 'simulated') return notes;
   return [
     ...notes,
-    [
-      ['securityContext'],
-      'Block device and configfs belong to root. The virtual machine has no other tenant.',
-    ],
-    [['volumes'], 'Evidence comes from configfs: that of the virtual machine, not of the host.'],
+    [['securityContext'], 'Root owns the block device and configfs. The VM runs only this pod.'],
+    [['volumes'], 'Attestation uses configfs, which Kata mounts from the guest, not the host.'],
     [
       ['containers', 0, 'resources'],
-      'The number of processors is part of the launch digest that reference values name.',
+      'The CPU limit sets the vCPU count, which is part of the launch measurement.',
     ],
     [
       ['containers', 0, 'volumeDevices'],
-      'File systems of the host do not reach a confidential machine; block devices do.',
+      'A confidential VM shares no file system with the host, so it uses a block device.',
     ],
   ];
 }

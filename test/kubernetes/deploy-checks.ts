@@ -1,0 +1,112 @@
+/** `witan deploy` with rejected objects, stuck pods, Jobs and bare Pods, through a scale-down. */
+import assert from 'node:assert/strict';
+import { COORDINATORS, until, type Owner } from '@witan/suite';
+import { findShare } from './life.ts';
+import { inOtherNamespace, install } from './other-namespace.ts';
+import type { Stage } from './stage.ts';
+
+const IDLE = "process.on('SIGTERM', () => process.exit()); setInterval(() => {}, 1000)";
+const UPGRADE = ['--upgrade-from', 'witan-reference-values.json'];
+
+function podSpec(script: string, more: object = {}): object {
+  const container = {
+    name: 'app',
+    image: 'localhost/witan/cli:0.2.0',
+    command: ['/usr/local/bin/node', '-e', script],
+    securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
+  };
+  const seccompProfile = { type: 'RuntimeDefault' };
+  return {
+    runtimeClassName: 'kata-qemu-snp',
+    securityContext: { runAsNonRoot: true, runAsUser: 65_532, seccompProfile },
+    containers: [container],
+    ...more,
+  };
+}
+
+function deployment(name: string, more: object): object {
+  const labels = { app: name };
+  const template = { metadata: { labels }, spec: podSpec(IDLE, more) };
+  const spec = { selector: { matchLabels: labels }, template };
+  return { apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name }, spec };
+}
+
+function job(script: string): object {
+  const spec = { backoffLimit: 0, template: { spec: podSpec(script, { restartPolicy: 'Never' }) } };
+  return { apiVersion: 'batch/v1', kind: 'Job', metadata: { name: 'once' }, spec };
+}
+
+const POD = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'bare' }, spec: podSpec(IDLE) };
+
+/** Runs `witan deploy`, and checks its exit code and its output. */
+async function deploy(
+  owner: Owner,
+  items: readonly object[],
+  [exitCode, expected]: readonly [number, RegExp],
+  ...more: readonly string[]
+): Promise<void> {
+  const file = owner.write('app.json', JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+  const argv = ['deploy', '-f', file, '--namespace', owner.cluster.namespace, ...more];
+  const { code, stdout, stderr } = await owner.tryWitan(argv);
+  const output = stderr + stdout;
+  assert.equal(code, exitCode, output);
+  assert.match(output, expected);
+  assert.equal(/^Verified/m.test(output), exitCode === 0, output);
+  const isRefused = /CLI_(DEPLOYMENT_REJECTED|RECREATE_REQUIRED|OLD_PODS_RUNNING)/.test(output);
+  assert.equal(output.includes('$ witan set'), !isRefused, output);
+}
+
+async function checkFailures(owner: Owner): Promise<void> {
+  const service = { apiVersion: 'v1', kind: 'Service', metadata: { name: 'portless' }, spec: {} };
+  const asRoot = deployment('root', { securityContext: {} });
+  await deploy(owner, [service, asRoot], [1, /portless.* is invalid.*violates PodSecurity/s]);
+  const stuck = deployment('stuck', { nodeSelector: { 'example.com/no': 'node' } });
+  await deploy(owner, [job('process.exit(3)')], [1, /container app exited with code 3/]);
+  await deploy(owner, [stuck], [1, /found=Pod stuck-.*FailedScheduling/], '--timeout', '15');
+  await owner.cluster.kubectl('delete', 'deployment/stuck');
+}
+
+/** Follows the hints of `install` from 3 replicas to 1, with a completed Job and a bare Pod. */
+async function checkScaleDown(owner: Owner): Promise<void> {
+  const { cluster } = owner;
+  const items = [job(''), POD];
+  const uidOf = (object: string): Promise<string> =>
+    cluster.kubectl('get', object, '--output=jsonpath={.metadata.uid}');
+  await deploy(owner, items, [1, /CLI_RECREATE_REQUIRED.*Job \S+once/]);
+  await deploy(owner, items, [0, /Pod \S+bare \(ready\)/], '--recreate');
+  await cluster.kubectl('wait', '--for=condition=Complete', 'job/once');
+  const before = { job: await uidOf('job/once'), pod: await uidOf('pod/bare') };
+  const { stdout: yaml, stderr } = await install(owner, '--replicas', '1', ...UPGRADE);
+  assert.match(stderr, /witan deploy .*witan cluster scale 1 .*kubectl apply .*witan recover /s);
+  await deploy(owner, items, [1, /CLI_RECREATE_REQUIRED.*=Pod \S+bare\)/]);
+  await deploy(owner, items, [0, /Next: witan cluster scale 1 /], '--recreate');
+  assert.equal(await uidOf('job/once'), before.job);
+  assert.notEqual(await uidOf('pod/bare'), before.pod);
+  const values = owner.read('witan-reference-values.json');
+  await owner.witan(['install', '--upgrade-done']);
+  const done = ['--upgrade-done', '--recreate'];
+  await deploy(owner, items, [1, /CLI_OLD_PODS_RUNNING.*witan-0/], ...done);
+  owner.write('witan-reference-values.json', values);
+  await owner.ask(['cluster', 'scale', '1', '--owner-key', owner.keyFile]);
+  const first = await uidOf('pod/witan-0');
+  await cluster.apply(yaml);
+  await cluster.kubectl('wait', '--for=delete', 'pod/witan-1', 'pod/witan-2', '--timeout=120s');
+  // The last replica would wait four minutes for a quorum without it.
+  await cluster.kubectl('delete', 'pod/witan-0', '--grace-period=1', '--wait=false');
+  await until('the replacement of witan-0', 300_000, async () => {
+    const [pod] = await cluster.pods(COORDINATORS);
+    return pod?.metadata.uid !== first && pod?.status.phase === 'Running' ? true : undefined;
+  });
+  const share = await findShare(owner);
+  await owner.ask(['recover', '--share', share, '--key', owner.keyFile, '--wait', '60']);
+  await deploy(owner, items, [0, /Skipping Job/]);
+}
+
+/** @throws Error if `deploy` reports anything but the state of the cluster */
+export async function checkDeploy(stage: Stage): Promise<void> {
+  await inOtherNamespace(stage, 'deploy', async (owner) => {
+    await owner.cluster.apply((await install(owner)).stdout);
+    await checkFailures(owner);
+    await checkScaleDown(owner);
+  });
+}

@@ -1,0 +1,71 @@
+/** The Coordinators' objects under repeated applies, and as a chart under Helm. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { COORDINATORS, type Owner } from '@witan/suite';
+import { askThroughForwarder } from './forwarder.ts';
+import { inOtherNamespace, install } from './other-namespace.ts';
+import { Stage } from './stage.ts';
+
+const TALK = new URL('../../deploy/examples/talk.yaml', import.meta.url).pathname;
+const PLACEMENT = [
+  '--toleration=example.com/tee=snp:NoSchedule',
+  '--node-selector=kubernetes.io/os=linux',
+  '--image-pull-secret=registry',
+];
+
+/** The generations of the objects, which increase when a spec changes. */
+async function versions({ cluster }: Owner, file: string): Promise<string> {
+  const columns = 'custom-columns=KIND:.kind,NAME:.metadata.name,VERSION:.metadata.generation';
+  return await cluster.kubectl('get', '--filename', file, '--output', columns);
+}
+
+/** A second apply changes nothing, and server-side apply takes over without conflicts. */
+export async function checkReapply(stage: Stage): Promise<void> {
+  await inOtherNamespace(stage, 'reapply', async (owner) => {
+    const { cluster } = owner;
+    const file = owner.write('witan.yaml', (await install(owner, ...PLACEMENT)).stdout);
+    await cluster.kubectl('apply', '--filename', file);
+    const before = await versions(owner, file);
+    const lines = (await cluster.kubectl('apply', '--filename', file)).trim().split('\n');
+    // kubectl resends the selector of every PodDisruptionBudget, and calls that `configured`.
+    const changed = lines.filter((line) => !/ unchanged$|^poddisruptionbudget/.test(line));
+    assert.deepEqual(changed, []);
+    for (const manager of ['first', 'second']) {
+      const flags = ['--server-side', `--field-manager=${manager}`];
+      await cluster.kubectl('apply', ...flags, '--filename', file);
+    }
+    assert.equal(await versions(owner, file), before);
+    await cluster.kubectl('diff', '--server-side', '--filename', file);
+  });
+}
+
+async function helm(...args: readonly string[]): Promise<string> {
+  return (await promisify(execFile)('helm', args)).stdout;
+}
+
+/** Installs the chart, deploys the example, and upgrades the release. @returns why it is skipped */
+export async function checkChart(stage: Stage): Promise<string | undefined> {
+  if ((await helm('version').catch(() => '')) === '') return 'helm is not installed';
+  await inOtherNamespace(stage, 'chart', async (owner) => {
+    const { cluster } = owner;
+    const chart = owner.path('chart');
+    const release = ['upgrade', '--install', 'witan', chart, '--namespace', cluster.namespace];
+    await install(owner, '--helm', chart, ...PLACEMENT);
+    await helm('lint', chart, '--namespace', cluster.namespace);
+    await assert.rejects(helm(...release, '--set', 'replicas=1'), /replicas/);
+    await assert.rejects(helm('template', chart), /generated for the namespace/);
+    await helm(...release);
+    await owner.witan(['deploy', '-f', TALK, '--namespace', cluster.namespace]);
+    await askThroughForwarder(new Stage(owner));
+    const generation = ['get', 'statefulset/witan', '--output=jsonpath={.metadata.generation}'];
+    await helm(...release);
+    assert.equal(await cluster.kubectl(...generation), '1');
+    await helm(...release, '--set', 'tolerations[0].key=other,tolerations[0].operator=Exists');
+    await cluster.kubectl('rollout', 'status', 'statefulset/witan', '--timeout=300s');
+    const pod = await cluster.kubectl('get', 'pods', '--selector', COORDINATORS, '--output=yaml');
+    assert.match(pod, /key: other/);
+    assert.match(await owner.ask(['verify']), /^Verified/m);
+  });
+  return undefined;
+}
