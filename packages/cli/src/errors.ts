@@ -32,6 +32,8 @@ const ERRORS = {
     'the file does not contain an approval; create one with witan approve --out FILE',
   CLI_LOCKS_OWNERS_OUT:
     'this manifest can never be updated; add an owner with the update role, or pass --allow-no-updates',
+  CLI_OUTPUT_OUTDATED:
+    'a generated file is out of date; run the command without --check, then review and approve the changes',
   CLI_POLICY_MISSING:
     'the file contains no guest policy; generate the pod without --no-policy, and pass the generated YAML or initdata',
   CLI_POLICY_REFUSES: 'the guest policy denies a request',

@@ -11,6 +11,7 @@ import {
   EXIT_USAGE,
   EXIT_WAITING,
 } from './exit-codes.ts';
+import { ProblemsError } from './problems.ts';
 
 /** Codes of errors that say that a file or an option is wrong. */
 const INPUT_PREFIXES = [
@@ -27,6 +28,7 @@ const INPUT_PREFIXES = [
 ];
 
 export function exitCodeOf(error: unknown): number {
+  if (error instanceof ProblemsError) return exitCodeOf(error.first);
   if (error instanceof ClientError) return exitCodeOfClient(error);
   if (error instanceof CliError) {
     const refusals: readonly string[] = [
@@ -52,6 +54,7 @@ export function exitCodeOf(error: unknown): number {
       'CLI_OLD_PODS_RUNNING',
       'CLI_RECREATE_REQUIRED',
       'CLI_NO_PODS',
+      'CLI_OUTPUT_OUTDATED',
       'CLI_SLOTS_PENDING',
       'CLI_UNHEALTHY',
     ];

@@ -7,6 +7,7 @@ import { CliError } from './errors.ts';
 import type { Output } from './gen/output.ts';
 import { nextStepOf } from './next-steps.ts';
 import type { OutputFormat } from './output-formats.ts';
+import { describePosition, ProblemsError } from './problems.ts';
 
 export type { Output };
 
@@ -27,6 +28,8 @@ export interface Printer {
   readonly format: OutputFormat;
   /** Prints the result in the selected format. `Kind` names its definition in the schema. */
   result<Kind extends keyof Output = never>(value: NoInfer<Output[Kind]>, text: string): void;
+  /** Prints a document for another program, byte for byte. */
+  raw(text: string): void;
   /** Prints a progress message. */
   note(text: string): void;
   /** Prints an error. */
@@ -85,17 +88,30 @@ export function createPrinter(options: PrinterOptions): Printer {
       else if (format === 'name') stdout(forTerminal(namesIn(value)));
       else forPrograms(value);
     },
+    raw: stdout,
     note: (text) => {
       stderr(forTerminal(text));
     },
     failure: (error) => {
-      const text = forTerminal(`witan: ${describeFailure(error)}\n${nextStepOf(error)}`);
+      const text = failureText(error);
       stderr(colours ? emphasised(text) : text);
       // If a report was already printed, it is the command's only output object.
       if (answered || (format !== 'json' && format !== 'yaml')) return;
       forPrograms({ ok: false, error: errorToJson(error) });
     },
   };
+}
+
+/** The text that standard error gets for an error. */
+export function failureText(error: unknown): string {
+  const problems =
+    error instanceof ProblemsError ? error.problems : [{ error, position: undefined }];
+  const texts = problems.map(({ error: one, position }) => {
+    const place = position === undefined ? '' : `  at ${describePosition(position)}\n`;
+    return `witan: ${describeFailure(one)}\n${place}${nextStepOf(one)}`;
+  });
+  const count = texts.length > 1 ? [`Found ${texts.length} problems.\n`] : [];
+  return forTerminal([...texts, ...count].join('\n'));
 }
 
 const RED = '\u001b[31m';
@@ -105,8 +121,8 @@ const PLAIN = '\u001b[0m';
 /** Shows the error in red and the hint in bold. */
 function emphasised(text: string): string {
   return text
-    .replace(/^witan: [A-Z_]+/, (code) => `${RED}${code}${PLAIN}`)
-    .replace(/^(Next: |Did you mean )/m, (start) => `${BOLD}${start}${PLAIN}`);
+    .replaceAll(/^witan: [A-Z_]+/gm, (code) => `${RED}${code}${PLAIN}`)
+    .replaceAll(/^(Next: |Did you mean )/gm, (start) => `${BOLD}${start}${PLAIN}`);
 }
 
 /** Fields that identify an item, in order of preference. */
@@ -130,7 +146,11 @@ function describeFailure(error: unknown): string {
   return error instanceof Error ? String(error.stack) : String(error);
 }
 
-function errorToJson(error: unknown): Json {
+function errorToJson(error: unknown): { readonly [name: string]: Json } {
+  if (error instanceof ProblemsError) {
+    const problems = error.problems.map((one) => ({ ...errorToJson(one.error), ...one.position }));
+    return { ...errorToJson(error.first), problems };
+  }
   if (!(error instanceof CodedError)) return { code: 'INTERNAL', message: describeFailure(error) };
   const code = String(error.code);
   const fields = Object.entries(error.fields).map(([name, value]) => [name, plain(value)]);

@@ -1,4 +1,5 @@
 /** Parses the Witan annotations of a pod template. */
+import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import { textList } from '@witan/core';
 import { isDnsName, VOLUMES_PER_WORKLOAD_MAX } from '@witan/manifest';
@@ -75,17 +76,20 @@ export interface WorkloadWishes {
 }
 
 /** @throws KubernetesError KUBERNETES_FIELD_INVALID, KUBERNETES_FIELD_WRONG_TYPE */
-export function readWishes(pod: ConfidentialPod): WorkloadWishes {
-  const { annotations } = pod;
+export function readWishes(given: ConfidentialPod): WorkloadWishes {
   const known: readonly string[] = Object.values(ANNOTATIONS);
-  for (const key of Object.keys(annotations.value)) {
+  for (const key of Object.keys(given.annotations.value)) {
     if (!key.startsWith(PREFIX) || known.includes(key)) continue;
     throw new KubernetesError('KUBERNETES_FIELD_INVALID', {
-      path: keyPath(annotations.path, key),
+      path: keyPath(given.annotations.path, key),
       expected: known.join(', '),
       found: key,
     });
   }
+  // A template writes an empty annotation for a value that is not set.
+  const set = Object.entries(given.annotations.value).filter(([, value]) => value !== '');
+  const annotations = { ...given.annotations, value: Object.fromEntries(set) };
+  const pod = { ...given, annotations };
   const name = field(annotations, ANNOTATIONS.workload);
   const listed = field(annotations, ANNOTATIONS.dnsNames);
   const names = listed && readCertificateNames(listed);
@@ -93,7 +97,7 @@ export function readWishes(pod: ConfidentialPod): WorkloadWishes {
   const lifetime = field(annotations, ANNOTATIONS.certificateLifetime);
   const renewer = field(annotations, ANNOTATIONS.renewer);
   return {
-    name: readLabel(name ?? { value: pod.name, path: `${pod.object.top.path} metadata.name` }),
+    name: name === undefined ? nameOfObject(pod) : readLabel(name),
     dnsNames: names?.filter((one) => isIP(one) === 0),
     ipAddresses: names?.filter((one) => isIP(one) !== 0) ?? [],
     secrets: secrets === undefined ? [] : readNames(secrets, isLabel, 'names (DNS labels)'),
@@ -116,6 +120,16 @@ function readEncryptedVolumes(located: Located | undefined): readonly string[] {
   const names = readNames(located, isLabel, 'volume names');
   if (names.length <= VOLUMES_PER_WORKLOAD_MAX) return names;
   throw invalid(located, `at most ${VOLUMES_PER_WORKLOAD_MAX} volumes`);
+}
+
+/** Kubernetes allows dots and up to 253 characters in most names; a workload name is a label. */
+function nameOfObject({ name, object }: ConfidentialPod): string {
+  const label = name.replaceAll('.', '-');
+  const hash = (): string => createHash('sha256').update(name).digest('hex').slice(0, 8);
+  const short = label.length > 63 ? `${label.slice(0, 54)}-${hash()}` : label;
+  if (isLabel(short)) return short;
+  const located = { value: name, path: `${object.top.path} metadata.name` };
+  throw invalid(located, `a DNS name, or a workload name in ${ANNOTATIONS.workload}`);
 }
 
 function readBoolean(located: Located): boolean {

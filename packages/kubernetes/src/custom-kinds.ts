@@ -89,7 +89,7 @@ export function findTemplates(object: KubernetesObject): readonly FoundTemplate[
     refuseConfidential({ value, path: place });
     // A pod on an ordinary runtime class, in whatever form.
     if (hasContainers(value)) {
-      found.push({ path, template: { value: { spec: value }, path: place } });
+      found.push({ path, template: { value: { spec: value }, path: place }, isBareSpec: true });
     }
     for (const key of Object.keys(value)) search(value[key], [...path, key], keyPath(place, key));
   };

@@ -23,9 +23,9 @@ const ERRORS = {
     'two workloads have the same name; rename one with the annotation witan.dev/workload',
   KUBERNETES_NAME_RESERVED: 'the name or path is reserved for Witan; rename it',
   KUBERNETES_IMAGE_NOT_PINNED:
-    'an image of a confidential pod is not pinned by its digest; write the image as name@sha256:DIGEST',
+    'an image of a confidential pod is not pinned by its digest; look up the tag in its registry with --resolve-tags, or write the image as name@sha256:DIGEST',
   KUBERNETES_NO_WORKLOAD:
-    'the deployment has no confidential pod; set runtimeClassName to one that starts with kata-',
+    'the deployment has no confidential pod; set runtimeClassName to one that starts with kata-, or select pods with --all or --selector and name their --runtime-class',
   KUBERNETES_RUNTIME_CLASS_UNSUPPORTED:
     'Witan cannot attest pods of this runtime class; use an SEV-SNP or TDX class, or remove the pod from the input',
   KUBERNETES_INITDATA_TOO_LARGE:

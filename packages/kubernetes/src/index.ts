@@ -51,14 +51,21 @@ export { SANDBOX, type PodPolicy } from './policy/document.ts';
 export { hostInputsOf, type HostInput } from './host-inputs.ts';
 export { rulesOf, type Rules } from './policy/known-rules.ts';
 export { findPolicies, policyIn, type FoundPolicy } from './policy/find.ts';
-export { knownImages } from './policy/known-images.ts';
+export { knownImages, type KnownImages } from './policy/known-images.ts';
 export type { ReadPolicy } from './policy/rego.ts';
 export { type Images } from './inject/policy-inputs.ts';
 export {
-  imagesOfDeployment,
   transformDeployment,
   type DeployedWorkload,
   type TransformSettings,
   type TransformedDeployment,
 } from './transform.ts';
 export * from './images/index.ts';
+export { readConfig, type WorkloadRule } from './adapt/config.ts';
+export { imagesOfDeployment, imageUses, withImages } from './adapt/image-uses.ts';
+export { selectPods } from './adapt/select.ts';
+export { parseSelector } from './adapt/selector.ts';
+export { inspectDeployment } from './adapt/warnings.ts';
+export { PLACEHOLDER_IMAGE, withPlaceholder } from './problems/diagnose.ts';
+export { locatorOf, type Locate } from './problems/locate.ts';
+export type { Position, Report } from './problems/report.ts';

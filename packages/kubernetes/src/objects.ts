@@ -2,6 +2,7 @@
 import { isObject } from '@witan/core';
 import { clip } from './errors.ts';
 import { asFields, asList, field, type Fields, type Located } from './fields.ts';
+import { attempt, stopAtFirst, type Report } from './problems/report.ts';
 import type { YamlPath } from './yaml-edit.ts';
 import type { Source, SourceDocument } from './yaml-source.ts';
 
@@ -17,12 +18,14 @@ export interface KubernetesObject {
   readonly top: Located<Fields>;
 }
 
-/** @throws KubernetesError KUBERNETES_FIELD_WRONG_TYPE for a list of something else than objects */
-export function objectsOf(sources: readonly Source[]): readonly KubernetesObject[] {
+/** @param report receives KUBERNETES_FIELD_WRONG_TYPE for a list with items that are not objects */
+export function objectsOf(
+  sources: readonly Source[],
+  report: Report = stopAtFirst,
+): readonly KubernetesObject[] {
+  const none = { apiVersion: '', kind: '' };
   return sources.flatMap(({ documents }) =>
-    documents.flatMap((document) =>
-      flatten(document, document.fields, [], { apiVersion: '', kind: '' }),
-    ),
+    documents.flatMap((one) => attempt(report, () => flatten(one, one.fields, [], none)) ?? []),
   );
 }
 

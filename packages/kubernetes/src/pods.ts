@@ -13,6 +13,7 @@ import {
   type Located,
 } from './fields.ts';
 import type { KubernetesObject } from './objects.ts';
+import { attempt, stopAtFirst, type Report } from './problems/report.ts';
 import type { YamlPath } from './yaml-edit.ts';
 
 /** Path of the pod template in each built-in kind. */
@@ -54,29 +55,35 @@ export interface FoundPods {
 export interface FoundTemplate {
   readonly path: YamlPath;
   readonly template: Located<Fields>;
+  /** The object has containers at this path, but no template that could be changed. */
+  readonly isBareSpec?: true;
 }
 
 /**
  * @param defaultNamespace where objects without a namespace go
- * @throws KubernetesError for a pod template of the wrong form
+ * @param report receives the errors of malformed pod templates, which are left out
  */
 export function findPods(
   objects: readonly KubernetesObject[],
   defaultNamespace: string,
+  report: Report = stopAtFirst,
 ): FoundPods {
   const confidential: ConfidentialPod[] = [];
   const outside = new Set<string>();
   for (const object of objects) {
-    for (const found of templatesOf(object)) {
-      const pod = confidentialPodOf(object, found, defaultNamespace);
-      if (pod === undefined) outside.add(titleOf(object, defaultNamespace));
-      else confidential.push(pod);
+    for (const found of attempt(report, () => templatesOf(object)) ?? []) {
+      attempt(report, () => {
+        const pod = confidentialPodOf(object, found, defaultNamespace);
+        if (pod === undefined) outside.add(titleOf(object, defaultNamespace));
+        else confidential.push(pod);
+      });
     }
   }
   return { confidential, outside: [...outside] };
 }
 
-function templatesOf(object: KubernetesObject): readonly FoundTemplate[] {
+/** @throws KubernetesError for a pod template of the wrong form */
+export function templatesOf(object: KubernetesObject): readonly FoundTemplate[] {
   const { top, apiVersion } = object;
   const kind = object.kind === '' ? asText(requiredField(top, 'kind')) : object.kind;
   if (!isBuiltIn(apiVersion)) return findTemplates(object);

@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { load } from 'js-yaml';
 import { visit } from 'yaml';
+import { withEmptyFields } from './adapt/empty-fields.ts';
 import { KubernetesError } from './errors.ts';
 import type { Fields } from './fields.ts';
 import { DEPLOYMENT_CHARACTERS_MAX } from './limits.ts';
@@ -18,11 +19,14 @@ import { applyChanges, endOf, startOf, withLastNewline, type TextChange } from '
 const OTHER_NEWLINES = /[\u0085\u2028\u2029]/;
 
 /**
- * @param wanted the document with the additions
+ * @param changed the document with the additions
  * @returns its new text
  * @throws KubernetesError KUBERNETES_EDIT_UNSAFE, KUBERNETES_YAML_ALIAS, KUBERNETES_YAML_AMBIGUOUS
  */
-export function rewrite(document: SourceDocument, wanted: Fields): string {
+export function rewrite(given: SourceDocument, changed: Fields): string {
+  const { parsed = given.fields } = given;
+  const document = { ...given, fields: parsed };
+  const wanted = withEmptyFields(parsed, changed) as Fields;
   const { chunk, place, fields } = document;
   if (isDeepStrictEqual(fields, wanted)) return chunk.text;
   if (!chunk.isJson && OTHER_NEWLINES.test(chunk.text)) {

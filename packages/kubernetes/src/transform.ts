@@ -5,6 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { bytesEqual, type Sha256Hex } from '@witan/core';
 import type { Ordinals } from '@witan/manifest';
+import { fillEmptyValues, withoutEmptyFields } from './adapt/empty-fields.ts';
 import { readWishes } from './annotations.ts';
 import { claimsOf, type FindClaim } from './claims.ts';
 import { draftOf, type Drafts } from './drafts.ts';
@@ -12,23 +13,18 @@ import { KubernetesError, clip } from './errors.ts';
 import { field } from './fields.ts';
 import { guestTexts, unpackAnnotation } from './guest-texts.ts';
 import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from './initdata.ts';
-import type { WantedImage } from './images/reachable.ts';
 import { inject } from './inject/index.ts';
 import type { InjectionSettings, PodDraft } from './inject/injector.ts';
 import { describeLostWrites, lostWritesOf } from './lost-writes.ts';
-import { objectsOf } from './objects.ts';
+import { objectsOf, type KubernetesObject } from './objects.ts';
 import type { HostVolume } from './inject/pinned-contents.ts';
 import { podMachine, type PodMachine } from './pod-machine.ts';
 import { findPods, type ConfidentialPod } from './pods.ts';
 import { contentsOf, type FindContents } from './policy/contents.ts';
-import {
-  agentPolicyOf,
-  imagesIn,
-  sourceOf,
-  withoutDoubles,
-  type Images,
-} from './inject/policy-inputs.ts';
+import { agentPolicyOf, sourceOf, type Images } from './inject/policy-inputs.ts';
 import { checkContainers, isPinned, policyDocument } from './policy.ts';
+import { atInputPaths, diagnose, withPlaceholder } from './problems/diagnose.ts';
+import { attempt, stopAtFirst, type Report } from './problems/report.ts';
 import { rewrite } from './rewrite.ts';
 import { checkRuntimeClass } from './runtime-classes.ts';
 import { ordinalsOf, serviceNames, type NamesOf } from './services.ts';
@@ -56,6 +52,8 @@ export interface DeployedWorkload {
   readonly name: string;
   /** Kind, namespace and name of the object, for people. */
   readonly object: string;
+  /** Path of its pod specification, for errors. */
+  readonly path: string;
   /** Runtime class that the file asks for. */
   readonly runtimeClass: string;
   /** Of its containers, without the initializer. */
@@ -97,59 +95,54 @@ export interface TransformedDeployment {
 /**
  * Changes a deployment. Doing it again with the same settings changes nothing.
  *
- * @param sources the deployment's files, out of `readSources`
+ * @param given the deployment's files, out of `readSources`
+ * @param report receives each problem; the result must not be used after one
  * @throws KubernetesError with the place, the expected and the found value
  */
 export function transformDeployment(
-  sources: readonly Source[],
+  given: readonly Source[],
   settings: TransformSettings,
+  report: Report = stopAtFirst,
 ): TransformedDeployment {
-  if (settings.simulated === undefined && !isPinned(settings.initializerImage)) {
-    throw new KubernetesError('KUBERNETES_IMAGE_NOT_PINNED', {
-      path: 'initializer image',
-      expected: 'name@sha256:<64 hex digits>',
-      found: clip(settings.initializerImage),
-    });
+  const { namespace, simulated, initializerImage } = settings;
+  if (simulated === undefined && !isPinned(initializerImage)) {
+    const expected = 'name@sha256:<64 hex digits>';
+    const fields = { path: 'initializer image', expected, found: clip(initializerImage) };
+    report(new KubernetesError('KUBERNETES_IMAGE_NOT_PINNED', fields));
   }
-  const objects = objectsOf(sources);
-  const { confidential, outside } = findPods(objects, settings.namespace);
+  const sources = withoutEmptyFields(given);
+  const objects = objectsOf(sources, report);
+  const { confidential, outside } = findPods(objects, namespace, report);
   if (confidential.length === 0) {
-    throw new KubernetesError('KUBERNETES_NO_WORKLOAD', {
-      path: 'deployment',
-      expected: 'a pod with a runtimeClassName that starts with kata-',
-      found: `none in ${objects.length} objects`,
-    });
+    const expected = 'a pod with a runtimeClassName that starts with kata-';
+    const fields = { path: 'deployment', expected, found: `none in ${objects.length} objects` };
+    report(new KubernetesError('KUBERNETES_NO_WORKLOAD', fields));
   }
-  if (settings.simulated === undefined) confidential.forEach(checkRuntimeClass);
+  for (const pod of simulated === undefined ? confidential : []) {
+    attempt(report, () => checkRuntimeClass(pod));
+  }
   const drafts: Drafts = new Map();
-  const known: Known = {
-    claimsIn: claimsOf(objects, settings.namespace, drafts),
-    namesOf: serviceNames(objects, settings.namespace),
-    contentsIn: contentsOf(objects, settings.namespace),
-  };
-  const prepared = confidential.map((pod) => prepare(draftOf(pod, drafts), known, settings));
-  checkNames(prepared);
+  const knownFrom = (some: readonly KubernetesObject[]): Known => ({
+    claimsIn: claimsOf(some, namespace, drafts),
+    namesOf: serviceNames(some, namespace),
+    contentsIn: contentsOf(some, namespace),
+  });
+  const known = knownFrom(objects.filter((one) => attempt(report, () => knownFrom([one]))));
+  const prepared = confidential.flatMap((pod) => {
+    const onError: Report = (error) => {
+      report(error);
+      drafts.delete(pod.object.document);
+      const images = settings.images && withPlaceholder(settings.images);
+      diagnose(pod, error, (draft) => prepare(draft, known, { ...settings, images }), report);
+    };
+    return attempt(onError, () => prepare(draftOf(pod, drafts), known, settings)) ?? [];
+  });
+  checkNames(prepared, report);
   return {
-    files: sources.map((source) => rewriteFile(source, prepared, drafts)),
+    files: sources.map((source) => rewriteFile(source, prepared, drafts, report)),
     workloads: prepared.map(({ workload }) => workload),
     outside,
   };
-}
-
-/**
- * Images whose configuration a policy takes, for `TransformSettings.images`.
- *
- * @param arePinned whether they are for real hardware, which needs digests and its runtime classes
- * @throws KubernetesError as `transformDeployment` does for what it cannot read
- */
-export function imagesOfDeployment(
-  sources: readonly Source[],
-  arePinned: boolean = false,
-): readonly WantedImage[] {
-  const { confidential } = findPods(objectsOf(sources), 'default');
-  if (arePinned) confidential.forEach(checkRuntimeClass);
-  for (const { spec } of confidential) checkContainers(spec, arePinned);
-  return withoutDoubles(confidential.flatMap(({ spec }) => imagesIn(spec)));
 }
 
 /** Information about a pod from the deployment's other objects. */
@@ -169,6 +162,7 @@ interface Prepared {
 
 /** @param pod a draft, which is changed in place */
 function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings): Prepared {
+  fillEmptyValues(pod.spec.value);
   const images = checkContainers(pod.spec, settings.simulated === undefined);
   const wishes = readWishes(pod);
   const { namespace, name, object } = pod;
@@ -181,8 +175,11 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
   spec.runtimeClassName = settings.runtimeClassName ?? pod.runtimeClass;
   const policy = policyDocument({ workload: wishes.name, namespace, kind, name }, spec);
   const changing = new Set([...source.changing, ...freshVolumes(injected.hostVolumes)]);
-  const agentPolicy = isEnforced ? agentPolicyOf(injected, changing) : undefined;
-  if (settings.strict === true) checkStrict(injected, agentPolicy, changing);
+  const agentPolicy = atInputPaths(injected, () => {
+    const rego = isEnforced ? agentPolicyOf(injected, changing) : undefined;
+    if (settings.strict === true) checkStrict(injected, rego, changing);
+    return rego;
+  });
   const initdata = podInitdata(
     { policy, agentPolicy, others: guestTexts(pod) },
     {
@@ -201,13 +198,14 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
     workload: {
       name: wishes.name,
       object: `${kind} ${namespace}/${name}`,
+      path: pod.spec.path,
       runtimeClass: pod.runtimeClass,
       images,
       ...identityOf(pod, injected, known),
       ipAddresses: wishes.ipAddresses,
       secrets: wishes.secrets,
       certificateLifetimeSeconds: wishes.certificateLifetimeSeconds,
-      needs: podMachine(pod),
+      needs: atInputPaths(injected, () => podMachine(pod)),
       policy,
       isEnforced,
       hostVolumes: injected.hostVolumes.map(({ volume }) => volume),
@@ -256,16 +254,18 @@ function standInForAnnotation(): string {
   return `H4sI${randomUUID().replaceAll('-', '')}`;
 }
 
-function checkNames(prepared: readonly Prepared[]): void {
+function checkNames(prepared: readonly Prepared[], report: Report): void {
   const seen = new Map<string, string>();
   for (const { pod, workload } of prepared) {
     const other = seen.get(workload.name);
     if (other !== undefined) {
-      throw new KubernetesError('KUBERNETES_NAME_DUPLICATE', {
-        path: pod.template.path,
-        expected: `a name other than that of ${other}; see the annotation witan.dev/workload`,
-        found: workload.name,
-      });
+      report(
+        new KubernetesError('KUBERNETES_NAME_DUPLICATE', {
+          path: pod.template.path,
+          expected: `a name other than that of ${other}; see the annotation witan.dev/workload`,
+          found: workload.name,
+        }),
+      );
     }
     seen.set(workload.name, workload.object);
   }
@@ -275,13 +275,13 @@ function rewriteFile(
   { file, documents }: Source,
   prepared: readonly Prepared[],
   drafts: Drafts,
+  report: Report,
 ): DeploymentFile {
   const annotations = new Map(prepared.map(({ standIn, annotation }) => [standIn, annotation]));
   const textOf = (document: SourceDocument): string =>
-    rewrite(document, drafts.get(document) ?? document.fields).replaceAll(
-      STAND_IN,
-      (found) => annotations.get(found) ?? found,
-    );
+    (
+      attempt(report, () => rewrite(document, drafts.get(document) ?? document.fields)) ?? ''
+    ).replaceAll(STAND_IN, (found) => annotations.get(found) ?? found);
   if (documents.length > 1 && documents.every(({ chunk }) => chunk.isJson)) {
     // kubectl 1.20 crashes on JSON values one after the other; as YAML it takes them.
     return { ...file, text: documents.map((one) => `---\n${textOf(one).trim()}\n`).join('') };

@@ -115,7 +115,10 @@ function editList(
 }
 
 /** For each item, its index in the new list or -1. The indexes ascend. */
-function matchItems(before: readonly unknown[], after: readonly unknown[]): readonly number[] {
+export function matchItems(
+  before: readonly unknown[],
+  after: readonly unknown[],
+): readonly number[] {
   const keys = after.map(keyOf);
   let next = 0;
   return before.map((item) => {

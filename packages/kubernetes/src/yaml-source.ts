@@ -19,6 +19,7 @@ import {
   DOCUMENTS_MAX,
   VALUES_MAX,
 } from './limits.ts';
+import { attempt, stopAtFirst, type Report } from './problems/report.ts';
 import { indentValues } from './yaml-indent.ts';
 import { YAML_OPTIONS } from './yaml-schema.ts';
 import { splitStream, type Chunk } from './yaml-stream.ts';
@@ -37,6 +38,8 @@ export interface SourceDocument {
   /** The tree with its positions in the chunk, a final newline added where there is none. */
   readonly tree: Document.Parsed<ParsedNode>;
   readonly fields: Fields;
+  /** The value of the text, if `fields` has been changed since. */
+  readonly parsed?: Fields;
   /** For errors, for example `document 2`; with the file where there are several. */
   readonly place: string;
 }
@@ -50,16 +53,23 @@ export interface Source {
 /**
  * Reads a deployment.
  *
+ * @param report receives the documents that cannot be read, which are left out
  * @throws KubernetesError KUBERNETES_TOO_LARGE, KUBERNETES_TOO_MANY_DOCUMENTS,
  *   KUBERNETES_YAML_INVALID, KUBERNETES_YAML_AMBIGUOUS
  */
-export function readSources(files: readonly DeploymentFile[]): readonly Source[] {
+export function readSources(
+  files: readonly DeploymentFile[],
+  report: Report = stopAtFirst,
+): readonly Source[] {
   const size = files.reduce((sum, { text }) => sum + text.length, 0);
   if (size > DEPLOYMENT_CHARACTERS_MAX) {
     throw error('KUBERNETES_TOO_LARGE', 'deployment', DEPLOYMENT_CHARACTERS_MAX, size);
   }
   const places = files.map(({ name }) => (files.length === 1 ? '' : `${name} `));
-  const split = files.map(({ text }, index) => splitStream(text, places[index] ?? ''));
+  const split = files.map(
+    ({ name, text }, index) =>
+      attempt(inFile(report, name, 1), () => splitStream(text, places[index] ?? '')) ?? [],
+  );
   const count = split.reduce((sum, chunks) => sum + chunks.length, 0);
   if (count > DOCUMENTS_MAX) {
     throw error('KUBERNETES_TOO_MANY_DOCUMENTS', 'deployment', DOCUMENTS_MAX, count);
@@ -67,10 +77,19 @@ export function readSources(files: readonly DeploymentFile[]): readonly Source[]
   return files.map((file, index) => ({
     file,
     documents: (split[index] ?? []).flatMap((chunk, at) => {
-      const document = readDocument(chunk, `${places[index] ?? ''}document ${at + 1}`);
-      return document === undefined ? [] : [document];
+      const place = `${places[index] ?? ''}document ${at + 1}`;
+      return attempt(inFile(report, file.name, chunk.line), () => readDocument(chunk, place)) ?? [];
     }),
   }));
+}
+
+/** @param start the line for errors that name none */
+function inFile(report: Report, file: string, start: number): Report {
+  return (problem) => {
+    const { path, found } = problem.fields;
+    const line = /\bline (\d+)$/.exec(String(path)) ?? /at line (\d+)$/.exec(String(found));
+    report(problem, { file, line: line === null ? start : Number(line[1]) });
+  };
 }
 
 /** @returns undefined for a document that holds nothing */
@@ -177,7 +196,8 @@ function checkMaps(tree: Document.Parsed<ParsedNode>, chunk: Chunk, place: strin
   });
 }
 
-function lineOf({ text, line }: Chunk, node: Node): number {
+/** The line of the file at which a node of a chunk begins. */
+export function lineOf({ text, line }: Chunk, node: Node): number {
   const at = node.range?.[0] ?? 0;
   return line + text.slice(0, at).split('\n').length - 1;
 }

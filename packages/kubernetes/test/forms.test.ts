@@ -62,7 +62,7 @@ describe('scalars are read as kubectl reads them', () => {
     const policy = JSON.parse(workloads[0]?.policy ?? '') as {
       readonly pod: { readonly containers: readonly { readonly extra: unknown }[] };
     };
-    expect(policy.pod.containers[0]?.extra).toEqual(value);
+    expect(policy.pod.containers[0]?.extra).toEqual(value ?? undefined);
   });
 });
 

@@ -1,6 +1,6 @@
 /** Runtime classes whose pods could never be attested are refused before anything is made. */
 import { expect, it } from 'vitest';
-import { imagesOfDeployment, readSources, transformDeployment } from '../src/index.ts';
+import { readSources, transformDeployment } from '../src/index.ts';
 import { SETTINGS } from './support/deployments.ts';
 
 function sourcesOf(runtimeClassName: string): ReturnType<typeof readSources> {
@@ -24,8 +24,6 @@ it.each([
     fields: expect.objectContaining({ found: expect.stringContaining(why) as string }) as object,
   }) as Error;
   expect(() => transformDeployment(sourcesOf(name), SETTINGS)).toThrow(error);
-  expect(() => imagesOfDeployment(sourcesOf(name), true)).toThrow(error);
-  expect(imagesOfDeployment(sourcesOf(name), false)).toHaveLength(1);
 });
 
 it.each([

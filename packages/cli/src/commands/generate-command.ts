@@ -19,7 +19,17 @@ export function addGenerate(program: Command, run: RunCommand): void {
       'expected measurements (default: witan-reference-values.json)',
     )
     .option('--owner <file>', 'public key of an owner (repeatable)', list)
-    .option('--out <dir>', 'output directory (default: this one, or witan-made for several files)')
+    .option(
+      '--out <dir>',
+      'output directory, or - to print the deployment ' +
+        '(default: this directory, or witan-made for several files)',
+    )
+    .option(
+      '--manifest-dir <dir>',
+      'directory for the manifest if the deployment is printed (default: witan-made)',
+    )
+    .option('--config <file>', 'YAML file with default options and settings for workloads')
+    .option('--check', 'write no file; exit with code 1 if one would change')
     .option('--dry-run', 'write nothing; show what would change in the manifest')
     .option('--keep <manifest>', 'manifest in force, whose reference values and owners stay valid')
     .option(
@@ -37,10 +47,17 @@ export function addGenerate(program: Command, run: RunCommand): void {
       'number of shares that recover the cluster (default: a majority)',
     )
     .option('--no-shares', 'do not give recovery shares to the owners of --owner')
-    .option('--namespace <name>', 'namespace of objects that do not name one', 'default')
+    .option('--namespace <name>', 'namespace of objects that do not name one (default: default)')
     .option(
       '--runtime-class <name>',
       'runtime class for all confidential pods (default: their own)',
+    )
+    .option('-l, --selector <labels>', 'also make the pods with these labels confidential')
+    .option('--all', 'make all pods confidential, except Helm tests')
+    .option('--lock <file>', 'file with the digests of image tags (default: witan.lock)')
+    .option(
+      '--resolve-tags',
+      'look up all image tags in their registries, and update the lock file',
     )
     .option(
       '--kubernetes <version>',
@@ -82,6 +99,28 @@ export function addGenerate(program: Command, run: RunCommand): void {
   const example =
     'witan generate -f shop.yaml --reference-values values.json --owner alice.pub.pem --out made';
   finish(command, example).action((options: GenerateOptions & JsonOption) =>
-    run(options, async (context) => (await import('./generate.ts')).generate(context, options)),
+    run(options, async (context) => {
+      const { generate } = await import('./generate.ts');
+      const { withConfigFile } = await import('../generate/config-file.ts');
+      await generate(context, await withConfigFile(command, options));
+    }),
+  );
+  addPostRender(program, command, run);
+}
+
+/** Has the options of `generate`, except those for its input and output. */
+function addPostRender(program: Command, generate: Command, run: RunCommand): void {
+  const command = program
+    .command('post-render')
+    .description('run generate as a Helm post-renderer, from standard input to standard output');
+  const own = ['file', 'recursive', 'out', 'dry-run', 'output', 'json'];
+  for (const option of generate.options) {
+    if (!own.includes(option.name())) command.addOption(option);
+  }
+  finish(command, 'witan post-render --config witan-config.yaml').action(
+    (options: GenerateOptions & JsonOption) =>
+      run(options, async (context) =>
+        (await import('../generate/post-render.ts')).postRender(context, command, options),
+      ),
   );
 }

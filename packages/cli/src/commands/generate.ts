@@ -4,10 +4,13 @@ import { isAddress } from '@witan/client';
 import { fromHex, utf8 } from '@witan/core';
 import {
   isPinned,
+  locatorOf,
   readSources,
   transformDeployment,
   type DeployedWorkload,
+  type DeploymentFile,
   type TransformedDeployment,
+  type TransformSettings,
 } from '@witan/kubernetes';
 import { FIRST_FORM_BYTES_MAX, type ValidatedManifest } from '@witan/manifest';
 import { CliError, missingOption, wrongOption } from '../errors.ts';
@@ -15,6 +18,7 @@ import { parseStored, type CommandContext } from '../context.ts';
 import { exists, writeOutput } from '../files.ts';
 import {
   chooseBinding,
+  type BindingInput,
   type BindingOptions,
   type BindingSettings,
 } from '../generate/cluster-binding.ts';
@@ -26,13 +30,16 @@ import {
 } from '../generate/deployment-files.ts';
 import {
   formerSecret,
-  keepFormer,
   readFormer,
   withFormer,
   type FormerManifest,
   type FormerOptions,
 } from '../generate/former-manifest.ts';
-import { readImagesOf, type ImageSourceOptions } from '../generate/image-source.ts';
+import { checkOutputs } from '../generate/check.ts';
+import { findingsOf, type FindingOptions } from '../generate/findings.ts';
+import { pinImages, type ImageSourceOptions } from '../generate/image-source.ts';
+import { streamOf, writeOutputs, type Outputs } from '../generate/outputs.ts';
+import { selectWorkloads, type SelectionOptions } from '../generate/selection.ts';
 import { machineToJson, withMachines, type SizedWorkload } from '../generate/machines.ts';
 import { readOwnership, type OwnerOptions, type Ownership } from '../generate/owners.ts';
 import { reportDryRun } from '../generate/dry-run.ts';
@@ -48,30 +55,40 @@ import {
 } from '../reference-values-file.ts';
 import { minorOf } from '../kubernetes-version.ts';
 import { SIMULATED_WARNING, type Output } from '../printer.ts';
-import { checkRuntimeClass } from '../runtime-class.ts';
+import { Problems } from '../problems.ts';
 
 export interface GenerateOptions
-  extends OwnerOptions, FormerOptions, ImageSourceOptions, BindingOptions {
+  extends
+    OwnerOptions,
+    FormerOptions,
+    ImageSourceOptions,
+    BindingOptions,
+    SelectionOptions,
+    FindingOptions {
   readonly file: readonly string[];
   readonly recursive?: boolean;
   /** Default: `witan-reference-values.json`, if it exists. */
   readonly referenceValues?: string;
   /** Writes nothing. */
   readonly dryRun?: boolean;
-  /** Undefined: see `defaultOutput`. */
+  /** Writes nothing, and fails if a file would change. */
+  readonly check?: boolean;
+  /** `-` prints the deployment. Undefined: see `defaultOutput`. */
   readonly out?: string;
-  readonly namespace: string;
-  /** Replaces the runtime class of every confidential pod. */
-  readonly runtimeClass?: string;
   /** The cluster's version, such as `1.34`. */
   readonly kubernetes?: string;
+  /** Takes the place of `out` when the deployment is printed. */
+  readonly manifestDir?: string;
+  /** Path of the configuration file, whose options have been merged into these. */
+  readonly config?: string;
+  /** Refuses what would be left to the host. */
+  readonly strict?: boolean;
   readonly initializerImage?: string;
   /** The registry that this build's images were pushed to. */
   readonly registry?: string;
   readonly coordinatorEndpoint?: readonly string[];
 }
 
-const FILES_AT_ONCE = 32;
 const DEFAULT_LIFETIME_SECONDS = 86_400;
 /** Every manifest names its version. */
 const MANIFEST_MARK = 'witan.dev/v1';
@@ -80,73 +97,151 @@ const REFERENCE_VALUES = 'witan-reference-values.json';
 /** Placeholder for an unknown image; no image has this digest. */
 const UNKNOWN_IMAGE = `ghcr.io/witan/initializer@sha256:${'0'.repeat(64)}`;
 
-/** @throws CliError, KubernetesError, KeysError, ManifestError; nothing is written then */
+/** @throws CliError, ProblemsError, KeysError, ManifestError; nothing is written then */
 export async function generate(context: CommandContext, options: GenerateOptions): Promise<void> {
-  const out = options.out ?? (await defaultOutput(options.file));
+  const isPrinted = options.out === '-';
+  const out = await outputDirectory(context, options);
   const valuesPath = await referenceValuesPath(options);
   const values = await readReferenceValues(valuesPath);
   const former = await readFormer(options);
-  const initializerImage = await initializerImageOf(context, options, values);
   const keys = join(dirname(valuesPath), SIMULATED_KEYS);
-  const own = [out, join(out, 'manifest.json'), valuesPath, keys, options.keep ?? out];
+  const named = [options.keep, options.config, options.lock, options.imageConfigurations];
+  const own = [
+    out,
+    join(out, 'manifest.json'),
+    valuesPath,
+    keys,
+    ...named.map((one) => one ?? out),
+  ];
   const files = await readDeployment({ ...options, own });
   const ownership = await readOwnership(options, former);
-  const sources = readSources(files);
-  const images = await readImagesOf(context, sources, options, values);
-  const transform = (binding: BindingSettings): TransformedDeployment =>
-    transformDeployment(sources, {
-      images,
-      strict: options.strict === true,
-      kubernetesMinor: options.kubernetes === undefined ? undefined : minorOf(options.kubernetes),
-      coordinator: {
-        endpoints: endpointsIn(options) ?? values.coordinatorEndpoints,
-        referenceValues: values.coordinators,
-        ...binding,
-      },
-      initializerImage: initializerImage ?? UNKNOWN_IMAGE,
-      namespace: options.namespace,
-      ...hardwareSettings(values, options),
-    });
-  const binding = await chooseBinding(context, options, { ownership, former, out, transform });
-  const deployment = transform(binding.settings);
-  const workloads = withMachines(deployment.workloads, values, images, options.runtimeClass);
+  const prepared = await prepare(context, options, { files, values, ownership, former, out });
+  const { deployment, workloads } = prepared;
   const update = { former, isDone: options.upgradeDone };
   const manifest = manifestText(values, workloads, ownership, update);
   // Validate the manifest as `set` does before writing anything.
   const checked = parseStored(utf8(manifest));
-  const paths = await outputPaths(files, out, options.out === undefined);
-  const written = { manifest: join(out, 'manifest.json'), deployments: paths };
+  const paths = isPrinted ? [] : await outputPaths(files, out, options.out === undefined);
+  const { namespace } = options;
+  const written = { manifest: join(out, 'manifest.json'), deployments: paths, namespace };
   if (options.out === undefined && (await isOfOthers(written.manifest, MANIFEST_MARK))) {
     const fields = { path: written.manifest, nextStep: 'give --out another directory' };
     throw new CliError('CLI_FILE_EXISTS', { fields });
   }
   const made = { ...deployment, manifest: checked, path: written.manifest, valuesPath };
   const { review, documents } = await reviewGenerated(made, options, former?.text);
+  const shown = isPrinted ? withResultAsNote(context) : context;
   // With JSON output, the list appears only in the result.
   const show = context.printer.format === 'json' ? withReview : showReview;
-  if (options.dryRun === true) {
-    await reportDryRun(show(context, review), written, checked);
-    return;
+  const warnings = [...prepared.warnings, ...formerPrograms(checked, values)];
+  const outputs: Outputs = {
+    out,
+    initdata: workloads.map((one) => ({ path: initdataFile(out, one.name), bytes: one.initdata })),
+    deployments: paths.map((path, index) => ({
+      path,
+      bytes: utf8(deployment.files[index]?.text ?? ''),
+      mode: files[index]?.mode ?? 0o600,
+    })),
+    lock: prepared.lock,
+    inputs: new Set(files.map(({ path }) => path)),
+    isRecorded: !isPrinted && (options.out !== undefined || out !== '.'),
+  };
+  const writes = options.check !== true && options.dryRun !== true;
+  if (writes) {
+    warnings.push(...(await writeOutputs(outputs)));
+    await writeOtherInitdata(made, documents);
+    await writeOutput({ path: written.manifest, content: manifest });
   }
-  await writeMade(deployment, out, paths, files);
-  await writeOtherInitdata(made, documents);
-  await writeOutput({ path: written.manifest, content: manifest });
+  for (const line of warnings) context.printer.note(`${line}\n`);
+  if (options.check === true) {
+    await checkOutputs(outputs, { path: written.manifest, bytes: utf8(manifest) });
+    const result = { ok: true, manifest: written.manifest, deployments: paths, warnings };
+    shown.printer.result<'Generate'>(result, `The files in ${out} are up to date.\n`);
+  } else if (options.dryRun === true) await reportDryRun(show(shown, review), written, checked);
+  else report(show(shown, review), { ...prepared, values, ownership, written, out, warnings });
+  if (isPrinted) context.printer.raw(streamOf(deployment.files.map(({ text }) => text)));
+}
+
+/** The directory of the manifest. @throws CliError CLI_USAGE */
+async function outputDirectory(
+  { printer }: CommandContext,
+  { out, file, manifestDir, config, check, dryRun }: GenerateOptions,
+): Promise<string> {
+  if (check === true && dryRun === true) {
+    throw wrongOption({ option: '--check', expected: 'no --dry-run', found: 'both' });
+  }
+  if (out !== '-' && manifestDir !== undefined && config === undefined) {
+    throw missingOption({ option: '--manifest-dir', expected: '--out -', found: out ?? 'nothing' });
+  }
+  if (out !== '-') return out ?? (await defaultOutput(file));
+  if (printer.format === 'text') return manifestDir ?? (await defaultOutput(['-']));
+  const expected = 'text, because --out - prints the deployment';
+  throw wrongOption({ option: '--output', expected, found: printer.format });
+}
+
+/** Keeps standard output free for the deployment. */
+function withResultAsNote(context: CommandContext): CommandContext {
+  const { printer } = context;
+  return { ...context, printer: { ...printer, result: (_value, text) => printer.note(text) } };
+}
+
+/** What `generate` has read from its options. */
+interface Input extends Omit<BindingInput, 'transform'> {
+  readonly files: readonly DeploymentFile[];
+  readonly values: ReferenceValuesFile;
+}
+
+/** A deployment without problems. */
+interface Prepared extends Pick<Outcome, 'deployment' | 'workloads' | 'warnings'> {
+  readonly lock: Outputs['lock'];
+}
+
+/** @throws ProblemsError with everything that is wrong in the files */
+async function prepare(
+  context: CommandContext,
+  options: GenerateOptions,
+  input: Input,
+): Promise<Prepared> {
+  const { values, former } = input;
+  const { namespace = 'default' } = options;
+  const problems = new Problems();
+  const initializerImage = await initializerImageOf(context, options, values);
+  const read = readSources(input.files, problems.report);
+  const selected = selectWorkloads(read, { ...options, namespace }, values, problems);
+  const pinned = await pinImages(context, selected, options, values, problems.report);
+  const { sources, images } = pinned;
+  const settingsWith = (binding: BindingSettings): TransformSettings => ({
+    images,
+    strict: options.strict === true,
+    kubernetesMinor: options.kubernetes === undefined ? undefined : minorOf(options.kubernetes),
+    coordinator: {
+      endpoints: endpointsIn(options) ?? values.coordinatorEndpoints,
+      referenceValues: values.coordinators,
+      ...binding,
+    },
+    initializerImage: initializerImage ?? UNKNOWN_IMAGE,
+    namespace,
+    ...hardwareSettings(values),
+  });
+  const transform = (binding: BindingSettings): TransformedDeployment =>
+    transformDeployment(sources, settingsWith(binding), problems.report);
+  const binding = await chooseBinding(context, options, { ...input, transform });
+  const deployment = transform(binding.settings);
+  const workloads = withMachines(deployment.workloads, values, images, problems.report);
+  const locate = locatorOf(sources);
+  const findings = findingsOf(sources, deployment.workloads, options, {
+    locate,
+    report: problems.report,
+  });
+  if (!problems.isEmpty) for (const line of findings) context.printer.note(`${line}\n`);
+  problems.throwIfAny(locate);
   const warnings = [
     ...warningsOf(deployment, values, initializerImage, former),
-    ...formerPrograms(checked, values),
+    ...findings,
     ...workloads.flatMap(({ machine }) => machine.warnings),
     ...binding.warnings,
   ];
-  for (const line of warnings) context.printer.note(`${line}\n`);
-  report(show(context, review), {
-    deployment,
-    workloads,
-    values,
-    ownership,
-    written,
-    out,
-    warnings,
-  });
+  return { deployment, workloads, warnings, lock: pinned.lock };
 }
 
 /** The data that a successful run reports. */
@@ -179,27 +274,6 @@ function report({ printer }: CommandContext, outcome: Outcome): void {
     },
     `${simulated ? SIMULATED_WARNING : ''}` + describeResult(written, workloads, ownership),
   );
-}
-
-/** Writes the initdata and the modified deployment files. */
-async function writeMade(
-  { workloads, files }: TransformedDeployment,
-  out: string,
-  paths: readonly string[],
-  sources: readonly { readonly mode?: number }[],
-): Promise<void> {
-  const write = async ({ name, initdata }: DeployedWorkload): Promise<void> => {
-    await keepFormer(initdataFile(out, name), initdata);
-    await writeOutput({ path: initdataFile(out, name), content: initdata });
-  };
-  // Several at once, because most of the time goes into waiting for the disk.
-  for (let at = 0; at < workloads.length; at += FILES_AT_ONCE) {
-    await Promise.all(workloads.slice(at, at + FILES_AT_ONCE).map(write));
-  }
-  for (const [index, path] of paths.entries()) {
-    const content = files[index]?.text ?? '';
-    await writeOutput({ path, content, mode: sources[index]?.mode ?? 0o600 });
-  }
 }
 
 function workloadToJson(
@@ -243,16 +317,10 @@ async function initializerImageOf(
   return images?.get(simulated === undefined ? 'initializer' : 'simulated-initializer')?.reference;
 }
 
-function hardwareSettings(
-  { simulated }: ReferenceValuesFile,
-  { runtimeClass }: GenerateOptions,
-): {
-  readonly simulated?: { readonly secretName: string };
-  readonly runtimeClassName?: string;
-} {
-  if (runtimeClass !== undefined) checkRuntimeClass(runtimeClass, simulated && 'simulated');
-  if (simulated === undefined)
-    return runtimeClass === undefined ? {} : { runtimeClassName: runtimeClass };
+function hardwareSettings({
+  simulated,
+}: ReferenceValuesFile): Pick<TransformSettings, 'simulated' | 'runtimeClassName'> {
+  if (simulated === undefined) return {};
   const { secretName, runtimeClassName } = simulated;
   return { simulated: { secretName }, runtimeClassName };
 }

@@ -1,17 +1,30 @@
-/** Loads the image configurations that a guest policy needs in addition to the pod spec. */
+/** Pins the images of confidential pods, and loads the configurations that guest policies need. */
+import { utf8, CodedError } from '@witan/core';
 import {
+  askRegistries,
   ImageError,
+  ImageLock,
   imageReaderFrom,
   imagesOfDeployment,
+  imageUses,
+  isPinned,
   knownImages,
-  readReachable,
-  type ReadImage,
-  type ReadImages,
+  KubernetesError,
+  PLACEHOLDER_IMAGE,
+  withImages,
+  withPlaceholder,
+  type ImageConfiguration,
+  type ImageReader,
+  type Images,
+  type KnownImages,
+  type Report,
   type Source,
+  type WantedImage,
 } from '@witan/kubernetes';
 import type { CommandContext } from '../context.ts';
-import { readText } from '../files.ts';
+import { exists, readText } from '../files.ts';
 import type { ReferenceValuesFile } from '../reference-values-file.ts';
+import type { OutputFile } from './outputs.ts';
 
 /** Options about images that are not Witan's. */
 export interface ImageSourceOptions {
@@ -19,52 +32,148 @@ export interface ImageSourceOptions {
   readonly imageConfigurations?: string;
   /** False: pods get no policy that their guests enforce. */
   readonly policy: boolean;
-  /** Refuse what would be left to the host. */
-  readonly strict?: boolean;
+  /** Default: `witan.lock`. */
+  readonly lock?: string;
+  /** Looks up every tag in its registry, whatever the lock file has. */
+  readonly resolveTags?: boolean;
 }
 
+/** A deployment with its images. */
+export interface PinnedDeployment {
+  readonly sources: readonly Source[];
+  /** Undefined if the pods get no policy. */
+  readonly images: Images | undefined;
+  /** The lock file, if it has to be written. */
+  readonly lock: readonly OutputFile[];
+}
+
+const LOCK_FILE = 'witan.lock';
 const ALTERNATIVES =
   'or give --image-configurations FILE; only --no-policy generates pods without a policy, ' +
   'in which the host can run any program';
 
-/**
- * Reads the configuration of every image, or fails: only an owner's option takes the policy from a
- * pod for real hardware (I13).
- *
- * @returns undefined where the pods get no policy: with `--no-policy`, and on simulated hardware
- *   without `--image-configurations`
- * @throws CliError, KubernetesError, ImageError for images that cannot be read
- */
-export async function readImagesOf(
-  context: CommandContext,
-  deployment: readonly Source[],
-  options: ImageSourceOptions,
-  values: ReferenceValuesFile,
-): Promise<ReadImages['images'] | undefined> {
-  const read = await imageReader(context, options, values);
-  if (read === undefined) return undefined;
-  const wanted = imagesOfDeployment(deployment, values.simulated === undefined);
-  try {
-    return (await readReachable(wanted, read)).images;
-  } catch (error) {
-    throw error instanceof ImageError ? error.advising(ALTERNATIVES) : error;
-  }
+/** The places where images are looked up. */
+interface Lookup {
+  readonly lock: ImageLock;
+  readonly known: KnownImages | undefined;
+  /** Created on first use, so that unused settings cannot fail. */
+  readonly reader: () => Promise<ImageReader>;
+  readonly report: Report;
 }
 
-async function imageReader(
+/**
+ * An image that cannot be pinned or read is reported: only an owner's option takes the policy from
+ * a pod for real hardware (I13). Pods get no policy with `--no-policy`, and on simulated hardware
+ * without `--image-configurations`.
+ *
+ * @throws CliError, KubernetesError for a lock or configurations file that cannot be read
+ */
+export async function pinImages(
   { env }: CommandContext,
-  { imageConfigurations: path, policy }: ImageSourceOptions,
-  { workloads }: ReferenceValuesFile,
-): Promise<ReadImage | undefined> {
-  if (!policy) return undefined;
-  if (path !== undefined) return knownImages(await readText(path, 'image configurations'), path);
+  given: readonly Source[],
+  options: ImageSourceOptions,
+  values: ReferenceValuesFile,
+  report: Report,
+): Promise<PinnedDeployment> {
+  const { imageConfigurations: file, lock: path = LOCK_FILE, resolveTags = false } = options;
+  const text = (await exists(path)) ? await readText(path, 'lock file') : undefined;
+  const lock = text === undefined ? new ImageLock() : ImageLock.parse(text, path);
+  const before = lock.toString();
+  const hasFile = options.policy && file !== undefined;
+  const known = hasFile
+    ? knownImages(await readText(file, 'image configurations'), file)
+    : undefined;
   // One entry for real hardware is enough to need a policy: all entries share the pod.
-  if (workloads.every(({ fields }) => isNonEmpty(fields['developmentRoots']))) return undefined;
-  const { read, sizeOf } = await imageReaderFrom({}, env);
-  return async (reference, user) => ({
-    ...(await read(reference, user)),
-    bytes: sizeOf(reference),
+  const isReal = values.workloads.some(({ fields }) => !isNonEmpty(fields['developmentRoots']));
+  const usesRegistries = options.policy && known === undefined && isReal;
+  let reader: Promise<ImageReader> | undefined;
+  const lookup = { lock, known, report, reader: () => (reader ??= imageReaderFrom({}, env)) };
+  // Development images are often loaded into the nodes by tag, and are in no registry.
+  const keepsTags = values.simulated !== undefined && !resolveTags && options.lock === undefined;
+  const pinned = keepsTags ? given : await pinTags(given, lookup, resolveTags, usesRegistries);
+  const { sources, images } =
+    usesRegistries || known !== undefined
+      ? await readConfigurations(pinned, lookup)
+      : { sources: pinned, images: undefined };
+  const isKept = text !== undefined || options.lock !== undefined || lock.hasTags;
+  const after = lock.toString();
+  return {
+    sources,
+    images,
+    lock: isKept && after !== before ? [{ path, bytes: utf8(after) }] : [],
+  };
+}
+
+/** @param mayAsk whether tags that no file lists are looked up in registries */
+async function pinTags(
+  sources: readonly Source[],
+  { lock, known, reader, report }: Lookup,
+  isRefresh: boolean,
+  mayAsk: boolean,
+): Promise<readonly Source[]> {
+  const uses = imageUses(sources).filter(({ reference }) => !isPinned(reference));
+  const listed = (tag: string): string | undefined =>
+    isRefresh ? undefined : (known?.digestOfTag(tag) ?? lock.digestOfTag(tag));
+  const open = uses.filter(({ reference }) => listed(reference) === undefined);
+  const answers = await askRegistries(isRefresh || mayAsk ? open : [], async ({ reference }) => {
+    const [, digest = ''] = (await (await reader()).resolve(reference)).split('@');
+    lock.setTag(reference, digest);
+    return digest;
   });
+  const changed = uses.map((use) => {
+    const { reference, path } = use;
+    const answer = listed(reference) ?? answers.get(reference);
+    if (typeof answer === 'string') return { ...use, reference: `${reference}@${answer}` };
+    const fields = { path, expected: 'name@sha256:<64 hex digits>', found: reference };
+    report(new KubernetesError('KUBERNETES_IMAGE_NOT_PINNED', fields, answer));
+    return { ...use, reference: PLACEHOLDER_IMAGE };
+  });
+  return withImages(sources, changed);
+}
+
+/** Replaces an unreadable image with a placeholder, so that the rest of its pod is checked. */
+async function readConfigurations(
+  sources: readonly Source[],
+  lookup: Lookup,
+): Promise<Omit<PinnedDeployment, 'lock'>> {
+  const wanted = imagesOfDeployment(sources).filter((one) => one.reference !== PLACEHOLDER_IMAGE);
+  const images = new Map<string, ImageConfiguration>();
+  for (const one of lookup.known === undefined ? wanted : []) {
+    const locked = lookup.lock.configurationOf(one);
+    if (locked !== undefined) images.set(one.reference, locked);
+  }
+  const missing = wanted.filter(({ reference }) => !images.has(reference));
+  const answers = await askRegistries(missing, (one) => readConfiguration(one, lookup));
+  const failed = imageUses(sources).flatMap((use) => {
+    const answer = use.isContainer ? answers.get(use.reference) : undefined;
+    if (answer instanceof CodedError) {
+      lookup.report(
+        answer instanceof ImageError ? answer.advising(ALTERNATIVES) : answer,
+        use.path,
+      );
+      return { ...use, reference: PLACEHOLDER_IMAGE };
+    }
+    if (answer !== undefined) images.set(use.reference, answer);
+    return [];
+  });
+  return { sources: withImages(sources, failed), images: withPlaceholder(images) };
+}
+
+async function readConfiguration(
+  wanted: WantedImage,
+  { lock, known, reader }: Lookup,
+): Promise<ImageConfiguration> {
+  const { reference, isUserWanted } = wanted;
+  if (known !== undefined) {
+    const image = await known(reference);
+    // Copying evaluates the user, which fails if it is a name.
+    return isUserWanted ? { ...image } : image;
+  }
+  const { read, sizeOf } = await reader();
+  const found = await read(reference, isUserWanted ? undefined : 0);
+  const image = { ...found, bytes: sizeOf(reference) };
+  lock.setConfiguration(wanted, image);
+  return image;
 }
 
 function isNonEmpty(list: unknown): boolean {

@@ -1,6 +1,7 @@
 /** The virtual machine of each pod: its size, its reference values, and whether the pod fits. */
 import { machineSizes, MIB, stockSizing } from '@witan/kubernetes';
-import type { DeployedWorkload, Images, MachineSize } from '@witan/kubernetes';
+import type { DeployedWorkload, Images, MachineSize, Report } from '@witan/kubernetes';
+import { CliError } from '../errors.ts';
 import { guestOf, notMeasured, valuesFor } from '../guests.ts';
 import type { Output } from '../printer.ts';
 import type { ReferenceValuesFile, WorkloadValues } from '../reference-values-file.ts';
@@ -26,18 +27,17 @@ const INITIALIZER_IMAGE_MIB = 150;
 /**
  * Without measured guests, sizes are those of an unchanged Kata release.
  *
- * @param runtimeClass replaces that of every pod
- * @throws CliError CLI_GUEST_NOT_MEASURED
+ * @param report receives CLI_GUEST_NOT_MEASURED for a workload, which is left out
  */
 export function withMachines(
   workloads: readonly DeployedWorkload[],
   file: ReferenceValuesFile,
   images: Images | undefined,
-  runtimeClass: string | undefined,
+  report: Report,
 ): readonly SizedWorkload[] {
   const machineOf = (workload: DeployedWorkload): Machine => {
     const { object, needs } = workload;
-    const name = runtimeClass ?? workload.runtimeClass;
+    const name = workload.runtimeClass;
     const guest = file.guests && guestOf(file.guests, name, object);
     const [annotation] = needs.kernelAnnotations;
     if (guest !== undefined && annotation !== undefined) {
@@ -55,7 +55,15 @@ export function withMachines(
       warnings: file.simulated === undefined ? memoryWarnings(workload, memoryMiB, images) : [],
     };
   };
-  return workloads.map((workload) => ({ ...workload, machine: machineOf(workload) }));
+  return workloads.flatMap((workload) => {
+    try {
+      return { ...workload, machine: machineOf(workload) };
+    } catch (error) {
+      if (!(error instanceof CliError)) throw error;
+      report(error, workload.path);
+      return [];
+    }
+  });
 }
 
 /**

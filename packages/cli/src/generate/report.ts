@@ -7,12 +7,15 @@ import type { Owner, Ownership } from './owners.ts';
 /** Files that were written. */
 export interface Written {
   readonly manifest: string;
+  /** Empty if the deployment went to standard output. */
   readonly deployments: readonly string[];
+  /** Value of `--namespace`, which kubectl needs too. */
+  readonly namespace?: string | undefined;
 }
 
 /** Workloads, files, owners and what to do next. */
 export function describeResult(
-  { manifest, deployments }: Written,
+  { manifest, deployments, namespace }: Written,
   workloads: readonly SizedWorkload[],
   ownership: Ownership,
 ): string {
@@ -25,13 +28,14 @@ export function describeResult(
   ]);
   const machines = workloads.map(({ name, machine }) => [`  ${name}`, describeMachine(machine)]);
   const files = deployments.map((path) => `deployment  ${path}\n`).join('');
-  const apply = deployments.map((path) => `-f ${path}`).join(' ');
+  const where = namespace === undefined ? '' : `--namespace ${namespace} `;
+  const apply = where + deployments.map((path) => `-f ${path}`).join(' ');
   return (
     `${workloads.length} confidential workloads\n${table(rows)}` +
     `virtual machines\n${table(machines)}` +
     `manifest    ${manifest}\n${files}${describeOwners(ownership)}` +
     `Next: witan set --manifest ${manifest} --owner-key KEY --endpoint HOST:PORT\n` +
-    `Then: kubectl apply ${apply}\n`
+    (deployments.length === 0 ? '' : `Then: kubectl apply ${apply}\n`)
   );
 }
 

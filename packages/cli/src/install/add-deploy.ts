@@ -69,6 +69,7 @@ function inheritOptions(deploy: Command, program: Command): readonly string[] {
   const given: string[] = [];
   const generate = program.commands.find((one) => one.name() === 'generate');
   for (const option of generate?.options ?? []) {
+    if (['--check', '--manifest-dir'].includes(option.long ?? '')) continue;
     if (deploy.options.some(({ long }) => long === option.long)) continue;
     deploy.addOption(option).on(`option:${option.name()}`, (value: unknown) => {
       given.push(`--${option.name()}`, ...(typeof value === 'string' ? [value] : []));

@@ -61,7 +61,7 @@ export async function findCredential(
 
 function credentialFiles(env: Env): readonly string[] {
   const set = (name: string): string | undefined => (env[name] === '' ? undefined : env[name]);
-  const home = set('HOME') ?? '';
+  const home = set('HOME') ?? set('USERPROFILE') ?? '';
   const runtime = set('XDG_RUNTIME_DIR') ?? `/run/containers/${process.getuid?.() ?? 0}`;
   const own = set('REGISTRY_AUTH_FILE');
   const docker = set('DOCKER_CONFIG');
@@ -70,7 +70,10 @@ function credentialFiles(env: Env): readonly string[] {
     ...(docker === undefined ? [] : [join(docker, 'config.json')]),
     join(runtime, set('XDG_RUNTIME_DIR') === undefined ? 'auth.json' : 'containers/auth.json'),
     join(set('XDG_CONFIG_HOME') ?? join(home, '.config'), 'containers/auth.json'),
-    ...(docker === undefined ? [join(home, '.docker/config.json')] : []),
+    // Docker on Windows uses USERPROFILE, even in shells that set HOME.
+    ...[...new Set(docker === undefined ? [home, set('USERPROFILE') ?? home] : [])].map((one) =>
+      join(one, '.docker/config.json'),
+    ),
   ];
 }
 

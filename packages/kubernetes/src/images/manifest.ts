@@ -96,14 +96,17 @@ export function parseManifest(what: string, bytes: Uint8Array): Manifest {
 
 /**
  * Selects the index entry for linux/amd64. As in containerd, the baseline is preferred over
- * variants for newer CPUs. Entries with a missing or unknown platform are not runnable images.
+ * variants for newer CPUs. A guest's image client skips entries without a platform.
  * @throws ImageError IMAGE_TYPE_UNKNOWN
  */
 export function chooseEntry(what: string, entries: readonly IndexEntry[]): IndexEntry {
   const plain = entries.find(({ platform }) => [PLATFORM, `${PLATFORM}/v1`].includes(platform));
   const chosen = plain ?? entries.find(({ platform }) => platform.startsWith(`${PLATFORM}/`));
   if (chosen !== undefined) return chosen;
-  const found = [...new Set(entries.map(({ platform }) => platform))].slice(0, 20).join(', ');
+  const names = entries.map(
+    ({ platform, digest }) => platform || `${digest} without a platform (use this digest)`,
+  );
+  const found = [...new Set(names)].slice(0, 20).join(', ');
   throw unknownType(what, `an image for ${PLATFORM}`, found === '' ? 'no image' : found);
 }
 

@@ -1,6 +1,8 @@
 /** Reads the images of a deployment. Registries are untrusted: any failure is an error (I13). */
+import { CodedError } from '@witan/core';
 import type { ImageConfiguration, ReadImage } from './configuration.ts';
-import { parseReference } from './reference.ts';
+import { ImageError } from './errors.ts';
+import { registryOf } from './reference.ts';
 
 /** An image of a deployment. */
 export interface WantedImage {
@@ -14,25 +16,50 @@ export interface ReadImages {
   readonly images: ReadonlyMap<string, ImageConfiguration>;
 }
 
-/**
- * A registry that fails for its first image is not asked for the others.
- *
- * @throws ImageError; and what `read` throws
- */
+/** @throws ImageError; and what `read` throws */
 export async function readReachable(
   wanted: readonly WantedImage[],
   read: ReadImage,
 ): Promise<ReadImages> {
+  const answers = await askRegistries(wanted, ({ reference, isUserWanted }) =>
+    isUserWanted ? read(reference) : read(reference, 0),
+  );
   const images = new Map<string, ImageConfiguration>();
-  const readOne = async ({ reference, isUserWanted }: WantedImage): Promise<void> => {
-    images.set(reference, await (isUserWanted ? read(reference) : read(reference, 0)));
+  for (const [reference, answer] of answers) {
+    if (answer instanceof CodedError) throw answer;
+    images.set(reference, answer);
+  }
+  return { images };
+}
+
+/**
+ * Asks once for each reference. If a registry is unreachable for its first image, its other images
+ * get the same error without a request.
+ *
+ * @returns the result or the error, by reference
+ */
+export async function askRegistries<Result>(
+  images: readonly WantedImage[],
+  ask: (image: WantedImage) => Promise<Result>,
+): Promise<ReadonlyMap<string, Result | CodedError>> {
+  const answers = new Map<string, Result | CodedError>();
+  const askOne = async (image: WantedImage): Promise<void> => {
+    const answer = await ask(image).catch((error: unknown) => {
+      if (error instanceof CodedError) return error as CodedError;
+      throw error;
+    });
+    answers.set(image.reference, answer);
   };
-  const byRegistry = Map.groupBy(wanted, ({ reference }) => parseReference(reference).registry);
+  const unique = new Map(images.map((image) => [image.reference, image]));
+  const byRegistry = Map.groupBy(unique.values(), ({ reference }) => registryOf(reference));
   await Promise.all(
     [...byRegistry.values()].map(async ([first, ...others]) => {
-      if (first !== undefined) await readOne(first);
-      await Promise.all(others.map(readOne));
+      if (first !== undefined) await askOne(first);
+      const answer = answers.get(first?.reference ?? '');
+      if (answer instanceof ImageError && answer.code === 'IMAGE_UNREACHABLE') {
+        for (const { reference } of others) answers.set(reference, answer);
+      } else await Promise.all(others.map(askOne));
     }),
   );
-  return { images };
+  return answers;
 }

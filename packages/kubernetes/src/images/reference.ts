@@ -51,6 +51,11 @@ export function parseReference(text: string): ImageReference {
   };
 }
 
+/** The registry of a reference, which need not be valid. */
+export function registryOf(reference: string): string {
+  return splitName(reference).registry;
+}
+
 /** The first component is a registry if it cannot be a Docker Hub namespace. */
 function splitName(name: string): { readonly registry: string; readonly path: string } {
   const slash = name.indexOf('/');
@@ -72,4 +77,18 @@ function invalid(image: string, found: string): ImageError {
     expected: 'registry/name:tag@sha256:<64 hex digits>, in small letters',
     found: found.length > 200 ? `${found.slice(0, 197)}...` : found,
   });
+}
+
+/** Whether two references name the same repository and tag. An invalid one names nothing. */
+export function isSameTag(left: string, right: string): boolean {
+  const nameOf = (text: string): string => {
+    const { registry, repository, tag = 'latest' } = parseReference(text);
+    return `${registry}/${repository}:${tag}`;
+  };
+  try {
+    return nameOf(left) === nameOf(right);
+  } catch (error) {
+    if (error instanceof ImageError) return false;
+    throw error;
+  }
 }

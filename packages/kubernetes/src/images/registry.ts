@@ -50,7 +50,7 @@ export function registrySource(options: RegistryOptions): ImageSource {
   const bases = new Map<string, Promise<URL>>();
 
   const repositoryAt = (place: Place): Repository => {
-    const key = `${place.base.origin} ${place.repository}`;
+    const key = `${place.base.origin} ${place.repository} ${place.upstream ?? ''}`;
     const http = isLoopback(place.base) ? near : far;
     const known =
       repositories.get(key) ?? new Repository(place, { http, env, patience, silenceMsMax });
@@ -69,7 +69,9 @@ export function registrySource(options: RegistryOptions): ImageSource {
         const prefix = base.pathname.replace(/^\/v2(?=\/|$)/, '').replace(/^\/|\/$/g, '');
         const path = prefix === '' ? repository : `${prefix}/${repository}`;
         try {
-          const place = { base, registry: base.host, repository: path };
+          // A path selects the upstream registry by itself.
+          const upstream = prefix === '' && base.host !== registry ? { upstream: registry } : {};
+          const place = { base, registry: base.host, repository: path, ...upstream };
           return await repositoryAt(place).read(item, use);
         } catch (error) {
           if (!(error instanceof ImageError) || !PASSED_ON.includes(error.code)) throw error;

@@ -23,6 +23,8 @@ export interface Place {
   /** As credentials name it. */
   readonly registry: string;
   readonly repository: string;
+  /** For a mirror of several registries: the registry that is meant. */
+  readonly upstream?: string;
 }
 
 /** Request options. */
@@ -54,8 +56,9 @@ export class Repository {
 
   /** @throws ImageError IMAGE_NOT_FOUND, IMAGE_DENIED, IMAGE_UNREACHABLE; and what `use` throws */
   async read<Result>({ kind, name }: Item, use: Use<Result>): Promise<Result> {
-    const { base, repository } = this.#place;
+    const { base, repository, upstream } = this.#place;
     const url = new URL(`/v2/${repository}/${kind}/${name}`, base);
+    if (upstream !== undefined) url.searchParams.set('ns', upstream);
     return patiently(this.#asking.patience, async () => {
       let response = await this.#get(url);
       // Never send credentials to a redirect target, even if it asks for them.

@@ -1,6 +1,6 @@
 /**
- * Settings for reading images, from options or environment variables. None of them affects trust:
- * an image is verified by its digest, whatever its source.
+ * Settings for reading images, from options or environment variables. An image is verified by its
+ * digest, whatever its source; only the lookup of a tag trusts the source.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -60,7 +60,7 @@ export async function imageReaderFrom(settings: ImageSettings, env: Env): Promis
 
 /** XDG Base Directory Specification. */
 function defaultCache(env: Env): string {
-  const home = env['XDG_CACHE_HOME'] || join(env['HOME'] ?? '.', '.cache');
+  const home = env['XDG_CACHE_HOME'] || join(env['HOME'] || env['USERPROFILE'] || '.', '.cache');
   return join(home, 'witan', 'images');
 }
 

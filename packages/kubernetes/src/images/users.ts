@@ -1,7 +1,7 @@
 /**
  * Resolves an image's USER against its `/etc/passwd` and `/etc/group`, as containerd does
- * (pkg/oci/spec_opts.go). The kubelet passes only the part before the colon, so `USER uid:gid` acts
- * like `USER uid`.
+ * (pkg/oci/spec_opts.go). The group after a colon replaces the user's own, as the OCI image
+ * specification says. The kubelet drops it, so `generate` writes it into the pod.
  */
 import type { ImageUser } from './configuration.ts';
 import { ImageError } from './errors.ts';
@@ -27,7 +27,30 @@ export async function lookUpUser(
   user: string,
   files: () => Promise<UserFiles>,
 ): Promise<ImageUser> {
-  const [name = ''] = user.split(':');
+  const [name = '', groupName = ''] = user.split(':');
+  const found = await lookUpAccount(user, name, files);
+  if (groupName === '') return found;
+  const gid = await lookUpGroup(user, groupName, files);
+  return { ...found, gid, groups: found.groups.filter((one) => one !== gid) };
+}
+
+async function lookUpGroup(
+  user: string,
+  name: string,
+  files: () => Promise<UserFiles>,
+): Promise<number> {
+  const named = async (): Promise<string> =>
+    linesOf((await files()).group ?? '').find(([one]) => one === name)?.[2] ?? '';
+  const gid = isId(name) ? name : await named();
+  if (isId(gid) && Number(gid) <= ID_MAX) return Number(gid);
+  throw unknown(user, `a GID up to ${ID_MAX}, or a group in /etc/group`, 'no such group');
+}
+
+async function lookUpAccount(
+  user: string,
+  name: string,
+  files: () => Promise<UserFiles>,
+): Promise<ImageUser> {
   const isNumber = /^[+-]?[0-9]+$/.test(name);
   const uid = Number(name);
   if (name === '' || (isNumber && uid === 0)) return ROOT;

@@ -2,7 +2,7 @@
  * Writes into a pod what its containers would otherwise get from their images in a way that depends
  * on the cluster. A policy allows one value, so every node has to send the same.
  */
-import { field, requiredField, type Fields, type Located } from '../fields.ts';
+import { field, optionalList, requiredField, type Fields, type Located } from '../fields.ts';
 import { mapIn } from '../pods.ts';
 import { environmentOf, SERVICE_VARIABLE, splitEntry } from '../policy/environment.ts';
 import type { PolicySource } from '../policy/subject.ts';
@@ -12,8 +12,10 @@ import type { EnvVar } from './types.ts';
 /** Writes users and environment variables of the images into the pod. */
 export const imageSettings: Injector = { inject };
 
-function inject({ applications, source, isEnforced }: PodDraft): void {
+function inject(pod: PodDraft): void {
+  const { applications, source, isEnforced } = pod;
   if (!isEnforced) return;
+  addImageGroups(pod);
   for (const container of applications) {
     const user = missingUser(container, source);
     const variables = replaceableVariables(container, source);
@@ -23,24 +25,60 @@ function inject({ applications, source, isEnforced }: PodDraft): void {
   }
 }
 
+/** A container's own setting, else the pod's. */
+function settingOf(container: Located<Fields>, spec: Located<Fields>, name: string): unknown {
+  const own = field(mapIn(container, 'securityContext'), name);
+  return (own ?? field(mapIn(spec, 'securityContext'), name))?.value;
+}
+
 /**
  * Where the guest pulls an image, the node has no /etc/passwd to look up a user's name or group,
  * and takes the group of root. A node that also unpacks the image takes the group from there.
  */
 function missingUser(container: Located<Fields>, { spec, imageOf }: PolicySource): Fields {
-  const setting = (name: string): unknown =>
-    (
-      field(mapIn(container, 'securityContext'), name) ??
-      field(mapIn(spec, 'securityContext'), name)
-    )?.value;
-  const named = setting('runAsUser');
+  const named = settingOf(container, spec, 'runAsUser');
   const { uid, gid } =
     named === undefined ? imageOf(requiredField(container, 'image')).user : { uid: named, gid: 0 };
-  if (uid === 0) return {};
+  if (uid === 0 && gid === 0) return {};
   return {
     ...(named === undefined && { runAsUser: uid }),
-    ...(setting('runAsGroup') === undefined && { runAsGroup: gid }),
+    ...(settingOf(container, spec, 'runAsGroup') === undefined && { runAsGroup: gid }),
   };
+}
+
+/**
+ * The node has no /etc/group either. `supplementalGroups` applies to the whole pod, so a group is
+ * written only if that gives no container more than its image does. The others are named.
+ */
+function addImageGroups({ applications, spec, source, warnings }: PodDraft): void {
+  const context = mapIn(spec, 'securityContext');
+  const ofImages = applications.map((container) => {
+    const uid = settingOf(container, spec, 'runAsUser');
+    if (uid === undefined) return source.imageOf(requiredField(container, 'image')).user.groups;
+    if (uid !== 0 && settingOf(container, spec, 'runAsGroup') === undefined) {
+      warnings.push(
+        `container ${container.value.name} sets runAsUser only, so it gets group 0 and none of ` +
+          "the groups in its image's /etc/group; set runAsGroup and supplementalGroups",
+      );
+    }
+    return [];
+  });
+  if (context.value['supplementalGroupsPolicy'] === 'Strict') return;
+  const given = optionalList(context, 'supplementalGroups').map(({ value }) => value);
+  const missing = [...new Set(ofImages.flat())].filter(
+    (group) => !given.includes(group) && group !== context.value['fsGroup'],
+  );
+  for (const group of missing) {
+    const members = applications.filter((_one, index) => ofImages[index]?.includes(group));
+    if (members.length === applications.length) {
+      ((spec.value.securityContext ??= {}).supplementalGroups ??= []).push(group);
+      continue;
+    }
+    warnings.push(
+      `container ${members.map(({ value }) => value.name).join(', ')} loses its image's group ` +
+        `${group}; add it to supplementalGroups if every container of the pod may have it`,
+    );
+  }
 }
 
 /**

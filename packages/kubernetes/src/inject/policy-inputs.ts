@@ -34,14 +34,6 @@ export function imagesIn(spec: Located<Fields>): readonly WantedImage[] {
   );
 }
 
-/** Removes duplicate images. */
-export function withoutDoubles(images: readonly WantedImage[]): readonly WantedImage[] {
-  return [...Map.groupBy(images, ({ reference }) => reference)].map(([reference, same]) => ({
-    reference,
-    isUserWanted: same.some(({ isUserWanted }) => isUserWanted),
-  }));
-}
-
 /** @param images undefined where they do not matter yet */
 export function sourceOf(
   pod: ConfidentialPod,

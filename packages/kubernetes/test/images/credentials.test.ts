@@ -53,6 +53,16 @@ describe('credentials', () => {
     expect(await found('example/app', env)).toBeUndefined();
   });
 
+  it('are found in the user profile on Windows, with or without HOME', async () => {
+    await using home = await temporary();
+    await writeJson(join(home.path, '.docker/config.json'), { auths: { 'a.example': entry('a') } });
+    for (const env of [{}, { HOME: join(home.path, 'shell') }]) {
+      expect(await found('a.example/app', { ...env, USERPROFILE: home.path })).toBe(
+        'password user a',
+      );
+    }
+  });
+
   it('come from the first file that has them', async () => {
     await using home = await temporary();
     const at = (path: string): string => join(home.path, path);

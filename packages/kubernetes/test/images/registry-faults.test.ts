@@ -189,7 +189,7 @@ describe('an index', () => {
     const { command, user } = await reader().read(`${registry.host}/app:v1@${index.digest}`);
     expect({ command, user }).toEqual({
       command: ['mine'],
-      user: { uid: 5, gid: 0, groups: [] },
+      user: { uid: 5, gid: 6, groups: [] },
     });
   });
 
@@ -255,6 +255,15 @@ describe('what was read', () => {
 });
 
 describe('a mirror', () => {
+  it('without a path is told which registry is meant', async () => {
+    await using registry = await mockRegistry();
+    await using mirror = await mockRegistry(image);
+    const mirrors = new Map([[registry.host, [new URL(`http://${mirror.host}`)]]]);
+    await reader({ mirrors }).read(`${registry.host}/app@${image.digest}`);
+    const query = `?ns=${encodeURIComponent(registry.host)}`;
+    expect(mirror.requests[0]).toBe(`GET /v2/app/manifests/${image.digest}${query}`);
+  });
+
   it('is asked first, below its path, and cannot give another image', async () => {
     await using registry = await mockRegistry(image);
     await using mirror = await mockRegistry(image);

@@ -54,7 +54,7 @@ export async function mockRegistry(...images: readonly TestImage[]): Promise<Moc
     const { method = '', url = '' } = request;
     requests.push(`${method} ${url}`);
     if (registry.misbehave(request, response)) return;
-    const name = decodeURIComponent(url.split('/').at(-1) ?? '');
+    const name = decodeURIComponent(url.replace(/\?.*/, '').split('/').at(-1) ?? '');
     const blob = blobs.get(name) ?? (name === 'v1' ? images[0]?.manifest : undefined);
     response.writeHead(blob === undefined ? 404 : 200, {
       'content-type': types.get(name) ?? 'application/octet-stream',

@@ -48,26 +48,34 @@ describe('the user of an image', () => {
   it.each([
     ['', 0, 0, []],
     ['0', 0, 0, []],
-    ['0:7', 0, 0, []],
+    ['0:7', 0, 7, []],
     ['root', 0, 0, []],
     ['app', 1000, 1001, [0, 29, 44]],
-    ['app:video', 1000, 1001, [0, 29, 44]],
+    ['app:video', 1000, 44, [0, 29]],
     ['1000', 1000, 1001, [0, 29, 44]],
-    ['1000:44', 1000, 1001, [0, 29, 44]],
+    ['1000:2000', 1000, 2000, [0, 29, 44]],
+    ['1000:', 1000, 1001, [0, 29, 44]],
     ['+01000', 1000, 1001, [0, 29, 44]],
     ['77', 77, 0, []],
-    ['77:88', 77, 0, []],
-  ])('is whom containerd starts: %s', async (user, uid, gid, groups) => {
+    ['77:88', 77, 88, []],
+  ])('resolves USER %s', async (user, uid, gid, groups) => {
     expect(await lookUpUser(user, files)).toEqual({ uid, gid, groups });
   });
 
-  it.each(['nobody', 'broken', 'short', 'far', '-1', '4294967295', '9'.repeat(400)])(
-    'is refused where containerd would start nobody: %s',
-    async (user) => {
-      const refused = { code: 'IMAGE_USER_UNKNOWN' };
-      await expect(lookUpUser(user, files)).rejects.toMatchObject(refused);
-    },
-  );
+  it.each([
+    'nobody',
+    'broken',
+    'short',
+    'far',
+    '-1',
+    'app:none',
+    '1:4294967295',
+    '4294967295',
+    '9'.repeat(400),
+  ])('is refused where containerd would start nobody: %s', async (user) => {
+    const refused = { code: 'IMAGE_USER_UNKNOWN' };
+    await expect(lookUpUser(user, files)).rejects.toMatchObject(refused);
+  });
 
   it('needs no files for root, and none for a number in an image without them', async () => {
     const never = (): Promise<never> => Promise.reject(new Error('read'));

@@ -1,0 +1,112 @@
+/** Makes selected pods confidential, and gives pods the settings of the configuration file. */
+import { RUNTIME_CLASS_PREFIX } from '../custom-kinds.ts';
+import { KubernetesError } from '../errors.ts';
+import { objectsOf, type KubernetesObject } from '../objects.ts';
+import { mapIn, templatesOf, textIn, type FoundTemplate } from '../pods.ts';
+import { attempt, type Report } from '../problems/report.ts';
+import type { Source } from '../yaml-source.ts';
+import { withChanges, type Change } from './changes.ts';
+import type { Subject, WorkloadRule } from './config.ts';
+import { withoutEmptyFields } from './empty-fields.ts';
+import { isHelmTest } from '../helm.ts';
+
+/** Which pods become confidential, and their settings. */
+export interface Selection {
+  /** Namespace of objects that name none. */
+  readonly namespace: string;
+  /** For selected pods, and instead of the class of pods that are confidential already. */
+  readonly runtimeClass: string | undefined;
+  /** For selected pods if `runtimeClass` is undefined. */
+  readonly defaultRuntimeClass: string | undefined;
+  /** Later rules override earlier ones. */
+  readonly rules: readonly WorkloadRule[];
+}
+
+/** The result of a selection. */
+export interface Selected {
+  readonly sources: readonly Source[];
+  /** Rules that had no effect on any pod. */
+  readonly unused: readonly WorkloadRule[];
+}
+
+/** Applies the rules to every pod template. */
+export function selectPods(
+  given: readonly Source[],
+  selection: Selection,
+  report: Report,
+): Selected {
+  const sources = withoutEmptyFields(given);
+  const used = new Set<WorkloadRule>();
+  const changes = objectsOf(sources, report).flatMap((object) =>
+    (attempt(report, () => templatesOf(object)) ?? []).flatMap(
+      (found) => attempt(report, () => changesOf(object, found, selection, used)) ?? [],
+    ),
+  );
+  const unused = selection.rules.filter((rule) => !used.has(rule));
+  return { sources: withChanges(sources, changes), unused };
+}
+
+function changesOf(
+  object: KubernetesObject,
+  found: FoundTemplate,
+  selection: Selection,
+  used: Set<WorkloadRule>,
+): readonly Change[] {
+  const { template } = found;
+  const spec = mapIn(template, 'spec');
+  const own = textIn(spec, 'runtimeClassName');
+  const wasConfidential = own?.startsWith(RUNTIME_CLASS_PREFIX) === true;
+  // Rules do not select a chart's test pods, whose only job is to reach the release from outside.
+  if (!wasConfidential && isHelmTest(object)) return [];
+  const subject = subjectOf(object, found, selection.namespace);
+  const rules = selection.rules.filter(({ matches }) => matches(subject));
+  const isSelected = rules.findLast((one) => one.confidential !== undefined)?.confidential === true;
+  const isConfidential = wasConfidential || isSelected;
+  for (const rule of rules) {
+    if (isConfidential || rule.confidential !== undefined) used.add(rule);
+  }
+  if (!isConfidential) return [];
+  const runtimeClass =
+    rules.findLast((one) => one.runtimeClass !== undefined)?.runtimeClass ??
+    selection.runtimeClass ??
+    (wasConfidential ? own : selection.defaultRuntimeClass);
+  if (runtimeClass === undefined) {
+    const expected = '--runtime-class, or runtimeClass in the rule that selects this pod';
+    const fields = { path: spec.path, expected, found: 'no runtime class' };
+    throw new KubernetesError('KUBERNETES_FIELD_MISSING', fields);
+  }
+  if (found.isBareSpec === true) {
+    const expected = 'a pod template, or a selection without this object';
+    const fields = { path: template.path, expected, found: 'containers in another form' };
+    throw new KubernetesError('KUBERNETES_KIND_UNSUPPORTED', fields);
+  }
+  const set = (value: string, ...keys: readonly string[]): Change => ({
+    document: object.document,
+    path: [...object.at, ...found.path, ...keys],
+    value,
+  });
+  const annotations = rules.flatMap((rule) => Object.entries(rule.annotations));
+  // Refuses annotations that are not a map before they are changed.
+  mapIn(mapIn(template, 'metadata'), 'annotations');
+  return [
+    ...(runtimeClass === own ? [] : [set(runtimeClass, 'spec', 'runtimeClassName')]),
+    ...annotations.map(([key, value]) => set(value, 'metadata', 'annotations', key)),
+  ];
+}
+
+function subjectOf(
+  { top, kind }: KubernetesObject,
+  { template }: FoundTemplate,
+  namespace: string,
+): Subject {
+  const metadata = mapIn(top, 'metadata');
+  return {
+    kind,
+    name: textIn(metadata, 'name') ?? textIn(metadata, 'generateName') ?? '',
+    namespace: textIn(metadata, 'namespace') ?? namespace,
+    labels: {
+      ...mapIn(metadata, 'labels').value,
+      ...mapIn(mapIn(template, 'metadata'), 'labels').value,
+    },
+  };
+}

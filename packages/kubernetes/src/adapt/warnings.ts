@@ -1,0 +1,103 @@
+/** Warnings about a deployment's files that do not stop `generate`. */
+import { isObject } from '@witan/core';
+import { ANNOTATIONS } from '../annotations.ts';
+import { field, keyPath } from '../fields.ts';
+import type { PodSpec } from '../inject/types.ts';
+import { HOST_PREFIX } from '../names.ts';
+import { objectsOf, type KubernetesObject } from '../objects.ts';
+import { findPods, mapIn, type ConfidentialPod } from '../pods.ts';
+import type { DeployedWorkload } from '../transform.ts';
+import type { Source } from '../yaml-source.ts';
+import { helmHooksOf, isFromHelm, isHelmTest, isPostRendered } from '../helm.ts';
+import { withoutEmptyFields } from './empty-fields.ts';
+import { misplacedAnnotations } from './misplaced.ts';
+
+/** A warning about a field. */
+export interface Warning {
+  readonly path: string;
+  readonly text: string;
+}
+
+/** What a deployment's files get wrong or leave open. */
+export interface Findings {
+  readonly warnings: readonly Warning[];
+  /** Confidential pods that name no namespace. */
+  readonly withoutNamespace: readonly (Warning & { readonly isFromHelm: boolean })[];
+}
+
+/** Skips malformed objects, which the transformation reports. */
+export function inspectDeployment(
+  sources: readonly Source[],
+  namespace: string,
+  workloads: readonly DeployedWorkload[],
+): Findings {
+  const ignore = (): undefined => undefined;
+  const objects = objectsOf(withoutEmptyFields(sources), ignore);
+  const pods = findPods(objects, namespace, ignore).confidential;
+  const confidential = new Set(pods.map(({ object }) => object));
+  const open = pods.filter(({ object }) => !field(mapIn(object.top, 'metadata'), 'namespace'));
+  return {
+    warnings: [
+      ...misplacedAnnotations(objects, pods),
+      ...objects.flatMap((object) => hookWarning(object, confidential.has(object))),
+      ...renderedSecrets(objects, namespace, workloads),
+    ],
+    withoutNamespace: open.map(namespaceWarning),
+  };
+}
+
+function namespaceWarning({
+  object,
+  name,
+  namespace,
+}: ConfidentialPod): Findings['withoutNamespace'][0] {
+  const text =
+    `${object.kind} ${name} names no namespace, so its certificate gets DNS names in ` +
+    `${namespace}; pass the release's namespace as --namespace`;
+  return { path: keyPath(object.top.path, 'metadata'), text, isFromHelm: isFromHelm(object) };
+}
+
+function hookWarning(object: KubernetesObject, isConfidential: boolean): readonly Warning[] {
+  const hooks = helmHooksOf(object).join(', ');
+  const isTest = isHelmTest(object);
+  if (hooks === '' || isPostRendered(object) || !(isTest || isConfidential)) return [];
+  const advice = isTest
+    ? 'render with helm template --skip-tests'
+    : 'Helm 3 does not pass hooks to a post-renderer, and would run it without Witan';
+  const text = `this is a Helm hook (${hooks}), which kubectl apply creates at once; ${advice}`;
+  return [{ path: keyPath(object.top.path, 'metadata'), text }];
+}
+
+/** One rendering cannot show whether a value is random, so every measured one is named. */
+function renderedSecrets(
+  objects: readonly KubernetesObject[],
+  defaultNamespace: string,
+  workloads: readonly DeployedWorkload[],
+): readonly Warning[] {
+  const secrets = objects.filter((one) => one.kind === 'Secret' && isFromHelm(one));
+  const measured = new Set(secrets.length === 0 ? [] : workloads.flatMap(measuredSecrets));
+  return secrets.flatMap((object) => {
+    const { metadata } = object.top.value;
+    if (!isObject(metadata)) return [];
+    const { name, namespace = defaultNamespace } = metadata;
+    const title = `${String(namespace)}/${String(name)}`;
+    if (!measured.has(title)) return [];
+    const text =
+      `the contents of Secret ${title} are measured; if the chart generates them (randAlphaNum, ` +
+      "genCA), each rendering needs a new approval: set them in the chart's values, or list " +
+      `the volume in ${ANNOTATIONS.changing}`;
+    return [{ path: object.top.path, text }];
+  });
+}
+
+/** As `namespace/name`. Only the initializer mounts the host's copy of a measured volume. */
+function measuredSecrets({ policy }: DeployedWorkload): readonly string[] {
+  const { namespace, pod } = JSON.parse(policy) as { namespace: string; pod: PodSpec };
+  return (pod.volumes ?? [])
+    .filter(({ name }) => name.startsWith(HOST_PREFIX))
+    .flatMap(({ secret, projected }) => [
+      secret?.secretName,
+      ...(projected?.sources ?? []).map((source) => source.secret?.name),
+    ])
+    .map((name) => `${namespace}/${name ?? ''}`);
+}
