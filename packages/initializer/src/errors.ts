@@ -19,6 +19,22 @@ const ERRORS = {
     'cannot create the Workload API socket; use a short, unused path in a writable directory, and a group of this process',
   INITIALIZER_RELOAD_FAILED:
     'the reload signal or command failed; check that the process is running, in the same process namespace and as the same user',
+  INITIALIZER_VOLUME_NO_DEVICE_MAPPER:
+    'the kernel has no device mapper with dm-crypt and dm-integrity, which encrypted volumes need; use a guest kernel (in a simulated cluster, a node) that has both, and keep the sidecar privileged',
+  INITIALIZER_VOLUME_DISK_UNKNOWN:
+    'the disk is not blank and has no Witan label, so it was left unchanged; attach the right disk, or a new claim for a new volume',
+  INITIALIZER_VOLUME_DISK_TOO_SMALL:
+    "the disk is too small, so it was left unchanged; increase the claim's size",
+  INITIALIZER_VOLUME_DISK_DAMAGED:
+    "the disk's dm-integrity superblock is damaged, so the disk was left unchanged; restore a snapshot, or recover the files with witan volume restore",
+  INITIALIZER_VOLUME_SUBPATH_INVALID:
+    'a subPath of an encrypted volume is not a directory; choose another subPath',
+  INITIALIZER_VOLUME_IO_FAILED:
+    'cannot read or write an encrypted volume; check that its claim is attached as a block device, and that the storage is healthy',
+  INITIALIZER_VOLUME_TOOL_FAILED:
+    'a program that sets up encrypted volumes failed; see its output, and if the disk is damaged, restore a snapshot or use witan volume restore',
+  INITIALIZER_VOLUME_NOT_MOUNTED:
+    'an encrypted volume is not mounted, so the pod gets no credentials; see the log of the witan-volumes container, and check that the runtime supports mount propagation',
 } as const;
 
 /** Error codes for failures other than requests to the Coordinators. */

@@ -17,6 +17,7 @@ import {
 } from '@witan/manifest';
 import type { ContentAccess, ExpectedContents } from './contents.ts';
 import { InitializerError } from './errors.ts';
+import { readPodVolumes, type PodVolumes } from './volumes/claims.ts';
 
 const ENDPOINTS_MAX = 64;
 const REFERENCE_VALUES_MAX = 64;
@@ -32,6 +33,8 @@ export interface WorkloadInitdata extends ClusterBinding {
   /** The expected contents of volumes. */
   readonly contents: ExpectedContents;
   readonly modes: NonNullable<ContentAccess['modes']>;
+  /** Absent in a pod without encrypted volumes. */
+  readonly volumes?: PodVolumes;
 }
 
 /**
@@ -65,11 +68,14 @@ export function parseWorkloadInitdata(bytes: Uint8Array): WorkloadInitdata {
   const workload = settings.field('workload').string();
   const coordinator = settings.field('coordinator').object();
   const endpoints = coordinator.field('endpoints').list(0, ENDPOINTS_MAX);
+  const binding = readClusterBinding(coordinator, nodeCrypto);
+  const volumes = settings.optional('volumes');
   return {
     workload,
     endpoints: endpoints.map(({ value }) => String(value)),
     coordinators: referenceValuesOf(coordinator.field('referenceValues')),
-    ...readClusterBinding(coordinator, nodeCrypto),
+    ...binding,
+    ...(volumes && { volumes: readPodVolumes(volumes, binding) }),
     contents: byFile(settings.field('contents', {}), digestOf),
     modes: byFile(settings.field('modes', {}), modeOf),
   };

@@ -34,10 +34,15 @@ import { removeOldVersions, writeOutput, type OutputPlace } from './files.ts';
 import { openGate, waitForGate } from './gate.ts';
 import { parseWorkloadInitdata, readUnmeasured, type WorkloadInitdata } from './initdata.ts';
 import { launcherFile } from './launcher.ts';
+import { podOrdinal } from './ordinal.ts';
 import { outputFiles, secretFiles, trustFiles } from './output.ts';
 import { OwnCluster } from './own-cluster.ts';
 import { dueInMs, keepRenewed } from './renew.ts';
 import { INITIALIZER_USAGE, parseSettings, type Settings } from './settings.ts';
+import { VOLUME_PLACES, type VolumePlaces } from './volumes/claims.ts';
+import { requireDeviceMapper } from './volumes/device-mapper.ts';
+import { holderProof } from './volumes/gate.ts';
+import { runSidecar } from './volumes/sidecar.ts';
 
 /** Kinds of evidence that an initializer may run on. */
 type InitializerTee = 'snp' | 'tdx';
@@ -56,12 +61,20 @@ export interface RunOptions {
   readonly signal?: AbortSignal;
   /** Directories of the volumes to verify. Default: the mounts that `witan generate` adds. */
   readonly contentPlaces?: ContentPlaces;
+  /** Paths of encrypted volumes. Default: those that `witan generate` adds. */
+  readonly volumePlaces?: VolumePlaces;
 }
 
 const EXIT_OK = 0;
 const EXIT_GAVE_UP = 1;
 const EXIT_SETTINGS = 2;
 const EXIT_REFUSED = 3;
+/** Errors that no setting has caused. */
+const FAILURES: ReadonlySet<unknown> = new Set([
+  'INITIALIZER_OUTPUT_FAILED',
+  'INITIALIZER_VOLUME_IO_FAILED',
+  'INITIALIZER_VOLUME_TOOL_FAILED',
+]);
 /** Timeout of one operation. It is long because a restarting node pool queues up requests. */
 const ATTEMPT_MS = 120_000;
 const BACKOFF = { minMs: 500, maxMs: 15_000 };
@@ -85,11 +98,12 @@ export async function run(options: RunOptions): Promise<number> {
       stdout(INITIALIZER_USAGE);
       return EXIT_OK;
     }
+    if (settings.volumes) await requireDeviceMapper();
     const bytes = await readUnmeasured(settings.initdataFile);
     await checkMeasured(bytes, options, stderr);
     const initdata = parseWorkloadInitdata(bytes);
     // Contents are checked before anything secret is in the pod. With --renew-only there are none.
-    if (settings.renew !== 'only') {
+    if (settings.renew !== 'only' && !settings.volumes) {
       const access = { modes: initdata.modes, group: settings.outputGroup };
       await copyChecked(initdata.contents, options.contentPlaces, access);
     }
@@ -106,7 +120,8 @@ export async function run(options: RunOptions): Promise<number> {
       const announcer = await openAnnouncer(settings, stderr);
       const own = { settings, initdata, endorsements, announcer, stderr, signal: stop.signal };
       try {
-        return await obtain({ ...options, ...own, cluster: new OwnCluster(initdata, settings) });
+        const task = { ...options, ...own, cluster: new OwnCluster(initdata, settings) };
+        return await (settings.volumes ? keepVolumes(task, options.env) : obtain(task));
       } finally {
         await announcer.close();
       }
@@ -116,7 +131,7 @@ export async function run(options: RunOptions): Promise<number> {
   } catch (error) {
     stderr(`witan-initializer: ${explainError(error)}\n`);
     if (!(error instanceof CodedError)) return EXIT_GAVE_UP;
-    return error.code === 'INITIALIZER_OUTPUT_FAILED' ? EXIT_GAVE_UP : EXIT_SETTINGS;
+    return FAILURES.has(error.code) ? EXIT_GAVE_UP : EXIT_SETTINGS;
   } finally {
     process.off('SIGTERM', onSignal);
     process.off('SIGINT', onSignal);
@@ -165,6 +180,34 @@ interface Task {
   readonly profile: RunOptions['profile'];
   readonly stderr: (text: string) => void;
   readonly signal: AbortSignal;
+  readonly volumePlaces?: VolumePlaces;
+}
+
+/** Runs the volume sidecar. */
+async function keepVolumes(task: Task, env: RunOptions['env']): Promise<number> {
+  const { settings, initdata, signal, volumePlaces: places = VOLUME_PLACES } = task;
+  const { workload, volumes } = initdata;
+  if (volumes === undefined) {
+    const fields = { path: 'volumes', expected: "the pod's encrypted volumes", found: 'nothing' };
+    throw new InitializerError('INITIALIZER_INITDATA_INVALID', { fields });
+  }
+  // The sidecar does not mount the output volume, so it records its cluster with its own state.
+  const cluster = new OwnCluster(initdata, { ...settings, outputDirectory: places.state });
+  const outcome = await runSidecar({
+    workload,
+    volumes,
+    places,
+    signal,
+    ordinal: volumes.ordinals ? podOrdinal(env) : 0,
+    checkMs: settings.checkMs,
+    timeoutMs: settings.once ? 0 : settings.timeoutMs,
+    log: (line) => task.stderr(`witan-initializer: ${line}\n`),
+    withCoordinator: async (stop, use) => {
+      const client = await clientFor({ ...task, cluster, signal: stop }, ATTEMPT_MS);
+      await use(client).finally(() => client.close());
+    },
+  });
+  return { stopped: EXIT_OK, 'gave-up': EXIT_GAVE_UP, refused: EXIT_REFUSED }[outcome];
 }
 
 /** Obtains credentials with the configured retries, and keeps renewing them if requested. */
@@ -224,8 +267,10 @@ async function finish(settings: Settings): Promise<void> {
 async function once(task: Task, privateKey: KeyObject, timeoutMs: number): Promise<Credentials> {
   const { outputDirectory } = task.settings;
   return await withClient(task, timeoutMs, async (client) => {
-    const { workload } = task.initdata;
-    const credentials = await client.issueCredentials({ privateKey, workload });
+    const { workload, volumes } = task.initdata;
+    const isRenewer = task.settings.renew === 'only';
+    const holder = volumes && (await holderProof(volumes, isRenewer, task.volumePlaces));
+    const credentials = await client.issueCredentials({ privateKey, workload, ...holder });
     await writeOutput(placeOf(task.settings), outputFiles(credentials, privateKey));
     await removeOldVersions(outputDirectory, secretFiles(credentials));
     await task.announcer.written();

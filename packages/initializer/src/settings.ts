@@ -34,6 +34,8 @@ export interface Settings {
   readonly once: boolean;
   /** Whether to write the launcher for containers with hidden output. */
   readonly launcher: boolean;
+  /** Whether to run as the volume sidecar instead of fetching credentials. */
+  readonly volumes: boolean;
   /** Renewal mode: `own` renews this process's credentials, `only` those that another wrote. */
   readonly renew: 'no' | 'own' | 'only';
   /** Interval for polling the cluster for changes, in milliseconds. */
@@ -67,7 +69,9 @@ Attests this pod to the Coordinators, then writes its certificate, key, trust an
   --renew               keep running and renew the files (WITAN_RENEW=true)
   --renew-only          wait until another initializer has succeeded, then keep running and
                         renew its files (WITAN_RENEW=only)
-  --check SECONDS       with --renew or --renew-only: ask for changes this often, 1 to 86400
+  --volumes             run as the sidecar that mounts the pod's encrypted volumes, and write
+                        no credentials (WITAN_VOLUMES=true)
+  --check SECONDS       poll interval of --renew, --renew-only and --volumes, 1 to 86400
                         seconds (WITAN_CHECK; default: 60)
   --ready-file FILE     with --renew or --renew-only: keep this file while the certificate is
                         valid, and only then (WITAN_READY_FILE; default: none)
@@ -88,7 +92,8 @@ Exit codes:
   0  the files were written
   1  gave up: no Coordinator answered in time, or the files could not be written
   2  a setting, the initdata or a mounted file is wrong
-  3  with --once: the Coordinator refused this pod, or was not trusted
+  3  with --once: the Coordinator refused this pod, or was not trusted;
+     with --volumes: a disk was refused, or another pod has taken a volume
 
 Example:
   witan-initializer --output /witan --endpoint witan.witan.svc:7070
@@ -103,6 +108,7 @@ const OPTIONS = {
   timeout: { type: 'string' },
   once: { type: 'boolean' },
   launcher: { type: 'boolean' },
+  volumes: { type: 'boolean' },
   renew: { type: 'boolean' },
   'renew-only': { type: 'boolean' },
   check: { type: 'string' },
@@ -138,6 +144,7 @@ export function parseSettings(
     timeoutMs: readTimeout(values.timeout ?? env['WITAN_TIMEOUT']),
     once: values.once ?? false,
     launcher: values.launcher ?? env['WITAN_LAUNCHER'] === 'true',
+    volumes: values.volumes ?? env['WITAN_VOLUMES'] === 'true',
     renew,
     checkMs: readCheck(values.check ?? env['WITAN_CHECK'] ?? '60'),
     ...readAnnouncements(values, env, renew),

@@ -1,6 +1,6 @@
 /**
  * The disk format of an encrypted volume; docs/volume-format.md describes it. Every parameter is a
- * constant of this file. Bytes from the disk are compared with these constants and never select one.
+ * constant. Bytes from the disk are compared with the constants and never select one.
  *
  *     label slot 0 | label slot 1 | dm-integrity superblock | journal | (tags | data) ...
  */

@@ -1,0 +1,47 @@
+/**
+ * Mounts a volume's directories over the pod's `emptyDir` volumes, from where they propagate to the
+ * other containers. They are never unmounted: that would uncover the empty directories.
+ */
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { explainError } from '@witan/core';
+import { InitializerError } from '../errors.ts';
+import type { Claim, VolumePlaces } from './claims.ts';
+import { EncryptedDevice } from './device-mapper.ts';
+import { DATA_DIRECTORY, prepareDirectories } from './directories.ts';
+import { missingMounts } from './mount-table.ts';
+import type { AttachedVolume } from './state.ts';
+import { runTool } from './tools.ts';
+
+/** Adds the mounts that are missing, so a restarted sidecar leaves a running pod undisturbed. */
+export async function mountVolume(
+  places: VolumePlaces,
+  claim: Claim,
+  volume: AttachedVolume,
+  log: (line: string) => void,
+): Promise<void> {
+  const device = new EncryptedDevice(volume.disk);
+  const missing = await missingMounts(places, claim, volume.decrypted);
+  if (missing.length === 0) return;
+  // In this container only: the state directory does not propagate mounts.
+  const root = join(places.state, `${claim.name}.root`);
+  await mkdir(root, { recursive: true, mode: 0o700 });
+  await device.mount(root);
+  await device.growFileSystem(volume.sizeBytes).catch((error: unknown) => {
+    if (!(error instanceof InitializerError)) throw error;
+    log(`${claim.name}: the file system keeps its former size: ${explainError(error)}`);
+  });
+  await prepareDirectories(root, claim);
+  for (const { name, subPath } of missing) {
+    const source = join(root, DATA_DIRECTORY, subPath);
+    await runTool('mount', ['-n', '--bind', source, join(places.mounts, name)]);
+  }
+  await device.detachWhenUnused();
+  await runTool('umount', ['-n', '-i', root]);
+}
+
+/** Flushes the volume's file system with syncfs(2). */
+export async function flushVolume(places: VolumePlaces, { mounts }: Claim): Promise<void> {
+  const [directory = ''] = mounts.map(({ name }) => join(places.mounts, name));
+  await runTool('sync', ['--file-system', directory]);
+}
