@@ -9,6 +9,7 @@ import { fuzzAll } from './client/run.ts';
 import { imageTargets } from './images.ts';
 import { policyTargets } from './policies.ts';
 import { kataTargets } from './kata.ts';
+import { volumeTargets } from './volumes.ts';
 
 const USAGE = `Usage: npm run fuzz -- [--runs N] [--only TARGET]… [--seed N] [--json]
 
@@ -39,7 +40,7 @@ async function main(): Promise<number> {
     return 2;
   }
   const { only } = values;
-  const more = [...imageTargets(), ...policyTargets(), ...kataTargets()];
+  const more = [...imageTargets(), ...policyTargets(), ...kataTargets(), ...volumeTargets()];
   const results = [...fuzzEvidence(runs, seed, only), ...(await fuzzAll(runs, seed, only, more))];
   const lines = results.map(({ target, problem, accepted, runs: tried }) => ({
     good: problem === undefined && accepted > 0,

@@ -4,9 +4,10 @@ import { fuzzAll } from './client/run.ts';
 import { imageTargets } from './images.ts';
 import { policyTargets } from './policies.ts';
 import { kataTargets } from './kata.ts';
+import { volumeTargets } from './volumes.ts';
 
 it('refuses damaged files with typed errors that hold no secret (I10)', async () => {
-  const targets = [...imageTargets(), ...policyTargets(), ...kataTargets()];
+  const targets = [...imageTargets(), ...policyTargets(), ...kataTargets(), ...volumeTargets()];
   const names = targets.map(({ name }) => name);
   const results = await fuzzAll(300, 1, names, targets);
   expect(results.map(({ target }) => target)).toEqual(names);

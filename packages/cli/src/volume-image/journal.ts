@@ -3,7 +3,7 @@
  * format is defined by Linux's drivers/md/dm-integrity.c.
  *
  * The journal is a ring of sections. A section has 8 sectors of entries, then one block for each
- * entry. The last 8 bytes of every sector say in which pass over the ring, modulo 4, it was written.
+ * entry. The last 8 bytes of a sector mark the pass over the ring, modulo 4, that wrote it.
  */
 import { VOLUME_LAYOUT } from '@witan/keys';
 
