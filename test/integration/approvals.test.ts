@@ -243,7 +243,7 @@ describe('owners who approve one by one', () => {
       expect.objectContaining({
         name: 'changes',
         kind: 'passed',
-        detail: '1 steps of rotations, 0 changes of slots',
+        detail: '1 rotation steps, 0 slot changes',
       }),
     );
     const nobody = await at(2, 'rotate', 'sealing');

@@ -34,5 +34,5 @@ it('holds against a host that puts old disks back (I2, I3)', async () => {
     workloads: { connectionSurvived: true, certificatesAccepted: true },
   });
   expect(report.acknowledged).toBeGreaterThan(100);
-  expect(report.detected.map(({ event }) => event)).toContain('newcomer swapped in');
+  expect(report.detected.map(({ event }) => event)).toContain('joining replica promoted to voter');
 });

@@ -283,7 +283,7 @@ describe('a floor keeper', needsEtcd, () => {
     try {
       const first = await again();
       expect(first.code, first.stderr).toBe(0);
-      expect(first.stderr).toContain('the floor keeper does not hold this cluster yet');
+      expect(first.stderr).toContain('the floor keeper has no checkpoint of this cluster yet');
       await etcd.trust((await runWitan('floor', 'identity', ...own.options)).stdout);
       await update(7200, own);
       await etcd.kill(0);
@@ -323,7 +323,7 @@ describe('a floor keeper', needsEtcd, () => {
     const refused = await tryUpdate(3600, waiting);
     expect(refused.code).not.toBe(0);
     expect(refused.stderr).toContain('REPLICA_NOT_KEPT');
-    expect(refused.stderr).toContain('the floor keeper does not have it yet');
+    expect(refused.stderr).toContain('the floor keeper has not stored it yet');
     await etcd.startAll();
     await update(3600, waiting);
     await waiting.cluster.shutdown();

@@ -141,7 +141,7 @@ describe('verify', () => {
     expect(part(part(json, 'log'), 'since')['issuance']).toBeGreaterThan(0);
     expect(part(json, 'log')['seen']).not.toBeNull();
     const again = await runWitan('verify', ...test.current.options, '--verbose');
-    expect(again.stdout).toContain('Audit log only grew');
+    expect(again.stdout).toContain('Audit log is append-only');
   });
 
   it('refuses a log that was turned back, and one that forked (I6)', async () => {

@@ -292,7 +292,7 @@ describe('a cluster that lost its majority', () => {
     const got = ['--owner', 'bob', '--owner', 'carol', '--out', next, '--timeout', '3'];
     const fetched = await runWitan('share', 'get', ...got, ...options);
     expect(fetched.code, fetched.stderr).toBe(0);
-    expect(fetched.stderr).toContain('waits for a recovery');
+    expect(fetched.stderr).toContain('is waiting for recovery');
     expect(await readFile(join(next, 'bob.share.jwe'))).toEqual(dealt);
     shares = former;
     const refused = await recover('bob', 0, '--wait', '0');

@@ -230,7 +230,7 @@ describe('an owner’s update', () => {
 });
 
 describe('a data owner', () => {
-  it('is told when the manifest in force is another', async () => {
+  it('is told when the active manifest is another', async () => {
     const { options } = test.current;
     const { manifestFile, cluster } = test.current;
     const [generation] = (await statusesOf(cluster)).map((status) => status.generation);

@@ -79,7 +79,7 @@ class Mesh {
     const socket: TLSSocket = connect({ ...files, ...options, minVersion: 'TLSv1.3' });
     try {
       await new Promise<void>((resolve, reject) => {
-        socket.setTimeout(10_000, () => socket.destroy(new Error('no answer in time')));
+        socket.setTimeout(10_000, () => socket.destroy(new Error('timed out')));
         socket.once('error', reject);
         socket.once('close', () => {
           reject(new Error('closed'));

@@ -61,7 +61,7 @@ async function call<Value>(
   from.called();
   return new Promise((resolve, reject) => {
     from.after(CALL_TIMEOUT_MS, () => {
-      reject(new Error('no answer in time'));
+      reject(new Error('timed out'));
     });
     if (to === undefined) return;
     const answer = (value: Value): void => {

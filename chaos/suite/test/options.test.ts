@@ -45,7 +45,7 @@ it.each([
   [['--sed', '7'], '--sed', '--seed'],
   [['--minutes'], '--minutes', '--help'],
   [['leader-kills'], 'leader-kills', '--scenario'],
-])('refuses %j with what was found and expected, and an example', (args, found, expected) => {
+])('refuses %j with result and expected, and an example', (args, found, expected) => {
   let refusal: unknown;
   try {
     parse(...args);

@@ -45,7 +45,7 @@ export async function keepShares(
 export function describeDealt(header: RecoveryHeader, files: WrittenShares): string {
   const again = header.resharing > 1 ? ' These replace all earlier shares.' : '';
   return (
-    `Recovery shares were dealt, each encrypted to its owner.${again}\n` +
+    `Recovery shares were issued, each encrypted to its owner.${again}\n` +
     `${describeWritten(header, files)}`
   );
 }

@@ -20,11 +20,11 @@ export const EXIT_NOT_KEPT = 7;
 /** Text for the end of every `--help`. */
 export const EXIT_CODES_HELP: string = `
 Exit codes:
-  0  done
-  1  failed: no Coordinator answered, or an unexpected error occurred
-  2  an option or a file is wrong; nothing was sent
+  0  success
+  1  failed: no Coordinator responded, or an unexpected error occurred
+  2  invalid option or file; nothing was sent
   3  refused: attestation, verification or an approval failed
-  4  conflict: the update does not build on the newest transition
+  4  conflict: the update is not based on the latest transition
   5  cluster can-stop: the replica must not stop now
-  6  recover: the share was accepted, but the cluster is not open yet
-  7  the change is in force, but the floor keeper has not confirmed it`;
+  6  recover: the share was accepted, but the cluster is still sealed
+  7  the change is active, but the floor keeper has not confirmed it`;

@@ -15,7 +15,7 @@ export function describeKeptState({ mark }: KeptMark): string {
  */
 export function describeKeeper({ keptMark, ageMs, failure }: FloorKeeperView): string {
   const problem = failure === '' ? '' : `; fails with ${failure}`;
-  if (keptMark === '') return `no mark yet${problem}`;
+  if (keptMark === '') return `no checkpoint yet${problem}`;
   const { kept } = decodeSignedKeptMark(fromBase64(keptMark));
   return `${describeKeptState(kept)}; seen ${Math.round(ageMs / 1000)} s ago${problem}`;
 }

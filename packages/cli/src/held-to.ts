@@ -7,7 +7,7 @@ export function describeHeld(error: unknown, held: PinnedDeployment | undefined)
   if (!isTrustFailure(error.code)) return '';
   const where = held.endpoints.length === 0 ? '' : ` at ${held.endpoints.slice(-3).join(', ')}`;
   return (
-    `Expected was the cluster ${held.clusterId.slice(0, 16)}…, which was verified from here ` +
-    `before${where}. If another cluster is meant, say --cluster new.\n`
+    `Expected cluster ${held.clusterId.slice(0, 16)}…, which was previously verified on ` +
+    `this machine${where}. If you expect a different cluster, pass --cluster new.\n`
   );
 }

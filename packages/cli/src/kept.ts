@@ -8,8 +8,9 @@ import type { Printer } from './printer.ts';
 const KEEPER_TIMEOUT_MS = 10_000;
 
 const FIRST_MANIFEST =
-  'Warning: the floor keeper does not hold this cluster yet, so the cluster cannot recover ' +
-  'without owners.\nNext: witan verify, then give etcd the output of witan floor identity.\n';
+  'Warning: the floor keeper has no checkpoint of this cluster yet, so the cluster cannot ' +
+  'recover without owners.\nNext: witan verify, then give etcd the output of witan floor ' +
+  'identity.\n';
 
 /**
  * Waits until the floor keeper, if the cluster has one, holds the current state.

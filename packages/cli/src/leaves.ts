@@ -75,17 +75,17 @@ export function describeReach(
 ): string {
   const { from, to, head, isPruned } = fetched;
   const root = `the signed root ${short(toHex(head.root))}`;
-  const part = `Every leaf from ${from} to ${to - 1} of ${head.size}`;
+  const part = `Every entry from ${from} to ${to - 1} of ${head.size}`;
   const checked =
     from === to
-      ? `No leaf of ${head.size} was looked at.`
-      : `${part} was checked against ${root}, so none of them is left out.`;
+      ? `None of the ${head.size} entries was read.`
+      : `${part} was checked against ${root}, so none is missing.`;
   const before = isPruned
-    ? ` Leaves before ${from} are no longer kept.`
+    ? ` Entries before ${from} have been pruned.`
     : from > 0
-      ? ` Leaves before ${from} were not looked at.`
+      ? ` Entries before ${from} were not read.`
       : '';
-  const after = to < head.size ? ` Leaves from ${to} on were not looked at.` : '';
+  const after = to < head.size ? ` Entries from ${to} on were not read.` : '';
   return `${checked}${before}${after}\n`;
 }
 

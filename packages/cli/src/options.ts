@@ -20,12 +20,8 @@ export interface JsonOption {
 /** Gives a command what all commands have: output, exit codes and an example in its help. */
 export function finish(command: Command, example: string): Command {
   return command
-    .option(
-      '-o, --output <format>',
-      `how to print the result: ${OUTPUT_FORMATS.join(', ')}`,
-      'text',
-    )
-    .option('--json', 'the same as --output json')
+    .option('-o, --output <format>', `output format: ${OUTPUT_FORMATS.join(', ')}`, 'text')
+    .option('--json', 'alias for --output json')
     .addHelpText('after', `${EXIT_CODES_HELP}\n\nExample:\n  ${example}\n`);
 }
 
@@ -46,7 +42,7 @@ export const MANIFEST = [
 /** The directory in which the client stores verified state. */
 export const CONFIG_DIR = [
   '--config-dir <dir>',
-  'directory with the clusters verified before (default: $WITAN_CONFIG_HOME)',
+  'configuration directory (default: $WITAN_CONFIG_HOME)',
 ] as const;
 
 /** Where to find the initdata behind a manifest's digests. */
@@ -69,12 +65,9 @@ export function withOwners(command: Command): Command {
       'private key of an owner who approves the change (repeatable)',
       list,
     )
-    .option('--propose', 'send the approvals there are; other owners add theirs later')
+    .option('--propose', 'submit these approvals now; other owners add theirs later')
     .option('--owner <name>', 'owner who signs with another program; use with --prepare')
-    .option(
-      '--prepare <file>',
-      'write the bytes to sign to this file, and their meaning to FILE.txt',
-    )
+    .option('--prepare <file>', 'write the bytes to sign to this file, and a summary to FILE.txt')
     .option('--attach <file>', 'signature of the prepared bytes, as DER, r || s or base64')
     .option(
       '--expires-in <time>',
@@ -90,12 +83,12 @@ export function withCluster(command: Command): Command {
       'Coordinator, or kubernetes:NAMESPACE (repeatable; default: $WITAN_ENDPOINTS)',
       list,
     )
-    .option('--context <name>', 'cluster that witan context names (default: the current one)')
+    .option('--context <name>', 'context to use (default: the current context)')
     .option(...CONFIG_DIR)
     .option(
       '--endorsements <dir>',
       'cache of AMD and Intel certificates (default: $WITAN_ENDORSEMENTS)',
     )
     .option('--cluster <id>', 'use this verified cluster; "new" accepts one not seen before')
-    .option('--timeout <seconds>', 'give up after this many seconds', '30');
+    .option('--timeout <seconds>', 'timeout in seconds', '30');
 }

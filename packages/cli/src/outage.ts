@@ -16,7 +16,7 @@ export async function tellOutage(
 ): Promise<void> {
   const { onEvent: _silent, ...same } = options;
   const seconds = Math.round(options.timeoutMs / 1000);
-  note(`No answer yet from ${options.endpoints.join(', ')}; waiting for up to ${seconds} s.\n`);
+  note(`No response yet from ${options.endpoints.join(', ')}; waiting for up to ${seconds} s.\n`);
   const client = createClient({ ...same, timeoutMs: LOOK_MS, signal: ended });
   try {
     const answers = await client.getStatus();
@@ -32,5 +32,5 @@ function describe(answer: EndpointStatus): string {
     return `  ${slot} at ${endpoint} runs (${phase}): ${explanation}\n`;
   }
   const { code, fields } = answer.error;
-  return `  ${answer.endpoint} does not answer: ${String(fields['reason'] ?? code)}\n`;
+  return `  ${answer.endpoint} is unreachable: ${String(fields['reason'] ?? code)}\n`;
 }

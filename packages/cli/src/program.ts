@@ -94,12 +94,12 @@ function addSet(program: Command, run: RunCommand): void {
   const command = withCluster(
     program
       .command('set')
-      .description('set the first manifest, or replace the one in force')
+      .description('set the first manifest, or replace the active one')
       .requiredOption('--manifest <file>', 'the manifest to set')
       .option('--owner-key <file>', 'private key of an owner who approves it (repeatable)', list)
-      .option('--approval <file>', 'approval that witan approve --out wrote (repeatable)', list)
+      .option('--approval <file>', 'approval file from witan approve --out (repeatable)', list)
       .option(...INITDATA)
-      .option('--previous <hash>', 'refuse if the newest transition has another hash')
+      .option('--previous <hash>', 'fail unless the latest transition has this hash')
       .option('--allow-no-updates', 'accept a manifest that can never be updated')
       .option('--dry-run', 'show what would change, and send nothing; needs no keys')
       .option(
@@ -115,7 +115,7 @@ function addSet(program: Command, run: RunCommand): void {
 }
 
 function addReaders(program: Command, run: RunCommand): void {
-  const expected = ['--manifest <file>', 'the manifest that is expected to be in force'] as const;
+  const expected = ['--manifest <file>', 'the expected active manifest'] as const;
   const verifyCommand = withCluster(
     program
       .command('verify')
@@ -135,10 +135,10 @@ function addReaders(program: Command, run: RunCommand): void {
   const statusCommand = withCluster(
     program
       .command('status')
-      .description('show what each replica reports about itself')
+      .description('show the status of each replica')
       .option(...expected)
       .option(...REFERENCE_VALUES)
-      .option('--watch', 'go on until interrupted, and show each change'),
+      .option('--watch', 'watch for changes until interrupted'),
   );
   finish(statusCommand, 'witan status --endpoint witan-0:7070,witan-1:7070').action(
     (options: StatusOptions & JsonOption) =>
@@ -163,7 +163,7 @@ function addReaders(program: Command, run: RunCommand): void {
   const manifestCommand = withCluster(
     program
       .command('manifest')
-      .description('print the manifest in force, for example for witan generate --keep')
+      .description('print the active manifest, for example for witan generate --keep')
       .option(...expected),
   );
   finish(manifestCommand, 'witan manifest --endpoint witan-0:7070 > manifest-in-force.json').action(
@@ -178,7 +178,7 @@ function addDoctor(program: Command, run: RunCommand): void {
   const command = withCluster(
     program
       .command('doctor')
-      .description('find out why a cluster cannot be reached, trusted or used')
+      .description('diagnose connection, trust and health problems')
       .option(...MANIFEST)
       .option(...REFERENCE_VALUES),
   );
@@ -194,9 +194,9 @@ function addDashboard(program: Command, run: RunCommand): void {
   const command = withCluster(
     program
       .command('dashboard')
-      .description('show the cluster on a live page, for browsers on this machine')
+      .description('serve a live dashboard on localhost')
       .option(...MANIFEST)
-      .option('--port <port>', 'port on 127.0.0.1; 0 for any that is free', '7071'),
+      .option('--port <port>', 'port on 127.0.0.1; 0 for any free port', '7071'),
   );
   finish(command, 'witan dashboard --endpoint kubernetes:shop').action(
     (options: DashboardOptions & JsonOption) =>

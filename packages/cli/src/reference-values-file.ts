@@ -74,7 +74,7 @@ export async function readReferenceValues(path: string): Promise<ReferenceValues
   if (!Array.isArray(coordinators) || coordinators.length === 0) {
     const isGuestImage = coordinators === undefined && document['guests'] !== undefined;
     throw isGuestImage
-      ? invalidValues('', 'the file that witan install writes', 'the one that it reads')
+      ? invalidValues('', 'the file that witan install writes', 'the supported version')
       : invalidValues('coordinators', 'a list with at least one entry', kindOf(coordinators));
   }
   const isEndpoint = (one: unknown): one is string => isText(one) && isAddress(one);
@@ -103,7 +103,8 @@ function workloadValuesIn(
   measured: unknown,
 ): Pick<ReferenceValuesFile, 'workloads' | 'guests'> {
   if (measured === undefined) return { workloads: workloadsIn(workload) };
-  if (workload !== undefined) throw invalidValues('workload', 'either it or guests', 'both');
+  if (workload !== undefined)
+    throw invalidValues('workload', 'either this field or guests', 'both');
   const guests = parseGuests(measured);
   return { workloads: workloadsIn(guests.map(valuesOfAnySize)), guests };
 }

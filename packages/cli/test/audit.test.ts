@@ -68,7 +68,7 @@ describe('audit measurements', () => {
       { workload: 'web', measurement: 'aa', certificates: 1 },
     ]);
     const { stdout } = await test.desk.witan(['audit', 'measurements', ...test.endpoints()]);
-    expect(stdout).toMatch(/^web +2 .*\n.*Revoked, and refused by peers.*\nweb +1 /ms);
+    expect(stdout).toMatch(/^web +2 .*\n.*Revoked \(rejected by peers.*\nweb +1 /ms);
   });
 
   it('says that nobody holds any where all are revoked', async () => {
@@ -116,14 +116,14 @@ describe('a part of the log', () => {
       ...test.endpoints(),
     ]);
     expect(text.stdout).toContain(
-      'Every leaf from 2 to 3 of 6 was checked against the signed root',
+      'Every entry from 2 to 3 of 6 was checked against the signed root',
     );
-    expect(text.stdout).toContain('none of them is left out');
-    expect(text.stdout).toContain('Leaves before 2 were not looked at.');
-    expect(text.stdout).toContain('Leaves from 4 on were not looked at.');
+    expect(text.stdout).toContain('none is missing');
+    expect(text.stdout).toContain('Entries before 2 were not read.');
+    expect(text.stdout).toContain('Entries from 4 on were not read.');
     test.scene.cluster.log.keptFrom = 3;
     const kept = await test.desk.witan(['audit', 'approvals', ...test.endpoints()]);
-    expect(kept.stdout).toContain('Leaves before 3 are no longer kept.');
+    expect(kept.stdout).toContain('Entries before 3 have been pruned.');
   });
 
   it('that is none is refused', async () => {

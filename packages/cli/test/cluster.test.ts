@@ -57,7 +57,7 @@ describe('set', () => {
     const said = await test.set();
     expect(said).toMatchObject({ code: 0 });
     expect(said.stdout).toMatch(SIMULATED);
-    expect(said.stdout).toContain('in force already, as generation 1');
+    expect(said.stdout).toContain('already active as generation 1');
     expect(test.callsOf('setManifest')).toBe(1);
   });
 
@@ -264,16 +264,16 @@ describe('verify', () => {
         HOST:PORT  verified  SHORT  snp Milan
 
       Checks
-        ok  replicas   Given endpoints proved themselves. 3 of 3 endpoints
-        ok  manifest   Manifest in force is the expected one. SHA-256 SHORT
-        ok  anchors    Trust anchors are the known ones. root SHORT, as pinned
+        ok  replicas   Endpoints passed attestation. 3 of 3 endpoints
+        ok  manifest   Active manifest is the expected one. SHA-256 SHORT
+        ok  anchors    Trust anchors match the pinned ones. root SHORT, as pinned
         ok  history    History is one signed chain. 1 transition, newest SHORT
         ok  approvals  Owners approved every manifest. by alice
         ok  changes    Owners approved rotations and slots. 0 steps of rotations, 0 changes of slots
-        ok  floor      Nothing is older than seen before. index 8, generation 1; floor 8, 1
+        ok  floor      No rollback since last verification. index 8, generation 1; floor 8, 1
         ok  agreement  Attested replicas agree. 3 replicas show the same cluster
-        ok  log        Audit log only grew. 0 entries, root SHORT; seen for the first time
-        ok  epoch      Epoch. 1: never recovered as a whole
+        ok  log        Audit log is append-only. 0 entries, root SHORT; seen for the first time
+        ok  epoch      Epoch. 1: no full recovery
 
       Workloads
         web  UNKNOWN POLICY  web, web.shop.svc, 10.0.0.1, fd00::1

@@ -46,7 +46,7 @@ describe('witan context', () => {
   });
 
   it('names clusters, chooses one, and forgets it', async () => {
-    expect((await desk.witan(['context'])).stdout).toContain('No cluster has a name yet');
+    expect((await desk.witan(['context'])).stdout).toContain('There are no contexts');
     await desk.witan(['context', 'set', 'shop', '--endpoint', 'a:1,b:2']);
     await desk.witan(['context', 'set', 'test', '--endpoint', 'c:3', '--cluster', ID]);
     const first = await desk.witan(['context', 'list', '--json']);

@@ -58,7 +58,7 @@ describe('the dashboard', () => {
     const state = await stateOf(test.scene.client({ endpoints, timeoutMs: 1_000 }));
     expect(state).toMatchObject({
       isHealthy: false,
-      verdict: 'Replicas that serve: 0 of 1',
+      verdict: 'Replicas serving: 0 of 1',
       facts: {},
     });
     expect(state.problem).not.toBe('');

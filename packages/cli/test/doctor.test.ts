@@ -62,7 +62,7 @@ describe('findings', () => {
     ['ADDRESS_UNRESOLVED', 'DNS'],
     ['CONNECT_FAILED', 'firewalls'],
     ['HANDSHAKE_DEADLINE_EXCEEDED', 'processor time'],
-    ['TLS_HANDSHAKE_FAILED', 'operators’ port'],
+    ['TLS_HANDSHAKE_FAILED', 'metrics port'],
     ['SOMETHING_NEW', 'log'],
   ])('knows what to do about %s', (reason, next) => {
     const [first] = troubles([failed(reason)]);
@@ -83,7 +83,7 @@ describe('findings', () => {
     const members = [member('witan-0'), member('witan-1'), member('witan-2', false)];
     const [first] = troubles([healthy('witan-0', { members }), healthy('witan-1')]);
     expect(first).toMatchObject({ check: 'quorum', state: 'warning' });
-    expect(first?.found).toBe('2 of 3 voters hear the leader; away: witan-2');
+    expect(first?.found).toBe('2 of 3 voters are in contact with the leader; away: witan-2');
     const leaderless = troubles([healthy('witan-1', { leader: '' })]);
     expect(leaderless[0]).toMatchObject({ check: 'quorum', state: 'failed' });
   });
@@ -124,7 +124,7 @@ describe('witan doctor', () => {
     expect(code).toBe(1);
     expect(stdout).toMatch(/failed +trust +CLI_NOTHING_TO_TRUST/);
     expect(stdout).toContain('accepts connections');
-    expect(stdout).toContain('nothing answers at its address');
+    expect(stdout).toContain('nothing is listening at its address');
   });
 
   it('says what is missing where no Coordinator is known', async () => {

@@ -141,7 +141,7 @@ describe('an event log', DATA.needed, () => {
     expect(said.code).toBe(0);
     expect(said.stdout).toContain('Event log: 43 events');
     expect(said.stdout).toContain('variable "SecureBoot"');
-    expect(said.stdout).toContain('the text proves nothing');
+    expect(said.stdout).toContain('the text is unverified');
     expect(said.stdout).toContain('RTMR2');
   });
 

@@ -124,7 +124,7 @@ describe('other files are refused (exit 2), by what they are', () => {
     ['words', 'only some words, and nothing that anybody signed at all', 'unknown bytes'],
     ['PEM', '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n', 'PEM text'],
     ['other JSON', '{"tcbInfo":{},"signature":""}', 'JSON with tcbInfo, signature'],
-    ['a JSON list', '[1,2,3]', 'JSON that is no object'],
+    ['a JSON list', '[1,2,3]', 'JSON that is not an object'],
     ['noise', new Uint8Array(2000).fill(0xee), '2000 unknown bytes'],
   ])('%s', async (_, content, found) => {
     const said = await scene.witan('show', await scene.put('other', content));

@@ -58,7 +58,7 @@ describe('without reference values', () => {
     const file = await scene.put('ask.der', scene.hierarchy.intermediateCertificate);
     const said = await scene.witan('verify', evidence, '--trust-root', file);
     expect(said.code).toBe(2);
-    expect(said.stderr).toContain('a root certificate, which issued itself');
+    expect(said.stderr).toContain('a self-signed root certificate');
   });
 
   it('compares report data where they are given, whatever the rest', async () => {
@@ -115,7 +115,7 @@ describe('with reference values', () => {
     const argv = ['verify', evidence, '--reference-values', values];
     const said = await scene.witan(...argv, '--report-data', toHex(REPORT_DATA));
     expect(said.code).toBe(0);
-    expect(said.stdout).toContain('ACCEPTED: genuine, and as the reference values demand.');
+    expect(said.stdout).toContain('ACCEPTED: genuine, and it matches the reference values.');
     expect(said.stdout).toContain('Checks against reference values: fits');
     expect(said.stdout).toContain('SIMULATED TEE');
     expect(said.stdout).toMatch(/ok {2}SNP_REPORT_DATA/);
@@ -245,7 +245,7 @@ describe('endorsements in files', () => {
     const file = await scene.put('words.txt', 'these are only some words');
     const said = await scene.witan('verify', evidence, '--endorsements', file);
     expect(said.code).toBe(2);
-    expect(said.stderr).toContain('expected=a certificate or revocation list');
+    expect(said.stderr).toContain('expected=a certificate or CRL');
     const absent = await scene.witan('verify', evidence, '--endorsements', '/nowhere/x');
     expect(absent.code).toBe(2);
   });

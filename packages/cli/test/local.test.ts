@@ -44,7 +44,7 @@ describe('owner create', () => {
     expect(said.code).toBe(0);
     expect(desk.plain(said.stdout)).toMatchInlineSnapshot(`
       "Owner alice, key HASH
-        private key  DESK/alice.key.pem  (keep it: it approves changes and opens a share)
+        private key  DESK/alice.key.pem  (keep it: it approves changes and decrypts a share)
         public key   DESK/alice.pub.pem  (goes into the manifest)
       "
     `);
@@ -334,7 +334,7 @@ describe('the command line', () => {
     expect(stderr).not.toBe('');
   });
 
-  it('ends with 2 when no Coordinator is named', async () => {
+  it('ends with 2 when no Coordinator endpoint is configured', async () => {
     const values = desk.path('reference-values.json');
     const { code, stderr } = await desk.witan(['status', '--reference-values', values]);
     expect({ code, named: stderr.includes('CLI_NO_ENDPOINT') }).toEqual({ code: 2, named: true });

@@ -61,7 +61,7 @@ describe('an encrypted key', () => {
   });
 
   it.each([
-    ['without a passphrase', {}, 'none of them'],
+    ['without a passphrase', {}, 'none'],
     ['with a wrong one', { WITAN_PASSPHRASE_COMMAND: 'echo wrong' }, 'another one'],
     ['with a command that fails', { WITAN_PASSPHRASE_COMMAND: 'exit 3' }, '3'],
   ])('is refused %s, by the name of its file', async (_name, env, found) => {

@@ -104,7 +104,7 @@ describe('owners with shares', () => {
                   HASH
         missing   shares of alice, carol
       More owners have to hand in a share. Needed: 2 shares; here: 1.
-      Next: let another owner run witan recover, at any replica.
+      Next: have another owner run witan recover against any replica.
       "
     `);
     const second = await recover(...shareOf('carol'), '--json');
@@ -130,7 +130,7 @@ describe('owners with shares', () => {
     const late = await recover(...shareOf('alice'));
     expect(late.code).toBe(0);
     expect(late.stderr).toContain('there is nothing to recover');
-    expect(late.stdout).toContain('The cluster serves in epoch 2.');
+    expect(late.stdout).toContain('The cluster is serving in epoch 2.');
   });
 
   it('hand in several at once, opened ones too, and give a slot up by name', async () => {
@@ -152,7 +152,7 @@ describe('owners with shares', () => {
     expect(shown.stdout).toContain('witan recover --accept-missing witan-2');
     const given = await recover(...shares, '--accept-missing', 'witan-2');
     expect(given.code, given.stderr).toBe(0);
-    expect(given.stdout).toContain('The cluster serves in epoch 2.');
+    expect(given.stdout).toContain('The cluster is serving in epoch 2.');
   });
 });
 
@@ -243,5 +243,5 @@ it('says for each obstacle what it means and what to do next', () => {
   expect(texts.every((text) => /^.+\nNext: .+\.\n$/.test(text))).toBe(true);
   expect(new Set(texts).size).toBe(codes.length);
   expect(texts[4]).toContain('has index 8; alice has seen index 9');
-  expect(describeObstacle(undefined, () => 'alice')).toContain('the cluster opens');
+  expect(describeObstacle(undefined, () => 'alice')).toContain('the cluster is unsealing');
 });

@@ -236,7 +236,7 @@ describe('share', () => {
     expect(JSON.parse(offline.stdout)).toMatchObject({ ok: true, against: ['jwe', 'header'] });
     const online = await share(...opened, ...endpoints());
     expect(online).toMatchObject({ code: 0 });
-    expect(online.stdout).toContain('is the one that was dealt, by the cluster');
+    expect(online.stdout).toContain('matches the issued share, according to the cluster');
   });
 
   it('verify says what an earlier share differs in (exit 3)', async () => {

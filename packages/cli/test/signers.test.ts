@@ -70,7 +70,7 @@ it('fails verify --strict', async () => {
   expect(JSON.parse(json.stdout)).toMatchObject({ ok: false });
 });
 
-it('is that of the manifest in force, which another owner may have set', async () => {
+it('is that of the active manifest, which another owner may have set', async () => {
   const other = ['--config-dir', test.desk.path('other')];
   await witan('verify', '--manifest', test.desk.path('manifest.json'), ...other);
   await test.set('next/manifest.json');

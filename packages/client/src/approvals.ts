@@ -159,7 +159,11 @@ function checkEffect(
     throw new ClientError('CLIENT_TRANSITION_INVALID', { part, expected, found });
   }
   if (isTransitionSignatureValid(signed, wire.historyPublicKey, crypto)) return;
-  const fields = { part: 'signature', expected: 'one by the history key', found: 'another' };
+  const fields = {
+    part: 'signature',
+    expected: 'a signature by the history key',
+    found: 'another',
+  };
   throw new ClientError('CLIENT_TRANSITION_INVALID', fields);
 }
 

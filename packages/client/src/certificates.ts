@@ -19,7 +19,8 @@ export function readCertificate(what: string, der: Uint8Array): X509Certificate 
     // Node would take PEM as well; one form is enough.
     if (der[0] !== 0x30) throw new TypeError('not a DER SEQUENCE');
     const certificate = new X509Certificate(der);
-    if (!bytesEqual(certificate.raw, der)) throw new TypeError('bytes behind the certificate');
+    if (!bytesEqual(certificate.raw, der))
+      throw new TypeError('trailing bytes after the certificate');
     return certificate;
   } catch (cause) {
     throw invalid(what, 'a DER certificate', `${der.byteLength} other bytes`, cause);
@@ -40,7 +41,7 @@ export function checkAuthorities(
   const meshCa = readCertificate('mesh CA certificate', meshCaDer);
   checkLink('root certificate', root, root, now);
   checkLink('mesh CA certificate', meshCa, root, now);
-  if (!root.ca || !meshCa.ca) throw invalid('CA certificates', 'the right to issue', 'none');
+  if (!root.ca || !meshCa.ca) throw invalid('CA certificates', 'a CA certificate', 'none');
   return { root, meshCa };
 }
 

@@ -185,7 +185,7 @@ function checkCertificates(
   const { meshCa } = checkAuthorities(wire.rootCertificate, wire.meshCaCertificate, now);
   const leaf = readCertificate(what, wire.certificate);
   checkLink(what, leaf, meshCa, now);
-  if (leaf.ca) throw invalid(what, 'no right to issue', 'a CA certificate');
+  if (leaf.ca) throw invalid(what, 'not a CA certificate', 'a CA certificate');
   if (!bytesEqual(spkiOfCertificate(leaf), publicKey)) {
     throw invalid(what, 'the key of this workload', 'another key');
   }

@@ -41,7 +41,7 @@ export async function waitUntilKept(
         return { kind: 'kept' };
     }
     if (performance.now() >= endsAtMs) {
-      const otherwise = target === undefined ? 'no quorum confirms the state' : 'no answer yet';
+      const otherwise = target === undefined ? 'no quorum confirms the state' : 'no response yet';
       return { kind: 'not-kept', reason: failure === '' ? otherwise : failure };
     }
     await pause(POLL_INTERVAL_MS, signal);

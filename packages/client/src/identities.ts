@@ -49,7 +49,7 @@ export async function fetchIdentities(
   const identities = wire.identities.map((identity): RecordedIdentity => {
     const serial = toHex(identity.serial);
     if (!wanted.has(serial)) {
-      const fields = { part: 'identities', expected: 'serials asked for', found: serial };
+      const fields = { part: 'identities', expected: 'requested serial numbers', found: serial };
       throw new ClientError('CLIENT_ANSWER_INCONSISTENT', fields);
     }
     return {

@@ -60,7 +60,7 @@ function rotationFromWire(wire: Change): RecordedChange {
   const step = rotationOfText(wire.step);
   if (step !== undefined) return { kind: 'rotation', step, ...commonOf(wire) };
   const found = plainText(wire.step, TEXT_CHARS_MAX);
-  const fields = { part: 'step of a rotation', expected: 'one that this build knows', found };
+  const fields = { part: 'rotation step', expected: 'a step that this build supports', found };
   throw new ClientError('CLIENT_ANSWER_MALFORMED', fields);
 }
 

@@ -133,7 +133,11 @@ function checkTransition(
     throw new ClientError('CLIENT_TRANSITION_INVALID', { part, expected, found });
   }
   if (!isTransitionSignatureValid(signed, historyPublicKey, crypto)) {
-    const fields = { part: 'signature', expected: 'one by the history key', found: 'another' };
+    const fields = {
+      part: 'signature',
+      expected: 'a signature by the history key',
+      found: 'another',
+    };
     throw new ClientError('CLIENT_TRANSITION_INVALID', fields);
   }
 }

@@ -73,7 +73,7 @@ async function nextManifest(): Promise<void> {
   await stage.scene.set(client, stage.scene.manifest({ workloads: {} }));
 }
 
-describe('verify of rotations and changes of slots', () => {
+describe('verify of rotations and slot changes', () => {
   it('checks each at its own manifest and epoch, over as many answers as it takes', async () => {
     await stage.settled(1);
     const { cluster } = stage.scene;
@@ -89,7 +89,7 @@ describe('verify of rotations and changes of slots', () => {
     const { kind, detail } = await checked();
     expect({ kind, detail }).toEqual({
       kind: 'passed',
-      detail: '4 steps of rotations, 2 changes of slots',
+      detail: '4 rotation steps, 2 slot changes',
     });
   });
 
@@ -157,12 +157,12 @@ describe('verify of rotations and changes of slots', () => {
     await nextManifest();
     const change = scaled();
     for (let at = 0; at < 3; at += 1) await nextManifest();
-    const passed = { kind: 'passed', detail: '1 steps of rotations, 1 changes of slots' };
+    const passed = { kind: 'passed', detail: '1 rotation steps, 1 slot changes' };
     expect(await again()).toMatchObject(passed);
     expect((await store.list())[0]?.verified?.hashes.size).toBe(3);
     rotated('root prepare');
     await nextManifest();
-    const more = { kind: 'passed', detail: '2 steps of rotations, 1 changes of slots' };
+    const more = { kind: 'passed', detail: '2 rotation steps, 1 slot changes' };
     for (const _ of [1, 2]) expect(await again()).toMatchObject(more);
     change.toSlots = [...THREE, 'evil-3', 'evil-4'];
     expect(await again()).toMatchObject({ kind: 'failed', code: 'APPROVAL_SIGNATURE_INVALID' });

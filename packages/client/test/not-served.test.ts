@@ -27,7 +27,7 @@ it('hears that no manifest is set', async () => {
 
 it('hears what the cluster waits for in the end, and asks ever more seldom', async () => {
   const { replicas } = await stage.withReplicas(2);
-  const explanation = 'Sealed state is on disk and no cluster lives: owners must recover it.';
+  const explanation = 'Sealed state is on disk and no cluster is running: owners must recover it.';
   const phase = GetStatusResponse_Phase.SEALED;
   let asked = 0;
   for (const { faults } of replicas) {

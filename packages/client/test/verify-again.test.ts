@@ -143,12 +143,12 @@ describe('a client that has verified a cluster', () => {
     stage.scene.cluster.manifestsKept = 3;
     const approvals = async () =>
       (await verify()).checks.find(({ name }) => name === 'approvals')?.detail;
-    const first = 'all 5, the newest by alice; up to generation 3 as the replicas recorded';
+    const first = 'all 5, the newest by alice; up to generation 3 as recorded by the replicas';
     expect(await approvals()).toContain(first);
     // What it judges from then on counts, also when the cluster keeps those manifests no longer.
     for (const number of [6, 7, 8]) {
       await setManifests(1);
-      const detail = `all ${number}, the newest by alice; up to generation 3 as the replicas`;
+      const detail = `all ${number}, the newest by alice; up to generation 3 as recorded by the replicas`;
       expect(await approvals()).toContain(detail);
     }
   });
@@ -186,7 +186,7 @@ describe('a client that has verified a cluster', () => {
     expect(report.checks.find(({ name }) => name === 'floor')).toMatchObject({
       kind: 'failed',
       code: 'CLIENT_HISTORY_FORKED',
-      detail: expect.stringContaining('forked: another transition than seen before') as string,
+      detail: expect.stringContaining('forked: a different transition than seen before') as string,
     });
   });
 

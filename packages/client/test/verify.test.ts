@@ -80,7 +80,7 @@ describe('verify', () => {
     stage.scene.cluster.recover();
     const report = await stage.scene.client().verify();
     expect(report.checks.find(({ name }) => name === 'epoch')?.detail).toBe(
-      '2: recovered as a whole 1 time(s), without witan-2',
+      '2: fully recovered 1 time(s), without witan-2',
     );
     expect(report).toMatchObject({
       ok: true,
@@ -140,7 +140,7 @@ describe('verify', () => {
     }
     const { checks } = await stage.scene.client().verify();
     expect(checks.find(({ name }) => name === 'approvals')?.detail).toContain(
-      'up to generation 2 as the replicas recorded',
+      'up to generation 2 as recorded by the replicas',
     );
   });
 

@@ -141,7 +141,7 @@ function readEndorsements(
   } catch (error) {
     if (!(error instanceof EndorsementsError)) throw error;
     const { fields } = error;
-    throw new CoordinatorError('COORDINATOR_USAGE', 'a setting is wrong; see --help', { fields });
+    throw new CoordinatorError('COORDINATOR_USAGE', 'invalid setting', { fields });
   }
 }
 
@@ -151,7 +151,7 @@ function readArguments(
   try {
     return parseArgs({ args: [...argv], options: OPTIONS, strict: true });
   } catch (cause) {
-    throw new CoordinatorError('COORDINATOR_USAGE', 'arguments are wrong; see --help', { cause });
+    throw new CoordinatorError('COORDINATOR_USAGE', 'invalid arguments', { cause });
   }
 }
 
@@ -217,5 +217,5 @@ function readAddress(option: string, value: string): { host: string; port: numbe
 
 function usage(option: string, expected: string, found: string): CoordinatorError {
   const fields = { option, expected, found };
-  return new CoordinatorError('COORDINATOR_USAGE', 'a setting is wrong; see --help', { fields });
+  return new CoordinatorError('COORDINATOR_USAGE', 'invalid setting', { fields });
 }

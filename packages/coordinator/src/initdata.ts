@@ -186,7 +186,7 @@ function opened(given: Uint8Array): { readonly bytes: Uint8Array; readonly setti
     // An initdata document never starts with a brace.
     if (text.trimStart().startsWith('{')) return { bytes, settings: text };
     const settings = readDocument(bytes).get(SETTINGS_ENTRY);
-    if (settings === undefined) throw invalid(SETTINGS_ENTRY, 'the settings as a text', 'none');
+    if (settings === undefined) throw invalid(SETTINGS_ENTRY, 'the settings as a string', 'none');
     return { bytes, settings };
   } catch (cause) {
     if (!(cause instanceof ManifestError) && !(cause instanceof BytesError)) throw cause;
@@ -240,7 +240,7 @@ export function checkSlots(
   const expected = [...initdata.slots].toSorted().join(',');
   const found = [...config.peers.keys()].toSorted().join(',');
   if (expected !== found) {
-    const message = 'the addresses given are not those of the measured slots; check --peer';
+    const message = 'the peer addresses do not match the measured slots; check --peer';
     throw new CoordinatorError('COORDINATOR_USAGE', message, { fields: { expected, found } });
   }
 }

@@ -11,8 +11,8 @@ process.exitCode = await run({
     accept: ['snp', 'tdx'],
     onSource: ({ source, reason }) => {
       const log = createLogger({ level: 'info', name: 'witan-coordinator' });
-      if (source === 'configfs-tsm') log.info('evidence comes through configfs-tsm');
-      else log.info('evidence comes through the guest components', { code: reason?.code });
+      if (source === 'configfs-tsm') log.info('using configfs-tsm for evidence');
+      else log.info('using the guest components for evidence', { code: reason?.code });
     },
   }),
   profile: 'production',

@@ -62,7 +62,7 @@ async function serve(
     fields: { slot: config.slot },
   });
   if (excludeMemoryFromCoreDumps('/proc/self/coredump_filter') === 'unsupported') {
-    log.warn('core files may hold memory; set their size limit to 0', {});
+    log.warn('core dumps may expose memory; set their size limit to 0', {});
   }
   const ends = Promise.withResolvers<number>();
   const onSignal = (): void => {
@@ -119,7 +119,7 @@ async function stopNode(
   try {
     await node.stop();
   } catch (error) {
-    log.warn('orderly stop failed', { error: explainError(error) });
+    log.warn('graceful shutdown failed', { error: explainError(error) });
   }
   clearTimeout(deadline);
 }

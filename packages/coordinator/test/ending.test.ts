@@ -85,7 +85,7 @@ it(
   'while it waits for peers that never answer',
   async () => {
     const { process: started, log } = await startUntil('listening', 'evidence');
-    const port = log().find(({ msg }) => msg === 'listening for operators')?.port ?? 0;
+    const port = log().find(({ msg }) => msg === 'listening on the metrics port')?.port ?? 0;
     const status = async (path: string): Promise<number> =>
       (await fetch(`http://127.0.0.1:${port}${path}`)).status;
     expect(await Promise.all(['/startupz', '/readyz'].map(status))).toEqual([200, 503]);
@@ -98,7 +98,7 @@ it(
 it(
   'while it still starts, as on hardware that gives no evidence',
   async () => {
-    const { process: started, log } = await startUntil('listening for operators', 'none');
+    const { process: started, log } = await startUntil('listening on the metrics port', 'none');
     const port = log()[0]?.port ?? 0;
     const status = async (path: string): Promise<number> =>
       (await fetch(`http://127.0.0.1:${port}${path}`)).status;

@@ -68,7 +68,7 @@ it('goes on while the keeper is away, and says why the mark is old', async () =>
   await world.scheduler.run(10_000);
   expect(floor.state()).toMatchObject({ kept: undefined });
   expect(floor.state().failure).toContain('FLOOR_KEEPER_UNREACHABLE');
-  expect(events.filter((event) => event === 'floor not kept')).toHaveLength(1);
+  expect(events.filter((event) => event === 'checkpoint write failed')).toHaveLength(1);
   keeper.isAway = false;
   await world.until(() => kept() !== undefined, 10_000);
   await world.until(() => floor.state().failure === undefined, 1_000);
@@ -112,7 +112,7 @@ it('raises the mark again after a backup was restored, or the keeper was emptied
     keeper.put(cluster.clusterId, undefined, '0');
     await world.until(() => kept() !== undefined, 15_000);
     expect(
-      events.filter((event) => event === 'floor keeper went back'),
+      events.filter((event) => event === 'floor keeper was rolled back'),
       lost,
     ).not.toEqual([]);
   }

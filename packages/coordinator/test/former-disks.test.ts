@@ -158,7 +158,7 @@ describe('the disks of a slot', () => {
     expect((await made.open(seed)).map(({ incarnation }) => incarnation)).toEqual([
       incarnationOf(1),
     ]);
-    expect(events.every((event) => event.startsWith('earlier journal left out'))).toBe(true);
+    expect(events.every((event) => event.startsWith('previous journal skipped'))).toBe(true);
   });
 
   it('are waited for while another part of this process reads them', async () => {

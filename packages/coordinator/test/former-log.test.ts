@@ -364,7 +364,7 @@ describe('the sealed log of an earlier incarnation', () => {
     }
   });
 
-  it('of an unknown version is refused with what was found', async () => {
+  it('of an unknown version is refused with result', async () => {
     const directory = fresh();
     await written(directory);
     const newer = await tampered(directory, (values) =>

@@ -115,8 +115,8 @@ describe('the log on a volume that fills up', () => {
     expect(await log.hasRoomFor(MIB)).toBe(true);
     expect(lines).toEqual([
       ['journal opened', {}],
-      ['journal waits for room on its volume', { bytes: 16 * MIB }],
-      ['journal has room and goes on', { durationMs: expect.any(Number) as number }],
+      ['volume full; writes paused', { bytes: 16 * MIB }],
+      ['volume has free space; writes resumed', { durationMs: expect.any(Number) as number }],
     ]);
     await end();
   });

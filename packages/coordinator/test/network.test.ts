@@ -238,7 +238,7 @@ it('brings a snapshot over as many lines as it takes, without sending it twice',
     cluster: () => CLUSTER,
     onLost: () => undefined,
     onEvent: (event, fields) => {
-      if (event === 'snapshot transfer broke off') broken.push(fields['offset']);
+      if (event === 'snapshot transfer interrupted') broken.push(fields['offset']);
     },
   });
   const state = new Uint8Array(6 * 1024 * 1024).map((_, at) => at % 251);

@@ -188,30 +188,34 @@ describe('owners who hand in a share', () => {
 describe('the status of a recovery', () => {
   it('says what is there, what is missing, and the next step', () => {
     expect(explainProgress(progress())).toBe(
-      'Sealed state is on disk and no cluster lives. 2 of 3 shares, 2 of 3 replicas, best state ' +
-        'generation 7 index 8,412; waiting for witan-2: start it with the disk, or run witan ' +
-        'recover --accept-missing witan-2.',
+      'Sealed state is on disk and no cluster is running. 2 of 3 shares, 2 of 3 replicas, ' +
+        'newest state generation 7 index 8,412; waiting for witan-2: start it with the disk, ' +
+        'or run witan recover --accept-missing witan-2.',
     );
     const open = progress({ obstacle: undefined, seed: 'memory' });
     expect(explainProgress(open)).toContain('seed in memory, 2 of 3 replicas');
-    expect(explainProgress(open)).toContain('; the cluster opens.');
+    expect(explainProgress(open)).toContain('; the cluster is unsealing.');
     const elsewhere = { ...open, opener: slotName('witan-1') };
-    expect(explainProgress(elsewhere)).toContain('; witan-1 opens it or says why not.');
+    expect(explainProgress(elsewhere)).toContain('; witan-1 is unsealing it.');
   });
 
   const verdict = { kind: 'lower-index', expected: 9000, found: 8412 } as const;
   it.each<readonly [RecoveryObstacle, object, string]>([
     [{ code: 'SHARES_MISSING', expected: 3, found: 2 }, { expected: '3 shares' }, 'with their sh'],
-    [{ code: 'SEED_UNCONFIRMED' }, {}, 'open no disk'],
-    [{ code: 'NO_STATE' }, {}, 'no replica that answers'],
-    [{ code: 'PROMISES_MISSING', slots: SLOTS }, { slots: SLOTS }, 'are asked to take part'],
+    [{ code: 'SEED_UNCONFIRMED' }, {}, 'decrypt none'],
+    [{ code: 'NO_STATE' }, {}, 'no reachable replica'],
+    [
+      { code: 'PROMISES_MISSING', slots: SLOTS },
+      { slots: SLOTS },
+      'are about to join the recovery',
+    ],
     [
       { code: 'BELOW_FLOOR', owner: OWNER, verdict },
       { expected: 'index 9000', found: 'index 8412' },
       'an owner has seen index 9000',
     ],
     [{ code: 'CLUSTERS_DIFFER', clusters: [CLUSTER] }, { found: CLUSTER }, 'different clusters'],
-    [{ code: 'OPENINGS_DIFFER', openings: [OWNER] }, { found: OWNER }, 'opened twice'],
+    [{ code: 'OPENINGS_DIFFER', openings: [OWNER] }, { found: OWNER }, 'recovered twice'],
   ])('names %o', (obstacle, wire, text) => {
     const known = progress({ obstacle });
     expect(progressToWire(known).obstacle).toMatchObject({ code: obstacle.code, ...wire });

@@ -34,7 +34,7 @@ it('writes the first refusal for a cause, and then how many followed', () => {
   refusals.refused(refusal('EVIDENCE_REFUSED', 'SNP_MEASUREMENT'));
   expect(lines).toEqual(['info channel refused', 'warn channel refused']);
   vi.advanceTimersByTime(QUIET_MS);
-  expect(lines.slice(2)).toEqual(['info channels refused as before 6999']);
+  expect(lines.slice(2)).toEqual(['info more channels refused 6999']);
   vi.advanceTimersByTime(10 * QUIET_MS);
   expect(lines).toHaveLength(3);
   // After a quiet minute it is news again.
@@ -49,5 +49,5 @@ it('keeps a bounded number of causes, and lets the others share one (I10)', () =
   }
   expect(lines).toHaveLength(65);
   vi.advanceTimersByTime(QUIET_MS);
-  expect(lines.slice(65)).toEqual([`warn channels refused as before ${1_000 - 65}`]);
+  expect(lines.slice(65)).toEqual([`warn more channels refused ${1_000 - 65}`]);
 });

@@ -104,7 +104,7 @@ describe('the newest former log', () => {
     const foreign = createSeed();
     const { state, events, directory } = await search(data);
     expect(state?.mark?.index).toBe(5);
-    expect(events.join()).toMatch(/sealed log left out .*"reason":"unreadable"/);
+    expect(events.join()).toMatch(/sealed log skipped .*"reason":"unreadable"/);
     const read = formerLogReader({ ...directory, onEvent: (event) => events.push(event) });
     expect(await read(foreign, OWN.clusterId, OWN.epoch)).toBeUndefined();
     expect(events).toHaveLength(3);

@@ -156,7 +156,9 @@ describe('seed wrapping', () => {
     expect(wrappedIn(noted)).toEqual([]);
     await scheduler.run(2_000);
     expect(wrappedIn(noted)).toHaveLength(1);
-    expect(events.filter((event) => event === 'seed not wrapped yet')).toHaveLength(4);
+    expect(events.filter((event) => event === 'wrapping the seed failed; retrying')).toHaveLength(
+      4,
+    );
     wrapping.stop();
   });
 
@@ -212,7 +214,7 @@ describe('seed wrapping', () => {
     expect(first.map(({ clusterId: of }) => of)).toEqual([CLUSTER]);
     expect(first[0]?.seed.equals(seed)).toBe(true);
     expect(provider.asked).toBe(asked + 3);
-    expect(events.filter((event) => event === 'seed not unwrapped')).toHaveLength(2);
+    expect(events.filter((event) => event === 'unwrapping the seed failed')).toHaveLength(2);
     await scheduler.run(60_000);
     expect(await wrapping.seeds(() => true)).toEqual(first);
     expect(provider.asked).toBe(asked + 3);

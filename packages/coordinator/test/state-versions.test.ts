@@ -115,7 +115,7 @@ describe('a newcomer of an older build', () => {
     const old = world.start(slot, { ...OLD, holdsSealedState: true });
     await world.until(() => told(world, slot, 'not admitted').length > 2);
     const { slot: leader } = world.leading();
-    const [line] = told(world, leader, 'newcomer of an older state version refused');
+    const [line] = told(world, leader, 'join request with an older state version refused');
     const versions = `"found":${OLD.version},"needed":${STATE_VERSION}`;
     expect(line).toContain(versions);
     expect(line).toContain(`"peer":"${slot}"`);

@@ -228,7 +228,7 @@ describe('a provider', () => {
     const { succeededAtMs = 0, tokenEndsAtMs = 0, failure } = provider.state();
     expect(failure).toBeUndefined();
     expect(Math.abs(tokenEndsAtMs - succeededAtMs - 3_600_000)).toBeLessThan(60_000);
-    expect(events.join()).toContain('token of the sealing provider ends');
+    expect(events.join()).toContain('sealing provider token expires soon');
     file('token', 'revoked');
     await vi.waitFor(async () => {
       await scheduler.run(3_600_000);

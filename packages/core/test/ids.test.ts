@@ -23,7 +23,7 @@ describe('identifiers', () => {
     );
   });
 
-  it('say what was expected and cut what was found', () => {
+  it('say what was expected and cut result', () => {
     const error = caught(() => incarnationId('x'.repeat(1000)));
     expect(error).toBeInstanceOf(IdError);
     expect(describeError(error).length).toBeLessThan(250);

@@ -155,7 +155,7 @@ describe('an owner’s public key', () => {
       'public key',
       'a private key (member d)',
     ],
-  ])('as a JWK %s is refused with what was found (I10)', (_what, jwk, expected, found) => {
+  ])('as a JWK %s is refused with result (I10)', (_what, jwk, expected, found) => {
     const load = () => loadApprovalPublicKey(JSON.stringify(jwk));
     const fields = { expected: expect.stringContaining(expected) as string, found };
     expect(load).toThrow(expect.objectContaining({ code: 'KEYS_JWK_UNREADABLE', fields }));

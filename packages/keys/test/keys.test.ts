@@ -149,7 +149,7 @@ describe('an owner key', () => {
       { found: 'EC secp521r1' },
     ],
     ['RSA', publicKeyPemOf(rsa.publicKey), 'KEYS_OWNER_KEY_UNSUPPORTED', { found: 'RSA 2048' }],
-  ])('file with %s is refused with what was found (I10)', (_what, pem, code, fields) => {
+  ])('file with %s is refused with result (I10)', (_what, pem, code, fields) => {
     expect(failureOf(() => loadApprovalPublicKey(pem))).toMatchObject({ code, fields });
   });
 

@@ -161,7 +161,7 @@ export class ClusterState implements StateSubscriber<CommandOutcome> {
     } catch (error) {
       // Other replicas could decrypt it, so skipping it would make the states diverge.
       if (error instanceof CodedError && error.code === UNKNOWN_GENERATION) throw error;
-      this.#options.onEvent('command could not be opened', { index, error: describeError(error) });
+      this.#options.onEvent('decrypting a command failed', { index, error: describeError(error) });
       this.#machine.advance(index);
       return { kind: 'unreadable' };
     }

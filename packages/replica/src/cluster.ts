@@ -520,7 +520,7 @@ export class Cluster implements ClusterInstance {
       this.#isHeld = false;
       this.#replica.onChange();
     } catch (error) {
-      this.#replica.onEvent('epoch not claimed yet', { error: describeError(error) });
+      this.#replica.onEvent('claiming the epoch failed; retrying', { error: describeError(error) });
     } finally {
       this.#isClaiming = false;
     }
@@ -541,7 +541,7 @@ export class Cluster implements ClusterInstance {
       void this.seedRotation.tick();
     }
     this.#admission.tick().catch((error: unknown) => {
-      this.#replica.onEvent('swap not carried through', { error: String(error) });
+      this.#replica.onEvent('member replacement failed', { error: String(error) });
     });
   }
 }

@@ -249,7 +249,7 @@ export class Replica {
     }
     const past = this.#recovery.leftCluster ?? (this.#isLeaderless() ? this.#cluster : undefined);
     if (past !== undefined && isSuperseded(past, this.#cluster === undefined, answers)) {
-      this.#remove('the cluster lives on without this incarnation');
+      this.#remove('the cluster continues without this incarnation');
       return;
     }
     this.#leaveIfNothingIsLost();
@@ -355,7 +355,7 @@ export class Replica {
     this.#event('admitted as a learner', { clusterId: answer.clusterId, epoch: answer.epoch });
     if (this.#hasLeft(answer)) {
       // The cluster relies on state that this incarnation discarded. A new one can replace it.
-      this.#remove('a cluster that this process has left lives on');
+      this.#remove('a cluster that this process left is still running');
       return;
     }
     if (this.#standingKind() === 'member') return;

@@ -14,7 +14,7 @@ import { NextManifests } from '../src/recovery/next-manifests.ts';
 
 const options = { parseManifest: parse, crypto: nodeCrypto, timeMs: unixMillis(5_000) };
 
-it('is one that the owners of the manifest in force have approved as its successor', () => {
+it('is one that the owners of the active manifest have approved as its successor', () => {
   const state = foundedState();
   const manifest = manifestBytes({ 'workloads/web/dnsNames': ['web.example'] });
   const known = new NextManifests();

@@ -86,7 +86,7 @@ describe('renewing sealing keys (I4)', () => {
     behaviour.fails = true;
     rekeying.demand(4);
     await tick(5);
-    expect(events).toEqual(['sealing keys not renewed yet']);
+    expect(events).toEqual(['renewing the sealing keys failed; retrying']);
     behaviour.fails = false;
     await tick(6);
     expect(proposed).toEqual(['begin 5', 'begin 6']);

@@ -40,7 +40,7 @@ describe('issuing a certificate', () => {
     expect([...state.issued()]).toHaveLength(1);
   });
 
-  it('needs evidence that was judged by the manifest in force', () => {
+  it('needs evidence that was judged by the active manifest', () => {
     const fresh = newState();
     expect(applyNext(fresh, issue(fresh, { generation: generation(1) })).result).toEqual({
       kind: 'stale-generation',

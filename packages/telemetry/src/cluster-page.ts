@@ -120,7 +120,7 @@ export const CLUSTER_PAGE: string = `<!doctype html>
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>Witan</title>
 <style>${PAGE_STYLE}</style>
-<main aria-live="polite"><p class="soft">Asking the replicas…</p></main>
+<main aria-live="polite"><p class="soft">Querying the replicas…</p></main>
 <noscript>This page needs JavaScript; witan status shows the same.</noscript>
 <script>${SCRIPT}</script>
 </html>

@@ -8,7 +8,10 @@ const WAIT_MS = 60_000;
 const POLL_MS = 20;
 /** Lines looked at from the end of each log. */
 const LINES = 200;
-const SWAPS: ReadonlySet<unknown> = new Set(['newcomer swapped in', 'vacant slot filled']);
+const SWAPS: ReadonlySet<unknown> = new Set([
+  'joining replica promoted to voter',
+  'vacant slot filled',
+]);
 
 /** What a line of a replica's log says, as far as it matters here. */
 export interface LogLine {

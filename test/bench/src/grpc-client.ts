@@ -90,7 +90,7 @@ class Connection {
     this.#nextStream += 2;
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        this.#finish(stream, 'no answer in time');
+        this.#finish(stream, 'timed out');
       }, timeoutMs);
       this.#calls.set(stream, { resolve, reject, timer, message: undefined });
       const headers = frameOf(FRAME.headers, END_HEADERS, stream, this.#block(path));

@@ -71,7 +71,7 @@ export function manifestChange(place: Place, manifest: Manifest, inForce?: Manif
       `Approval of a manifest for a Witan cluster.\n${placeText(place)}` + `${what}${diffOf(ALL)}`,
     note: diffOf(),
     json: { manifestDigest: manifest.digest },
-    done: 'The manifest is in force',
+    done: 'The manifest is active',
   });
 }
 
@@ -88,10 +88,10 @@ export function slotChange(
   const lines = `  slots now   ${from.join(', ')}\n  slots then  ${to.join(', ')}\n`;
   return changeOf(place, 'membership', slotChangeBytes({ ...place, from, to }), {
     action: { kind: 'slots', number, slots: to },
-    summary: `Approval of a change of slots of a Witan cluster.\n${numberedText(place)}${lines}`,
+    summary: `Approval of a slot change in a Witan cluster.\n${numberedText(place)}${lines}`,
     note: lines,
     json: { slots: to, number },
-    done: `The cluster has ${to.length} slots now: ${to.join(', ')}`,
+    done: `The cluster now has ${to.length} slots: ${to.join(', ')}`,
   });
 }
 
@@ -101,7 +101,7 @@ export function rotationChange(place: NumberedPlace, step: RotationStep): Change
   const lines = `  step        ${number + 1}: ${words}\n`;
   return changeOf(place, 'update', rotationBytes({ ...place, step }), {
     action: { kind: 'rotation', number, step },
-    summary: `Approval of a step of a rotation.\n${numberedText(place)}${lines}`,
+    summary: `Approval of a rotation step.\n${numberedText(place)}${lines}`,
     note: lines,
     json: { step: words, number },
     done: `Step ${number + 1} was taken: ${words}`,

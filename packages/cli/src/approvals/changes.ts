@@ -16,9 +16,9 @@ const OPAQUE = /^[0-9a-f]{64,}$|^\s*-----BEGIN /;
 export function describeDiff(
   changes: readonly ManifestChange[],
   shownMax: number = CHANGES_SHOWN,
-  from: string = 'the manifest in force',
+  from: string = 'the active manifest',
 ): string {
-  if (changes.length === 0) return 'No change but in spacing or order.\n';
+  if (changes.length === 0) return 'Only whitespace or order changed.\n';
   // Many new digests must not hide another change; the list of protections shows what is in them.
   const routine = changes.filter(({ path }) => /^workloads\.[^.]+\.referenceValues/.test(path));
   const hidden = new Set(routine.slice(shownMax));
@@ -58,7 +58,7 @@ export function refuseLockout(
   allowed: boolean | undefined,
 ): void {
   if (!manifest.allowNoUpdates || allowed === true) return;
-  const expected = 'an owner with the role update, or --allow-no-updates';
+  const expected = 'an owner with the update role, or --allow-no-updates';
   const fields = { path: 'allowNoUpdates', expected, found: true };
   throw new CliError('CLI_LOCKS_OWNERS_OUT', { fields });
 }

@@ -55,7 +55,7 @@ export async function collect(
   const isElsewhere = owner !== undefined || prepare !== undefined || attach !== undefined;
   if (!isElsewhere && ownerKey.length === 0) {
     const expected = '--owner-key FILE, or --prepare FILE with --owner NAME or with --attach FILE';
-    const fields = { expected, found: 'none of them' };
+    const fields = { expected, found: 'none' };
     throw new CliError('CLI_USAGE', 'no key and no signature was given', { fields });
   }
   if (isElsewhere) {
@@ -100,8 +100,8 @@ export function reportPrepared(
 ): void {
   printer.result<'Approve'>(
     { ok: true, prepared: path, summary: `${path}.txt`, owner: owner.name, proposal },
-    `${owner.name} has to sign the bytes of ${path}; what they mean is in ${path}.txt.\n` +
-      `Then give both: --prepare ${path} --attach SIGNATURE. Nothing was sent.\n`,
+    `${owner.name} must sign the bytes of ${path}, which ${path}.txt explains.\nThen rerun ` +
+      `with --prepare ${path} --attach SIGNATURE. Nothing was sent.\n`,
   );
 }
 
@@ -115,7 +115,7 @@ export function reportGiven(
   const { proposal, inEffect, count, needed } = result;
   const text = inEffect
     ? `${change.done}. Approved by ${count} owners.\n`
-    : `Approved by ${count} of ${needed} owners; others approve with the same command, or with ` +
+    : `Approved by ${count} of ${needed} owners; the others can run the same command, or ` +
       `witan approve --proposal ${proposal}.\n`;
   const owner = names.join(', ');
   const { clusterId } = change;

@@ -83,7 +83,7 @@ export async function signAs(
   if (isLocal && attach === undefined) return await signHere(context, path, options, inForce, what);
   if (path !== undefined || prepare === undefined) {
     const expected = '--key FILE, or --prepare FILE with --owner NAME or with --attach FILE';
-    const found = 'another choice of them';
+    const found = 'a different combination';
     throw new CliError('CLI_USAGE', 'no key and no signature was given', {
       fields: { expected, found },
     });
@@ -181,7 +181,7 @@ async function attachTo(
     parsed.header.use === what.use &&
     bytesEqual(parsed.content, what.content);
   if (!isSame) {
-    const expected = 'the bytes that were prepared for this very change, on the newest transition';
+    const expected = 'the bytes prepared for this change on the latest transition';
     const fields = { path: prepared, expected, found: 'other bytes' };
     throw new CliError('CLI_PREPARED_STALE', { fields });
   }

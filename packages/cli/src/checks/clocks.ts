@@ -10,7 +10,7 @@ export function noteClocks({ printer }: CommandContext, clusterMs: number): void
   const minutes = Math.round(Math.abs(apartMs) / 60_000);
   const side = apartMs < 0 ? 'behind' : 'ahead of';
   printer.note(
-    `This machine's clock is ${minutes} minutes ${side} the cluster's: approvals may be refused ` +
-      'as expired, or as lasting too long.\n',
+    `This machine's clock is ${minutes} minutes ${side} the cluster's: approvals may be ` +
+      'rejected as expired or too long-lived.\n',
   );
 }

@@ -20,14 +20,14 @@ export async function approvals(context: CommandContext, options: ApprovalsOptio
   const wanted = options.fetch === undefined ? undefined : sha256Hex(options.fetch);
   if ((wanted === undefined) !== (options.out === undefined)) {
     const fields = { expected: '--fetch ID and --out FILE', found: 'one of them' };
-    throw new CliError('CLI_USAGE', 'options go together', { fields });
+    throw new CliError('CLI_USAGE', 'these options must be used together', { fields });
   }
   await withClient(context, options, async (client) => {
     const deployment = await client.getDeployment();
     if (deployment.kind === 'founded') {
       context.printer.result<'Approvals'>(
         { ok: true, changes: [] },
-        'No manifest is in force yet.\n',
+        'No manifest is active yet.\n',
       );
       return;
     }
@@ -35,7 +35,7 @@ export async function approvals(context: CommandContext, options: ApprovalsOptio
     if (wanted !== undefined) await writeManifest(changes, wanted, options.out ?? '');
     const { manifest } = deployment;
     const described = changes.map((change) => describeChange(change, manifest));
-    const none = 'Nothing waits for approvals.\n';
+    const none = 'No changes are pending.\n';
     const written = wanted === undefined ? '' : `Written to ${String(options.out)}.\n`;
     const text = described.map((one) => one.text).join('') + written;
     context.printer.result<'Approvals'>(
@@ -53,7 +53,7 @@ async function writeManifest(
   const action = changes.find(({ id }) => id === wanted)?.action;
   if (action?.kind !== 'manifest' || action.manifest === undefined) {
     const known = changes.filter((one) => one.action.kind === 'manifest').map(({ id }) => id);
-    const message = 'no manifest with this id waits for approvals';
+    const message = 'no pending manifest has this ID';
     throw unknownName('CLI_PROPOSAL_UNKNOWN', message, { found: wanted, known });
   }
   await writeOutput({ path, content: action.manifest });

@@ -19,15 +19,12 @@ export function addApprovals(program: Command, run: RunCommand): void {
   const approving = withCluster(
     program
       .command('approve')
-      .description('approve a change as one owner; it takes effect once enough owners approved it')
+      .description('approve a change as one owner; it takes effect once enough owners approve')
       .option('--manifest <file>', 'new manifest to approve')
       .option('--proposal <id>', 'pending change to approve, by its id in witan approvals')
       .option('--key <file>', 'private key of the owner, as PEM or JWK')
       .option('--owner <name>', 'owner who signs with another program; use with --prepare')
-      .option(
-        '--prepare <file>',
-        'write the bytes to sign to this file, and their meaning to FILE.txt',
-      )
+      .option('--prepare <file>', 'write the bytes to sign to this file, and a summary to FILE.txt')
       .option('--attach <file>', 'signature of the prepared bytes, as DER, r || s or base64')
       .option('--expires-in <time>', 'lifetime of the approval, such as 90m or 12h (default: 7d)')
       .option('--revoke', 'withdraw an approval given earlier')
@@ -36,7 +33,7 @@ export function addApprovals(program: Command, run: RunCommand): void {
         'write the approval to this file as a detached JWS instead of sending it',
       )
       .option(...INITDATA)
-      .option('--previous <hash>', 'refuse if the newest transition has another hash')
+      .option('--previous <hash>', 'fail unless the latest transition has this hash')
       .option('--allow-no-updates', 'approve a manifest that can never be updated'),
   ).addHelpText('after', ELSEWHERE);
   const example = 'witan approve --manifest next.json --key bob.key.pem --endpoint witan-1:7070';
@@ -47,9 +44,9 @@ export function addApprovals(program: Command, run: RunCommand): void {
     program
       .command('approvals')
       .description('list pending changes, who approved them, and whose approval is missing')
-      .option('--manifest <file>', 'the manifest that is expected to be in force')
+      .option('--manifest <file>', 'the expected active manifest')
       .option('--fetch <id>', 'write the manifest of the pending change with this id to --out')
-      .option('--out <file>', 'file for the manifest that --fetch names'),
+      .option('--out <file>', 'output file for --fetch'),
   );
   finish(listing, 'witan approvals --endpoint witan-0:7070').action(
     (options: ApprovalsOptions & JsonOption) =>

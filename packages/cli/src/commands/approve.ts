@@ -62,9 +62,9 @@ export async function approve(context: CommandContext, options: ApproveOptions):
   const manifest =
     options.manifest === undefined ? undefined : await readManifest(options.manifest);
   if ((manifest === undefined) === (options.proposal === undefined)) {
-    const expected = '--manifest FILE or --proposal ID, one of the two';
+    const expected = 'either --manifest FILE or --proposal ID';
     const fields = { expected, found: manifest === undefined ? 'neither' : 'both' };
-    throw new CliError('CLI_USAGE', 'no change was named that is to be approved', { fields });
+    throw new CliError('CLI_USAGE', 'no change to approve was specified', { fields });
   }
   if (options.out !== undefined) await refuseExisting([options.out]);
   const { manifest: _proposed, ...trust } = options;
@@ -111,7 +111,7 @@ async function give(
 function reportInForce({ printer }: CommandContext, clusterId: string, digest: string): void {
   printer.result<'Approve'>(
     { ok: true, clusterId, manifestDigest: digest, inEffect: true, sent: false },
-    'The manifest is in force. Nothing was signed or sent.\n',
+    'The manifest is active. Nothing was signed or sent.\n',
   );
 }
 
@@ -151,7 +151,7 @@ async function pendingChange(
 }
 
 function unknownProposal(found: string, changes: readonly PendingChange[]): CliError {
-  const message = 'no change with this id waits for approvals';
+  const message = 'no pending change has this ID';
   const known = changes.map(({ id }) => id);
   return unknownName('CLI_PROPOSAL_UNKNOWN', message, { found, known });
 }
@@ -177,11 +177,9 @@ async function approveFirst(
     if (options.out === undefined && (options.prepare === undefined || options.attach)) {
       const expected = '--out FILE, and all approvals at once: witan set --approval FILE';
       const fields = { expected, found: 'no --out' };
-      throw new CliError(
-        'CLI_USAGE',
-        'the first manifest of a cluster cannot wait there for approvals',
-        { fields },
-      );
+      throw new CliError('CLI_USAGE', 'the first manifest cannot be proposed for later approval', {
+        fields,
+      });
     }
     const place = { clusterId: deployment.clusterId, previousTransition: NO_TRANSITION };
     const signing = { client, deployment, inForce: manifest };
@@ -281,14 +279,14 @@ async function withdraw(
   const { name } = owner;
   const text = isNew
     ? `${name} no longer approves ${proposal}.\n` +
-      `What ${name} signed for it is void if it expires by ${voidUntil}.\n`
-    : `${name} had withdrawn this before.\n`;
+      `${name}'s approvals of it are void if they expire by ${voidUntil}.\n`
+    : `${name} has already withdrawn this approval.\n`;
   const json = { ok: true, proposal, owner: name, withdrawn: true, isNew };
   context.printer.result<'Approve'>(isNew ? { ...json, voidUntil } : json, text);
 }
 
 function unsettled(): CliError {
-  const fields = { expected: 'a manifest in force', found: 'none' };
+  const fields = { expected: 'an active manifest', found: 'none' };
   const message = 'the cluster has no manifest yet; approve the first one with --manifest';
   return new CliError('CLI_USAGE', message, { fields });
 }

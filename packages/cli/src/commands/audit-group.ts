@@ -24,9 +24,7 @@ function withRange(command: Command): Command {
 /** Adds the groups `receipt` and `audit`. */
 export function addAudit(program: Command, run: RunCommand): void {
   addReceipt(program, run);
-  const group = program
-    .command('audit')
-    .description('answer questions from the signed, append-only audit log');
+  const group = program.command('audit').description('query the signed, append-only audit log');
   const approvals = withCluster(
     withRange(
       group
@@ -112,7 +110,7 @@ function addReceipt(program: Command, run: RunCommand): void {
     .description('check a receipt offline against a cluster that was verified before')
     .option(
       '--trust <file>',
-      'record of the cluster to trust: clusters/ID.json of a configuration directory',
+      'trusted cluster record: clusters/ID.json in a configuration directory',
     )
     .option(...CONFIG_DIR);
   finish(verify, 'witan receipt verify receipt.json').action(

@@ -116,7 +116,7 @@ export async function auditMeasurements(
     const tableOf = (holders: readonly Holders[]): string =>
       table([HOLDER_HEAD, ...holders.map(rowOfHolders)]);
     const text = held.length === 0 ? 'No certificate is valid now.\n' : tableOf(held);
-    const apart = 'Revoked, and refused by peers that load the lists:';
+    const apart = 'Revoked (rejected by peers that check the CRLs):';
     const shown = revoked.length === 0 ? text : `${text}\n${apart}\n\n${tableOf(revoked)}`;
     const json = { measurements: held.map(toJson), revoked: revoked.map(toJson) };
     return Promise.resolve({ json, text: shown });
@@ -200,7 +200,7 @@ export async function auditRecoveries(
     const leaves = new Set(leavesOf(fetched, 'recovery').map(({ recoveryHash }) => recoveryHash));
     const logged = recoveries.filter(({ hash }) => leaves.has(hash as never)).length;
     const shown = describeRecoveries(recoveries, (owner) => names.get(owner));
-    const text = shown === '' ? 'The cluster was never recovered as a whole.\n' : shown;
+    const text = shown === '' ? 'The cluster has had no full recovery.\n' : shown;
     return { json: { logged, recoveries: recoveriesToJson(recoveries) }, text };
   });
 }
@@ -240,18 +240,18 @@ function rangeOf({ from, to, limit, sinceVerified = false }: AuditOptions): Leaf
   };
   if (range.limit === 0) throw usage('--limit', 'a number from 1 on', 0);
   if (range.to !== undefined && range.to <= (range.from ?? 0)) {
-    throw usage('--to', 'a leaf behind that of --from', range.to);
+    throw usage('--to', 'an entry after --from', range.to);
   }
   return range;
 }
 
 function outside(option: string, size: number, found = 0): CliError {
-  return usage(option, `a leaf of the log, which has ${size}`, found);
+  return usage(option, `one of the log's ${size} entries`, found);
 }
 
 function usage(option: string, expected: string, found: number): CliError {
   const fields = { option, expected, found };
-  return new CliError('CLI_USAGE', 'the audit log has no such part', { fields });
+  return new CliError('CLI_USAGE', 'the range is outside the audit log', { fields });
 }
 
 function leavesOf<Name extends LogLeaf['kind']>(

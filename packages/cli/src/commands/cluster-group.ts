@@ -33,10 +33,10 @@ export function addCluster(program: Command, run: RunCommand): void {
   const stopping = withCluster(
     group
       .command('can-stop <slot>')
-      .description('ask whether a replica may stop now; exit code 5 means no')
+      .description('check whether a replica can stop safely; exits with code 5 if not')
       .option(...MANIFEST)
-      .option('--wait <seconds>', 'ask again for up to this many seconds', '0')
-      .option('--release', 'give the permission back, so that other replicas may stop'),
+      .option('--wait <seconds>', 'retry for up to this many seconds', '0')
+      .option('--release', 'release the stop reservation, so that other replicas can stop'),
   );
   finish(stopping, 'witan cluster can-stop witan-1 --wait 60 --endpoint witan-0:7070').action(
     (slot: string, options: CanStopOptions & JsonOption) =>
@@ -47,9 +47,9 @@ export function addCluster(program: Command, run: RunCommand): void {
   const leading = withCluster(
     group
       .command('step-down')
-      .description('hand leadership to another replica and wait until it leads')
+      .description('transfer leadership to another replica')
       .option(...MANIFEST)
-      .option('--if-leader <slot>', 'do nothing if another slot leads'),
+      .option('--if-leader <slot>', 'do nothing unless this slot is the leader'),
   );
   finish(leading, 'witan cluster step-down --endpoint witan-0:7070').action(
     (options: StepDownOptions & JsonOption) =>

@@ -70,7 +70,7 @@ async function stays(
     const nearest = nearestNames(slot, [...ready, ...missing]);
     throw new CliError('CLI_STOP_UNSAFE', explain(answer), { fields: { slot, code }, nearest });
   }
-  const text = `${slot} stays, and no longer keeps others from stopping.\n`;
+  const text = `${slot} released its stop reservation.\n`;
   context.printer.result<'ClusterCanStop'>({ ok: true, slot, released: true }, text);
 }
 
@@ -86,7 +86,7 @@ export async function stepDown(context: CommandContext, options: StepDownOptions
     }
     if (options.ifLeader !== undefined && options.ifLeader !== leader) {
       const { term } = before;
-      const text = `${options.ifLeader} does not lead; ${leader} does.\n`;
+      const text = `${options.ifLeader} is not the leader; ${leader} is.\n`;
       printer.result<'ClusterStepDown'>(
         { ok: true, changed: false, from: '', to: leader, term },
         text,
@@ -96,8 +96,8 @@ export async function stepDown(context: CommandContext, options: StepDownOptions
     const { from, to, term } = await client.stepDown(before.term);
     const changed = to !== leader;
     const text = changed
-      ? `${leader} has stepped down; ${to} leads in term ${term}.\n`
-      : `Another term had begun: ${to} leads in term ${term}.\n`;
+      ? `${leader} stepped down; ${to} is the leader in term ${term}.\n`
+      : `The leader had already changed: ${to} is the leader in term ${term}.\n`;
     printer.result<'ClusterStepDown'>(
       { ok: true, changed, from: from === '' ? leader : from, to, term },
       text,
@@ -164,7 +164,7 @@ function describeMembers(answer: MembersAnswer): string {
   ]);
   const vacant = answer.slots.filter((slot) => !taken.has(slot)).map((slot) => [slot, 'vacant']);
   const { commitIndex, term, epoch, slots, versionInUse } = answer;
-  const change = answer.changeUnderWay ? 'A change of the configuration is under way.\n' : '';
+  const change = answer.changeUnderWay ? 'A membership change is in progress.\n' : '';
   const facts =
     `${slots.length} slots, term ${term}, epoch ${epoch}, commit ${commitIndex}, ` +
     `state version in use ${versionInUse}.\n`;
@@ -177,7 +177,8 @@ function describeMembers(answer: MembersAnswer): string {
 
 /** Leaders that run an earlier version make no reservation. */
 function reservation({ reservedMs }: StopAnswer): string {
-  if (reservedMs === 0) return '; nothing is reserved: stop no other one meanwhile';
+  if (reservedMs === 0)
+    return '; there is no reservation, so do not stop another replica meanwhile';
   return `; no other slot may for ${seconds(reservedMs)} s`;
 }
 
@@ -185,16 +186,16 @@ const seconds = (ms: number): number => Math.ceil(ms / 1000);
 
 function explain({ code, needed, ready, missing, holder, reservedMs }: StopAnswer): string {
   const those = ready.length === 0 ? 'none' : ready.join(', ');
-  const counts = `${ready.length} of ${needed} voters that a quorum takes would remain (${those})`;
+  const counts = `${ready.length} of ${needed} voters needed for a quorum would remain (${those})`;
   switch (code) {
     case '':
       return counts;
     case 'SLOT_UNKNOWN':
       return 'the cluster has no slot of this name';
     case 'SWAP_UNDER_WAY':
-      return 'a member is being swapped in, or leaves';
+      return 'a membership change is in progress';
     case 'STOP_RESERVED':
-      return `${holder} may stop already, and has ${seconds(reservedMs)} s to do so`;
+      return `${holder} holds the stop reservation for another ${seconds(reservedMs)} s`;
     default: {
       const lacking =
         missing.length === 0 ? '' : `; not reachable or behind: ${missing.join(', ')}`;

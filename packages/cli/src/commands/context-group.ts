@@ -5,15 +5,13 @@ import type { ContextOptions, SetContextOptions } from './context.ts';
 
 /** Adds the group `context`. */
 export function addContext(program: Command, run: RunCommand): void {
-  const group = program
-    .command('context')
-    .description('name clusters, and choose the one that commands use');
-  const all = group.command('list', { isDefault: true }).description('list the named clusters');
+  const group = program.command('context').description('manage contexts, which are named clusters');
+  const all = group.command('list', { isDefault: true }).description('list contexts');
   finish(all.option(...CONFIG_DIR), 'witan context').action(
     (options: ContextOptions & JsonOption) =>
       run(options, async (context) => (await import('./context.ts')).contextList(context, options)),
   );
-  const use = group.command('use <name>').description('let commands use this cluster from now on');
+  const use = group.command('use <name>').description('set the current context');
   finish(use.option(...CONFIG_DIR), 'witan context use shop').action(
     (name: string, options: ContextOptions & JsonOption) =>
       run(options, async (context) =>
@@ -22,7 +20,7 @@ export function addContext(program: Command, run: RunCommand): void {
   );
   const set = group
     .command('set <name>')
-    .description('name a cluster, or change what a name stands for')
+    .description('create or update a context')
     .option('--endpoint <host:port>', 'Coordinator, or kubernetes:NAMESPACE (repeatable)', list)
     .option('--cluster <id>', 'id of the cluster, where it was verified before')
     .option(
@@ -36,7 +34,9 @@ export function addContext(program: Command, run: RunCommand): void {
         (await import('./context.ts')).contextSet(context, name, options),
       ),
   );
-  const remove = group.command('remove <name>').description('forget a name; the cluster stays');
+  const remove = group
+    .command('remove <name>')
+    .description('remove a context; the cluster is not affected');
   finish(remove.option(...CONFIG_DIR), 'witan context remove shop').action(
     (name: string, options: ContextOptions & JsonOption) =>
       run(options, async (context) =>

@@ -101,7 +101,7 @@ function show({ printer }: CommandContext, { current, all }: Contexts): void {
   ]);
   const text =
     rows.length === 0
-      ? 'No cluster has a name yet. witan context set NAME --endpoint HOST:PORT gives one.\n'
+      ? 'There are no contexts. Create one with witan context set NAME --endpoint ' + 'HOST:PORT.\n'
       : table([['', 'NAME', 'ENDPOINTS', 'CLUSTER'], ...rows]);
   printer.result<'ContextList'>(
     { ok: true, ...(current === undefined ? {} : { current }), contexts },

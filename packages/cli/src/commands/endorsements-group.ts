@@ -8,7 +8,7 @@ import type { CacheOptions, ExportOptions } from './endorsements.ts';
 export function addEndorsements(program: Command, run: RunCommand, clock?: Clock): void {
   const group = program
     .command('endorsements')
-    .description('manage AMD and Intel certificates, for example for sites without a network');
+    .description('manage AMD and Intel certificates, for example for air-gapped sites');
   addExport(group, run, clock);
   const importing = withCache(
     group.command('import <file>').description('verify a bundle and add it to the cache'),
@@ -33,13 +33,10 @@ function addExport(group: Command, run: RunCommand, clock: Clock | undefined): v
   const command = withCache(
     group
       .command('export')
-      .description('write the cache, or only what the options name, to a bundle file')
+      .description('write the cache, or a selection, to a bundle file')
       .requiredOption('--out <file>', 'the bundle to write')
       .option('--for <evidence...>', 'include what is needed to verify these evidence files')
-      .option(
-        '--product <name...>',
-        'include certificates and revocation lists of Milan, Genoa or Turin',
-      )
+      .option('--product <name...>', 'include certificates and CRLs of Milan, Genoa or Turin')
       .option('--chip-id <hex>', 'include the VCEK of this chip; needs --tcb and one --product')
       .option(
         '--tcb <parts>',
@@ -61,10 +58,7 @@ function withCache(command: Command): Command {
     .option('--mirror <name=url...>', 'mirror to use for kds, pcs, certificates or pccs')
     .option('--proxy <url>', 'proxy to use, or none (default: $HTTPS_PROXY)')
     .option('--offline', 'do not use the network')
-    .option(
-      '--max-age <days>',
-      'fetch revocation lists and collateral again after this many days (default: 30)',
-    )
+    .option('--max-age <days>', 'refresh CRLs and collateral after this many days (default: 30)')
     .option(
       '--trust-root <file...>',
       'also trust this root certificate, besides those of AMD and Intel (dangerous)',

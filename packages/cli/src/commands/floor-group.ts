@@ -16,10 +16,10 @@ function withKeeper(command: Command): Command {
     command
       .option(
         '--keeper <url>',
-        'ask this etcd member, https://HOST:PORT, instead of a replica (repeatable)',
+        'query this etcd member, https://HOST:PORT, instead of a replica (repeatable)',
         list,
       )
-      .option('--keeper-ca <file>', "authorities that issued the members' certificates, PEM")
+      .option('--keeper-ca <file>', 'CA certificates of the etcd members, PEM')
       .option('--keeper-cert <file>', 'client certificate that etcd accepts, PEM')
       .option('--keeper-key <file>', 'private key of that certificate, PEM')
       .option(...MANIFEST),
@@ -30,14 +30,16 @@ function withKeeper(command: Command): Command {
 export function addFloor(program: Command, run: RunCommand): void {
   const group = program
     .command('floor')
-    .description('follow the mark that the floor keeper holds where no host can put it back');
-  const get = withKeeper(group.command('get').description('show the mark and check its signature'));
+    .description('inspect the rollback-protection checkpoint stored in etcd');
+  const get = withKeeper(
+    group.command('get').description('show the checkpoint and verify its signature'),
+  );
   finish(get, 'witan floor get --endpoint witan-0:7070').action(
     (options: FloorOptions & JsonOption) =>
       run(options, async (context) => (await import('./floor.ts')).floorGet(context, options)),
   );
   const watch = withKeeper(
-    group.command('watch').description('show the mark now and each time it is raised'),
+    group.command('watch').description('show the checkpoint each time it advances'),
   );
   finish(
     watch,
@@ -49,7 +51,7 @@ export function addFloor(program: Command, run: RunCommand): void {
   const identity = withCluster(
     group
       .command('identity')
-      .description('print the certificates by which etcd knows the replicas of the cluster')
+      .description('print the CA certificates that etcd needs to authenticate the replicas')
       .option('--reference-values <file>', 'ignored: the cluster must have been verified')
       .option(...MANIFEST),
   );

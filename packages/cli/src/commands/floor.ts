@@ -98,8 +98,8 @@ export async function floorIdentity(context: CommandContext, options: FloorOptio
   const pinned = await pinnedDeployment(context, given);
   if (pinned === undefined) {
     const message =
-      'etcd must only trust a verified cluster: set the first manifest and run witan verify, ' +
-      'or give --cluster';
+      'etcd must only trust a verified cluster: set the first manifest and run witan ' +
+      'verify, or pass --cluster';
     throw new CliError('CLI_CLUSTER_UNKNOWN', message);
   }
   const isCurrent = ({ clusterId, mark }: ReplicaStatus): boolean =>
@@ -137,8 +137,7 @@ async function askReplicas(
     const found = newestKeeper(answers.filter((one) => one.kind === 'ok' && accept(one.status)));
     if (found !== undefined) return { pinned, ...found };
     if (newestKeeper(answers) !== undefined) {
-      const message =
-        'no replica answered with a state of the verified cluster that a quorum confirms';
+      const message = 'no replica of the verified cluster returned a quorum-confirmed state';
       throw new CliError('CLI_VERIFICATION_FAILED', message);
     }
     const failed = answers.find((answer) => answer.kind === 'failed');
@@ -180,7 +179,7 @@ async function pinnedOffline(
     if (pinned !== undefined) return pinned;
   }
   const message =
-    'a mark is checked with what was verified of its cluster: run witan verify, or give --cluster';
+    'checking a checkpoint needs a verified cluster; run witan verify, or pass --cluster';
   throw new CliError('CLI_CLUSTER_UNKNOWN', message);
 }
 
@@ -196,13 +195,13 @@ async function openKeeper(
   const settings = parseFloorKeeperSettings({
     provider: 'etcd',
     endpoints: endpoints.flatMap((one) => one.split(',')),
-    certificateAuthorities: await readText(keeperCa, 'certificate authorities of the keeper'),
+    certificateAuthorities: await readText(keeperCa, 'floor keeper CA certificates'),
   });
   let identity: KeeperClientIdentity | undefined;
   if (keeperCert !== undefined && keeperKey !== undefined) {
     identity = {
-      certificatesPem: await readText(keeperCert, 'certificate for the keeper'),
-      privateKeyPem: new Secret(await readInput(keeperKey, 'private key for the keeper')),
+      certificatesPem: await readText(keeperCert, 'floor keeper client certificate'),
+      privateKeyPem: new Secret(await readInput(keeperKey, 'floor keeper client key')),
     };
   }
   return await etcdKeeper(settings, identity);
@@ -216,7 +215,8 @@ function show(
   failure = '',
 ): void {
   if (value === undefined) {
-    const text = failure === '' ? 'The keeper holds no mark.\n' : `No mark yet: ${failure}\n`;
+    const text =
+      failure === '' ? 'The floor keeper has no checkpoint.\n' : `No checkpoint yet: ${failure}\n`;
     context.printer.result<'FloorGet'>({ ok: true, kept: null, failure }, text);
     return;
   }
@@ -226,7 +226,7 @@ function show(
   const kept = pinned === undefined ? signed.kept : verifyKeptMark(signed, keys, nodeCrypto);
   const seen = pinned && compareToFloor(kept.mark, pinned.floor);
   if (seen?.kind === 'fork' || seen?.kind === 'other-cluster') {
-    const message = 'the mark in the keeper belongs to another history than the one verified here';
+    const message = 'the checkpoint belongs to a different history than the verified one';
     const { kind, expected, found } = seen;
     throw new CliError('CLI_VERIFICATION_FAILED', message, { fields: { kind, expected, found } });
   }
@@ -256,8 +256,8 @@ function describe(
       ? 'Signature not checked: run witan verify first.'
       : 'Signed by the cluster that was verified here.';
   const seen = pinned?.floor.commitIndex.toLocaleString('en-US') ?? '';
-  const behind = isBehind ? ` This machine has seen index ${seen}, which is not kept yet.` : '';
-  const problem = failure === '' ? '' : `The last attempt to raise it failed: ${failure}\n`;
+  const behind = isBehind ? ` This machine has seen index ${seen}, which is not stored yet.` : '';
+  const problem = failure === '' ? '' : `The last attempt to advance it failed: ${failure}\n`;
   const state = `${describeKeptState(kept)}, by ${kept.writtenBy}`;
   return `${time}  ${state}\n${signature}${behind}\n${problem}`;
 }

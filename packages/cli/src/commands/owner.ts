@@ -33,7 +33,7 @@ export async function ownerCreate(
   const content = pair.privateKeyPem.expose();
   await writeOutput({ path: keyFile, content, mode: 0o600 });
   await writeOutput({ path: publicFile, content: pair.publicKeyPem });
-  const use = type === 'ed25519' ? 'approves changes' : 'approves changes and opens a share';
+  const use = type === 'ed25519' ? 'approves changes' : 'approves changes and decrypts a share';
   context.printer.result<'OwnerCreate'>(
     {
       ok: true,

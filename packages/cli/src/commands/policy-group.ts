@@ -7,9 +7,7 @@ const POD = ['--pod <name>', 'name of the pod, if the file has several'] as cons
 
 /** Adds the group `policy`. */
 export function addPolicy(program: Command, run: RunCommand): void {
-  const group = program
-    .command('policy')
-    .description('explain and test what a confidential guest allows its host');
+  const group = program.command('policy').description('explain and test guest policies');
   const show = group
     .command('show <pod>')
     .description('explain the policy of a pod; POD is YAML or initdata from witan generate')
@@ -22,9 +20,9 @@ export function addPolicy(program: Command, run: RunCommand): void {
   );
   const check = group
     .command('check <pod> <request>')
-    .description('tell whether the policy allows recorded requests, and by which rule')
+    .description('evaluate recorded requests against the policy')
     .option(...POD)
-    .option('--container <name>', 'container that the requests concern, if they do not create it');
+    .option('--container <name>', 'target container, if the requests do not create it');
   finish(check, 'witan policy check made/initdata/orders.toml request.json').action(
     (file: string, request: string, options: CheckOptions & JsonOption) =>
       run(options, async (context) =>

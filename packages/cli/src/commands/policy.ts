@@ -38,7 +38,7 @@ export async function policyShow(
 ): Promise<void> {
   const found = await policiesIn(file, options);
   for (const { name } of found.filter(({ isCurrent }) => !isCurrent)) {
-    context.printer.note(`${name} has other rules than this version: they may allow more.\n`);
+    context.printer.note(`${name} has rules from another version, which may allow more.\n`);
   }
   const described = found.map(({ name, pod }) => ({ name, lines: describePolicy(pod) }));
   const text = described.map(({ name, lines }) => `${name}\n${lines.map(indented).join('')}`);
@@ -80,7 +80,7 @@ export async function policyCheck(
   }
   if (!found.isCurrent) {
     context.printer.note(
-      'The rules in the pod are of another version; these answers are of this.\n',
+      'The pod has rules from another version; these results use the current rules.\n',
     );
   }
   const { container } = options;

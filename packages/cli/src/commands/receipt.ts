@@ -132,8 +132,8 @@ function describe(index: number, verified: VerifiedReceipt): string {
   ];
   const former =
     'It is signed by a history key that owners have replaced: if that was because the key was ' +
-    'stolen, get the receipt anew.\n';
-  return `${table(rows)}The receipt is good.\n${isUnderFormerKey ? former : ''}`;
+    'stolen, fetch a new receipt.\n';
+  return `${table(rows)}The receipt is valid.\n${isUnderFormerKey ? former : ''}`;
 }
 
 async function trustOf(
@@ -145,7 +145,7 @@ async function trustOf(
   if (trust !== undefined) return decodeRecord(await readInput(trust, 'trust file'), trust);
   const pinned = await storeOf(context, options).load(cluster);
   if (pinned !== undefined) return pinned;
-  const message = 'this cluster was never verified here; run witan verify, or give --trust';
+  const message = 'this cluster was never verified here; run witan verify, or pass --trust';
   throw new CliError('CLI_NOTHING_TO_TRUST', message, { fields: { found: cluster } });
 }
 

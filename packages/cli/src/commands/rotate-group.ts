@@ -16,16 +16,16 @@ const ONE_BY_ONE = `
   They use the same command, or witan approve --proposal ID.`;
 const FORCE = [
   '--force',
-  'go on although some workloads still use certificates of the old CA',
+  'proceed even if some workloads still use certificates of the old CA',
 ] as const;
 
 /** Adds the group `rotate` and the command `revocations`. */
 export function addRotate(program: Command, run: RunCommand): void {
   const group = program
     .command('rotate')
-    .description('replace secrets, sealing keys, certificate authorities or the seed');
+    .description('rotate secrets, sealing keys, CAs or the seed');
   const secret = approved(
-    group.command('secret <name>').description('replace a secret for every workload that uses it'),
+    group.command('secret <name>').description('rotate a secret for every workload that uses it'),
   );
   finish(secret, 'witan rotate secret db --owner-key alice.key.pem --endpoint witan-0:7070').action(
     (name: string, options: RotateOptions & JsonOption) =>
@@ -34,7 +34,7 @@ export function addRotate(program: Command, run: RunCommand): void {
       ),
   );
   const sealing = approved(
-    group.command('sealing').description('replace the keys that encrypt the replicas’ disks'),
+    group.command('sealing').description('rotate the keys that encrypt the replicas’ disks'),
   );
   finish(sealing, 'witan rotate sealing --owner-key alice.key.pem --endpoint witan-0:7070').action(
     (options: RotateOptions & JsonOption) =>
@@ -46,13 +46,8 @@ export function addRotate(program: Command, run: RunCommand): void {
   const seed = approved(
     group
       .command('seed <step>')
-      .description(
-        'replace the seed and all that derives from it; STEP is prepare, activate, then retire',
-      )
-      .option(
-        '--commitment <hex>',
-        'with activate: refuse if the next seed has another commitment',
-      ),
+      .description('rotate the seed and all derived keys; STEP is prepare, activate, then retire')
+      .option('--commitment <hex>', 'with activate: fail unless the next seed has this commitment'),
   );
   finish(seed, 'witan rotate seed prepare --owner-key alice.pem --endpoint witan-0:7070').action(
     (step: string, options: RotateOptions & JsonOption) =>
@@ -83,7 +78,7 @@ function addCa(group: Command, run: RunCommand, target: 'root' | 'mesh-ca'): voi
     group
       .command(`${target} <step>`)
       .description(
-        'replace the CA; STEP is prepare, activate, then retire (the old one works until then)',
+        'rotate the CA; STEP is prepare, activate, then retire (the old one works until then)',
       )
       .option(...FORCE),
   );
@@ -99,9 +94,9 @@ function addRevocations(program: Command, run: RunCommand): void {
   const command = withCluster(
     program
       .command('revocations')
-      .description('list revoked certificates and write the revocation lists')
+      .description('list revoked certificates and write the CRLs')
       .option(...MANIFEST)
-      .option('--out <file>', 'write the revocation lists to this PEM file'),
+      .option('--out <file>', 'write the CRLs to this PEM file'),
   );
   finish(command, 'witan revocations --out crl.pem --endpoint witan-0:7070').action(
     (options: RevocationsOptions & JsonOption) =>

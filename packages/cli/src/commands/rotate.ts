@@ -108,7 +108,9 @@ export async function rotations(context: CommandContext, options: TrustOptions):
     new Date(record.timeMs).toISOString(),
     record.approvedBy.map(nameOf).join(', '),
   ]);
-  const sealing = answer.sealingPending ? 'A new generation of sealing keys is to begin.\n' : '';
+  const sealing = answer.sealingPending
+    ? 'A new generation of sealing keys will be created.\n'
+    : '';
   const records = answer.records.map(recordToJson);
   context.printer.result<'RotateStatus'>(
     { ok: true, clusterId: answer.clusterId, records, ...statusToJson(answer) },
@@ -133,15 +135,15 @@ export async function revocations(
     time(one.revokedMs),
     time(one.notAfterMs),
   ]);
-  const written = options.out === undefined ? '' : `Lists written to ${options.out}.\n`;
+  const written = options.out === undefined ? '' : `CRLs written to ${options.out}.\n`;
   const { revoked, revokedCount, listsLeftOut } = answer;
   const more = revokedCount - revoked.length;
   const notes =
     (more === 0 ? '' : `And ${more} earlier ones.\n`) +
     (listsLeftOut === 0
       ? ''
-      : `${listsLeftOut} former mesh CAs have too many for a list: peers with lists refuse all ` +
-        'that they have signed.\n');
+      : `${listsLeftOut} previous mesh CAs have too many revocations for a CRL, so peers ` +
+        'that check CRLs reject all their certificates.\n');
   context.printer.result<'Revocations'>(
     {
       ok: true,
@@ -164,7 +166,7 @@ function readStep(words: string, force: boolean): RotationStep {
   const expected =
     'a secret’s name (DNS label), or prepare, activate or retire; --force only with these';
   const fields = { expected, found: words.slice(0, 80) };
-  throw new CliError('CLI_USAGE', 'this is not a step of a rotation; see --help', { fields });
+  throw new CliError('CLI_USAGE', 'unknown rotation step; see --help', { fields });
 }
 
 /** The names of all secrets that workloads of a manifest use. */
@@ -177,12 +179,12 @@ function refuseUnknownSecret({ manifest }: SettledDeployment, step: RotationStep
   if (step.target !== 'secret') return;
   const names = secretsOf(manifest);
   if (names.includes(step.name)) return;
-  const message = 'no workload of the manifest in force uses this secret';
+  const message = 'no workload of the active manifest uses this secret';
   throw unknownName('CLI_SECRET_UNKNOWN', message, { found: step.name, known: names });
 }
 
 function noManifest(): CliError {
-  const message = 'nothing can be rotated before a manifest names the owners';
+  const message = 'rotation requires a manifest';
   return new CliError('CLI_USAGE', message, { fields: { expected: 'a manifest', found: '' } });
 }
 
@@ -194,9 +196,9 @@ async function writeLists(path: string, { revocationLists }: RevocationsAnswer):
 function describeNext(step: RotationStep, { root, meshCa, seed }: RotationsAnswer): string {
   switch (step.target) {
     case 'secret':
-      return 'Workloads receive it when they next ask for credentials.\n';
+      return 'Workloads receive it at their next renewal.\n';
     case 'sealing':
-      return 'The leader begins a new generation of sealing keys.\n';
+      return 'The leader starts a new generation of sealing keys.\n';
     case 'confirm':
       return 'Every Coordinator build that the manifest lists can join again.\n';
     case 'root':
@@ -218,7 +220,9 @@ function describeCa(
   if (phase === 'idle') return `${number} is in use.\n`;
   const next = phase === 'prepared' ? 'activate' : 'retire';
   const before =
-    phase === 'prepared' ? 'the next one is given out beside it' : 'the former one still counts';
+    phase === 'prepared'
+      ? 'the next one is distributed with it'
+      : 'the previous one is still valid';
   const left =
     holdersLeft === 0
       ? `Ready to ${next}.`
@@ -231,16 +235,16 @@ function describeSeed({ phase, number, commitment, slotsLeft, neededBy }: SeedPr
   if (phase === 'activated') {
     const left =
       neededBy.length === 0
-        ? 'Ready to retire the former one.'
+        ? 'Ready to retire the previous one.'
         : `To rotate before retire: ${neededBy.join(', ')}.`;
-    return `Seed ${number} is in use, and the former one is still needed or kept. ${left}\n`;
+    return `Seed ${number} is in use, and the previous one is not retired yet. ${left}\n`;
   }
-  const next = `Seed ${number} is in use, and the next one is handed to every member.`;
+  const next = `Seed ${number} is in use, and the next one is being distributed to all members.`;
   if (commitment === undefined) return `${next} The leader has not recorded it yet.\n`;
   const left =
     slotsLeft.length === 0
       ? 'Ready to activate.'
-      : `Not known to hold it: ${slotsLeft.join(', ')}.`;
+      : `Not yet confirmed by: ${slotsLeft.join(', ')}.`;
   return `${next} ${left}\nIts commitment is ${commitment}.\n`;
 }
 

@@ -170,7 +170,7 @@ function reportSet({ printer }: CommandContext, report: Report): void {
       ...(shares === undefined ? {} : { recovery: writtenToJson(shares.header, shares.files) }),
       simulated: result.simulated,
     },
-    `${result.simulated ? SIMULATED_WARNING : ''}Generation ${generation} is in force.\n` +
+    `${result.simulated ? SIMULATED_WARNING : ''}Generation ${generation} is active.\n` +
       `  cluster     ${clusterId}\n  transition  ${result.transitionHash}\n` +
       `  manifest    ${manifestDigest}\n  root        ${root}\n` +
       `  approved by ${names.join(', ')}\n${dealt}`,
@@ -180,8 +180,8 @@ function reportSet({ printer }: CommandContext, report: Report): void {
 function warnUnrecoverable(manifest: ValidatedManifest): string {
   if (manifest.recoveryThreshold > 0) return '';
   return (
-    'No owner has the role recovery: if every replica is lost at once, so is all that this ' +
-    'cluster keeps.\n'
+    "No owner has the recovery role: if all replicas are lost at once, the cluster's state " +
+    'is lost too.\n'
   );
 }
 
@@ -213,7 +213,7 @@ function reportUnchanged({ printer }: CommandContext, deployment: SettledDeploym
       simulated,
     },
     `${simulated ? SIMULATED_WARNING : ''}` +
-      `This manifest is in force already, as generation ${generation}. Nothing was sent.\n`,
+      `This manifest is already active as generation ${generation}. Nothing was sent.\n`,
   );
 }
 

@@ -15,7 +15,7 @@ import type { TrustOptions } from './trust.ts';
 export function addShare(program: Command, run: RunCommand): void {
   const group = program
     .command('share')
-    .description('list, fetch, open and check the owners’ recovery shares');
+    .description('list, fetch, decrypt and verify the owners’ recovery shares');
   const listing = withCluster(
     group
       .command('list')

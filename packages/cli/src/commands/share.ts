@@ -91,7 +91,7 @@ export async function shareList(context: CommandContext, options: TrustOptions):
 export async function shareGet(context: CommandContext, options: ShareGetOptions): Promise<void> {
   const wanted = options.owner ?? [];
   if ((wanted.length === 0) === (options.all !== true)) {
-    const fields = { option: '--owner, --all', expected: 'one of the two', found: 'none or both' };
+    const fields = { option: '--owner, --all', expected: 'exactly one', found: 'neither or both' };
     throw wrongOption(fields);
   }
   const { deployment, header } = await fetchShares(context, options);
@@ -141,7 +141,8 @@ export async function shareOpen(context: CommandContext, options: ShareOpenOptio
     const said = { ok: true, ...shareToJson(share) };
     if (toFile) {
       await writeOutput({ path: options.out, content: file.expose(), mode: 0o600 });
-      const next = 'Keep it secret: with enough others it opens every secret of the cluster.';
+      const next =
+        'Keep it secret: with enough other shares it reveals every secret of the cluster.';
       const text = `${describe(share)}  opened into ${options.out}\n${next}\n`;
       context.printer.result<'ShareOpen'>({ ...said, file: options.out }, text);
       return;
@@ -187,7 +188,8 @@ export async function shareVerify(
   share.value.wipe();
   context.printer.result<'ShareVerify'>(
     { ok: true, against, ...shareToJson(share) },
-    `${describe(share)}  is the one that was dealt, by the ${against.join(' and the ')}\n`,
+    `${describe(share)}  matches the issued share, according to the ` +
+      `${against.join(' and the ')}\n`,
   );
 }
 
@@ -262,8 +264,8 @@ async function sharesOfDisks(
   });
   if (header === undefined) return undefined;
   const text =
-    'The cluster waits for a recovery. These shares are what its disks hold; only opening one, ' +
-    'and handing it in, shows that they are the true ones.\n';
+    'The cluster is waiting for recovery. These shares come from its disks, and are ' +
+    'unverified until you decrypt and submit one.\n';
   context.printer.note(text);
   const manifest = expected ?? parseStored(pinned.manifest);
   const simulated = isSimulated(manifest, pinned.rootCertificate);

@@ -65,7 +65,7 @@ async function change(
   await withClient(context, options, async (client) => {
     const deployment = await client.getDeployment();
     if (deployment.kind === 'founded') {
-      const message = 'slots cannot be changed before a manifest names the owners';
+      const message = 'changing slots requires a manifest';
       throw new CliError('CLI_USAGE', message, { fields: { expected: 'a manifest', found: '' } });
     }
     noteClocks(context, deployment.mark.timeMs);
@@ -131,7 +131,7 @@ function report(
   const number = unchanged ? before.slotChanges.length : sent.change.number;
   const base = { ok: pending === undefined, clusterId, number, slots, unchanged };
   if (unchanged) {
-    const text = `The cluster has these slots already: ${slots.join(', ')}. Nothing was sent.\n`;
+    const text = `The cluster already has these slots: ${slots.join(', ')}. Nothing was sent.\n`;
     printer.result<'ClusterScale'>(base, text);
     return;
   }
@@ -140,11 +140,11 @@ function report(
   const removed = before.slots.filter((slot) => !change.slots.includes(slot));
   const steps = [
     ...(added.length === 0 ? [] : [`Vacant until processes start: ${added.join(', ')}.\n`]),
-    ...(removed.length === 0 ? [] : [`Taken out one by one: ${removed.join(', ')}.\n`]),
+    ...(removed.length === 0 ? [] : [`Removed one at a time: ${removed.join(', ')}.\n`]),
   ];
   printer.result<'ClusterScale'>(
     { ...base, added, removed, approvedBy, index: change.index },
-    `The cluster has ${slots.length} slots now: ${slots.join(', ')}.\n${steps.join('')}` +
+    `The cluster now has ${slots.length} slots: ${slots.join(', ')}.\n${steps.join('')}` +
       `Approved by ${approvedBy.join(', ')}.\n`,
   );
 }
@@ -187,11 +187,11 @@ function slotOf(name: string): SlotName {
   } catch (cause) {
     if (!(cause instanceof IdError)) throw cause;
     const fields = { expected: 'a DNS label', found: name };
-    throw new CliError('CLI_USAGE', 'no name for a slot', { fields, cause });
+    throw new CliError('CLI_USAGE', 'not a valid slot name', { fields, cause });
   }
 }
 
 function badCount(found: string): CliError {
   const fields = { expected: COUNTS.join(', '), found: found.slice(0, 20) };
-  return new CliError('CLI_USAGE', 'a cluster cannot have this number of slots', { fields });
+  return new CliError('CLI_USAGE', 'unsupported number of slots', { fields });
 }

@@ -54,7 +54,7 @@ export async function status(context: CommandContext, options: StatusOptions): P
   if (answers.some(({ kind }) => kind === 'ok')) return;
   const failed = answers.find((answer) => answer.kind === 'failed');
   if (failed?.kind === 'failed') throw failed.error;
-  throw new CliError('CLI_NO_ENDPOINT', 'no Coordinator is named');
+  throw new CliError('CLI_NO_ENDPOINT', 'no Coordinator endpoint is configured');
 }
 
 /** A client for replicas that may have no manifest yet. @throws CliError, ClientError */
@@ -101,7 +101,7 @@ function describeSealing(sealing: SealingView): string {
   const { provider, succeededAtMs, tokenEndsAtMs, renewsToken, failure } = sealing;
   const next = renewsToken ? 'and is renewed before' : 'and cannot be renewed';
   const parts = [
-    succeededAtMs === undefined ? 'no answer yet' : `last answer ${isoTime(succeededAtMs)}`,
+    succeededAtMs === undefined ? 'no response yet' : `last answer ${isoTime(succeededAtMs)}`,
     ...(tokenEndsAtMs === undefined ? [] : [`token ends ${isoTime(tokenEndsAtMs)} ${next}`]),
     ...(failure === undefined ? [] : [`fails with ${failure}`]),
   ];

@@ -33,10 +33,10 @@ export function verdictPage(
     ['Owners', (manifest?.owners ?? []).map(({ name }) => name).join(', ') || 'unknown'],
   ] as const;
   const parts = [
-    section('Protections', ['', 'for', 'what was found'], review ? rowsOf(review) : []),
+    section('Protections', ['', 'for', 'result'], review ? rowsOf(review) : []),
     section(
       'Checks',
-      ['', 'check', 'what was found'],
+      ['', 'check', 'result'],
       checks.map(({ kind, name, title, detail }) => [kind, name, `${title}. ${detail}`]),
     ),
     section(
@@ -49,11 +49,7 @@ export function verdictPage(
         kind === 'verified' ? (platform ?? '') : detail,
       ]),
     ),
-    section(
-      'Workloads',
-      ['workload', 'policy of its guests', 'names'],
-      describeEnforcement(workloads),
-    ),
+    section('Workloads', ['workload', 'guest policy', 'names'], describeEnforcement(workloads)),
     section(
       'Full recoveries',
       ['epoch', 'time', 'authorised by'],

@@ -89,7 +89,7 @@ export async function verify(context: CommandContext, options: VerifyOptions): P
     // No check failed, but the result is inconclusive.
     throw new ClientError('CLIENT_UNREACHABLE', fields);
   }
-  throw new CliError('CLI_VERIFICATION_FAILED', 'a check of the deployment failed', {
+  throw new CliError('CLI_VERIFICATION_FAILED', 'a verification check failed', {
     fields,
   });
 }
@@ -99,7 +99,7 @@ const NO_MANIFEST: Review = {
     {
       id: 'manifest',
       level: 'missing',
-      text: 'the manifest in force is unknown, and so are its protections',
+      text: 'the active manifest is unknown, and so are its protections',
       subjects: ['all pods'],
       isNew: false,
     },
@@ -197,7 +197,7 @@ function describe(
   ]);
   const shown = describeRecoveries(report.recoveries, nameOf);
   const recoveries = shown === '' ? '' : `${shown}\n`;
-  const note = isPinned ? 'First contact: trust anchors and floor are pinned now.\n' : '';
+  const note = isPinned ? 'First contact: the trust anchors and floor are now pinned.\n' : '';
   const verdict = report.ok ? `Verified${qualificationOf(review)}` : 'NOT VERIFIED';
   return (
     `${report.simulated ? SIMULATED_WARNING : ''}${table(head)}\n` +

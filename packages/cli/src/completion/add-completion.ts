@@ -19,7 +19,7 @@ const FORMS: Readonly<Record<string, (candidate: Candidate) => string>> = {
 export function addCompletion(program: Command, run: RunCommand): void {
   const completion = program
     .command('completion <shell>')
-    .description(`print a script that completes witan in ${SHELLS.join(', ')}`);
+    .description(`print the shell completion script for ${SHELLS.join(', ')}`);
   finish(completion, 'source <(witan completion bash)').action(
     (given: string, options: JsonOption) =>
       run(options, ({ printer }) => {

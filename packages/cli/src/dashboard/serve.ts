@@ -45,7 +45,7 @@ async function listen(server: Server, port: number): Promise<void> {
   try {
     await once(server, 'listening');
   } catch (cause) {
-    const fields = { address: `${LOOPBACK}:${port}`, expected: 'a port that is free' };
+    const fields = { address: `${LOOPBACK}:${port}`, expected: 'a free port' };
     throw new CliError('CLI_PORT_TAKEN', { fields, cause });
   }
 }
@@ -84,7 +84,7 @@ async function answer(
   try {
     return send(200, 'application/json', JSON.stringify(await state()));
   } catch {
-    return send(500, 'text/plain', 'The cluster could not be asked.\n');
+    return send(500, 'text/plain', 'The cluster could not be queried.\n');
   }
 }
 

@@ -34,7 +34,7 @@ export async function stateOf(client: Client): Promise<PageState> {
     time: new Date().toISOString(),
     clusterId: first?.clusterId ?? '',
     simulated: first?.simulated ?? false,
-    verdict: isHealthy ? 'All replicas serve' : `Replicas that serve: ${seen} of ${total}`,
+    verdict: isHealthy ? 'All replicas are serving' : `Replicas serving: ${seen} of ${total}`,
     isHealthy,
     findings: findings.map(({ found, next }) => `${found}: ${next}`),
     replicas: answers.map(replicaRow),

@@ -86,7 +86,7 @@ async function settingsFinding(context: CommandContext, options: StatusOptions):
   } catch (error) {
     const isMissing = error instanceof Error && 'code' in error && error.code === 'ENOENT';
     if (isMissing) return { check, state: 'ok', found: `${directory}, still empty`, next: '' };
-    const next = 'make it readable and writable, or name another with --config-dir';
+    const next = 'make it readable and writable, or choose another with --config-dir';
     return { check, state: 'failed', found: `${directory} cannot be used`, next };
   }
 }

@@ -17,18 +17,18 @@ const CLOCKS_APART_MS = 60_000;
 
 /** Explanations of connection failures, by transport error code. */
 const UNREACHABLE: Readonly<Record<string, readonly [found: string, next: string]>> = {
-  ADDRESS_UNRESOLVED: ['its name has no address', 'check the name, and DNS on this machine'],
+  ADDRESS_UNRESOLVED: ['its name does not resolve', 'check the name, and DNS on this machine'],
   CONNECT_FAILED: [
-    'nothing answers at its address',
-    'check that the process runs, the port, and firewalls on the way',
+    'nothing is listening at its address',
+    'check the process, the port and any firewalls',
   ],
   HANDSHAKE_DEADLINE_EXCEEDED: [
-    'it accepts connections and says nothing',
-    'it may be paused or starved: look at its processor time, then start it again',
+    'it accepts connections but does not respond',
+    'it may be paused or starved of CPU: check its CPU usage, then restart it',
   ],
   TLS_HANDSHAKE_FAILED: [
-    'what answers is no Coordinator',
-    'check the port: 7070 is for commands, the operators’ port speaks plain HTTP',
+    'the server is not a Coordinator',
+    'check the port: 7070 is the API port, and the metrics port serves plain HTTP',
   ],
 };
 
@@ -53,7 +53,9 @@ function unanswered({ endpoint, error }: EndpointStatus & { kind: 'failed' }): F
       check: 'evidence',
       state: 'failed',
       found: `${endpoint} is refused: ${why}`,
-      next: 'do not trust it; if another cluster is meant, say --cluster new or --manifest FILE',
+      next:
+        'do not trust it; if you expect a different cluster, pass --cluster new or ' +
+        '--manifest FILE',
     };
   }
   return unreachable(endpoint, String(error.fields['reason'] ?? error.code));
@@ -61,7 +63,7 @@ function unanswered({ endpoint, error }: EndpointStatus & { kind: 'failed' }): F
 
 /** @param reason code of the channel's error */
 export function unreachable(endpoint: string, reason: string): Finding {
-  const [found, next] = UNREACHABLE[reason] ?? [reason, 'look at its log'];
+  const [found, next] = UNREACHABLE[reason] ?? [reason, 'check its log'];
   return { check: 'reach', state: 'failed', found: `${endpoint}: ${found}`, next };
 }
 
@@ -72,8 +74,8 @@ function notServing({ slot, phase, explanation }: ReplicaStatus): Finding {
     state: isSealed || phase === 'removed' ? 'failed' : 'warning',
     found: `${slot} is ${phase}: ${explanation}`,
     next: isSealed
-      ? 'witan recover --status shows what owners have to bring'
-      : 'wait a moment and look again',
+      ? 'witan recover --status shows what the owners must provide'
+      : 'wait a moment and retry',
   };
 }
 
@@ -87,14 +89,14 @@ function quorumOf(statuses: readonly ReplicaStatus[]): Finding {
   const isLed = statuses.some(({ leader }) => leader !== '');
   const missing = voters.filter((one) => !heard.includes(one)).map(({ slot }) => slot);
   if (!isLed) {
-    const next = 'start the replicas that do not answer, on their disks';
-    return { check: 'quorum', state: 'failed', found: 'no replica leads', next };
+    const next = 'restart the unreachable replicas on their disks';
+    return { check: 'quorum', state: 'failed', found: 'there is no leader', next };
   }
   const vacant = (view?.slots ?? []).filter((slot) => members.every((one) => one.slot !== slot));
   const lacking = [...missing, ...vacant];
-  const found = `${heard.length} of ${voters.length} voters hear the leader`;
+  const found = `${heard.length} of ${voters.length} voters are in contact with the leader`;
   if (lacking.length === 0) return { check: 'quorum', state: 'ok', found, next: '' };
-  const next = `bring back ${lacking.join(', ')}: the cluster can lose fewer replicas until then`;
+  const next = `restart ${lacking.join(', ')}: until then the cluster tolerates fewer failures`;
   return {
     check: 'quorum',
     state: 'warning',
@@ -107,7 +109,8 @@ function versionsOf(statuses: readonly ReplicaStatus[]): Finding {
   const versions = [...new Set(statuses.map(({ version }) => version))].toSorted();
   const found = `Coordinators ${versions.join(' and ')}, this program ${VERSION}`;
   if (versions.length === 1) return { check: 'versions', state: 'ok', found, next: '' };
-  const next = 'finish the upgrade; until then the older version decides what is possible';
+  const next =
+    'finish the upgrade; until then only the features of the older version are available';
   return { check: 'versions', state: 'warning', found, next };
 }
 
@@ -119,7 +122,7 @@ function clockOf({ slot, mark }: ReplicaStatus, nowMs: number): readonly Finding
   const side = apartMs > 0 ? 'ahead of' : 'behind';
   const seconds = Math.round(Math.abs(apartMs) / 1000);
   const found = `the clock of ${slot} is ${seconds} s ${side} this one`;
-  const next = 'set both by NTP: certificates and approvals count by the leader’s clock';
+  const next = 'synchronize both with NTP: certificates and approvals use the leader’s clock';
   return [{ check: 'clock', state: 'warning', found, next }];
 }
 

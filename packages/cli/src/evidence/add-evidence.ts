@@ -38,10 +38,12 @@ function addShow(group: Command, run: RunCommand): void {
 function addVerify(group: Command, run: RunCommand, { clock }: EvidencePorts): void {
   const command = group
     .command('verify <file>')
-    .description('verify evidence offline and print every check; exit code 3 means refused')
+    .description(
+      'verify evidence offline and print every check; exits with code 3 if it is rejected',
+    )
     .option(
       '--endorsements <path...>',
-      'files or directories with certificates, revocation lists and collateral',
+      'files or directories with certificates, CRLs and collateral',
     )
     .option('--collateral <file>', 'Intel collateral as one JSON object')
     .option(
@@ -175,7 +177,7 @@ function addCollect(group: Command, run: RunCommand, { provider }: EvidencePorts
     .command('collect')
     .description('collect fresh attestation evidence from this machine')
     .option('--report-data <hex>', 'the exact 64 bytes of report data to include')
-    .option('--nonce <text>', 'text from the verifier to include as a hash (default: random)')
+    .option('--nonce <text>', "verifier's nonce, included as a hash (default: random)")
     .option(
       '--source <name>',
       'configfs, guest-components, azure, or auto for the first one available',

@@ -75,7 +75,7 @@ export function recogniseEvidence(bytes: Uint8Array): RecognisedEvidence | Recog
     return { found: 'an attested structure of a TPM alone', expected };
   }
   if (bytes[0] === 0x30) {
-    const found = 'DER, such as a certificate or revocation list';
+    const found = 'DER, such as a certificate or CRL';
     return { found, expected: 'evidence (give endorsements with --endorsements)' };
   }
   return { found: `${bytes.byteLength} unknown bytes, beginning ${toHex(bytes.subarray(0, 8))}` };
@@ -137,6 +137,6 @@ function recogniseHcl(bytes: Uint8Array, view: DataView): RecognisedEvidence | R
   const note = bound
     ? 'the runtime data of the HCL report has the SHA-256 that REPORT_DATA begins with'
     : 'REPORT_DATA DOES NOT BIND the runtime data of the HCL report';
-  const alone = 'no quote of the vTPM is here: nothing says when this report was made';
+  const alone = 'there is no vTPM quote: the age of this report is unknown';
   return snp(report, undefined, 'SEV-SNP report in an Azure HCL report', [note, alone]);
 }

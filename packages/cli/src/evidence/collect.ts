@@ -100,7 +100,7 @@ function chosenData({ reportData, nonce }: CollectEvidenceOptions): {
   }
   if (nonce === undefined) return { reportData: parseReportData(reportData), nonce };
   const fields = { expected: '--report-data or --nonce', found: 'both' };
-  throw new CliError('CLI_USAGE', 'two options exclude each other', { fields });
+  throw new CliError('CLI_USAGE', 'two options are mutually exclusive', { fields });
 }
 
 /** Quotes a word for pasting into a shell. */

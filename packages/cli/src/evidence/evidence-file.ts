@@ -63,7 +63,7 @@ function recognise(source: Source, bytes: Uint8Array): RecognisedEvidence {
 }
 
 function recogniseJson(source: Source, value: unknown): RecognisedEvidence {
-  if (!isObject(value)) throw unusable(source, EXPECTED, 'JSON that is no object');
+  if (!isObject(value)) throw unusable(source, EXPECTED, 'JSON that is not an object');
   if (isObject(value['attestation_report'])) return recogniseTrustee(source, value);
   if (isObject(value['tpm_quote'] ?? value['quote'])) return recogniseAzure(source, value);
   for (const member of EVIDENCE_MEMBERS) {
@@ -101,7 +101,7 @@ function maxOf(member: string): number {
 function recogniseTrustee(source: Source, value: JsonObject): RecognisedEvidence {
   const evidence = snpEvidenceOfJson(value, bytesOfJson);
   if ('missing' in evidence) {
-    throw unusable(source, `the member ${evidence.missing}`, 'none, or one of another form');
+    throw unusable(source, `the member ${evidence.missing}`, 'missing or malformed');
   }
   return { evidence, format: 'SEV-SNP report, field by field in JSON', notes: [] };
 }

@@ -28,7 +28,7 @@ export function unusable(
 ): CliError {
   const fields = { what, path, expected, found };
   const options = cause === undefined ? { fields } : { fields, cause };
-  return new CliError('CLI_FILE_UNREADABLE', 'the file does not contain what is expected', options);
+  return new CliError('CLI_FILE_UNREADABLE', 'the file has unexpected content', options);
 }
 
 /**

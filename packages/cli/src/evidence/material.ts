@@ -57,7 +57,7 @@ export interface Material {
 /** Largest file of endorsements: a bundle with two revocation lists in hex and two documents. */
 const FILE_BYTES_MAX: number = 4 * CRL_BYTES_MAX + 4 * COLLATERAL_DOCUMENT_BYTES_MAX;
 const SIGNATURE_BYTES = 64;
-const EXPECTED = 'a certificate or revocation list (DER or PEM), or Intel’s or THIM’s JSON';
+const EXPECTED = 'a certificate or CRL (DER or PEM), or Intel’s or THIM’s JSON';
 /** Names of the parts of a collateral bundle, as PCS clients write them. */
 const BUNDLE = {
   chains: ['tcb_info_issuer_chain', 'qe_identity_issuer_chain', 'pck_crl_issuer_chain'],
@@ -108,7 +108,7 @@ export function materialOf(source: Source, content: Content): Material {
     if (!(cause instanceof AttestationError || cause instanceof EndorsementsError)) throw cause;
     throw unusable(source, EXPECTED, 'something malformed', cause);
   }
-  throw unusable(source, EXPECTED, 'JSON that is no object');
+  throw unusable(source, EXPECTED, 'JSON that is not an object');
 }
 
 /**
@@ -122,7 +122,7 @@ export async function readCachedMaterial(path: string, what: string): Promise<Ma
     return materialOfEndorsement(source, readCachedUnverified(bytes));
   } catch (cause) {
     if (!(cause instanceof AttestationError || cause instanceof EndorsementsError)) throw cause;
-    throw unusable(source, 'a content of a cache of endorsements', 'something else', cause);
+    throw unusable(source, 'an endorsement cache entry', 'something else', cause);
   }
 }
 

@@ -139,5 +139,5 @@ function parseMinimum(text: string): readonly [string, Readonly<Record<string, n
 
 function notFor(option: string, expected: string, found: string): CliError {
   const fields = { option, expected, found };
-  return new CliError('CLI_USAGE', 'an option does not fit the TEE', { fields });
+  return new CliError('CLI_USAGE', 'an option does not apply to this TEE', { fields });
 }

@@ -109,8 +109,8 @@ function eventField(event: LogEvent): Field {
   const where = register >= 1 && register <= 4 ? `RTMR${register - 1}` : `register ${register}`;
   const name = TYPES.get(type) ?? `type 0x${type.toString(16)}`;
   const proven = isEventDataHashed(event, nodeCrypto)
-    ? 'the digest is of this text'
-    : 'the digest is of something else: the text proves nothing';
+    ? 'the digest matches this text'
+    : 'the digest does not match this text, so the text is unverified';
   return {
     offset,
     size: data.byteLength,

@@ -116,7 +116,7 @@ function describeSections(
     return `\n${title}\n${refused}${table(fields.flatMap(rowsOf))}`;
   });
   const inside = certificates.flatMap(describeCertificate).join('');
-  const last = inside === '' ? '' : `\nCertificates and lists\n${inside}`;
+  const last = inside === '' ? '' : `\nCertificates and CRLs\n${inside}`;
   const end = '\nNothing was verified: use witan evidence verify.\n';
   return `${table(head)}${parts.join('')}${last}${end}`;
 }
@@ -165,7 +165,7 @@ function describe(
   const inside = certificates.flatMap(describeCertificate).join('');
   return (
     `${table(head)}\n${table(rows)}` +
-    (inside === '' ? '' : `\nCertificates and lists inside\n${inside}`) +
+    (inside === '' ? '' : `\nCertificates and CRLs inside\n${inside}`) +
     '\nNothing was verified: use witan evidence verify.\n'
   );
 }

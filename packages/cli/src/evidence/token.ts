@@ -114,7 +114,7 @@ function parseKey(path: string, bytes: Uint8Array): KeyObject {
 
 function unusableKey(path: string, found: string): CliError {
   const fields = { what: 'signing key', path, expected: KEY_FORMS, found };
-  return new CliError('CLI_FILE_UNREADABLE', 'the file does not contain what is expected', {
+  return new CliError('CLI_FILE_UNREADABLE', 'the file has unexpected content', {
     fields,
   });
 }

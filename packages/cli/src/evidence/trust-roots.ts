@@ -31,7 +31,7 @@ export async function readTrustRoots(paths: readonly string[]): Promise<readonly
     );
     if (own.length === 0) {
       const found = `${certificates.length} certificates, each issued by another`;
-      throw unusable({ path, what: WHAT }, 'a root certificate, which issued itself', found);
+      throw unusable({ path, what: WHAT }, 'a self-signed root certificate', found);
     }
     for (const each of own) {
       const { der, subject } = each.certificate;

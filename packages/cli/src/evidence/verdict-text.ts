@@ -97,7 +97,7 @@ function conclusion(compared: boolean, judgement: Judgement, bound: boolean): st
   const { accepted, genuine, claims, code } = judgement;
   const lines: string[] = [];
   if (!accepted) lines.push(`REFUSED: ${code ?? ''}`);
-  else if (compared) lines.push('ACCEPTED: genuine, and as the reference values demand.');
+  else if (compared) lines.push('ACCEPTED: genuine, and it matches the reference values.');
   else {
     lines.push('GENUINE, and nothing more: no reference values were given, so what the guest');
     lines.push('runs, its policy and its TCB were not compared with anything.');
@@ -115,7 +115,7 @@ function conclusion(compared: boolean, judgement: Judgement, bound: boolean): st
   }
   if (genuine && claims?.debug === true) {
     lines.push('DEBUG is allowed: the host can read and change the memory of this guest.');
-    if (!accepted && !compared) lines.push('To accept it nevertheless, use --allow-debug.');
+    if (!accepted && !compared) lines.push('To accept it anyway, use --allow-debug.');
   }
   return `${lines.join('\n')}\n`;
 }

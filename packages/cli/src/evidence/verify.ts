@@ -135,21 +135,21 @@ export async function verificationOf(
 /** Rejects options that do not apply to this kind of evidence. @throws CliError CLI_USAGE */
 function demandFitting(options: VerifyEvidenceOptions, { kind }: AnyEvidence): void {
   if (options.allowDebug === true && options.referenceValues !== undefined) {
-    throw excluding('--allow-debug or --reference-values, whose field debug says it');
+    throw excluding('--allow-debug or --reference-values, which has its own debug field');
   }
   if (options.quoteNonce !== undefined && kind !== 'az-snp' && kind !== 'az-tdx') {
     const fields = { option: '--quote-nonce', expected: 'evidence of Azure', found: kind };
-    throw new CliError('CLI_USAGE', 'an option does not fit the evidence', { fields });
+    throw new CliError('CLI_USAGE', 'an option does not apply to this evidence', { fields });
   }
   if (options.eventLog !== undefined && kind !== 'tdx') {
     const fields = { option: '--event-log', expected: 'a TDX quote', found: kind };
-    throw new CliError('CLI_USAGE', 'an option does not fit the evidence', { fields });
+    throw new CliError('CLI_USAGE', 'an option does not apply to this evidence', { fields });
   }
 }
 
 function excluding(expected: string): CliError {
   const fields = { expected, found: 'both' };
-  return new CliError('CLI_USAGE', 'two options exclude each other', { fields });
+  return new CliError('CLI_USAGE', 'two options are mutually exclusive', { fields });
 }
 
 function withEndorsements(

@@ -49,7 +49,7 @@ export async function readFormer(options: FormerOptions): Promise<FormerManifest
   const { keep, upgradeDone = false } = options;
   if (keep === undefined) {
     if (!upgradeDone) return undefined;
-    const expected = '--keep with the manifest in force, whose owners and thresholds stay';
+    const expected = '--keep with the active manifest, whose owners and thresholds stay';
     const fields = { option: '--upgrade-done', expected, found: 'nothing' };
     throw missingOption(fields);
   }

@@ -46,7 +46,7 @@ async function opened(context: CommandContext, path: string, written: string): P
     return new Secret(utf8(key.export({ format: 'pem', type: 'pkcs8' }).toString()));
   } catch {
     // Omit the cause, which could reveal key material.
-    throw locked(path, 'its passphrase', 'another one, or a damaged file');
+    throw locked(path, 'its passphrase', 'a wrong passphrase, or a corrupt file');
   } finally {
     passphrase.wipe();
   }

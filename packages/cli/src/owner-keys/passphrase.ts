@@ -21,8 +21,8 @@ async function said(context: CommandContext, path: string): Promise<string> {
   const command = env[COMMAND] ?? '';
   if (command !== '') return firstLine(await outputOf(command, env, path));
   if (askSecret !== undefined) return await askSecret(`Passphrase of ${path}: `);
-  const expected = `${FILE}, ${COMMAND}, or a terminal to ask at`;
-  throw locked(path, expected, 'none of them');
+  const expected = `${FILE}, ${COMMAND}, or an interactive terminal`;
+  throw locked(path, expected, 'none');
 }
 
 /** @param found never the passphrase */
@@ -48,5 +48,9 @@ async function outputOf(
   });
   const [output, code] = await Promise.all([text(child.stdout), ended]);
   if (code === 0) return output;
-  throw locked(path, `${COMMAND} to end with 0`, code === null ? 'no such command' : String(code));
+  throw locked(
+    path,
+    `${COMMAND} to exit with code 0`,
+    code === null ? 'no such command' : String(code),
+  );
 }

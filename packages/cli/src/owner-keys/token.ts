@@ -80,8 +80,8 @@ async function pinOf(context: CommandContext, { token, pinFile }: TokenUri): Pro
   const given = context.env[PIN] ?? '';
   if (given !== '') return given;
   if (context.askSecret !== undefined) return await context.askSecret(`PIN of token ${token}: `);
-  const expected = `pin-source=file:PATH, ${PIN}, or a terminal to ask at`;
-  throw failed({ token, expected, found: 'none of them' });
+  const expected = `pin-source=file:PATH, ${PIN}, or an interactive terminal`;
+  throw failed({ token, expected, found: 'none' });
 }
 
 async function ask(

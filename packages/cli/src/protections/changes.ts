@@ -78,7 +78,7 @@ function initdataChanges(
   const [before, after] = [documents.get(from), documents.get(to)];
   if (after === undefined) return [unknown(`new initdata ${to} was not found`)];
   if (before === undefined) {
-    const why = `former initdata ${from} was not found, so its policy cannot be compared`;
+    const why = `previous initdata ${from} was not found, so its policy cannot be compared`;
     return [unknown(why), ...summaryOf(values, documents)];
   }
   const [oldPod, newPod] = [before.rules?.pod, after.rules?.pod];

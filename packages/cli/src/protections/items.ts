@@ -49,7 +49,7 @@ const GUEST_ITEMS: Items<Initdata> = {
   },
   binding: ({ bytes }) => {
     const binding = bindingIn(bytes);
-    if (binding === undefined) return [['missing', 'the initdata has no valid settings of Witan']];
+    if (binding === undefined) return [['missing', 'the initdata has no valid Witan settings']];
     return [[binding.kind === 'none' ? 'missing' : 'ok', describeBinding(binding)]];
   },
   'tdx-kernel': ({ rules }) =>
@@ -80,7 +80,7 @@ export const COORDINATOR_ITEMS: Items<Initdata> = {
     if ('field' in sealing) return [['missing', 'the sealing provider is of an unknown kind']];
     const what = `sealing provider ${sealing.addresses.join(', ')}, key ${sealing.key}`;
     return isLoginHostReadable(sealing.login, texts.get('aa.toml'))
-      ? [['missing', `${what}: the host can read the login, and open the seed with it`]]
+      ? [['missing', `${what}: the host can read the login, and decrypt the seed with it`]]
       : [['ok', `${what}: only an attested guest can log in`]];
   },
   'floor-keeper': ({ settings: { floorKeeper, sealing } }) => {

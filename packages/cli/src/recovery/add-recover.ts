@@ -18,13 +18,13 @@ export function addRecover(program: Command, run: RunCommand): void {
       .description('recover a cluster that lost the majority of its replicas')
       .option(
         '--share <file>',
-        'recovery share to hand in, decrypted, or encrypted with --key (repeatable)',
+        'recovery share to submit, decrypted, or encrypted with --key (repeatable)',
         list,
       )
       .option('--key <file>', 'private key that decrypts a share (repeatable)', list)
       .option(
         '--manifest <file>',
-        'hand the share only to Coordinators in this manifest (default: the one verified last)',
+        'send the share only to Coordinators in this manifest (default: the last verified one)',
       )
       .option(
         '--owner-key <file>',
@@ -35,13 +35,14 @@ export function addRecover(program: Command, run: RunCommand): void {
       .option('--no-floor', 'accept a state older than the newest that this machine has seen')
       .option(
         '--accept-missing <slot...>',
-        'recover without these slots, or without the floor-keeper; what only they hold is lost',
+        'recover without these slots, or without the floor-keeper; changes that only they ' +
+          'have are lost',
       )
       .option(
         '--wait <seconds>',
         'wait up to this many seconds for the cluster to recover (default: 30)',
       )
-      .option('--status', 'only show how far the recovery is, replica by replica'),
+      .option('--status', "only show each replica's recovery progress"),
   );
   const example = 'witan recover --share alice.share --endpoint witan-0:7070,witan-1:7070';
   finish(command, example).action((options: RecoverOptions & JsonOption) =>

@@ -57,7 +57,7 @@ export async function approvedManifest(
   const keys = options.ownerKey ?? [];
   if (keys.length === 0) return undefined;
   if (options.manifest === undefined) {
-    const fields = { option: '--owner-key', expected: '--manifest beside it', found: 'none' };
+    const fields = { option: '--owner-key', expected: '--manifest as well', found: 'none' };
     throw wrongOption(fields);
   }
   // An approval is bound to the previous transition, which is read from the replicas' disks.
@@ -74,7 +74,7 @@ export async function approvedManifest(
       content: approvalBytes(subject),
       use: 'witan-approval+jws',
       action: 'update',
-      summary: 'manifest to open with',
+      summary: 'recovery manifest',
     });
     if (signed.kind === 'signed') approvals.push(signed.approval);
   }
@@ -94,7 +94,9 @@ async function newestTransition(
     if (best !== undefined) return sha256Hex(best.transitionHash);
     if (performance.now() > untilMs) {
       const fields = { cluster: clusterId };
-      throw new CliError('CLI_FLOOR_UNKNOWN', 'no replica names the state of its disk', { fields });
+      throw new CliError('CLI_FLOOR_UNKNOWN', 'no replica reports the state of its disk', {
+        fields,
+      });
     }
     await pause(LOOK_MS, context.signal);
   }

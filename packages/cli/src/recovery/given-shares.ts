@@ -80,7 +80,7 @@ async function openWithAny(
       last = error;
     }
   }
-  throw last ?? usage('--key', 'the private key that opens an encrypted share', `none for ${path}`);
+  throw last ?? usage('--key', 'the private key that decrypts the share', `none for ${path}`);
 }
 
 async function secretInput(path: string, what: string): Promise<Secret> {

@@ -38,11 +38,11 @@ export function describeObstacle(
   obstacle: RecoveryObstacleView | undefined,
   nameOf: NameOf,
 ): string {
-  if (obstacle === undefined) return 'Nothing stands in the way: the cluster opens.\n';
+  if (obstacle === undefined) return 'All conditions are met: the cluster is unsealing.\n';
   const { code, slots, expected, found, owner } = obstacle;
   const [what, next] = sayings({ slots: slots.join(', '), expected, found, who: nameOf(owner) })[
     code as Code
-  ] ?? [`${code} stands in the way.`, 'look at witan recover --status on every replica'];
+  ] ?? [`Recovery is blocked by ${code}.`, 'check every replica with witan recover --status'];
   return `${what}\nNext: ${next}.\n`;
 }
 
@@ -59,8 +59,7 @@ export function progressToJson(view: RecoveryView): Output['Progress'] {
 }
 
 /** Instructions for recovering without the floor keeper. */
-const WITHOUT_KEEPER =
-  'as many owners as open the seed run witan recover --accept-missing floor-keeper';
+const WITHOUT_KEEPER = 'a threshold of owners must run witan recover --accept-missing floor-keeper';
 
 type Code =
   | 'SHARES_MISSING'
@@ -86,59 +85,62 @@ function sayings(about: {
   const { slots, expected, found, who } = about;
   return {
     SHARES_MISSING: [
-      `More owners have to hand in a share. Needed: ${expected}; here: ${found}.`,
-      'let another owner run witan recover, at any replica',
+      `More owners must submit a share. Needed: ${expected}; received: ${found}.`,
+      'have another owner run witan recover against any replica',
     ],
     SEED_UNCONFIRMED: [
-      'The shares are here, and what they give opens no disk that has answered.',
+      'There are enough shares, but their seed decrypts none of the available disks.',
       'start the replicas that hold a disk of this cluster',
     ],
     STATE_MISSING: [
-      `The state of ${slots} is missing: it may hold what no other disk holds.`,
-      `start it with its disk; where that is lost for good, a threshold of owners gives it up ` +
-        `with witan recover --accept-missing ${slots.replaceAll(',', '')}; where the manifest ` +
-        'does not list its build, approve one that does with --manifest and --owner-key',
+      `The state of ${slots} is missing: it may have changes that no other disk has.`,
+      'start it with its disk; if the disk is lost, a threshold of owners can accept the ' +
+        `loss with witan recover --accept-missing ${slots.replaceAll(',', '')}; if the ` +
+        'manifest does not list its build, approve one that does with --manifest and ' +
+        '--owner-key',
     ],
     MANIFEST_UNCONFIRMED: [
-      `Another build or firmware answers for ${slots}, and the manifest on disk may be outdated.`,
+      `${slots} run a different build or firmware, and the manifest on disk may be outdated.`,
       'run one build in all slots, or let a threshold of owners run witan recover with a floor ' +
-        'and the endpoints of all replicas; a floor keeper that answers confirms the manifest too',
+        'and the endpoints of all replicas; a reachable floor keeper confirms the manifest too',
     ],
     PROMISES_MISSING: [
-      `${slots} have answered and are about to take part.`,
-      'wait a moment, and look at the network between the replicas if nothing changes',
+      `${slots} have responded and are about to join the recovery.`,
+      'wait a moment, and check the network between the replicas if nothing changes',
     ],
     BELOW_FLOOR: [
-      `The best state has ${found}; ${who} has seen ${expected}. The cluster does not open below.`,
-      'find the disks that hold it; old copies were put in their place, or a disk is missing',
+      `The newest state has ${found}, but ${who} has seen ${expected}. The cluster will ` +
+        'not unseal an older state.',
+      'find the newer disks: these were rolled back, or one is missing',
     ],
     CLUSTERS_DIFFER: [
       `The disks belong to different clusters: ${found}.`,
       'stop the replicas that have foreign disks, and start them with the right ones',
     ],
     NO_STATE: [
-      'No replica that answers holds any state.',
-      'start the replicas with their disks, and give the addresses of those that hold one',
+      'No reachable replica has any state.',
+      'start the replicas with their disks, and pass the addresses of those that have one',
     ],
     OPENINGS_DIFFER: [
-      `The last epoch was opened more than once: ${found}.`,
-      'start every replica of the opening that went on, so that all its disks answer',
+      `The last epoch was recovered more than once: ${found}.`,
+      'start every replica of the recovery that stayed active, so that all its disks are ' +
+        'available',
     ],
     KEEPER_UNREACHABLE: [
-      `The floor keeper, which knows the newest state, gives no answer: ${found}.`,
-      `start its members; if they are lost for good, ${WITHOUT_KEEPER}`,
+      `The floor keeper, which knows the newest state, is unreachable: ${found}.`,
+      `start its members; if they are permanently lost, ${WITHOUT_KEEPER}`,
     ],
     KEEPER_EMPTY: [
-      'The floor keeper holds no mark of this cluster, so the disks may be old ones.',
+      'The floor keeper has no checkpoint of this cluster, so the disks may be outdated.',
       `restore it, or check that it is the right etcd; if it is lost, ${WITHOUT_KEEPER}`,
     ],
     KEEPER_MARK_UNKNOWN: [
-      'The floor keeper holds a mark under a key that these disks do not know.',
+      "The floor keeper's checkpoint is signed with a key that these disks do not know.",
       'find newer disks: the seed was rotated after these were written',
     ],
     BELOW_KEPT_MARK: [
       `The disks end at ${found}; the floor keeper has seen ${expected}.`,
-      `find the newer disks; if they are lost for good, ${WITHOUT_KEEPER}`,
+      `find the newer disks; if they are permanently lost, ${WITHOUT_KEEPER}`,
     ],
   };
 }
@@ -149,14 +151,14 @@ function sharesOf(view: RecoveryView, nameOf: NameOf): string {
 
 function counted({ shares, seed }: RecoveryView): string {
   if (seed === 'memory') return 'none needed, a survivor has the seed';
-  if (seed === 'provider') return 'none needed, a sealing provider has opened the seed';
+  if (seed === 'provider') return 'none needed, a sealing provider decrypted the seed';
   const of = shares.threshold === 0 ? '' : ` of ${shares.threshold}`;
   return `${shares.received}${of} shares`;
 }
 
 function stateOf(best: NonNullable<RecoveryView['best']>): string {
   const { epoch, term, verified, transitionHash } = best;
-  const how = verified ? 'read with the seed' : 'as disks claim';
+  const how = verified ? 'verified with the seed' : 'unverified';
   return `${shortState(best)}, epoch ${epoch}, term ${term}, ${how}\n            ${transitionHash}`;
 }
 

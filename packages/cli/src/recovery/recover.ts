@@ -111,13 +111,13 @@ async function planOf(
         : parseStored(pinned.manifest)
       : await readManifest(options.manifest);
   if (manifest === undefined) {
-    const message = 'it is unknown which Coordinators to trust with a share; give --manifest';
+    const message = 'no trusted manifest is available; pass --manifest FILE';
     throw new CliError('CLI_NOTHING_TO_TRUST', message);
   }
   const isWithout = options.floor === false;
   if (pinned === undefined && !isWithout) {
     const fields = { cluster: clusterId };
-    const message = 'this machine keeps no floor of the cluster, below which it must not open';
+    const message = 'this machine has no floor for the cluster, so it cannot detect a rollback';
     throw new CliError('CLI_FLOOR_UNKNOWN', message, { fields });
   }
   return {
@@ -152,7 +152,7 @@ async function submitAll(
       note(`Share of ${who} accepted by ${taken.endpoint}.\n`);
     } catch (error) {
       if (!isNothingToRecover(error)) throw error;
-      note('The cluster works: there is nothing to recover.\n');
+      note('The cluster is serving: there is nothing to recover.\n');
     } finally {
       bytes.wipe();
     }
@@ -231,7 +231,7 @@ function openJson(
 function openText({ mark, clusterId, transitionHash, simulated }: SettledDeployment): string {
   const index = mark.commitIndex.toLocaleString('en-US');
   return (
-    `${simulated ? SIMULATED_WARNING : ''}The cluster serves in epoch ${mark.epoch}.\n` +
+    `${simulated ? SIMULATED_WARNING : ''}The cluster is serving in epoch ${mark.epoch}.\n` +
     `  cluster     ${clusterId}\n` +
     `  mark        generation ${mark.generation} index ${index}\n` +
     `  transition  ${transitionHash}\n` +

@@ -51,7 +51,7 @@ export async function watchRecovery(
     const view = furthestView(answers);
     if (isServing(answers, cluster)) return { serving: true, view };
     const line =
-      view === undefined ? 'no replica says that a recovery is under way\n' : progressLine(view);
+      view === undefined ? 'no replica reports a recovery in progress\n' : progressLine(view);
     const nowMs = performance.now();
     if (line !== shown) {
       context.printer.note(line);

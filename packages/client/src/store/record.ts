@@ -128,5 +128,5 @@ function textsOf(field: JsonField): readonly string[] {
 
 /** The cause of CLIENT_STORE_DAMAGED. */
 function refuse({ path, expected }: Pick<JsonProblem, 'path' | 'expected'>): TypeError {
-  return new TypeError(`${path === '' ? 'the record' : path} has to be ${expected}`);
+  return new TypeError(`${path === '' ? 'the record' : path} must be ${expected}`);
 }

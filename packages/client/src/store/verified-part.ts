@@ -70,7 +70,7 @@ export function partFromJson(part: JsonFields): VerifiedPart | undefined {
     .map(
       ([number, hash]) => [generationOf(Number(number), hash), sha256Hex(hash.string())] as const,
     );
-  if (numbered.length === 0) throw hashes.invalid('at least one transition to go on from');
+  if (numbered.length === 0) throw hashes.invalid('at least one verified transition');
   return {
     hashes: new Map(numbered.toSorted(([left], [right]) => left - right)),
     epoch: epoch(part.field('epoch').integer(0, Number.MAX_SAFE_INTEGER)),

@@ -35,15 +35,15 @@ import {
 
 /** All checks in the order in which they are shown. */
 const CHECKS: readonly (readonly [VerifyCheckName, string, (facts: VerifyFacts) => Outcome])[] = [
-  ['replicas', 'Given endpoints proved themselves', checkReplicas],
-  ['manifest', 'Manifest in force is the expected one', checkManifest],
-  ['anchors', 'Trust anchors are the known ones', checkAnchors],
+  ['replicas', 'Endpoints passed attestation', checkReplicas],
+  ['manifest', 'Active manifest is the expected one', checkManifest],
+  ['anchors', 'Trust anchors match the pinned ones', checkAnchors],
   ['history', 'History is one signed chain', checkHistory],
   ['approvals', 'Owners approved every manifest', checkOwnerApprovals],
   ['changes', 'Owners approved rotations and slots', checkChanges],
-  ['floor', 'Nothing is older than seen before', checkFloor],
+  ['floor', 'No rollback since last verification', checkFloor],
   ['agreement', 'Attested replicas agree', checkAgreement],
-  ['log', 'Audit log only grew', checkLog],
+  ['log', 'Audit log is append-only', checkLog],
   ['epoch', 'Epoch', checkEpoch],
 ];
 

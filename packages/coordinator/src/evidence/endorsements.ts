@@ -57,7 +57,7 @@ function logEndorsement(event: EndorsementEvent, log: EventLog): void {
     case 'cache-damaged':
     case 'cache-unwritable': {
       const error = describeError(event.error);
-      log.warn('endorsement not usable', { endorsement: event.key, reason: event.kind, error });
+      log.warn('endorsement unusable', { endorsement: event.key, reason: event.kind, error });
       return;
     }
     default:

@@ -42,10 +42,10 @@ export class Reverification {
         const closed = counts.reduce((sum, count) => sum + count, 0);
         if (closed === 0) return;
         counters.count('connections_dropped', closed);
-        log.warn('connections of peers that no longer meet the rules closed', { closed });
+        log.warn('closed connections that failed reverification', { closed });
       },
       (error: unknown) => {
-        log.warn('connections not checked against the rules in force', {
+        log.warn('connection reverification failed', {
           error: describeError(error),
         });
       },

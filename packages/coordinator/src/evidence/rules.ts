@@ -158,7 +158,7 @@ export class Rules implements PeerAppraisal {
     if (manifest === undefined) {
       // The cluster may have a manifest that this replica has not caught up with, or that waits for
       // its owners to recover it.
-      const detail = 'this replica knows no manifest in force';
+      const detail = 'this replica has no active manifest';
       return { ok: false, code: 'NO_MANIFEST', detail, notYet: true };
     }
     const generation = this.#options.generation();

@@ -196,12 +196,12 @@ export class FloorKeeping {
       if (cluster === undefined || cluster.generation === 0 || this.#isOver()) continue;
       try {
         await this.#round(cluster, looks);
-        if (this.#failure !== undefined) onEvent('floor keeper answers again', {});
+        if (this.#failure !== undefined) onEvent('floor keeper reachable again', {});
         this.#failure = undefined;
         retryMs = RETRY_MS;
       } catch (error) {
         const failure = describeError(error);
-        if (failure !== this.#failure) onEvent('floor not kept', { error: failure });
+        if (failure !== this.#failure) onEvent('checkpoint write failed', { error: failure });
         this.#failure = failure;
         this.#entry = undefined;
         await sleep(scheduler, retryMs);
@@ -279,7 +279,9 @@ export class FloorKeeping {
       }
       ({ entry } = replaced);
     }
-    throw new FloorKeeperError('FLOOR_KEEPER_UNREACHABLE', { reason: 'others write all the time' });
+    throw new FloorKeeperError('FLOOR_KEEPER_UNREACHABLE', {
+      reason: 'too many concurrent writes',
+    });
   }
 
   async #look(keeper: FloorKeeper, cluster: Cluster): Promise<KeeperEntry> {
@@ -288,7 +290,7 @@ export class FloorKeeping {
     if (before?.value !== undefined && Number(entry.revision) < Number(before.revision)) {
       // The keeper was restored from a backup or emptied. The checkpoint is raised again below.
       const fields = { expected: before.revision, found: entry.revision };
-      this.#options.onEvent('floor keeper went back', fields);
+      this.#options.onEvent('floor keeper was rolled back', fields);
     }
     return entry;
   }
@@ -317,7 +319,7 @@ export class FloorKeeping {
 /**
  * The error for a write that is applied, but that a host can roll back until it is checkpointed.
  */
-export function notYetKept(reason = 'no answer yet'): ReplicaError {
+export function notYetKept(reason = 'no response yet'): ReplicaError {
   return new ReplicaError('REPLICA_NOT_KEPT', { fields: { reason } });
 }
 

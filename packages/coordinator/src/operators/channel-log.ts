@@ -68,8 +68,8 @@ export const QUIET_MS = 60_000;
 const CAUSES_MAX = 64;
 const OTHERS = 'others';
 const MESSAGES = {
-  'handshake-failed': ['channel refused', 'channels refused as before'],
-  'connection-dropped': ['connection dropped', 'connections dropped as before'],
+  'handshake-failed': ['channel refused', 'more channels refused'],
+  'connection-dropped': ['connection dropped', 'more connections dropped'],
 } as const;
 
 /** The refusals of one server, by host and cause. */

@@ -74,12 +74,12 @@ function codeOf(view: ReplicaView | undefined): HealthCode {
 }
 
 function explain(code: HealthCode, view: ReplicaView | undefined): string {
-  if (view === undefined) return 'Starting: evidence is collected and the port opened.';
+  if (view === undefined) return 'Starting: collecting evidence and opening the port.';
   if (code === 'NO_LEADER') {
-    return 'No leader is heard: a majority of the voters must be reachable.';
+    return 'No contact with a leader: a majority of the voters must be reachable.';
   }
   if (code === 'VOLUME_FULL')
     return 'Its volume is full: enlarge it, and do not restart the replica.';
-  if (code === 'BEHIND') return 'Catching up with what the cluster has committed.';
+  if (code === 'BEHIND') return 'Catching up with the committed log.';
   return view.explanation;
 }

@@ -110,7 +110,7 @@ function answered(
     return answer(url);
   } catch (error) {
     onError(error);
-    return json(500, { error: 'no answer could be made; the log says why' });
+    return json(500, { error: 'internal error; see the log' });
   }
 }
 

@@ -27,7 +27,7 @@ export interface Operators {
 export async function openOperators(options: OperatorsOptions): Promise<Operators> {
   const { listen, log, metrics, view } = options;
   const delay = watchLoopDelay((seconds) => {
-    log.warn('event loop held up', { durationMs: Math.round(seconds * 1000) });
+    log.warn('event loop stalled', { durationMs: Math.round(seconds * 1000) });
   }, LOOP_DELAY_WINDOW_MS);
   metrics.observe(() => processGauges(delay));
   if (listen === undefined) return { close: delay.stop };
@@ -36,10 +36,10 @@ export async function openOperators(options: OperatorsOptions): Promise<Operator
     listen,
     answer: (url) => answer(routes, url),
     onError: (error) => {
-      log.warn('request on the operators port failed', { error: describeError(error) });
+      log.warn('metrics port request failed', { error: describeError(error) });
     },
   });
-  log.info('listening for operators', { port });
+  log.info('listening on the metrics port', { port });
   return {
     close: () => {
       delay.stop();

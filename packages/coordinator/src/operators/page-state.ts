@@ -18,8 +18,8 @@ export function pageState(view: ReplicaView | undefined, nowMs: number): PageSta
     facts: view === undefined ? {} : factsOf(view),
     problem: '',
     source:
-      'This is what one replica knows by itself, and no quorum has confirmed it. For verified ' +
-      'answers, with history, approvals and rotations, run witan dashboard.',
+      "This is one replica's local view, not confirmed by a quorum. For a verified view, " +
+      'with history, approvals and rotations, run witan dashboard.',
   };
 }
 
@@ -54,5 +54,5 @@ function rowsOf({ slots, members, leader }: ClusterView): readonly PageRow[] {
 
 /** Only a leader knows which members are reachable. */
 function heardBy({ isHeard }: MemberView): PageRow {
-  return isHeard === undefined ? {} : { 'heard by the leader': isHeard ? 'yes' : 'no' };
+  return isHeard === undefined ? {} : { 'in contact with the leader': isHeard ? 'yes' : 'no' };
 }

@@ -77,7 +77,7 @@ export async function holdStop(
   forMs: number | 'release',
 ): ReturnType<NonNullable<PeerCalls['holdStop']>> {
   if (incarnation !== receiver) {
-    throw unreachable(slot, 'another incarnation has taken its place');
+    throw unreachable(slot, 'replaced by another incarnation');
   }
   try {
     const options = { timeoutMs: HOLD_STOP_MS };

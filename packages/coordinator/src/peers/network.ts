@@ -174,7 +174,7 @@ export class PeerNetwork implements PeerCalls {
     const line = await this.#line(slot);
     // Shares and seed go to the incarnation that was attested for them and to no other (I1).
     if (line.incarnation !== receiver) {
-      throw unreachable(slot, 'another incarnation has taken its place');
+      throw unreachable(slot, 'replaced by another incarnation');
     }
     const value = await exchangeNotices(line.connection, notice);
     return { from: incarnationId(line.incarnation), value };
@@ -199,7 +199,7 @@ export class PeerNetwork implements PeerCalls {
       const next = response.leader === undefined ? {} : { leader: memberFromWire(response.leader) };
       return { kind: 'not-leader', ...next };
     } catch (error) {
-      this.#options.onEvent('write not forwarded to the leader', {
+      this.#options.onEvent('forwarding a write to the leader failed', {
         peer: leader.slot,
         error: describeError(error),
       });
@@ -214,7 +214,10 @@ export class PeerNetwork implements PeerCalls {
     timeoutMs: number,
   ): Promise<LeadAnswer> {
     const onFailed = (error: string): void => {
-      this.#options.onEvent('question not forwarded to the leader', { peer: leader.slot, error });
+      this.#options.onEvent('forwarding a query to the leader failed', {
+        peer: leader.slot,
+        error,
+      });
     };
     this.#places.learn(leader);
     const line = await this.#line(leader.slot).catch((error: unknown) => {
@@ -253,12 +256,12 @@ export class PeerNetwork implements PeerCalls {
       open: async (requests) => {
         const line = await this.#line(to.slot);
         const isStillIts = line.incarnation === to.incarnation && origin !== undefined;
-        if (!isStillIts) throw unreachable(to.slot, 'another incarnation has taken its place');
+        if (!isStillIts) throw unreachable(to.slot, 'replaced by another incarnation');
         return line.connection.stream(PeerService.method.sendSnapshot, requests);
       },
       onBroken: (error, offset) => {
         const fields = { peer: to.slot, offset, error: describeError(error) };
-        this.#options.onEvent('snapshot transfer broke off', fields);
+        this.#options.onEvent('snapshot transfer interrupted', fields);
       },
       scheduler: nodeScheduler,
     });
@@ -382,7 +385,7 @@ export class PeerNetwork implements PeerCalls {
     } catch (error) {
       const text = describeError(error);
       if (text !== state.errors.get(address)) {
-        this.#options.onEvent('peer not reached', { peer: slot, address, error: text });
+        this.#options.onEvent('peer unreachable', { peer: slot, address, error: text });
       }
       state.errors.set(address, text);
       state.lastError = text;

@@ -60,7 +60,7 @@ export class ReopeningInbox {
    */
   async receive(requests: AsyncIterable<DeliverReopeningRequest>): Promise<Genesis> {
     if (this.#incoming >= INCOMING_MAX) {
-      const message = 'too many reopenings are on their way';
+      const message = 'too many recovered states are being transferred';
       throw new PublicError('RESOURCE_EXHAUSTED', 'TOO_MANY_REOPENINGS', message);
     }
     this.#incoming += 1;
@@ -101,7 +101,7 @@ function genesisOf(header: ReopeningHeader): Genesis & { readonly reopening: Reo
   if (sizeBytes === 0) throw unexpected('length');
   if (sizeBytes > SNAPSHOT_BYTES_MAX) {
     const fields = { expected: SNAPSHOT_BYTES_MAX, found: sizeBytes };
-    const message = 'the state of the reopened cluster exceeds the size limit';
+    const message = 'the recovered state exceeds the size limit';
     throw new PublicError('RESOURCE_EXHAUSTED', 'REOPENING_TOO_LARGE', message, fields);
   }
   const { clusterId, epoch, recoveryHash } = lifeFromWire(header);
@@ -120,6 +120,6 @@ function genesisOf(header: ReopeningHeader): Genesis & { readonly reopening: Reo
 }
 
 function unexpected(part: string): PublicError {
-  const message = 'a part of a reopening does not fit what was announced';
+  const message = 'a chunk of the recovered state does not match its header';
   return new PublicError('ABORTED', 'REOPENING_UNEXPECTED', message, { part });
 }

@@ -95,7 +95,7 @@ export class SnapshotInbox {
     const { header } = request;
     const from = memberFromWire(header?.self);
     if (header === undefined || from.incarnation !== caller) {
-      const message = 'the stream names another sender than its channel proved';
+      const message = "the stream's sender is not the attested peer";
       throw new PublicError('PERMISSION_DENIED', 'IDENTITY_MISMATCH', message);
     }
     const origin = {
@@ -126,7 +126,7 @@ export class SnapshotInbox {
     this.#incoming.delete(caller);
     this.#forget(MOVING_MS);
     if (this.#incoming.size < TRANSFERS_MAX) return;
-    const message = 'too many snapshots are on their way';
+    const message = 'too many snapshots are being transferred';
     throw new PublicError('RESOURCE_EXHAUSTED', 'TOO_MANY_SNAPSHOTS', message);
   }
 
@@ -155,7 +155,7 @@ export class SnapshotInbox {
 }
 
 function unexpected(part: string): PublicError {
-  const message = 'a part of a snapshot does not fit the transfer';
+  const message = 'a snapshot chunk does not match the transfer';
   return new PublicError('ABORTED', 'SNAPSHOT_UNEXPECTED', message, { part });
 }
 

@@ -127,7 +127,7 @@ async function reading<Value>(
         await new Promise((resolve) => setTimeout(resolve, LOCKED_MS));
         continue;
       }
-      onEvent('earlier journal left out', { directory, error: describeError(error) });
+      onEvent('previous journal skipped', { directory, error: describeError(error) });
       return undefined;
     }
   }

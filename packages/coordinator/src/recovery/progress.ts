@@ -47,9 +47,9 @@ export function progressToWire(progress: RecoveryProgress): WireProgress {
 /** One sentence with the current status, the obstacle, and the next step. */
 export function explainProgress(progress: RecoveryProgress): string {
   const { obstacle, opener } = progress;
-  const opens = opener === undefined ? 'the cluster opens' : `${opener} opens it or says why not`;
+  const opens = opener === undefined ? 'the cluster is unsealing' : `${opener} is unsealing it`;
   const next = obstacle === undefined ? opens : nextStep(obstacle);
-  return `Sealed state is on disk and no cluster lives. ${whatIsThere(progress)}; ${next}.`;
+  return `Sealed state is on disk and no cluster is running. ${whatIsThere(progress)}; ${next}.`;
 }
 
 function whatIsThere({ shares, seed, expected, answered, best }: RecoveryProgress): string {
@@ -60,7 +60,7 @@ function whatIsThere({ shares, seed, expected, answered, best }: RecoveryProgres
   const replicas = `${answered.length} of ${expected.length} replicas`;
   if (best === undefined) return `${keys}, no state`;
   const index = best.index.toLocaleString('en-US');
-  return `${keys}, ${replicas}, best state generation ${best.generation} index ${index}`;
+  return `${keys}, ${replicas}, newest state generation ${best.generation} index ${index}`;
 }
 
 function nextStep(obstacle: RecoveryObstacle): string {
@@ -68,9 +68,9 @@ function nextStep(obstacle: RecoveryObstacle): string {
     case 'SHARES_MISSING':
       return 'waiting for owners to run witan recover with their shares';
     case 'SEED_UNCONFIRMED':
-      return 'the shares open no disk that answers: start the replicas that hold one';
+      return 'the shares decrypt none of the available disks: start the replicas that have one';
     case 'NO_STATE':
-      return 'no replica that answers holds any state: start those with a disk';
+      return 'no reachable replica has any state: start those with a disk';
     case 'STATE_MISSING': {
       const slots = obstacle.slots.join(' ');
       const it = obstacle.slots.length === 1 ? 'it' : 'them';
@@ -85,21 +85,21 @@ function nextStep(obstacle: RecoveryObstacle): string {
         'disk may be outdated: owners have to run witan recover with all endpoints'
       );
     case 'PROMISES_MISSING':
-      return `${obstacle.slots.join(', ')} are asked to take part`;
+      return `${obstacle.slots.join(', ')} are about to join the recovery`;
     case 'BELOW_FLOOR': {
       const { expected, found } = comparison(obstacle.verdict);
-      return `the best state has ${found}, and an owner has seen ${expected}: find a newer disk`;
+      return `the newest state has ${found}, but an owner has seen ${expected}: find a newer disk`;
     }
     case 'CLUSTERS_DIFFER':
       return 'the disks belong to different clusters: remove the foreign ones';
     case 'OPENINGS_DIFFER':
-      return 'the last epoch was opened twice, and the disks of none of them are complete';
+      return 'the last epoch was recovered twice, and neither recovery has all its disks';
     case 'KEEPER_UNREACHABLE':
-      return `the floor keeper, which knows the newest state, gives no answer: ${START_KEEPER}`;
+      return `the floor keeper, which knows the newest state, is unreachable: ${START_KEEPER}`;
     case 'KEEPER_EMPTY':
-      return `the floor keeper, which knew the newest state, holds no mark: ${START_KEEPER}`;
+      return `the floor keeper, which knew the newest state, has no checkpoint: ${START_KEEPER}`;
     case 'KEEPER_MARK_UNKNOWN':
-      return 'the floor keeper has a mark under a key that no disk knows: find newer disks';
+      return "the floor keeper's checkpoint has a key that no disk knows: find newer disks";
     case 'BELOW_KEPT_MARK': {
       const { expected, found } = keptComparison(obstacle);
       return `the disks end at ${found}; the floor keeper has seen ${expected}: find newer ones`;
@@ -141,11 +141,11 @@ function detailsOf(obstacle: RecoveryObstacle): Details {
     case 'OPENINGS_DIFFER':
       return { expected: 'one opening', found: obstacle.openings.join(', ') };
     case 'KEEPER_UNREACHABLE':
-      return { expected: 'an answer of the floor keeper', found: obstacle.reason };
+      return { expected: 'a response from the floor keeper', found: obstacle.reason };
     case 'KEEPER_EMPTY':
-      return { expected: 'a kept mark of this cluster', found: 'none' };
+      return { expected: 'a checkpoint of this cluster', found: 'none' };
     case 'KEEPER_MARK_UNKNOWN':
-      return { expected: 'a kept mark under a known key', found: 'another key' };
+      return { expected: 'a checkpoint signed with a known key', found: 'another key' };
     case 'BELOW_KEPT_MARK':
       return keptComparison(obstacle);
     default:

@@ -63,7 +63,7 @@ export async function fetchGuestJwt(url: string): Promise<string> {
     body = Buffer.from(await collect(incoming, url, JWT_BYTES_MAX)).toString('utf8');
   } catch (cause) {
     if (cause instanceof CoordinatorError) throw unreadable({ url }, 'too large');
-    throw unreadable({ url }, timeout.aborted ? 'no answer in time' : reasonOf(cause));
+    throw unreadable({ url }, timeout.aborted ? 'timed out' : reasonOf(cause));
   }
   if (status !== 200) throw unreadable({ url }, `status ${status}`);
   const token = body.trimStart().startsWith('{') ? jsonMembers(body)?.['token'] : body;

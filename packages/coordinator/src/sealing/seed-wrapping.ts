@@ -85,7 +85,7 @@ export class SeedWrapping {
     this.#options = options;
     const { provider, earlier, scheduler, onEvent } = options;
     const { name, limits } = provider;
-    onEvent('seed can be opened by a provider', { provider: name, reason: limits });
+    onEvent('seed wrapped for auto-unseal', { provider: name, reason: limits });
     this.#earlier = readWrappedSeeds(earlier, onEvent);
     this.#unwrapped = new UnwrappedSeeds(provider, () => scheduler.monotonicMs(), onEvent);
   }
@@ -154,7 +154,10 @@ export class SeedWrapping {
       onEvent('seed wrapped', { provider: provider.name });
     } catch (error) {
       if (!isMeant()) return;
-      onEvent('seed not wrapped yet', { provider: provider.name, error: explainError(error) });
+      onEvent('wrapping the seed failed; retrying', {
+        provider: provider.name,
+        error: explainError(error),
+      });
       scheduler.after(retryMs, () => {
         if (isMeant()) void this.#wrap(clusterId, held, Math.min(retryMs * 2, RETRY_MS_MAX));
       });

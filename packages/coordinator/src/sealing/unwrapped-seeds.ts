@@ -47,7 +47,7 @@ export async function readWrappedSeeds(
       for (const wrapped of claims?.wrappedSeeds ?? []) found.push({ wrapped, clusterId });
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
-      onEvent('wrapped seed not read', { error: explainError(error) });
+      onEvent('reading the wrapped seed failed', { error: explainError(error) });
     }
   }
   return found;
@@ -94,7 +94,7 @@ export class UnwrappedSeeds {
       return seed;
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
-      this.#onEvent('seed not unwrapped', { provider: name, error: explainError(error) });
+      this.#onEvent('unwrapping the seed failed', { provider: name, error: explainError(error) });
       return undefined;
     }
   }

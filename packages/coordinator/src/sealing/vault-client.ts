@@ -129,8 +129,8 @@ export class VaultClient {
         throw new CoordinatorError('COORDINATOR_SEALING_TIMEOUT', { fields });
       }
       const message =
-        'the sealing service cannot be reached, or its certificate is not from a measured ' +
-        'authority; check its address and the network';
+        'the sealing service cannot be reached, or its certificate is not from the ' +
+        'measured CA; check its address and the network';
       const fields = { host, reason: reasonOf(cause) };
       throw new CoordinatorError('COORDINATOR_SEALING_UNREACHABLE', message, { fields });
     }
@@ -188,7 +188,7 @@ export function statusError({ status, host }: VaultAnswer): CoordinatorError {
       ? ['COORDINATOR_SEALING_SERVICE_SEALED', 'the sealing service is sealed or down; unseal it']
       : [
           'COORDINATOR_SEALING_HTTP_STATUS',
-          'the sealing service answered with an unexpected status; it is asked again',
+          'the sealing service returned an unexpected HTTP status',
         ];
   return new CoordinatorError(code, message, { fields: { host, status } });
 }

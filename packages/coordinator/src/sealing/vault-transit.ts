@@ -139,8 +139,8 @@ class VaultTransit implements KeyWrapper {
       const renewsToken = life.canBeRenewed;
       this.#state = { ...this.#state, tokenEndsAtMs: endOf(life), renewsToken };
       if (life.secondsLeft !== undefined && !life.canBeRenewed) {
-        const reason = 'it cannot be renewed; put a new one into its file';
-        onEvent('token of the sealing provider ends', { provider: NAME, reason });
+        const reason = 'it cannot be renewed; write a new one to its file';
+        onEvent('sealing provider token expires soon', { provider: NAME, reason });
       }
       this.#checkAfter(nextCheckMs(life));
     } catch (error) {
@@ -214,13 +214,14 @@ class VaultTransit implements KeyWrapper {
 /** The security limits of a provider with this login method, for operators. */
 function limitsOf({ method }: VaultLogin): string {
   const freshness =
-    'The service says who may open the seed, not whether the state on the disks is the newest: ' +
-    'a host that puts the disks of all slots back to one earlier moment has that state opened, ' +
-    'in a new epoch, and only those notice who keep a floor. ';
+    'The service controls who can decrypt the seed, but cannot detect a rollback: if the ' +
+    'host restores old copies of all disks, that state is unsealed in a new epoch, and ' +
+    'only clients with a floor notice. ';
   return method === 'kubernetes'
-    ? `${freshness}The host can read service account tokens, and with one and a disk open the seed.`
-    : `${freshness}Whoever holds the credential and a disk can open the seed, so the credential ` +
-        'must reach the guest by a way that the host cannot read.';
+    ? `${freshness}The host can read service account tokens, and decrypt the seed with a ` +
+        'token and a disk.'
+    : `${freshness}Anyone with the credential and a disk can decrypt the seed, so the ` +
+        'credential must reach the guest through a channel that the host cannot read.';
 }
 
 function endOf({ secondsLeft }: TokenLife): UnixMillis | undefined {

@@ -78,7 +78,7 @@ export class ClockWatch {
     // Meanwhile another one may have been elected.
     if (right === undefined || cluster.status().role !== 'leader') return undefined;
     const nowMs = this.#options.clock.now();
-    this.#options.log.warn('clock contradicted by a majority; another replica is to lead', {
+    this.#options.log.warn('clock disagrees with the majority; transferring leadership', {
       peer: right.peer.slot,
       expected: new Date(nowMs + right.ms).toISOString(),
       found: new Date(nowMs).toISOString(),

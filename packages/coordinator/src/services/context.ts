@@ -114,7 +114,7 @@ export async function publicly<Value>(promise: Promise<Value>): Promise<Value> {
     return await promise;
   } catch (error) {
     if (!(error instanceof ReplicaError)) throw error;
-    const message = 'the cluster cannot answer now; ask again, or ask another replica';
+    const message = 'the cluster is unavailable; retry, or try another replica';
     throw new PublicError('UNAVAILABLE', error.code, message, {}, error);
   }
 }

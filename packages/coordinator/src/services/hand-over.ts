@@ -46,7 +46,7 @@ export async function waitUntilSafe(
     const refused = await refusal(context, untilMs);
     if (refused === undefined) return;
     const what = Object.values(refused).join(' ');
-    if (what !== told) onEvent('stop put off', refused);
+    if (what !== told) onEvent('shutdown delayed', refused);
     told = what;
     await new Promise((resolve) => setTimeout(resolve, ASK_AGAIN_MS));
   }

@@ -75,7 +75,7 @@ export async function askLeader<Name extends Kind>(
     await delayOrNextLeader(cluster, leader, delayMs, nodeScheduler);
     delayMs = Math.min(delayMs * 2, RETRY_MS_MAX);
   }
-  throw new PublicError('UNAVAILABLE', code, 'no leader answers now; ask again');
+  throw new PublicError('UNAVAILABLE', code, 'no leader is available; retry');
 }
 
 async function attempt(
@@ -124,7 +124,7 @@ async function answerHere(
 }
 
 function noSuccessor(code: string): PublicError {
-  const message = 'no other voter can take over leadership now; start one and ask again';
+  const message = 'no other voter can take over leadership now; start one and retry';
   return new PublicError('FAILED_PRECONDITION', code, message);
 }
 

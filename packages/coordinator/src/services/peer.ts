@@ -149,7 +149,7 @@ export function stopService({ replica }: ServiceContext): ServiceRegistration<Pe
       const { cluster } = replica;
       const isMember = cluster?.members().some((one) => one.incarnation === peer.spkiSha256);
       if (cluster === undefined || isMember !== true) {
-        const message = 'only members of a cluster ask each other';
+        const message = 'only cluster members may call this method';
         throw new PublicError('FAILED_PRECONDITION', 'NOT_A_MEMBER', message);
       }
       return Promise.resolve({

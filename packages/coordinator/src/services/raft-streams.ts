@@ -73,6 +73,6 @@ export function raftStreams<Claims>(
 
 /** The error for a peer that claims a different identity than its channel's. */
 export function notYourself(): PublicError {
-  const message = 'the call names another sender than its channel proved';
+  const message = "the call's sender is not the attested peer";
   return new PublicError('PERMISSION_DENIED', 'IDENTITY_MISMATCH', message);
 }

@@ -123,10 +123,10 @@ function search(log: AuditLogView, first: number, isIt: (leaf: LogLeaf) => boole
 }
 
 function unknownLeaf(log: AuditLogView, wanted: GetReceiptRequest['leaf']): PublicError {
-  const message = 'the log has no such leaf, or no longer keeps it';
+  const message = 'the audit log entry does not exist or was pruned';
   const fields = {
     expected: `leaves ${log.leavesFrom} to ${log.size - 1}`,
-    found: wanted.case ?? 'nothing asked for',
+    found: wanted.case ?? 'empty request',
   };
   return new PublicError('NOT_FOUND', 'LEAF_UNKNOWN', message, fields);
 }
@@ -137,7 +137,7 @@ function proved<Value>(prove: () => Value): Value {
     return prove();
   } catch (error) {
     if (!(error instanceof ManifestError)) throw error;
-    const message = 'the log cannot prove what was asked for';
+    const message = 'the requested proof is not available';
     throw new PublicError('FAILED_PRECONDITION', error.code, message, error.fields, error);
   }
 }

@@ -73,7 +73,7 @@ function readSubmission(request: SubmitShareRequest): ShareSubmission {
     };
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
-    const message = 'the request is not acceptable';
+    const message = 'the request is invalid';
     throw new PublicError('INVALID_ARGUMENT', 'REQUEST_INVALID', message, error.fields, error);
   }
 }

@@ -22,7 +22,7 @@ export function acceptable<Value>(read: () => Value): Value {
 export function unacceptable(error: unknown): unknown {
   if (!(error instanceof CodedError)) return error;
   const code = error instanceof ManifestError ? error.code : 'REQUEST_INVALID';
-  const message = 'the request is not acceptable';
+  const message = 'the request is invalid';
   return new PublicError('INVALID_ARGUMENT', code, message, error.fields, error);
 }
 
@@ -35,7 +35,7 @@ export function refusalOf(result: CommandResult): PublicError {
   switch (result.kind) {
     case 'conflict': {
       const fields = { expected: result.expected, found: result.found };
-      const message = 'the update does not build on the newest transition';
+      const message = 'the update is not based on the latest transition';
       return new PublicError('ABORTED', 'CONFLICT', message, fields);
     }
     case 'refused': {
@@ -71,6 +71,6 @@ export async function refuseForeignCoordinators(
   // The entry that came closest; one for another TEE says nothing.
   const closest = result.refusals.find(({ code }) => code === result.code);
   const fields = { check: result.code, ...closest?.detail };
-  const message = 'no Coordinator entry of the manifest fits this replica';
+  const message = 'no Coordinator entry of the manifest matches this replica';
   throw new PublicError('FAILED_PRECONDITION', 'COORDINATOR_NOT_LISTED', message, fields);
 }

@@ -132,7 +132,8 @@ export function isHeard(nodeId: number, status: EngineStatus, nowMs: number): bo
 
 /** The explanation after a recovery, while requests are still blocked. */
 const WAITS_FOR_KEEPER =
-  'Recovered, and answers nobody until the floor keeper has the new epoch: start the keeper.';
+  'Recovered, but not serving until the floor keeper has stored the new epoch: start the ' +
+  'floor keeper.';
 
 const SERVING_UNCONFIRMED =
   'Serving. Other builds cannot join until owners run `witan cluster confirm` for this recovery.';
@@ -145,9 +146,9 @@ export function explain(replica: Replica, recovery: RecoveryProgress | undefined
     case 'discovering':
       return explainWaiting(replica.waiting?.code, slots);
     case 'founded':
-      return 'The cluster is founded and has no manifest: set one with `witan set`.';
+      return 'The cluster is bootstrapped and has no manifest: set one with `witan set`.';
     case 'joining':
-      return 'Let in as a learner; it votes once it has caught up.';
+      return 'Admitted as a learner; it becomes a voter once it has caught up.';
     case 'serving':
       if (replica.cluster?.isHeld === true) return WAITS_FOR_KEEPER;
       if (replica.cluster?.status().leaderId === 0) {
@@ -156,9 +157,11 @@ export function explain(replica: Replica, recovery: RecoveryProgress | undefined
       return replica.cluster?.isUnconfirmed === true ? SERVING_UNCONFIRMED : 'Serving.';
     case 'sealed':
       if (recovery !== undefined) return explainProgress(recovery);
-      return `Sealed state is on disk (${slots}) and no cluster lives: owners must recover it.`;
+      return (
+        `Sealed state is on disk (${slots}) and no cluster is running: owners must recover ` + 'it.'
+      );
     case 'removed':
-      return 'Replaced by a later incarnation of this slot; this process stops.';
+      return 'Replaced by a later incarnation of this slot; this process is exiting.';
     case 'stopped':
       return 'Stopping.';
     default:
@@ -169,15 +172,15 @@ export function explain(replica: Replica, recovery: RecoveryProgress | undefined
 function explainWaiting(code: string | undefined, slots: string): string {
   switch (code) {
     case 'SLOTS_MISSING':
-      return `Waiting for ${slots}: a cluster is founded only when all slots answer.`;
+      return `Waiting for ${slots}: the cluster bootstraps only when all slots respond.`;
     case 'SLOTS_DIFFER':
       return `${slots} have other slot names in their measured configuration.`;
     case 'FOUNDER_ACTS':
-      return 'All slots answer; the first by name founds the cluster.';
+      return 'All slots responded; the first by name bootstraps the cluster.';
     case 'ELECTION_PENDING':
-      return 'A cluster is there and elects its leader.';
+      return 'A cluster exists and is electing a leader.';
     case 'STATE_PENDING':
-      return 'Let in; the state of the cluster has not come yet.';
+      return "Admitted; waiting for the cluster's state.";
     default:
       return 'Looking for the other slots.';
   }

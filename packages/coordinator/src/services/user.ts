@@ -127,7 +127,7 @@ function refuseToForward(cluster: Cluster): void {
   if (cluster.status().role === 'leader') return;
   const leader = cluster.leader();
   const fields = { slot: leader?.slot ?? '', address: leader?.address ?? '' };
-  throw new PublicError('UNAVAILABLE', 'NOT_LEADER', 'another replica leads', fields);
+  throw new PublicError('UNAVAILABLE', 'NOT_LEADER', 'this replica is not the leader', fields);
 }
 
 function acceptedGeneration(result: CommandResult): number {

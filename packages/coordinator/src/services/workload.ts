@@ -240,7 +240,7 @@ export function chooseWorkload(claims: WorkloadClaims, wanted: string): string {
   const chosen = wanted === '' ? workloads[0] : wanted;
   if (chosen === undefined) throw refused('EVIDENCE_REFUSED');
   if (wanted === '' && workloads.length > 1) {
-    const message = 'the evidence fits several workloads; name one';
+    const message = 'the evidence matches several workloads; specify one';
     const fields = { workloads: workloads.join(',') };
     throw new PublicError('INVALID_ARGUMENT', 'WORKLOAD_AMBIGUOUS', message, fields);
   }
@@ -266,7 +266,7 @@ function issuedRecord({ result }: Written): IssuedIdentity | undefined {
     case 'issued-full':
       throw new PublicError('RESOURCE_EXHAUSTED', 'ISSUED_FULL', 'the identity is not recorded');
     default:
-      throw new PublicError('INTERNAL', 'UNEXPECTED_RESULT', 'the write had an odd outcome', {
+      throw new PublicError('INTERNAL', 'UNEXPECTED_RESULT', 'the write had an unexpected result', {
         kind: result.kind,
       });
   }
@@ -321,5 +321,5 @@ function digest(context: ServiceContext, bytes: Uint8Array): ReturnType<typeof s
 }
 
 function refused(code: string): PublicError {
-  return new PublicError('PERMISSION_DENIED', code, 'the workload gets nothing');
+  return new PublicError('PERMISSION_DENIED', code, 'the workload is not authorized');
 }

@@ -180,6 +180,6 @@ export class Writer {
 }
 
 function timedOut(timeoutMs: number): ReplicaError {
-  const message = 'no outcome in time; it may have happened: ask again with the same request key';
+  const message = 'the write timed out and may have been applied; retry with the same request key';
   return new ReplicaError('REPLICA_TIMED_OUT', message, { fields: { timeoutMs } });
 }

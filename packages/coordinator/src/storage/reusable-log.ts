@@ -93,5 +93,5 @@ function skipped(
 ): void {
   const fields = { incarnation: basename(directory).replace('journal-', ''), reason };
   const cause = error === undefined ? {} : { error: describeError(error) };
-  onEvent('sealed log left out', { ...fields, ...cause });
+  onEvent('sealed log skipped', { ...fields, ...cause });
 }

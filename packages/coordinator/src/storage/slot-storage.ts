@@ -44,7 +44,7 @@ export class SlotStorage {
   openJournal(seed: SeedBundle, clusterId: ClusterId, epoch: Epoch): DurableLog {
     const { directory, volume, log } = this.#options;
     this.#journal?.close().catch((error: unknown) => {
-      log.warn('journal not closed', { error: describeError(error) });
+      log.warn('closing the journal failed', { error: describeError(error) });
     });
     this.#droppedEarlier = false;
     const journal = new SealedLog({
@@ -55,7 +55,7 @@ export class SlotStorage {
     });
     this.#journal = journal;
     this.#claims = new ClaimsNoter(journal, (error) => {
-      log.warn('description of the sealed state not written to disk', {
+      log.warn('writing the disk metadata failed', {
         error: describeError(error),
       });
     });
@@ -73,7 +73,7 @@ export class SlotStorage {
     this.#droppedEarlier = true;
     const { directory, log } = this.#options;
     directory.dropEarlier().catch((error: unknown) => {
-      log.warn('earlier journals not removed', { error: describeError(error) });
+      log.warn('removing previous journals failed', { error: describeError(error) });
     });
   }
 

@@ -72,10 +72,12 @@ export class VolumeWatch {
       onWait: (wait) => {
         if (wait.kind === 'begins') {
           this.#waiting = listeners;
-          log.warn('journal waits for room on its volume', { bytes: wait.bytesNeeded });
+          log.warn('volume full; writes paused', { bytes: wait.bytesNeeded });
         } else {
           if (this.#waiting === listeners) this.#waiting = undefined;
-          log.info('journal has room and goes on', { durationMs: Math.round(wait.waitedMs) });
+          log.info('volume has free space; writes resumed', {
+            durationMs: Math.round(wait.waitedMs),
+          });
         }
         void this.#look();
       },

@@ -52,7 +52,7 @@ async function openDevice(path: string): Promise<Volume | undefined> {
   } catch (cause) {
     if (!(cause instanceof JournalError)) throw cause;
     if (cause.code === 'JOURNAL_LOCKED') throw inUse(path);
-    const message = 'the block device for data cannot be used; its own error names the next step';
+    const message = 'the block device for data cannot be used; see the cause';
     const fields = { device: path };
     throw new CoordinatorError('COORDINATOR_DATA_DIRECTORY_UNUSABLE', message, { fields, cause });
   }
@@ -66,7 +66,7 @@ async function lockDirectory(directory: string): Promise<JournalLock> {
     if (lock !== undefined) return lock;
   } catch (cause) {
     const message = isDiskFull(cause)
-      ? 'the volume of the data directory is full; enlarge it, or make room on it'
+      ? 'the volume of the data directory is full; enlarge it, or free some space'
       : 'the data directory cannot be used; check its owner and mode, or choose another';
     const fields = { directory };
     throw new CoordinatorError('COORDINATOR_DATA_DIRECTORY_UNUSABLE', message, { fields, cause });

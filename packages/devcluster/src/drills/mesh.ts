@@ -108,7 +108,7 @@ export class MeshPair {
       servername: this.#serverName,
       minVersion: 'TLSv1.3',
     });
-    socket.setTimeout(CONNECT_MS, () => socket.destroy(new Error('no answer in time')));
+    socket.setTimeout(CONNECT_MS, () => socket.destroy(new Error('timed out')));
     await new Promise<void>((resolve, reject) => {
       socket.once('secureConnect', resolve);
       socket.once('error', reject);

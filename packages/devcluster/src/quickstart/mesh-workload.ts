@@ -59,7 +59,7 @@ async function call(directory: string, port: number, name: string): Promise<void
     servername: name,
     minVersion: 'TLSv1.3',
   });
-  socket.setTimeout(DEADLINE_MS, () => socket.destroy(new Error('no answer in time')));
+  socket.setTimeout(DEADLINE_MS, () => socket.destroy(new Error('timed out')));
   let answer = '';
   let server = '';
   socket.on('secureConnect', () => {

@@ -46,14 +46,14 @@ export async function deliverGenesis(
   await Promise.all(
     lacking.map(async ([slot, { self }]) => {
       const call = peers.deliverGenesis(slot, self.incarnation, genesis).catch((error: unknown) => {
-        onEvent('founding not handed over', { peer: slot, error: describeError(error) });
+        onEvent('sending the bootstrap state failed', { peer: slot, error: describeError(error) });
       });
       const answer = await within(scheduler, ANSWER_MS, call);
       // Without an answer the outcome is unknown: probe again before another bootstrap.
       mayBeTaken ||= answer?.accepted ?? true;
       if (answer === undefined) return;
       const { accepted, code } = answer;
-      onEvent('founding handed over', { peer: slot, accepted: String(accepted), code });
+      onEvent('bootstrap state sent', { peer: slot, accepted: String(accepted), code });
     }),
   );
   return mayBeTaken;

@@ -35,7 +35,7 @@ import type { RaftEngineOptions } from './options.ts';
 const TAIL_RECORD_BYTES: number = 8 * 1024 * 1024;
 /** Retry interval while the disk has no free space for a snapshot. */
 const ROOM_MS = 5_000;
-const NO_ROOM = 'no room on the disk for a snapshot';
+const NO_ROOM = 'not enough disk space for a snapshot';
 
 export interface AppendWorkerOptions {
   readonly storage: EngineStorage;

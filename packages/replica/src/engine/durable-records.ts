@@ -233,7 +233,7 @@ function unreadable(
   fields: Readonly<Record<string, number>>,
   cause?: unknown,
 ): ReplicaError {
-  const message = 'a durable log does not hold what an engine writes';
+  const message = 'the durable log has an invalid record';
   return new ReplicaError('REPLICA_RECORDS_UNREADABLE', message, {
     fields: { check, ...fields },
     ...(cause === undefined ? {} : { cause }),

@@ -199,12 +199,12 @@ function partsOf(queue: readonly Queued[], bytesMax: number): readonly (readonly
 /** The error for a proposal to a replica that is not the leader. */
 export function notLeader(leaderId: number): ReplicaError {
   const fields = { leaderId };
-  return new ReplicaError('REPLICA_NOT_LEADER', 'this replica does not lead', { fields });
+  return new ReplicaError('REPLICA_NOT_LEADER', 'this replica is not the leader', { fields });
 }
 
 /** The error for an entry that the log cannot accept now. */
 export function busy(code: string, cause?: unknown): ReplicaError {
-  return new ReplicaError('REPLICA_BUSY', 'the log takes no such entry now', {
+  return new ReplicaError('REPLICA_BUSY', 'the proposal was dropped', {
     fields: { code },
     ...(cause === undefined ? {} : { cause }),
   });

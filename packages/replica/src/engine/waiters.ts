@@ -43,7 +43,11 @@ export class Waiters<Key, Value> {
     return new Promise<Value>((resolve, reject) => {
       const cancel = this.#scheduler.after(timeoutMs, () => {
         this.#remove(key, waiter);
-        reject(new ReplicaError(onTimeout, 'not confirmed in time', { fields: { timeoutMs } }));
+        reject(
+          new ReplicaError(onTimeout, 'timed out waiting for confirmation', {
+            fields: { timeoutMs },
+          }),
+        );
       });
       const waiter: Waiter<Value> = { resolve, reject, cancel };
       const list = this.#waiters.get(key);

@@ -135,7 +135,7 @@ export class Admission {
       const change = { addLearners: [], promote: [], remove: [peer.nodeId], context };
       await engine.changeMembership({ ...change, removesVoter: votes }, { timeoutMs });
       const fields = { peer: peer.slot, incarnation: peer.incarnation };
-      onEvent('member of a removed slot taken out', fields);
+      onEvent('member of a removed slot removed', fields);
       return { kind: 'admitted' };
     });
   }
@@ -230,7 +230,10 @@ export class Admission {
     );
     const admitted = this.#options.members().some((peer) => peer.nodeId === self.nodeId);
     if (!admitted) return busy('CHANGE_VOID');
-    onEvent('newcomer admitted as a learner', { peer: self.slot, incarnation: self.incarnation });
+    onEvent('joining replica admitted as a learner', {
+      peer: self.slot,
+      incarnation: self.incarnation,
+    });
     return { kind: 'admitted' };
   }
 
@@ -259,7 +262,7 @@ export class Admission {
       { timeoutMs },
     );
     const fields = { peer: learner.slot, incarnation: learner.incarnation };
-    onEvent(left.length === 0 ? 'vacant slot filled' : 'newcomer swapped in', fields);
+    onEvent(left.length === 0 ? 'vacant slot filled' : 'joining replica promoted to voter', fields);
     return { kind: 'admitted' };
   }
 

@@ -93,7 +93,7 @@ export async function askToJoin(
     if (asked.has(slot)) continue;
     asked.add(slot);
     const call = peers.join(slot, request).catch((error: unknown) => {
-      onEvent('join not answered', { error: describeError(error) });
+      onEvent('join request failed', { error: describeError(error) });
     });
     const answer = await within(scheduler, ANSWER_MS, call);
     const value = answer?.value;

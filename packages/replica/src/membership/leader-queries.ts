@@ -136,7 +136,7 @@ export class LeaderQueries {
         if (isOver) return this.#ledBy(status, from);
       }
     }
-    throw new ReplicaError('REPLICA_TIMED_OUT', 'no other voter has taken over in time', {
+    throw new ReplicaError('REPLICA_TIMED_OUT', 'leadership transfer timed out', {
       fields: { timeoutMs },
     });
   }

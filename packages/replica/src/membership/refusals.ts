@@ -12,13 +12,13 @@ export const REFUSAL_EVENTS = {
   /** A replaced incarnation sends messages or asks to join. */
   zombie: 'messages of a replaced incarnation refused',
   /** A join request for an unknown slot, or with a different identity than its channel's. */
-  slot: 'newcomer of another slot refused',
+  slot: 'join request for an unknown slot refused',
   /** An attested replica speaks for another cluster. */
   cluster: 'messages of another cluster refused',
   /** An attested replica speaks for another epoch of this cluster. */
   epoch: 'messages of another epoch refused',
   /** A joining replica does not support the cluster's state version. */
-  version: 'newcomer of an older state version refused',
+  version: 'join request with an older state version refused',
 } as const;
 
 /** Why a replica was refused. */

@@ -171,14 +171,14 @@ export class StopReservations {
 }
 
 function notReserved(): ReplicaError {
-  return new ReplicaError('REPLICA_BUSY', 'the stop could not be reserved; ask again');
+  return new ReplicaError('REPLICA_BUSY', 'the stop could not be reserved; retry');
 }
 
 /** The status of a replica that leads. @throws ReplicaError REPLICA_NOT_LEADER */
 export function leading(engine: ConsensusEngine): EngineStatus {
   const status = engine.status();
   if (status.role === 'leader') return status;
-  throw new ReplicaError('REPLICA_NOT_LEADER', 'another replica leads');
+  throw new ReplicaError('REPLICA_NOT_LEADER', 'this replica is not the leader');
 }
 
 /**

@@ -164,6 +164,6 @@ export class VersionGate {
 
 function busy(): ReplicaError {
   const fields = { code: 'MEMBERS_CHANGE' };
-  const message = 'members change while a state version comes into use';
+  const message = 'membership changed during a state version upgrade';
   return new ReplicaError('REPLICA_BUSY', message, { fields });
 }

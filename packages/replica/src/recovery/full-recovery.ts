@@ -222,7 +222,7 @@ export class FullRecovery {
       return isIt ? value : undefined;
     } catch (error) {
       const fields = { peer: peer.slot, error: describeError(error) };
-      this.#options.onEvent('recovery notice not exchanged', fields);
+      this.#options.onEvent('exchanging recovery status failed', fields);
       return undefined;
     }
   }

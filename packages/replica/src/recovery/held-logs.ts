@@ -226,7 +226,7 @@ export class HeldLogs {
           return [replayFormerLog(log, options)];
         } catch (error) {
           const fields = { incarnation: log.incarnation, error: describeError(error) };
-          onEvent('former log refused', fields);
+          onEvent('previous log refused', fields);
           return [];
         }
       });

@@ -124,7 +124,7 @@ export class RecoveryParticipation {
    */
   #leaveForRecovery(cluster: RecoverableCluster): void {
     const { clusterId, epoch, recoveryHash } = cluster;
-    this.#options.onEvent('cluster left for its recovery', { clusterId, epoch });
+    this.#options.onEvent('left the cluster to recover it', { clusterId, epoch });
     this.#options.custody.bind(clusterId);
     this.#leftCluster = { clusterId, epoch, recoveryHash };
     this.#replica.forgetCluster(this.#leftCluster);

@@ -198,7 +198,7 @@ function applyAll(
   });
   applier.enqueueEntries(entries);
   applier.next();
-  onEvent('former log replayed', {
+  onEvent('previous log replayed', {
     incarnation: former.incarnation,
     from: metadata.index,
     entries: entries.length,

@@ -72,7 +72,7 @@ export class Rekeying {
     try {
       await propose(generations.begin(appliedIndex));
     } catch (error) {
-      onEvent('sealing keys not renewed yet', { error: describeError(error) });
+      onEvent('renewing the sealing keys failed; retrying', { error: describeError(error) });
     } finally {
       this.#proposing = false;
     }

@@ -250,7 +250,7 @@ function readSecret(reader: CanonicalReader): Secret {
 }
 
 function missing(number: number): ReplicaError {
-  const message = 'this replica does not hold the seed that is in force';
+  const message = 'this replica does not hold the active seed';
   return new ReplicaError('REPLICA_SEED_MISSING', message, { fields: { expected: number } });
 }
 

@@ -112,7 +112,7 @@ export class SeedRotation {
     try {
       await this.#handOut();
     } catch (error) {
-      onEvent('next seed not handed out yet', { error: describeError(error) });
+      onEvent('distributing the next seed failed; retrying', { error: describeError(error) });
     } finally {
       this.#busy = false;
     }
@@ -178,12 +178,15 @@ export class SeedRotation {
   ): Promise<void> {
     const { peers, scheduler, onEvent } = this.#options;
     const call = peers.deliverSeed(slot, incarnation, delivery).catch((error: unknown) => {
-      onEvent('next seed not handed out yet', { peer: slot, error: describeError(error) });
+      onEvent('distributing the next seed failed; retrying', {
+        peer: slot,
+        error: describeError(error),
+      });
     });
     const answer = await within(scheduler, ANSWER_MS, call);
     if (answer?.accepted === true) this.#confirmed.add(`${digest}/${incarnation}`);
     else if (answer !== undefined) {
-      onEvent('next seed not taken yet', { peer: slot, code: answer.code });
+      onEvent('next seed not accepted yet', { peer: slot, code: answer.code });
     }
   }
 }
@@ -221,6 +224,6 @@ export function alignSeeds(
 }
 
 function lacking(number: number): ReplicaError {
-  const message = 'this replica does not hold a former seed that is still needed';
+  const message = 'this replica does not hold a previous seed that is still needed';
   return new ReplicaError('REPLICA_SEED_MISSING', message, { fields: { expected: number } });
 }

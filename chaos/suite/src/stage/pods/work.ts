@@ -103,7 +103,7 @@ export class PodWork implements Work {
     const draft = JSON.parse(await readFile(this.#stage.manifestFile, 'utf8')) as Draft;
     const { client } = this.#caller('owner-begins', '');
     try {
-      return await until('the manifest in force', MORE_MS, () =>
+      return await until('the active manifest', MORE_MS, () =>
         client.getDeployment().then(
           ({ clusterId }) => new Author(clusterId, draft),
           () => undefined,

@@ -180,7 +180,8 @@ async function explain(
     { ok, explanations: json },
     describeExplanations(explanations),
   );
-  if (!ok) throw new CliError('CLI_VERIFICATION_FAILED', 'the measurement is not of this release');
+  if (!ok)
+    throw new CliError('CLI_VERIFICATION_FAILED', 'the measurement does not match this release');
 }
 
 function describe({ tee, files }: KataGuest, guest: MeasuredGuest, out: string): string {

@@ -57,7 +57,7 @@ export class Table {
     const value = this.#values.get(key) ?? fallback;
     if (typeof value === 'number' && value >= 0 && value < 2 ** 32) return value;
     const found = typeof value === 'number' ? String(value) : typeof value;
-    throw invalidKata(`${this.#name}.${key}`, 'a number that is not negative', found);
+    throw invalidKata(`${this.#name}.${key}`, 'a non-negative number', found);
   }
 
   tables(key: string): readonly Table[] {

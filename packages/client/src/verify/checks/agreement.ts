@@ -6,7 +6,7 @@ import { failed, passed, skipped, type Outcome } from './outcome.ts';
 export function checkAgreement({ settled }: VerifyFacts): Outcome {
   const [first, ...others] = settled;
   if (first === undefined) return skipped('no replica could be verified');
-  if (others.length === 0) return skipped('only one replica answered');
+  if (others.length === 0) return skipped('only one replica responded');
   const longest = longestOf(settled) ?? first;
   for (const other of others) {
     const difference = compare(first, other, longest);

@@ -10,10 +10,10 @@ export function checkAnchors({ settled, before }: VerifyFacts): Outcome {
   const { rootCertificate } = first.deployment;
   const fingerprint = short(createHash('sha256').update(rootCertificate).digest('hex'));
   if (before.rootCertificate === undefined) {
-    return passed(`root ${fingerprint}, seen for the first time and pinned from now on`);
+    return passed(`root ${fingerprint}, seen for the first time and now pinned`);
   }
   if (!bytesEqual(before.rootCertificate, rootCertificate)) {
-    return passed(`root ${fingerprint}, to which the pinned root leads by signed links`);
+    return passed(`root ${fingerprint}, reached from the pinned root through signed rotations`);
   }
   return passed(`root ${fingerprint}, as pinned`);
 }

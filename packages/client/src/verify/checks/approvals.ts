@@ -30,9 +30,7 @@ export function checkOwnerApprovals({ settled, manifests }: VerifyFacts): Outcom
     const owners = manifestOf(Math.max(1, newest.generation - 1))?.owners ?? [];
     const last = recordedUpTo(longest.history, manifests);
     const rest =
-      last === 0
-        ? ''
-        : `; up to generation ${last} as the replicas recorded, whose manifests are not kept`;
+      last === 0 ? '' : `; up to generation ${last} as recorded by the replicas (manifests pruned)`;
     return passed(`${describe(newest, owners)}${rest}${ofSeeds(keys.links.length, unknown)}`);
   } catch (error) {
     if (!(error instanceof ManifestError)) throw error;
@@ -44,7 +42,8 @@ export function checkOwnerApprovals({ settled, manifests }: VerifyFacts): Outcom
 
 function ofSeeds(count: number, unknown: readonly number[]): string {
   if (count === 0) return '';
-  const rest = unknown.length === 0 ? '' : `, of which ${unknown.length} as the replicas recorded`;
+  const rest =
+    unknown.length === 0 ? '' : `, of which ${unknown.length} as recorded by the replicas`;
   return `; and ${count} rotation${count === 1 ? '' : 's'} of the seed${rest}`;
 }
 

@@ -28,15 +28,15 @@ export function checkChanges({ settled, manifests, log }: VerifyFacts): Outcome 
     }
     const missing = missingOf(changes, log);
     if (missing !== undefined) {
-      const detail = `${endpoint}: a change of the audit log is not among the records`;
+      const detail = `${endpoint}: a change in the audit log is missing from the records`;
       return { ...failed(detail, missing, 'no such record'), code: 'CLIENT_LOG_INCONSISTENT' };
     }
     rotations = Math.max(rotations, changes.rotations.length);
     slots = Math.max(slots, changes.slotChanges.length);
   }
   const rest =
-    unchecked === 0 ? '' : `; ${unchecked} as the replicas recorded, whose manifests are not kept`;
-  return passed(`${rotations} steps of rotations, ${slots} changes of slots${rest}`);
+    unchecked === 0 ? '' : `; ${unchecked} as recorded by the replicas (manifests pruned)`;
+  return passed(`${rotations} rotation steps, ${slots} slot changes${rest}`);
 }
 
 function checkAll(

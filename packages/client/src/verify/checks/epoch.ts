@@ -7,9 +7,9 @@ export function checkEpoch({ settled, before }: VerifyFacts): Outcome {
   if (longest === undefined) return skipped('no replica could be verified');
   const { epoch } = longest.history.mark;
   const { recoveries } = longest.history.recovered;
-  if (recoveries.length === 0) return passed('1: never recovered as a whole');
+  if (recoveries.length === 0) return passed('1: no full recovery');
   const missing = new Set(recoveries.flatMap(({ acceptedMissing }) => acceptedMissing));
   const lost = missing.size === 0 ? '' : `, without ${[...missing].toSorted().join(', ')}`;
   const since = before.floor === undefined ? '' : `, was ${before.floor.epoch} when last seen`;
-  return passed(`${epoch}: recovered as a whole ${recoveries.length} time(s)${lost}${since}`);
+  return passed(`${epoch}: fully recovered ${recoveries.length} time(s)${lost}${since}`);
 }

@@ -12,8 +12,8 @@ const KINDS: Readonly<Record<string, string>> = {
   'lower-generation': 'shows a lower generation',
   'recovered-from-lower-epoch': 'was recovered from a lower epoch',
   'recovered-from-lower-index': 'was recovered from a lower index',
-  transitions: 'forked: another transition than seen before',
-  recoveries: 'forked: another recovery than seen before',
+  transitions: 'forked: a different transition than seen before',
+  recoveries: 'forked: a different recovery than seen before',
 };
 
 export function checkFloor({ replicas, settled, before }: VerifyFacts): Outcome {
@@ -29,6 +29,6 @@ export function checkFloor({ replicas, settled, before }: VerifyFacts): Outcome 
   const { commitIndex, generation } = first.deployment.mark;
   const now = `index ${commitIndex}, generation ${generation}`;
   const { floor } = before;
-  if (floor === undefined) return passed(`${now}; kept as the floor from now on`);
+  if (floor === undefined) return passed(`${now}; saved as the new floor`);
   return passed(`${now}; floor ${floor.commitIndex}, ${floor.generation}`);
 }

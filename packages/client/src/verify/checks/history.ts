@@ -15,7 +15,7 @@ export function checkHistory({ settled }: VerifyFacts): Outcome {
       return failed(detail, transitionHash, hash ?? 'nothing');
     }
     if (transition.manifestDigest !== deployment.manifest.digest) {
-      const detail = `${endpoint}: the manifest in force is not the one in the history`;
+      const detail = `${endpoint}: the active manifest is not the one in the history`;
       return failed(detail, transition.manifestDigest, deployment.manifest.digest);
     }
   }

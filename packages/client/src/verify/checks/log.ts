@@ -20,7 +20,7 @@ export function checkLog({ replicas, log }: VerifyFacts): Outcome {
     const detail = `${facts.endpoint} ${kind}`;
     return { ...failed(detail, String(fields['expected']), String(fields['found'])), code };
   }
-  if (log === undefined) return skipped('no replica showed a signed head of a log');
+  if (log === undefined) return skipped('no replica returned a signed audit log head');
   const { seen, head, events, tooOld } = log;
   const now = `${head.size} entries, root ${short(toHex(head.root))}`;
   if (seen === undefined) return passed(`${now}; seen for the first time`);

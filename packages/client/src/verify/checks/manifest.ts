@@ -17,13 +17,13 @@ export function checkManifest({ settled, replicas, expectedManifest }: VerifyFac
   if (first === undefined) return skipped('no replica could be verified');
   if (expectedManifest === undefined) {
     const { digest } = first.deployment.manifest;
-    return skipped(`no file was given; in force is ${short(digest)}`);
+    return skipped(`no file was given; the active one is ${short(digest)}`);
   }
   const { bytes, digest } = expectedManifest;
   const other = settled.find(({ deployment }) => !bytesEqual(deployment.manifest.bytes, bytes));
   if (other !== undefined) {
     return failed(
-      `${other.endpoint} has another manifest in force`,
+      `${other.endpoint} has a different active manifest`,
       digest,
       other.deployment.manifest.digest,
     );
