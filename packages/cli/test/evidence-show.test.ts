@@ -1,8 +1,9 @@
 /** `witan evidence show`, and which files are evidence. */
-import { encodeEvidence } from '@witan/attestation';
+import { encodeEvidence, parseCertificateTable } from '@witan/attestation';
 import { toBase64, toHex } from '@witan/core';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { shownCertificate } from '../src/evidence/show-certificates.ts';
 import { EvidenceScene, type Json } from './support/evidence-scene.ts';
 
 let scene: EvidenceScene;
@@ -54,6 +55,17 @@ describe('show', () => {
     expect(said.stdout).toContain('certificate table: VCEK: SEV-VCEK, issued by SEV-Genoa');
     expect(said.stdout).toMatch(/valid {4}\d{4}-\d\d-\d\dT.+ to \d{4}-\d\d-\d\d/);
     expect(said.stdout).toContain(scene.hierarchy.rootFingerprint);
+  });
+
+  it('shows a certificate that the verifier rejects, together with the reason', () => {
+    const { vcek = new Uint8Array() } = parseCertificateTable(table);
+    expect(shownCertificate('vek', new Uint8Array([...vcek, 0]))).toMatchObject({
+      subject: 'SEV-VCEK',
+      details: [expect.stringContaining('X509_MALFORMED')],
+    });
+    for (let length = 0; length < vcek.length; length += 97) {
+      expect(shownCertificate('vek', vcek.subarray(0, length)).subject).toBe('unreadable');
+    }
   });
 
   it('shows a report that a parser refuses, and says what is wrong', async () => {

@@ -1,7 +1,12 @@
-/** Displays the certificates and CRLs in evidence: names, dates and vendor extensions. */
+/**
+ * Displays the certificates and CRLs in evidence. Names and dates come from `@peculiar/x509`, so
+ * that an object which the verifier's strict parser rejects can still be inspected. The rejection
+ * is then shown with it.
+ */
+import 'reflect-metadata';
+import { X509Certificate, X509Crl, type Name } from '@peculiar/x509';
 import {
   AttestationError,
-  certificateFingerprint,
   parseCertificate,
   parseCertificateTable,
   parseCrl,
@@ -23,10 +28,10 @@ export interface ShownCertificate {
   readonly place: string;
   readonly subject: string;
   readonly issuer: string;
-  /** Begin and end of validity, RFC 3339. */
+  /** Validity period, RFC 3339. */
   readonly validFrom: string;
   readonly validUntil: string;
-  /** SHA-256 of the DER, hex; undefined for what cannot be parsed. */
+  /** SHA-256 of the DER, hex; undefined if it cannot be parsed. */
   readonly sha256: string | undefined;
   readonly details: readonly string[];
 }
@@ -41,7 +46,7 @@ export function certificatesIn(evidence: AnyEvidence): readonly ShownCertificate
     ...present('vek', vek),
     ...present('intermediate', intermediate),
     ...present('root', root),
-    ...(crl === undefined ? [] : [list('crl', crl)]),
+    ...(crl === undefined ? [] : [shownCrl('crl', crl)]),
     ...(certificateTable === undefined ? [] : ofTable(certificateTable)),
   ];
 }
@@ -64,8 +69,8 @@ function ofQuote(
   { rootCrl, pckCrl }: { readonly rootCrl?: Uint8Array; readonly pckCrl?: Uint8Array },
 ): readonly ShownCertificate[] {
   const lists = [
-    ...(rootCrl === undefined ? [] : [list('root CRL', rootCrl)]),
-    ...(pckCrl === undefined ? [] : [list('PCK CRL', pckCrl)]),
+    ...(rootCrl === undefined ? [] : [shownCrl('root CRL', rootCrl)]),
+    ...(pckCrl === undefined ? [] : [shownCrl('PCK CRL', pckCrl)]),
   ];
   const chain = parsed(quote)?.pckChain;
   if (chain === undefined) return lists;
@@ -77,52 +82,70 @@ function ofQuote(
   }
 }
 
-/** One certificate. @param place what it is called */
+/** One certificate. @param place its location in the evidence */
 export function shownCertificate(place: string, der: Uint8Array): ShownCertificate {
-  const [shown] = present(place, der);
-  return shown ?? unreadable(place, new AttestationError('X509_MALFORMED'));
+  return shown(
+    place,
+    der,
+    () => detailsOf(parseCertificate(der)),
+    (bytes) => {
+      const { subjectName, issuerName, notBefore, notAfter } = new X509Certificate(bytes);
+      return summary(commonName(subjectName), issuerName, notBefore, notAfter);
+    },
+  );
 }
 
-/** One revocation list. */
+/** One CRL. */
 export function shownCrl(place: string, der: Uint8Array): ShownCertificate {
-  return list(place, der);
+  return shown(
+    place,
+    der,
+    () => [`${parseCrl(der).revokedSerials.size} revoked`],
+    (bytes) => {
+      const { issuerName, thisUpdate, nextUpdate } = new X509Crl(bytes);
+      return summary('revocation list', issuerName, thisUpdate, nextUpdate);
+    },
+  );
 }
 
 function present(place: string, der: Uint8Array | undefined): readonly ShownCertificate[] {
-  if (der === undefined) return [];
+  return der === undefined ? [] : [shownCertificate(place, der)];
+}
+
+type Summary = Pick<ShownCertificate, 'subject' | 'issuer' | 'validFrom' | 'validUntil'>;
+
+const UNREADABLE: Summary = { subject: 'unreadable', issuer: '', validFrom: '', validUntil: '' };
+
+function shown(
+  place: string,
+  der: Uint8Array,
+  parseStrictly: () => readonly string[],
+  summarize: (der: Uint8Array<ArrayBuffer>) => Summary,
+): ShownCertificate {
+  let details: readonly string[];
   try {
-    const certificate = parseCertificate(der);
-    return [
-      {
-        place,
-        subject: certificate.subject.commonName ?? 'without a common name',
-        issuer: certificate.issuer.commonName ?? 'without a common name',
-        validFrom: isoTime(certificate.notBefore),
-        validUntil: isoTime(certificate.notAfter),
-        sha256: certificateFingerprint(nodeCrypto, der),
-        details: detailsOf(certificate),
-      },
-    ];
+    details = parseStrictly();
   } catch (error) {
-    return [unreadable(place, error)];
+    const rejected = unreadable(place, error);
+    // The library has no size limits of its own.
+    if (error instanceof AttestationError && error.code.endsWith('_TOO_LARGE')) return rejected;
+    details = rejected.details;
+  }
+  try {
+    const sha256 = toHex(nodeCrypto.hash('sha256', der));
+    return { place, ...summarize(new Uint8Array(der)), sha256, details };
+  } catch {
+    return { place, ...UNREADABLE, sha256: undefined, details };
   }
 }
 
-function list(place: string, der: Uint8Array): ShownCertificate {
-  try {
-    const { issuer, thisUpdate, nextUpdate, revokedSerials } = parseCrl(der);
-    return {
-      place,
-      subject: 'revocation list',
-      issuer: issuer.commonName ?? 'without a common name',
-      validFrom: isoTime(thisUpdate),
-      validUntil: isoTime(nextUpdate),
-      sha256: toHex(nodeCrypto.hash('sha256', der)),
-      details: [`${revokedSerials.size} revoked`],
-    };
-  } catch (error) {
-    return unreadable(place, error);
-  }
+function summary(subject: string, issuer: Name, from: Date, until: Date | undefined): Summary {
+  const validUntil = until === undefined ? '' : isoTime(until.getTime());
+  return { subject, issuer: commonName(issuer), validFrom: isoTime(from.getTime()), validUntil };
+}
+
+function commonName(name: Name): string {
+  return name.getField('CN')[0] ?? 'no common name';
 }
 
 function detailsOf(certificate: Certificate): readonly string[] {
@@ -149,17 +172,17 @@ function vekDetails(certificate: Certificate): readonly string[] {
 function pckDetails(certificate: Certificate): readonly string[] {
   const { fmspc, pceId, components, pceSvn, ...more } = readPckExtensions(certificate);
   const { platformInstanceId, dynamicPlatform, cachedKeys, smtEnabled } = more;
-  const said = (flag: boolean | undefined): string => (flag === undefined ? 'not said' : `${flag}`);
+  const text = (flag: boolean | undefined): string =>
+    flag === undefined ? 'unspecified' : `${flag}`;
   return [
     `FMSPC ${fmspc}, PCEID ${pceId}, PCE SVN ${pceSvn}, TCB components ${components.join(' ')}`,
     ...(platformInstanceId === undefined ? [] : [`platform instance ${platformInstanceId}`]),
-    `dynamic platform ${said(dynamicPlatform)}, cached keys ${said(cachedKeys)}, ` +
-      `SMT ${said(smtEnabled)}`,
+    `dynamic platform ${text(dynamicPlatform)}, cached keys ${text(cachedKeys)}, ` +
+      `SMT ${text(smtEnabled)}`,
   ];
 }
 
 function unreadable(place: string, error: unknown): ShownCertificate {
   if (!(error instanceof AttestationError) && !(error instanceof BytesError)) throw error;
-  const unknown = { subject: 'unreadable', issuer: '', validFrom: '', validUntil: '' };
-  return { place, ...unknown, sha256: undefined, details: [`${error.code}: ${error.message}`] };
+  return { place, ...UNREADABLE, sha256: undefined, details: [`${error.code}: ${error.message}`] };
 }
