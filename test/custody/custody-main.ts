@@ -15,7 +15,7 @@ into a process that must not have it. --keep leaves the logs and disks in a temp
 Attacks:
 ${NAMES.map((name) => `  ${name}`).join('\n')}
 
-Exit codes: 0 everything held, 1 something did not, 2 wrong options.
+Exit codes: 0 all checks passed, 1 a check failed, 2 invalid options.
 
 Example: npm run -s drill -- custody --only old-disk
 `;

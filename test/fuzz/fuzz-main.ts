@@ -13,7 +13,7 @@ import { volumeTargets } from './volumes.ts';
 
 const USAGE = `Usage: npm run fuzz -- [--runs N] [--only TARGET]… [--seed N] [--json]
 
-Ends with 1 when a parser does something that it must not do, or accepts none of the inputs. A seed
+Exits with code 1 if a parser does something that it must not do, or accepts none of the inputs. A seed
 gives the same changes again, to keys that are made anew. Bugs that this must find are seeded by
 \`npm run mutants -- attestation\`.
 

@@ -19,11 +19,11 @@ import { describeSeen } from './load.ts';
 const USAGE = `Usage: npm run test:kubernetes -- [options]
 
   --load-images COMMAND  puts the images of the file {} on all nodes, for example
-                         "kind load image-archive {}"; absent: they are there already
+                         "kind load image-archive {}"; omit it if they are already loaded
   --stop-node COMMAND    switches the node {} off, for example "docker stop {}"
   --start-node COMMAND   switches it on again; without both the step \`node\` is skipped
   --leaders N            how often the leader's pod is deleted (default 3)
-  --only STEP,...        these steps alone, behind install: ${Object.keys(STEPS).join(', ')}
+  --only STEP,...        only these steps, after install: ${Object.keys(STEPS).join(', ')}
   --namespace NAME       default witan-test; must not exist
   --keep                 leave everything running
 `;

@@ -4,17 +4,17 @@ import type { SeededBug } from './bug.ts';
 import { Judge, type Verdict } from './judge.ts';
 import { TABLES } from './tables.ts';
 
-const USAGE = `Seeds bugs, one at a time, and tells which suite noticed each.
+const USAGE = `Plants bugs one at a time, and reports which suite catches each.
 
 Usage: npm run mutants -- TABLE [--only NAME]... [--every-suite] [--json] [--list]
 
   TABLE          ${Object.keys(TABLES).join(', ')}
   --only NAME    only this bug
-  --every-suite  go on after the first suite that notices a bug
-  --list         name the bugs, and seed none
+  --every-suite  continue after the first suite that catches a bug
+  --list         list the bugs and exit
   --json         print one JSON document
 
-Ends with 1 when a bug survives or cannot be seeded, or when a suite fails without one.
+Exit code 1 if a bug survives or cannot be seeded, or when a suite fails without one.
 
 Example: npm run -s mutants -- journal --only acknowledge-before-sync
 `;

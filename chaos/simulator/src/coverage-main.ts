@@ -16,7 +16,7 @@ const USAGE = `Prints which share of the consensus core's blocks simulated clust
 
 Usage: npm run sim -- coverage [--seeds N] [--from S] [--events N] [--json]
 
-Exits with 1 below ${TARGET_PERCENT} percent.
+Exits with code 1 below ${TARGET_PERCENT} percent.
 
 Example: npm run sim -- coverage --seeds 50 --events 4000
 `;

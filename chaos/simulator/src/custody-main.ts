@@ -8,17 +8,17 @@ old disks, and checks who comes to hold each seed and each share.
 
 Usage: npm run sim -- custody [--seeds N] [--from S] [--attack NAME] [--jobs N] [--trace] [--json]
 
-  --seeds N      how many seeds (100)
-  --from S       the first (1)
+  --seeds N      number of seeds (default: 100)
+  --from S       first seed (default: 1)
   --attack NAME  this attack in every run; by default each seed draws one
-  --jobs N       threads that play at the same time (1)
+  --jobs N       number of worker threads (default: 1)
   --trace        print what the host, the owners and the processes do
   --json         a line of JSON for each seed
 
 Attacks:
 ${ATTACK_NAMES.map((name) => `  ${name}`).join('\n')}
 
-Exit codes: 0 all seeds passed, 1 a seed failed, 2 wrong options.
+Exit codes: 0 all seeds passed, 1 a seed failed, 2 invalid options.
 
 Example: npm run sim -- custody --seeds 1000 --jobs 2
 `;

@@ -14,15 +14,15 @@ const PROGRESS_MS = 5_000;
 /** Seeds that a process gets at once; each is reported when all of them are played. */
 const CHUNK_SEEDS = 25;
 
-const USAGE = `Plays whole clusters from seeds, under faults, and checks what must always hold.
+const USAGE = `Simulates clusters with seeded fault injection, and checks the invariants.
 
 Usage: npm run sim -- [--seeds N] [--from S] [--events N] [--jobs N] [--json]
                       [--faults LIST] [--trace] [--without-i2]
 
-  --seeds N      how many seeds (100)
-  --from S       the first (1)
+  --seeds N      number of seeds (default: 100)
+  --from S       first seed (default: 1)
   --events N     events before the faults end (10000)
-  --jobs N       processes that play at the same time (1)
+  --jobs N       number of worker processes (default: 1)
   --faults LIST  only these faults of the schedule, by number
   --trace        print what happens
   --without-i2   the negative control: identities and disks survive restarts

@@ -86,7 +86,7 @@ async function reportDirectory(out: string): Promise<string> {
     await access(directory, constants.W_OK);
     return directory;
   } catch (cause) {
-    const expected = 'a directory that can be made and written';
+    const expected = 'a writable directory';
     const fields = { option: '--out', found: out, expected, example: '--out chaos-report' };
     const message = 'the report cannot be written there';
     throw new SuiteError('SUITE_ARGUMENT_INVALID', message, { fields, cause });

@@ -4,29 +4,29 @@ import { SuiteError } from './errors.ts';
 import type { RunSettings } from './report/events.ts';
 
 /** For --help. */
-export const USAGE = `Strikes a real cluster with faults while clients use it, and judges them.
+export const USAGE = `Injects faults into a real cluster under load, and checks the clients' history.
 
 Usage: npm run chaos -- [options]
 
-  --scenario NAME,...   play only these (see --list)
+  --scenario NAME,...   run only these scenarios (see --list)
   --minutes M           for all scenarios together (60; with --short 5, with --etcd alone 10)
-  --seed S              a whole number from which all chance comes (drawn by chance, and said)
+  --seed S              random seed, an integer (default: chosen at random and printed)
   --on WHERE            processes (default), or kubernetes: the cluster of KUBECONFIG
   --network HOW         namespaces (default where they can be made) or proxies; for processes
   --load-images COMMAND with kubernetes: puts the images of the file {} on all nodes, such as
-                        "kind load image-archive {}"; absent: they are there already
+                        "kind load image-archive {}"; omit it if they are already loaded
   --stop-node COMMAND   with kubernetes: switches the node {} off, such as "docker stop {}"
   --start-node COMMAND  switches it on again; without both no node is stopped
   --short               only the scenarios of the short run, which is part of CI
-  --etcd                strike etcd and Witan alike, and say who is away longer; alone, or after
+  --etcd                compare the downtime of etcd and Witan under the same faults; alone, or after
                         the scenarios that --scenario or --short choose, and for as long
   --out DIR             where chaos.json and chaos.html are written (chaos-report)
   --json                print the report on standard output as JSON
-  --planted [NAME...]   plant bugs in the Coordinator, and demand that each is caught
-  --list                name the scenarios, and end
+  --planted [NAME...]   plant bugs in the Coordinator, and check that each is caught
+  --list                list the scenarios and exit
   --help                print this, and end
 
-Exit code 0 when all held, 1 when one broke, 2 when an option is wrong.
+Exit codes: 0 all scenarios passed, 1 one failed, 2 invalid options.
 
 Example: npm run chaos -- --scenario leader-kills --minutes 5 --seed 7
 `;
@@ -144,7 +144,7 @@ function valuesOf(args: readonly string[]): Values {
       expected: `${names.join(', ')}, each as --help shows it`,
       example: '--short --seed 7',
     };
-    const message = 'this is no option, or one without its value';
+    const message = 'unknown option, or missing value';
     throw new SuiteError('SUITE_ARGUMENT_INVALID', message, { fields, cause });
   }
 }
@@ -187,5 +187,5 @@ function fail(option: string, found: string, expected: string, example: string):
 
 function refused(option: string, found: string, expected: string, example: string): SuiteError {
   const fields = { option, found: found === '' ? 'nothing' : found, expected, example };
-  return new SuiteError('SUITE_ARGUMENT_INVALID', 'this option has no sensible value', { fields });
+  return new SuiteError('SUITE_ARGUMENT_INVALID', 'invalid option value', { fields });
 }

@@ -103,7 +103,7 @@ async function playOn(
     } while (clockMs() < startedMs + lastsMs);
   } catch (error) {
     signal.throwIfAborted();
-    checks.push(broken('The scenario can be played to its end.', error));
+    checks.push(broken('The scenario runs to completion.', error));
   } finally {
     over.abort();
     await Promise.all(watched);
@@ -114,7 +114,7 @@ async function playOn(
     checks.push(...(await checkAll(await gather(operations))));
   } catch (error) {
     signal.throwIfAborted();
-    checks.push(broken('Every replica answers at the end.', error));
+    checks.push(broken('Every replica responds at the end.', error));
   }
   return {
     ...blank(scenario, settings),

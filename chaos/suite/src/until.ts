@@ -23,7 +23,7 @@ export async function until<Value>(
     if (answer !== undefined) return answer;
     if (performance.now() >= endsMs) {
       const fields = { expected: what, waitedSeconds: Math.round(timeoutMs / 1000) };
-      throw new SuiteError('SUITE_STEP_LATE', 'something did not happen in time', { fields });
+      throw new SuiteError('SUITE_STEP_LATE', 'a step timed out', { fields });
     }
     await sleep(pollMs);
   }

@@ -50,7 +50,7 @@ it('ends with 1 and the way to play it again when a scenario broke', async () =>
   expect(code).toBe(1);
   expect(stdout).toBe('');
   expect(stderr).toContain('✗ BROKEN rolled-back-disk');
-  expect(stderr).toContain('Play it again: npm run chaos -- --scenario rolled-back-disk');
+  expect(stderr).toContain('Reproduce it: npm run chaos -- --scenario rolled-back-disk');
   expect(stderr).toContain('1 of 3 scenarios broke. Broken: rolled-back-disk.');
   const page = await readFile(join(directory, 'report', 'chaos.html'), 'utf8');
   expect(page).toContain('1 of 3 scenarios broke');
@@ -83,13 +83,13 @@ it('refuses a place for the report that cannot be written, before anything is pl
     signal: new AbortController().signal,
   });
   expect(code).toBe(2);
-  expect(said.join('')).toMatch(/^--out: found .*, expected a directory that can be made/);
+  expect(said.join('')).toMatch(/^--out: found .*, expected a writable directory/);
 });
 
 it('plays only what stands beside etcd when asked for that alone', async () => {
   const { code, stderr, stdout } = await run(['--etcd', '--json']);
   expect(code).toBe(0);
-  expect(stderr).toContain('Witan came back sooner than etcd in 1 of 1 schedules.');
+  expect(stderr).toContain('Witan recovered faster than etcd in 1 of 1 schedules.');
   expect(stderr).toContain('leader killed: etcd is away longer, 1.3 s');
   expect(JSON.parse(stdout)).toMatchObject({ scenarios: [], besideEtcd: [{}, { systems: [] }] });
 });

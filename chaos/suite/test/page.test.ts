@@ -40,7 +40,7 @@ it('says every verdict, and is well-formed', () => {
   const html = page(report);
   expectWellFormed(html);
   expect(html).toContain('<h1 class="broken">1 of 3 scenarios broke</h1>');
-  expect(html).toContain('Broken: rolled-back-disk. Not played here: clock-jumps.');
+  expect(html).toContain('Broken: rolled-back-disk. Skipped on this target: clock-jumps.');
   for (const { scenario, verdict, replay } of report.scenarios) {
     const section = html.split('<section').find((one) => one.includes(`<h2>${scenario} `)) ?? '';
     expect(section).toContain(`class="badge ${verdict}"`);
@@ -51,7 +51,7 @@ it('says every verdict, and is well-formed', () => {
 it('does not say that a run held which did not come to its end', () => {
   const report = { ...madeUpReport(), scenarios: [madeUpScenario(30)] };
   expect(page({ ...report, ok: true })).toContain('<h1 class="held">The scenario held</h1>');
-  const heading = '<h1 class="broken">Not finished; 1 scenario held until then</h1>';
+  const heading = '<h1 class="broken">Not finished; 1 scenario passed so far</h1>';
   expect(page({ ...report, ok: false })).toContain(heading);
 });
 

@@ -143,7 +143,9 @@ describe('a leader that dies while the next seed is handed out', () => {
     await world.found();
     world.losesSeeds = losesSeeds;
     await step(world, 'seed prepare');
-    await world.until(() => world.events.some((event) => event.includes('distributing the next seed failed')));
+    await world.until(() =>
+      world.events.some((event) => event.includes('distributing the next seed failed')),
+    );
     expect(seedsOf(world).candidate).toBeUndefined();
     const asked = await world.ask(world.leading(), world.stepOf(`seed activate ${'0'.repeat(64)}`));
     expect(refusal(asked)).toMatchObject({ code: 'ROTATION_SEED_COMMITMENT' });

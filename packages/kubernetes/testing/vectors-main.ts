@@ -7,7 +7,7 @@ import { isRight, runVectors } from './vectors.ts';
 
 const USAGE = `Usage: npm run test:policy -- DIR
 
-DIR has folders with a pod and testcases.json. Ends with 1 when a must-allow case is refused or a
+DIR has folders with a pod and testcases.json. Exit code 1 if a must-allow case is refused or a
 must-deny case allowed, when OPA and regorus disagree, or when there is no case.
 regorus needs cargo.
 `;

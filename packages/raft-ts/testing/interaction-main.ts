@@ -6,9 +6,9 @@ const HELP = `Usage: npm run vectors -- interaction [--rewrite] [--json] FILE|DI
 
 Runs scripts in the format of etcd's raft interaction tests against raft-ts and compares every
 output strictly, with log lines masked. Prints a line per file and "N passed, N failed"; the first
-difference of each file that failed is shown. Files of other kinds are named and left.
+difference of each file that failed is shown. Files of other kinds are listed and skipped.
 
-  --rewrite  record the present output in the files instead
+  --rewrite  record the current output in the files instead
   --json     one JSON document instead of lines
 
 Example: npm run vectors -- interaction test/scenarios/raft`;

@@ -23,7 +23,7 @@ Prints a line per trace and "N passed, N failed". This is not the TLA+ model che
   --events N    random events before each is healed (default 1500)
   --json        one JSON document instead of lines
 
-A script that steps outside the model (injected messages, for example) is named and left.
+A script that steps outside the model (injected messages, for example) is listed and skipped.
 
 Example: npm run vectors -- traces --out /tmp/traces --seeds 10 test/scenarios/raft`;
 

@@ -6,9 +6,9 @@ const HELP = `Usage: npm run vectors -- raft [--rewrite] [--json] FILE|DIR...
 
 Runs etcd's pure scripts against raft-ts: quorums (committed, vote) and membership changes (simple,
 enter-joint, leave-joint). Prints a line per file, and "N passed, N failed" over all directives.
-Files of other kinds are named and left.
+Files of other kinds are listed and skipped.
 
-  --rewrite  record the present output in the files instead
+  --rewrite  record the current output in the files instead
   --json     one JSON document instead of lines
 
 Example: npm run vectors -- raft ../shared/vectors/raft`;

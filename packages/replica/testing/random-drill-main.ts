@@ -1,5 +1,5 @@
 /**
- * `npm run drill -- random`: many random drills, one after the other. Ends with 1 when one fails.
+ * `npm run drill -- random`: many random drills, one after the other. Exit code 1 if one fails.
  */
 import { parseArgs } from 'node:util';
 import { CustodyPlayer, describeFailure } from '@witan/simulator';
@@ -9,10 +9,10 @@ const USAGE = `Usage: npm run drill -- random [--runs N] [--seed S] [--steps N] 
 
 Clusters in memory, in virtual time, under a host that kills, rolls back, wipes, clones, pauses,
 cuts and ends everything, in random order; owners recover what is lost as a whole. Nothing
-acknowledged may be lost. What fails is named with its seed: --runs 1 --seed S plays it again.
-Every tenth seed also plays a host with its own cluster: see npm run sim -- custody --help.
+acknowledged may be lost. A failure prints its seed; reproduce it with --runs 1 --seed S.
+Every tenth seed also simulates a host with its own cluster: see npm run sim -- custody --help.
 
-Exit codes: 0 everything held, 1 something did not, 2 wrong options.
+Exit codes: 0 all checks passed, 1 a check failed, 2 invalid options.
 
 Example: npm run -s drill -- random --runs 1000 --seed 1
 `;

@@ -1,6 +1,6 @@
 /**
  * `npm run vectors -- differential DIR|FILE…`: compares verdicts with another implementation.
- * Ends with 1 when a difference has no explanation.
+ * Exit code 1 if a difference has no explanation.
  */
 import { parseArgs } from 'node:util';
 import { compare, comparisonsBelow, EXPLANATIONS, type Difference } from './differential.ts';

@@ -19,7 +19,7 @@ import { describeFigures, figure, type Figure } from './measure.ts';
 
 const USAGE = `Usage: npm run bench -- attestation [--runs N] [--seconds N] [--memory N] [--json]
 
-Verifications a second and core, medians of several runs, with the stated targets; exits with 1 when
+Verifications per second and core, medians of several runs, with the stated targets; exit code 1 if
 one is missed. --memory N makes N verifications instead, of reports and quotes in turn, and tells
 how much memory they leave behind.
 

@@ -15,7 +15,7 @@ import { describeFigures, figure, type Figure } from './measure.ts';
 
 const USAGE = `Usage: npm run bench -- floor [--runs N] [--seconds N] [--json]
 
-Certificates a second, and milliseconds for each at one client, without a floor keeper, with one,
+Certificates per second, and milliseconds for each at one client, without a floor keeper, with one,
 and with "acknowledge": "kept". The keeper is an etcd of three members on this machine. Medians of
 several runs in turn.
 
@@ -44,7 +44,7 @@ async function start(directory: string, kind: Kind, etcd: EtcdCluster): Promise<
   });
 }
 
-/** Certificates a second at so many clients, behind a warm-up. */
+/** Certificates per second at so many clients, behind a warm-up. */
 async function rate(deployment: Deployment, clients: number, durationMs: number): Promise<number> {
   const load = await startLoad(deployment.cluster, await deployment.initdata('orders'), {
     workload: 'orders',

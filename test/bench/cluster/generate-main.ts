@@ -13,7 +13,7 @@ import { figure, tellFigures, type Figure } from './measure.ts';
 
 const USAGE = `Usage: npm run bench -- generate [--count N] [--runs N] [--json]
 
-Prepares files of N documents (1000 where none is given) with the program of \`npm run build\`: one
+Prepares files of N documents (default: 1000) with the program of \`npm run build\`: one
 with a ConfigMap, a Service and a confidential Deployment for each application, and one with such
 Deployments alone.
 

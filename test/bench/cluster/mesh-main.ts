@@ -29,13 +29,13 @@ const USAGE = `Usage: npm run bench -- mesh [--runs N] [--seconds N] [--warm-up 
                              [--resident N] [--json]
        npm run bench -- mesh --herd N [--seconds N] [--warm-up N] [--json]
 
-Certificates a second with attestation of each request, spread over three replicas and through one
+Certificates per second with attestation of each request, spread over three replicas and through one
 follower, beside what P-384 verifications alone would allow on the same cores; CPU time for each, by
 process, beside that of a bare gRPC call on a new connection of mutual TLS; latency of requests that
 come at 200 a second, whatever becomes of those before; memory of replicas over certificates on kept
 channels (--resident, 0 for none) and of the state over --identities; size and time of a snapshot of
 10,000 workloads. Each measurement takes --seconds, behind --warm-up seconds. Medians of several
-runs. Ends with 1 when a target is missed.
+runs. Exit code 1 if a target is missed.
 
 With --herd nothing of that, but N clients that begin at the same moment, as the initializers of a
 node pool that comes back: how long until all are served and at which attempt, beside the time that

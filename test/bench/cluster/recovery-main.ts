@@ -19,7 +19,7 @@ const USAGE = `Usage: npm run bench -- recovery [--runs N] [--json]
 
 Time from the start of a killed replica's successor to its vote, from the last share to an answer
 after all replicas were lost at once, and the resident memory of idle replicas. Medians of several
-runs; for figures to rely on at least 20. Ends with 1 when a target is missed.
+runs; for figures to rely on at least 20. Exit code 1 if a target is missed.
 
 With --state a cluster of that many slots (default 5) grows a state of that size (up to
 ${STATE_MIB_MAX} MiB) and goes through updates, a follower that comes back and one without its disk:

@@ -20,7 +20,7 @@ import { probeTimes } from './probe-times.ts';
 
 const USAGE = `Usage: npm run bench -- smoke [--runs N] [--seconds N] [--json]
 
-Commits a second at 1 and 64 clients, certificates a second with a new attested channel for each,
+Commits per second at 1 and 64 clients, certificates per second (one attested channel each),
 how long probes take meanwhile, and the interruption of writes after the leader is killed. Medians
 of several runs.
 

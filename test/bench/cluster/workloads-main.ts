@@ -15,7 +15,7 @@ import { figure, tellFigures, type Figure } from './measure.ts';
 
 const USAGE = `Usage: npm run bench -- workloads [--count N] [--runs N] [--json]
 
-Sets manifests of N workloads (1000 where none is given) one after the other: how long each takes,
+Sets manifests of N workloads (default: 1000) one after the other: how long each takes,
 for how long a replica does nothing else, and how many elections there are. Begins after a pause of
 two minutes.
 

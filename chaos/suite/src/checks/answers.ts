@@ -8,7 +8,7 @@ import { Claim } from './claim.ts';
 /** A busy machine ends a call late. What hangs does so for much longer than this. */
 const OVERRUN_MS = 10_000;
 
-const ANSWERING = new Claim('answering', 'Every replica answers at the end.');
+const ANSWERING = new Claim('answering', 'Every replica responds at the end.');
 
 /** @param silent replicas that did not, each with what it said instead */
 export function checkAnswering(silent: readonly string[]): CheckResult {
@@ -17,7 +17,7 @@ export function checkAnswering(silent: readonly string[]): CheckResult {
 
 const FLOORS = new Claim(
   'floors',
-  'No answer fell below what its client had seen before, or failed another verification (I6).',
+  'No response was older than one its client had seen, or failed another verification (I6).',
 );
 
 /** What clients say of a certificate that is not valid yet, or no longer. */
@@ -35,7 +35,7 @@ export function checkFloors(operations: readonly Operation[]): CheckResult {
   if (refused === undefined) return FLOORS.holds(`${operations.length} calls`);
   const { outcome } = refused;
   const why = outcome.kind === 'ok' ? '' : `${outcome.code} ${outcome.detail ?? ''}`;
-  return FLOORS.isBroken(`a client refused an answer: ${why}`, [refused]);
+  return FLOORS.isBroken(`a client rejected a response: ${why}`, [refused]);
 }
 
 const SAME = new Claim(
@@ -94,13 +94,13 @@ export function checkDeadlines(operations: readonly Operation[]): CheckResult {
 
 const MESH = new Claim(
   'mesh',
-  'Workloads talk on over one connection, whatever happens to the Coordinators (I8).',
+  'Workloads keep their connection, whatever happens to the Coordinators (I8).',
 );
 
 /** Clients tell it once they have stopped. */
 export function checkMesh(operations: readonly Operation[]): CheckResult {
   const talk = operations.findLast(({ name }) => name === 'talk');
-  if (talk?.name !== 'talk') return MESH.isOpen('no two workloads talked here');
+  if (talk?.name !== 'talk') return MESH.isOpen('no workload connection was tested');
   const { outcome } = talk;
   if (outcome.kind === 'ok') return MESH.holds(`${outcome.answer.messages} messages`);
   return MESH.isBroken(`${outcome.code} ${outcome.detail ?? ''}`, [talk]);

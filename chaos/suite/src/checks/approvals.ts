@@ -5,7 +5,7 @@ import { Claim } from './claim.ts';
 
 const CLAIM = new Claim(
   'approvals',
-  'A change is in force once every owner has heard that the approval was taken.',
+  "A change is active once every owner's approval has been acknowledged.",
 );
 
 type Approval = Operation & { readonly name: 'approve' };
@@ -24,7 +24,7 @@ export function checkApprovals(operations: readonly Operation[]): CheckResult {
       ({ outcome }) => outcome.kind === 'ok' && outcome.answer.isComplete,
     );
     if (heard.size < owners.size || isComplete) continue;
-    return CLAIM.isBroken('all owners approved, and the change still waits', approvals);
+    return CLAIM.isBroken('all owners approved, but the change is still pending', approvals);
   }
   return CLAIM.holds(`${taken.length} approvals of ${changes.size} changes`);
 }

@@ -11,7 +11,7 @@ import { contradiction, type Placed } from './order.ts';
 
 const CLAIM = new Claim(
   'history',
-  'Updates and reads of the manifest, at any replica, fit one order in real time (I5).',
+  'Updates and reads of the manifest, at any replica, are linearizable (I5).',
 );
 
 /** @param history as it is at the end */
@@ -57,7 +57,7 @@ class Known {
     if (outcome.kind !== 'ok') return undefined;
     if (name === 'approve') {
       const isLost = outcome.answer.isComplete && !this.#generations.has(asked.change);
-      return isLost ? 'a change that was approved to the end is not in the history' : undefined;
+      return isLost ? 'a fully approved change is not in the history' : undefined;
     }
     if (name !== 'update' && name !== 'readHistory') return undefined;
     const { transition, generation } = outcome.answer;

@@ -15,7 +15,7 @@ export function checkLost({ operations, last }: Aftermath): CheckResult {
   for (const operation of operations) {
     const missing = last.find((answers) => !knows(answers, operation));
     if (missing !== undefined) {
-      const found = `${missing.slot} does not know at the end what this call was told`;
+      const found = `${missing.slot} has lost the result of this call`;
       return CLAIM.isBroken(found, [operation]);
     }
   }

@@ -48,9 +48,9 @@ export class ProcessWatch {
     for (const [pid, begun] of this.#seen) {
       if ((await readProcess(pid))?.begun === begun) left.push(pid);
     }
-    const claim = new Claim('processes', 'No process of the cluster is left at its end.');
+    const claim = new Claim('processes', 'No process is left after the cluster stops.');
     if (left.length > 0) return claim.isBroken(`still running: ${left.join(', ')}`);
-    return claim.holds(`${this.#seen.size} processes have ended`);
+    return claim.holds(`${this.#seen.size} processes exited`);
   }
 
   async #watch(): Promise<void> {
@@ -97,7 +97,7 @@ const USAGE = new Claim(
 
 /** Compares the last seconds of each process with the first ones in which it was warm. */
 export function checkUsage(usage: readonly Usage[] | undefined): CheckResult {
-  if (usage === undefined) return USAGE.isOpen('processes cannot be watched here');
+  if (usage === undefined) return USAGE.isOpen('processes cannot be monitored on this target');
   const grown = [...Map.groupBy(usage, ({ pid }) => pid).values()].flatMap(growthOf);
   if (grown.length === 0) return USAGE.isOpen('no process ran long enough');
   const wrong = grown.find(

@@ -30,7 +30,7 @@ async function losing(contender: Contender, part: number, lastsMs: number): Prom
 export const SCHEDULES: readonly Schedule[] = [
   {
     name: 'leader killed',
-    purpose: 'The process that leads is killed, and started again after a moment.',
+    purpose: 'The leader is killed, and restarted shortly afterwards.',
     needsNetwork: false,
     strike: async (contender, random) => {
       const leader = await contender.leader();
@@ -41,7 +41,7 @@ export const SCHEDULES: readonly Schedule[] = [
   },
   {
     name: 'leader paused',
-    purpose: 'The process that leads stands still past an election, and goes on.',
+    purpose: 'The leader is paused until after an election, and then resumed.',
     needsNetwork: false,
     strike: async (contender, random) => {
       const leader = await contender.leader();
@@ -55,7 +55,7 @@ export const SCHEDULES: readonly Schedule[] = [
   },
   {
     name: 'leader cut off',
-    purpose: 'Nothing passes between the leader and the others, while clients reach all of them.',
+    purpose: 'The leader is partitioned from the followers, while clients can reach all replicas.',
     needsNetwork: true,
     strike: (contender, random) =>
       losing(contender, 1, random.between(PAST_ELECTION_MS, PAST_ELECTION_MS + 1_000)),

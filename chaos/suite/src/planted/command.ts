@@ -14,11 +14,11 @@ const USAGE = `Plants bugs in the Coordinator, one at a time; the suite has to c
 Usage: npm run chaos -- --planted [NAME...] [--seed S]
 
   NAME...   only these bugs (default: all)
-  --seed S  a whole number from which all chance comes (default: 7)
-  --list    name the bugs, and plant none
+  --seed S  random seed, an integer (default: 7)
+  --list    list the bugs and exit
   --help    print this, and end
 
-Exit code 0 when each was caught, 1 when one got through, 2 when an option is wrong.
+Exit codes: 0 all bugs were caught, 1 one was missed, 2 invalid options.
 
 Example: npm run chaos -- --planted stale-read
 `;

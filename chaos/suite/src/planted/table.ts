@@ -39,7 +39,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: 'no-sync',
     breaks: 'what is acknowledged is on disk, and not only on its way there (I3)',
     scenario: 'power-loss',
-    check: 'The owner’s share opens the newest disks.',
+    check: 'The owner’s share unseals the newest disks.',
     files: [
       {
         file: 'packages/journal/src/node-fs.ts',
@@ -89,9 +89,9 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'second-genesis',
-    breaks: 'a cluster is founded once all slots have answered, and never by a majority',
+    breaks: 'a cluster bootstraps only when all slots have responded, never with just a majority',
     scenario: 'fresh-majority',
-    check: 'No cluster is founded while a slot does not answer.',
+    check: 'No cluster bootstraps while a slot is unreachable.',
     files: [
       {
         file: 'packages/replica/src/discovery/decide.ts',
@@ -107,9 +107,9 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'swap-in-two-steps',
-    breaks: 'one joint change swaps a newcomer in and its predecessor out (I2)',
+    breaks: "one joint change replaces a replica's previous incarnation (I2)",
     scenario: 'restarts',
-    check: 'The scenario can be played to its end.',
+    check: 'The scenario runs to completion.',
     files: [
       {
         file: 'packages/replica/src/membership/admission.ts',
@@ -119,9 +119,9 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'evidence-of-any-channel',
-    breaks: 'evidence counts on the channel for which it was made (I1)',
+    breaks: 'evidence is valid only on its own channel (I1)',
     scenario: 'impostors',
-    check: 'Evidence that was recorded on one channel opens no other one (I1).',
+    check: 'Evidence that was recorded on one channel is rejected on another (I1).',
     files: [
       {
         file: 'packages/attestation/src/snp/policy.ts',
@@ -156,7 +156,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: 'lost-approval',
     breaks: 'an approval that was recorded counts until it expires or is withdrawn (I3)',
     scenario: 'approvals',
-    check: 'An approval counts when every replica and disk of its day is gone (I3).',
+    check: 'An approval survives the replacement of every replica and disk (I3).',
     files: [
       {
         file: 'packages/state-machine/src/proposals.ts',
@@ -185,7 +185,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: 'below-the-floor',
     breaks: 'no recovery opens below what an owner has seen (I6)',
     scenario: 'total-loss',
-    check: 'Disks older than what the owner has seen stay shut, for that reason.',
+    check: "Disks older than the owner's floor stay sealed.",
     files: [
       {
         file: 'packages/replica/src/recovery/decide-recovery.ts',
@@ -195,10 +195,9 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'no-room-ahead',
-    breaks:
-      'the journal allocates its room before it needs it, so that a full disk ends no replica',
+    breaks: 'the journal preallocates space, so that a full disk crashes no replica',
     scenario: 'full-disk',
-    check: 'No replica ends because its disk is full.',
+    check: 'No replica exits because its disk is full.',
     files: [
       {
         file: 'packages/journal/src/segment-writer.ts',

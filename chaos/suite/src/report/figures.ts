@@ -82,13 +82,13 @@ export function verdictOf({
   const played = held.length + broken.length;
   const details = [
     broken.length === 0 ? '' : `Broken: ${broken.join(', ')}.`,
-    skipped.length === 0 ? '' : `Not played here: ${skipped.join(', ')}.`,
+    skipped.length === 0 ? '' : `Skipped on this target: ${skipped.join(', ')}.`,
   ].filter((sentence) => sentence !== '');
   const all = played === 1 ? 'The scenario' : `All ${played} scenarios`;
   // An interrupted run has broken nothing, and proved less than it was to.
-  const good = ok ? `${all} held` : `Not finished; ${counted(played, 'scenario')} held until then`;
+  const good = ok ? `${all} held` : `Not finished; ${counted(played, 'scenario')} passed so far`;
   const verdict = broken.length > 0 ? `${broken.length} of ${played} scenarios broke` : good;
-  return { verdict: played === 0 ? 'Nothing was played' : verdict, details: details.join(' ') };
+  return { verdict: played === 0 ? 'No scenario ran' : verdict, details: details.join(' ') };
 }
 
 function sooner(comparisons: readonly Comparison[]): string {
@@ -100,7 +100,7 @@ function sooner(comparisons: readonly Comparison[]): string {
     return (witan ?? Infinity) < (etcd ?? Infinity);
   });
   if (played.length === 0) return 'Witan could not be compared with etcd';
-  return `Witan came back sooner than etcd in ${won.length} of ${played.length} schedules`;
+  return `Witan recovered faster than etcd in ${won.length} of ${played.length} schedules`;
 }
 
 /** Without spreading, which a long list would not survive. */

@@ -28,7 +28,7 @@ height="12" rx="2"/></svg></td></tr>
   };
   const left = history.length - ROWS_MAX;
   return markup`<div class="wide" role="region" tabindex="0" aria-label="Shortest failing history">
-<table class="history"><caption>The fewest calls that show it</caption>
+<table class="history"><caption>Minimal failing history</caption>
 <thead><tr><th scope="col" class="number">began</th>\
 <th scope="col" class="number">took</th><th scope="col">client</th>\
 <th scope="col">asked</th><th scope="col">call</th><th scope="col">heard</th>\

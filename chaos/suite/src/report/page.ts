@@ -68,7 +68,7 @@ function overview(scenarios: readonly ScenarioReport[]): Markup {
 ${figures.map((figure) => markup`<td class="number">${figure}</td>`)}</tr>
 `;
   });
-  const heads = ['calls a second', 'no write for', 'whole again after'];
+  const heads = ['calls per second', 'no write for', 'fully recovered after'];
   return markup`<div class="wide" role="region" tabindex="0" aria-label="Scenarios"><table \
 class="overview"><caption>Scenarios; of times, the longest is shown</caption><thead><tr>\
 <th scope="col">scenario</th><th scope="col">verdict</th><th scope="col" class="purpose">what is \

@@ -115,7 +115,7 @@ export function ended(report: ScenarioReport): readonly string[] {
   const findings = checks.flatMap(({ check, holds, found }) =>
     holds === false ? [`    ${check}: ${found}`] : [],
   );
-  const again = verdict === 'broken' ? [`    Play it again: ${replay}`] : [];
+  const again = verdict === 'broken' ? [`    Reproduce it: ${replay}`] : [];
   return [`${sign}${scenario}: ${figures.join(', ')}`, ...findings, ...again].map((line) =>
     printable(line),
   );

@@ -36,7 +36,7 @@ function played(report: ScenarioReport): Markup {
   return markup`<p class="facts">${counted(rounds, 'round')} in ${duration(durationMs)}, \
 ${counted(operations, 'call')} (${perSecond} a second), seed ${seed}.</p>
 ${broken.map(brokenCheck)}
-<p>Play it again:</p><pre class="replay"><code>${report.replay}</code></pre>
+<p>Reproduce it:</p><pre class="replay"><code>${report.replay}</code></pre>
 ${timeline(report)}
 ${phaseTable(report.phases)}
 ${checkTable(checks)}
@@ -61,8 +61,8 @@ function phaseTable(phases: readonly Phase[]): Markup {
 <td class="number">${duration(phase.readGapMs)}</td><td class="number">${whole}</td></tr>
 `;
   });
-  const heads = ['times', 'succeeded a second', 'refused', 'no answer'];
-  const longest = ['no write for', 'no read for', 'whole again after'];
+  const heads = ['times', 'successes per second', 'refused', 'no answer'];
+  const longest = ['no write for', 'no read for', 'fully recovered after'];
   return markup`<div class="wide" role="region" tabindex="0" aria-label="Phases"><table>\
 <caption>Phases; of times, the longest is shown</caption>
 <thead><tr><th scope="col">phase</th>${[...heads, ...longest].map(

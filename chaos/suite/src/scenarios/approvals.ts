@@ -23,7 +23,7 @@ export const approvals: Scenario = {
       }
       let last = begun;
       for (const owner of others) last = await approve(arena, next, owner);
-      const claim = 'An approval counts when every replica and disk of its day is gone (I3).';
+      const claim = 'An approval survives the replacement of every replica and disk (I3).';
       arena.claim(claim, last.inEffect, last.said);
     }),
 };

@@ -58,12 +58,12 @@ async function duringRotation(arena: Arena): Promise<void> {
   // An update that came first would refuse it, and rightly so.
   const again = await work.whileOwnersRest(() => stage.witan(['rotate', 'sealing', ...keys]));
   const found = `exit codes ${first.code} and ${again.code}: ${again.stderr}`;
-  arena.claim('A rotation can be repeated after a death.', again.code === 0, found);
+  arena.claim('A rotation can be retried after a crash.', again.code === 0, found);
 }
 
 export const foundings: Scenario = {
   name: 'foundings',
-  purpose: 'Replicas die while they found a cluster; there is one cluster in the end.',
+  purpose: 'Replicas are killed during bootstrap; exactly one cluster results.',
   needs: ['processes'],
   isShort: false,
   play: async (arena) => {
@@ -89,6 +89,6 @@ async function demandOne(arena: Arena, cluster: DevCluster): Promise<void> {
     return all.length === cluster.slots.length && all.every(({ leader }) => leader !== '');
   });
   const ids = new Set((await statusesOf(cluster)).map(({ clusterId }) => clusterId));
-  const claim = 'A founding that was interrupted ends in one cluster (I2).';
+  const claim = 'An interrupted bootstrap results in one cluster (I2).';
   arena.claim(claim, ids.size === 1, `${ids.size} cluster ids`);
 }

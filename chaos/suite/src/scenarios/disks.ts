@@ -28,7 +28,7 @@ export const disks: Scenario = {
 
 export const hostDisks: Scenario = {
   name: 'host-disks',
-  purpose: 'The host wipes disks, puts old ones back, and gives a replica the disk of another.',
+  purpose: 'The host wipes disks, rolls them back, and swaps them between replicas.',
   needs: ['processes', 'host-disk'],
   isShort: true,
   play: async (arena) => {

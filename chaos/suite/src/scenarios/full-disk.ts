@@ -4,7 +4,7 @@ import { brokenDisk } from './faults.ts';
 
 export const fullDisk: Scenario = {
   name: 'full-disk',
-  purpose: 'The disk of the leader is full, and then that of a follower; both work on.',
+  purpose: 'The disk of the leader is full, and then that of a follower; both keep running.',
   needs: ['processes', 'disk'],
   isShort: false,
   play: async (arena) => {
@@ -14,7 +14,7 @@ export const fullDisk: Scenario = {
       await arena.during(brokenDisk(stage, slot, { kind: 'full' }), 0, async () => {
         await arena.work.more(100);
         const stays = await stage.isRunning(slot);
-        const claim = 'No replica ends because its disk is full.';
+        const claim = 'No replica exits because its disk is full.';
         arena.claim(claim, stays, `${slot} ${stays ? 'runs' : 'has ended'}`);
       });
     }

@@ -40,7 +40,7 @@ const ROLES: readonly ProvingRole[] = ['replica', 'initializer'];
 
 export const impostors: Scenario = {
   name: 'impostors',
-  purpose: 'Strangers show the evidence of genuine replicas as their own, also to newcomers.',
+  purpose: 'Impostors replay the evidence of genuine replicas, also to joining replicas.',
   needs: ['processes'],
   isShort: true,
   play: async (arena) => {
@@ -69,7 +69,7 @@ async function knockEverywhere(arena: Arena): Promise<void> {
     const odd = heard.filter((answer) => !answer.startsWith('evidence-refused'));
     const found = odd.length === 0 ? `refused ${heard.length} times` : odd.join(', ');
     const holds = heard.length > 0 && odd.length === 0;
-    arena.claim(`${impostor} opens no other one (I1).`, holds, found);
+    arena.claim(`${impostor} is rejected on another (I1).`, holds, found);
   }
 }
 

@@ -11,7 +11,7 @@ const OPEN_S = '60';
 
 export const majorityGone: Scenario = {
   name: 'majority-gone',
-  purpose: 'No majority is left: two replicas stand still, are killed, or nobody hears anybody.',
+  purpose: 'Quorum is lost: two replicas are paused or killed, or all are partitioned.',
   needs: ['processes', 'pause', 'cut'],
   isShort: false,
   play: async (arena) => {
@@ -41,7 +41,9 @@ async function nothingGoesOn(arena: Arena, fault: Fault): Promise<void> {
 
 export const totalLoss: Scenario = {
   name: 'total-loss',
-  purpose: 'All replicas are killed at once; the owner opens the newest disks, and no older ones.',
+  purpose:
+    'All replicas are killed at once; the owner can unseal the newest disks, but not older ' +
+    'ones.',
   needs: ['processes', 'host-disk'],
   isShort: false,
   play: async (arena) => {
@@ -87,14 +89,15 @@ async function demandShut(arena: Arena, share: string): Promise<void> {
   const reasons = all.flatMap(({ recovery }) => recovery?.obstacle?.code ?? []);
   const isShut = all.every(({ phase }) => phase !== 'serving') && reasons.includes('BELOW_FLOOR');
   const found = all.map(({ slot, phase }) => `${slot} ${phase}`).join(', ');
-  const claim = 'Disks older than what the owner has seen stay shut, for that reason.';
+  const claim = "Disks older than the owner's floor stay sealed.";
   arena.claim(claim, isShut, `${found}; ${reasons.join(', ')}`);
 }
 
 export const powerLoss: Scenario = {
   name: 'power-loss',
   purpose:
-    'All lose power at once, with everything that no sync had confirmed; the owner recovers.',
+    'All replicas lose power and their unsynced writes at once; the owner recovers the ' +
+    'cluster.',
   needs: ['processes', 'power'],
   isShort: false,
   play: async (arena) => {
@@ -135,7 +138,7 @@ async function recover(
 async function demandOpen(arena: Arena, share: string): Promise<void> {
   const { code, stdout, stderr } = await recover(arena, share, OPEN_S);
   arena.claim(
-    'The owner’s share opens the newest disks.',
+    'The owner’s share unseals the newest disks.',
     code === 0,
     `${code}: ${stdout}${stderr}`,
   );

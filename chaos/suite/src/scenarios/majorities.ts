@@ -22,7 +22,7 @@ export const oldMajority: Scenario = {
     const fault: Fault = {
       name: 'disk rolled back',
       slots: [leader, victim, apart],
-      note: `${victim} has an old disk, ${apart} was cut off, ${leader} stands still`,
+      note: `${victim} has an old disk, ${apart} was partitioned, ${leader} is paused`,
       strike: () => stage.setLinks(between([apart], [leader, victim])),
       heal: async () => {
         await stage.setLinks([]);
@@ -45,7 +45,7 @@ export const oldMajority: Scenario = {
 
 export const freshMajority: Scenario = {
   name: 'fresh-majority',
-  purpose: 'Two replicas start on empty disks while the third stands still; they found nothing.',
+  purpose: 'Two replicas start on empty disks while the third is paused; they must not bootstrap.',
   needs: ['processes', 'pause', 'host-disk'],
   isShort: false,
   play: async (arena) => {
@@ -80,7 +80,7 @@ export const freshMajority: Scenario = {
       await arena.calm(TEMPTED_MS);
       const founded = (await stage.statuses()).filter(({ clusterId }) => clusterId !== '');
       const found = `${founded.map(({ slot }) => slot).join(' and ') || 'none'} in a cluster`;
-      const claim = 'No cluster is founded while a slot does not answer.';
+      const claim = 'No cluster bootstraps while a slot is unreachable.';
       arena.claim(claim, founded.length === 0, found);
     });
   },

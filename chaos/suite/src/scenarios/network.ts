@@ -52,7 +52,7 @@ const SHAPES: readonly Shape[] = [isolated, deaf, mute, partial, stranded];
 
 export const partitions: Scenario = {
   name: 'partitions',
-  purpose: 'Replicas are cut off from each other: wholly, one way, one link alone, and flapping.',
+  purpose: 'Network partitions: complete, one-way, single-link and flapping.',
   needs: ['cut'],
   isShort: true,
   play: async (arena) => {
@@ -117,7 +117,7 @@ export const slowLinks: Scenario = {
 
 export const vendorAway: Scenario = {
   name: 'vendor-away',
-  purpose: 'The vendor’s service for endorsements is away while replicas are replaced.',
+  purpose: 'The vendor’s endorsement service is down while replicas are replaced.',
   needs: ['processes', 'vendor'],
   isShort: false,
   play: async (arena) => {

@@ -7,7 +7,7 @@ const PAST_ELECTION_MS = 2_500;
 
 export const leaderKills: Scenario = {
   name: 'leader-kills',
-  purpose: 'The leader is killed, and its successor, and the successor of that one.',
+  purpose: 'Three consecutive leaders are killed.',
   needs: ['processes'],
   isShort: true,
   play: async (arena) => {
@@ -41,7 +41,7 @@ export const restarts: Scenario = {
 
 export const pauses: Scenario = {
   name: 'pauses',
-  purpose: 'The leader stands still past an election, and goes on with clients at its door.',
+  purpose: 'The leader is paused until after an election, and resumes with requests pending.',
   needs: ['pause'],
   isShort: true,
   play: async (arena) => {
@@ -55,7 +55,7 @@ export const pauses: Scenario = {
 
 export const starved: Scenario = {
   name: 'starved',
-  purpose: 'The leader, and then a follower, get a fifth of the processor time that they need.',
+  purpose: 'The leader, and then a follower, get a fifth of the CPU time that they need.',
   needs: ['cpu'],
   isShort: false,
   play: async (arena) => {

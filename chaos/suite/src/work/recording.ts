@@ -71,7 +71,7 @@ export class Recording {
       if (clockMs() > untilMs) {
         const found = `${this.#succeeded - before} in ${withinMs / 1000} s`;
         const fields = { expected: `${count} more calls that succeed`, found };
-        throw new SuiteError('SUITE_STEP_LATE', 'the clients do not get on', { fields });
+        throw new SuiteError('SUITE_STEP_LATE', 'the clients make no progress', { fields });
       }
       await sleep(POLL_MS);
       await this.refresh();
