@@ -13,8 +13,8 @@ import { volumeTargets } from './volumes.ts';
 
 const USAGE = `Usage: npm run fuzz -- [--runs N] [--only TARGET]… [--seed N] [--json]
 
-Exits with code 1 if a parser does something that it must not do, or accepts none of the inputs. A seed
-gives the same changes again, to keys that are made anew. Bugs that this must find are seeded by
+Exits with code 1 if a parser misbehaves, or accepts none of the inputs. A seed reproduces the same
+mutations, with new keys. The bugs that the fuzzer must find are planted by
 \`npm run mutants -- attestation\`.
 
 Example: npm run -s fuzz -- --runs 1000000 --seed 7 --only decodeLeaf

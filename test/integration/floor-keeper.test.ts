@@ -288,7 +288,7 @@ describe('a floor keeper', needsEtcd, () => {
       await update(7200, own);
       await etcd.kill(0);
       const changed = await tryUpdate(3600, own);
-      expect(changed.stdout).toContain('Generation 3 is in force');
+      expect(changed.stdout).toContain('Generation 3 is active');
       const later = await Promise.all([
         again(),
         runWitan('rotate', 'mesh-ca', 'prepare', ...signed),

@@ -4,7 +4,7 @@ import { SuiteError } from './errors.ts';
 import type { RunSettings } from './report/events.ts';
 
 /** For --help. */
-export const USAGE = `Injects faults into a real cluster under load, and checks the clients' history.
+export const USAGE = `Injects faults into a cluster under load, and checks the results.
 
 Usage: npm run chaos -- [options]
 
@@ -18,7 +18,7 @@ Usage: npm run chaos -- [options]
   --stop-node COMMAND   with kubernetes: switches the node {} off, such as "docker stop {}"
   --start-node COMMAND  switches it on again; without both no node is stopped
   --short               only the scenarios of the short run, which is part of CI
-  --etcd                compare the downtime of etcd and Witan under the same faults; alone, or after
+  --etcd                compare downtime with etcd under the same faults; alone, or after
                         the scenarios that --scenario or --short choose, and for as long
   --out DIR             where chaos.json and chaos.html are written (chaos-report)
   --json                print the report on standard output as JSON

@@ -13,7 +13,7 @@ describe('set', () => {
     expect(said.code).toBe(0);
     expect(test.desk.plain(said.stdout)).toMatchInlineSnapshot(`
       "SIMULATED TEE: no hardware protects this cluster. For development only.
-      Generation 1 is in force.
+      Generation 1 is active.
         cluster     HASH
         transition  HASH
         manifest    HASH
@@ -269,7 +269,7 @@ describe('verify', () => {
         ok  anchors    Trust anchors match the pinned ones. root SHORT, as pinned
         ok  history    History is one signed chain. 1 transition, newest SHORT
         ok  approvals  Owners approved every manifest. by alice
-        ok  changes    Owners approved rotations and slots. 0 steps of rotations, 0 changes of slots
+        ok  changes    Owners approved rotations and slots. 0 rotation steps, 0 slot changes
         ok  floor      No rollback since last verification. index 8, generation 1; floor 8, 1
         ok  agreement  Attested replicas agree. 3 replicas show the same cluster
         ok  log        Audit log is append-only. 0 entries, root SHORT; seen for the first time

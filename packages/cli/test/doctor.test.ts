@@ -61,7 +61,7 @@ describe('findings', () => {
   it.each([
     ['ADDRESS_UNRESOLVED', 'DNS'],
     ['CONNECT_FAILED', 'firewalls'],
-    ['HANDSHAKE_DEADLINE_EXCEEDED', 'processor time'],
+    ['HANDSHAKE_DEADLINE_EXCEEDED', 'CPU usage'],
     ['TLS_HANDSHAKE_FAILED', 'metrics port'],
     ['SOMETHING_NEW', 'log'],
   ])('knows what to do about %s', (reason, next) => {

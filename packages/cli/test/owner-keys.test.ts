@@ -62,7 +62,7 @@ describe('an encrypted key', () => {
 
   it.each([
     ['without a passphrase', {}, 'none'],
-    ['with a wrong one', { WITAN_PASSPHRASE_COMMAND: 'echo wrong' }, 'another one'],
+    ['with a wrong one', { WITAN_PASSPHRASE_COMMAND: 'echo wrong' }, 'wrong passphrase'],
     ['with a command that fails', { WITAN_PASSPHRASE_COMMAND: 'exit 3' }, '3'],
   ])('is refused %s, by the name of its file', async (_name, env, found) => {
     await expect(fingerprintOf(around(env), encrypted('pkcs8'))).rejects.toMatchObject({

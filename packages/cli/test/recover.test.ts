@@ -100,10 +100,10 @@ describe('owners with shares', () => {
       "  cluster   HASH
         shares    1 of 2 shares: bob
         replicas  3 of 3: witan-0, witan-1, witan-2
-        state     generation 1 index 8, epoch 1, term 3, as disks claim
+        state     generation 1 index 8, epoch 1, term 3, unverified
                   HASH
         missing   shares of alice, carol
-      More owners have to hand in a share. Needed: 2 shares; here: 1.
+      More owners must submit a share. Needed: 2 shares; received: 1.
       Next: have another owner run witan recover against any replica.
       "
     `);
@@ -242,6 +242,6 @@ it('says for each obstacle what it means and what to do next', () => {
   const texts = codes.map((code) => describeObstacle({ code, ...about }, () => 'alice'));
   expect(texts.every((text) => /^.+\nNext: .+\.\n$/.test(text))).toBe(true);
   expect(new Set(texts).size).toBe(codes.length);
-  expect(texts[4]).toContain('has index 8; alice has seen index 9');
+  expect(texts[4]).toContain('has index 8, but alice has seen index 9');
   expect(describeObstacle(undefined, () => 'alice')).toContain('the cluster is unsealing');
 });

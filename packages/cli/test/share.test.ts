@@ -130,7 +130,7 @@ describe('set', () => {
   it('warns where nobody could recover the cluster', async () => {
     await desk.write('none.json', scene.manifestJson());
     const said = await set('none.json');
-    expect(said.stderr).toContain('No owner has the role recovery');
+    expect(said.stderr).toContain('No owner has the recovery role');
     const listed = await share('list', ...endpoints());
     expect(listed).toMatchObject({ code: 1 });
     expect(listed.stderr).toContain('CLI_NO_SHARES');

@@ -148,7 +148,7 @@ describe('a client that has verified a cluster', () => {
     // What it judges from then on counts, also when the cluster keeps those manifests no longer.
     for (const number of [6, 7, 8]) {
       await setManifests(1);
-      const detail = `all ${number}, the newest by alice; up to generation 3 as recorded by the replicas`;
+      const detail = `all ${number}, the newest by alice; up to generation 3 as recorded`;
       expect(await approvals()).toContain(detail);
     }
   });

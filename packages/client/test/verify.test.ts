@@ -199,7 +199,7 @@ describe('verify', () => {
     if (recovery === undefined) throw new Error('there is a recovery');
     scene.cluster.recoveries.splice(0, 1, { ...recovery, acceptedMissing: [] });
     expect(await floor()).toMatchObject({ kind: 'failed', code: 'CLIENT_HISTORY_FORKED' });
-    expect((await floor())?.detail).toContain('another recovery');
+    expect((await floor())?.detail).toContain('a different recovery');
     scene.cluster.recoveries.splice(0, 1);
     scene.cluster.epoch = 1;
     expect(await floor()).toMatchObject({ kind: 'failed', detail: shows('a lower epoch') });

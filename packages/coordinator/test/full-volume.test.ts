@@ -195,7 +195,8 @@ describe('a volume that is too small', () => {
     expect(() => writeFileSync(fill, new Uint8Array(64 * MIB))).toThrow(/ENOSPC/);
     await expect(openDataDirectory(fullPath, SELF)).rejects.toMatchObject({
       code: 'COORDINATOR_DATA_DIRECTORY_UNUSABLE',
-      message: expect.stringContaining('is full; enlarge it') as string,
+      message: expect.stringContaining('is full') as string,
+      nextStep: expect.stringContaining('enlarge it') as string,
     });
     rmSync(fill);
     await (await openDataDirectory(fullPath, SELF)).release();

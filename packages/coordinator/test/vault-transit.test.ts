@@ -135,7 +135,7 @@ describe('a wrapped seed', () => {
   });
 
   it('says what its provider does not protect against', () => {
-    expect(provider().limits).toContain('newest');
+    expect(provider().limits).toContain('cannot detect a rollback');
     expect(provider().name).toBe('vault-transit');
   });
 });

@@ -23,7 +23,8 @@ export function comparedInWords({ schedule, skipped, systems }: Comparison): str
 export function comparisonSection(comparisons: readonly Comparison[] | undefined): Markup {
   if (comparisons === undefined || comparisons.length === 0) return NOTHING;
   return markup`<section id="beside-etcd"><h2>Beside etcd</h2>
-<p>The same faults are injected into three Witan Coordinators and three etcd servers on this machine, while the
+<p>The same faults are injected into three Witan Coordinators and three etcd servers on this
+machine, while the
 same number of clients write at the same pace. Shown is the longest time without a successful write
 at each fault. A write that etcd does not answer within half a second is given up and another one
 begun; Witan's clients leave that to its library.</p>
