@@ -10,6 +10,8 @@ import {
 } from '../../packages/initializer/src/volumes/protocol.ts';
 
 const { headBytes, superblockOffset, diskBytesMin } = VOLUME_LAYOUT;
+/** Where a write tears: inside the label, which is short here. */
+const TEAR = 64;
 /** As Linux 6.12 writes it. */
 const SUPERBLOCK = Buffer.from(
   '696e746567727400040f30007c000000986d03000000000008000000030c0000',
@@ -84,8 +86,8 @@ export class TestPod {
             () => disk.head.set(bytes, offset),
             (isStart) =>
               isStart
-                ? disk.head.set(bytes.subarray(0, 512), offset)
-                : disk.head.set(bytes.subarray(512), offset + 512),
+                ? disk.head.set(bytes.subarray(0, TEAR), offset)
+                : disk.head.set(bytes.subarray(TEAR), offset + TEAR),
           ),
       },
       kernel: {

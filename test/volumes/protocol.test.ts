@@ -243,21 +243,18 @@ describe('a crash, a torn write or a lost response', () => {
     await fc.assert(property, { numRuns: 20 });
   });
 
-  test.each(['open', 'advance'] as const)(
-    'tears a label twice in a row, the second time in %s',
-    async (second) => {
-      for (const [first, then] of [
-        [2, 1],
-        [2, 2],
-        [3, 1],
-        [3, 2],
-      ] as const) {
-        const { authority, disk, pod } = await usedWorld();
-        await interrupted(pod.advance([first, 'torn-start']));
-        await interrupted<unknown>(pod[second]([then, 'torn-start']));
-        await new TestPod(authority, disk).open();
-        expect(disk.body?.files).toHaveLength(1);
-      }
-    },
-  );
+  test.each([
+    ['open', 'open'],
+    ['advance', 'open'],
+    ['advance', 'advance'],
+  ] as const)('between the slots in %s, then a torn slot in %s', async (first, second) => {
+    const firstWrite = { open: 1, advance: 2 };
+    for (const kind of ['before', 'torn-start'] as const) {
+      const { authority, disk, pod } = await usedWorld();
+      await interrupted<unknown>(pod[first]([firstWrite[first] + 1, kind]));
+      await interrupted<unknown>(pod[second]([firstWrite[second], 'torn-start']));
+      await new TestPod(authority, disk).open();
+      expect(disk.body?.files).toHaveLength(1);
+    }
+  });
 });

@@ -62,7 +62,7 @@ export async function openVolume(ports: VolumePorts): Promise<number> {
     const opened = await coordinator.openVolume({ ...ref, labels });
     try {
       if (opened.kind === 'format') {
-        await writeFirstLabel(disk, head, opened.label);
+        await writeFirstLabel(disk, opened.label);
         await kernel.format(opened.dataKey, sizeBytes);
         await coordinator.markVolumeReady({ ...ref, id: opened.id, sizeBytes });
         continue;
@@ -115,12 +115,8 @@ async function commitLabel(
 }
 
 /** After a crash in any of these writes, the disk has an intact label or counts as blank. */
-async function writeFirstLabel(disk: Disk, head: VolumeHead, label: Uint8Array): Promise<void> {
-  const survivor = head.slots[1];
-  if (head.slots[0] === undefined && survivor !== undefined) {
-    await disk.write(0, encodeVolumeSlot(survivor));
-  }
-  // Clears the second slot and the superblock, which makes the kernel start a new journal.
+async function writeFirstLabel(disk: Disk, label: Uint8Array): Promise<void> {
+  // Clears an earlier attempt's superblock, which also makes the kernel start a new journal.
   await disk.write(slotBytes, new Uint8Array(headBytes - slotBytes));
   // The magic goes first, because the sectors of a longer write can reach the disk in any order.
   await disk.write(0, encodeVolumeSlot(new Uint8Array()));
