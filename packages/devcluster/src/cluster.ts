@@ -179,7 +179,7 @@ export async function attachCluster(directory: string): Promise<DevCluster> {
   try {
     return new DevCluster(layout, await connectTeeSim(layout.tee), file);
   } catch (cause) {
-    const message = 'the cluster of this directory has stopped; `witan dev up` starts it again';
+    const message = 'the cluster in this directory is stopped; resume it with witan dev up';
     const fields = { directory: layout.directory };
     throw new DevClusterError('DEVCLUSTER_NOT_RUNNING', message, { fields, cause });
   }

@@ -90,5 +90,7 @@ export async function collectInGuest(request: CollectRequest): Promise<Collected
 
 function failed(stderr: string): DevClusterError {
   const fields = { expected: 'evidence of the guest', found: stderr.trim().slice(0, 1_000) };
-  return new DevClusterError('DEVCLUSTER_STEP_FAILED', 'the guest gave no evidence', { fields });
+  return new DevClusterError('DEVCLUSTER_STEP_FAILED', 'the guest returned no evidence', {
+    fields,
+  });
 }

@@ -9,19 +9,19 @@ import type { DownCommandOptions, UpCommandOptions } from './up.ts';
 export function addDevCommands(program: Command, run: RunCommand): void {
   const dev = program
     .command('dev')
-    .description('a development cluster on this machine, with a simulated TEE');
+    .description('run a local development cluster with a simulated TEE');
   const inDirectory = (command: Command): Command =>
-    command.option('--directory <dir>', 'where the cluster keeps its files', DIRECTORY);
+    command.option('--directory <dir>', 'data directory of the cluster', DIRECTORY);
   addUpAndDown(dev, inDirectory, run);
   finish(
-    inDirectory(dev.command('status').description('processes and replicas of the cluster')),
+    inDirectory(dev.command('status').description('show the cluster’s processes and replicas')),
     'witan dev status --json',
   ).action((options: DirectoryOptions & JsonOption) =>
     run(options, async (context) => (await import('./dev.ts')).status(context, options)),
   );
   for (const [name, description, signal] of [
-    ['kill', 'kill a slot’s process without warning', 'SIGKILL'],
-    ['stop', 'stop a slot’s process in order', 'SIGTERM'],
+    ['kill', 'kill a replica with SIGKILL', 'SIGKILL'],
+    ['stop', 'stop a replica gracefully', 'SIGTERM'],
   ] as const) {
     finish(
       inDirectory(dev.command(`${name} <slot>`).description(description)),
@@ -33,9 +33,9 @@ export function addDevCommands(program: Command, run: RunCommand): void {
     );
   }
   finish(
-    inDirectory(dev.command('start <slot>').description('start a new process for a slot')).option(
+    inDirectory(dev.command('start <slot>').description('start a replica for a slot')).option(
       '--tee <kind>',
-      'what it runs on: snp or tdx; as before when left out',
+      'simulated TEE: snp or tdx (default: unchanged)',
     ),
     'witan dev start witan-1',
   ).action((slot: string, options: StartOptions & JsonOption) =>
@@ -45,21 +45,21 @@ export function addDevCommands(program: Command, run: RunCommand): void {
     inDirectory(
       dev
         .command('slots <n>')
-        .description(
-          'addresses and configuration for 1, 3, 5 or 7 slots; owners decide on members',
-        ),
+        .description('configure addresses for 1, 3, 5 or 7 slots; does not change the membership'),
     ),
     'witan dev slots 5',
   ).action((count: string, options: DirectoryOptions & JsonOption) =>
     run(options, async (context) => (await import('./dev.ts')).resize(context, options, count)),
   );
-  const evidence = dev.command('evidence').description('evidence of simulated guests');
+  const evidence = dev.command('evidence').description('work with simulated attestation evidence');
   finish(
-    inDirectory(evidence.command('collect').description('collect evidence in a guest of its own'))
-      .option('--tee <kind>', 'what the guest runs on: snp or tdx', 'snp')
-      .option('--report-data <hex>', 'the 64 bytes to carry, as they are')
-      .option('--nonce <text>', 'a text of the verifier; hashed under a label. Default random')
-      .requiredOption('--out <file>', 'write it here'),
+    inDirectory(
+      evidence.command('collect').description('collect evidence from a temporary simulated guest'),
+    )
+      .option('--tee <kind>', 'simulated TEE: snp or tdx', 'snp')
+      .option('--report-data <hex>', 'raw report data, 64 bytes')
+      .option('--nonce <text>', 'nonce to hash into the report data (default: random)')
+      .requiredOption('--out <file>', 'output file'),
     'witan dev evidence collect --tee tdx --out evidence.bin',
   ).action((options: CollectOptions & JsonOption) =>
     run(options, async (context) => (await import('./dev.ts')).collect(context, options)),
@@ -72,15 +72,14 @@ function addUpAndDown(
   run: RunCommand,
 ): void {
   finish(
-    inDirectory(
-      dev
-        .command('up')
-        .description('start a cluster, or the one that was kept here, and wait for it'),
-    )
-      .option('--slots <n>', 'number of Coordinators: 1, 3, 5 or 7 (default: 3, or as kept)')
+    inDirectory(dev.command('up').description('start a new cluster, or resume a stopped one'))
+      .option(
+        '--slots <n>',
+        'number of Coordinators: 1, 3, 5 or 7 (default: 3, or the stopped cluster’s)',
+      )
       .option(
         '--tee <kind>',
-        'what they run on: snp, tdx, or mixed, founded on snp (default: snp, or as kept)',
+        'simulated TEE: snp, tdx or mixed (default: snp, or the stopped cluster’s)',
       ),
     'witan dev up --directory .witan/dev',
   ).action((options: UpCommandOptions) =>
@@ -89,7 +88,7 @@ function addUpAndDown(
   finish(
     inDirectory(dev.command('down').description('stop the cluster and remove its files')).option(
       '--keep-files',
-      'leave everything where it is, for the next `dev up`',
+      'keep the files, so that dev up can resume the cluster',
     ),
     'witan dev down',
   ).action((options: DownCommandOptions) =>

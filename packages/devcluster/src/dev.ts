@@ -8,7 +8,7 @@ import type { Tee } from './reference-values.ts';
 import { resizeCluster } from './resize.ts';
 import { oneOf, slotCountOf } from './up.ts';
 
-/** Options of every command, as commander gives them. */
+/** Options of every command. */
 export interface DirectoryOptions {
   readonly directory: string;
 }
@@ -54,7 +54,7 @@ export async function status(context: CommandContext, options: DirectoryOptions)
       `${describeStatuses(answers)}${processes
         .map(
           ({ slot, pid, tee, running }) =>
-            `${slot}: pid ${pid}, ${tee}${running ? '' : ' (ended)'}`,
+            `${slot}: pid ${pid}, ${tee}${running ? '' : ' (exited)'}`,
         )
         .join('\n')}\nsimulated TEE: pid ${cluster.teeSimPid}\n`,
     );
@@ -118,15 +118,16 @@ export async function resize(
     context.printer.result<'DevSlots'>(
       { ok: true, slots, endpoints: cluster.endpoints, referenceValues },
       `Slots: ${slots.join(', ')}\n  export WITAN_ENDPOINTS=${cluster.endpoints.join(',')}\n` +
-        'Where slots were added: set a manifest with the reference values, then\n' +
-        '  witan cluster scale, and witan dev start for each\n',
+        'Next: set a manifest with the new reference values, and run:\n' +
+        `  witan cluster scale ${slots.length} --owner-key KEY\n` +
+        '  witan dev start SLOT    # for each new slot\n',
     );
   } finally {
     cluster.tee.close();
   }
 }
 
-/** Collects evidence in a guest of its own. */
+/** Collects evidence from a temporary guest. */
 export async function collect(context: CommandContext, options: CollectOptions): Promise<void> {
   const tee = oneOf(TEES, options.tee);
   const collected = await collectInGuest({ ...options, tee });

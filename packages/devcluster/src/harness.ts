@@ -105,7 +105,7 @@ export async function waitForStatuses(
   const found = statuses.map(
     ({ slot, phase, role, explanation }) => `${slot}: ${phase} ${role} (${explanation})`,
   );
-  throw new DevClusterError('DEVCLUSTER_STEP_FAILED', 'the cluster did not get there in time', {
+  throw new DevClusterError('DEVCLUSTER_STEP_FAILED', 'timed out waiting for the cluster', {
     fields: { expected, found: found.join('; ') },
   });
 }
@@ -198,9 +198,13 @@ export class Load {
     const lines = await this.lines();
     const failed = lines.find((line) => line.kind === 'failed');
     const found = failed === undefined ? `${lines.length} lines` : failed.error;
-    throw new DevClusterError('DEVCLUSTER_STEP_FAILED', 'the load does not get on', {
-      fields: { expected: `${count} certificates`, found },
-    });
+    throw new DevClusterError(
+      'DEVCLUSTER_STEP_FAILED',
+      'the load generator is making no progress',
+      {
+        fields: { expected: `${count} certificates`, found },
+      },
+    );
   }
 
   /** Stops after in-flight requests complete, and returns all acknowledged requests. */

@@ -30,6 +30,8 @@ import {
 export interface KeptCluster {
   readonly endpoints: readonly string[];
   readonly tee: TeeChoice;
+  /** Slots without state, for example after the loss of a disk. */
+  readonly emptySlots: readonly string[];
 }
 
 /** Files that a Coordinator creates before it has any state. */
@@ -42,7 +44,8 @@ const SLOTS_MAX = 7;
  */
 export async function readKept(layout: Layout): Promise<KeptCluster | undefined> {
   await refuseSecond(layout);
-  if (!(await hasState(layout))) return undefined;
+  const withState = await slotsWithState(layout);
+  if (withState.length === 0) return undefined;
   const keys = ['hierarchy.json', 'tdx-hierarchy.json'].map((name) => join(layout.tee, name));
   const missing = [...keys, layout.initdata, layout.referenceValues].filter(
     (path) => !existsSync(path),
@@ -53,8 +56,11 @@ export async function readKept(layout: Layout): Promise<KeptCluster | undefined>
     .field('coordinators')
     .list(1, Number.MAX_SAFE_INTEGER)
     .map((entry) => entry.object().field('tee').string());
+  const endpoints = endpointsIn(values);
+  const slots = endpoints.map((_, index) => `witan-${index}`);
   return {
-    endpoints: endpointsIn(values),
+    endpoints,
+    emptySlots: slots.filter((slot) => !withState.includes(slot)),
     tee: new Set(tees).size > 1 ? 'mixed' : tees[0] === 'tdx' ? 'tdx' : 'snp',
   };
 }
@@ -69,7 +75,7 @@ function endpointsIn(values: JsonFields): readonly string[] {
  * @returns its recorded addresses; undefined if the directory holds no cluster
  */
 export async function removeKept(layout: Layout): Promise<readonly string[] | undefined> {
-  if (!existsSync(layout.initdata) && !(await hasState(layout))) return undefined;
+  if (!existsSync(layout.initdata) && (await slotsWithState(layout)).length === 0) return undefined;
   const endpoints = await readValues(layout).then(endpointsIn, () => []);
   await rm(layout.directory, { recursive: true, force: true });
   return endpoints;
@@ -133,13 +139,14 @@ async function listBuild(cluster: DevCluster): Promise<boolean> {
   return true;
 }
 
-async function hasState(layout: Layout): Promise<boolean> {
+async function slotsWithState(layout: Layout): Promise<readonly string[]> {
+  const found: string[] = [];
   const slots = await readdir(join(layout.directory, 'slots')).catch(() => []);
   for (const slot of slots) {
     const files = await readdir(layout.data(slot)).catch(() => []);
-    if (files.some((name) => !LOCKS.includes(name))) return true;
+    if (files.some((name) => !LOCKS.includes(name))) found.push(slot);
   }
-  return false;
+  return found;
 }
 
 async function refuseTaken(index: number, address: string): Promise<void> {

@@ -78,7 +78,7 @@ export async function makeDirectory(path: string, isEmptied = false): Promise<vo
     if (isEmptied) await rm(path, { recursive: true, force: true });
     await mkdir(path, { recursive: true, mode: 0o700 });
   } catch (cause) {
-    const fields = { directory: path, expected: 'a place that this user may write to' };
+    const fields = { directory: path, expected: 'a writable directory' };
     throw new DevClusterError('DEVCLUSTER_DIRECTORY_NOT_WRITTEN', { fields, cause });
   }
 }
@@ -89,7 +89,7 @@ export async function readClusterFile(layout: Layout): Promise<ClusterFile> {
   try {
     text = await readFile(layout.state, 'utf8');
   } catch (cause) {
-    const message = 'no development cluster is running here; start one with `witan dev up`';
+    const message = 'no development cluster is running here; start one with witan dev up';
     const fields = { directory: layout.directory };
     throw new DevClusterError('DEVCLUSTER_NOT_RUNNING', message, { fields, cause });
   }

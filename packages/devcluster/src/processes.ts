@@ -51,7 +51,7 @@ export async function startTeeSim(
   }
   // Kill it, because the caller would not know about a process that starts late.
   if (!exited) child.kill('SIGKILL');
-  const message = 'the simulated TEE did not start; its log says why';
+  const message = 'the simulated TEE did not start; check its log';
   throw new DevClusterError('DEVCLUSTER_START_FAILED', message, { fields: { log: layout.teeLog } });
 }
 
@@ -75,7 +75,7 @@ export async function freePorts(count: number): Promise<readonly number[]> {
   const ports: number[] = [];
   while (ports.length < count) {
     if (triedPorts >= PORTS) {
-      const message = 'no port is free any more';
+      const message = 'no free port is left';
       const fields = { expected: `a port from ${PORT_MIN} to ${PORT_MIN + PORTS - 1}` };
       throw new DevClusterError('DEVCLUSTER_START_FAILED', message, { fields });
     }

@@ -11,11 +11,11 @@ import { readKept, removeKept, resumeCluster, type KeptCluster } from './kept.ts
 import { layoutOf, readClusterFile, type SlotState } from './layout.ts';
 
 const SLOT_COUNTS = ['1', '3', '5', '7'];
-const FOUNDED_MS = 30_000;
+const START_TIMEOUT_MS = 30_000;
 const SIMULATED = 'SIMULATED TEE: for development only.\n';
 /** Bootstrap needs a single hardware type; the manifest admits the other. */
 const MIXED_HINT =
-  'Founded on SEV-SNP; the reference values list TDX too. Once a manifest is in force:\n' +
+  'Bootstrapped on SEV-SNP. After you set a manifest, you can move a replica to TDX:\n' +
   '  witan dev kill witan-0 && witan dev start witan-0 --tee tdx\n';
 
 /** Options of `witan dev up`. */
@@ -48,16 +48,17 @@ export async function up(context: CommandContext, options: UpCommandOptions): Pr
   };
   if (kept === undefined) {
     const cluster = await upCluster({ ...start, tee, directory: options.directory, slotCount });
-    await finishUp(context, options, cluster, foundedText);
+    await finishUp(context, options, cluster, startedText);
     return;
   }
   refuseOther(options, kept);
-  context.printer.note('taking up the cluster that was kept here\n');
+  context.printer.note('resuming the stopped cluster\n');
   const { cluster, isOtherBuild } = await resumeCluster(layout, kept, start);
-  await finishUp(context, options, cluster, async (running, statuses) => {
+  const describe: Describe = async (running, statuses) => {
     if (statuses.every(isLed)) return `${openText(running)}Stop with: witan dev down\n`;
     return await sealedText(context, running, statuses, isOtherBuild);
-  });
+  };
+  await finishUp(context, options, cluster, describe, kept.emptySlots);
 }
 
 type Describe = (
@@ -71,15 +72,16 @@ async function finishUp(
   options: UpCommandOptions,
   cluster: DevCluster,
   describe: Describe,
+  emptySlots: readonly string[] = [],
 ): Promise<void> {
   try {
-    printer.note('waiting until they have attested each other\n');
+    printer.note('waiting for the replicas to attest each other\n');
     const statuses = await waitForStatuses(
       cluster,
-      'a cluster with a leader, or one that waits for its owners',
+      'a cluster that has a leader or is sealed',
       (all) =>
-        all.length === cluster.slots.length && (all.every(isLed) || all.every(waitsForOwners)),
-      FOUNDED_MS,
+        all.length === cluster.slots.length && (all.every(isLed) || isSealed(all, emptySlots)),
+      START_TIMEOUT_MS,
       signal,
     );
     const clusterId = statuses.map(clusterOf).find((id) => id !== '') ?? '';
@@ -118,22 +120,30 @@ function waitsForOwners({ phase, recovery }: ReplicaStatus): boolean {
   return phase === 'sealed' && (recovery?.shares.threshold ?? 0) > 0;
 }
 
+/** A replica whose disk is lost has no sealed state, and waits for the recovery of the others. */
+function isSealed(statuses: readonly ReplicaStatus[], emptySlots: readonly string[]): boolean {
+  const withState = statuses.filter(({ slot }) => !emptySlots.includes(slot));
+  return withState.length > 0 && withState.every(waitsForOwners);
+}
+
 function clusterOf({ clusterId, recovery }: ReplicaStatus): string {
   return clusterId === '' ? (recovery?.clusterId ?? '') : clusterId;
 }
 
-function foundedText(cluster: DevCluster): string {
+function startedText(cluster: DevCluster): string {
+  const values = cluster.layout.referenceValues;
   return (
-    `Cluster of ${cluster.slots.length} founded. ${SIMULATED}` +
+    `Started a cluster of ${cluster.slots.length}. ${SIMULATED}` +
     places(cluster) +
-    'Next: witan generate, then witan set. Stop with: witan dev down\n' +
+    `Next: witan generate -f FILES --owner PUBLIC_KEY --reference-values ${values}\n` +
+    'Stop with: witan dev down\n' +
     (cluster.teeChoice === 'mixed' ? MIXED_HINT : '')
   );
 }
 
 function openText(cluster: DevCluster): string {
   const count = cluster.slots.length;
-  return `Cluster of ${count} serves again. ${SIMULATED}${places(cluster)}`;
+  return `Resumed a cluster of ${count}. ${SIMULATED}${places(cluster)}`;
 }
 
 function places({ endpoints, layout }: DevCluster): string {
@@ -162,15 +172,22 @@ async function sealedText(
     (file) => `  witan recover --share ${file} --key ${keyNameOf(file)}${more}\n`,
   );
   const build = isOtherBuild
-    ? 'This build of Witan is not the one that ran here before, so the owners also approve a\n' +
-      'manifest that lists it: witan generate --keep MANIFEST, with the reference values above.\n'
+    ? 'A different build of Witan ran here before, so the owners must approve a new manifest.\n' +
+      'Generate it with the reference values above: witan generate --keep MANIFEST -f FILES\n'
     : '';
   return (
-    `Cluster of ${cluster.slots.length} is back with its disks. ${SIMULATED}` +
+    `Resumed a cluster of ${cluster.slots.length} from its disks. ${SIMULATED}` +
     places(cluster) +
-    'Every process had ended, and the seed with them: it opens with the recovery share of\n' +
-    `${owners}.\n${build}Next:\n${recover.join('')}`
+    `The cluster is sealed. Unsealing it requires the recovery share of ${owners}.\n` +
+    `${describeEmpty(statuses)}${build}Next:\n${recover.join('')}`
   );
+}
+
+function describeEmpty(statuses: readonly ReplicaStatus[]): string {
+  const slots = statuses.filter((one) => !waitsForOwners(one)).map(({ slot }) => slot);
+  if (slots.length === 0) return '';
+  const advice = 'To give up a lost disk, add --accept-missing SLOT.';
+  return `No sealed state on ${slots.join(', ')}. ${advice}\n`;
 }
 
 /** `…/alice.share.jwe` is decrypted with `alice.key.pem`, wherever the owner keeps it. */
@@ -213,7 +230,7 @@ export async function down(context: CommandContext, options: DownCommandOptions)
 export function slotCountOf(text: string): number {
   if (SLOT_COUNTS.includes(text)) return Number(text);
   const fields = { expected: SLOT_COUNTS.join(', '), found: text.slice(0, 32) };
-  throw new DevClusterError('DEVCLUSTER_SLOT_UNKNOWN', 'no such number of slots', { fields });
+  throw new DevClusterError('DEVCLUSTER_SLOT_UNKNOWN', 'unsupported number of slots', { fields });
 }
 
 /** @throws DevClusterError DEVCLUSTER_TEE_UNKNOWN */

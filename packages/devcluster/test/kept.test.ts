@@ -115,3 +115,14 @@ it('comes back with its data, owners and context once an owner hands in a share'
   await done('dev', 'down');
   expect((await witan('dev', 'status')).stderr).toContain('DEVCLUSTER_NOT_RUNNING');
 }, 400_000);
+
+it('stays up for its owners when one replica has lost its disk', async () => {
+  const key = at('keys', 'alice.key.pem');
+  const { clusterId } = JSON.parse(await done('dev', 'up', '--json')) as Up;
+  await done('set', '--manifest', await generate('--any-cluster'), '--owner-key', key);
+  await done('dev', 'down', '--keep-files');
+  await rm(at('cluster', 'slots', 'witan-2', 'data'), { recursive: true });
+  expect(await done('dev', 'up')).toContain('No sealed state on witan-2');
+  const share = ['--share', at('config', 'shares', clusterId, 'alice.share.jwe'), '--key', key];
+  await done('recover', ...share, '--accept-missing', 'witan-2', '--wait', '60');
+}, 200_000);
