@@ -1,0 +1,131 @@
+/** Finds `witan` commands in text, and checks them with the CLI's own parser. */
+import type { ExtraCommands } from '../../packages/cli/src/program.ts';
+import { run } from '../../packages/cli/src/run.ts';
+import { extraCommands } from '../../packages/devcluster/src/extra-commands.ts';
+
+type Command = Parameters<ExtraCommands>[0];
+
+/** The `sh` code blocks of a Markdown page. */
+export function shellBlocks(markdown: string): readonly string[] {
+  return Array.from(markdown.matchAll(/^ *```sh\n(.*?)^ *```/gms), ([, block = '']) => block);
+}
+
+/** The arguments of each `witan` command in a shell script. */
+export function commandsInScript(script: string): readonly (readonly string[])[] {
+  const text = script.replaceAll(/\\\n/g, ' ').replaceAll(/<\([^)]*\)|"\$\([^)]*\)"/g, 'FILE');
+  const starts = /(?<=^|[|&;(]|^ *\d+\.|Next:|\b(?:npx|do)|^\w+=\S+) *witan (.*)/gm;
+  return Array.from(text.matchAll(starts), ([, line = '']) => line).flatMap((line) => {
+    const words = line.match(/(?:'[^']*'|"[^"]*"|[^\s'"|&;<>)])+|\S/g) ?? [];
+    const end = words.findIndex((word) => /^(?:[|&;<>)]$|#)/.test(word));
+    if (end === -1) return [withoutEllipsis(words)];
+    return [withoutEllipsis(words.slice(0, end)), ...commandsInScript(words.slice(end).join(' '))];
+  });
+}
+
+/** The manual abbreviates further options as `…`. */
+function withoutEllipsis(words: readonly string[]): readonly string[] {
+  return words.filter((word, at) => word !== '…' || words[at - 1]?.startsWith('--') === true);
+}
+
+/**
+ * Parses a command line without running it.
+ *
+ * @returns the parser's error message, or the empty string
+ */
+export async function parseProblem(argv: readonly string[]): Promise<string> {
+  const disarm = (command: Command): void => {
+    if (command.commands.length === 0) command.action(() => undefined);
+    for (const nested of command.commands) disarm(nested);
+  };
+  let stderr = '';
+  const code = await run({
+    argv,
+    env: {},
+    stdout: () => undefined,
+    stderr: (text) => {
+      stderr += text;
+    },
+    extraCommands: (program, runCommand) => {
+      extraCommands(program, runCommand);
+      disarm(program);
+    },
+  });
+  return code === 0 ? '' : (stderr.trim().split('\n')[0] ?? '');
+}
+
+/** The whole command tree. */
+export async function commandTree(): Promise<Command> {
+  const { promise, resolve } = Promise.withResolvers<Command>();
+  const ignore = (): void => undefined;
+  const capture: ExtraCommands = (program, runCommand) => {
+    extraCommands(program, runCommand);
+    resolve(program);
+  };
+  await run({ argv: ['--help'], env: {}, stdout: ignore, stderr: ignore, extraCommands: capture });
+  return await promise;
+}
+
+/** Stands for a value, such as `FILE`, `a.json` or `3`, as opposed to a word of the sentence. */
+const VALUE = /^(?!--)(?:.*[^a-z].*|new|json|yaml|snp|tdx|kubernetes)$/;
+
+/** After these words, `witan` starts a command; elsewhere it may be just the product's name. */
+const INTRODUCTION = /(?::|\b(?:run|rerun|see|with|then)) $/;
+
+/**
+ * Completes the commands that a sentence mentions. A command ends at punctuation or at the first
+ * ordinary word. Required options and arguments that it leaves out are filled in, but an option
+ * that it names must exist, and must have its value unless the sentence ends there.
+ */
+export function commandsInSentence(text: string, tree: Command): readonly (readonly string[])[] {
+  const mentions = text.matchAll(
+    /(?<![\w/.=-])witan (?!(?:in|on|under) )(?=([a-z][^\n,;()`'"|>&#\\]*))/g,
+  );
+  return Array.from(mentions, ({ 1: rest = '', index }) => {
+    const words =
+      rest
+        .split(/[.:](?: |$)/, 1)[0]
+        ?.trim()
+        .split(/ +/) ?? [];
+    const argv: string[] = [];
+    let command = tree;
+    for (let word = words[0]; word !== undefined; word = words[0]) {
+      const nested = command.commands.find((one) => one.name() === word);
+      if (nested === undefined) break;
+      argv.push(...words.splice(0, 1));
+      command = nested;
+    }
+    const isIntroduced = INTRODUCTION.test(text.slice(Math.max(0, index - 10), index));
+    if (command === tree) return isIntroduced ? words.slice(0, 1) : ['--help'];
+    if (command.commands.length > 0 && words[0]?.startsWith('-') !== true)
+      return [...argv, '--help'];
+    return [...argv, ...argumentsIn(words, command)];
+  });
+}
+
+function argumentsIn(words: readonly string[], command: Command): readonly string[] {
+  const flags: string[] = [];
+  let operands = 0;
+  for (let at = 0; at < words.length; at += 1) {
+    const word = words[at] ?? '';
+    if (word.startsWith('-')) {
+      const option = command.options.find(({ long, short }) => word === long || word === short);
+      flags.push(option?.long ?? word);
+      if (option?.required !== true) continue;
+      at += 1;
+      // The parser would take the next option as the value.
+      if (words[at]?.startsWith('--') === true) return flags;
+      flags.push(words[at] ?? 'VALUE');
+    } else if (VALUE.test(word) && operands < command.registeredArguments.length) operands += 1;
+    else break;
+  }
+  const omitted = command.options.filter(
+    ({ mandatory, long = '' }) => mandatory && !flags.includes(long),
+  );
+  return [
+    ...command.registeredArguments
+      .filter(({ required }) => required)
+      .map((one) => one.argChoices?.[0] ?? 'VALUE'),
+    ...omitted.flatMap(({ long = '' }) => [long, 'VALUE']),
+    ...flags,
+  ];
+}
