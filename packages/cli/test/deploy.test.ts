@@ -82,7 +82,7 @@ describe('deploy', () => {
       'kubectl apply',
       'witan verify',
     ]);
-    expect(steps[1]).toContain('--kubernetes 1.34');
+    expect(steps[1]).toContain('--kubernetes 1.31');
     const key = test.desk.path('out/keys/owner.key.pem');
     expect((await stat(key)).mode & 0o777).toBe(0o600);
     expect(said.stdout).toContain(`Keep ${key}`);

@@ -335,14 +335,23 @@ async function clusterIdAt(
   }
 }
 
-/** Tells `generate` the version of the API server, unless the user has given one. */
+/**
+ * Tells `generate` the oldest version of the API server and, if the user can list them, of the
+ * kubelets. An explicit `--kubernetes` takes precedence.
+ */
 async function versionFlag(steps: Steps, options: DeployOptions): Promise<readonly string[]> {
   if (options.forGenerate?.includes('--kubernetes') === true) return [];
-  const { stdout } = await steps.query(['version', '--output=json']);
-  const version = /"serverVersion":[^}]*"gitVersion": ?"v(1\.\d+)/.exec(stdout)?.[1];
-  if (version !== undefined) return ['--kubernetes', version];
-  steps.noteOnce('Warning: the Kubernetes version is unknown, so native sidecars are not used.');
-  return [];
+  const [server, nodes] = await Promise.all([
+    steps.query(['version', '--output=json']),
+    steps.query(['get', 'nodes', '--output=jsonpath={.items[*].status.nodeInfo.kubeletVersion}']),
+  ]);
+  const minor = /"serverVersion":[^}]*"gitVersion": ?"v1\.(\d+)/.exec(server.stdout)?.[1];
+  if (minor === undefined) {
+    steps.noteOnce('Warning: the Kubernetes version is unknown, so native sidecars are not used.');
+    return [];
+  }
+  const minors = [minor, ...(nodes.stdout.match(/(?<=\bv1\.)\d+/g) ?? [])];
+  return ['--kubernetes', `1.${Math.min(...minors.map(Number))}`];
 }
 
 /**

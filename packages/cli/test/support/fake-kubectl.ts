@@ -25,6 +25,8 @@ if (fails) {
   const clientVersion = { gitVersion: 'v1.28.0' };
   const serverVersion = { gitVersion: 'v1.34.3-eks' };
   console.log(JSON.stringify({ clientVersion, serverVersion }, null, 2));
+} else if (argv[1] === 'nodes') {
+  console.log('v1.34.1 v1.31.9-eks');
 } else if (argv.includes('--output=json')) {
   const where = argv[argv.indexOf('--namespace') + 1];
   const here = live.filter(({ metadata }) => metadata.namespace === where);
