@@ -18,7 +18,7 @@ import { findTarget, settingsDirectory } from './contexts/find.ts';
 import { attemptNotes } from './attempt-notes.ts';
 import { tellOutage } from './outage.ts';
 import { wrongOption } from './errors.ts';
-import { readInput } from './files.ts';
+import { readNormalized } from './files.ts';
 import type { KubernetesPods } from './kubernetes/pods.ts';
 import type { Printer } from './printer.ts';
 import { nearestNames, unknownName } from './unknown-name.ts';
@@ -84,7 +84,7 @@ export function timeoutMsOf(options: ClusterOptions): number {
 
 /** Reads and checks a manifest. @throws CliError, ManifestError, AttestationError */
 export async function readManifest(path: string): Promise<ValidatedManifest> {
-  return parseStored(await readInput(path, 'manifest'));
+  return parseStored(await readNormalized(path, 'manifest'));
 }
 
 export function parseStored(bytes: Uint8Array): ValidatedManifest {

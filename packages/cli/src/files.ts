@@ -4,6 +4,7 @@ import { createReadStream } from 'node:fs';
 import { mkdir, open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Readable } from 'node:stream';
+import { decodeTextFile, normalizeTextFile } from '@witan/core';
 import { CliError } from './errors.ts';
 
 const MIB = 1024 * 1024;
@@ -62,22 +63,20 @@ export async function readText(path: string, what: string): Promise<string> {
 
 /** The same for bytes that were read already. */
 export function decodeText(bytes: Uint8Array, path: string, what: string): string {
-  try {
-    return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
-  } catch (cause) {
-    const options = {
-      fields: { what, path, expected: 'UTF-8 or UTF-16', found: `other bytes ${placeOf(bytes)}` },
-      cause,
-    };
-    throw new CliError('CLI_FILE_UNREADABLE', 'the file is not valid text', options);
-  }
+  const text = decodeTextFile(bytes);
+  if (text !== undefined) return text;
+  const found = `other bytes ${placeOf(bytes)}`;
+  const fields = { what, path, expected: 'UTF-8 or UTF-16', found };
+  throw new CliError('CLI_FILE_UNREADABLE', 'the file is not valid text', { fields });
 }
 
-/** Detects the encoding from the byte-order mark, else from the leading zero bytes of UTF-16. */
-function encodingOf([first, second]: Uint8Array): string {
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le';
-  if ((first === 0xfe && second === 0xff) || first === 0) return 'utf-16be';
-  return 'utf-8';
+/**
+ * Reads a file for a parser that takes bytes; see `normalizeTextFile`.
+ *
+ * @throws CliError CLI_FILE_UNREADABLE
+ */
+export async function readNormalized(path: string, what: string): Promise<Uint8Array> {
+  return normalizeTextFile(await readInput(path, what));
 }
 
 function placeOf(bytes: Uint8Array): string {

@@ -196,6 +196,14 @@ describe('install --settings', () => {
     expect(none).not.toHaveProperty('floorKeeper');
   });
 
+  it('accepts port 443 in every address', async () => {
+    const said = await withSettings({
+      sealing: { ...sealing, address: 'https://vault.example.com:443', login },
+      floorKeeper: { ...floorKeeper, endpoints: ['https://etcd.example.com:443'] },
+    });
+    expect(said.code, said.stderr).toBe(0);
+  });
+
   it.each([
     ['sealing.key', { sealing: { ...sealing, key: '', login } }],
     ['sealing.tokenFile', { sealing: { ...sealing, tokenFile: '/etc/token' } }],
@@ -413,8 +421,9 @@ describe('install', () => {
     await install('--simulated', ...PLACEMENT, '--helm', desk.path('chart'));
     for (const yaml of [stdout, await desk.read('chart/values.yaml')]) {
       expect(yaml.replaceAll(/\s+/g, ' ')).toContain(
-        "nodeSelector: example.com/tee: 'true' tolerations: - key: tee operator: Equal value: snp " +
-          'effect: NoSchedule - key: gpu operator: Exists imagePullSecrets: - name: registry',
+        "nodeSelector: example.com/tee: 'true' tolerations: - key: tee operator: Equal " +
+          'value: snp effect: NoSchedule - key: gpu operator: Exists ' +
+          'imagePullSecrets: - name: registry',
       );
     }
     expect((await stat(desk.path('chart/templates/secret.yaml'))).mode & 0o777).toBe(0o600);

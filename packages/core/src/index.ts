@@ -9,4 +9,5 @@ export * from './json-field.ts';
 export * from './ports.ts';
 export * from './secret.ts';
 export * from './slices.ts';
+export * from './text-file.ts';
 export * from './text-list.ts';

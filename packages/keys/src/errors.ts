@@ -35,8 +35,10 @@ const ERRORS = {
   KEYS_CERTIFICATE_UNREADABLE: 'bytes are not a DER certificate',
   KEYS_CERTIFICATE_ISSUER_MISMATCH: 'certificate is not a CA certificate of this key',
   KEYS_SHARE_PARAMETERS: 'the recovery share count, threshold or owners are invalid',
-  KEYS_SHARE_MALFORMED: 'bytes are not a recovery share; pass the share as it was received',
-  KEYS_SHARE_NOT_FOR_KEY: 'the share cannot be decrypted with this key',
+  KEYS_SHARE_MALFORMED:
+    'bytes are not a recovery share; check that it is complete and unaltered, or use another copy',
+  KEYS_SHARE_NOT_FOR_KEY:
+    "the share cannot be decrypted with this key; use its owner's key, or another copy if the share was altered",
   KEYS_SHARE_OWNER_KEY_UNSUPPORTED:
     'this key type cannot receive a share; use RSA of at least 3072 bits, P-256 or P-384',
   KEYS_SHARE_WRONG_CLUSTER: 'the recovery share belongs to another cluster',

@@ -108,6 +108,7 @@ export {
   checkShareAgainstJwe,
   decodeShareFile,
   encodeShareFile,
+  encryptedShareIn,
   readShareEnvelopeUnverified,
   type ShareEnvelope,
 } from './recovery/share-file.ts';

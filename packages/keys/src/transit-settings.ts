@@ -207,7 +207,9 @@ function addressesIn(value: unknown): readonly string[] | undefined {
 function originOf(value: unknown): string | undefined {
   const url = typeof value === 'string' ? URL.parse(value) : null;
   if (url?.protocol !== 'https:') return undefined;
-  return url.origin === value || `${url.origin}/` === value ? url.origin : undefined;
+  // An origin leaves out the default port.
+  const forms = [url.origin, `https://${url.hostname}:${url.port || '443'}`];
+  return forms.includes(String(value).replace(/\/$/, '')) ? url.origin : undefined;
 }
 
 /** Requires an IP address, because the host could answer a DNS lookup. */

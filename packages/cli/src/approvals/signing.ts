@@ -19,7 +19,7 @@ import {
 } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
-import { readInput, refuseExisting, writeOutput } from '../files.ts';
+import { readInput, readNormalized, refuseExisting, writeOutput } from '../files.ts';
 import { openSigner } from '../owner-keys/signer.ts';
 import { nearestNames } from '../unknown-name.ts';
 
@@ -192,7 +192,7 @@ async function attachTo(
   }
   const signature = readForeignSignature(
     owner.keyKind,
-    await readInput(signatureFile, 'signature'),
+    await readNormalized(signatureFile, 'signature'),
   );
   if (!isJwsValid({ header, signature }, owner, what.content, nodeCrypto)) {
     const expected = `a signature by ${owner.name} (${header.algorithm}) over ${prepared}`;

@@ -1,5 +1,5 @@
 /** Approvals that owners signed separately with `witan approve --out`. */
-import { fromUtf8, utf8 } from '@witan/core';
+import { decodeTextFile, findCompactToken, utf8 } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import {
   approvalRule,
@@ -13,6 +13,8 @@ import { readInput } from '../files.ts';
 
 type Manifest = ValidatedManifest;
 
+const JWS_PARTS = 3;
+
 /** An approval with the owner's name. */
 export interface GivenApproval {
   readonly name: string;
@@ -23,8 +25,8 @@ export interface GivenApproval {
 export async function readApprovals(paths: readonly string[]): Promise<readonly ReadApproval[]> {
   return await Promise.all(
     paths.map(async (path) => {
-      const text = textOf(await readInput(path, 'approval')).trim();
-      const signature = utf8(text);
+      const text = decodeTextFile(await readInput(path, 'approval')) ?? '';
+      const signature = utf8(findCompactToken(text, JWS_PARTS) ?? '');
       const owner = parseDetachedJws(signature)?.header.owner;
       if (owner === undefined) {
         const fields = {
@@ -71,12 +73,4 @@ export function refuseTooFew(owners: readonly string[], inForce: Manifest): void
   if (found >= expected) return;
   const fields = { expected, found };
   throw new CliError('CLI_THRESHOLD_NOT_MET', { fields });
-}
-
-function textOf(bytes: Uint8Array): string {
-  try {
-    return fromUtf8(bytes);
-  } catch {
-    return '';
-  }
 }

@@ -24,7 +24,7 @@ import {
 } from '@witan/manifest';
 import { pinnedDeployment, storeOf, verifiedCluster, type CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
-import { readInput, readText } from '../files.ts';
+import { readNormalized, readText } from '../files.ts';
 import { describeKeptState, newestKeeper, type KeeperReport } from '../floor-text.ts';
 import type { Output } from '../printer.ts';
 import { clientFor, type StatusOptions } from './status.ts';
@@ -201,7 +201,7 @@ async function openKeeper(
   if (keeperCert !== undefined && keeperKey !== undefined) {
     identity = {
       certificatesPem: await readText(keeperCert, 'floor keeper client certificate'),
-      privateKeyPem: new Secret(await readInput(keeperKey, 'floor keeper client key')),
+      privateKeyPem: new Secret(await readNormalized(keeperKey, 'floor keeper client key')),
     };
   }
   return await etcdKeeper(settings, identity);

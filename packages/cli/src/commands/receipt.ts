@@ -12,7 +12,7 @@ import {
 } from '@witan/manifest';
 import { storeOf, type ClusterOptions, type CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
-import { readInput, refuseExisting, writeOutput } from '../files.ts';
+import { readNormalized, refuseExisting, writeOutput } from '../files.ts';
 import { describeLeaf, headToJson, leafToJson, timeOf } from '../leaves.ts';
 import { table } from '../printer.ts';
 import { trusted, type TrustOptions } from './trust.ts';
@@ -103,7 +103,7 @@ export async function receiptVerify(
   file: string,
   options: ReceiptVerifyOptions,
 ): Promise<void> {
-  const receipt = decodeReceipt(await readInput(file, 'receipt'));
+  const receipt = decodeReceipt(await readNormalized(file, 'receipt'));
   const trust = await trustOf(context, options, receipt.mark.mark.clusterId);
   const verified = checked(() => verifyReceipt(receipt, trust, nodeCrypto));
   const { leaf, mark, log, isUnderFormerKey } = verified;
@@ -142,7 +142,7 @@ async function trustOf(
   cluster: PinnedDeployment['clusterId'],
 ): Promise<PinnedDeployment> {
   const { trust } = options;
-  if (trust !== undefined) return decodeRecord(await readInput(trust, 'trust file'), trust);
+  if (trust !== undefined) return decodeRecord(await readNormalized(trust, 'trust file'), trust);
   const pinned = await storeOf(context, options).load(cluster);
   if (pinned !== undefined) return pinned;
   const message = 'this cluster was never verified here; run witan verify, or pass --trust';

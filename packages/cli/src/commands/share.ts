@@ -14,6 +14,7 @@ import {
   decodeRecoveryHeaderUnverified,
   decodeShareFile,
   encodeShareFile,
+  encryptedShareIn,
   loadShareOwnerPrivateKey,
   openShare,
   type RecoveryShare,
@@ -133,7 +134,7 @@ function toJson(
 export async function shareOpen(context: CommandContext, options: ShareOpenOptions): Promise<void> {
   const toFile = options.out !== STANDARD_OUTPUT;
   if (toFile) await refuseExisting([options.out]);
-  const jwe = await readText(options.share, 'encrypted share');
+  const jwe = await readJwe(options.share);
   const key = await readKeyFile(context, options.key, loadShareOwnerPrivateKey);
   const share = await openShare(jwe, key);
   const file = encodeShareFile(share);
@@ -167,7 +168,7 @@ export async function shareVerify(
     against.push(what);
   };
   if (options.jwe !== undefined) {
-    const jwe = await readText(options.jwe, 'encrypted share');
+    const jwe = await readJwe(options.jwe);
     check('jwe', () => {
       checkShareAgainstJwe(jwe, share);
     });
@@ -272,10 +273,11 @@ async function sharesOfDisks(
   return { header, deployment: { clusterId, simulated, manifest } };
 }
 
-async function readText(path: string, what: string): Promise<string> {
-  return Buffer.from(await readInput(path, what))
-    .toString('latin1')
-    .trim();
+/** @throws CliError CLI_FILE_UNREADABLE; KeysError KEYS_SHARE_MALFORMED */
+async function readJwe(path: string): Promise<string> {
+  const jwe = encryptedShareIn(await readInput(path, 'encrypted share'));
+  if (jwe !== undefined) return jwe;
+  throw new KeysError('KEYS_SHARE_MALFORMED', { fields: { check: 'compact JWE', path } });
 }
 
 function describe({ index, count, threshold, resharing, owner }: RecoveryShare): string {

@@ -2,7 +2,7 @@
  * Detects a file's encoding: binary, hex, base64, PEM or JSON. Line breaks in hex and base64 are
  * ignored, because pasted text often has them.
  */
-import { BytesError, fromBase64, fromHex, fromUtf8 } from '@witan/core';
+import { BytesError, fromBase64, fromHex, fromUtf8, normalizeTextFile } from '@witan/core';
 
 /** Decoded content. */
 export type Content =
@@ -23,7 +23,7 @@ const ENCODED_CHARS_MIN = 32;
 /** Detects the encoding and falls back to binary; never throws. */
 export function decodeContent(bytes: Uint8Array): Content {
   const binary: Content = { kind: 'bytes', encoding: 'binary', bytes };
-  const text = textOf(bytes);
+  const text = textOf(normalizeTextFile(bytes));
   if (text === undefined) return binary;
   const trimmed = text.trim();
   if (PEM.test(trimmed)) return { kind: 'pem', text };

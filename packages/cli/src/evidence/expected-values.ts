@@ -11,7 +11,7 @@ import {
 import { CodedError, fromUtf8, isObject } from '@witan/core';
 import { CliError } from '../errors.ts';
 import { parseStored } from '../context.ts';
-import { readBounded } from './input.ts';
+import { readBoundedText } from './input.ts';
 
 /** One entry with its place in the document. */
 export interface ExpectedValues {
@@ -28,7 +28,7 @@ const EXPECTED = 'reference values, a list of them, or a document with coordinat
  * @throws CliError CLI_FILE_UNREADABLE, CLI_REFERENCE_VALUES_INVALID; ManifestError for a manifest
  */
 export async function readExpectedValues(path: string): Promise<readonly ExpectedValues[]> {
-  const bytes = await readBounded({ path, what: 'reference values' }, FILE_BYTES_MAX);
+  const bytes = await readBoundedText({ path, what: 'reference values' }, FILE_BYTES_MAX);
   const value = parseJson(bytes);
   if (isObject(value) && value['apiVersion'] !== undefined) return ofManifest(bytes);
   const entries = isObject(value) ? (value['coordinators'] ?? [value]) : value;

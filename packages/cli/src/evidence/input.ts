@@ -3,6 +3,7 @@
  * has no end). All failures use one error that states the expected and found content.
  */
 import { open } from 'node:fs/promises';
+import { normalizeTextFile } from '@witan/core';
 import { CliError } from '../errors.ts';
 
 const CHUNK_BYTES = 64 * 1024;
@@ -29,6 +30,11 @@ export function unusable(
   const fields = { what, path, expected, found };
   const options = cause === undefined ? { fields } : { fields, cause };
   return new CliError('CLI_FILE_UNREADABLE', 'the file has unexpected content', options);
+}
+
+/** Like `readBounded`, for a text file; see `normalizeTextFile`. */
+export async function readBoundedText(source: Source, bytesMax: number): Promise<Uint8Array> {
+  return normalizeTextFile(await readBounded(source, bytesMax));
 }
 
 /**

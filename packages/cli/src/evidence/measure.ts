@@ -19,7 +19,7 @@ import { refuseExisting, writeOutput } from '../files.ts';
 import { table, type Json, type Output } from '../printer.ts';
 import { checkedTemplate, invalidValues } from '../values-template.ts';
 import { weakValueWarnings } from '../weak-values.ts';
-import { readBounded } from './input.ts';
+import { readBounded, readBoundedText } from './input.ts';
 import type { SnpHost } from './kata/registers.ts';
 import { snpPlatform, type PlatformOptions } from './platform-values.ts';
 
@@ -202,7 +202,7 @@ async function valuesWith(
   changes: { readonly [name: string]: Json },
 ): Promise<{ readonly [name: string]: Json }> {
   if (into === undefined) return { tee: 'snp', ...changes };
-  const bytes = await readBounded({ path: into, what: 'reference values' }, VALUES_BYTES_MAX);
+  const bytes = await readBoundedText({ path: into, what: 'reference values' }, VALUES_BYTES_MAX);
   let value: unknown;
   try {
     value = JSON.parse(fromUtf8(bytes));

@@ -8,7 +8,7 @@ import { loadApprovalKey, nodeCrypto } from '@witan/keys';
 import { CliError, missingOption, wrongOption } from '../errors.ts';
 import { refuseExisting, writeOutput } from '../files.ts';
 import { EAR_PROFILES, earClaims, type EarForm } from './ear.ts';
-import { readBounded } from './input.ts';
+import { readBounded, readBoundedText } from './input.ts';
 import type { Verification } from './verify.ts';
 
 /** A token that can be written once there is a verdict. */
@@ -94,7 +94,7 @@ function readForm(found = 'veraison-2023'): EarForm {
 async function readSigningKey(
   path: string,
 ): Promise<{ readonly key: KeyObject; readonly algorithm: TokenAlgorithm }> {
-  const bytes = await readBounded({ path, what: 'signing key' }, KEY_BYTES_MAX);
+  const bytes = await readBoundedText({ path, what: 'signing key' }, KEY_BYTES_MAX);
   const key = parseKey(path, bytes);
   const curve = key.asymmetricKeyDetails?.namedCurve;
   if (curve === 'prime256v1') return { key, algorithm: 'ES256' };

@@ -90,13 +90,14 @@ function servicesIn(value: unknown, refuse: Refuse): Services {
 }
 
 /** The text becomes a TOML literal string, which has no escapes. It is never quoted in errors. */
-function guestTextIn(name: string, text: unknown, refuse: Refuse): string {
+function guestTextIn(name: string, value: unknown, refuse: Refuse): string {
   const expected = `the contents of ${name} as a string of up to ${GUEST_TEXT_MAX} characters`;
-  if (typeof text !== 'string') throw refuse(name, expected, typeof text);
+  if (typeof value !== 'string') throw refuse(name, expected, typeof value);
+  const text = value.replace(/^\uFEFF/, '').replaceAll('\r\n', '\n');
   if (text.length > GUEST_TEXT_MAX) throw refuse(name, expected, `${text.length} characters`);
   if (!text.includes('=')) throw refuse(name, expected, 'no TOML setting');
   if (/'''|'$|(?![\t\n])\p{Cc}|\p{Cs}/u.test(text)) {
-    const form = 'TOML with LF line ends, a final newline, and """ around multi-line strings';
+    const form = 'TOML with a final newline, and """ around multi-line strings';
     throw refuse(name, form, "''', a final ' or a control character");
   }
   return text;

@@ -6,7 +6,7 @@
 import { BytesError, fromBase64, fromUtf8, toBase64, utf8 } from '@witan/core';
 import { SIMULATED_SECRET } from '@witan/kubernetes';
 import { CliError } from '../errors.ts';
-import { exists, readInput, writeOutput } from '../files.ts';
+import { exists, readNormalized, writeOutput } from '../files.ts';
 
 /** Text files by their names. */
 export type SecretFiles = Readonly<Record<string, string>>;
@@ -14,7 +14,7 @@ export type SecretFiles = Readonly<Record<string, string>>;
 /** @returns undefined where there is no such file yet. @throws CliError CLI_FILE_UNREADABLE */
 export async function readSimulatedKeys(path: string): Promise<SecretFiles | undefined> {
   return (await exists(path))
-    ? filesIn(await readInput(path, 'simulated TEE keys'), path)
+    ? filesIn(await readNormalized(path, 'simulated TEE keys'), path)
     : undefined;
 }
 

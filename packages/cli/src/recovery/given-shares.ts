@@ -1,9 +1,10 @@
 /** Reads the shares that an owner submits: plaintext, or JWE decrypted with the owner's key. */
 import type { KeyObject } from 'node:crypto';
-import { Secret, fromUtf8, type ClusterId } from '@witan/core';
+import { Secret, type ClusterId } from '@witan/core';
 import {
   KeysError,
   decodeShareFile,
+  encryptedShareIn,
   loadShareOwnerPrivateKey,
   openShare,
   type RecoveryShare,
@@ -12,9 +13,6 @@ import type { CommandContext } from '../context.ts';
 import { type CliError, wrongOption } from '../errors.ts';
 import { readKeyFile } from '../owner-keys/key-file.ts';
 import { readInput } from '../files.ts';
-
-/** A compact JWE (RFC 7516) has five parts. */
-const JWE = /^[\w-]+(?:\.[\w-]+){4}\s*$/;
 
 /** The shares of one cluster; their values are to be wiped. */
 export interface GivenShares {
@@ -49,20 +47,10 @@ export async function readShares(
 async function readShare(path: string, keys: readonly KeyObject[]): Promise<RecoveryShare> {
   const file = await secretInput(path, 'recovery share');
   try {
-    const text = jweOf(file);
+    const text = encryptedShareIn(file.expose());
     return text === undefined ? decodeShareFile(file) : await openWithAny(text, keys, path);
   } finally {
     file.wipe();
-  }
-}
-
-/** @returns undefined if the file is not a JWE, in which case it may be a plaintext share */
-function jweOf(file: Secret): string | undefined {
-  try {
-    const text = fromUtf8(file.expose());
-    return JWE.test(text) ? text.trim() : undefined;
-  } catch {
-    return undefined;
   }
 }
 
@@ -77,6 +65,8 @@ async function openWithAny(
       return await openShare(jwe, key);
     } catch (error) {
       if (!(error instanceof KeysError) || error.code !== 'KEYS_SHARE_NOT_FOR_KEY') throw error;
+      // No other key can open a share that is addressed to this one.
+      if (error.fields['altered'] === true) throw error;
       last = error;
     }
   }

@@ -4,6 +4,7 @@
  */
 import { readFile, stat } from 'node:fs/promises';
 import * as http from 'node:http';
+import { decodeTextFile } from '@witan/core';
 import { CoordinatorError } from '../errors.ts';
 import { collect, jsonMembers, reasonOf, responseTo } from './vault-client.ts';
 
@@ -33,7 +34,7 @@ async function read(file: string, bytesMax: number): Promise<string> {
   let text: string;
   try {
     if ((await stat(file)).size > bytesMax) throw unreadable({ file }, 'too large');
-    text = await readFile(file, 'utf8');
+    text = decodeTextFile(await readFile(file)) ?? '';
   } catch (cause) {
     if (cause instanceof CoordinatorError) throw cause;
     throw unreadable({ file }, 'file', cause);

@@ -93,6 +93,7 @@ async function decrypt(jwe: string, privateKey: KeyObject, owner: Sha256Hex): Pr
   const alg = shareAlgorithmOf(privateKey);
   const { compactDecrypt } = await import('jose');
   try {
+    if (!jwe.split('.').every(isCanonical)) throw new RangeError('not canonical base64url');
     const { plaintext, protectedHeader } = await compactDecrypt(jwe, privateKey, {
       keyManagementAlgorithms: [alg],
       contentEncryptionAlgorithms: ['A256GCM'],
@@ -103,8 +104,23 @@ async function decrypt(jwe: string, privateKey: KeyObject, owner: Sha256Hex): Pr
     return secret;
   } catch (cause) {
     if (cause instanceof KeysError) throw cause;
-    throw new KeysError('KEYS_SHARE_NOT_FOR_KEY', { fields: { owner }, cause });
+    const [header = ''] = jwe.split('.', 1);
+    if (!Buffer.from(header, 'base64url').includes(owner)) {
+      throw new KeysError('KEYS_SHARE_NOT_FOR_KEY', { fields: { owner }, cause });
+    }
+    const message =
+      'the share was encrypted to this key, but its content has been altered; use another copy, ' +
+      'or download it again with witan share get';
+    throw new KeysError('KEYS_SHARE_NOT_FOR_KEY', message, {
+      fields: { owner, altered: true },
+      cause,
+    });
   }
+}
+
+/** Decoders ignore the unused bits of a last character, so a change to them would go unnoticed. */
+function isCanonical(part: string): boolean {
+  return Buffer.from(part, 'base64url').toString('base64url') === part;
 }
 
 /** @throws KeysError KEYS_SHARE_OWNER_KEY_UNSUPPORTED */

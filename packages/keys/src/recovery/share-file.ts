@@ -6,9 +6,12 @@
 import {
   Secret,
   clusterId,
+  decodeTextFile,
+  findCompactToken,
   fromBase64,
   sha256Hex,
   toBase64,
+  unwrapToken,
   utf8,
   type Sha256Hex,
 } from '@witan/core';
@@ -26,10 +29,12 @@ import {
 
 const LABEL = 'WITAN RECOVERY SHARE';
 const LINE_CHARS = 64;
-const FILE_BYTES_MAX = 4096;
-const TEXT = new RegExp(
-  `^-----BEGIN ${LABEL}-----\\s+([A-Za-z0-9+/=\\s]{1,2000}?)\\s*-----END ${LABEL}-----\\s*$`,
-);
+/** Leaves room for an email around the share. */
+const FILE_BYTES_MAX = 64 * 1024;
+const JWE_PARTS = 5;
+const PEM_START = /^[\p{Zs}\t>]*\p{Pd}+BEGIN/mu;
+/** PEM without its whitespace. Editors may replace the hyphens with other dashes. */
+const PEM = /BEGINWITANRECOVERYSHARE\p{Pd}+([A-Za-z0-9+/=]+)\p{Pd}+ENDWITANRECOVERYSHARE/gu;
 
 /** Encodes a share as PEM in UTF-8. */
 export function encodeShareFile(share: RecoveryShare): Secret {
@@ -41,6 +46,12 @@ export function encodeShareFile(share: RecoveryShare): Secret {
   return new Secret(utf8(text));
 }
 
+/** The JWE in a file, which may have been wrapped or re-encoded; undefined if there is none. */
+export function encryptedShareIn(file: Uint8Array): string | undefined {
+  if (file.byteLength > FILE_BYTES_MAX) return undefined;
+  return findCompactToken(decodeTextFile(file) ?? '', JWE_PARTS);
+}
+
 /**
  * Reads a decrypted share from a file's bytes, as PEM or raw.
  *
@@ -49,14 +60,15 @@ export function encodeShareFile(share: RecoveryShare): Secret {
 export function decodeShareFile(file: Secret): RecoveryShare {
   const bytes = file.expose();
   if (bytes.byteLength > FILE_BYTES_MAX) throw malformedShare('length');
-  const text = Buffer.from(bytes).toString('latin1');
-  if (/^[\w-]+(?:\.[\w-]+){4}\s*$/.test(text)) throw malformedShare('opened with witan share open');
-  if (!text.startsWith('-----')) return decodeShare(file);
-  const body = TEXT.exec(text)?.[1];
-  if (body === undefined) throw malformedShare('text');
+  if (encryptedShareIn(bytes) !== undefined) throw malformedShare('opened with witan share open');
+  const decoded = decodeTextFile(bytes) ?? '';
+  if (!PEM_START.test(decoded)) return decodeShare(file);
+  const text = unwrapToken(decoded);
+  const [body, ...others] = Array.from(text.matchAll(PEM), (match) => match[1]);
+  if (body === undefined || others.length > 0) throw malformedShare('text');
   let raw: Uint8Array;
   try {
-    raw = fromBase64(body.replaceAll(/\s/g, ''));
+    raw = fromBase64(body);
   } catch {
     // The cause would quote the text.
     throw malformedShare('base64');
