@@ -22,7 +22,7 @@ describe('set', () => {
       "
     `);
     expect(said.stderr).toMatch(
-      /^First manifest of this cluster\.\nNo owner has the role recovery/,
+      /^First manifest of this cluster\.\nNo owner has the recovery role/,
     );
     expect(await readdir(test.desk.path('config', 'clusters'))).toEqual([
       `${test.scene.cluster.clusterId}.json`,
