@@ -1,9 +1,9 @@
 /**
- * Keys grow old while workloads talk: every rotation on a real cluster, the seed's around all
- * others, with two workloads whose initializers renew, one handshake after the other between them,
- * and a leader that dies between two steps. Then a workload is taken out of the manifest.
+ * Runs every rotation and several manifest updates on a real cluster, and kills the leader between
+ * two steps, while two workloads perform continuous handshakes that check CRLs. Their poll interval
+ * is an hour, so they learn of each change only because a Coordinator pushes it.
  */
-import { readFile, readdir } from 'node:fs/promises';
+import { readFile, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import { afterAll, describe, expect, it, vi } from 'vitest';
@@ -121,7 +121,7 @@ async function startRenewing(workload: string): Promise<void> {
     program: 'initializer',
     initdata: await test.current.initdata(workload),
     chip: `chip-${workload}`,
-    args: ['--renew', '--check', '1'],
+    args: ['--renew', '--check', '3600'],
     env: { WITAN_ENDPOINTS: cluster.endpoints.join(','), WITAN_OUTPUT: output(workload) },
     stdoutPath: log,
     stderrPath: log,
@@ -237,6 +237,22 @@ describe('a mesh of workloads', () => {
     },
     120_000 * ROUNDS,
   );
+
+  it('talks through manifest updates without a failed handshake', async () => {
+    const { manifestFile, ownerKeyFile } = test.current;
+    const certificates = () =>
+      Promise.all(['orders', 'storefront'].map((name) => readFile(join(output(name), 'cert.pem'))));
+    for (let round = 0; round < 2; round += 1) {
+      const before = await certificates();
+      await writeFile(manifestFile, `${await readFile(manifestFile, 'utf8')}\n`);
+      const set = await witan('set', '--manifest', manifestFile, '--owner-key', ownerKeyFile);
+      expect(set.code, set.stderr).toBe(0);
+      const areRenewed = async (): Promise<boolean> =>
+        (await certificates()).every((now) => !before.some((then) => then.equals(now)));
+      await vi.waitUntil(areRenewed, { timeout: 20_000, interval: 50 });
+    }
+    expect(mesh?.failures).toEqual([]);
+  });
 
   it('gets the next version of a secret, and keeps the one before', async () => {
     const secrets = join(output('orders'), 'secrets');

@@ -65,7 +65,7 @@ import {
 } from './rotations.ts';
 import { followSeeds, mayBeLaterKey } from './seed-links.ts';
 import { fetchStatus, type ReplicaStatus } from './status.ts';
-import { fetchTrust, type Trust } from './trust.ts';
+import { fetchTrust, type Trust, type TrustRequest } from './trust.ts';
 import { partToKeep } from './verify/kept-part.ts';
 import type { VerifyReport } from './verify/report.ts';
 import { verifyReplicas } from './verify/verify.ts';
@@ -132,7 +132,7 @@ export interface Client extends VolumeCalls {
   /** The newest recovery header on the disks of a sealed cluster. It is not verified. */
   getRecoveryHeader(cluster: ClusterId): Promise<RecoveryHeader | undefined>;
   /** For initializers: the current trust bundle, and a version that signals when to renew. */
-  getTrust(): Promise<Trust>;
+  getTrust(request?: TrustRequest): Promise<Trust>;
   /** The rotation history and the status of each rotation. */
   getRotations(): Promise<RotationsAnswer>;
   /** Submits a rotation step. Retries with the same request key until it gets a response. */
@@ -320,10 +320,12 @@ class CoordinatorClient implements Client {
     return this.#run((attempt) => fetchRecoveryHeader(attempt, this.#anchors, cluster));
   }
 
-  async getTrust(): Promise<Trust> {
-    const { result, answer } = await this.#runAsWorkload((attempt) =>
-      fetchTrust(attempt, this.#anchors, this.#connector.settings),
-    );
+  async getTrust(request: TrustRequest = {}): Promise<Trust> {
+    const endsAtMs = performance.now() + (request.waitMs ?? 0);
+    const { result, answer } = await this.#runAsWorkload((attempt) => {
+      const rest = { ...request, waitMs: endsAtMs - performance.now() };
+      return fetchTrust(attempt, rest, this.#anchors, this.#connector.settings);
+    });
     // The next process must not accept an older revocation list than this one has seen (I6).
     const stored = await this.#options.store?.load(answer.clusterId);
     if (stored === undefined) this.#anchors.accept(answer, answer.mark.mark);

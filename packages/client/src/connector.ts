@@ -55,6 +55,9 @@ const SNP_CHAINS_MAX = 8;
 /** Reports are appraised on connecting, and again against the manifest in the response. */
 const SIGNATURES_MAX = 64;
 
+/** A workload that waits for changes must notice a replica that has vanished. */
+const WORKLOAD_KEEPALIVE = { keepaliveIdleMs: 5_000, keepaliveTimeoutMs: 10_000 };
+
 export class Connector {
   readonly settings: AppraisalSettings;
   readonly random: Random;
@@ -194,7 +197,7 @@ export class Connector {
     const { prover, onEvent } = this.#options;
     const options: ConnectOptions<CoordinatorClaims> = {
       ...(await this.#connectOptions(endpoint, times)),
-      ...(prover === undefined ? {} : { role: 'initializer', prover }),
+      ...(prover === undefined ? {} : { role: 'initializer', prover, limits: WORKLOAD_KEEPALIVE }),
     };
     const connection = await connectAttested(options);
     this.close();

@@ -68,7 +68,6 @@ export type {
   RotateRequest,
   RotationsAnswer,
 } from './rotations.ts';
-export type { Trust } from './trust.ts';
 export type { ChangeVolumeRequest, VolumeList, VolumeStatus } from './volume-admin.ts';
 export {
   volumeRefusalOf,
@@ -79,3 +78,4 @@ export {
   type VolumeRef,
   type VolumeRefusal,
 } from './volumes.ts';
+export type { Trust, TrustRequest } from './trust.ts';

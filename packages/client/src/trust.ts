@@ -1,9 +1,11 @@
 /** Fetches a workload's trust bundle and CRLs. */
+import { ManifestError, readMesh, type Mesh } from '@witan/manifest';
 import { WorkloadService, type Trust as WireTrust } from '@witan/protocol';
 import type { AnswerAnchors, Anchors } from './anchors.ts';
 import { checkAuthorities, readCertificate } from './certificates.ts';
 import type { Attempt } from './connector.ts';
 import type { AppraisalSettings } from './coordinator-verifier.ts';
+import { ClientError } from './errors.ts';
 import { rootLinksFromWire } from './root-links.ts';
 import { clusterIdFromWire, markFromWire } from './wire.ts';
 
@@ -19,6 +21,24 @@ export interface Trust {
   readonly revocationLists: readonly Uint8Array[];
   /** Increases whenever credentials should be renewed. */
   readonly version: number;
+  /** Identifies this state of the bundle, for `TrustRequest.changedFrom`. */
+  readonly tag: string;
+  /** Whether the Coordinator can hold a request until the bundle changes. If not, poll. */
+  readonly isWatched: boolean;
+  /** The workload's part of the service mesh; undefined if it is not in one. */
+  readonly mesh: Mesh | undefined;
+}
+
+/** Options of a request for the trust bundle. */
+export interface TrustRequest {
+  /** The workload whose mesh rules to include. Default: none. */
+  readonly workload?: string;
+  /** Wait while the bundle has this `tag`. After a failure, another replica takes over. */
+  readonly changedFrom?: string;
+  /** Maximum wait in milliseconds, after which the unchanged bundle is returned. Default: 0. */
+  readonly waitMs?: number;
+  /** Cancels the request with CLIENT_ABORTED, and keeps the connection. */
+  readonly signal?: AbortSignal;
 }
 
 /**
@@ -28,12 +48,20 @@ export interface Trust {
  */
 export async function fetchTrust(
   attempt: Attempt,
+  request: TrustRequest,
   anchors: Anchors,
   { clock }: AppraisalSettings,
 ): Promise<{ readonly result: Trust; readonly answer: AnswerAnchors }> {
   const { floor } = anchors.known;
   const { connection, timeoutMs } = attempt;
-  const wire = await connection.unary(WorkloadService.method.getTrust, {}, { timeoutMs });
+  const { workload = '', changedFrom = '', signal } = request;
+  // Leave time for the response.
+  const waitMs = Math.ceil(Math.max(0, Math.min(request.waitMs ?? 0, timeoutMs / 2)));
+  const wire = await connection.unary(
+    WorkloadService.method.getTrust,
+    { workload, changedFrom, waitMs },
+    { timeoutMs, ...(signal && { signal }) },
+  );
   const answer: AnswerAnchors = {
     clusterId: clusterIdFromWire(wire.clusterId),
     rootCertificate: wire.rootCertificate,
@@ -47,7 +75,7 @@ export async function fetchTrust(
   return { result, answer };
 }
 
-/** @throws ClientError CLIENT_CERTIFICATE_INVALID */
+/** @throws ClientError CLIENT_CERTIFICATE_INVALID, CLIENT_ANSWER_MALFORMED */
 export function trustFromWire(
   wire: WireTrust | undefined,
   root: Uint8Array,
@@ -65,7 +93,20 @@ export function trustFromWire(
     chain: chain ?? [],
     revocationLists: wire?.revocationLists ?? [],
     version: Number(wire?.version ?? 0n),
+    tag: wire?.tag ?? '',
+    isWatched: wire?.watched ?? false,
+    mesh: meshFromWire(wire?.mesh),
   };
+}
+
+function meshFromWire(bytes: Uint8Array | undefined): Mesh | undefined {
+  if (bytes === undefined || bytes.byteLength === 0) return undefined;
+  try {
+    return readMesh(bytes);
+  } catch (error) {
+    if (!(error instanceof ManifestError)) throw error;
+    throw new ClientError('CLIENT_ANSWER_MALFORMED', { part: 'mesh' }, error);
+  }
 }
 
 const OTHERS_MAX = 4;

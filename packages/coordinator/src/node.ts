@@ -57,6 +57,7 @@ import type { ServiceContext } from './services/context.ts';
 import { rememberRevocations } from './services/revocations.ts';
 import { handOver, waitUntilSafe } from './services/hand-over.ts';
 import { Signing } from './services/signing.ts';
+import { TrustWatch } from './services/trust-watch.ts';
 import { Writer } from './services/writer.ts';
 import { openDataDirectory, type DataDirectory } from './storage/data-directory.ts';
 import { formerLogReader } from './storage/reusable-log.ts';
@@ -146,6 +147,7 @@ class Wiring {
   readonly #storage: SlotStorage;
   readonly #sealing: SeedWrapping | undefined;
   readonly #signing = new Signing(systemClock);
+  readonly #trustWatch = new TrustWatch();
   readonly #floor: FloorKeeping | undefined;
   readonly #rules: Rules;
   readonly #network: PeerNetwork;
@@ -343,6 +345,7 @@ class Wiring {
       }),
       signing: this.#signing,
       revocationsOf: rememberRevocations(systemClock),
+      trustWatch: this.#trustWatch,
       rules: this.#rules,
       slot: this.#peer.slot,
       network: this.#network,
@@ -390,6 +393,7 @@ class Wiring {
     if (cluster !== undefined) claims?.stateChanged(cluster.state.machine);
     this.#sealing?.changed(settledCluster, claims);
     this.#floor?.changed(cluster);
+    this.#trustWatch.changed(cluster?.state.machine, cluster?.leader() !== undefined);
     const digest = manifest?.digest ?? '';
     if (`${generation} ${digest}` !== this.#judgedBy) {
       this.#judgedBy = `${generation} ${digest}`;
@@ -404,6 +408,7 @@ class Wiring {
     this.#clocks.stop();
     await handOver(this.#replica.cluster);
     await this.#replica.stop();
+    this.#trustWatch.stop();
     this.#network.close();
     await this.#server.close();
     this.#sealing?.stop();

@@ -6,6 +6,7 @@ import { spkiFingerprint, spkiOf } from '@witan/keys';
 import { decodeLeaf } from '@witan/manifest';
 import { rememberRevocations } from '../src/services/revocations.ts';
 import { Signing } from '../src/services/signing.ts';
+import { TrustWatch } from '../src/services/trust-watch.ts';
 import { handOut } from '../src/services/workload.ts';
 import { LeaderState } from './support/state.ts';
 
@@ -22,7 +23,8 @@ async function recorded(leader: LeaderState) {
   const cluster = { clusterId, seeds, state: { machine } } as never;
   const ofPod = { ...record, spkiSha256: sha256Hex(spkiFingerprint(publicKey)) };
   const { clock } = leader;
-  const context = { revocationsOf: rememberRevocations(clock), signing: new Signing(clock) };
+  const shared = { revocationsOf: rememberRevocations(clock), trustWatch: new TrustWatch() };
+  const context = { ...shared, signing: new Signing(clock) };
   return { handOut: () => handOut(context, cluster, workload, ofPod, publicKey) };
 }
 

@@ -12,8 +12,10 @@ import {
   measuredBytesOf,
   readClusterBinding,
   readInitdata,
+  readMeshSettings,
   SETTINGS_ENTRY,
   type ClusterBinding,
+  type MeshSettings,
 } from '@witan/manifest';
 import type { ContentAccess, ExpectedContents } from './contents.ts';
 import { InitializerError } from './errors.ts';
@@ -30,6 +32,10 @@ export interface WorkloadInitdata extends ClusterBinding {
   readonly workload: string;
   readonly endpoints: readonly string[];
   readonly coordinators: readonly ReferenceValues[];
+  /** Undefined for a pod outside the service mesh. */
+  readonly mesh: MeshSettings | undefined;
+  /** Whether the pod is a StatefulSet member whose certificate records its ordinal. */
+  readonly hasOrdinal: boolean;
   /** The expected contents of volumes. */
   readonly contents: ExpectedContents;
   readonly modes: NonNullable<ContentAccess['modes']>;
@@ -67,11 +73,14 @@ export function parseWorkloadInitdata(bytes: Uint8Array): WorkloadInitdata {
   demandText(settings, 'kind', 'Workload');
   const workload = settings.field('workload').string();
   const coordinator = settings.field('coordinator').object();
+  const mesh = settings.optional('mesh');
   const endpoints = coordinator.field('endpoints').list(0, ENDPOINTS_MAX);
   const binding = readClusterBinding(coordinator, nodeCrypto);
   const volumes = settings.optional('volumes');
   return {
     workload,
+    mesh: mesh && readMeshSettings(mesh),
+    hasOrdinal: settings.field('ordinals', false).boolean(),
     endpoints: endpoints.map(({ value }) => String(value)),
     coordinators: referenceValuesOf(coordinator.field('referenceValues')),
     ...binding,

@@ -17,6 +17,7 @@ export function outputFiles(
   const key = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
   return [
     ...trustFiles(trust),
+    { name: 'mesh-ca.pem', content: trust.meshCas.map(certificatePem).join(''), mode: 0o444 },
     ...secretFiles(credentials),
     { name: 'key.pem', content: key, mode: 0o400 },
     { name: 'cert.pem', content: chain.join(''), mode: 0o444 },
@@ -26,6 +27,8 @@ export function outputFiles(
 /** The credentials that another process has written. */
 export interface WrittenOutput {
   readonly privateKey: KeyObject;
+  /** DER. */
+  readonly certificate: Uint8Array;
   /** Expiry of the certificate, in Unix milliseconds. */
   readonly notAfter: number;
 }
@@ -35,18 +38,17 @@ export async function writtenOutput(directory: string): Promise<WrittenOutput | 
   try {
     const privateKey = createPrivateKey(await readFile(join(directory, 'key.pem')));
     const certificate = new X509Certificate(await readFile(join(directory, 'cert.pem')));
-    return { privateKey, notAfter: Date.parse(certificate.validTo) };
+    return { privateKey, certificate: certificate.raw, notAfter: Date.parse(certificate.validTo) };
   } catch {
     return undefined;
   }
 }
 
-/** The files for verifying peers: bundles of one or two CAs, and CRLs. */
-export function trustFiles({ roots, meshCas, revocationLists }: Trust): readonly OutputFile[] {
+/** The roots and CRLs. They are updated ahead of the certificate, unlike `mesh-ca.pem`. */
+export function trustFiles({ roots, revocationLists }: Trust): readonly OutputFile[] {
   const lists = revocationLists.map((der) => toPem('X509 CRL', der)).join('');
   return [
     { name: 'ca.pem', content: roots.map(certificatePem).join(''), mode: 0o444 },
-    { name: 'mesh-ca.pem', content: meshCas.map(certificatePem).join(''), mode: 0o444 },
     ...(lists === '' ? [] : [{ name: 'crl.pem', content: lists, mode: 0o444 } as const]),
   ];
 }

@@ -1,11 +1,21 @@
 /**
- * Renews credentials for as long as the workload runs. Polls the trust bundle, and requests new
- * credentials when a third of their lifetime is left or the cluster signals a change: a rotation
- * proceeds only once every workload has renewed. The private key stays the same.
+ * Renews credentials for as long as the workload runs. Keeps a request for the trust bundle open,
+ * which a Coordinator answers when something changes, and polls Coordinators that answer at once.
+ * Requests new credentials when a third of their lifetime is left or the bundle's version changes:
+ * a rotation proceeds only once every workload has renewed. The private key stays the same.
  */
-import { randomInt } from 'node:crypto';
-import { ClientError, pause, type Credentials, type Trust } from '@witan/client';
+import { randomInt, X509Certificate } from 'node:crypto';
+import { backoffMs, ClientError, pause, type Trust, type TrustRequest } from '@witan/client';
 import { bytesEqual, explainError } from '@witan/core';
+import { nodeRandom } from '@witan/keys';
+
+/** The pod's certificate and the trust bundle that is written beside it. */
+export interface Held {
+  /** DER. */
+  readonly certificate: Uint8Array;
+  readonly notAfter: number;
+  readonly trust: Trust;
+}
 
 /** Dependencies and settings of the renewal loop. */
 export interface RenewalOptions {
@@ -14,52 +24,163 @@ export interface RenewalOptions {
   readonly signal: AbortSignal;
   readonly stderr: (text: string) => void;
   /** Gets and writes new credentials. */
-  readonly renew: () => Promise<Credentials>;
-  readonly trust: () => Promise<Trust>;
+  readonly renew: () => Promise<Held>;
+  readonly trust: (request: Omit<TrustRequest, 'workload'>) => Promise<Trust>;
   readonly writeTrust: (trust: Trust) => Promise<void>;
+  /** Closes the connection to the Coordinator. */
+  readonly disconnect: () => void;
 }
 
-/** Renew up to this fraction earlier, to spread out pods that started together. */
+/** Poll up to this fraction earlier, to spread out pods that started together. */
 const JITTER = 0.2;
+const MIN_WAIT_MS = 500;
+/**
+ * Delay between receiving a new CA's CRL and getting a certificate from that CA. A verifier that
+ * checks CRLs rejects the certificate until it has the CRL too.
+ */
+const SETTLE_MS = 1_000;
+/** Further changes extend the delay, up to this total. */
+const SETTLE_MS_MAX = 10_000;
+/** Minimum interval and timeout of the checks that `checkNow` requests. */
+const CHECK_NOW = { intervalMs: 1_000, timeoutMs: 5_000 };
 
-/** Runs until the signal aborts. Rejected requests are retried. */
-export async function keepRenewed(first: Credentials, options: RenewalOptions): Promise<void> {
-  const { signal, stderr } = options;
-  let held = { credentials: first, trust: first.trust, dueMs: dueOf(first) };
-  for (;;) {
-    const early = options.checkMs * (1 - (JITTER * randomInt(1000)) / 1000);
-    const waitMs = Math.max(MIN_WAIT_MS, Math.min(early, held.dueMs - performance.now()));
-    await pause(waitMs, signal).catch(() => undefined);
-    if (signal.aborted) return;
-    try {
-      const trust = await options.trust();
-      const isDue = performance.now() >= held.dueMs || trust.version !== held.trust.version;
-      if (isDue) {
-        const credentials = await options.renew();
-        held = { credentials, trust: credentials.trust, dueMs: dueOf(credentials) };
-      } else if (!isSame(trust.revocationLists, held.trust.revocationLists)) {
-        await options.writeTrust(trust);
-        held = { ...held, trust };
+/** The renewal loop of one pod. All times are on the monotonic clock. */
+export class Renewal {
+  readonly #options: RenewalOptions;
+  #held: Held;
+  /** When to renew at the latest. */
+  #dueMs: number;
+  /** When to renew because the bundle has changed. */
+  #settledMs = Number.POSITIVE_INFINITY;
+  /** Ends the current wait. */
+  #interrupt = new AbortController();
+  #requested: PromiseWithResolvers<void> | undefined;
+  #requestedAtMs = Number.NEGATIVE_INFINITY;
+  /** Whether `checkNow` has interrupted a wait, and no check has started since. */
+  #isRequestDue = false;
+
+  /** @param first credentials that were just issued */
+  constructor(first: Held, options: RenewalOptions) {
+    this.#options = options;
+    this.#held = first;
+    this.#dueMs = performance.now() + dueInMs(first);
+  }
+
+  /** Takes over a certificate that another process obtained, under an unknown bundle version. */
+  static async takeOver(held: Held, options: RenewalOptions): Promise<Renewal> {
+    const renewal = new Renewal(held, options);
+    await options.writeTrust(held.trust);
+    renewal.#dueMs = Math.min(renewal.#dueMs, performance.now() + options.checkMs);
+    if (!isIssuedBy(held.certificate, held.trust.meshCas[0])) renewal.#scheduleRenewal();
+    return renewal;
+  }
+
+  /** Runs until the signal aborts. Rejected requests are retried. */
+  async run(): Promise<void> {
+    const { signal, stderr, checkMs } = this.#options;
+    signal.addEventListener('abort', () => this.#interrupt.abort(), { once: true });
+    let failures = 0;
+    while (!signal.aborted) {
+      try {
+        await this.#step();
+        failures = 0;
+      } catch (error) {
+        if (!(error instanceof ClientError)) throw error;
+        if (error.code === 'CLIENT_ABORTED') continue;
+        const until = new Date(this.#held.notAfter).toISOString();
+        stderr(`witan-initializer: not renewed, valid until ${until}: ${explainError(error)}\n`);
+        failures += 1;
+        const delayMs = backoffMs(failures, { minMs: MIN_WAIT_MS, maxMs: checkMs }, nodeRandom);
+        await this.#sleep(delayMs);
       }
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error;
-      if (signal.aborted) return;
-      const until = new Date(held.credentials.notAfter).toISOString();
-      stderr(`witan-initializer: not renewed, valid until ${until}: ${explainError(error)}\n`);
     }
+  }
+
+  /**
+   * Asks a Coordinator for changes now, at most once per second. Never rejects.
+   *
+   * @returns a promise that resolves when the files are up to date, or after a timeout
+   */
+  checkNow(): Promise<void> {
+    if (this.#requested !== undefined) return this.#requested.promise;
+    const requested = Promise.withResolvers<void>();
+    this.#requested = requested;
+    const delayMs = Math.max(0, this.#requestedAtMs + CHECK_NOW.intervalMs - performance.now());
+    this.#requestedAtMs = performance.now() + delayMs;
+    const start = setTimeout(() => {
+      this.#isRequestDue = true;
+      this.#interrupt.abort();
+    }, delayMs).unref();
+    const timeout = setTimeout(requested.resolve, CHECK_NOW.timeoutMs).unref();
+    void requested.promise.then(() => {
+      clearTimeout(start);
+      clearTimeout(timeout);
+      this.#requested = undefined;
+    });
+    return requested.promise;
+  }
+
+  /** Waits for one change, poll interval or renewal time, and updates the files. */
+  async #step(): Promise<void> {
+    const { checkMs, signal } = this.#options;
+    const { tag, isWatched } = this.#held.trust;
+    const early = checkMs * (1 - (JITTER * randomInt(1000)) / 1000);
+    const untilDueMs = Math.min(this.#dueMs, this.#settledMs) - performance.now();
+    const waitMs = Math.max(0, Math.min(early, untilDueMs));
+    this.#interrupt = new AbortController();
+    if (!isWatched && !this.#isRequestDue && waitMs > 0) await this.#sleep(waitMs);
+    if (signal.aborted) return;
+    const requested = this.#isRequestDue ? this.#requested : undefined;
+    const watch = { changedFrom: tag, waitMs, signal: this.#interrupt.signal };
+    const request = isWatched && !this.#isRequestDue ? watch : {};
+    this.#isRequestDue = false;
+    await this.#accept(await this.#options.trust(request));
+    if (performance.now() >= Math.min(this.#dueMs, this.#settledMs)) await this.#renew();
+    requested?.resolve();
+  }
+
+  async #accept(trust: Trust): Promise<void> {
+    const before = this.#held.trust;
+    const isNew = trust.version !== before.version;
+    const lists = (one: Trust): readonly Uint8Array[] => one.revocationLists;
+    if (isNew || !isSame(lists(trust), lists(before))) await this.#options.writeTrust(trust);
+    this.#held = { ...this.#held, trust };
+    if (isNew) this.#scheduleRenewal();
+  }
+
+  #scheduleRenewal(): void {
+    const now = performance.now();
+    // Waiting does not help a pod whose certificate is already revoked.
+    this.#settledMs = isListed(this.#held) ? now : now + SETTLE_MS;
+    this.#dueMs = Math.min(this.#dueMs, now + SETTLE_MS_MAX);
+  }
+
+  async #renew(): Promise<void> {
+    this.#held = await this.#options.renew();
+    this.#dueMs = performance.now() + Math.max(MIN_WAIT_MS, dueInMs(this.#held));
+    this.#settledMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** Waits without a connection, because Coordinators limit their number. */
+  async #sleep(delayMs: number): Promise<void> {
+    this.#options.disconnect();
+    await pause(delayMs, this.#interrupt.signal);
   }
 }
 
-const MIN_WAIT_MS = 500;
-
 /** Milliseconds until a third of the certificate's lifetime is left. */
-export function dueInMs({ notAfter }: { readonly notAfter: number }): number {
+function dueInMs({ notAfter }: Held): number {
   return Math.max(0, ((notAfter - Date.now()) * 2) / 3);
 }
 
-/** On the monotonic clock. */
-function dueOf(credentials: Credentials): number {
-  return performance.now() + dueInMs(credentials);
+function isIssuedBy(certificate: Uint8Array, ca: Uint8Array | undefined): boolean {
+  return ca !== undefined && new X509Certificate(certificate).checkIssued(new X509Certificate(ca));
+}
+
+/** Whether a CRL contains the certificate's serial number, which is 16 random bytes. */
+function isListed({ certificate, trust }: Held): boolean {
+  const serial = Buffer.from(new X509Certificate(certificate).serialNumber, 'hex');
+  return trust.revocationLists.some((list) => Buffer.from(list).includes(serial));
 }
 
 function isSame(one: readonly Uint8Array[], other: readonly Uint8Array[]): boolean {

@@ -3,19 +3,10 @@
  * certificate and secrets. By default it retries indefinitely, because an owner may set the
  * manifest or add this pod to it at any time.
  */
-import { createHash, generateKeyPairSync, type KeyObject } from 'node:crypto';
-import { configDigestFor, encodeEvidence, readConfigDigestUnverified } from '@witan/attestation';
+import { createHash, generateKeyPairSync } from 'node:crypto';
+import { configDigestFor, readConfigDigestUnverified } from '@witan/attestation';
 import type { EvidenceProvider } from '@witan/evidence';
-import {
-  backoffMs,
-  ClientError,
-  createClient,
-  isTrustFailure,
-  pause,
-  type Client,
-  type ClientEvent,
-  type Credentials,
-} from '@witan/client';
+import { backoffMs, ClientError, isTrustFailure, pause } from '@witan/client';
 import { bytesEqual, CodedError, explainError, toHex } from '@witan/core';
 import { nodeRandom, systemClock } from '@witan/keys';
 import { standaloneReportData } from '@witan/transport';
@@ -25,23 +16,21 @@ import {
   openEndorsements,
   requireLocalConfigId,
   type EndorsementEvent,
-  type ProgramEndorsements,
 } from '@witan/evidence';
-import { openAnnouncer, type Announcer } from './announcer.ts';
+import { openAnnouncer } from './announcer.ts';
 import { copyChecked, type ContentPlaces } from './contents.ts';
 import { InitializerError } from './errors.ts';
-import { removeOldVersions, writeOutput, type OutputPlace } from './files.ts';
+import { writeOutput } from './files.ts';
 import { openGate, waitForGate } from './gate.ts';
-import { parseWorkloadInitdata, readUnmeasured, type WorkloadInitdata } from './initdata.ts';
+import { parseWorkloadInitdata, readUnmeasured } from './initdata.ts';
 import { launcherFile } from './launcher.ts';
 import { podOrdinal } from './ordinal.ts';
-import { outputFiles, secretFiles, trustFiles } from './output.ts';
 import { OwnCluster } from './own-cluster.ts';
-import { dueInMs, keepRenewed } from './renew.ts';
+import type { Held } from './renew.ts';
+import { ATTEMPT_MS, clientFor, placeOf, Session, type Task } from './session.ts';
 import { INITIALIZER_USAGE, parseSettings, type Settings } from './settings.ts';
 import { VOLUME_PLACES, type VolumePlaces } from './volumes/claims.ts';
 import { requireDeviceMapper } from './volumes/device-mapper.ts';
-import { holderProof } from './volumes/gate.ts';
 import { runSidecar } from './volumes/sidecar.ts';
 
 /** Kinds of evidence that an initializer may run on. */
@@ -75,8 +64,6 @@ const FAILURES: ReadonlySet<unknown> = new Set([
   'INITIALIZER_VOLUME_IO_FAILED',
   'INITIALIZER_VOLUME_TOOL_FAILED',
 ]);
-/** Timeout of one operation. It is long because a restarting node pool queues up requests. */
-const ATTEMPT_MS = 120_000;
 const BACKOFF = { minMs: 500, maxMs: 15_000 };
 const SELF_LABEL = 'witan/v1/initializer-self';
 
@@ -121,7 +108,7 @@ export async function run(options: RunOptions): Promise<number> {
       const own = { settings, initdata, endorsements, announcer, stderr, signal: stop.signal };
       try {
         const task = { ...options, ...own, cluster: new OwnCluster(initdata, settings) };
-        return await (settings.volumes ? keepVolumes(task, options.env) : obtain(task));
+        return await (settings.volumes ? keepVolumes(task) : obtain(task));
       } finally {
         await announcer.close();
       }
@@ -170,21 +157,8 @@ function demandMeasured(measured: Uint8Array, ofFile: Uint8Array): void {
   throw new InitializerError('INITIALIZER_INITDATA_NOT_MEASURED', { fields });
 }
 
-interface Task {
-  readonly settings: Settings;
-  readonly initdata: WorkloadInitdata;
-  readonly cluster: OwnCluster;
-  readonly evidenceProvider: EvidenceProvider<InitializerTee>;
-  readonly endorsements: ProgramEndorsements;
-  readonly announcer: Announcer;
-  readonly profile: RunOptions['profile'];
-  readonly stderr: (text: string) => void;
-  readonly signal: AbortSignal;
-  readonly volumePlaces?: VolumePlaces;
-}
-
 /** Runs the volume sidecar. */
-async function keepVolumes(task: Task, env: RunOptions['env']): Promise<number> {
+async function keepVolumes(task: Task): Promise<number> {
   const { settings, initdata, signal, volumePlaces: places = VOLUME_PLACES } = task;
   const { workload, volumes } = initdata;
   if (volumes === undefined) {
@@ -198,7 +172,7 @@ async function keepVolumes(task: Task, env: RunOptions['env']): Promise<number> 
     volumes,
     places,
     signal,
-    ordinal: volumes.ordinals ? podOrdinal(env) : 0,
+    ordinal: volumes.ordinals ? podOrdinal(task.env) : 0,
     checkMs: settings.checkMs,
     timeoutMs: settings.once ? 0 : settings.timeoutMs,
     log: (line) => task.stderr(`witan-initializer: ${line}\n`),
@@ -218,41 +192,44 @@ async function obtain(task: Task): Promise<number> {
   if (isRenewer && written === undefined) return EXIT_GAVE_UP;
   const privateKey =
     written?.privateKey ?? generateKeyPairSync('ec', { namedCurve: 'prime256v1' }).privateKey;
-  const deadlineMs = performance.now() + settings.timeoutMs;
-  // Fail now on invalid settings instead of retrying them.
-  (await clientFor(task, ATTEMPT_MS)).close();
-  if (written !== undefined) {
-    // The certificate is new, and many pods may have started at once.
-    await pause(Math.min(settings.checkMs, dueInMs(written)), signal).catch(() => undefined);
-    if (signal.aborted) return EXIT_OK;
+  const session = new Session(task, privateKey);
+  await session.checkSettings();
+  try {
+    if (written !== undefined) await session.follow();
+    const first = await retry(task, (timeoutMs) => session.start(written, timeoutMs));
+    if (typeof first === 'number') return isRenewer && signal.aborted ? EXIT_OK : first;
+    if (!isRenewer) await finish(settings);
+    if (settings.renew !== 'no') await session.keepRenewed(first, isRenewer);
+    return EXIT_OK;
+  } finally {
+    session.disconnect();
   }
-  for (let attempt = 0; ; attempt += 1) {
-    const leftMs = deadlineMs - performance.now();
+}
+
+/**
+ * @param attempt returns a result, or the reason why the manifest does not allow the pod to start
+ * @returns the first result, or an exit code
+ */
+async function retry(
+  { settings, stderr, signal }: Task,
+  attempt: (timeoutMs: number) => Promise<Held | string>,
+): Promise<Held | number> {
+  const deadlineMs = performance.now() + settings.timeoutMs;
+  for (let count = 1; ; count += 1) {
     try {
-      const credentials = await once(task, privateKey, Math.min(leftMs, ATTEMPT_MS));
-      if (!isRenewer) await finish(settings);
-      if (settings.renew === 'no') return EXIT_OK;
-      await keepRenewed(credentials, {
-        checkMs: settings.checkMs,
-        signal,
-        stderr,
-        renew: () => once(task, privateKey, ATTEMPT_MS),
-        trust: () => withClient(task, ATTEMPT_MS, (client) => client.getTrust()),
-        writeTrust: async (trust) => {
-          await writeOutput(placeOf(settings), trustFiles(trust));
-          await task.announcer.written();
-        },
-      });
-      return EXIT_OK;
+      const result = await attempt(Math.min(deadlineMs - performance.now(), ATTEMPT_MS));
+      if (typeof result !== 'string') return result;
+      stderr(`witan-initializer: ${result}; set the manifest that witan generate wrote\n`);
+      if (settings.once) return EXIT_REFUSED;
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       stderr(`witan-initializer: ${explainError(error)}\n`);
       if (settings.once) return isRefusal(error) ? EXIT_REFUSED : EXIT_GAVE_UP;
     }
-    const delayMs = backoffMs(attempt + 1, BACKOFF, nodeRandom);
+    const delayMs = backoffMs(count, BACKOFF, nodeRandom);
     if (signal.aborted || performance.now() + delayMs >= deadlineMs) return EXIT_GAVE_UP;
     stderr(`witan-initializer: trying again in ${(delayMs / 1000).toFixed(1)} seconds\n`);
-    await pause(delayMs, signal).catch(() => undefined);
+    await pause(delayMs, signal);
     if (signal.aborted) return EXIT_GAVE_UP;
   }
 }
@@ -261,89 +238,6 @@ async function obtain(task: Task): Promise<number> {
 async function finish(settings: Settings): Promise<void> {
   if (settings.launcher) await writeOutput(placeOf(settings), [launcherFile()]);
   await openGate(settings.outputDirectory);
-}
-
-/** Makes one attempt to fetch and write the credentials. */
-async function once(task: Task, privateKey: KeyObject, timeoutMs: number): Promise<Credentials> {
-  const { outputDirectory } = task.settings;
-  return await withClient(task, timeoutMs, async (client) => {
-    const { workload, volumes } = task.initdata;
-    const isRenewer = task.settings.renew === 'only';
-    const holder = volumes && (await holderProof(volumes, isRenewer, task.volumePlaces));
-    const credentials = await client.issueCredentials({ privateKey, workload, ...holder });
-    await writeOutput(placeOf(task.settings), outputFiles(credentials, privateKey));
-    await removeOldVersions(outputDirectory, secretFiles(credentials));
-    await task.announcer.written();
-    task.stderr(describeDone(credentials, outputDirectory));
-    return credentials;
-  });
-}
-
-function placeOf({ outputDirectory, outputGroup }: Settings): OutputPlace {
-  return { directory: outputDirectory, group: outputGroup };
-}
-
-async function withClient<Value>(
-  task: Task,
-  timeoutMs: number,
-  use: (client: Client) => Promise<Value>,
-): Promise<Value> {
-  const client = await clientFor(task, timeoutMs);
-  try {
-    const value = await use(client);
-    task.cluster.remember(client.known);
-    return value;
-  } finally {
-    client.close();
-  }
-}
-
-async function clientFor(task: Task, timeoutMs: number): Promise<Client> {
-  const { settings, initdata, endorsements, profile, stderr, signal } = task;
-  const evidenceProvider = endorsements.provider(task.evidenceProvider);
-  return createClient({
-    endpoints: settings.endpoints.length > 0 ? settings.endpoints : initdata.endpoints,
-    coordinators: initdata.coordinators,
-    prover: {
-      evidenceTypes: [evidenceProvider.kind],
-      prove: async (reportData, proveSignal) =>
-        encodeEvidence(await evidenceProvider.collect(reportData, { signal: proveSignal })),
-    },
-    developmentRoots: profile === 'development' ? 'as-listed' : 'refused',
-    timeoutMs,
-    signal,
-    ...(endorsements.source === undefined ? {} : { endorsements: endorsements.source }),
-    ...(await task.cluster.clientOptions()),
-    onEvent: (event) => {
-      stderr(describeEvent(event));
-    },
-  });
-}
-
-function describeDone(credentials: Credentials, directory: string): string {
-  const { workload, generation, notAfter, secrets, simulated } = credentials;
-  const until = new Date(notAfter).toISOString();
-  const warning = simulated ? 'SIMULATED TEE: no hardware protects this cluster\n' : '';
-  return (
-    `witan-initializer: ${workload}: certificate of generation ${generation} until ${until}, ` +
-    `${secrets.size} secrets, written to ${directory}\n${warning}`
-  );
-}
-
-function describeEvent(event: ClientEvent): string {
-  switch (event.kind) {
-    case 'attempt-failed':
-      return `witan-initializer: ${event.endpoint}: ${explainError(event.error)}\n`;
-    case 'connected':
-      return `witan-initializer: attested ${event.endpoint} (${event.incarnation.slice(0, 16)})\n`;
-    case 'simulated-tee':
-      return `witan-initializer: SIMULATED TEE at ${event.endpoint}\n`;
-    case 'waiting':
-    case 'slow':
-      return '';
-    default:
-      return event satisfies never;
-  }
 }
 
 function describeEndorsement(event: EndorsementEvent): string {

@@ -71,8 +71,8 @@ Attests this pod to the Coordinators, then writes its certificate, key, trust an
                         renew its files (WITAN_RENEW=only)
   --volumes             run as the sidecar that mounts the pod's encrypted volumes, and write
                         no credentials (WITAN_VOLUMES=true)
-  --check SECONDS       poll interval of --renew, --renew-only and --volumes, 1 to 86400
-                        seconds (WITAN_CHECK; default: 60)
+  --check SECONDS       poll interval of --volumes, and of a renewer whose Coordinators do not
+                        push changes, 1 to 86400 seconds (WITAN_CHECK; default: 60)
   --ready-file FILE     with --renew or --renew-only: keep this file while the certificate is
                         valid, and only then (WITAN_READY_FILE; default: none)
   --reload-pid-file FILE, --reload-signal NAME

@@ -195,10 +195,11 @@ describe('a pod that has credentials (I6, I12)', () => {
   it('refuses after a restart what is older than its last poll', async () => {
     expect(await initialize(['--once'], DEFAULT_FLOOR)).toMatchObject({ code: 0 });
     const [own] = scene.replicas;
+    let before = 0;
     await renewUntil(
-      () => polls(own) >= 3,
-      async () => {
-        await vi.waitUntil(() => polls(own) >= 1, { timeout: 20_000 });
+      () => polls(own) >= before + 2,
+      () => {
+        before = polls(own);
         scene.cluster.index += 100;
       },
     );

@@ -21,13 +21,7 @@ export * from './document/types.ts';
 export { withdrawnWorkloads } from './document/withdrawn.ts';
 
 export * from './mesh/types.ts';
-export {
-  DEFAULT_CLUSTER_DOMAIN,
-  endpointText,
-  ordinalOf,
-  parseEndpoint,
-  readMesh,
-} from './mesh/parse.ts';
+export { DEFAULT_CLUSTER_DOMAIN, endpointText, parseEndpoint, readMesh } from './mesh/parse.ts';
 export * from './mesh/settings.ts';
 export * from './mesh/view.ts';
 export * from './mesh/write.ts';

@@ -2,12 +2,14 @@ import { utf8 } from '@witan/core';
 import { describe, expect, it } from 'vitest';
 import {
   MESH_BYTES_MAX,
+  manifestFor,
   meshExcerpt,
   meshJson,
   meshViewOf,
   readMesh,
   type Mesh,
 } from '../src/index.ts';
+import { bytesOf, codeOf, draftManifest, edited, parse, testKey } from '../testing/index.ts';
 
 const SECTION = {
   workloads: {
@@ -66,7 +68,7 @@ describe('the mesh section', () => {
     [['workloads', 'web', 'callsPods'], ['db:1', 'cache:1'], 'DUPLICATE_VALUE'],
     [['workloads', 'web', 'callsPods'], ['nobody:1'], 'BAD_VALUE'],
     [['workloads', 'web', 'egress'], ['*.com:443'], 'BAD_VALUE'],
-    [['workloads', 'web', 'egress'], ['10.0.0.1:443'], 'BAD_VALUE'],
+    [['workloads', 'web', 'egress'], ['10.0.0.0/8:443'], 'BAD_VALUE'],
     [['workloads', 'web', 'egress'], ['example.com:65536'], 'BAD_VALUE'],
     [['workloads', 'web', 'ingress'], [{ port: 1, mode: 'any' }], 'BAD_VALUE'],
     [['workloads', 'web', 'udpIn'], Array.from({ length: 257 }, (_, at) => at + 1), 'TOO_MANY'],
@@ -89,6 +91,28 @@ describe('the mesh section', () => {
   });
 });
 
+describe('a manifest with a mesh', () => {
+  const draft = draftManifest([testKey()]);
+  const mesh = { workloads: { web: { namespace: 'shop', address: 1 } } };
+
+  it('needs state version 3, and reaches pods in a form that older ones accept', () => {
+    const manifest = parse(bytesOf({ ...draft, mesh }));
+    expect(manifest.stateVersion).toBe(3);
+    expect(parse(manifestFor(manifest, 'web'))).toMatchObject({ stateVersion: 0, mesh: undefined });
+  });
+
+  it('omits the ordinals for a pod that has none', () => {
+    const manifest = parse(bytesOf(edited(draft, { 'workloads/web/ordinals': { count: 2 } })));
+    expect(parse(manifestFor(manifest, 'web', false)).stateVersion).toBe(0);
+    expect(parse(manifestFor(manifest, 'web', true)).stateVersion).toBe(3);
+  });
+
+  it('is refused if the mesh has an unknown workload', () => {
+    const other = { workloads: { other: mesh.workloads.web } };
+    expect(codeOf(() => parse(bytesOf({ ...draft, mesh: other })))).toBe('MANIFEST_BAD_VALUE');
+  });
+});
+
 describe("a pod's view", () => {
   it('has short names only for Services of its own namespace', () => {
     const names = meshViewOf(MESH, 'web').destinations.map((one) => one.names);
@@ -107,10 +131,6 @@ describe("a pod's view", () => {
       ports: [{ isAllowed: true }, { isAllowed: false }],
     });
     expect(cache).toMatchObject({ ordinal: undefined, lookupGives: 'cluster-ip' });
-  });
-
-  it('lists the called ports that also accept outside callers', () => {
-    expect(meshViewOf(MESH, 'web').peerIngress).toEqual([{ name: 'canary', port: 6380 }]);
   });
 
   it('lists callers by target port', () => {

@@ -12,6 +12,7 @@ import type { FloorState } from '../floor/keeping.ts';
 import type { SealingState } from '../sealing/seed-wrapping.ts';
 import type { RevocationsOf } from './revocations.ts';
 import type { Signing, WireSigned } from './signing.ts';
+import type { TrustWatch } from './trust-watch.ts';
 import type { Writer } from './writer.ts';
 
 export interface ServiceContext {
@@ -19,6 +20,7 @@ export interface ServiceContext {
   readonly writer: Writer;
   readonly signing: Signing;
   readonly revocationsOf: RevocationsOf;
+  readonly trustWatch: TrustWatch;
   readonly rules: Rules;
   readonly slot: SlotName;
   readonly network: Pick<PeerNetwork, 'heardFrom' | 'askLeader'>;

@@ -42,8 +42,8 @@ const ENTRY_BYTES = 37;
 const LIST_BYTES = 400;
 
 /** A version that changes whenever workloads should renew their credentials. */
-export function trustVersion({ generation: number, rotations }: StateView): number {
-  return number + rotations.records.length;
+export function trustVersion(view: Pick<StateView, 'generation' | 'rotations'>): number {
+  return view.generation + view.rotations.records.length;
 }
 
 /** A revoked certificate. */

@@ -3,11 +3,13 @@
  * and the CRLs. All of it is derived from the state, so every replica returns the same (I5).
  */
 import type { MessageInitShape } from '@bufbuild/protobuf';
+import { meshExcerpt } from '@witan/manifest';
 import type { RootLinkSchema, TrustSchema } from '@witan/protocol';
 import type { Cluster } from '@witan/replica';
 import type { StateView } from '@witan/state-machine';
 import type { ServiceContext } from './context.ts';
 import { trustVersion } from './revocations.ts';
+import { trustTag } from './trust-watch.ts';
 
 /** The links from the first root to the one in use. */
 export function rootLinksOf({ rotations }: StateView): MessageInitShape<typeof RootLinkSchema>[] {
@@ -16,10 +18,15 @@ export function rootLinksOf({ rotations }: StateView): MessageInitShape<typeof R
     .map(({ certificate, cross }) => ({ certificate, crossCertificate: cross }));
 }
 
-/** The trust bundle that a workload receives with its certificate chain. */
+/**
+ * The trust bundle that a workload receives with its certificate chain.
+ *
+ * @param workload whose mesh rules to include; empty for none
+ */
 export function trustOf(
-  context: Pick<ServiceContext, 'revocationsOf'>,
+  context: Pick<ServiceContext, 'revocationsOf' | 'trustWatch'>,
   cluster: Cluster,
+  workload: string,
 ): MessageInitShape<typeof TrustSchema> {
   const view = cluster.state.machine;
   const { rotations } = view;
@@ -32,5 +39,8 @@ export function trustOf(
     chain: newest === undefined ? [] : [newest.cross],
     revocationLists: [...context.revocationsOf(cluster).current().lists],
     version: BigInt(trustVersion(view)),
+    tag: trustTag(view),
+    watched: context.trustWatch.hasRoom,
+    mesh: meshExcerpt(view.manifest?.mesh, workload),
   };
 }

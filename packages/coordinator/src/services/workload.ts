@@ -11,6 +11,8 @@ import { issueLeafCertificate, workloadSpiffeId } from '@witan/keys';
 import { dnsNamesOf, manifestFor, SINGLE_ORDINAL, type Workload } from '@witan/manifest';
 import {
   WorkloadService,
+  type GetTrustRequest,
+  type GetTrustResponseSchema,
   type IssueCredentialsRequest,
   type IssueCredentialsResponseSchema,
 } from '@witan/protocol';
@@ -44,6 +46,7 @@ import {
 } from './context.ts';
 import { historyOf } from './whole-history.ts';
 import { releasedSecrets } from './secrets.ts';
+import { trustTag } from './trust-watch.ts';
 import { trustOf } from './trust.ts';
 import { tokenDigest, volumeRefusal } from './volume-steps.ts';
 import { seedOf } from '../commands/seed-parts.ts';
@@ -69,22 +72,35 @@ export function workloadService(context: ServiceContext): ServiceRegistration<Pe
       return { history: await historyOf(context, request.asked) };
     },
 
-    getTrust: async (_request, { peer }) => {
-      const view = await currentView(context);
-      const cluster = clusterOf(context);
-      // Only pods that the active manifest still lists may renew or fetch the trust bundle.
-      await judgeNow(context, peer);
-      await context.revocationsOf(cluster).prepare();
-      return {
-        rootCertificate: view.rootCertificate ?? new Uint8Array(0),
-        meshCaCertificate: view.meshCaCertificate ?? new Uint8Array(0),
-        trust: trustOf(context, cluster),
-        clusterId: clusterIdBytes(cluster),
-        historyPublicKey: view.historyPublicKey ?? new Uint8Array(0),
-        highWaterMark: context.signing.mark(cluster),
-      };
-    },
+    getTrust: (request, { peer, signal }) => getTrust(context, request, peer, signal),
   });
+}
+
+async function getTrust(
+  context: ServiceContext,
+  request: GetTrustRequest,
+  peer: AttestedPeer<PeerClaims>,
+  signal: AbortSignal,
+): Promise<MessageInitShape<typeof GetTrustResponseSchema>> {
+  const before = await currentView(context);
+  if (request.waitMs > 0 && request.changedFrom === trustTag(before)) {
+    await context.trustWatch.wait(request.waitMs, signal);
+    await currentView(context);
+  }
+  const cluster = clusterOf(context);
+  // Only pods that the active manifest still lists may renew or fetch the trust bundle.
+  const claims = await judgeNow(context, peer);
+  const workload = request.workload === '' ? '' : chooseWorkload(claims, request.workload);
+  await context.revocationsOf(cluster).prepare();
+  const view = cluster.state.machine;
+  return {
+    rootCertificate: view.rootCertificate ?? new Uint8Array(0),
+    meshCaCertificate: view.meshCaCertificate ?? new Uint8Array(0),
+    trust: trustOf(context, cluster, workload),
+    clusterId: clusterIdBytes(cluster),
+    historyPublicKey: view.historyPublicKey ?? new Uint8Array(0),
+    highWaterMark: context.signing.mark(cluster),
+  };
 }
 
 async function issueCredentials(
@@ -162,7 +178,7 @@ function isUnrotatedSince(
  * without a record.
  */
 export function handOut(
-  context: Pick<ServiceContext, 'revocationsOf' | 'signing'>,
+  context: Pick<ServiceContext, 'revocationsOf' | 'signing' | 'trustWatch'>,
   cluster: Cluster,
   workload: Workload,
   record: IssuedIdentity,
@@ -203,9 +219,9 @@ export function handOut(
     generation: BigInt(record.generation),
     historyPublicKey: historyPublicKey ?? new Uint8Array(0),
     highWaterMark: context.signing.mark(cluster),
-    manifest: manifestFor(manifest, workload.name),
+    manifest: manifestFor(manifest, workload.name, ordinal !== undefined),
     notAfterMs: BigInt(notAfterMs),
-    trust: trustOf(context, cluster),
+    trust: trustOf(context, cluster, workload.name),
   };
 }
 

@@ -7,13 +7,21 @@ import type { ManifestContent } from './types.ts';
  * that has a wildcard or exceeds their workload limit, yet must keep renewing certificates. For
  * such a manifest the other workloads are omitted, which also saves each of 10,000 pods from
  * fetching the entries of the others.
+ *
+ * @param hasOrdinal false for a pod that may predate the field `ordinals`
  */
 export function manifestFor(
   { bytes, stateVersion, textBeside, workloads }: ManifestContent,
   workload: string,
+  hasOrdinal: boolean = true,
 ): Uint8Array {
   if (stateVersion === 0) return bytes;
-  const own = workloads.get(workload);
-  const texts = own === undefined ? '' : `${JSON.stringify(workload)}:${own.text}`;
+  const full = workloads.get(workload)?.text;
+  const own = hasOrdinal || full === undefined ? full : withoutOrdinals(full);
+  const texts = own === undefined ? '' : `${JSON.stringify(workload)}:${own}`;
   return utf8(`${textBeside.slice(0, -1)},"workloads":{${texts}}}`);
+}
+
+function withoutOrdinals(entry: string): string {
+  return JSON.stringify({ ...(JSON.parse(entry) as object), ordinals: undefined });
 }

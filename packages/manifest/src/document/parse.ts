@@ -29,6 +29,7 @@ import {
 } from './instances.ts';
 import { ROOT_PATH, type JsonValue } from './json.ts';
 import * as limits from '../limits.ts';
+import { parseMesh } from '../mesh/parse.ts';
 import {
   ipAddressKey,
   isLabel,
@@ -64,6 +65,7 @@ const TOP_FIELDS = [
   'allowNoUpdates',
   'recoveryThreshold',
   'membershipThreshold',
+  'mesh',
 ];
 const WORKLOAD_FIELDS = [
   'referenceValues',
@@ -111,14 +113,18 @@ export function* parseManifestSlices(
   top.only(TOP_FIELDS);
   const owners = parseOwners(top.required('owners'), crypto);
   const workloads = yield* parseWorkloads(top.required('workloads'), parseReferenceValues);
+  const section = top.optional('mesh');
+  const mesh = section && parseMesh(section, (name) => workloads.has(name));
+  yield;
   const content: ManifestContent = {
     bytes: copy,
     digest: digestOf(copy, crypto),
     apiVersion: 'witan.dev/v1',
     coordinators: parseReferences(top.required('coordinators'), parseReferenceValues),
     workloads,
-    stateVersion: stateVersionOf(copy, [...workloads.values()]),
-    textBeside: JSON.stringify({ ...top.value, workloads: undefined }),
+    mesh,
+    stateVersion: mesh === undefined ? stateVersionOf(copy, [...workloads.values()]) : 3,
+    textBeside: JSON.stringify({ ...top.value, workloads: undefined, mesh: undefined }),
     owners,
     ...parseUpdateRules(top, owners),
     recoveryThreshold: parseThreshold(top, 'recoveryThreshold', 'recovery', owners),

@@ -4,6 +4,7 @@
  */
 import type { ReferenceValues } from '@witan/attestation';
 import type { Brand, Sha256Hex } from '@witan/core';
+import type { Mesh } from '../mesh/types.ts';
 
 /** The only schema version so far. */
 export type ApiVersion = 'witan.dev/v1';
@@ -92,9 +93,11 @@ export interface ManifestContent {
   readonly coordinators: readonly ReferenceValues[];
   /** By name. */
   readonly workloads: ReadonlyMap<string, Workload>;
+  /** Undefined if the manifest has no service mesh. */
+  readonly mesh: Mesh | undefined;
   /** The state version that every replica needs to accept it. 0 if the first release does. */
   readonly stateVersion: number;
-  /** The document without its workloads, as JSON. */
+  /** The document without its workloads and mesh, as JSON. */
   readonly textBeside: string;
   readonly owners: readonly Owner[];
   /**

@@ -83,7 +83,7 @@ export function endpointText({ name, port }: MeshEndpoint): string {
 }
 
 /** The ordinal in a pod name such as `db-0`; undefined if the name has none. */
-export function ordinalOf(podName: string): number | undefined {
+function ordinalOf(podName: string): number | undefined {
   const digits = isLabel(podName) ? MEMBER.exec(podName)?.[1] : undefined;
   return digits === undefined ? undefined : Number(digits);
 }

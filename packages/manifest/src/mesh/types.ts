@@ -127,8 +127,6 @@ export interface MeshView extends MeshFirewall {
   readonly destinations: readonly MeshDestination[];
   /** A connection to this port at any other address must reach this workload. */
   readonly callsPods: readonly MeshEndpoint[];
-  /** The ports of the workloads above that also accept callers from outside the mesh. */
-  readonly peerIngress: readonly MeshEndpoint[];
   readonly callers: readonly MeshCaller[];
   readonly ingress: readonly MeshIngress[];
   readonly egress: readonly MeshEndpoint[];

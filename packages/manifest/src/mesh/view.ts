@@ -15,11 +15,6 @@ import { meshJson } from './write.ts';
 
 const CLOSED: MeshFirewall = { udpIn: [], udpOut: [], metrics: false, evidence: false };
 
-/** The ports of other workloads that a workload may connect to, through Services or directly. */
-export function targetsOf(mesh: Mesh, caller: MeshWorkload): readonly MeshEndpoint[] {
-  return [...caller.calls.flatMap((call) => targetsOfCall(mesh, call)), ...caller.callsPods];
-}
-
 /** The workloads behind one port of a Service, with their target ports. */
 export function targetsOfCall(mesh: Mesh, call: MeshEndpoint): readonly MeshEndpoint[] {
   return mesh.services.get(call.name)?.ports.find(({ port }) => port === call.port)?.targets ?? [];
@@ -31,17 +26,14 @@ export function meshViewOf(mesh: Mesh | undefined, workload: string): MeshView {
   if (mesh === undefined || own === undefined) {
     const none = { destinations: [], callsPods: [], callers: [], ingress: [], egress: [] };
     const clusterDomain = DEFAULT_CLUSTER_DOMAIN;
-    return { workload, clusterDomain, ...none, peerIngress: [], ...CLOSED };
+    return { workload, clusterDomain, ...none, ...CLOSED };
   }
   const { callsPods, ingress, egress, udpIn, udpOut, metrics, evidence } = own;
   const { clusterDomain } = mesh;
   const destinations = servicesOf(mesh, own).flatMap((one) => destinationsOf(one, own, mesh));
   const callers = callersOf(mesh, workload);
-  const peerIngress = targetsOf(mesh, own).filter(({ name, port }) =>
-    mesh.workloads.get(name)?.ingress.some((one) => one.port === port),
-  );
   const exceptions = { ingress, egress, udpIn, udpOut, metrics, evidence };
-  return { workload, clusterDomain, destinations, callsPods, peerIngress, callers, ...exceptions };
+  return { workload, clusterDomain, destinations, callsPods, callers, ...exceptions };
 }
 
 /**
@@ -61,7 +53,7 @@ export function meshExcerpt(mesh: Mesh | undefined, workload: string): Uint8Arra
     const callsPods = other.callsPods.filter(({ name }) => name === workload);
     if (other === own) workloads.set(workload, own);
     else if (named.has(other.name) || calls.length + callsPods.length > 0) {
-      workloads.set(other.name, { ...other, calls, callsPods, egress: [], ...CLOSED });
+      workloads.set(other.name, { ...other, calls, callsPods, ingress: [], egress: [], ...CLOSED });
     }
   }
   const excerpt = { ...mesh, workloads, services: new Map(services.map((one) => [one.name, one])) };

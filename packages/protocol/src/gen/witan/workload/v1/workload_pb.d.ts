@@ -251,6 +251,28 @@ export declare type Trust = Message<"witan.workload.v1.Trust"> & {
    * @generated from field: uint64 version = 6;
    */
   version: bigint;
+
+  /**
+   * Identifies this state of the bundle, for `GetTrustRequest.changed_from`. Empty from older
+   * Coordinators.
+   *
+   * @generated from field: string tag = 7;
+   */
+  tag: string;
+
+  /**
+   * Whether this replica has room to hold a request. If not, the workload should poll.
+   *
+   * @generated from field: bool watched = 8;
+   */
+  watched: boolean;
+
+  /**
+   * The workload's part of the manifest's `mesh` section, as JSON. Empty if it is not in the mesh.
+   *
+   * @generated from field: bytes mesh = 9;
+   */
+  mesh: Uint8Array;
 };
 
 /**
@@ -260,11 +282,31 @@ export declare type Trust = Message<"witan.workload.v1.Trust"> & {
 export declare const TrustSchema: GenMessage<Trust>;
 
 /**
- * Nothing to choose yet.
+ * Selects the workload, and optionally waits for a change.
  *
  * @generated from message witan.workload.v1.GetTrustRequest
  */
 export declare type GetTrustRequest = Message<"witan.workload.v1.GetTrustRequest"> & {
+  /**
+   * The workload whose mesh rules are wanted; empty for none. It must match the evidence.
+   *
+   * @generated from field: string workload = 1;
+   */
+  workload: string;
+
+  /**
+   * A `Trust.tag`. The response is held while the bundle has this tag.
+   *
+   * @generated from field: string changed_from = 2;
+   */
+  changedFrom: string;
+
+  /**
+   * Maximum time to hold the response, in milliseconds. Coordinators wait at most a minute.
+   *
+   * @generated from field: uint32 wait_ms = 3;
+   */
+  waitMs: number;
 };
 
 /**
@@ -385,7 +427,7 @@ export declare const WorkloadService: GenService<{
     output: typeof IssueCredentialsResponseSchema;
   },
   /**
-   * What the attested workload shall trust now, and what it shall not any more.
+   * Returns the trust bundle. The response can be held until the bundle changes.
    *
    * @generated from rpc witan.workload.v1.WorkloadService.GetTrust
    */

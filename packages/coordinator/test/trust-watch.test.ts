@@ -1,0 +1,51 @@
+import { setImmediate } from 'node:timers/promises';
+import { expect, it } from 'vitest';
+import { TrustWatch } from '../src/services/trust-watch.ts';
+import { LeaderState } from './support/state.ts';
+
+const HOUR_MS = 3_600_000;
+
+async function watching(waitingMax?: number) {
+  const leader = new LeaderState();
+  await leader.must('manifest-set', leader.set({ web: { secrets: ['database'] } }));
+  const watch = new TrustWatch(waitingMax);
+  watch.changed(leader.machine, true);
+  const caller = new AbortController();
+  let isHeld = true;
+  void watch.wait(HOUR_MS, caller.signal).then(() => {
+    isHeld = false;
+  });
+  const isHeldAfter = async (hasLeader = true): Promise<boolean> => {
+    watch.changed(leader.machine, hasLeader);
+    await setImmediate();
+    return isHeld;
+  };
+  return { leader, watch, caller, isHeldAfter };
+}
+
+it('holds a request while certificates are issued, and releases it on a new manifest', async () => {
+  const { leader, isHeldAfter } = await watching();
+  await leader.must('issued', leader.issue('web'));
+  expect(await isHeldAfter()).toBe(true);
+  await leader.must('manifest-set', leader.set({ web: {} }));
+  expect(await isHeldAfter()).toBe(false);
+});
+
+it('releases a request on a rotation step', async () => {
+  const { leader, isHeldAfter } = await watching();
+  leader.apply(await leader.stepCommand({ target: 'secret', name: 'database' }));
+  expect(await isHeldAfter()).toBe(false);
+});
+
+it('releases a request when the replica loses its leader', async () => {
+  const { isHeldAfter } = await watching();
+  expect(await isHeldAfter(false)).toBe(false);
+});
+
+it('has a limit, and frees the place of a caller that has gone (I10)', async () => {
+  const { watch, caller } = await watching(1);
+  expect(watch.hasRoom).toBe(false);
+  await watch.wait(HOUR_MS, new AbortController().signal);
+  caller.abort();
+  expect(watch.hasRoom).toBe(true);
+});

@@ -1,0 +1,211 @@
+/** The pod's requests to the Coordinators, and the files that it writes from their responses. */
+import type { KeyObject } from 'node:crypto';
+import { encodeEvidence } from '@witan/attestation';
+import {
+  ClientError,
+  createClient,
+  type Client,
+  type ClientEvent,
+  type Credentials,
+  type Trust,
+  type TrustRequest,
+} from '@witan/client';
+import { explainError } from '@witan/core';
+import type { EvidenceProvider, ProgramEndorsements } from '@witan/evidence';
+import type { Announcer } from './announcer.ts';
+import { removeOldVersions, writeOutput, type OutputPlace } from './files.ts';
+import type { WorkloadInitdata } from './initdata.ts';
+import { WrittenCredentials, type LiveCredentials } from './live-credentials.ts';
+import { meshFiles, meshMismatch } from './mesh-rules.ts';
+import { podOrdinal } from './ordinal.ts';
+import { outputFiles, secretFiles, trustFiles, type WrittenOutput } from './output.ts';
+import type { OwnCluster } from './own-cluster.ts';
+import { Renewal, type Held, type RenewalOptions } from './renew.ts';
+import type { Settings } from './settings.ts';
+import type { VolumePlaces } from './volumes/claims.ts';
+import { holderProof } from './volumes/gate.ts';
+
+/** Timeout of one operation. It is long because a restarting node pool queues up requests. */
+export const ATTEMPT_MS = 120_000;
+
+/** The settings and dependencies of one run. */
+export interface Task {
+  readonly settings: Settings;
+  readonly initdata: WorkloadInitdata;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly cluster: OwnCluster;
+  readonly evidenceProvider: EvidenceProvider<'snp' | 'tdx'>;
+  readonly endorsements: ProgramEndorsements;
+  readonly announcer: Announcer;
+  readonly profile: 'production' | 'development';
+  readonly stderr: (text: string) => void;
+  readonly signal: AbortSignal;
+  readonly volumePlaces?: VolumePlaces;
+}
+
+/** Fetches and writes the pod's files, over a connection that stays open between requests. */
+export class Session {
+  readonly #task: Task;
+  readonly #privateKey: KeyObject;
+  #client: Client | undefined;
+  #timeoutMs = ATTEMPT_MS;
+  #live: WrittenCredentials | undefined;
+
+  constructor(task: Task, privateKey: KeyObject) {
+    this.#task = task;
+    this.#privateKey = privateKey;
+  }
+
+  /** Fails on invalid settings, which a retry would not fix. @throws ClientError */
+  async checkSettings(): Promise<void> {
+    (await clientFor(this.#task, ATTEMPT_MS)).close();
+  }
+
+  /** Follows the written files of a pod in the mesh; undefined for other pods. */
+  async follow(): Promise<LiveCredentials | undefined> {
+    const { initdata, settings } = this.#task;
+    if (initdata.mesh === undefined) return undefined;
+    this.#live ??= await WrittenCredentials.open(settings.outputDirectory);
+    return this.#live;
+  }
+
+  /** Gets a first certificate, or the trust bundle for one that is already written. */
+  async start(written: WrittenOutput | undefined, timeoutMs: number): Promise<Held | string> {
+    this.#timeoutMs = timeoutMs;
+    if (written !== undefined) return { ...written, trust: await this.#trust({}) };
+    const { initdata } = this.#task;
+    const mismatch = initdata.mesh && meshMismatch(initdata, (await this.#trust({})).mesh);
+    if (mismatch === undefined) return await this.#issue();
+    this.disconnect();
+    return mismatch;
+  }
+
+  async keepRenewed(first: Held, isTakenOver: boolean): Promise<void> {
+    const { settings, signal, stderr, initdata } = this.#task;
+    // A short --timeout applies only until the first response.
+    if (this.#timeoutMs < ATTEMPT_MS) this.disconnect();
+    this.#timeoutMs = ATTEMPT_MS;
+    const options: RenewalOptions = {
+      checkMs: settings.checkMs,
+      signal,
+      stderr,
+      renew: () => this.#issue(),
+      trust: (request) => this.#trust(request),
+      writeTrust: async (trust) => {
+        const files = [...trustFiles(trust), ...meshFiles(initdata, trust.mesh)];
+        await writeOutput(placeOf(settings), files);
+        await this.#announce(trust);
+      },
+      disconnect: () => this.disconnect(),
+    };
+    const renewal = isTakenOver
+      ? await Renewal.takeOver(first, options)
+      : new Renewal(first, options);
+    if (this.#live !== undefined) this.#live.renewNow = () => renewal.checkNow();
+    await renewal.run();
+  }
+
+  disconnect(): void {
+    this.#client?.close();
+    this.#client = undefined;
+  }
+
+  #trust(request: TrustRequest): Promise<Trust> {
+    const { workload } = this.#task.initdata;
+    return this.#ask((client) => client.getTrust({ ...request, workload }));
+  }
+
+  async #issue(): Promise<Held> {
+    const { settings, initdata, stderr } = this.#task;
+    const { workload, volumes, hasOrdinal } = initdata;
+    const isRenewer = settings.renew === 'only';
+    const member = hasOrdinal && { ordinal: podOrdinal(this.#task.env) };
+    const holder = volumes && (await holderProof(volumes, isRenewer, this.#task.volumePlaces));
+    const request = { privateKey: this.#privateKey, workload, ...member, ...holder };
+    const credentials = await this.#ask((client) => client.issueCredentials(request));
+    const { certificate, notAfter, trust } = credentials;
+    const files = outputFiles(credentials, this.#privateKey);
+    await writeOutput(placeOf(settings), [...meshFiles(initdata, trust.mesh), ...files]);
+    await removeOldVersions(settings.outputDirectory, secretFiles(credentials));
+    await this.#announce(trust);
+    stderr(describeDone(credentials, settings.outputDirectory));
+    return { certificate, notAfter, trust };
+  }
+
+  async #announce({ mesh }: Trust): Promise<void> {
+    const { initdata, announcer, stderr } = this.#task;
+    const mismatch = meshMismatch(initdata, mesh);
+    if (mismatch !== undefined) stderr(`witan-initializer: ${mismatch}; all traffic is denied\n`);
+    await this.#live?.reload();
+    await announcer.written();
+  }
+
+  async #ask<Value>(use: (client: Client) => Promise<Value>): Promise<Value> {
+    const client = this.#client ?? (await clientFor(this.#task, this.#timeoutMs));
+    this.#client = client;
+    try {
+      const value = await use(client);
+      this.#task.cluster.remember(client.known);
+      return value;
+    } catch (error) {
+      const isCancelled = error instanceof ClientError && error.code === 'CLIENT_ABORTED';
+      if (!isCancelled) this.disconnect();
+      throw error;
+    }
+  }
+}
+
+/** The output directory and its group. */
+export function placeOf({ outputDirectory, outputGroup }: Settings): OutputPlace {
+  return { directory: outputDirectory, group: outputGroup };
+}
+
+/** A client that attests this pod, and accepts only the pod's own cluster. */
+export async function clientFor(task: Task, timeoutMs: number): Promise<Client> {
+  const { settings, initdata, endorsements, profile, stderr, signal } = task;
+  const evidenceProvider = endorsements.provider(task.evidenceProvider);
+  return createClient({
+    endpoints: settings.endpoints.length > 0 ? settings.endpoints : initdata.endpoints,
+    coordinators: initdata.coordinators,
+    prover: {
+      evidenceTypes: [evidenceProvider.kind],
+      prove: async (reportData, proveSignal) =>
+        encodeEvidence(await evidenceProvider.collect(reportData, { signal: proveSignal })),
+    },
+    developmentRoots: profile === 'development' ? 'as-listed' : 'refused',
+    timeoutMs,
+    signal,
+    ...(endorsements.source === undefined ? {} : { endorsements: endorsements.source }),
+    ...(await task.cluster.clientOptions()),
+    onEvent: (event) => {
+      stderr(describeEvent(event));
+    },
+  });
+}
+
+function describeDone(credentials: Credentials, directory: string): string {
+  const { workload, generation, notAfter, secrets, simulated } = credentials;
+  const until = new Date(notAfter).toISOString();
+  const warning = simulated ? 'SIMULATED TEE: no hardware protects this cluster\n' : '';
+  return (
+    `witan-initializer: ${workload}: certificate of generation ${generation} until ${until}, ` +
+    `${secrets.size} secrets, written to ${directory}\n${warning}`
+  );
+}
+
+function describeEvent(event: ClientEvent): string {
+  switch (event.kind) {
+    case 'attempt-failed':
+      if (event.error.code === 'CLIENT_ABORTED') return '';
+      return `witan-initializer: ${event.endpoint}: ${explainError(event.error)}\n`;
+    case 'connected':
+      return `witan-initializer: attested ${event.endpoint} (${event.incarnation.slice(0, 16)})\n`;
+    case 'simulated-tee':
+      return `witan-initializer: SIMULATED TEE at ${event.endpoint}\n`;
+    case 'waiting':
+    case 'slow':
+      return '';
+    default:
+      return event satisfies never;
+  }
+}

@@ -1,0 +1,97 @@
+/** The order in which the renewal loop updates files, with a scripted Coordinator. */
+import { generateKeyPairSync } from 'node:crypto';
+import { ClientError, type Trust, type TrustRequest } from '@witan/client';
+import { clusterId, unixMillis } from '@witan/core';
+import { createRootCertificate, randomSerial } from '@witan/keys';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { Renewal } from '../src/renew.ts';
+
+const DAY_MS = 86_400_000;
+const serial = randomSerial();
+const certificate = createRootCertificate({
+  rootKey: generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey,
+  clusterId: clusterId('c1'.repeat(32)),
+  serial,
+  notBefore: unixMillis(Date.now() - DAY_MS),
+  notAfter: unixMillis(Date.now() + DAY_MS),
+  simulated: true,
+});
+
+function trustOf(version: number, revocationLists: readonly Uint8Array[] = []): Trust {
+  const none = { roots: [], meshCas: [], chain: [], mesh: undefined };
+  return { ...none, revocationLists, version, tag: String(version), isWatched: true };
+}
+
+function start() {
+  const events: string[] = [];
+  let [current, answer] = [trustOf(1), (): void => undefined];
+  const held = () => ({ certificate, notAfter: Date.now() + DAY_MS, trust: current });
+  const trust = ({ changedFrom, waitMs = 0, signal }: TrustRequest): Promise<Trust> =>
+    new Promise((resolve, reject) => {
+      if (changedFrom === undefined) events.push('check');
+      answer = () => resolve(current);
+      signal?.addEventListener('abort', () => reject(new ClientError('CLIENT_ABORTED')));
+      setTimeout(answer, changedFrom === current.tag ? waitMs : 0);
+    });
+  const renewal = new Renewal(held(), {
+    checkMs: 60_000,
+    signal: stop.signal,
+    stderr: (text) => events.push(text),
+    trust,
+    renew: () => Promise.resolve(events.push(`certificate ${current.version}`)).then(held),
+    writeTrust: ({ version }) => Promise.resolve(void events.push(`lists ${version}`)),
+    disconnect: () => events.push('disconnect'),
+  });
+  void renewal.run();
+  const change = (next: Trust): void => {
+    current = next;
+    answer();
+  };
+  return { renewal, events, change };
+}
+
+let stop: AbortController;
+beforeEach(() => {
+  stop = new AbortController();
+  vi.useFakeTimers();
+});
+afterEach(() => {
+  stop.abort();
+  vi.useRealTimers();
+});
+
+it('gets a certificate from a new CA only after peers had time to get the CRL', async () => {
+  const { events, change } = start();
+  change(trustOf(2));
+  await vi.advanceTimersByTimeAsync(900);
+  change(trustOf(3));
+  await vi.advanceTimersByTimeAsync(900);
+  expect(events).toEqual(['lists 2', 'lists 3']);
+  await vi.advanceTimersByTimeAsync(200);
+  expect(events).toEqual(['lists 2', 'lists 3', 'certificate 3']);
+});
+
+it('renews although changes never stop', async () => {
+  const { events, change } = start();
+  for (let version = 2; version < 30; version += 1) {
+    change(trustOf(version));
+    await vi.advanceTimersByTimeAsync(500);
+  }
+  expect(events.filter((event) => event.startsWith('certificate'))).toHaveLength(1);
+});
+
+it('renews a revoked certificate at once', async () => {
+  const { events, change } = start();
+  change(trustOf(2, [Uint8Array.of(2, 16, ...serial)]));
+  await vi.advanceTimersByTimeAsync(0);
+  expect(events).toEqual(['lists 2', 'certificate 2']);
+});
+
+it('checks on request at most once per second, on the same connection (I10)', async () => {
+  const { renewal, events } = start();
+  for (let elapsedMs = 0; elapsedMs < 2_500; elapsedMs += 10) {
+    void renewal.checkNow();
+    await vi.advanceTimersByTimeAsync(10);
+  }
+  expect(events).toEqual(['check', 'check', 'check']);
+});
