@@ -4,8 +4,11 @@ import {
   answersOf,
   describePolicy,
   findPolicies,
+  ImageLock,
   knownImages,
+  parseSelector,
   policyIn,
+  readConfig,
   readRequests,
   type PodPolicy,
 } from '../../packages/kubernetes/src/index.ts';
@@ -61,6 +64,27 @@ const REGO = `package agent_policy\n\n# This pod.\npod := ${JSON.stringify(POD, 
 const config = { Entrypoint: ['/app'], Env: ['A=b'], User: '1:2', Volumes: { '/data': {} } };
 const request = { kind: 'CopyFileRequest', request: { path: '/a', file_type: 'Regular' } };
 
+const DIGEST = `sha256:${'1'.repeat(64)}`;
+const locked = {
+  entrypoint: ['/app'],
+  command: [],
+  environment: [],
+  workingDirectory: '',
+  volumes: [],
+};
+const LOCK = JSON.stringify({
+  apiVersion: 'witan.dev/v1',
+  kind: 'ImageLock',
+  tags: { 'app:1': DIGEST },
+  images: { [DIGEST]: { ...locked, bytes: 1, user: { uid: 1, gid: 2, groups: [3] } } },
+});
+const CONFIG = `options: { all: true }
+workloads:
+  - match: { kind: Pod, name: d*-*, selector: app=db }
+    runtimeClass: kata-qemu-snp
+    annotations: { witan.dev/secrets: [a, b] }
+`;
+
 /** Refusals of text that is not UTF-8, and of what the readers do not take. */
 const ERRORS = ['BytesError', 'KubernetesError'];
 
@@ -77,6 +101,7 @@ export function policyTargets(): readonly ImageTarget[] {
         return isSound && Array.isArray(entrypoint) ? undefined : 'a user that is no number';
       },
     },
+    ...generateTargets(),
     {
       name: 'readRequests',
       errors: ERRORS,
@@ -101,6 +126,43 @@ export function policyTargets(): readonly ImageTarget[] {
         const found = findPolicies({ name: 'pod', text: fromUtf8(bytes) });
         const lines = found.flatMap(({ policy }) => (policy ? describePolicy(policy.pod) : []));
         return lines.length > 0 ? undefined : 'refused';
+      },
+    },
+  ];
+}
+
+/** The readers of the lock file, the configuration file and selectors. */
+function generateTargets(): readonly ImageTarget[] {
+  return [
+    {
+      name: 'ImageLock',
+      errors: ERRORS,
+      seeds: [utf8(LOCK)],
+      run: (bytes) => {
+        const text = ImageLock.parse(fromUtf8(bytes), 'witan.lock').toString();
+        return ImageLock.parse(text, 'witan.lock').toString() === text ? undefined : 'not stable';
+      },
+    },
+    {
+      name: 'readConfig',
+      errors: ERRORS,
+      seeds: [utf8(CONFIG)],
+      run: (bytes) => {
+        const { rules } = readConfig({ name: 'config.yaml', text: fromUtf8(bytes) }, (error) => {
+          throw error;
+        });
+        const subject = { kind: 'Pod', name: 'db-0', namespace: 'shop', labels: { app: 'db' } };
+        for (const { matches } of rules) matches(subject);
+        return undefined;
+      },
+    },
+    {
+      name: 'parseSelector',
+      errors: ERRORS,
+      seeds: [utf8('app=db,!old,tier notin (a, b),zone!=c')],
+      run: (bytes) => {
+        parseSelector({ value: fromUtf8(bytes), path: '--selector' })({ app: 'db' });
+        return undefined;
       },
     },
   ];

@@ -6,6 +6,7 @@ import { checkDeploy } from './deploy-checks.ts';
 import { askThroughForwarder } from './forwarder.ts';
 import { checkChart, checkReapply } from './install-checks.ts';
 import { change, deleteLeaders, deleteTwo, drainNode, loseEverything, loseNode } from './life.ts';
+import { checkPostRenderer } from './post-render.ts';
 import { startServices, trustReplicas } from './services.ts';
 import type { Stage } from './stage.ts';
 import { openUnattended } from './unattended.ts';
@@ -76,6 +77,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   }),
   reapply: plain(checkReapply),
   chart: { run: checkChart },
+  'post-render': { run: checkPostRenderer },
   deploy: plain(checkDeploy),
   leaders: plain(async (stage, { leaders }) => {
     await deleteLeaders(stage, leaders);

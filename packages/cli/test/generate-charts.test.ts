@@ -292,3 +292,17 @@ describe('a rendered chart', () => {
     expect((await scene.generate(deployment('web', {}, { object }))).stderr).toContain('Helm 3');
   });
 });
+
+it.each([
+  [{ limits: { 'nvidia.com/gpu': '1' } }, true],
+  [{ claims: [{ name: 'gpu' }] }, true],
+  [
+    { limits: { 'nvidia.com/gpu': 0, 'nvidia.com/pgpu': 1, 'tdx.intel.com/keys': 1, cpu: 1 } },
+    false,
+  ],
+])('a device that the policy does not allow is named: %j', async (resources, isNamed) => {
+  const made = await scene.generate(
+    deployment('web', { containers: [{ name: 'app', image: IMAGE, resources }] }),
+  );
+  expect([made.code, made.stderr.includes('allows no device')]).toEqual([0, isNamed]);
+});

@@ -60,6 +60,14 @@ describe('a tag', () => {
     expect(lock).not.toContain(INDEX.digest);
   });
 
+  it('of the initializer is pinned too', async () => {
+    using registry = await tagRegistry({ 'app:1': NEXT, 'initializer:2': WEB });
+    scene.env['WITAN_IMAGE_OFFLINE'] = 'false';
+    const initializer = `${registry.host}/initializer:2`;
+    await scene.run(...(await input(`${registry.host}/app:1`)), '--initializer-image', initializer);
+    expect(await scene.desk.read('made/in.yaml')).toContain(`${initializer}@${WEB.digest}`);
+  });
+
   it("reads the image's user once a pod needs it", async () => {
     using registry = await tagRegistry({ 'app:latest': WEB });
     scene.env['WITAN_IMAGE_OFFLINE'] = 'false';

@@ -79,10 +79,7 @@ export function addGenerate(program: Command, run: RunCommand): void {
     )
     .option('--any-cluster', 'let the pods accept any genuine cluster, even one of the host’s')
     .option(...CONFIG_DIR)
-    .option(
-      '--initializer-image <image>',
-      'initializer image, pinned by digest (default: the one of this build)',
-    )
+    .option('--initializer-image <image>', 'initializer image (default: the one of this build)')
     .option(
       '--registry <prefix>',
       'registry and path to which the images of this build were pushed',

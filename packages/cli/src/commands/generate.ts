@@ -83,7 +83,6 @@ export interface GenerateOptions
   readonly config?: string;
   /** Refuses what would be left to the host. */
   readonly strict?: boolean;
-  readonly initializerImage?: string;
   /** The registry that this build's images were pushed to. */
   readonly registry?: string;
   readonly coordinatorEndpoint?: readonly string[];
@@ -205,11 +204,14 @@ async function prepare(
   const { values, former } = input;
   const { namespace = 'default' } = options;
   const problems = new Problems();
-  const initializerImage = await initializerImageOf(context, options, values);
+  const named = {
+    ...options,
+    initializerImage: await initializerImageOf(context, options, values),
+  };
   const read = readSources(input.files, problems.report);
   const selected = selectWorkloads(read, { ...options, namespace }, values, problems);
-  const pinned = await pinImages(context, selected, options, values, problems.report);
-  const { sources, images } = pinned;
+  const pinned = await pinImages(context, selected, named, values, problems.report);
+  const { sources, images, initializerImage } = pinned;
   const settingsWith = (binding: BindingSettings): TransformSettings => ({
     images,
     strict: options.strict === true,

@@ -36,6 +36,7 @@ export interface ImageSourceOptions {
   readonly lock?: string;
   /** Looks up every tag in its registry, whatever the lock file has. */
   readonly resolveTags?: boolean;
+  readonly initializerImage?: string | undefined;
 }
 
 /** A deployment with its images. */
@@ -43,6 +44,8 @@ export interface PinnedDeployment {
   readonly sources: readonly Source[];
   /** Undefined if the pods get no policy. */
   readonly images: Images | undefined;
+  /** With its digest, if it had a tag that was resolved. */
+  readonly initializerImage: string | undefined;
   /** The lock file, if it has to be written. */
   readonly lock: readonly OutputFile[];
 }
@@ -90,7 +93,26 @@ export async function pinImages(
   const lookup = { lock, known, report, reader: () => (reader ??= imageReaderFrom({}, env)) };
   // Development images are often loaded into the nodes by tag, and are in no registry.
   const keepsTags = values.simulated !== undefined && !resolveTags && options.lock === undefined;
-  const pinned = keepsTags ? given : await pinTags(given, lookup, resolveTags, usesRegistries);
+  const own = options.initializerImage;
+  const uses = imageUses(given);
+  const references = [
+    ...uses.map(({ reference }) => reference),
+    ...(own === undefined ? [] : [own]),
+  ];
+  const answers = await pinTags(keepsTags ? [] : references, lookup, resolveTags, usesRegistries);
+  const pinnedAs = (reference: string, place: string): string => {
+    const answer = answers.has(reference) ? answers.get(reference) : reference;
+    if (typeof answer === 'string') return answer;
+    const fields = { path: place, expected: 'name@sha256:<64 hex digits>', found: reference };
+    report(new KubernetesError('KUBERNETES_IMAGE_NOT_PINNED', fields, answer));
+    return PLACEHOLDER_IMAGE;
+  };
+  const tagged = uses.filter(({ reference }) => answers.has(reference));
+  const pinned = withImages(
+    given,
+    tagged.map((use) => ({ ...use, reference: pinnedAs(use.reference, use.path) })),
+  );
+  const initializerImage = own && pinnedAs(own, 'initializer image');
   const { sources, images } =
     usesRegistries || known !== undefined
       ? await readConfigurations(pinned, lookup)
@@ -100,42 +122,44 @@ export async function pinImages(
   return {
     sources,
     images,
+    initializerImage,
     lock: isKept && after !== before ? [{ path, bytes: utf8(after) }] : [],
   };
 }
 
-/** @param mayAsk whether tags that no file lists are looked up in registries */
+/**
+ * @param mayAsk whether tags that no file lists are looked up in registries
+ * @returns for each tag, its reference with the digest, or why the lookup failed if there was one
+ */
 async function pinTags(
-  sources: readonly Source[],
-  { lock, known, reader, report }: Lookup,
+  references: readonly string[],
+  { lock, known, reader }: Lookup,
   isRefresh: boolean,
   mayAsk: boolean,
-): Promise<readonly Source[]> {
-  const uses = imageUses(sources).filter(({ reference }) => !isPinned(reference));
+): Promise<ReadonlyMap<string, string | CodedError | undefined>> {
+  const tags = [...new Set(references)].filter((reference) => !isPinned(reference));
   const listed = (tag: string): string | undefined =>
     isRefresh ? undefined : (known?.digestOfTag(tag) ?? lock.digestOfTag(tag));
-  const open = uses.filter(({ reference }) => listed(reference) === undefined);
-  const answers = await askRegistries(isRefresh || mayAsk ? open : [], async ({ reference }) => {
+  const open = isRefresh || mayAsk ? tags.filter((tag) => listed(tag) === undefined) : [];
+  const wanted = open.map((reference) => ({ reference, isUserWanted: false }));
+  const answers = await askRegistries(wanted, async ({ reference }) => {
     const [, digest = ''] = (await (await reader()).resolve(reference)).split('@');
     lock.setTag(reference, digest);
     return digest;
   });
-  const changed = uses.map((use) => {
-    const { reference, path } = use;
-    const answer = listed(reference) ?? answers.get(reference);
-    if (typeof answer === 'string') return { ...use, reference: `${reference}@${answer}` };
-    const fields = { path, expected: 'name@sha256:<64 hex digits>', found: reference };
-    report(new KubernetesError('KUBERNETES_IMAGE_NOT_PINNED', fields, answer));
-    return { ...use, reference: PLACEHOLDER_IMAGE };
-  });
-  return withImages(sources, changed);
+  return new Map(
+    tags.map((tag) => {
+      const answer = listed(tag) ?? answers.get(tag);
+      return [tag, typeof answer === 'string' ? `${tag}@${answer}` : answer];
+    }),
+  );
 }
 
 /** Replaces an unreadable image with a placeholder, so that the rest of its pod is checked. */
 async function readConfigurations(
   sources: readonly Source[],
   lookup: Lookup,
-): Promise<Omit<PinnedDeployment, 'lock'>> {
+): Promise<Pick<PinnedDeployment, 'sources' | 'images'>> {
   const wanted = imagesOfDeployment(sources).filter((one) => one.reference !== PLACEHOLDER_IMAGE);
   const images = new Map<string, ImageConfiguration>();
   for (const one of lookup.known === undefined ? wanted : []) {

@@ -10,6 +10,7 @@ import type { DeployedWorkload } from '../transform.ts';
 import type { Source } from '../yaml-source.ts';
 import { helmHooksOf, isFromHelm, isHelmTest, isPostRendered } from '../helm.ts';
 import { withoutEmptyFields } from './empty-fields.ts';
+import { unsupportedDevices } from './devices.ts';
 import { misplacedAnnotations } from './misplaced.ts';
 
 /** A warning about a field. */
@@ -40,6 +41,7 @@ export function inspectDeployment(
     warnings: [
       ...misplacedAnnotations(objects, pods),
       ...objects.flatMap((object) => hookWarning(object, confidential.has(object))),
+      ...pods.flatMap(unsupportedDevices),
       ...renderedSecrets(objects, namespace, workloads),
     ],
     withoutNamespace: open.map(namespaceWarning),

@@ -3,7 +3,7 @@ import { field, invalid, type Fields, type Located } from '../fields.ts';
 import { mapIn } from '../pods.ts';
 
 /** The resource that NVIDIA's device plugin offers for Kata pods. */
-const GPU_RESOURCE = 'nvidia.com/pgpu';
+export const GPU_RESOURCE: string = 'nvidia.com/pgpu';
 
 /**
  * How many GPUs a container asks for.
