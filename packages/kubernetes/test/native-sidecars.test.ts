@@ -112,11 +112,10 @@ describe('the mode of a copied file', () => {
   const SECRET = 'apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {k: v}\n---\n';
   const MOUNT = '    volumeMounts: [{name: v, mountPath: /v}]\n';
   const ONE_USER = 'runAsNonRoot: true, runAsUser: 999';
+  const textOf = (volume: string, context: string): string =>
+    SECRET + pod(`${MOUNT}  volumes: [{name: v, ${volume}}]\n  securityContext: {${context}}\n`);
   const modeOf = (volume: string, context: string): unknown => {
-    const more = `${MOUNT}  volumes: [{name: v, ${volume}}]\n`;
-    const [workload] = transform(
-      SECRET + pod(`${more}  securityContext: {${context}}\n`),
-    ).workloads;
+    const [workload] = transform(textOf(volume, context)).workloads;
     const settings = readInitdata(workload?.initdata ?? new Uint8Array()).get('witan.json');
     const { modes } = JSON.parse(settings ?? '') as { modes: { v: { k: number } } };
     return modes.v.k.toString(8);
@@ -136,10 +135,26 @@ describe('the mode of a copied file', () => {
       '500',
     ],
     [secret('0640'), `${ONE_USER}, fsGroup: 999`, '600'],
-    [secret('0400'), 'runAsNonRoot: true', '440'],
+    [secret('0400'), 'runAsNonRoot: true, fsGroup: 5', '440'],
   ])('for %s with {%s} is %s', (volume, context, mode) => {
     expect(modeOf(volume, context)).toBe(mode);
   });
+
+  it.each([
+    ['0644', '', 65_532, 0],
+    ['0400', '', 0, 0],
+    ['0400', ONE_USER, 999, 1],
+    ['0400', `${ONE_USER}, fsGroup: 5`, 999, 0],
+  ])(
+    '%s with {%s} is read in simulation as user %d, with %d warnings',
+    (mode, context, user, count) => {
+      const simulated = { secretName: 'keys' };
+      const { yaml, workloads } = transform(textOf(secret(mode), context), { simulated });
+      const { spec } = parse(yaml.slice(SECRET.length)) as { spec: PodSpec };
+      expect(spec.initContainers?.[0]?.securityContext?.runAsUser).toBe(user);
+      expect(workloads[0]?.warnings).toHaveLength(count);
+    },
+  );
 
   it.each(['640', '"0640"', '-1'])('cannot be %s', (mode) => {
     expect(() => modeOf(secret(mode), '')).toThrow(

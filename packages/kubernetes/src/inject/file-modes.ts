@@ -21,25 +21,28 @@ export function copyModes(
 ): Readonly<Record<string, number>> {
   const [defaultMode] = KINDS.flatMap((kind) => field(mapIn(volume, kind), 'defaultMode') ?? []);
   const hasFsGroup = field(mapIn(pod.spec, 'securityContext'), 'fsGroup') !== undefined;
-  const entries = [...files].map(([path, { mode = defaultMode }]) => {
-    const bits =
-      (mode === undefined ? DEFAULT_MODE : asMode(mode)) | (hasFsGroup ? FS_GROUP_BITS : 0);
-    return [path, forOwner(pod, bits)] as const;
+  const modes = [...files].map(([path, { mode = defaultMode }]) => {
+    const bits = mode === undefined ? DEFAULT_MODE : asMode(mode);
+    return [path, hasFsGroup ? bits | FS_GROUP_BITS : bits] as const;
   });
-  return Object.fromEntries(entries);
+  const { runAsNonRoot, needsGroup } = initializerUser(pod);
+  if (runAsNonRoot && !hasFsGroup && modes.some(([, mode]) => isPrivate(mode))) {
+    pod.warnings.push(
+      `volume ${String(volume.value['name'])} has files that only root can read, and the ` +
+        'initializer that verifies them is not root; set fsGroup, or the pod may not start',
+    );
+  }
+  if (!runAsNonRoot || needsGroup) return Object.fromEntries(modes);
+  // The copies belong to the application's user instead of root. PostgreSQL and OpenSSH refuse a
+  // key of their own user that a group can read, so the group's bits move to the owner.
+  const moved = (mode: number): number => (mode | (mode << 3)) & 0o700;
+  return Object.fromEntries(
+    modes.map(([path, mode]) => [path, isPrivate(mode) ? moved(mode) : mode]),
+  );
 }
 
-/**
- * Kubernetes' files belong to root, but a copy belongs to the initializer's user. If that is not
- * root, the bits of a private file move to where the application needs them.
- */
-function forOwner(pod: PodDraft, mode: number): number {
-  const { runAsNonRoot, needsGroup } = initializerUser(pod);
-  if (!runAsNonRoot) return mode;
-  const [owner, group, others] = [(mode >> 6) & 7, (mode >> 3) & 7, mode & 7];
-  if (others !== 0) return mode | (others << 6);
-  // PostgreSQL and OpenSSH refuse a key of their own user that a group can read.
-  return needsGroup ? mode | ((owner & 5) << 3) : (owner | group) << 6;
+function isPrivate(mode: number): boolean {
+  return (mode & 0o004) === 0;
 }
 
 function asMode(located: Located): number {

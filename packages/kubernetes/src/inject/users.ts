@@ -24,9 +24,12 @@ export interface InitializerUser {
   readonly needsGroup: boolean;
 }
 
-/** On real hardware the initializer is root where the pod allows it, to reach the configfs. */
+/**
+ * Where the pod allows it, the initializer is root if it needs to be: to reach the configfs on real
+ * hardware, or to read and copy root's private files.
+ */
 export function initializerUser({ spec, applications, settings }: PodDraft): InitializerUser {
-  const needsRoot = settings.simulated === undefined;
+  const needsRoot = settings.simulated === undefined || hasPrivateMode(spec.value.volumes);
   const settingOf = (name: string): readonly unknown[] =>
     applications.map((container) => inContext(container, name) ?? inContext(spec, name));
   const users = new Set(settingOf('runAsUser'));
@@ -36,6 +39,16 @@ export function initializerUser({ spec, applications, settings }: PodDraft): Ini
   const runAsUser = isRoot ? 0 : isOneUser ? user : IMAGE_USER;
   const needsGroup = users.size !== 1 || user !== runAsUser;
   return { runAsUser, runAsNonRoot: !isRoot, needsGroup };
+}
+
+/** Whether a volume, at any depth, gives a file a mode that is not world-readable. */
+function hasPrivateMode(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  return Object.entries(value).some(([key, item]) =>
+    (key === 'mode' || key === 'defaultMode') && typeof item === 'number'
+      ? (item & 0o004) === 0
+      : hasPrivateMode(item),
+  );
 }
 
 function inContext(owner: Located<Fields>, name: string): unknown {
