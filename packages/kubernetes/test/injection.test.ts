@@ -273,7 +273,10 @@ describe('the initializer', () => {
       name: 'witan-configfs',
       hostPath: { path: '/sys/kernel/config' },
     });
-    expect(spec.containers[0]?.volumeMounts?.map(({ name }) => name)).toEqual(['witan', 'witan']);
+    expect(spec.containers[0]?.volumeMounts?.map(({ name }) => name)).toEqual([
+      'witan',
+      'witan-started',
+    ]);
   });
 
   it('keeps key and secrets to the one user that all containers have', () => {

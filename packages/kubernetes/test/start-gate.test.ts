@@ -14,7 +14,7 @@ interface Pod {
 }
 
 const OUTPUT = { name: 'witan', mountPath: '/witan', readOnly: true };
-const GATE = { ...OUTPUT, mountPath: '/witan/.started' };
+const GATE = { ...OUTPUT, name: 'witan-started', mountPath: '/witan/.started' };
 const POD = pod(`  initContainers:
   - {name: migrate, image: '${IMAGE}'}
   - {name: proxy, image: '${IMAGE}', restartPolicy: Always}
@@ -30,7 +30,7 @@ describe('the start gate', () => {
     const containers = containersOf(parse(transform(POD).yaml) as Pod);
     const mounts = containers.map((one) => [
       one.name,
-      one.volumeMounts.filter(({ name }) => name === 'witan'),
+      one.volumeMounts.filter(({ name }) => name === OUTPUT.name || name === GATE.name),
     ]);
     const writable = [{ name: 'witan', mountPath: '/witan' }];
     expect(Object.fromEntries(mounts)).toEqual({
@@ -57,7 +57,10 @@ describe('the start gate', () => {
     const required = { memory: 'witan', options: ['rbind ro rprivate'] };
     for (const name of ['migrate', 'proxy', 'app']) {
       const mounts = guest?.policy.containers[name]?.mounts;
-      expect([mounts?.['/witan'], mounts?.['/witan/.started']]).toEqual([required, required]);
+      expect([mounts?.['/witan'], mounts?.['/witan/.started']]).toEqual([
+        required,
+        { ...required, memory: GATE.name },
+      ]);
     }
   });
 

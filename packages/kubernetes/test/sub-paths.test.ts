@@ -62,7 +62,7 @@ function mountsOf(text: string): readonly string[] {
     .filter(({ name }) => !name.startsWith('witan-'))
     .flatMap(({ name, volumeMounts = [] }) =>
       volumeMounts
-        .filter((mount) => mount.name !== 'witan')
+        .filter((mount) => !['witan', 'witan-started'].includes(mount.name))
         .map(({ mountPath, name: volume, subPath, subPathExpr }) =>
           [name, mountPath, volume, subPath ?? subPathExpr].join(' ').trim(),
         ),

@@ -1,5 +1,6 @@
 /** Decides whether a pod may use native sidecars: init containers with `restartPolicy: Always`. */
 import { invalid } from '../fields.ts';
+import { RENEWER_NAME } from '../names.ts';
 import type { PodDraft } from './injector.ts';
 
 /** The first Kubernetes release that enables them by default. */
@@ -21,8 +22,10 @@ export function hasNativeSidecars(pod: PodDraft): boolean {
   if (minor !== undefined && minor >= FIRST_MINOR) return true;
   const [feature] = FEATURES.find(([, isUsed]) => isUsed(pod)) ?? [];
   if (minor === undefined) {
-    const containers = [...pod.applications, ...pod.previous.values()];
-    return feature !== undefined || containers.some((one) => one.isInit && one.keepsRunning);
+    const containers = [...pod.applications, pod.previous.get(RENEWER_NAME)];
+    return (
+      feature !== undefined || containers.some((one) => one?.isInit === true && one.keepsRunning)
+    );
   }
   if (feature === undefined) return false;
   const version = { path: pod.spec.path, value: `Kubernetes 1.${minor}` };

@@ -3,8 +3,11 @@ import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { asFields, optionalList } from '../fields.ts';
 import { OUTPUT_PATH, OUTPUT_VOLUME } from '../names.ts';
-import { addMounts, reserved, type Injector, type PodDraft } from './injector.ts';
+import { addMounts, addVolume, reserved, type Injector, type PodDraft } from './injector.ts';
 import type { VolumeMount } from './types.ts';
+
+/** Stays empty; only its mount point matters. */
+const GATE_VOLUME = 'witan-started';
 
 /** Any other mount of or in the output volume is refused. */
 export const startGate: Injector = { inject };
@@ -15,7 +18,7 @@ function inject(pod: PodDraft): void {
     // runtime cannot create the container until the initializer has created that directory.
     const mounts: readonly VolumeMount[] = [
       { name: OUTPUT_VOLUME, mountPath: OUTPUT_PATH, readOnly: true },
-      { name: OUTPUT_VOLUME, mountPath: `${OUTPUT_PATH}/.started`, readOnly: true },
+      { name: GATE_VOLUME, mountPath: `${OUTPUT_PATH}/.started`, readOnly: true },
     ];
     for (const mount of optionalList(container, 'volumeMounts').map(asFields)) {
       const place = posix.resolve('/', String(mount.value['mountPath']));
@@ -27,4 +30,5 @@ function inject(pod: PodDraft): void {
     }
     addMounts(container.value, ...mounts);
   }
+  addVolume(pod, { name: GATE_VOLUME, emptyDir: { medium: 'Memory', sizeLimit: '4Ki' } });
 }
