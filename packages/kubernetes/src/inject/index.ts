@@ -8,6 +8,7 @@ import { imageSettings } from './image-settings.ts';
 import { initializer } from './initializer.ts';
 import { reserved, type Injector, type InputContainer, type PodDraft } from './injector.ts';
 import { launcher } from './launcher.ts';
+import { optionalObjects } from './optional-objects.ts';
 import { renewer } from './renewer.ts';
 import { startGate } from './start-gate.ts';
 import { subPaths } from './sub-paths.ts';
@@ -15,6 +16,7 @@ import type { Container, PodSpec } from './types.ts';
 
 /** All injectors, in the order in which they run. */
 export const INJECTORS: readonly Injector[] = [
+  optionalObjects,
   imageSettings,
   launcher,
   subPaths,

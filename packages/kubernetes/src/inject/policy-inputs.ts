@@ -42,10 +42,14 @@ export function sourceOf(
   images: Images = new Map(),
 ): PolicySource {
   const { name, namespace } = pod.object.top.value['metadata'] as Fields;
+  const { top, at } = pod.object;
+  const parentKeys = pod.templatePath.slice(at.length, -1);
+  const parent = parentKeys.reduce<Fields>((fields, key) => fields[key] as Fields, top.value);
   return {
     kind: pod.object.kind,
     name: pod.name,
     isNameGenerated: typeof name !== 'string',
+    isIndexed: parent['completionMode'] === 'Indexed',
     // kubectl apply can choose another namespace where the files name none.
     namespace: typeof namespace === 'string' ? namespace : undefined,
     spec: pod.spec,

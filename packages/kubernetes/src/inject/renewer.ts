@@ -79,7 +79,7 @@ function variableNames(container: Located<Fields>, contents: FindContents): read
     const prefix = textIn(entry, 'prefix') ?? '';
     return (['ConfigMap', 'Secret'] as const).flatMap((kind) => {
       const reference = mapIn(entry, kind === 'ConfigMap' ? 'configMapRef' : 'secretRef');
-      const found = contents(kind, textIn(reference, 'name') ?? '');
+      const found = contents(kind, textIn(reference, 'name') ?? '', 'environment');
       return [...(found?.keys() ?? [])].map((key) => prefix + key);
     });
   });

@@ -7,18 +7,28 @@ import { isBuiltIn, mapIn, textIn } from '../pods.ts';
 /** An object's data by key. */
 export type Contents = ReadonlyMap<string, Uint8Array>;
 
+type ContentsByUse = Readonly<Record<'volume' | 'environment', Contents>>;
+
 /** Kinds of objects that a pod can mount or take variables from. */
 export type ContentKind = 'ConfigMap' | 'Secret';
 
-/** Finds an object by kind and name in the pod's namespace. */
-export type FindContents = (kind: ContentKind, name: string) => Contents | undefined;
+/**
+ * Finds an object by kind and name in the pod's namespace.
+ *
+ * @param use `environment` leaves out a ConfigMap's `binaryData`, which only volumes get
+ */
+export type FindContents = (
+  kind: ContentKind,
+  name: string,
+  use?: 'volume' | 'environment',
+) => Contents | undefined;
 
 /** @returns a function that gives the lookup for a namespace */
 export function contentsOf(
   objects: readonly KubernetesObject[],
   defaultNamespace: string,
 ): (namespace: string) => FindContents {
-  const found = new Map<string, Contents>();
+  const found = new Map<string, ContentsByUse>();
   for (const { kind, apiVersion, top } of objects) {
     if (!(kind === 'ConfigMap' || kind === 'Secret') || !isBuiltIn(apiVersion)) continue;
     const metadata = mapIn(top, 'metadata');
@@ -26,14 +36,16 @@ export function contentsOf(
     const name = textIn(metadata, 'name') ?? '';
     found.set(keyOf(kind, namespace, name), read(kind, top));
   }
-  return (namespace) => (kind, name) => found.get(keyOf(kind, namespace, name));
+  return (namespace) =>
+    (kind, name, use = 'volume') =>
+      found.get(keyOf(kind, namespace, name))?.[use];
 }
 
 function keyOf(kind: string, namespace: string, name: string): string {
   return JSON.stringify([kind, namespace, name]);
 }
 
-function read(kind: ContentKind, top: Located<Fields>): Contents {
+function read(kind: ContentKind, top: Located<Fields>): ContentsByUse {
   const [plain, encoded] = kind === 'ConfigMap' ? ['data', 'binaryData'] : ['stringData', 'data'];
   const textsOf = (key: string): readonly (readonly [string, string])[] => {
     const fields = mapIn(top, key);
@@ -42,9 +54,11 @@ function read(kind: ContentKind, top: Located<Fields>): Contents {
       return [name, value === undefined ? '' : asText(value)] as const;
     });
   };
+  const decoded = textsOf(encoded).map(
+    ([key, text]) => [key, Buffer.from(text, 'base64')] as const,
+  );
+  const texts = textsOf(plain).map(([key, text]) => [key, Buffer.from(text, 'utf8')] as const);
   // Where both have a key, stringData replaces data; a ConfigMap cannot have it in both.
-  return new Map([
-    ...textsOf(encoded).map(([name, text]) => [name, Buffer.from(text, 'base64')] as const),
-    ...textsOf(plain).map(([name, text]) => [name, Buffer.from(text, 'utf8')] as const),
-  ]);
+  const volume = new Map([...decoded, ...texts]);
+  return { volume, environment: kind === 'ConfigMap' ? new Map(texts) : volume };
 }

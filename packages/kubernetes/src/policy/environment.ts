@@ -2,6 +2,7 @@
  * Computes a container's environment variables as Kubernetes and containerd do: the image's, then
  * `envFrom`, then `env`. Later entries override earlier ones with the same name.
  */
+import { isDeepStrictEqual } from 'node:util';
 import {
   asFields,
   asText,
@@ -28,6 +29,7 @@ export const SERVICE_VARIABLE: RegExp =
   /^[A-Z][A-Z0-9_]*_(SERVICE_(HOST|PORT(_\w+)?)|PORT(_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?)?)$/;
 /** Matches any value: the name is declared, but the host supplies the value. */
 const ANY = '^';
+const JOB_INDEX = 'JOB_COMPLETION_INDEX';
 
 type Variable = { readonly text: PolicyText } | Omit<HostVariable, 'name'>;
 
@@ -52,10 +54,16 @@ export function environmentOf(
   const ofImage = new Map([DEFAULT_PATH, ...image.environment].map(splitEntry));
   const declared = new Map<string, Variable>();
   const statics = new Map<string, string>();
+  const hasLinks = field(source.spec, 'enableServiceLinks')?.value !== false;
+  /** Variables from the host that a value refers to. */
+  const referenced = new Set<string>();
   const lookUp: LookUp = (name) => {
     const variable = declared.get(name);
-    if (variable !== undefined) return 'text' in variable ? variable.text : [{ variable: name }];
-    return SERVICE_VARIABLE.test(name) && !ofImage.has(name) ? [{ variable: name }] : undefined;
+    if (variable !== undefined && 'text' in variable) return variable.text;
+    const isLink = SERVICE_VARIABLE.test(name) && (hasLinks || name.startsWith('KUBERNETES_'));
+    if (variable === undefined && (!isLink || ofImage.has(name))) return undefined;
+    referenced.add(name);
+    return [{ variable: name }];
   };
   for (const item of optionalList(container, 'envFrom')) {
     for (const [name, variable] of variablesFrom(asFields(item), source)) {
@@ -66,13 +74,22 @@ export function environmentOf(
     const entry = asFields(item);
     const name = asText(requiredField(entry, 'name'));
     const variable = variableOf(entry, source, lookUp);
-    if (variable !== undefined) declared.set(name, variable);
+    if (variable !== undefined) {
+      if (referenced.has(name) && !isDeepStrictEqual(variable, declared.get(name)))
+        throw redefined(entry, name);
+      declared.set(name, variable);
+    }
     // For probes the kubelet looks at `value` alone, which is empty beside `valueFrom`.
     statics.set(name, textIn(entry, 'value') ?? '');
   }
+  // The Job controller appends this entry to `env`.
+  if (source.isIndexed === true && !statics.has(JOB_INDEX)) {
+    declared.set(JOB_INDEX, { form: '^[0-9]+$', optional: false });
+    statics.set(JOB_INDEX, '');
+  }
   const names = image.environment.map((entry) => splitEntry(entry)[0]);
   return {
-    ...merged(ofImage, declared, source),
+    ...merged(ofImage, declared),
     shadowed: image.environment.filter((entry, index) => {
       const [name] = splitEntry(entry);
       return declared.has(name) || names.lastIndexOf(name) > index;
@@ -80,6 +97,12 @@ export function environmentOf(
     lookUp,
     lookUpStatic: (name) => statics.get(name),
   };
+}
+
+/** The guest sees only a variable's final value, so it could not check a use of an earlier one. */
+function redefined({ path }: Located, name: string): Error {
+  const expected = `another name: $(${name}) is used before this entry or in it`;
+  return invalid({ path, value: name }, expected);
 }
 
 /** Name and value of `NAME=value`. */
@@ -91,16 +114,11 @@ export function splitEntry(entry: string): readonly [string, string] {
 function merged(
   ofImage: ReadonlyMap<string, string>,
   declared: ReadonlyMap<string, Variable>,
-  { kind }: PolicySource,
 ): Pick<Environment, 'fixed' | 'fromHost'> {
   const fixed: PolicyText[] = [];
   const fromHost: HostVariable[] = [];
   const all = new Map<string, Variable>([
     ...[...ofImage].map(([name, text]) => [name, { text }] as const),
-    // Kubernetes gives each pod of an indexed Job its number.
-    ...(kind === 'Job' || kind === 'CronJob'
-      ? [['JOB_COMPLETION_INDEX', { form: '^[0-9]+$', optional: true }] as const]
-      : []),
     ...declared,
   ]);
   for (const [name, variable] of all) {
@@ -149,7 +167,7 @@ function valueIn(
 
 /** The host can read the policy, so it must not contain a Secret's value unless that is sealed. */
 function valueOf(kind: ContentKind, value: Uint8Array): Variable {
-  const text = new TextDecoder().decode(value);
+  const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(value);
   const isPublic = kind === 'ConfigMap' || text.startsWith('sealed.');
   return isPublic ? { text } : { form: ANY, optional: false };
 }
@@ -177,5 +195,5 @@ function contentsIn(
   reference: Located<Fields>,
   { contents }: PolicySource,
 ): Contents | undefined {
-  return contents(kind, textIn(reference, 'name') ?? '');
+  return contents(kind, textIn(reference, 'name') ?? '', 'environment');
 }

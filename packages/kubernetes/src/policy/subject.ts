@@ -10,6 +10,8 @@ export interface PolicySource {
   readonly name: string;
   /** Whether the API server appends a suffix to the name. */
   readonly isNameGenerated: boolean;
+  /** Whether its pods are those of an indexed Job. */
+  readonly isIndexed?: boolean;
   /** Undefined where the object names none, so that kubectl apply decides. */
   readonly namespace: string | undefined;
   readonly spec: Located<Fields>;

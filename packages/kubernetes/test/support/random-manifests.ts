@@ -4,7 +4,7 @@ import { IMAGE } from './deployments.ts';
 type Pick = (count: number) => number;
 
 /** Numbers below `count`, the same for the same seed (mulberry32). */
-function pickFrom(seed: number): Pick {
+export function pickFrom(seed: number): Pick {
   let state = seed;
   return (count) => {
     state = (state + 0x6d2b79f5) | 0;
