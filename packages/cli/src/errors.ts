@@ -100,6 +100,13 @@ const ERRORS = {
   CLI_UNHEALTHY: 'the cluster failed a health check',
   CLI_VERIFICATION_FAILED:
     'verification failed; do not trust this deployment until the failed checks are explained',
+  CLI_VOLUME_UNKNOWN: 'the cluster has no volume with this name; see witan volume list',
+  CLI_VOLUME_NO_LABEL:
+    'the image has no intact volume label; use a copy of the whole block device of the claim',
+  CLI_VOLUME_UNVERIFIED:
+    'the image does not come from a cluster that this machine has verified; pass the --config-dir of an owner who has verified it, or --unverified to accept files that may be forged',
+  CLI_VOLUME_DAMAGED:
+    'some sectors failed authentication and were written as zeros; use another copy of the disk, or repair the output with e2fsck',
 } as const;
 
 /** Error codes for options and files. */

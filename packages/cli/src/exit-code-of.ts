@@ -36,6 +36,8 @@ export function exitCodeOf(error: unknown): number {
       'CLI_SHARE_MISMATCH',
       'CLI_RECEIPT_REFUSED',
       'CLI_POLICY_REFUSES',
+      'CLI_VOLUME_UNVERIFIED',
+      'CLI_VOLUME_DAMAGED',
     ];
     // Pass on the exit code of the failed step.
     if (error.code === 'CLI_STEP_FAILED') return Number(error.fields['exitCode']);

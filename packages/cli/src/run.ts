@@ -11,6 +11,7 @@ import { addPolicy } from './commands/policy-group.ts';
 import { addFloor } from './commands/floor-group.ts';
 import { addRotate } from './commands/rotate-group.ts';
 import { addShare } from './commands/share-group.ts';
+import { addVolume } from './commands/volume-group.ts';
 import { addEvidence } from './evidence/add-evidence.ts';
 import type { ProviderOf } from './evidence/collect.ts';
 import { addDeploy } from './install/add-deploy.ts';
@@ -78,6 +79,7 @@ export async function run(options: RunOptions): Promise<number> {
   addFloor(program, runCommand);
   addRotate(program, runCommand);
   addShare(program, runCommand);
+  addVolume(program, runCommand);
   addRecover(program, runCommand);
   addEndorsements(program, runCommand);
   addInstall(program, runCommand, options.simulatedTee);

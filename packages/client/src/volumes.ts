@@ -156,6 +156,7 @@ async function open(
 ): Promise<VolumeOutcome<OpenedVolume>> {
   const { connection, timeoutMs, anchors } = attempt;
   const { floor } = anchors.known;
+  checkPeerCluster(attempt);
   const wire = await connection.unary(
     VolumeService.method.openVolume,
     { reference: referenceOf(request), labels: [...labels] },
@@ -185,12 +186,19 @@ async function update(
 ): Promise<VolumeOutcome<Uint8Array>> {
   const { connection, timeoutMs, anchors } = attempt;
   const { floor } = anchors.known;
+  checkPeerCluster(attempt);
   const wire = await connection.unary(
     VolumeService.method.updateVolume,
     { reference: referenceOf(request), step },
     { timeoutMs },
   );
   return { ...(await verify(attempt, wire.anchors, floor)), result: wire.label };
+}
+
+/** Another cluster must not get the token, and its refusal must not stop a mounted volume. */
+function checkPeerCluster({ connection, anchors }: VolumeAttempt): void {
+  const { clusterId } = connection.peer;
+  if (clusterId !== undefined) anchors.checkCluster(clusterIdFromWire(clusterId));
 }
 
 /** The response must come from the pod's own cluster, at or above its floor (I6, I12). */

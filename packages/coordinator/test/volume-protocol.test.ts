@@ -8,7 +8,7 @@ import { reopened, restored } from '@witan/state-machine/testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { VolumeAuthority } from '../testing/index.ts';
-import { refusalOf, SIZE, VolumePod, type Disk } from './support/volume-pod.ts';
+import { refusalOf, SIZE, VolumePod, type Disk } from '../testing/volume-pod.ts';
 
 const NAME = { workload: 'web', volume: 'data', ordinal: 0 };
 

@@ -12,3 +12,4 @@ export { startNode, type CoordinatorNode } from '../src/node.ts';
 export type { KeyWrapper } from '../src/sealing/envelope.ts';
 export { decodeOwner } from '../src/storage/journal-owner.ts';
 export { VolumeAuthority, type AuthorityOptions } from './volume-authority.ts';
+export { refusalOf, VolumePod, type Disk } from './volume-pod.ts';

@@ -40,7 +40,7 @@ import { nodeRandom } from './node-crypto.ts';
 import { decodeRecoveryHeaderUnverified } from './recovery/recovery-header.ts';
 import { ShareCollector } from './recovery/share-collector.ts';
 import { openShare, ownerFingerprint } from './recovery/share-envelope.ts';
-import { encodeShare } from './recovery/share.ts';
+import { encodeShare, type RecoveryShare } from './recovery/share.ts';
 import { spkiOf } from './p256.ts';
 import { SEED_BYTES, seedFromBytes, type Seed } from './seed.ts';
 
@@ -172,20 +172,23 @@ export function unwrapVolumeKey(label: VolumeLabel, seed: Seed): Secret | undefi
 }
 
 /**
- * Obtains the seed and data key from a label and a threshold of owners' keys. Anybody can encrypt
- * shares to those owners, so the caller must check that the seed is that of the owners' cluster.
+ * Obtains the seed and data key from a label and a threshold of owners' keys or decrypted shares.
+ * Anybody can encrypt shares to those owners, so the caller must check whose seed it is.
  *
  * @throws KeysError KEYS_VOLUME_ESCROW_UNUSABLE, KEYS_SHARES_TOO_FEW, and errors of invalid shares
  */
 export async function openVolumeEscrow(
   label: VolumeLabel,
   ownerKeys: readonly KeyObject[],
+  shares: readonly RecoveryShare[] = [],
 ): Promise<{ readonly seed: Seed; readonly dataKey: Secret }> {
   if (label.recoveryHeader === undefined) throw unusable('a manifest without recovery owners');
   const header = decodeRecoveryHeaderUnverified(label.recoveryHeader);
   const collector = new ShareCollector(header);
   try {
+    for (const share of shares) collector.add(encodeShare(share));
     for (const { owner, jwe } of header.shares) {
+      if (collector.progress.owners.includes(owner)) continue;
       const ownerKey = ownerKeys.find((key) => ownerFingerprint(spkiOf(key)) === owner);
       if (ownerKey !== undefined) collector.add(encodeShare(await openShare(jwe, ownerKey)));
     }

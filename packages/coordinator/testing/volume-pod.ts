@@ -1,9 +1,9 @@
 /** A pod's side of the volume protocol, on a disk that has only labels. */
 import { randomBytes } from 'node:crypto';
 import { CodedError, toHex } from '@witan/core';
-import type { VolumeAuthority } from '../../testing/index.ts';
+import type { VolumeAuthority } from './volume-authority.ts';
 
-export const SIZE = 1 << 20;
+export const SIZE: number = 1 << 20;
 
 type Calls = Pick<
   VolumeAuthority,
