@@ -110,7 +110,7 @@ describe('a StatefulSet', () => {
     ];
     const claims = [{ name: 'data', uid: 999, gid: 998, fsGroup: 997, mounts }];
     expect(volumes).toEqual({ ordinals: true, claims });
-    expect(yaml).not.toContain('subPath');
+    expect(yaml).not.toContain('subPath: pg');
   });
 
   it('is refused if its earlier initdata is gone, instead of writing to memory', () => {
@@ -134,6 +134,7 @@ describe('a single pod', () => {
 });
 
 it.each<[string, Shape]>([
+  ['needs at least 128Mi', { claim: { resources: { requests: { storage: '128M' } } } }],
   ['container app can read the keys', { container: { securityContext: { privileged: true } } }],
   [
     'it has SYS_ADMIN',

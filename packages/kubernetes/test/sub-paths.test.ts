@@ -194,6 +194,15 @@ describe('a directory that an init container prepares', () => {
     expect(guest && refusalsOf(guest)).toEqual([]);
   });
 
+  it.each([
+    ['server.properties', [expect.stringContaining('is a file, the pod will not work')]],
+    ['conf.d', []],
+    ['home/.cache', []],
+  ])('gets a warning if %s looks like a file', (subPath, warnings) => {
+    const pod = podWith(SCRATCH, { init: [['/emptydir']], app: [['/part', subPath]] });
+    expect(transform(pod).workloads[0]?.warnings).toEqual(warnings);
+  });
+
   it('keeps its links and modes; a missing one is skipped, and a file is refused', () => {
     const cwd = mkdtempSync(join(tmpdir(), 'witan-sub-paths-'));
     onTestFinished(() => rmSync(cwd, { recursive: true }));

@@ -17,6 +17,9 @@ export interface UsedVolume {
   readonly uses: readonly VolumeUse[];
 }
 
+/** Only the running pod shows whether a part is a file. This leaves out `.cache` and `conf.d`. */
+const FILE_NAME = /[^/]\.[a-z]{2,10}$/i;
+
 /** The init container after which parts are copied; undefined if no part can be. */
 export function lastWriter(
   pod: PodDraft,
@@ -52,6 +55,12 @@ export function splitEmptyDir(
     addVolume(pod, { ...structuredClone(volume.value), name: part });
     volumes.set(subPath, part);
     if (above === undefined) continue;
+    if (FILE_NAME.test(subPath)) {
+      pod.warnings.push(
+        `if ${subPath} in volume ${name} is a file, the pod will not work: Kata can mount only ` +
+          'directories of an emptyDir; mount the volume without subPath',
+      );
+    }
     (writer && isCopied(pod, uses, subPath, writer) ? copied : nested).set(subPath, part);
   }
   mountInside(uses, nested);

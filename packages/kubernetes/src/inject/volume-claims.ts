@@ -5,9 +5,12 @@ import { asFields, asText, field, invalid, optionalList, requiredField } from '.
 import type { Fields, Located } from '../fields.ts';
 import { isBuiltIn, mapIn, textIn } from '../pods.ts';
 import { numberIn } from '../policy/security.ts';
+import { asMillis } from '../quantity.ts';
 import type { PodDraft } from './injector.ts';
 
 const SHARED_MODES: readonly string[] = ['ReadWriteMany', 'ReadOnlyMany'];
+/** The smallest disk that the sidecar formats. */
+const DISK_MIB_MIN = 128;
 const ONE_POD = 'a StatefulSet with volumeClaimTemplates gives each replica its own volume';
 
 /**
@@ -54,6 +57,11 @@ export function convertClaim(pod: PodDraft, name: string): void {
   for (const mode of optionalList(spec, 'accessModes')) {
     if (!SHARED_MODES.includes(asText(mode))) continue;
     throw invalid(mode, 'ReadWriteOnce or ReadWriteOncePod; pods cannot share an encrypted volume');
+  }
+  // Only a warning, because many storage classes round the size up.
+  const size = field(mapIn(mapIn(spec, 'resources'), 'requests'), 'storage');
+  if (size !== undefined && asMillis(size) / 1000 < DISK_MIB_MIN * 2 ** 20) {
+    pod.warnings.push(`encrypted volume ${name} needs at least ${DISK_MIB_MIN}Mi of storage`);
   }
   Object.assign(spec.value, { volumeMode: 'Block' });
 }
