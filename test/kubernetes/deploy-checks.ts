@@ -1,11 +1,13 @@
 /** `witan deploy` with rejected objects, stuck pods, Jobs and bare Pods, through a scale-down. */
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { COORDINATORS, until, type Owner } from '@witan/suite';
 import { findShare } from './life.ts';
 import { inOtherNamespace, install } from './other-namespace.ts';
 import type { Stage } from './stage.ts';
 
 const IDLE = "process.on('SIGTERM', () => process.exit()); setInterval(() => {}, 1000)";
+const SHOP = new URL('../../deploy/examples/shop.yaml', import.meta.url);
 const UPGRADE = ['--upgrade-from', 'witan-reference-values.json'];
 
 function podSpec(script: string, more: object = {}): object {
@@ -66,6 +68,56 @@ async function checkFailures(owner: Owner): Promise<void> {
   await owner.cluster.kubectl('delete', 'deployment/stuck');
 }
 
+/** The dry run can validate these objects only after the first three have been applied. */
+async function checkPrerequisites(owner: Owner): Promise<void> {
+  const namespace = `${owner.cluster.namespace}-new`;
+  const group = `${namespace}.example.com`;
+  const schema = { openAPIV3Schema: { type: 'object' } };
+  const definition = {
+    apiVersion: 'apiextensions.k8s.io/v1',
+    kind: 'CustomResourceDefinition',
+    metadata: { name: `widgets.${group}` },
+    spec: {
+      group,
+      scope: 'Namespaced',
+      names: { kind: 'Widget', plural: 'widgets' },
+      versions: [{ name: 'v1', served: true, storage: true, schema }],
+    },
+  };
+  const metadata = { name: 'own', namespace };
+  const items = [
+    { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } },
+    { apiVersion: 'v1', kind: 'ServiceAccount', metadata },
+    definition,
+    { apiVersion: `${group}/v1`, kind: 'Widget', metadata },
+    { ...POD, metadata, spec: podSpec(IDLE, { serviceAccountName: 'own' }) },
+  ];
+  const file = owner.write('new.json', JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+  try {
+    assert.match(await owner.witan(['deploy', '-f', file]), /^Verified/m);
+  } finally {
+    const objects = [`namespace/${namespace}`, `crd/widgets.${group}`];
+    await owner.cluster.kubectl('delete', ...objects, '--ignore-not-found', '--wait=false');
+  }
+}
+
+/** The example passes Pod Security, and then waits for images that do not exist. */
+async function checkExample(owner: Owner): Promise<void> {
+  const { namespace } = owner.cluster;
+  const text = await readFile(SHOP, 'utf8');
+  // The first document is the example's own namespace.
+  const shop = text
+    .slice(text.indexOf('---'))
+    .replaceAll('namespace: shop', `namespace: ${namespace}`)
+    .replaceAll('registry.example.com', 'localhost');
+  const file = owner.write('shop.yaml', shop);
+  const { code, stderr } = await owner.tryWitan(['deploy', '-f', file, '--timeout', '15']);
+  assert.equal(code, 1, stderr);
+  assert.match(stderr, /^Pod catalogue-\S+: Failed: /m);
+  assert.doesNotMatch(stderr, /PodSecurity/);
+  await owner.cluster.kubectl('delete', '--filename', file, '--wait=false');
+}
+
 /** Follows the hints of `install` from 3 replicas to 1, with a completed Job and a bare Pod. */
 async function checkScaleDown(owner: Owner): Promise<void> {
   const { cluster } = owner;
@@ -107,6 +159,8 @@ export async function checkDeploy(stage: Stage): Promise<void> {
   await inOtherNamespace(stage, 'deploy', async (owner) => {
     await owner.cluster.apply((await install(owner)).stdout);
     await checkFailures(owner);
+    await checkPrerequisites(owner);
+    await checkExample(owner);
     await checkScaleDown(owner);
   });
 }

@@ -44,6 +44,29 @@ async function helm(...args: readonly string[]): Promise<string> {
   return (await promisify(execFile)('helm', args)).stdout;
 }
 
+/** The chart of `helm create`, with a test hook and no runtime class, deploys as rendered. */
+async function deployRenderedChart(owner: Owner): Promise<void> {
+  const { namespace } = owner.cluster;
+  const values = {
+    image: { repository: 'localhost/witan/cli', tag: '0.2.0' },
+    service: { port: 8080 },
+    podSecurityContext: { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } },
+    securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
+  };
+  await helm('create', owner.path('web'));
+  const script = "require('http').createServer((_, response) => response.end()).listen(8080)";
+  const command = `command: ${JSON.stringify(['/usr/local/bin/node', '-e', script])}`;
+  const template = 'web/templates/deployment.yaml';
+  owner.write(template, owner.read(template).replace(/^( +)imagePullPolicy/m, `$1${command}\n$&`));
+  const valuesFile = owner.write('values.json', JSON.stringify(values));
+  const rendered = await helm('template', 'web', owner.path('web'), '--values', valuesFile);
+  const files = ['-f', TALK, '-f', owner.write('web.yaml', rendered), '--namespace', namespace];
+  const options = ['--all', '--runtime-class', 'kata-simulated'];
+  const { code, stderr } = await owner.tryWitan(['deploy', ...files, ...options]);
+  assert.equal(code, 0, stderr);
+  assert.match(stderr, /Skipping Pod \S+web-test-connection.*Deployment \S+web \(ready\)/s);
+}
+
 /** Installs the chart, deploys the example, and upgrades the release. @returns why it is skipped */
 export async function checkChart(stage: Stage): Promise<string | undefined> {
   if ((await helm('version').catch(() => '')) === '') return 'helm is not installed';
@@ -58,6 +81,7 @@ export async function checkChart(stage: Stage): Promise<string | undefined> {
     await helm(...release);
     await owner.witan(['deploy', '-f', TALK, '--namespace', cluster.namespace]);
     await askThroughForwarder(new Stage(owner));
+    await deployRenderedChart(owner);
     const generation = ['get', 'statefulset/witan', '--output=jsonpath={.metadata.generation}'];
     await helm(...release);
     assert.equal(await cluster.kubectl(...generation), '1');

@@ -140,7 +140,8 @@ it.each([
   ['StatefulSet', { type: 'OnDelete' }, { readyReplicas: 2 }, 'ready'],
   ['StatefulSet', { type: 'OnDelete' }, { readyReplicas: 1 }, 'pending'],
   ['DaemonSet', {}, { desiredNumberScheduled: 3, updatedNumberScheduled: 3 }, 'pending'],
-  ['ReplicaSet', {}, { readyReplicas: 2 }, 'ready'],
+  ['ReplicaSet', {}, { readyReplicas: 2 }, 'pending'],
+  ['ReplicaSet', {}, { availableReplicas: 2 }, 'ready'],
   ['Job', {}, { active: 1, ready: 0 }, 'pending'],
 ])('a %s with %j and %j is %s', (kind, updateStrategy, status, state) => {
   const object = {

@@ -135,7 +135,8 @@ describe('deploy', () => {
     const optionsOf = async (command: string): Promise<readonly string[]> =>
       (await test.desk.witan([command, '--help'])).stdout.match(/(?<=^ {2}(-\w, )?)--[\w-]+/gm) ??
       [];
-    const wanted = await optionsOf('generate');
+    const onlyForFiles = ['--check', '--manifest-dir'];
+    const wanted = (await optionsOf('generate')).filter((one) => !onlyForFiles.includes(one));
     expect(wanted).toEqual(expect.arrayContaining(['--no-policy', '--strict', '--file']));
     expect(await optionsOf('deploy')).toEqual(expect.arrayContaining([...wanted]));
   });
@@ -154,6 +155,16 @@ describe('deploy', () => {
     });
     expect(await readdir(desk.path('elsewhere'))).not.toEqual([]);
   }, 120_000);
+
+  it('takes the namespace and the Kubernetes version from --config', async () => {
+    const config = await test.desk.write('witan.json', {
+      options: { namespace: 'team', kubernetes: '1.28' },
+    });
+    const { code, stderr } = await deploy('--dry-run', '--config', config);
+    expect(code, stderr).toBe(0);
+    expect(stderr).toContain('--namespace team');
+    expect(stderr).not.toContain('--kubernetes');
+  });
 
   it('writes and applies nothing in a dry run', async () => {
     const said = await deploy('--dry-run', '--json');

@@ -29,7 +29,9 @@ export function progressOf(object: KubeObject): Progress {
   const isDaemonSet = kind === 'DaemonSet';
   const wanted = (isDaemonSet ? status.desiredNumberScheduled : spec.replicas) ?? 0;
   const updated = (isDaemonSet ? status.updatedNumberScheduled : status.updatedReplicas) ?? 0;
-  const ready = status.numberAvailable ?? status.availableReplicas ?? status.readyReplicas ?? 0;
+  const available = isDaemonSet ? status.numberAvailable : status.availableReplicas;
+  // A StatefulSet has no count of available pods before Kubernetes 1.22.
+  const ready = (kind === 'StatefulSet' ? status.readyReplicas : available) ?? 0;
   const { type, rollingUpdate } = spec.updateStrategy ?? {};
   const rolls = type !== 'OnDelete' && !kind.startsWith('Replica');
   if (rolls && updated < wanted - (rollingUpdate?.partition ?? 0)) {

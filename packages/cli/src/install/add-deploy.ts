@@ -54,10 +54,36 @@ export function addDeploy(program: Command, run: RunCommand, runWitan: RunWitan)
   finish(command, 'witan deploy -f app/');
   const forGenerate = inheritOptions(command, program);
   command.action((options: DeployOptions & JsonOption) =>
-    run(options, async (context) =>
-      (await import('./deploy.ts')).deploy(context, { ...options, forGenerate }, runWitan),
-    ),
+    run(options, async (context) => {
+      const defaults = await defaultsFromConfig(command, program, options);
+      const { deploy } = await import('./deploy.ts');
+      await deploy(context, { ...options, ...defaults, forGenerate }, runWitan);
+    }),
   );
+}
+
+/** Options of `generate` that `deploy` reads too, and would override with its defaults. */
+const SHARED = [
+  'namespace',
+  'referenceValues',
+  'kubernetes',
+  'owner',
+  'recoveryOwner',
+  'configDir',
+] as const;
+
+/** The shared options that `--config` sets and the command line does not. */
+async function defaultsFromConfig(
+  deploy: Command,
+  program: Command,
+  { config }: DeployOptions,
+): Promise<Partial<DeployOptions>> {
+  const generate = program.commands.find((one) => one.name() === 'generate');
+  if (config === undefined || generate === undefined) return {};
+  const { withConfigFile } = await import('../generate/config-file.ts');
+  const values = await withConfigFile(generate, { file: [], config, shares: true, policy: true });
+  const keys = SHARED.filter((key) => key in values && deploy.getOptionValueSource(key) !== 'cli');
+  return Object.fromEntries(keys.map((key) => [key, values[key]]));
 }
 
 /**

@@ -31,6 +31,10 @@ export interface DeployOptions {
   /** A manifest to trust the Coordinators by, instead of the one that was deployed last. */
   readonly keep?: string;
   readonly dryRun?: boolean;
+  /** The configuration file of `generate`. */
+  readonly config?: string;
+  /** Default: detected. */
+  readonly kubernetes?: string;
   readonly configDir?: string;
   readonly referenceValues: string;
   /** Default: kubectl's namespace. If set, kubectl rejects objects in other namespaces. */
@@ -340,7 +344,7 @@ async function clusterIdAt(
  * kubelets. An explicit `--kubernetes` takes precedence.
  */
 async function versionFlag(steps: Steps, options: DeployOptions): Promise<readonly string[]> {
-  if (options.forGenerate?.includes('--kubernetes') === true) return [];
+  if (options.kubernetes !== undefined) return [];
   const [server, nodes] = await Promise.all([
     steps.query(['version', '--output=json']),
     steps.query(['get', 'nodes', '--output=jsonpath={.items[*].status.nodeInfo.kubeletVersion}']),

@@ -30,7 +30,7 @@ if (fails) {
 } else if (argv.includes('--output=json')) {
   const where = argv[argv.indexOf('--namespace') + 1];
   const here = live.filter(({ metadata }) => metadata.namespace === where);
-  const counts = { replicas: 1, updatedReplicas: 1, readyReplicas: 1 };
+  const counts = { replicas: 1, updatedReplicas: 1, readyReplicas: 1, availableReplicas: 1 };
   const kinds = { deployment: 'Deployment', statefulset: 'StatefulSet' };
   const items = argv.slice(1, argv.indexOf('--namespace')).flatMap((what) => {
     const [kind, name] = what.split('/');
