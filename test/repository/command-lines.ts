@@ -13,7 +13,7 @@ export function shellBlocks(markdown: string): readonly string[] {
 /** The arguments of each `witan` command in a shell script. */
 export function commandsInScript(script: string): readonly (readonly string[])[] {
   const text = script.replaceAll(/\\\n/g, ' ').replaceAll(/<\([^)]*\)|"\$\([^)]*\)"/g, 'FILE');
-  const starts = /(?<=^|[|&;(]|^ *\d+\.|Next:|\b(?:npx|do)|^\w+=\S+) *witan (.*)/gm;
+  const starts = /(?<=^|[|&;(]|^ *\d+\.|Next:|\b(?:npx|do)|^\w+=[^\s(]+) *witan (.*)/gm;
   return Array.from(text.matchAll(starts), ([, line = '']) => line).flatMap((line) => {
     const words = line.match(/(?:'[^']*'|"[^"]*"|[^\s'"|&;<>)])+|\S/g) ?? [];
     const end = words.findIndex((word) => /^(?:[|&;<>)]$|#)/.test(word));

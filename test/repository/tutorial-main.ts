@@ -1,0 +1,54 @@
+/** `npm run test:tutorial`: runs the shell blocks of the tutorial as they are printed. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { commandsInScript, parseProblem, shellBlocks } from './command-lines.ts';
+
+const ROOT = join(import.meta.dirname, '../..');
+/** In a checkout, `npx witan` runs this program. Calling it directly cannot reach a registry. */
+const NPX = `npx() { [ "$1" = witan ] && shift && "$NODE" "$WITAN" "$@"; }`;
+const WITAN = join(ROOT, 'packages/devcluster/bin/witan.mjs');
+/** The sections that other tests run: the quickstart, test:kubernetes and the drills. */
+const ELSEWHERE = ['Run the quickstart', 'Deploy to Kubernetes', 'Simulate a malicious host'];
+
+/** Runs the blocks in a temporary directory. @returns their output */
+async function runBlocks(blocks: readonly string[]): Promise<string> {
+  const cwd = await mkdtemp(join(tmpdir(), 'witan-tutorial-'));
+  await symlink(join(ROOT, 'deploy'), join(cwd, 'deploy'));
+  const env = {
+    PATH: process.env['PATH'],
+    HOME: cwd,
+    NODE: process.execPath,
+    NODE_COMPILE_CACHE: join(cwd, 'cache'),
+    WITAN,
+  };
+  const shell = async (script: string): Promise<string> => {
+    const argv = ['-euc', `${NPX}\nexec 2>&1\n${script}`];
+    return (await promisify(execFile)('bash', argv, { cwd, env })).stdout;
+  };
+  try {
+    let output = '';
+    for (const block of blocks) output += await shell(block);
+    return output;
+  } finally {
+    await shell('npx witan dev down').catch(() => undefined);
+    await rm(cwd, { recursive: true, force: true });
+  }
+}
+
+const page = await readFile(join(ROOT, 'docs/getting-started.md'), 'utf8');
+const blocks = page
+  .split(/^## /m)
+  .filter((section) => !ELSEWHERE.some((title) => section.startsWith(title)))
+  .flatMap(shellBlocks);
+const output = await runBlocks(blocks);
+const verdict = /^Verified.*/m;
+assert.equal(verdict.exec(output)?.[0], verdict.exec(page)?.[0]);
+assert.match(output, /^witan-1 +\w+ +no /m);
+const hints = (output.match(/^Next: .*/gm) ?? []).flatMap(commandsInScript);
+assert.ok(hints.length > 1, 'the commands print hints');
+for (const argv of hints) assert.equal(await parseProblem(argv), '', argv.join(' '));
+process.stdout.write(`${blocks.length} blocks and ${hints.length} hints passed\n`);
