@@ -53,7 +53,7 @@ export class Machine implements AsyncDisposable {
     this.memory = memory;
     this.#process = child;
     this.#exited = exited;
-    this.#shell = shell;
+    this.#shell = shell.setTimeout(WAIT_MS, () => lines.close());
     const lines = createInterface({ input: shell }).on('error', () => lines.close());
     this.#lines = lines[Symbol.asyncIterator]();
   }

@@ -17,6 +17,8 @@ interface Container {
   readonly propagation: Propagation;
   /** `MAJOR MINOR` of the volume's device. Makes the container privileged. */
   readonly device?: string;
+  /** A FIFO that runc reads to its end after it has made the container's mounts. */
+  readonly heldBy?: string;
 }
 
 /** The capabilities of a privileged container that the sidecar uses. */
@@ -96,14 +98,12 @@ export class Pod {
     const once = { ...container, args: [...container.args, '--once'], mounts };
     if (meanwhile === undefined) await this.#start(once);
     else {
-      // Node reads the FIFO before it runs the program, in the container's final mount namespace.
-      const fifo = `${this.directory}/output/go`;
+      const fifo = `${this.directory}/go`;
       await this.#machine.run(`mkfifo ${fifo}`);
-      const env = [...once.env, 'NODE_OPTIONS=--require=/witan/go'];
-      await this.#start({ ...once, env });
+      await this.#start({ ...once, heldBy: fifo });
       await this.#machine.run(`exec 7>${fifo}`);
       await meanwhile();
-      await this.#machine.run(`exec 7>&-; rm ${fifo}`);
+      await this.#machine.run('exec 7>&-');
     }
     return await this.wait('initializer');
   }
@@ -189,7 +189,7 @@ export class Pod {
       `mkdir -p ${path} && rm -f ${path}.code && : >${path}.log &&
       echo '${config.replaceAll("'", String.raw`'\''`)}' >${path}/config.json
       (${this.#runc} run --bundle ${path} ${this.#name}-${container.name}
-      echo $? >${path}.code) &>${path}.log &`,
+      echo $? >${path}.code) &>${path}.log 7>&- &`,
     );
   }
 }
@@ -205,7 +205,7 @@ function bind(
 
 /** An OCI runtime configuration. The network namespace is the machine's. */
 function configOf(container: Container, hostname: string): object {
-  const { rootfs, args, env, uid, mounts, propagation, device } = container;
+  const { rootfs, args, env, uid, mounts, propagation, device, heldBy } = container;
   const [major, minor] = device?.split(' ').map(Number) ?? [];
   const capabilities = device === undefined ? [] : PRIVILEGES;
   const special = (type: string, destination: string): object => ({
@@ -230,6 +230,7 @@ function configOf(container: Container, hostname: string): object {
       special('tmpfs', '/dev/shm'),
       ...mounts,
     ],
+    hooks: heldBy && { createRuntime: [{ path: '/bin/cat', args: ['cat', heldBy] }] },
     linux: {
       rootfsPropagation: propagation === 'rshared' ? 'rshared' : 'rslave',
       namespaces: ['mount', 'pid', 'ipc'].map((type) => ({ type })),
