@@ -29,7 +29,7 @@ import { OwnCluster } from './own-cluster.ts';
 import type { Held } from './renew.ts';
 import { ATTEMPT_MS, clientFor, placeOf, Session, type Task } from './session.ts';
 import { INITIALIZER_USAGE, parseSettings, type Settings } from './settings.ts';
-import { VOLUME_PLACES, type VolumePlaces } from './volumes/claims.ts';
+import { VOLUME_PLACES } from './volumes/claims.ts';
 import { requireDeviceMapper } from './volumes/device-mapper.ts';
 import { runSidecar } from './volumes/sidecar.ts';
 
@@ -50,8 +50,6 @@ export interface RunOptions {
   readonly signal?: AbortSignal;
   /** Directories of the volumes to verify. Default: the mounts that `witan generate` adds. */
   readonly contentPlaces?: ContentPlaces;
-  /** Paths of encrypted volumes. Default: those that `witan generate` adds. */
-  readonly volumePlaces?: VolumePlaces;
 }
 
 const EXIT_OK = 0;
@@ -159,18 +157,18 @@ function demandMeasured(measured: Uint8Array, ofFile: Uint8Array): void {
 
 /** Runs the volume sidecar. */
 async function keepVolumes(task: Task): Promise<number> {
-  const { settings, initdata, signal, volumePlaces: places = VOLUME_PLACES } = task;
+  const { settings, initdata, signal } = task;
   const { workload, volumes } = initdata;
   if (volumes === undefined) {
     const fields = { path: 'volumes', expected: "the pod's encrypted volumes", found: 'nothing' };
     throw new InitializerError('INITIALIZER_INITDATA_INVALID', { fields });
   }
   // The sidecar does not mount the output volume, so it records its cluster with its own state.
-  const cluster = new OwnCluster(initdata, { ...settings, outputDirectory: places.state });
+  const cluster = new OwnCluster(initdata, { ...settings, outputDirectory: VOLUME_PLACES.state });
   const outcome = await runSidecar({
     workload,
     volumes,
-    places,
+    places: VOLUME_PLACES,
     signal,
     ordinal: volumes.ordinals ? podOrdinal(task.env) : 0,
     checkMs: settings.checkMs,

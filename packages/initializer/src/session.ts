@@ -22,7 +22,6 @@ import { outputFiles, secretFiles, trustFiles, type WrittenOutput } from './outp
 import type { OwnCluster } from './own-cluster.ts';
 import { Renewal, type Held, type RenewalOptions } from './renew.ts';
 import type { Settings } from './settings.ts';
-import type { VolumePlaces } from './volumes/claims.ts';
 import { holderProof } from './volumes/gate.ts';
 
 /** Timeout of one operation. It is long because a restarting node pool queues up requests. */
@@ -40,7 +39,6 @@ export interface Task {
   readonly profile: 'production' | 'development';
   readonly stderr: (text: string) => void;
   readonly signal: AbortSignal;
-  readonly volumePlaces?: VolumePlaces;
 }
 
 /** Fetches and writes the pod's files, over a connection that stays open between requests. */
@@ -120,7 +118,7 @@ export class Session {
     const { workload, volumes, hasOrdinal } = initdata;
     const isRenewer = settings.renew === 'only';
     const member = hasOrdinal && { ordinal: podOrdinal(this.#task.env) };
-    const holder = volumes && (await holderProof(volumes, isRenewer, this.#task.volumePlaces));
+    const holder = volumes && (await holderProof(volumes, isRenewer));
     const request = { privateKey: this.#privateKey, workload, ...member, ...holder };
     const credentials = await this.#ask((client) => client.issueCredentials(request));
     const { certificate, notAfter, trust } = credentials;

@@ -3,6 +3,7 @@ import { mkdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import {
+  bind,
   callCount,
   directory,
   initialize,
@@ -26,6 +27,16 @@ describe('the start gate', () => {
     await setManifest(scene, { ...launch(), hostData: '00'.repeat(32) });
     expect(await initialize()).toMatchObject({ code: 3 });
     expect(await written()).not.toContain('.started');
+  });
+
+  it('stays closed, and nothing is requested, while an encrypted volume is missing', async () => {
+    const claim = { name: 'data', uid: 0, gid: 0, mounts: [{ name: 'data', subPath: '' }] };
+    const firstOwners = { keys: [scene.alice.pair.publicKeyPem], threshold: 1 };
+    await bind({ firstOwners }, { volumes: { ordinals: false, claims: [claim] } });
+    await setManifest();
+    const { code, stderr } = await initialize();
+    expect(stderr).toContain('INITIALIZER_VOLUME_NOT_MOUNTED');
+    expect([code, callCount(), await written()]).toEqual([2, 0, []]);
   });
 
   it('stays closed when the initializer is terminated', async () => {

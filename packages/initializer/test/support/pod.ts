@@ -113,8 +113,11 @@ export function callCount(): number {
   return calls.filter((name) => name === 'issueCredentials').length;
 }
 
-/** Adds members to the pod's measured settings about Coordinators. */
-export async function bind(binding: object): Promise<void> {
+/** Adds members to the pod's measured settings about Coordinators, and to their top level. */
+export async function bind(binding: object, settings: object = {}): Promise<void> {
+  for (const [name, value] of Object.entries(settings)) {
+    initdata = initdata.replace('"kind"', `"${name}": ${JSON.stringify(value)}, "kind"`);
+  }
   const members = JSON.stringify(binding).slice(1, -1);
   initdata = initdata.replace('"coordinator": {', `"coordinator": {${members},`);
   await writeFile(join(directory, 'initdata'), initdata);
