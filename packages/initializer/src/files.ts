@@ -6,7 +6,7 @@
  * The key and secrets are readable by the process's user, or by a group that all of the pod's
  * containers share. Changing a file's group to one of the process's own needs no capability.
  */
-import { mkdir, open, readdir, rename, rm } from 'node:fs/promises';
+import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { InitializerError } from './errors.ts';
 
@@ -57,6 +57,15 @@ export async function writeOutput(
   } finally {
     await rm(staging, { recursive: true, force: true }).catch(() => undefined);
   }
+}
+
+/** Whether the directory already has these files with these contents. */
+export async function isWritten(directory: string, files: readonly OutputFile[]): Promise<boolean> {
+  for (const { name, content } of files) {
+    const found = await readFile(join(directory, name)).catch(() => undefined);
+    if (found?.equals(Buffer.from(content)) !== true) return false;
+  }
+  return true;
 }
 
 /**

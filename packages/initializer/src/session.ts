@@ -13,7 +13,7 @@ import {
 import { explainError } from '@witan/core';
 import type { EvidenceProvider, ProgramEndorsements } from '@witan/evidence';
 import type { Announcer } from './announcer.ts';
-import { removeOldVersions, writeOutput, type OutputPlace } from './files.ts';
+import { isWritten, removeOldVersions, writeOutput, type OutputPlace } from './files.ts';
 import type { WorkloadInitdata } from './initdata.ts';
 import { WrittenCredentials, type LiveCredentials } from './live-credentials.ts';
 import { meshFiles, meshMismatch } from './mesh-rules.ts';
@@ -91,6 +91,7 @@ export class Session {
       trust: (request) => this.#trust(request),
       writeTrust: async (trust) => {
         const files = [...trustFiles(trust), ...meshFiles(initdata, trust.mesh)];
+        if (await isWritten(settings.outputDirectory, files)) return;
         await writeOutput(placeOf(settings), files);
         await this.#announce(trust);
       },
