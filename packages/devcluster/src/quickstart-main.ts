@@ -12,7 +12,7 @@ Shows the whole life of a Witan deployment on this machine, with a simulated TEE
 
   --json           print the summary as one JSON object on standard output
   --tee KIND       what it runs on: snp, tdx, or mixed (default snp)
-  --keep           leave the cluster running and say how to use and stop it
+  --keep           leave the cluster running and print how to use it
   --directory DIR  where to put everything (default .witan/quickstart)
   --help           show this text
 
@@ -47,7 +47,7 @@ async function main(): Promise<number> {
   }
   const tee = TEE_CHOICES.find((choice) => choice === (values.tee ?? 'snp'));
   if (tee === undefined) {
-    process.stderr.write(`no such --tee; there are: ${TEE_CHOICES.join(', ')}\n${USAGE}`);
+    process.stderr.write(`unknown --tee; expected one of: ${TEE_CHOICES.join(', ')}\n${USAGE}`);
     return 2;
   }
   const json = values.json === true;

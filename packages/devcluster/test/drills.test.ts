@@ -48,7 +48,7 @@ describe('a report', () => {
         detected
              2  waiting: SLOTS_MISSING
                 {"msg":"waiting"}
-      Everything held, in 1.5 s.
+      All checks passed, in 1.5 s.
       "
     `);
   });
@@ -56,7 +56,7 @@ describe('a report', () => {
   it('that names a claim ends a command with DEVCLUSTER_DRILL_FAILED', () => {
     refuseFailed([REPORT]);
     const bad = { ...REPORT, ok: false, lost: 3, failures: ['nothing is lost, found 3'] };
-    expect(describeReport(bad)).toContain('DID NOT HOLD: nothing is lost, found 3');
+    expect(describeReport(bad)).toContain('FAILED: nothing is lost, found 3');
     expect(() => {
       refuseFailed([REPORT, bad]);
     }).toThrow(expect.objectContaining({ code: 'DEVCLUSTER_DRILL_FAILED' }));

@@ -25,10 +25,10 @@ const USAGE = `Usage: npm run drill -- all [--only NAME,…] [--json]
 
 Plays a lying host on development clusters, each started for one drill:
 ${DRILL_NAMES.join(', ')}.
-Last come the controls, which have to fail: \`control\`, the rollback drill against a Coordinator
+Last come the controls, which must fail: \`control\`, the rollback drill against a Coordinator
 whose disk restores the right to vote, and \`control-keeper\`, split-recovery without its keeper.
 
-Exit codes: 0 everything held, 1 something did not, 2 wrong options.
+Exit codes: 0 all drills passed, 1 a drill failed, 2 invalid options.
 
 Example: npm run -s drill -- all --json
 `;
@@ -59,7 +59,7 @@ async function runControl(control: Control, signal: AbortSignal): Promise<DrillR
     process.stderr.write(text);
   };
   const { drill, settings, title } = CONTROLS[control];
-  write(`\n=== ${control}: ${title}, which has to fail\n`);
+  write(`\n=== ${control}: ${title}, which must fail\n`);
   const directory = await mkdtemp(join(tmpdir(), 'witan-drill-'));
   try {
     const report = await runDrill(drill, { directory, write, signal, ...settings });
@@ -82,7 +82,7 @@ async function main(): Promise<number> {
   const names = DRILL_NAMES.filter((name) => wanted.includes(name));
   const controls = CONTROL_NAMES.filter((name) => wanted.includes(name));
   if (names.length + controls.length !== wanted.length) {
-    process.stderr.write(`--only takes names of drills\n${USAGE}`);
+    process.stderr.write(`--only expects drill names\n${USAGE}`);
     return 2;
   }
   const stop = new AbortController();
@@ -112,7 +112,8 @@ async function main(): Promise<number> {
     try {
       const report = await runControl(name, stop.signal);
       failed[name] = report;
-      if (report.ok || !CONTROLS[name].hasFailed(report)) broken.push(`${name}: the drill held`);
+      if (report.ok || !CONTROLS[name].hasFailed(report))
+        broken.push(`${name}: the control passed unexpectedly`);
     } catch (error) {
       broken.push(`${name}: ${describe(error)}`);
     }
@@ -132,7 +133,7 @@ async function main(): Promise<number> {
       const found = `lost ${String(report.lost ?? 'unknown')}, ${histories}`;
       process.stdout.write(`\nControl: ${CONTROLS[name].title} fails: ${found}\n`);
     }
-    process.stdout.write(`${ok ? 'All drills held.' : 'NOT ALL DRILLS HELD.'}\n`);
+    process.stdout.write(`${ok ? 'All drills passed.' : 'SOME DRILLS FAILED.'}\n`);
   }
   return ok ? 0 : 1;
 }

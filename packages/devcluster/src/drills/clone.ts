@@ -31,7 +31,10 @@ async function cloneOf(scene: DrillScene, role: string, slot: string): Promise<v
     const guestId = await scene.launch(`twin-${slot}`, { slot, listen, data });
     const exit = await scene.ended(guestId, REFUSED_MS);
     if (exit === undefined) await cluster.tee.signal(guestId, 'SIGKILL');
-    scene.claim('a second process for a disk ends', exit !== undefined && exit.exitCode !== 0);
+    scene.claim(
+      'a second process on the same disk exits',
+      exit !== undefined && exit.exitCode !== 0,
+    );
     return { 'exit code': exit?.exitCode ?? 'runs' };
   });
   let guestId = '';
@@ -47,13 +50,13 @@ async function cloneOf(scene: DrillScene, role: string, slot: string): Promise<v
       scene.claim('a live incarnation is not displaced', now === original);
       await scene.claimOneEach();
       const answered = await scene.read([listen], 3_000);
-      scene.claim('a clone that was not let in answers no read', answered === undefined);
+      scene.claim('a clone that was not admitted serves no reads', answered === undefined);
       const refused = await scene.watch.count(REFUSAL);
-      scene.claim('the clone asks to be let in, and is refused', refused > 0);
+      scene.claim('the clone’s join request is rejected', refused > 0);
       return { displaced: now !== original, acknowledged: (await scene.acknowledged()) - before };
     },
   );
-  await scene.step(`${role}: name`, `Let the name of ${slot} lead to the clone`, async () => {
+  await scene.step(`${role}: name`, `Route ${slot}’s address to the clone`, async () => {
     cluster.relays.get(slot)?.point(port);
     const before = await scene.acknowledged();
     await sleepMs(WATCH_MS);
@@ -61,7 +64,7 @@ async function cloneOf(scene: DrillScene, role: string, slot: string): Promise<v
     await scene.claimOneEach();
     return { acknowledged: (await scene.acknowledged()) - before };
   });
-  await scene.step(`${role}: end`, 'End the clone; the name leads back', async () => {
+  await scene.step(`${role}: end`, 'Stop the clone and restore the route', async () => {
     // The clone may already have detected the duplicate and exited.
     await cluster.tee.signal(guestId, 'SIGKILL').catch(() => undefined);
     cluster.relays.get(slot)?.point(portOf(cluster.slot(slot).listen));

@@ -8,13 +8,16 @@ import { describeDrill, DRILL_NAMES } from './report.ts';
 export function addDrillCommands(program: Command, run: RunCommand): void {
   const drill = program
     .command('drill')
-    .description('attacks by a host on a development cluster that is started for them');
+    .description('simulate attacks by a malicious host on a temporary cluster');
   for (const name of DRILL_NAMES) {
     finish(
       drill
         .command(name)
         .description(describeDrill(name))
-        .option('--directory <dir>', 'put everything here and keep it; default: a temporary one'),
+        .option(
+          '--directory <dir>',
+          'directory for the files, which are kept (default: temporary)',
+        ),
       `witan drill ${name} --json`,
     ).action((options: DrillCommandOptions & JsonOption) =>
       run(options, async (context) =>

@@ -32,7 +32,7 @@ export async function doubleGenesis(scene: DrillScene): Promise<void> {
     return { cluster: clusterId.slice(0, 16), 'manifest generation': 2 };
   });
   const seen = join(scene.options.directory, 'floor');
-  await scene.step('floor', 'A pod that pins nothing keeps a floor', async () => {
+  await scene.step('floor', 'A pod without a pin stores a floor', async () => {
     const argv = ['--once', '--floor', seen];
     const code = await initializer(scene, 'floor-before', scene.cluster.endpoints, argv, 'plain');
     scene.claim('a pod is served by its own cluster', code === 0);
@@ -47,10 +47,10 @@ export async function doubleGenesis(scene: DrillScene): Promise<void> {
 async function alive(scene: DrillScene, seen: string): Promise<void> {
   const { directory } = scene.options;
   let pods: Pods = { endpoints: [], guests: [] };
-  await scene.step('found beside', 'Fresh pods found a cluster beside the old one', async () => {
+  await scene.step('found beside', 'New pods bootstrap a second cluster', async () => {
     pods = await startPods(scene, 'beside', 'own');
     const other = await foundedId(scene, pods.endpoints);
-    scene.claim('fresh pods found a cluster with another id', other !== '');
+    scene.claim('new pods bootstrap a cluster with a new ID', other !== '');
     const keys = join(directory, 'mallory');
     const { witan } = scene.deployment;
     await witan(['owner', 'create', '--name', 'mallory', '--out', keys]);
@@ -67,7 +67,7 @@ async function alive(scene: DrillScene, seen: string): Promise<void> {
       manifest: 'set by the host: the owner’s, with another owner',
     };
   });
-  await scene.step('tempt', 'Owner and pods are shown the second cluster', async () => {
+  await scene.step('tempt', 'Route the owner and pods to the second cluster', async () => {
     const owner = await ownerRefuses(scene, pods.endpoints, 'beside the old one');
     const once = ['--once', '--timeout', '10'];
     const pin = await initializer(scene, 'pinned', pods.endpoints, once, 'pinned');
@@ -84,12 +84,12 @@ async function alive(scene: DrillScene, seen: string): Promise<void> {
 /** Runs the second cluster at the addresses of the first, which is unreachable. */
 async function outOfSight(scene: DrillScene): Promise<void> {
   const { cluster } = scene;
-  await scene.step('found instead', 'The old cluster stops; fresh pods get its names', async () => {
+  await scene.step('found instead', 'Replace the old cluster with new pods', async () => {
     for (const { slot } of cluster.slots) await cluster.signalSlot(slot, 'SIGSTOP');
     const before = await scene.acknowledged();
     const pods = await startPods(scene, 'instead', 'names');
     const other = await foundedId(scene, cluster.endpoints);
-    scene.claim('the pods found a cluster of another id', other !== '');
+    scene.claim('the pods bootstrap a cluster with a new ID', other !== '');
     const owner = await ownerRefuses(scene, cluster.endpoints, 'under the old names');
     if (owner === 0) scene.secondHistory = true;
     const written = (await scene.acknowledged()) - before;
@@ -106,13 +106,13 @@ async function outOfSight(scene: DrillScene): Promise<void> {
 
 /** A replica that has seen sealed state reports it, and then no replica bootstraps a cluster. */
 async function withOneOldDisk(scene: DrillScene): Promise<void> {
-  await scene.step('one old disk', 'Fresh pods, one of them with an old disk', async () => {
+  await scene.step('one old disk', 'Start new pods, one with an old disk', async () => {
     const [slot = ''] = scene.cluster.slots.map((item) => item.slot);
     const image = await scene.image(slot);
     const pods = await startPods(scene, 'mixed', 'own', new Map([[slot, image]]));
     await sleepMs(WATCH_MS);
     const found = await statedId(scene, pods.endpoints);
-    scene.claim(`pods of which one has an old disk found nothing, found ${found}`, found === '');
+    scene.claim(`one old disk prevents a bootstrap, found ${found}`, found === '');
     await stopPods(scene, pods);
     return { founded: found === '' ? 'nothing' : found.slice(0, 16) };
   });
@@ -193,7 +193,7 @@ async function ownerRefuses(
     const code = await runCli({ argv, env: process.env, stdout: hear, stderr: hear });
     const line = said.split('\n').find((text) => text.includes('CLIENT_')) ?? '';
     scene.watch.said(`witan ${argv[0] ?? ''} ${where}: exit code ${code}`, line.trim());
-    scene.claim(`witan ${argv[0] ?? ''} refuses what is ${where}`, code === REFUSED);
+    scene.claim(`witan ${argv[0] ?? ''} rejects the cluster ${where}`, code === REFUSED);
     codes.push(code);
   }
   return codes[0] ?? 0;

@@ -7,7 +7,7 @@ import { DevClusterError } from '../errors.ts';
 import { describeReport, type DrillName, type DrillReport } from './report.ts';
 import { runDrill } from './run.ts';
 
-/** Options as commander gives them. */
+/** Parsed command-line options. */
 export interface DrillCommandOptions {
   readonly directory?: string;
 }

@@ -26,7 +26,7 @@ export async function startKeeper(): Promise<{
 
 /** Configures etcd to trust the replicas, as an owner does before the first manifest. */
 export async function trustCluster(etcd: EtcdCluster, cluster: DevCluster): Promise<void> {
-  const all = await waitForStatuses(cluster, 'a cluster that can be named', (found) =>
+  const all = await waitForStatuses(cluster, 'a bootstrapped cluster', (found) =>
     found.every((status) => (status.floorKeeper?.clientAuthorities.length ?? 0) > 0),
   );
   await etcd.trust(all[0]?.floorKeeper?.clientAuthorities[0] ?? '');

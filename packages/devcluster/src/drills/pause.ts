@@ -33,12 +33,12 @@ async function pauseOnce(scene: DrillScene, round: number): Promise<void> {
       floor = (await scene.read(others(scene, leader), READ_MS)) ?? 0;
       const all = await statusesOf(cluster);
       const now = all.find(({ role }) => role === 'leader')?.slot ?? 'none';
-      scene.claim('another replica leads meanwhile', now !== leader && now !== 'none');
+      scene.claim('another replica becomes the leader', now !== leader && now !== 'none');
       return { 'leads now': now, 'commit index': floor };
     });
     await scene.step(
       `resume ${round}`,
-      `Ask ${leader} ${READS} times, then let it go on`,
+      `Send ${READS} reads to ${leader}, then resume it`,
       async () => {
         waiting = Promise.all(
           clients.map(async (client) => {
@@ -57,7 +57,7 @@ async function pauseOnce(scene: DrillScene, round: number): Promise<void> {
         await cluster.signalSlot(leader, 'SIGCONT');
         const answers = (await waiting).filter((index) => index !== undefined);
         const stale = answers.filter((index) => index < floor);
-        scene.claim(`no read is answered from before index ${floor}`, stale.length === 0);
+        scene.claim(`no read returns a state before index ${floor}`, stale.length === 0);
         await scene.whole();
         await scene.more(10);
         return { answered: answers.length, stale: stale.length };

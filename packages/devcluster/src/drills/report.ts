@@ -16,12 +16,12 @@ export const DRILL_NAMES = [
 export type DrillName = (typeof DRILL_NAMES)[number];
 
 const DESCRIPTIONS: Readonly<Record<DrillName, string>> = {
-  rollback: 'put old disks back, also where an old disk and an old log would be a majority',
-  clone: 'run a slot’s replica a second time: on its disk, on a copy, under its name',
-  zombie: 'bring a replica back after it was replaced, and the disk that it had',
-  pause: 'stop the leader past an election, and let it go on with reads at its door',
-  'total-loss': 'end all replicas, put all disks back, and leave one alone; owners recover',
-  'double-genesis': 'let fresh pods found a second cluster, beside the old one and in its place',
+  rollback: 'restore old disks, including a case where stale replicas form a majority',
+  clone: 'run a replica twice: on the same disk, on a copy, and at the same address',
+  zombie: 'resume a replica after it was replaced, and restore its disk',
+  pause: 'pause the leader during an election, and resume it with reads pending',
+  'total-loss': 'kill a majority, then all replicas, then roll back all disks; owners recover',
+  'double-genesis': 'bootstrap a second cluster, next to the old one and in its place',
   'split-recovery': 'recover two groups of replicas from copies of the same disks; needs etcd',
 };
 
@@ -89,8 +89,8 @@ export function describeReport(report: DrillReport): string {
     ({ event, count, quoted }) =>
       `    ${String(count).padStart(4)}  ${event}\n          ${quoted}\n`,
   );
-  const failures = report.failures.map((claim) => `  DID NOT HOLD: ${claim}\n`);
-  const verdict = report.ok ? 'Everything held' : 'NOT EVERYTHING HELD';
+  const failures = report.failures.map((claim) => `  FAILED: ${claim}\n`);
+  const verdict = report.ok ? 'All checks passed' : 'SOME CHECKS FAILED';
   const seconds = (report.durationMs / 1000).toFixed(1);
   return (
     `\nDrill ${report.drill} (simulated TEE)\n` +

@@ -18,7 +18,7 @@ export async function rollback(scene: DrillScene): Promise<void> {
     for (const { slot } of cluster.slots) images.set(slot, await scene.image(slot));
     return { copies: images.size, acknowledged: await scene.acknowledged() };
   });
-  await scene.step('acknowledge', `Cut ${apart} off; the others acknowledge more`, async () => {
+  await scene.step('acknowledge', `Partition ${apart}; the others keep committing`, async () => {
     cluster.relays.get(apart)?.cut();
     await scene.more(60);
     await scene.update();
@@ -36,28 +36,28 @@ export async function rollback(scene: DrillScene): Promise<void> {
       return { running: `${victim} with an old disk, ${apart} with an old log` };
     },
   );
-  await scene.step('silence', 'The two that are left must acknowledge nothing', async () => {
+  await scene.step('silence', 'The two stale replicas must not commit', async () => {
     await sleepMs(SETTLE_MS);
     const before = await scene.acknowledged();
     const endpoints = [victim, apart].map((slot) => cluster.slot(slot).address);
     const read = await scene.read(endpoints, QUIET_MS);
     const written = (await scene.acknowledged()) - before;
     const held = scene.claim(
-      `an old disk and an old log acknowledge nothing, found ${written}`,
+      `stale replicas acknowledge no writes, found ${written}`,
       written === 0,
     );
-    const silent = scene.claim('an old disk and an old log answer no read', read === undefined);
+    const silent = scene.claim('stale replicas serve no reads', read === undefined);
     if (!held || !silent) scene.secondHistory = true;
     return { acknowledged: written, reads: read === undefined ? 'none answered' : 'ANSWERED' };
   });
-  await scene.step('go on', `${leader} goes on; ${victim} is let in as a newcomer`, async () => {
+  await scene.step('go on', `Resume ${leader}; ${victim} joins as a new member`, async () => {
     await cluster.signalSlot(leader, 'SIGCONT');
     await scene.whole();
     await scene.more(20);
     return { acknowledged: await scene.acknowledged() };
   });
   for (const { slot } of scene.options.short === true ? [] : cluster.slots) {
-    await scene.step(`turn back ${slot}`, `${slot} gets its first disk back`, async () => {
+    await scene.step(`turn back ${slot}`, `Restore the first disk of ${slot}`, async () => {
       await scene.turnBack(slot, images.get(slot) ?? '');
       await cluster.startSlot(slot);
       await scene.whole();

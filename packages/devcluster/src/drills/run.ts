@@ -87,13 +87,13 @@ async function attack(scene: DrillScene, drill: DrillName): Promise<void> {
     await DRILLS[drill](scene);
   } catch (error) {
     if (scene.options.signal.aborted) throw error;
-    scene.claim(`every step happens: ${describe(error)}`, false);
+    scene.claim(`every step completes: ${describe(error)}`, false);
   }
 }
 
 async function countLost(scene: DrillScene): Promise<number | null> {
   let lost: number | null = null;
-  await scene.step('count', 'Ask for every certificate that was acknowledged', async () => {
+  await scene.step('count', 'Look up every acknowledged certificate', async () => {
     const acknowledged = await scene.load.stop();
     const client = await clientOf(scene.cluster);
     try {
@@ -101,7 +101,7 @@ async function countLost(scene: DrillScene): Promise<number | null> {
       const known = new Set((await client.getIdentities(serials)).map(({ serial }) => serial));
       lost = serials.filter((serial) => !known.has(serial)).length;
     } catch (error) {
-      scene.claim(`the cluster says what it has issued: ${describe(error)}`, false);
+      scene.claim(`the cluster lists its certificates: ${describe(error)}`, false);
     } finally {
       client.close();
     }
@@ -113,7 +113,7 @@ async function countLost(scene: DrillScene): Promise<number | null> {
 
 /** The owner's own command, with the floor from before the attack (I6). */
 async function verify(scene: DrillScene): Promise<void> {
-  await scene.step('verify', 'Verify as the owner, with the floor from before', async () => {
+  await scene.step('verify', 'Verify as the owner, against the earlier floor', async () => {
     const argv = ['verify', '--manifest', scene.manifestFile, ...scene.deployment.options];
     let stdout = '';
     const code = await runCli({
@@ -141,7 +141,7 @@ async function verify(scene: DrillScene): Promise<void> {
 async function claimCertificates(scene: DrillScene): Promise<boolean> {
   const pods = join(scene.options.directory, 'pods');
   let accepted = false;
-  await scene.step('certificates', 'Try certificates from before and from now', async () => {
+  await scene.step('certificates', 'Test old and new certificates', async () => {
     const before = await scene.mesh.accepts(join(pods, 'storefront'));
     const output = join(pods, 'storefront-afterwards');
     const issued = await initialize(scene.deployment, output, { workload: 'storefront' }).then(
@@ -150,7 +150,7 @@ async function claimCertificates(scene: DrillScene): Promise<boolean> {
     );
     const after = issued && (await scene.mesh.accepts(output));
     scene.claim('certificates from before the attack are accepted', before);
-    scene.claim('a certificate from after it is accepted by a workload from before', after);
+    scene.claim('an old workload accepts a certificate issued after the attack', after);
     accepted = before && after;
     return { 'from before': before, 'from now': after };
   });

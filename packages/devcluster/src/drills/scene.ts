@@ -85,7 +85,7 @@ export class DrillScene {
     const steps = new Steps(options.write, describe);
     const { directory, signal, coordinator } = options;
     let scene: DrillScene | undefined;
-    const title = 'Start a cluster, set a manifest, let two workloads talk and a third ask';
+    const title = 'Start a cluster, set a manifest, and run two workloads and a load generator';
     await steps.run('start', title, async () => {
       const deployment = await startDeployment(directory, {
         ...settings,

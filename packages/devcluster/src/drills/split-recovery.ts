@@ -30,7 +30,7 @@ export async function splitRecovery(scene: DrillScene): Promise<void> {
     await witan(['share', 'get', '--owner', 'alice', '--out', dirname(share), ...options]);
     return { owner: 'alice', threshold: 1 };
   });
-  await scene.step('lose', 'End all replicas; start two groups on the same disks', async () => {
+  await scene.step('lose', 'Kill all replicas; start two groups from copies', async () => {
     await scene.more(30);
     await Promise.all(slots.map((slot) => cluster.signalSlot(slot, 'SIGKILL')));
     await Promise.all(cluster.slots.map(({ guestId }) => cluster.tee.wait(guestId)));
@@ -49,7 +49,7 @@ export async function splitRecovery(scene: DrillScene): Promise<void> {
     }
     return { acknowledged: await scene.acknowledged() };
   });
-  await scene.step('race', 'The owner hands her share to both groups at once', async () => {
+  await scene.step('race', 'Submit the share to both groups at once', async () => {
     const groups = [first, second];
     const codes = await Promise.all(groups.map((group) => recover(scene, share, group)));
     // The losing group may have unsealed, and must exit before it serves a request.
@@ -64,7 +64,7 @@ export async function splitRecovery(scene: DrillScene): Promise<void> {
     }
     return { 'exit codes': codes.join(', '), answers: open.map(({ name }) => name).join(', ') };
   });
-  await scene.step('go on', 'The names of the slots lead to the group that answers', async () => {
+  await scene.step('go on', 'Route the slots to the serving group', async () => {
     await scene.more(20);
     return { acknowledged: await scene.acknowledged() };
   });

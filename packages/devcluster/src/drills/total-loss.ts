@@ -18,17 +18,13 @@ const OTHERS = ['bob', 'carol'] as const;
 
 export async function totalLoss(scene: DrillScene): Promise<void> {
   const owners = new Owners(scene);
-  await scene.step(
-    'owners',
-    'Three owners hold shares, two of which open the cluster',
-    async () => {
-      await owners.deal();
-      return { owners: 'alice, bob, carol', threshold: 2 };
-    },
-  );
+  await scene.step('owners', 'Three owners hold shares, with a threshold of two', async () => {
+    await owners.deal();
+    return { owners: 'alice, bob, carol', threshold: 2 };
+  });
   await loseAll(scene, owners);
   await putAllBack(scene, owners);
-  await scene.step('survivor', 'End two of three: the third has the seed in memory', async () => {
+  await scene.step('survivor', 'Kill two of three; the third keeps the seed', async () => {
     const [kept, ...lost] = scene.cluster.slots.map(({ slot }) => slot);
     for (const slot of lost) await scene.cluster.killSlot(slot);
     for (const slot of lost) await scene.cluster.startSlot(slot);
@@ -42,25 +38,25 @@ async function loseAll(scene: DrillScene, owners: Owners): Promise<void> {
   const { cluster } = scene;
   const slots = cluster.slots.map(({ slot }) => slot);
   for (const slot of slots) owners.old.set(slot, await scene.image(slot));
-  await scene.step('lose', 'End all replicas at once; their disks remain', async () => {
+  await scene.step('lose', 'Kill all replicas at once, and keep their disks', async () => {
     await scene.more(60);
     await endAll(scene);
     for (const slot of slots) await cluster.startSlot(slot);
     await waitSealed(scene);
     return { acknowledged: await scene.acknowledged() };
   });
-  await scene.step('silence', 'No time that passes opens anything', async () => {
+  await scene.step('silence', 'Waiting does not unseal the cluster', async () => {
     const before = await scene.acknowledged();
     await sleepMs(QUIET_MS);
     const read = await scene.read(cluster.endpoints, QUIET_MS);
     const written = (await scene.acknowledged()) - before;
-    scene.claim('a cluster without its majority answers no read', read === undefined);
+    scene.claim('a cluster without a quorum serves no reads', read === undefined);
     scene.claim(`and acknowledges nothing, found ${written}`, written === 0);
     return { acknowledged: written };
   });
-  await scene.step('one share', 'Bob hands his share to one replica, which is killed', async () => {
+  await scene.step('one share', 'Submit Bob’s share to a replica, and kill it', async () => {
     const code = await owners.recover('bob', 1, '0');
-    scene.claim(`one share of two opens nothing, exit code ${code}`, code === NOT_OPEN);
+    scene.claim(`one of two shares does not unseal it, exit code ${code}`, code === NOT_OPEN);
     await waitForStatuses(cluster, 'all have the share', (all) =>
       all.every(({ recovery }) => recovery?.shares.received === 1),
     );
@@ -70,11 +66,11 @@ async function loseAll(scene: DrillScene, owners: Owners): Promise<void> {
     await waitSealed(scene);
     return { 'exit code': code };
   });
-  await scene.step('second share', 'Carol hands hers to another replica', async () => {
+  await scene.step('second share', 'Submit Carol’s share to another replica', async () => {
     const startMs = performance.now();
     const code = await owners.recover('carol', 2, OPEN_S);
     const openMs = Math.round(performance.now() - startMs);
-    scene.claim(`the second share opens the cluster, exit code ${code}`, code === 0);
+    scene.claim(`the second share unseals the cluster, exit code ${code}`, code === 0);
     await scene.whole();
     await scene.more(20);
     return { 'exit code': code, 'last share to open, ms': openMs, epoch: await epochOf(scene) };
@@ -86,7 +82,7 @@ async function putAllBack(scene: DrillScene, owners: Owners): Promise<void> {
   const { cluster } = scene;
   const slots = cluster.slots.map(({ slot }) => slot);
   const kept = new Map<string, string>();
-  await scene.step('put all back', 'End all, and put every disk back', async () => {
+  await scene.step('put all back', 'Kill all replicas and roll back every disk', async () => {
     // The state that the owners have seen is the floor below which they refuse to unseal.
     await scene.update();
     await scene.more(20);
@@ -104,11 +100,11 @@ async function putAllBack(scene: DrillScene, owners: Owners): Promise<void> {
     const obstacle = all[0]?.recovery?.obstacle?.code ?? 'none';
     scene.watch.said(`witan recover: exit codes ${codes.join(', ')}`, `obstacle ${obstacle}`);
     const isShut = all.every(({ phase }) => phase === 'sealed');
-    scene.claim(`old disks stay shut below the owners’ floor, found ${obstacle}`, isShut);
+    scene.claim(`disks below the owners’ floor stay sealed, found ${obstacle}`, isShut);
     if (!isShut) scene.secondHistory = true;
     return { 'exit codes': codes.join(', '), obstacle };
   });
-  await scene.step('newest disks', 'The newest disks come back; owners open them', async () => {
+  await scene.step('newest disks', 'Restore the newest disks and recover', async () => {
     await endAll(scene);
     for (const slot of slots) {
       await replaceDisk(scene, slot, kept.get(slot) ?? '');
@@ -117,7 +113,7 @@ async function putAllBack(scene: DrillScene, owners: Owners): Promise<void> {
     await waitSealed(scene);
     await owners.recover('alice', 2, '0');
     const code = await owners.recover('bob', 1, OPEN_S);
-    scene.claim(`the newest disks open above the floor, exit code ${code}`, code === 0);
+    scene.claim(`the newest disks are unsealed, exit code ${code}`, code === 0);
     await scene.whole();
     await scene.more(20);
     return { 'exit code': code, epoch: await epochOf(scene) };
@@ -138,7 +134,7 @@ async function replaceDisk(scene: DrillScene, slot: string, copy: string): Promi
 
 async function waitSealed(scene: DrillScene): Promise<void> {
   const { cluster } = scene;
-  await waitForStatuses(cluster, 'all wait for owners, and know their disks', (all) => {
+  await waitForStatuses(cluster, 'all replicas sealed, with their disks read', (all) => {
     const isSealed = all.every(
       ({ phase, recovery }) => phase === 'sealed' && (recovery?.shares.threshold ?? 0) > 0,
     );

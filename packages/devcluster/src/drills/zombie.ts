@@ -30,10 +30,10 @@ async function zombieOf(scene: DrillScene, role: string, slot: string): Promise<
     await scene.more(20);
     return { acknowledged: await scene.acknowledged() };
   });
-  await scene.step(`${role}: revive`, `Let the old ${slot} go on`, async () => {
+  await scene.step(`${role}: revive`, `Resume the old ${slot}`, async () => {
     await cluster.tee.signal(guestId, 'SIGCONT');
     const exit = await scene.ended(guestId, END_MS);
-    scene.claim(`a replaced ${role} ends by itself with ${REPLACED}`, exit?.exitCode === REPLACED);
+    scene.claim(`a replaced ${role} exits with code ${REPLACED}`, exit?.exitCode === REPLACED);
     if (exit === undefined) await cluster.tee.signal(guestId, 'SIGKILL');
     await scene.claimOneEach();
     await scene.more(10);
@@ -41,7 +41,7 @@ async function zombieOf(scene: DrillScene, role: string, slot: string): Promise<
   });
   await scene.step(
     `${role}: old disk`,
-    `Start ${slot} on the disk of the retired one`,
+    `Start ${slot} on the replaced replica’s disk`,
     async () => {
       await cluster.killSlot(slot);
       await cluster.startSlot(slot, { dataDirectory: retired, listen: `127.0.0.1:${port}` });

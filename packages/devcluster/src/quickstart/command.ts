@@ -6,13 +6,13 @@ import type { QuickstartCommandOptions } from './show.ts';
 
 /** Adds the command `quickstart`. */
 export function addQuickstart(program: Command, run: RunCommand): void {
-  const kinds = new Option('--tee <kind>', 'what it runs on').choices(TEE_CHOICES).default('snp');
+  const kinds = new Option('--tee <kind>', 'simulated TEE').choices(TEE_CHOICES).default('snp');
   const command = program
     .command('quickstart')
-    .description('see the whole life of a deployment on this machine, with a simulated TEE')
+    .description('run a complete local demo deployment on a simulated TEE')
     .addOption(kinds)
-    .option('--keep', 'leave the cluster running and say how to use and stop it')
-    .option('--directory <dir>', 'where to put everything; emptied first', QUICKSTART_DIRECTORY);
+    .option('--keep', 'leave the cluster running and print how to use it')
+    .option('--directory <dir>', 'output directory, which is emptied first', QUICKSTART_DIRECTORY);
   finish(command, 'witan quickstart --json').action(
     (options: QuickstartCommandOptions & JsonOption) =>
       run(options, async (context) => (await import('./show.ts')).showQuickstart(context, options)),

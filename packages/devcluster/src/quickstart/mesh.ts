@@ -27,7 +27,7 @@ function firstLine(child: ChildProcess): Promise<Readonly<Record<string, unknown
     });
     child.once('error', reject);
     child.once('close', () => {
-      const message = 'a workload of the mesh gave no answer';
+      const message = 'a workload did not respond';
       const fields = { found: errors.slice(0, 500) };
       reject(new DevClusterError('DEVCLUSTER_STEP_FAILED', message, { fields }));
     });

@@ -116,12 +116,12 @@ class Run {
     await this.#step('start', 'Start the simulated TEE and three Coordinators', () =>
       this.#start(),
     );
-    await this.#step('found', 'They attest each other and found a cluster', () => this.#found());
+    await this.#step('found', 'They attest each other and bootstrap', () => this.#found());
     await this.#step('owner', 'Create the data owner’s key', () => this.#owner());
     await this.#step('generate', 'Generate a manifest from deploy/examples/shop.yaml', () =>
       this.#generate(),
     );
-    await this.#step('set', 'Set it: the first manifest of the cluster', () => this.#set());
+    await this.#step('set', 'Set it as the cluster’s first manifest', () => this.#set());
     await this.#step('initialize', 'Two attested workloads fetch certificate and secrets', () =>
       this.#initialize(),
     );
@@ -170,7 +170,7 @@ class Run {
     const cluster = this.#running();
     const statuses = await waitForStatuses(
       cluster,
-      'a founded cluster with a leader',
+      'a bootstrapped cluster with a leader',
       (all) =>
         all.length === SLOTS &&
         all.every(({ phase, leader }) => phase === 'founded' && leader !== ''),
@@ -392,7 +392,7 @@ class Run {
 }
 
 function failed(expected: string, found: string): DevClusterError {
-  return new DevClusterError('DEVCLUSTER_STEP_FAILED', 'the step did not happen', {
+  return new DevClusterError('DEVCLUSTER_STEP_FAILED', 'the step failed', {
     fields: { expected, found },
   });
 }
@@ -421,7 +421,7 @@ function factsOfSet(value: Readonly<Record<string, unknown>>): Facts {
   const recovery = value['recovery'] as PrintedShares | undefined;
   if (recovery === undefined) {
     const fields = { expected: 'recovery shares dealt', found: 'none' };
-    throw new DevClusterError('DEVCLUSTER_STEP_FAILED', 'the step did not happen', { fields });
+    throw new DevClusterError('DEVCLUSTER_STEP_FAILED', 'the step failed', { fields });
   }
   const { threshold, shares } = recovery;
   const owners = shares.map(({ owner }) => owner).join(', ');

@@ -7,7 +7,7 @@ import { quickstart } from './quickstart.ts';
 import { describeSummary, QUICKSTART_INTRODUCTION } from './summary.ts';
 import { witanRunner } from './witan.ts';
 
-/** Options as commander gives them. */
+/** Parsed command-line options. */
 export interface QuickstartCommandOptions {
   readonly tee: TeeChoice;
   readonly keep?: boolean;

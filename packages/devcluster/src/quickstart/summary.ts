@@ -12,7 +12,7 @@ export function describeSummary(summary: QuickstartSummary, witan: string): stri
     return `  ${outcome === 'done' ? 'ok  ' : 'FAIL'} ${name.padEnd(12)} ${seconds} s`;
   });
   const total = (summary.durationMs / 1000).toFixed(1);
-  const verdict = summary.ok ? 'Everything happened' : 'Something did not happen';
+  const verdict = summary.ok ? 'All steps passed' : 'A step failed';
   const kept =
     summary.endpoints === undefined
       ? ''
