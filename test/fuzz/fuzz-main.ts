@@ -6,6 +6,7 @@
 import { parseArgs } from 'node:util';
 import { fuzzAll as fuzzEvidence } from './attestation/run.ts';
 import { fuzzAll } from './client/run.ts';
+import { dnsTargets } from './dns.ts';
 import { imageTargets } from './images.ts';
 import { policyTargets } from './policies.ts';
 import { kataTargets } from './kata.ts';
@@ -40,7 +41,13 @@ async function main(): Promise<number> {
     return 2;
   }
   const { only } = values;
-  const more = [...imageTargets(), ...policyTargets(), ...kataTargets(), ...volumeTargets()];
+  const more = [
+    ...imageTargets(),
+    ...policyTargets(),
+    ...kataTargets(),
+    ...dnsTargets(),
+    ...volumeTargets(),
+  ];
   const results = [...fuzzEvidence(runs, seed, only), ...(await fuzzAll(runs, seed, only, more))];
   const lines = results.map(({ target, problem, accepted, runs: tried }) => ({
     good: problem === undefined && accepted > 0,

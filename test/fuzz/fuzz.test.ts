@@ -1,13 +1,20 @@
 /** The fuzzer over parsers of images and policies; `npm run fuzz` tries for longer. */
 import { expect, it } from 'vitest';
 import { fuzzAll } from './client/run.ts';
+import { dnsTargets } from './dns.ts';
 import { imageTargets } from './images.ts';
 import { policyTargets } from './policies.ts';
 import { kataTargets } from './kata.ts';
 import { volumeTargets } from './volumes.ts';
 
 it('refuses damaged files with typed errors that hold no secret (I10)', async () => {
-  const targets = [...imageTargets(), ...policyTargets(), ...kataTargets(), ...volumeTargets()];
+  const targets = [
+    ...imageTargets(),
+    ...policyTargets(),
+    ...kataTargets(),
+    ...dnsTargets(),
+    ...volumeTargets(),
+  ];
   const names = targets.map(({ name }) => name);
   const results = await fuzzAll(300, 1, names, targets);
   expect(results.map(({ target }) => target)).toEqual(names);

@@ -3,6 +3,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { buildInto } from '../../scripts/build/build.ts';
+import { firewallRules } from '../../packages/initializer/src/mesh/firewall-rules.ts';
 import { readBase, type Base } from '../../scripts/images/base.ts';
 import { makeImages } from '../../scripts/images/images.ts';
 import { layerCache } from '../../scripts/images/layer.ts';
@@ -98,5 +99,12 @@ describe('images of the real programs', () => {
       const loader = '/lib64/ld-linux-x86-64.so.2';
       expect(run('chroot', [place, loader, '--list', `/${path}`])).toMatch(/exit code 0$/);
     }
+    // In a new network namespace. The image has no /etc/protocols or /etc/services for nft to read.
+    const rules = firewallRules(
+      { udpIn: [8125], udpOut: [123], evidence: false, metrics: false },
+      false,
+    );
+    const nft = ['--net', 'chroot', place, '/usr/sbin/nft', rules];
+    expect(run('unshare', nft)).toMatch(/exit code 0$/);
   });
 });

@@ -17,6 +17,8 @@ const ERRORS = {
     'the credentials cannot be written; check the output volume and its free space',
   INITIALIZER_SOCKET_FAILED:
     'cannot create the Workload API socket; use a short, unused path in a writable directory, and a group of this process',
+  INITIALIZER_MESH_FAILED:
+    "the mesh's firewall or proxy cannot start; deploy the pod as witan generate wrote it, on Kata 3.23 or later",
   INITIALIZER_RELOAD_FAILED:
     'the reload signal or command failed; check that the process is running, in the same process namespace and as the same user',
   INITIALIZER_VOLUME_NO_DEVICE_MAPPER:

@@ -25,6 +25,7 @@ import { openGate, waitForGate } from './gate.ts';
 import { parseWorkloadInitdata, readUnmeasured } from './initdata.ts';
 import { launcherFile } from './launcher.ts';
 import { podOrdinal } from './ordinal.ts';
+import type { Sidecar } from './mesh/sidecar.ts';
 import { OwnCluster } from './own-cluster.ts';
 import type { Held } from './renew.ts';
 import { ATTEMPT_MS, clientFor, placeOf, Session, type Task } from './session.ts';
@@ -32,6 +33,7 @@ import { INITIALIZER_USAGE, parseSettings, type Settings } from './settings.ts';
 import { VOLUME_PLACES } from './volumes/claims.ts';
 import { requireDeviceMapper } from './volumes/device-mapper.ts';
 import { runSidecar } from './volumes/sidecar.ts';
+import { Shutdown } from './shutdown.ts';
 
 /** Kinds of evidence that an initializer may run on. */
 type InitializerTee = 'snp' | 'tdx';
@@ -69,10 +71,8 @@ const SELF_LABEL = 'witan/v1/initializer-self';
 export async function run(options: RunOptions): Promise<number> {
   const stdout = options.stdout ?? ((text) => process.stdout.write(text));
   const stderr = options.stderr ?? ((text) => process.stderr.write(text));
-  const stop = new AbortController();
-  const onSignal = (): void => {
-    stop.abort();
-  };
+  const shutdown = new Shutdown();
+  const onSignal = (): void => shutdown.request();
   process.on('SIGTERM', onSignal);
   process.on('SIGINT', onSignal);
   options.signal?.addEventListener('abort', onSignal);
@@ -87,8 +87,14 @@ export async function run(options: RunOptions): Promise<number> {
     const bytes = await readUnmeasured(settings.initdataFile);
     await checkMeasured(bytes, options, stderr);
     const initdata = parseWorkloadInitdata(bytes);
+    const isInitializer = settings.renew !== 'only' && !settings.volumes;
+    if (initdata.mesh !== undefined) {
+      const { joinMeshGroup, loadFirewall } = await import('./mesh/firewall.ts');
+      joinMeshGroup();
+      if (isInitializer) loadFirewall(initdata.mesh, options.profile === 'production');
+    }
     // Contents are checked before anything secret is in the pod. With --renew-only there are none.
-    if (settings.renew !== 'only' && !settings.volumes) {
+    if (isInitializer) {
       const access = { modes: initdata.modes, group: settings.outputGroup };
       await copyChecked(initdata.contents, options.contentPlaces, access);
     }
@@ -103,10 +109,10 @@ export async function run(options: RunOptions): Promise<number> {
     });
     try {
       const announcer = await openAnnouncer(settings, stderr);
-      const own = { settings, initdata, endorsements, announcer, stderr, signal: stop.signal };
+      const own = { settings, initdata, endorsements, announcer, stderr, signal: shutdown.signal };
       try {
         const task = { ...options, ...own, cluster: new OwnCluster(initdata, settings) };
-        return await (settings.volumes ? keepVolumes(task) : obtain(task));
+        return await (settings.volumes ? keepVolumes(task) : obtain(task, shutdown));
       } finally {
         await announcer.close();
       }
@@ -183,7 +189,7 @@ async function keepVolumes(task: Task): Promise<number> {
 }
 
 /** Obtains credentials with the configured retries, and keeps renewing them if requested. */
-async function obtain(task: Task): Promise<number> {
+async function obtain(task: Task, shutdown: Shutdown): Promise<number> {
   const { settings, stderr, signal } = task;
   const isRenewer = settings.renew === 'only';
   const written = isRenewer ? await waitForGate(settings, signal, stderr) : undefined;
@@ -192,14 +198,22 @@ async function obtain(task: Task): Promise<number> {
     written?.privateKey ?? generateKeyPairSync('ec', { namedCurve: 'prime256v1' }).privateKey;
   const session = new Session(task, privateKey);
   await session.checkSettings();
+  let sidecar: Sidecar | undefined;
   try {
-    if (written !== undefined) await session.follow();
+    const live = written && (await session.follow());
+    if (live !== undefined && task.initdata.mesh !== undefined) {
+      // Loaded on demand, so that pods outside the mesh use no memory for it.
+      const { startSidecar } = await import('./mesh/sidecar.ts');
+      sidecar = await startSidecar(task.initdata.mesh, live, stderr);
+      shutdown.waitFor(sidecar.drain);
+    }
     const first = await retry(task, (timeoutMs) => session.start(written, timeoutMs));
     if (typeof first === 'number') return isRenewer && signal.aborted ? EXIT_OK : first;
     if (!isRenewer) await finish(settings);
     if (settings.renew !== 'no') await session.keepRenewed(first, isRenewer);
     return EXIT_OK;
   } finally {
+    sidecar?.close();
     session.disconnect();
   }
 }

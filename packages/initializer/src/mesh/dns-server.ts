@@ -1,0 +1,50 @@
+/** Serves DNS over UDP and TCP to the pod's own programs. */
+import { createSocket, type Socket as UdpSocket } from 'node:dgram';
+import { createServer, type Server, type Socket } from 'node:net';
+import type { Family } from './addresses.ts';
+import { respond, type Answerer } from './dns-message.ts';
+
+const UDP_BYTES_MAX = 512;
+const TCP_BYTES_MAX = 0xffff;
+const TCP_CONNECTIONS_MAX = 256;
+const TCP_IDLE_MS = 10_000;
+
+/** Creates an unbound socket. */
+export function createUdpResolver(answer: Answerer, family: Family): UdpSocket {
+  const socket = createSocket(`udp${family}`, (query, { address, port }) => {
+    const response = respond(query, answer, UDP_BYTES_MAX);
+    // If the response is lost, the client asks again.
+    if (response !== undefined && port !== 0) socket.send(response, port, address, () => undefined);
+  });
+  return socket;
+}
+
+/** Creates a server that is not listening yet. */
+export function createTcpResolver(answer: Answerer): Server {
+  const server = createServer({ noDelay: true }, (socket) => {
+    socket.on('error', () => undefined).setTimeout(TCP_IDLE_MS, () => socket.destroy());
+    serve(socket, answer);
+  });
+  server.maxConnections = TCP_CONNECTIONS_MAX;
+  return server;
+}
+
+/** Each message is preceded by its length in two bytes. */
+function serve(socket: Socket, answer: Answerer): void {
+  let pending: Buffer = Buffer.alloc(0);
+  const answerPending = (): void => {
+    while (pending.length >= 2 && pending.length >= 2 + pending.readUInt16BE(0)) {
+      if (socket.writableNeedDrain) return void socket.pause();
+      const end = 2 + pending.readUInt16BE(0);
+      const response = respond(pending.subarray(2, end), answer, TCP_BYTES_MAX);
+      if (response === undefined) return void socket.destroy();
+      pending = pending.subarray(end);
+      socket.write(Buffer.concat([Buffer.of(response.length >> 8, response.length), response]));
+    }
+    socket.resume();
+  };
+  socket.on('drain', answerPending).on('data', (chunk: Buffer) => {
+    pending = Buffer.concat([pending, chunk]);
+    answerPending();
+  });
+}

@@ -1,0 +1,52 @@
+/** Loads the firewall of a meshed pod. Nothing removes it, so it outlasts a dead proxy. */
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { MESH_GROUP, type MeshFirewall } from '@witan/manifest';
+import { InitializerError } from '../errors.ts';
+import { firewallRules, GUEST_CGROUP } from './firewall-rules.ts';
+
+const NFT = '/usr/sbin/nft';
+const CGROUP_PATH = `/sys/fs/cgroup/${GUEST_CGROUP}`;
+const TIMEOUT_MS = 60_000;
+
+/**
+ * Prepares this process to pass the firewall. Call it before the first name lookup.
+ *
+ * @throws InitializerError INITIALIZER_MESH_FAILED
+ */
+export function joinMeshGroup(): void {
+  // The firewall allows the group only TCP, because it cannot check who receives a UDP reply.
+  process.env['RES_OPTIONS'] = 'use-vc';
+  const found = process.getegid?.() ?? 'none';
+  if (found === MESH_GROUP) return;
+  const message = "this container does not run in the mesh's group; generate the pod again";
+  const fields = { expected: MESH_GROUP, found };
+  throw new InitializerError('INITIALIZER_MESH_FAILED', message, { fields });
+}
+
+/**
+ * @param needsGuest whether this is a real guest, whose image pulls must keep working
+ * @throws InitializerError INITIALIZER_MESH_FAILED
+ */
+export function loadFirewall(settings: MeshFirewall, needsGuest: boolean): void {
+  const hasGuest = existsSync(CGROUP_PATH);
+  if (needsGuest && !hasGuest) {
+    const message =
+      "the Kata agent's cgroup was not found, so the firewall would block image pulls; " +
+      'use a guest image with systemd and cgroup v2';
+    const fields = { expected: CGROUP_PATH, found: 'no such directory' };
+    throw new InitializerError('INITIALIZER_MESH_FAILED', message, { fields });
+  }
+  // As an argument: Node's standard input is a socket, which `nft -f -` cannot open.
+  const { status, stderr, error } = spawnSync(NFT, [firewallRules(settings, hasGuest)], {
+    env: {},
+    encoding: 'utf8',
+    timeout: TIMEOUT_MS,
+  });
+  if (status === 0) return;
+  const message =
+    'the firewall rules cannot be loaded; the initializer needs user 0, the capability ' +
+    'NET_ADMIN and a kernel with nftables (Kata 3.23 or later)';
+  const fields = { found: (error?.message ?? stderr).trim().split('\n')[0] ?? '' };
+  throw new InitializerError('INITIALIZER_MESH_FAILED', message, { fields });
+}

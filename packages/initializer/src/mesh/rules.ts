@@ -1,0 +1,176 @@
+/** Decides which connections the manifest allows, and explains how to allow the others. */
+import {
+  isReservedMeshPort,
+  type MeshDestination,
+  type MeshEndpoint,
+  type MeshIngress,
+  type MeshView,
+} from '@witan/manifest';
+import { isRoutable, virtualNumber } from './addresses.ts';
+import { covers, type EgressNames } from './egress-names.ts';
+import type { Peer } from './peer-verifier.ts';
+import type { Endpoint } from './socket-options.ts';
+import { OUTSIDE, type Denial } from './telemetry.ts';
+
+/** A connection to another pod of the mesh. */
+export interface MeshRoute {
+  readonly kind: 'mesh';
+  /** The destination as the application named it, such as `db.shop:5432`. */
+  readonly target: string;
+  /** The name or address to look up. The result is only a hint. */
+  readonly lookup: string;
+  /** The ports at which to open a tunnel. */
+  readonly tunnelPorts: readonly number[];
+  /** The workloads that may answer, each with its port. */
+  readonly targets: readonly MeshEndpoint[];
+  /** If set, the peer must be this member of its StatefulSet. */
+  readonly ordinal: number | undefined;
+  readonly needsReady: boolean;
+}
+
+/** What to do with a connection that an application opened. */
+export type Route =
+  | MeshRoute
+  | ({ readonly kind: 'egress'; readonly target: string } & MeshEndpoint)
+  | ({ readonly kind: 'denied' } & Denial);
+
+/** The port to request from a peer, or undefined if the route does not lead to that peer. */
+export function portAt(route: MeshRoute, peer: Peer): number | undefined {
+  if (route.ordinal !== undefined && route.ordinal !== peer.ordinal) return undefined;
+  return route.targets.find(({ name }) => name === peer.workload)?.port;
+}
+
+/** The rules of one version of the manifest. */
+export class Rules {
+  readonly workload: string;
+  readonly #view: MeshView;
+  readonly #egressNames: EgressNames;
+  readonly #destinations: ReadonlyMap<number, MeshDestination>;
+  readonly #callers: ReadonlyMap<string, MeshView['callers'][number]>;
+
+  constructor(view: MeshView, egressNames: EgressNames) {
+    this.workload = view.workload;
+    this.#view = view;
+    this.#egressNames = egressNames;
+    this.#destinations = new Map(view.destinations.map((one) => [one.address, one]));
+    this.#callers = new Map(view.callers.map((one) => [one.workload, one]));
+  }
+
+  route({ address, port }: Endpoint): Route {
+    const number = virtualNumber(address);
+    if (number === undefined) return this.#addressRoute(address, port);
+    const destination = this.#destinations.get(number);
+    if (destination !== undefined) return this.#serviceRoute(destination, port);
+    const name = this.#egressNames.nameOf(number);
+    if (name !== undefined) return this.egressRoute(name, port);
+    const detail = 'the address belongs to no Service that this workload calls';
+    return this.#denied(`${address}:${port}`, detail, `witan.dev/calls: SERVICE:${port}`);
+  }
+
+  egressRoute(name: string, port: number): Route {
+    const target = `${name}:${port}`;
+    const entry = this.#view.egress.find((one) => one.port === port && covers(one, name));
+    if (entry !== undefined) return { kind: 'egress', target: `${entry.name}:${port}`, name, port };
+    return this.#denied(target, 'no egress entry', `witan.dev/egress: ${target}`);
+  }
+
+  /** The caller's virtual address number, or undefined if it may not connect to the port. */
+  callerAddress(workload: string, port: number): number | undefined {
+    const caller = this.#callers.get(workload);
+    return caller?.ports.includes(port) && !isReservedMeshPort(port) ? caller.address : undefined;
+  }
+
+  /** How a port accepts callers from outside the mesh; undefined if it does not. */
+  ingressMode(port: number): MeshIngress['mode'] | undefined {
+    if (isReservedMeshPort(port)) return undefined;
+    return this.#view.ingress.find((one) => one.port === port)?.mode;
+  }
+
+  /** Explains why a workload may not connect to one of this pod's ports. */
+  callerDenial(caller: string, port: number): Denial {
+    const target = `${this.workload}:${port}`;
+    const denial = { direction: 'inbound', reason: 'no_edge', caller, target } as const;
+    if (isReservedMeshPort(port)) return { ...denial, detail: 'the port is reserved' };
+    const [call] = this.#view.destinations.flatMap(({ service, ports }) =>
+      ports
+        .filter(({ targets }) => targets.some((to) => `${to.name}:${to.port}` === target))
+        .map((one) => `witan.dev/calls: ${service}:${one.port}`),
+    );
+    const annotation = { text: call ?? `witan.dev/calls-pods: ${target}`, workload: caller };
+    return { ...denial, detail: 'no edge in the manifest', annotation };
+  }
+
+  /** Explains why a caller without a valid mesh certificate may not connect to a port. */
+  outsideDenial(port: number, detail: string): Denial {
+    const { workload } = this;
+    const annotation = { text: `witan.dev/ingress: ${port}/open`, workload };
+    return {
+      direction: 'inbound',
+      reason: 'not_authenticated',
+      caller: OUTSIDE,
+      target: `${workload}:${port}`,
+      detail,
+      ...(!isReservedMeshPort(port) && { annotation }),
+    };
+  }
+
+  /** Explains why a name does not resolve. */
+  nameDenial(name: string): Denial {
+    const { workload, clusterDomain } = this.#view;
+    const service = name.replace(`.svc.${clusterDomain}`, '').replace(/\.svc$/, '');
+    const calls = `witan.dev/calls: ${service.split('.').slice(-2).join('.')}:PORT`;
+    const egress = `witan.dev/egress: ${name}:PORT`;
+    const isService = service !== name || !name.includes('.');
+    const either = name.split('.').length === 2 ? `${calls}" or "${egress}` : egress;
+    return {
+      direction: 'outbound',
+      reason: 'unknown_name',
+      caller: workload,
+      target: name,
+      detail: 'the name is not in the manifest entry of this workload',
+      annotation: { text: isService ? calls : either, workload },
+    };
+  }
+
+  #serviceRoute(destination: MeshDestination, port: number): Route {
+    const { service, ordinal, lookup, lookupGives, publishNotReady } = destination;
+    const target = `${service}:${port}`;
+    const entry = destination.ports.find((one) => one.port === port);
+    if (entry === undefined) {
+      return this.#denied(target, 'the Service has no such port', `witan.dev/calls: ${target}`);
+    }
+    if (!entry.isAllowed) {
+      return this.#denied(target, 'no edge in the manifest', `witan.dev/calls: ${target}`);
+    }
+    const { targets } = entry;
+    const tunnelPorts =
+      lookupGives === 'pods' ? [...new Set(targets.map((to) => to.port))] : [port];
+    const needsReady = !publishNotReady && ordinal === undefined && lookupGives === 'pods';
+    return {
+      kind: 'mesh',
+      target,
+      lookup: `${lookup}.`,
+      tunnelPorts,
+      targets,
+      ordinal,
+      needsReady,
+    };
+  }
+
+  #addressRoute(address: string, port: number): Route {
+    const call = this.#view.callsPods.find((one) => one.port === port);
+    if (call !== undefined && isRoutable(address)) {
+      const peer = { targets: [call], ordinal: undefined, needsReady: false };
+      const target = `${call.name}:${port}`;
+      return { kind: 'mesh', target, lookup: address, tunnelPorts: [port], ...peer };
+    }
+    const detail = 'the program connected to an address instead of a name';
+    return this.#denied(`${address}:${port}`, detail, `witan.dev/calls-pods: WORKLOAD:${port}`);
+  }
+
+  #denied(target: string, detail: string, text: string): Route {
+    const { workload } = this;
+    const denial = { direction: 'outbound', reason: 'no_edge', caller: workload } as const;
+    return { kind: 'denied', ...denial, target, detail, annotation: { text, workload } };
+  }
+}

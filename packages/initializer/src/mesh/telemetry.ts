@@ -1,0 +1,148 @@
+/** Metrics per edge, and the log of denials. Both are bounded, whatever peers send (I10). */
+
+/** The caller of connections that do not come from the mesh. */
+export const OUTSIDE: string = '(outside)';
+
+/** A caller and a target, as one of the two proxies sees them. */
+export interface Edge {
+  readonly direction: 'inbound' | 'outbound';
+  readonly caller: string;
+  readonly target: string;
+}
+
+/** A connection that was refused or cut. */
+export interface Denial extends Edge {
+  readonly reason:
+    | 'no_edge'
+    | 'unknown_name'
+    | 'not_authenticated'
+    | 'wrong_peer'
+    | 'revoked'
+    | 'unreachable'
+    | 'overloaded';
+  readonly detail: string;
+  /** The annotation that would allow the connection, and the workload to add it to. */
+  readonly annotation?: { readonly text: string; readonly workload: string };
+}
+
+/** The counters of one edge. Bytes are counted from the point of view of this pod. */
+export interface EdgeCounters {
+  opened: number;
+  active: number;
+  reset: number;
+  sentBytes: number;
+  receivedBytes: number;
+}
+
+const EDGE_METRICS: readonly (readonly [keyof EdgeCounters, string, string, string])[] = [
+  ['opened', 'connections_total', 'counter', 'Connections that were established.'],
+  ['active', 'connections_active', 'gauge', 'Connections that are open.'],
+  ['reset', 'connections_reset_total', 'counter', 'Connections that ended with a reset.'],
+  ['sentBytes', 'sent_bytes_total', 'counter', "Bytes that this pod's programs sent."],
+  ['receivedBytes', 'received_bytes_total', 'counter', "Bytes that this pod's programs received."],
+];
+/** Further series are added up under the caller and target `(other)`. */
+const SERIES_MAX = 1024;
+const OTHER = { caller: '(other)', target: '(other)' };
+/** Within this interval, repetitions of a denial are counted instead of logged. */
+const LOG_INTERVAL_MS = 10_000;
+/** Distinct lines per interval and reason, so that a port scan cannot hide other denials. */
+const LOG_LINES_MAX = 100;
+
+/** The metrics and the log of one proxy. */
+export class Telemetry {
+  readonly #write: (text: string) => void;
+  readonly #edges = new Map<string, EdgeCounters>();
+  readonly #denials = new Map<string, number>();
+  /** Repetitions by reason and line. */
+  readonly #recent = new Map<string, Map<string, number>>();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(write: (text: string) => void) {
+    this.#write = write;
+  }
+
+  log(line: string): void {
+    this.#write(`witan-initializer: mesh: ${line}\n`);
+  }
+
+  counters(edge: Edge): EdgeCounters {
+    const isKept = this.#edges.size < SERIES_MAX || this.#edges.has(labelsOf(edge));
+    const labels = labelsOf(isKept ? edge : { ...edge, ...OTHER });
+    let counters = this.#edges.get(labels);
+    if (counters === undefined) {
+      counters = { opened: 0, active: 0, reset: 0, sentBytes: 0, receivedBytes: 0 };
+      this.#edges.set(labels, counters);
+    }
+    return counters;
+  }
+
+  /** @param outcome `cut` for a connection that was already established */
+  deny(denial: Denial, outcome: 'denied' | 'cut' = 'denied'): void {
+    const { caller, target, reason, detail, annotation } = denial;
+    this.#count(denial);
+    const fix = annotation && `; to allow it, add "${annotation.text}" to ${annotation.workload}`;
+    const verb = reason === 'unreachable' ? 'failed' : outcome;
+    this.#logOnce(reason, `${verb} ${caller} -> ${target}: ${detail}${fix ?? ''}`);
+  }
+
+  /** All metrics in the Prometheus text format. */
+  render(): string {
+    const family = (name: string, type: string, help: string, rows: [string, number][]): string =>
+      `# HELP witan_mesh_${name} ${help}\n# TYPE witan_mesh_${name} ${type}\n` +
+      rows.map(([labels, value]) => `witan_mesh_${name}{${labels}} ${value}\n`).join('');
+    const edges = EDGE_METRICS.map(([key, ...head]) =>
+      family(
+        ...head,
+        [...this.#edges].map(([labels, counters]) => [labels, counters[key]]),
+      ),
+    );
+    const help = 'Connections and name lookups that were refused or cut, or that failed.';
+    return edges.join('') + family('denials_total', 'counter', help, [...this.#denials]);
+  }
+
+  /** Logs the repetitions that were counted so far. */
+  flush(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    for (const lines of this.#recent.values()) {
+      for (const [line, count] of lines) if (count > 0) this.log(`${line} (${count} more)`);
+    }
+    this.#recent.clear();
+  }
+
+  /** Anybody can read the metrics, so they omit names and addresses that programs chose. */
+  #count(denial: Denial): void {
+    const { reason, direction } = denial;
+    const isChosen =
+      reason === 'unknown_name' ||
+      reason === 'not_authenticated' ||
+      (direction === 'outbound' && reason === 'no_edge' && !isServiceCall(denial));
+    const seriesOf = (edge: Edge): string => `${labelsOf(edge)},reason="${reason}"`;
+    let series = seriesOf(isChosen ? { ...denial, target: OTHER.target } : denial);
+    if (this.#denials.size >= SERIES_MAX && !this.#denials.has(series)) {
+      series = seriesOf({ direction, ...OTHER });
+    }
+    this.#denials.set(series, (this.#denials.get(series) ?? 0) + 1);
+  }
+
+  #logOnce(reason: string, text: string): void {
+    this.#timer ??= setTimeout(() => this.flush(), LOG_INTERVAL_MS).unref();
+    const lines = this.#recent.get(reason) ?? new Map<string, number>();
+    this.#recent.set(reason, lines);
+    const isKept = lines.size < LOG_LINES_MAX || lines.has(text);
+    const line = isKept ? text : `too many denials of type ${reason} to log each one`;
+    const count = lines.get(line);
+    lines.set(line, count === undefined ? 0 : count + 1);
+    if (count === undefined) this.log(line);
+  }
+}
+
+function isServiceCall({ annotation, target }: Denial): boolean {
+  return annotation?.text === `witan.dev/calls: ${target}`;
+}
+
+/** Names come from the manifest or from verified certificates, so they need no escaping. */
+function labelsOf({ direction, caller, target }: Edge): string {
+  return `direction="${direction}",caller="${caller}",target="${target}"`;
+}

@@ -1,0 +1,84 @@
+/** `npm run test:mesh`: unmodified programs in network namespaces, behind the real data plane. */
+import assert from 'node:assert/strict';
+import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { inspect, parseArgs } from 'node:util';
+import { startCapture } from './host.ts';
+import { enterNamespaces, findProgram } from './machine.ts';
+import { CHANGES } from './scenarios/changes.ts';
+import { EXCEPTIONS } from './scenarios/exceptions.ts';
+import { FAILURES } from './scenarios/failures.ts';
+import { HOSTILE_HOST } from './scenarios/hostile-host.ts';
+import { PROGRAMS } from './scenarios/programs.ts';
+import { Stage, type Scenario } from './stage.ts';
+
+const SCENARIOS = { ...PROGRAMS, ...HOSTILE_HOST, ...FAILURES, ...EXCEPTIONS, ...CHANGES };
+const ALWAYS_NEEDED = ['ip', 'ss', 'nft', 'nsenter', 'setpriv', 'socat', 'tcpdump', 'curl'];
+const USAGE = `Usage: npm run test:mesh -- [SCENARIO...]
+
+Runs all scenarios by default. Needs Linux, root, and the programs in docs/mesh-data-plane.md.
+
+${Object.entries(SCENARIOS)
+  .map(([name, { summary }]) => `  ${name.padEnd(12)} ${summary}\n`)
+  .join('')}`;
+
+async function play(stage: Stage, scenario: Scenario): Promise<string> {
+  const stopCapture = await startCapture(join(stage.directory, 'capture.pcap'));
+  const outcome = scenario.run(stage);
+  await outcome.catch(() => undefined);
+  const { packets, dropped, hasMarker } = await stopCapture();
+  const figures = await outcome;
+  assert.equal(dropped, 0, 'the capture is incomplete');
+  assert.equal(hasMarker, scenario.isControl === true, 'whether the capture contains the marker');
+  return [`${packets} packets, marker ${hasMarker ? 'found' : 'absent'}`, figures ?? []]
+    .flat()
+    .join('; ');
+}
+
+async function main(selected: readonly (readonly [string, Scenario])[]): Promise<number> {
+  const directory = mkdtempSync(join(tmpdir(), 'witan-mesh-'));
+  chmodSync(directory, 0o755);
+  const stage = await Stage.start(directory, 3);
+  let failed = 0;
+  for (const [name, scenario] of selected) {
+    const startMs = performance.now();
+    try {
+      const text = await play(stage, scenario);
+      const seconds = Math.round((performance.now() - startMs) / 1000);
+      process.stdout.write(`ok     ${name} (${seconds} s): ${text}\n`);
+    } catch (error) {
+      failed += 1;
+      process.stdout.write(`FAILED ${name}: ${inspect(error)}\n`);
+      for (const { name: pod, log } of stage.pods) {
+        process.stdout.write(`--- ${pod}\n${log.split('\n').slice(-12).join('\n')}`);
+      }
+    }
+    await stage.clear();
+  }
+  await stage.deployment.cluster.shutdown();
+  rmSync(directory, { recursive: true, force: true });
+  process.stdout.write(`${selected.length - failed} passed, ${failed} failed\n`);
+  return failed === 0 ? 0 : 1;
+}
+
+const options = { help: { type: 'boolean' } } as const;
+const { values, positionals } = parseArgs({ options, allowPositionals: true });
+if (values.help === true || positionals.some((name) => !Object.hasOwn(SCENARIOS, name))) {
+  process.stdout.write(USAGE);
+  process.exit(values.help === true ? 0 : 2);
+}
+const selected = Object.entries(SCENARIOS).filter(
+  ([name]) => positionals.length === 0 || positionals.includes(name),
+);
+const needed = new Set([
+  ...ALWAYS_NEEDED,
+  ...selected.flatMap(([, { programs = [] }]) => programs),
+]);
+const missing = [...needed].filter((name) => findProgram(name) === undefined);
+if (missing.length > 0) {
+  process.stderr.write(`These programs are not in PATH: ${missing.join(', ')}\n`);
+  process.exit(2);
+}
+enterNamespaces();
+process.exit(await main(selected));

@@ -1,0 +1,201 @@
+/** `npm run bench -- proxy`: the mesh's two proxies beside a pair of haproxy with mutual TLS. */
+import assert from 'node:assert/strict';
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { enterNamespaces, findProgram, shell, until } from './machine.ts';
+import type { Pod } from './pod.ts';
+import { startNginx } from './servers.ts';
+import { Stage } from './stage.ts';
+
+const USAGE = `Usage: npm run bench -- proxy [--rounds N] [--seconds N]
+
+Measures the CPU time and memory of both proxies of a call to nginx, for the mesh and for haproxy.
+Needs Linux, root, nft, haproxy, nginx, wrk and curl. Exits with code 1 if a target is missed.
+
+  --rounds N   measurements of each kind, of which the median counts (default: 3)
+  --seconds N  duration of each measurement of requests (default: 4)
+`;
+const CONNECTIONS = 5000;
+const TICKS_PER_SECOND = 100;
+/** V8 returns the memory that it used during start-up after a few idle seconds. */
+const IDLE_MS = 15_000;
+
+/** A way from a client to nginx. */
+interface Path {
+  readonly client: Pod;
+  readonly host: string;
+  readonly pids: readonly number[];
+}
+
+interface Figure {
+  readonly name: string;
+  readonly mesh: number;
+  readonly other: number;
+  /** The highest ratio that meets the target. */
+  readonly target: number;
+}
+
+function cpuSeconds({ pids }: Path): number {
+  const ticks = pids.flatMap((pid) =>
+    readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/.*\) /, '').split(' ').slice(11, 13),
+  );
+  return ticks.reduce((sum, text) => sum + Number(text), 0) / TICKS_PER_SECOND;
+}
+
+/** The resident memory of the largest process. */
+function mebibytes(pids: readonly number[]): number {
+  const sizes = pids.map((pid) =>
+    /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8')),
+  );
+  return Math.max(...sizes.map((match) => Number(match?.[1]))) / 1024;
+}
+
+async function startHaproxy(
+  pod: Pod,
+  port: number,
+  lines: (tls: string) => string,
+): Promise<number> {
+  const tls =
+    `ssl crt own.pem ca-file witan/ca.pem crl-file witan/crl.pem verify required ` +
+    'ssl-min-ver TLSv1.3 ciphersuites TLS_AES_128_GCM_SHA256 no-tls-tickets';
+  const timeouts = ['connect', 'client', 'server'].map((name) => `timeout ${name} 10m\n`).join('');
+  const head = 'global\nnbthread 1\nmaxconn 6000\nlisten mesh\nmode tcp\n';
+  const config = `${head}${timeouts}${lines(tls)}\n`;
+  writeFileSync(join(pod.directory, 'haproxy.cfg'), config);
+  const script = 'cat witan/cert.pem witan/key.pem > own.pem; exec haproxy -db -f haproxy.cfg';
+  return (await pod.serve(port, script)).pid;
+}
+
+async function memoryWithConnections({ client, host, pids }: Path): Promise<number> {
+  const holder = client.start(`ulimit -n 16384; for i in $(seq ${CONNECTIONS}); do
+    exec {fd}<>/dev/tcp/${host}/80; printf 'GET / HTTP/1.1\\r\\nHost: a\\r\\n\\r\\n' >&$fd
+    read -r -N 12 -u $fd; done; echo open; sleep 600`);
+  while (holder.isRunning && holder.output === '') await sleep(100);
+  assert.equal(holder.output, 'open\n');
+  const size = mebibytes(pids);
+  holder.signal();
+  await until('the connections to close', () => shell(`ss -N ${client.name} -Htn`).length < 2000);
+  return size;
+}
+
+/** Runs wrk and returns the number of requests. */
+async function wrk({ client, host }: Path, options: string): Promise<number> {
+  const output = await client.run(`wrk -t 1 --timeout 20s ${options} http://${host}/files/small`);
+  assert.doesNotMatch(output, /Socket errors|Non-2xx/);
+  return Number(/(\d+) requests in/.exec(output)?.[1]);
+}
+
+async function download({ client, host }: Path): Promise<number> {
+  const curl = `curl -sSf -o /dev/null -w '%{size_download}' http://${host}/files/large`;
+  return Number(await client.run(curl)) / 1e9;
+}
+
+async function compareCpu(
+  paths: readonly [Path, Path],
+  rounds: number,
+  seconds: number,
+): Promise<Figure[]> {
+  const requests = (options: string, scale: number) => async (path: Path) =>
+    (await wrk(path, `-d ${seconds}s ${options}`)) / scale;
+  const loads = [
+    ['ms per new connection', 0.33, requests("-c 20 -H 'Connection: close'", 1e3)],
+    ['µs per request, 20 connections', 1.25, requests('-c 20', 1e6)],
+    ['µs per request, 1 connection', 2.5, requests('-c 1', 1e6)],
+    ['s per GB', 2, download],
+  ] as const;
+  const figures: Figure[] = [];
+  for (const [name, target, load] of loads) {
+    const samples: [number[], number[]] = [[], []];
+    for (let round = 0; round < rounds; round += 1) {
+      for (const [at, path] of paths.entries()) {
+        const before = cpuSeconds(path);
+        const units = await load(path);
+        samples[at]?.push((cpuSeconds(path) - before) / units);
+      }
+    }
+    const [mesh = NaN, other = NaN] = samples.map((all) => all.sort((a, b) => a - b)[rounds >> 1]);
+    figures.push({ name, mesh, other, target });
+  }
+  return figures;
+}
+
+async function measure(stage: Stage, rounds: number, seconds: number): Promise<readonly Figure[]> {
+  const plain = { isMeshed: false } as const;
+  await stage.set({
+    workloads: { client: { calls: ['web:80'] }, web: {}, near: plain, far: plain },
+    services: { web: { ports: { 80: 'web:8080' } } },
+  });
+  const [client, web, near, far] = await Promise.all([
+    stage.pod('client'),
+    stage.pod('web'),
+    stage.pod('near'),
+    stage.pod('far'),
+  ]);
+  const sidecars = (...pods: Pod[]): number[] => pods.map(({ sidecar }) => sidecar?.pid ?? 0);
+  for (const pod of [web, far]) {
+    await pod.run('head -c 1024 /dev/urandom > small; truncate -s 500M large');
+    await startNginx(pod);
+  }
+  const haproxies = [
+    await startHaproxy(
+      near,
+      80,
+      (tls) => `bind 127.0.0.1:80\nserver s ${far.ipv4}:443 ${tls} verifyhost far no-ssl-reuse`,
+    ),
+    await startHaproxy(far, 443, (tls) => `bind :443 ${tls}\nserver s 127.0.0.1:8080`),
+  ];
+  const mesh: Path = { client, host: 'web', pids: sidecars(client, web) };
+  const haproxy: Path = { client: near, host: '127.0.0.1', pids: haproxies };
+  await sleep(IDLE_MS);
+  const idle = { mesh: mebibytes(mesh.pids), other: mebibytes(sidecars(near, far)) };
+  const busy = {
+    mesh: await memoryWithConnections(mesh),
+    other: await memoryWithConnections(haproxy),
+  };
+  return [
+    ...(await compareCpu([mesh, haproxy], rounds, seconds)),
+    { name: `MiB with ${CONNECTIONS} connections`, ...busy, target: 0.75 },
+    { name: 'MiB idle, beside a plain renewer', ...idle, target: 1.15 },
+  ];
+}
+
+const { values } = parseArgs({
+  options: {
+    rounds: { type: 'string', default: '3' },
+    seconds: { type: 'string', default: '4' },
+    help: { type: 'boolean', default: false },
+  },
+});
+const [rounds = 0, seconds = 0] = [values.rounds, values.seconds].map(Number);
+const missing = ['nft', 'haproxy', 'nginx', 'wrk', 'curl'].filter((name) => !findProgram(name));
+if (
+  values.help ||
+  missing.length > 0 ||
+  ![rounds, seconds].every((n) => Number.isInteger(n) && n > 0)
+) {
+  process.stdout.write(USAGE);
+  process.exit(values.help ? 0 : 2);
+}
+enterNamespaces();
+const directory = mkdtempSync(join(tmpdir(), 'witan-mesh-'));
+chmodSync(directory, 0o755);
+const stage = await Stage.start(directory, 1);
+let figures: readonly Figure[];
+try {
+  figures = await measure(stage, rounds, seconds);
+} finally {
+  await stage.clear();
+  await stage.deployment.cluster.shutdown();
+  rmSync(directory, { recursive: true, force: true });
+}
+const row = (name: string, ...cells: readonly string[]): string =>
+  `${name.padEnd(34)}${cells.map((cell) => cell.padStart(9)).join('')}\n`;
+process.stdout.write(row('', 'mesh', 'haproxy', 'ratio', 'target'));
+for (const { name, mesh, other, target } of figures) {
+  const cells = [mesh, other, mesh / other, target].map((value) => value.toFixed(2));
+  process.stdout.write(row(name, ...cells, mesh / other <= target ? 'met' : 'MISSED'));
+}
+process.exit(figures.every(({ mesh, other, target }) => mesh / other <= target) ? 0 : 1);

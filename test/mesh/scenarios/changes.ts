@@ -1,0 +1,186 @@
+/** The cluster changes under load. Allowed connections survive, and others are cut. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { allServe, waitForStatuses } from '@witan/devcluster';
+import { MARKER } from '../host.ts';
+import { until, type Program } from '../machine.ts';
+import type { Pod } from '../pod.ts';
+import {
+  call,
+  download,
+  postgresProgram,
+  startEcho,
+  startNginx,
+  startPostgres,
+} from '../servers.ts';
+import type { Plan, Scenario, Stage } from '../stage.ts';
+
+const CUT_MS_MAX = 2000;
+const WAIT_MS = 90_000;
+
+const SHOP: Plan = {
+  workloads: { client: { calls: ['db:5432', 'web:80'] }, db: {}, web: {} },
+  services: { db: { ports: { 5432: 'db:5432' } }, web: { ports: { 80: 'web:8080' } } },
+};
+
+/** Keeps database sessions open and makes new HTTP connections while `change` runs. */
+async function underLoad(
+  stage: Stage,
+  plan: Plan,
+  change: (web: Pod) => Promise<void>,
+): Promise<string> {
+  await stage.set(plan);
+  const [client, db, web] = await Promise.all([
+    stage.pod('client'),
+    stage.pod('db'),
+    stage.pod('web-0'),
+  ]);
+  await Promise.all([startPostgres(db, '198.18.0.0/16'), startNginx(web)]);
+  await client.run(`echo "select '${MARKER}'" > query`);
+  const options = '-h db -U postgres -n -f query -c 4 -R 50 -T 3600 -P 1';
+  const sessions = client.start(`exec ${postgresProgram('pgbench')} ${options}`);
+  const requests = client.start(
+    "until [ -e stop ]; do curl -sSf -H 'Connection: close' 'http://web/[1-5]'; sleep 0.1; done",
+  );
+  await until('the load', () => sessions.output.includes('progress') && requests.output !== '');
+  await change(web);
+  const [before, requestsBefore] = [sessions.output.length, requests.output.length];
+  await until(
+    'more load',
+    () =>
+      !sessions.isRunning ||
+      !requests.isRunning ||
+      (/progress: [\d.]+ s, [1-9]/.test(sessions.output.slice(before)) &&
+        requests.output.length > requestsBefore),
+  );
+  await client.run('touch stop');
+  const { code, output } = await requests.finish();
+  assert.equal(code, 0, output.slice(-300));
+  assert.ok(
+    sessions.isRunning && !/error|abort/.test(sessions.output),
+    sessions.output.slice(-600),
+  );
+  const count = output.split(MARKER).length - 1;
+  return `4 database sessions stayed open; ${count} new connections, none failed`;
+}
+
+/** Makes a change and waits until every pod has a new certificate. */
+async function renewing(stage: Stage, change: () => Promise<unknown>): Promise<void> {
+  const certificates = (): string[] =>
+    stage.pods.map(({ output }) => readFileSync(join(output, 'cert.pem'), 'utf8'));
+  const before = certificates();
+  await change();
+  await until('the renewals', () => certificates().every((pem) => !before.includes(pem)));
+}
+
+function withBuilds(plan: Plan, ...builds: readonly string[]): Plan {
+  const workloads = Object.entries(plan.workloads).map(([name, one]) => [name, { ...one, builds }]);
+  return { ...plan, workloads: Object.fromEntries(workloads) as Plan['workloads'] };
+}
+
+function changes(stage: Stage): Promise<string> {
+  return underLoad(stage, withBuilds(SHOP, 'v0', 'v1'), async (web) => {
+    // Dropping the build v0 revokes the certificates of the running pods too.
+    for (const builds of [['v0', 'v1', 'v2'], ['v1', 'v2'], ['v1'], ['v1', 'v3'], ['v1', 'v2']]) {
+      await renewing(stage, () => stage.set(withBuilds(SHOP, ...builds)));
+    }
+    for (const authority of ['mesh-ca', 'root']) {
+      for (const step of ['prepare', 'activate', 'retire']) {
+        await renewing(stage, () => stage.witan('rotate', authority, step));
+      }
+    }
+    // A rolling update.
+    const next = stage.createPod('web-1', { build: 'v2' });
+    await next.initialize();
+    await next.startSidecar();
+    await startNginx(next);
+    stage.publish();
+    assert.equal((await web.stopSidecar('SIGTERM'))?.exitCode, 0);
+    await stage.deletePod(web);
+  });
+}
+
+function chaos(stage: Stage): Promise<string> {
+  const { cluster } = stage.deployment;
+  const serving = (): ReturnType<typeof waitForStatuses> =>
+    waitForStatuses(cluster, 'three serving replicas', (all) => allServe(cluster, all), WAIT_MS);
+  return underLoad(stage, SHOP, async () => {
+    for (let round = 0; round < 3; round += 1) {
+      const [status] = await serving();
+      const leader = status?.leader ?? '';
+      await cluster.killSlot(leader);
+      await renewing(stage, () => stage.set(withBuilds(SHOP, 'v1', `round-${round}`)));
+      await cluster.startSlot(leader);
+    }
+    await serving();
+    const spare = await stage.pod('db-1');
+    // Without any Coordinator, traffic continues and a sidecar can restart.
+    for (const { slot } of cluster.slots) await cluster.signalSlot(slot, 'SIGSTOP');
+    try {
+      await spare.stopSidecar();
+      await spare.startSidecar();
+      await sleep(3000);
+    } finally {
+      for (const { slot } of cluster.slots) await cluster.signalSlot(slot, 'SIGCONT');
+    }
+    await serving();
+  });
+}
+
+async function cuts(stage: Stage): Promise<string> {
+  const plan = (calls: readonly string[], builds: readonly string[]): Plan => ({
+    workloads: { client: { calls }, old: { calls: ['echo:7000'], builds }, echo: {} },
+    services: { echo: { ports: { 7000: 'echo:7000', 7001: 'echo:7001' } } },
+  });
+  await stage.set(plan(['echo:7000', 'echo:7001'], ['v1']));
+  const [client, old, echo] = await Promise.all([
+    stage.pod('client'),
+    stage.pod('old'),
+    stage.pod('echo'),
+  ]);
+  await Promise.all([startEcho(echo, 7000), startEcho(echo, 7001)]);
+  const kept = client.start(download('echo:7000'));
+  const [removed, revoked] = [
+    client.start(download('echo:7001')),
+    old.start(download('echo:7000')),
+  ];
+  await until('the connections', () =>
+    [kept, removed, revoked].every(({ output }) => output === 'echo\n'),
+  );
+  const timeCut = async (program: Program, next: Plan): Promise<number> => {
+    await stage.set(next);
+    const startMs = performance.now();
+    assert.match((await program.finish()).output, /Connection reset by peer/);
+    return Math.round(performance.now() - startMs);
+  };
+  const edgeMs = await timeCut(removed, plan(['echo:7000'], ['v1']));
+  assert.ok(revoked.isRunning);
+  const buildMs = await timeCut(revoked, plan(['echo:7000'], ['v2']));
+  await echo.logged('cut old -> echo: the certificate is revoked');
+  await stage.set(plan(['echo:7000', 'echo:7001'], ['v2']));
+  await until('the new edge', async () =>
+    (await client.try(call('echo:7001'))).output.includes(MARKER),
+  );
+  assert.ok(kept.isRunning, kept.output);
+  const figures = `a removed edge was cut after ${edgeMs} ms, a revoked build after ${buildMs} ms`;
+  assert.ok(Math.max(edgeMs, buildMs) <= CUT_MS_MAX, figures);
+  return figures;
+}
+
+const programs = ['initdb', 'nginx'];
+
+export const CHANGES: Readonly<Record<string, Scenario>> = {
+  cuts: { summary: 'a removed edge and a revoked build are cut within 2 seconds', run: cuts },
+  changes: {
+    summary: 'five manifests, two CA rotations and a rolling update',
+    programs,
+    run: changes,
+  },
+  chaos: {
+    summary: 'Coordinators are killed and frozen while manifests change',
+    programs,
+    run: chaos,
+  },
+};
