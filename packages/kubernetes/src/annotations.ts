@@ -5,13 +5,14 @@ import { textList } from '@witan/core';
 import { isDnsName, VOLUMES_PER_WORKLOAD_MAX } from '@witan/manifest';
 import { KubernetesError } from './errors.ts';
 import { asFields, asText, field, invalid, keyPath, optionalList, type Located } from './fields.ts';
+import { MESH_ANNOTATIONS, readMeshWishes, type MeshWishes } from './mesh/annotations.ts';
 import { readAmounts, type OwnResources } from './own-resources.ts';
 import type { ConfidentialPod } from './pods.ts';
 
 const PREFIX = 'witan.dev/';
 
 /** Supported annotations. Any other under `witan.dev/` is rejected as a typo. */
-export const ANNOTATIONS: {
+export const ANNOTATIONS: typeof MESH_ANNOTATIONS & {
   /** Name of the workload in the manifest. Default: the object's name. */
   readonly workload: string;
   /** Comma-separated SANs for the certificate, used instead of the Services' names. */
@@ -49,6 +50,7 @@ export const ANNOTATIONS: {
   renewerResources: 'witan.dev/renewer-resources',
   encryptedVolumes: 'witan.dev/encrypted-volumes',
   volumesResources: 'witan.dev/volumes-resources',
+  ...MESH_ANNOTATIONS,
 };
 
 const LABEL = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -73,10 +75,12 @@ export interface WorkloadWishes {
   /** Whether to add the renewer. Undefined: unless the pod runs its own. */
   readonly renewer: boolean | undefined;
   readonly resources: OwnResources;
+  /** Undefined for a pod outside the service mesh. */
+  readonly mesh: MeshWishes | undefined;
 }
 
 /** @throws KubernetesError KUBERNETES_FIELD_INVALID, KUBERNETES_FIELD_WRONG_TYPE */
-export function readWishes(given: ConfidentialPod): WorkloadWishes {
+export function readWishes(given: ConfidentialPod, isMeshDefault: boolean = false): WorkloadWishes {
   const known: readonly string[] = Object.values(ANNOTATIONS);
   for (const key of Object.keys(given.annotations.value)) {
     if (!key.startsWith(PREFIX) || known.includes(key)) continue;
@@ -111,6 +115,7 @@ export function readWishes(given: ConfidentialPod): WorkloadWishes {
       volumes: readAmounts(field(annotations, ANNOTATIONS.volumesResources)),
     },
     allowOldTdxKernel: readSwitch(field(annotations, ANNOTATIONS.allowOldTdxKernel)),
+    mesh: readMeshWishes(pod, isMeshDefault),
     renewer: renewer === undefined ? undefined : readBoolean(renewer),
   };
 }

@@ -1,11 +1,17 @@
 /** Carries `aa.toml` and `cdh.toml` over from the initdata that a pod already has. */
 import { gunzipSync } from 'node:zlib';
-import { fromBase64 } from '@witan/core';
-import { GUEST_ENTRIES, INITDATA_ANNOTATION, ManifestError, readInitdata } from '@witan/manifest';
+import { fromBase64, isObject } from '@witan/core';
+import {
+  GUEST_ENTRIES,
+  INITDATA_ANNOTATION,
+  ManifestError,
+  readInitdata,
+  SETTINGS_ENTRY,
+} from '@witan/manifest';
 import { KubernetesError } from './errors.ts';
-import { asText, field } from './fields.ts';
+import { asText, field, type Fields, type Located } from './fields.ts';
 import { DEPLOYMENT_CHARACTERS_MAX } from './limits.ts';
-import type { ConfidentialPod } from './pods.ts';
+import { mapIn, type ConfidentialPod } from './pods.ts';
 
 const READABLE =
   'base64 of gzip of TOML with version = "0.1.0", algorithm = "sha256" and, under [data], ' +
@@ -28,6 +34,19 @@ export function guestTexts(pod: ConfidentialPod): Readonly<Record<string, string
     const found = error instanceof ManifestError ? 'initdata in another form' : 'another encoding';
     const fields = { path: annotation.path, expected: READABLE, found };
     throw new KubernetesError('KUBERNETES_FIELD_INVALID', fields);
+  }
+}
+
+/** The measured settings that an earlier run wrote; empty if there are none. */
+export function earlierSettings(template: Located<Fields>): Fields {
+  const annotations = mapIn(mapIn(template, 'metadata'), 'annotations');
+  try {
+    const initdata = unpackAnnotation(String(annotations.value[INITDATA_ANNOTATION]));
+    const settings: unknown = JSON.parse(readInitdata(initdata).get(SETTINGS_ENTRY) ?? '');
+    return isObject(settings) ? settings : {};
+  } catch {
+    // What the earlier run added then counts as the owner's, and its reserved names are refused.
+    return {};
   }
 }
 

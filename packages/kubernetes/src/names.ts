@@ -19,3 +19,6 @@ export const LAUNCHER_PATH: string = '/witan/.discard-output';
 
 /** Name prefix of host-provided volumes that only the initializer mounts. */
 export const HOST_PREFIX: string = 'witan-host-';
+
+/** Label of the headless Service that the mesh adds; its value is the original Service. */
+export const TWIN_LABEL: string = 'witan.dev/headless-for';

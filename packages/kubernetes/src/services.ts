@@ -1,6 +1,7 @@
 /** The DNS names under which a deployment's Services expose a pod. */
 import type { Ordinals } from '@witan/manifest';
 import { asFields, asText, requiredField, type Fields, type Located } from './fields.ts';
+import { TWIN_LABEL } from './names.ts';
 import type { KubernetesObject } from './objects.ts';
 import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from './pods.ts';
 import { numberIn } from './policy/security.ts';
@@ -22,6 +23,7 @@ export function serviceNames(
 ): NamesOf {
   const services = objects
     .filter(({ kind, apiVersion }) => kind === 'Service' && isBuiltIn(apiVersion))
+    .filter(({ top }) => !(TWIN_LABEL in mapIn(mapIn(top, 'metadata'), 'labels').value))
     .map(({ top }, order) => readService(top, defaultNamespace, order));
   // A Service that selects a pod is found by its first label, so that many pods and Services are
   // not compared with each other.
@@ -63,7 +65,8 @@ function labelKey(namespace: string, label: readonly [string, unknown]): string 
   return JSON.stringify([namespace, ...label]);
 }
 
-function selects(selector: Fields, labels: Fields): boolean {
+/** Whether labels match a Service's selector. */
+export function selects(selector: Fields, labels: Fields): boolean {
   return Object.entries(selector).every(([name, value]) => labels[name] === value);
 }
 

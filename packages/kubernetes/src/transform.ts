@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { bytesEqual, type Sha256Hex } from '@witan/core';
-import type { Ordinals } from '@witan/manifest';
+import type { Mesh, Ordinals } from '@witan/manifest';
 import { fillEmptyValues, withoutEmptyFields } from './adapt/empty-fields.ts';
 import { readWishes } from './annotations.ts';
 import { claimsOf, type FindClaim } from './claims.ts';
@@ -16,6 +16,7 @@ import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from
 import { inject } from './inject/index.ts';
 import type { InjectionSettings, PodDraft } from './inject/injector.ts';
 import { describeLostWrites, lostWritesOf } from './lost-writes.ts';
+import { planMesh, type Candidate, type MeshPlan } from './mesh/plan.ts';
 import { objectsOf, type KubernetesObject } from './objects.ts';
 import type { HostVolume } from './inject/pinned-contents.ts';
 import { podMachine, type PodMachine } from './pod-machine.ts';
@@ -29,7 +30,9 @@ import { rewrite } from './rewrite.ts';
 import { checkRuntimeClass } from './runtime-classes.ts';
 import { ordinalsOf, serviceNames, type NamesOf } from './services.ts';
 import { checkStrict } from './strict.ts';
+import { toYaml } from './to-yaml.ts';
 import type { DeploymentFile, Source, SourceDocument } from './yaml-source.ts';
+import { withLastNewline } from './yaml-text.ts';
 
 /** Base64-encoded gzip starts with H4sI. */
 const STAND_IN = /H4sI[\da-f]{32}/g;
@@ -44,6 +47,10 @@ export interface TransformSettings extends InjectionSettings {
   readonly images?: Images | undefined;
   /** Rejects host-controlled code and files that the owner has not explicitly allowed. */
   readonly strict?: boolean;
+  /** Puts every confidential pod in the service mesh, unless it opts out. */
+  readonly mesh?: boolean;
+  /** The mesh of the active manifest, whose virtual addresses are kept. */
+  readonly formerMesh?: Mesh | undefined;
 }
 
 /** One confidential pod of the deployment. */
@@ -90,6 +97,9 @@ export interface TransformedDeployment {
   readonly workloads: readonly DeployedWorkload[];
   /** Objects whose pods run on ordinary runtime classes, and so without Witan. */
   readonly outside: readonly string[];
+  /** The manifest's `mesh` section; undefined if no pod is in the mesh. */
+  readonly mesh: Mesh | undefined;
+  readonly meshWarnings: readonly string[];
 }
 
 /**
@@ -138,8 +148,15 @@ export function transformDeployment(
     return attempt(onError, () => prepare(draftOf(pod, drafts), known, settings)) ?? [];
   });
   checkNames(prepared, report);
+  // A call to a pod that was refused would be reported as a second problem.
+  const candidates = prepared.length === confidential.length ? prepared : [];
+  const { contentsIn } = known;
+  const inputs = { objects, namespace, contentsIn, former: settings.formerMesh, drafts, report };
+  const plan = planMesh(candidates, inputs);
   return {
-    files: sources.map((source) => rewriteFile(source, prepared, drafts, report)),
+    files: sources.map((source) => rewriteFile(source, prepared, { drafts, ...plan }, report)),
+    mesh: plan.mesh,
+    meshWarnings: plan.warnings,
     workloads: prepared.map(({ workload }) => workload),
     outside,
   };
@@ -152,8 +169,7 @@ interface Known {
   readonly contentsIn: (namespace: string) => FindContents;
 }
 
-interface Prepared {
-  readonly pod: ConfidentialPod;
+interface Prepared extends Candidate {
   readonly workload: DeployedWorkload;
   /** The initdata annotation, and its placeholder in the draft. */
   readonly annotation: string;
@@ -164,7 +180,7 @@ interface Prepared {
 function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings): Prepared {
   fillEmptyValues(pod.spec.value);
   const images = checkContainers(pod.spec, settings.simulated === undefined);
-  const wishes = readWishes(pod);
+  const wishes = readWishes(pod, settings.mesh);
   const { namespace, name, object } = pod;
   const { kind } = object;
   const source = sourceOf(pod, wishes, known.contentsIn(namespace), settings.images);
@@ -194,7 +210,9 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
   const standIn = isThere ? annotation : standInForAnnotation();
   ((injected.template.value.metadata ??= {}).annotations ??= {})[INITDATA_ANNOTATION] = standIn;
   return {
+    name: wishes.name,
     pod,
+    wishes: wishes.mesh,
     workload: {
       name: wishes.name,
       object: `${kind} ${namespace}/${name}`,
@@ -225,7 +243,8 @@ function identityOf(
   { wishes, measured }: PodDraft,
   known: Known,
 ): Pick<DeployedWorkload, 'dnsNames' | 'ordinals'> {
-  const ordinals = measured.volumes?.ordinals === true ? ordinalsOf(pod) : undefined;
+  const hasOrdinals = measured.ordinals ?? measured.volumes?.ordinals ?? false;
+  const ordinals = hasOrdinals ? ordinalsOf(pod) : undefined;
   const { dnsNames } = wishes;
   if (dnsNames !== undefined)
     return { dnsNames, ordinals: ordinals && { ...ordinals, dnsNames: [] } };
@@ -274,7 +293,7 @@ function checkNames(prepared: readonly Prepared[], report: Report): void {
 function rewriteFile(
   { file, documents }: Source,
   prepared: readonly Prepared[],
-  drafts: Drafts,
+  { drafts, twins }: Pick<MeshPlan, 'twins'> & { readonly drafts: Drafts },
   report: Report,
 ): DeploymentFile {
   const annotations = new Map(prepared.map(({ standIn, annotation }) => [standIn, annotation]));
@@ -282,9 +301,14 @@ function rewriteFile(
     (
       attempt(report, () => rewrite(document, drafts.get(document) ?? document.fields)) ?? ''
     ).replaceAll(STAND_IN, (found) => annotations.get(found) ?? found);
-  if (documents.length > 1 && documents.every(({ chunk }) => chunk.isJson)) {
+  const added = twins
+    .filter(({ beside }) => documents.includes(beside))
+    .map(({ fields }) => `---\n${toYaml(fields)}`)
+    .join('');
+  if ((documents.length > 1 || added !== '') && documents.every(({ chunk }) => chunk.isJson)) {
     // kubectl 1.20 crashes on JSON values one after the other; as YAML it takes them.
-    return { ...file, text: documents.map((one) => `---\n${textOf(one).trim()}\n`).join('') };
+    const texts = documents.map((one) => `---\n${textOf(one).trim()}\n`);
+    return { ...file, text: texts.join('') + added };
   }
   const pieces: string[] = [];
   let at = 0;
@@ -293,5 +317,6 @@ function rewriteFile(
     pieces.push(file.text.slice(at, start), textOf(document));
     at = end;
   }
-  return { ...file, text: pieces.join('') + file.text.slice(at) };
+  const text = pieces.join('') + file.text.slice(at);
+  return { ...file, text: added === '' ? text : withLastNewline(text) + added };
 }

@@ -12,7 +12,7 @@ import {
   type TransformedDeployment,
   type TransformSettings,
 } from '@witan/kubernetes';
-import { FIRST_FORM_BYTES_MAX, type ValidatedManifest } from '@witan/manifest';
+import { FIRST_FORM_BYTES_MAX, type Mesh, type ValidatedManifest } from '@witan/manifest';
 import { CliError, missingOption, wrongOption } from '../errors.ts';
 import { parseStored, type CommandContext } from '../context.ts';
 import { exists, writeOutput } from '../files.ts';
@@ -41,6 +41,7 @@ import { pinImages, type ImageSourceOptions } from '../generate/image-source.ts'
 import { streamOf, writeOutputs, type Outputs } from '../generate/outputs.ts';
 import { selectWorkloads, type SelectionOptions } from '../generate/selection.ts';
 import { machineToJson, withMachines, type SizedWorkload } from '../generate/machines.ts';
+import { meshSection } from '../generate/mesh.ts';
 import { readOwnership, type OwnerOptions, type Ownership } from '../generate/owners.ts';
 import { reportDryRun } from '../generate/dry-run.ts';
 import { describePolicies, describeResult, type Written } from '../generate/report.ts';
@@ -83,6 +84,7 @@ export interface GenerateOptions
   readonly config?: string;
   /** Refuses what would be left to the host. */
   readonly strict?: boolean;
+  readonly mesh?: boolean;
   /** The registry that this build's images were pushed to. */
   readonly registry?: string;
   readonly coordinatorEndpoint?: readonly string[];
@@ -116,7 +118,7 @@ export async function generate(context: CommandContext, options: GenerateOptions
   const ownership = await readOwnership(options, former);
   const prepared = await prepare(context, options, { files, values, ownership, former, out });
   const { deployment, workloads } = prepared;
-  const update = { former, isDone: options.upgradeDone };
+  const update = { former, isDone: options.upgradeDone, mesh: deployment.mesh };
   const manifest = manifestText(values, workloads, ownership, update);
   // Validate the manifest as `set` does before writing anything.
   const checked = parseStored(utf8(manifest));
@@ -215,6 +217,8 @@ async function prepare(
   const settingsWith = (binding: BindingSettings): TransformSettings => ({
     images,
     strict: options.strict === true,
+    mesh: options.mesh === true,
+    formerMesh: former?.mesh,
     kubernetesMinor: options.kubernetes === undefined ? undefined : minorOf(options.kubernetes),
     coordinator: {
       endpoints: endpointsIn(options) ?? values.coordinatorEndpoints,
@@ -329,7 +333,7 @@ function hardwareSettings({
 
 /** Warnings for users who look only at whether the command succeeded. */
 function warningsOf(
-  { workloads, outside }: TransformedDeployment,
+  { workloads, outside, meshWarnings }: TransformedDeployment,
   { simulated }: ReferenceValuesFile,
   initializerImage: string | undefined,
   former: FormerManifest | undefined,
@@ -352,6 +356,7 @@ function warningsOf(
       ({ object }) => `${object} has images with tags; real hardware takes digests alone`,
     ),
     ...workloads.flatMap(({ object, warnings }) => warnings.map((line) => `${object}: ${line}`)),
+    ...meshWarnings,
     ...dropped.map((name) => `workload ${name} of the former manifest is not in the new one`),
     ...(initializerImage === undefined
       ? [
@@ -408,11 +413,14 @@ function manifestText(
   {
     former,
     isDone,
+    mesh,
   }: {
+    readonly mesh: Mesh | undefined;
     readonly former: FormerManifest | undefined;
     readonly isDone: boolean | undefined;
   },
 ): string {
+  const rollingOut = new Set<string>();
   const entries = workloads.map((workload) => {
     const { encryptedVolumes, ordinals } = workload;
     const before = former?.workloads[workload.name];
@@ -429,12 +437,14 @@ function manifestText(
       ...(encryptedVolumes.length > 0 && { encryptedVolumes }),
       ...(ordinals && { ordinals }),
     };
+    if (fields.referenceValues.length > referenceValues.length) rollingOut.add(workload.name);
     return [workload.name, fields];
   });
   const document = {
     apiVersion: 'witan.dev/v1',
     coordinators: withFormer(values.coordinators, former?.coordinators, isDone),
     workloads: Object.fromEntries(entries) as Readonly<Record<string, unknown>>,
+    ...(mesh && { mesh: meshSection(mesh, former?.mesh, (name) => rollingOut.has(name)) }),
     owners,
     ...thresholds,
   };

@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { readFile, rename } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { bytesEqual, utf8 } from '@witan/core';
+import type { Mesh } from '@witan/manifest';
 import { parseStored } from '../context.ts';
 import { missingOption } from '../errors.ts';
 import { exists, readText } from '../files.ts';
@@ -14,6 +15,7 @@ import { exists, readText } from '../files.ts';
 export interface FormerManifest {
   /** The whole document. Its file may be a pipe, which cannot be read twice. */
   readonly text: string;
+  readonly mesh: Mesh | undefined;
   readonly coordinators: readonly unknown[];
   readonly workloads: Readonly<Record<string, FormerWorkload>>;
   readonly owners: readonly FormerOwner[];
@@ -54,8 +56,8 @@ export async function readFormer(options: FormerOptions): Promise<FormerManifest
     throw missingOption(fields);
   }
   const text = await readText(keep, 'manifest in force');
-  parseStored(utf8(text));
-  return { ...(JSON.parse(text) as Omit<FormerManifest, 'text'>), text };
+  const { mesh } = parseStored(utf8(text));
+  return { ...(JSON.parse(text) as Omit<FormerManifest, 'text'>), text, mesh };
 }
 
 /**

@@ -3,6 +3,7 @@ import { isObject } from '@witan/core';
 import { ANNOTATIONS } from '../annotations.ts';
 import { clip } from '../errors.ts';
 import { keyPath } from '../fields.ts';
+import { RULE_ANNOTATIONS } from '../mesh/annotations.ts';
 import type { KubernetesObject } from '../objects.ts';
 import type { ConfidentialPod } from '../pods.ts';
 import type { Warning } from './warnings.ts';
@@ -39,6 +40,8 @@ export function misplacedAnnotations(
     if (meant === undefined && !(isAnnotation && /^witan\b[^/]*\//i.test(key))) return;
     // A wrong key with the right prefix on a pod is an error elsewhere.
     if (isOnPod && key.startsWith(PREFIX)) return;
+    const isOnObject = isAnnotation && parent === `${object.top.path} metadata.annotations`;
+    if (isOnObject && Object.values(RULE_ANNOTATIONS).includes(key)) return;
     // Charts copy common annotations to every object.
     const isCopy = (own ?? pods).some(({ annotations }) => annotations.value[key] === value);
     if (isCopy && key === meant) return;

@@ -4,9 +4,8 @@
  * mount propagates to the application. The initializer checks it before it opens the start gate.
  */
 import { isObject } from '@witan/core';
-import { INITDATA_ANNOTATION, readInitdata, SETTINGS_ENTRY } from '@witan/manifest';
 import { asFields, invalid, optionalList, requiredField } from '../fields.ts';
-import { unpackAnnotation } from '../guest-texts.ts';
+import { earlierSettings } from '../guest-texts.ts';
 import { INITIALIZER_NAME, OUTPUT_VOLUME, RENEWER_NAME, VOLUMES_NAME } from '../names.ts';
 import { mapIn } from '../pods.ts';
 import { capabilitiesOf, numberIn } from '../policy/security.ts';
@@ -142,15 +141,8 @@ function restoreMounts(pod: PodDraft): void {
   spec.volumes &&= spec.volumes.filter(({ name }) => !isReserved(name));
 }
 
-function earlierClaims({ source }: PodDraft): readonly Pick<ClaimSettings, 'name' | 'mounts'>[] {
-  let settings: unknown;
-  try {
-    const initdata = unpackAnnotation(String(source.annotations[INITDATA_ANNOTATION]));
-    settings = JSON.parse(readInitdata(initdata).get(SETTINGS_ENTRY) ?? '');
-  } catch {
-    // The mounts keep their reserved names, and are refused.
-    return [];
-  }
+function earlierClaims({ template }: PodDraft): readonly Pick<ClaimSettings, 'name' | 'mounts'>[] {
+  const settings = earlierSettings(template);
   const listed = (parent: unknown, key: string) =>
     isObject(parent) ? [parent[key]].flat().filter(isObject) : [];
   return listed(listed(settings, 'volumes')[0], 'claims').map((claim) => ({

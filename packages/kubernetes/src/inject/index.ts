@@ -8,6 +8,7 @@ import { imageSettings } from './image-settings.ts';
 import { initializer } from './initializer.ts';
 import { reserved, type Injector, type InputContainer, type PodDraft } from './injector.ts';
 import { launcher } from './launcher.ts';
+import { mesh } from './mesh.ts';
 import { optionalObjects } from './optional-objects.ts';
 import { renewer } from './renewer.ts';
 import { startGate } from './start-gate.ts';
@@ -25,6 +26,7 @@ export const INJECTORS: readonly Injector[] = [
   initializer,
   renewer,
   encryptedVolumes,
+  mesh,
 ];
 
 /** The image of each container that Witan can add, by container name. */

@@ -1,5 +1,6 @@
 /** The interface of an injector, and the operations that injectors share. */
 import { isDeepStrictEqual } from 'node:util';
+import type { MeshSettings } from '@witan/manifest';
 import type { WorkloadWishes } from '../annotations.ts';
 import type { FindClaim } from '../claims.ts';
 import { KubernetesError } from '../errors.ts';
@@ -61,7 +62,14 @@ export interface PodDraft {
   /** Whether the pod gets a guest policy. Without one, image configurations are unknown. */
   readonly isEnforced: boolean;
   /** Additions to the initializer's settings in the initdata. */
-  readonly measured: { contents?: PinnedContents; modes?: PinnedModes; volumes?: VolumeSettings };
+  readonly measured: {
+    contents?: PinnedContents;
+    modes?: PinnedModes;
+    volumes?: VolumeSettings;
+    mesh?: MeshSettings;
+    /** Whether the certificate records the ordinal in the hostname. */
+    ordinals?: true;
+  };
   /** Volumes whose contents stay under the host's control. */
   readonly hostVolumes: HostVolume[];
   /** Changes of behavior that the owner has to know about. */

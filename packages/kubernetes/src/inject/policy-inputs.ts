@@ -37,7 +37,7 @@ export function imagesIn(spec: Located<Fields>): readonly WantedImage[] {
 /** @param images undefined where they do not matter yet */
 export function sourceOf(
   pod: ConfidentialPod,
-  wishes: Pick<WorkloadWishes, 'logs' | 'changing'>,
+  wishes: Pick<WorkloadWishes, 'logs' | 'changing' | 'mesh'>,
   contents: FindContents,
   images: Images = new Map(),
 ): PolicySource {
@@ -60,6 +60,7 @@ export function sourceOf(
     logs: new Set([...ownContainers().keys(), ...wishes.logs]),
     injected: new Set(ownContainers().keys()),
     changing: wishes.changing,
+    isMeshed: wishes.mesh !== undefined,
   };
 }
 

@@ -51,6 +51,7 @@ function inject(pod: PodDraft): void {
  */
 function needsRenewer(pod: PodDraft, isNative: boolean): boolean {
   const { spec, wishes, previous, applications } = pod;
+  if (wishes.mesh !== undefined) return true;
   if (!isNative && (spec.value.restartPolicy || 'Always') !== 'Always') return false;
   return wishes.renewer ?? (previous.has(RENEWER_NAME) || !applications.some(runsRenewal));
 }
@@ -73,7 +74,10 @@ function runsRenewal(container: Located<Fields>): boolean {
 }
 
 /** The environment variables that the owner sets through `env` or `envFrom`. */
-function variableNames(container: Located<Fields>, contents: FindContents): readonly unknown[] {
+export function variableNames(
+  container: Located<Fields>,
+  contents: FindContents,
+): readonly unknown[] {
   const inObjects = optionalList(container, 'envFrom').flatMap((item) => {
     const entry = asFields(item);
     const prefix = textIn(entry, 'prefix') ?? '';

@@ -25,6 +25,10 @@ const RESOURCES = ['cpu', 'memory'] as const;
  */
 export function defaultSize(pod: PodDraft, role: keyof OwnResources): Size {
   const isNative = hasNativeSidecars(pod);
+  // All of a meshed pod's traffic passes through the renewer, which has one thread.
+  if (role === 'renewer' && pod.wishes.mesh !== undefined) {
+    return { requests: { cpu: '100m', memory: '128Mi' }, limits: { cpu: '1', memory: '512Mi' } };
+  }
   if (role === 'renewer') {
     const limits = { cpu: isNative ? '500m' : '50m', memory: '192Mi' };
     return { requests: { cpu: '10m', memory: '64Mi' }, limits };

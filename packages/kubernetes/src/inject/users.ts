@@ -26,14 +26,17 @@ export interface InitializerUser {
 
 /**
  * Where the pod allows it, the initializer is root if it needs to be: to reach the configfs on real
- * hardware, or to read and copy root's private files.
+ * hardware, or to read and copy root's private files. In the mesh it is always root, because
+ * NET_ADMIN has no effect for another user.
  */
-export function initializerUser({ spec, applications, settings }: PodDraft): InitializerUser {
+export function initializerUser(pod: PodDraft): InitializerUser {
+  const { spec, applications, settings, wishes } = pod;
   const needsRoot = settings.simulated === undefined || hasPrivateMode(spec.value.volumes);
   const settingOf = (name: string): readonly unknown[] =>
     applications.map((container) => inContext(container, name) ?? inContext(spec, name));
   const users = new Set(settingOf('runAsUser'));
-  const isRoot = needsRoot && !settingOf('runAsNonRoot').every((value) => value === true);
+  const allowsRoot = !settingOf('runAsNonRoot').every((value) => value === true);
+  const isRoot = wishes.mesh !== undefined || (needsRoot && allowsRoot);
   const [user] = users;
   const isOneUser = users.size === 1 && typeof user === 'number' && user > 0;
   const runAsUser = isRoot ? 0 : isOneUser ? user : IMAGE_USER;

@@ -59,6 +59,7 @@ export function podPolicy(source: PolicySource): PodPolicy {
   const fsGroup = numberIn(mapIn(spec, 'securityContext'), 'fsGroup');
   return {
     hostname: hostnamePattern(source),
+    ...(source.isMeshed === true && { mesh: true }),
     sharesProcesses: spec.value['shareProcessNamespace'] === true,
     fsGroups: fsGroup === undefined ? [] : [fsGroup],
     sysctls: sysctlsOf(spec),

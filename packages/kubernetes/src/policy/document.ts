@@ -87,6 +87,8 @@ export interface ContainerPolicy {
 export interface PodPolicy {
   /** Pattern of its hostname, which is the same in all containers. */
   readonly hostname: string;
+  /** Set for a pod in the service mesh. */
+  readonly mesh?: true;
   readonly sharesProcesses: boolean;
   /** Groups that its volumes may belong to: one or none. */
   readonly fsGroups: readonly number[];

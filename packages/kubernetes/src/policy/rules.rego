@@ -129,6 +129,7 @@ CreateSandboxRequest := {"allowed": true, "ops": [
 	not data.pstate.sandbox
 	regex.match("^[0-9a-f]{64}$", input.sandbox_id)
 	regex.match(pod.hostname, input.hostname)
+	is_hostname_for_mesh(input.hostname)
 	input.guest_hook_path == ""
 	input.kernel_modules == []
 	may_share_processes(input.sandbox_pidns)
@@ -140,6 +141,11 @@ CreateSandboxRequest := {"allowed": true, "ops": [
 	every option in memory.options { regex.match("^(noexec|nosuid|nodev|mode=1777|size=[0-9]+)$", option) }
 	every option in ["noexec", "nosuid", "nodev"] { option in memory.options }
 }
+
+is_hostname_for_mesh(_) if not pod.mesh
+
+# A resolver without a search list appends the hostname's domain to short names.
+is_hostname_for_mesh(hostname) if not contains(hostname, ".")
 
 may_share_processes(shared) if shared == false
 
@@ -199,7 +205,7 @@ creation_refused_by := [condition | some condition in creation_conditions; not c
 creation_conditions := [
 	"declaration", "kind of container", "identity", "order", "annotations", "arguments", "environment", "user", "capabilities",
 	"privileges", "working directory", "terminal", "namespaces", "kernel settings", "hidden paths", "unused fields",
-	"hostname", "root file system", "image", "mounts", "mount propagation", "storages", "disks", "devices", "GPUs",
+	"hostname", "cgroup", "root file system", "image", "mounts", "mount propagation", "storages", "disks", "devices", "GPUs",
 ]
 
 annotations := input.OCI.Annotations
@@ -377,12 +383,26 @@ creation["unused fields"] := true if {
 	every value in [linux.UIDMappings, linux.GIDMappings, linux.Resources.Devices, input.shared_mounts] { value == [] }
 	linux.MountLabel == ""
 	every value in [input.stdin_port, input.stdout_port, input.stderr_port] { value == 0 }
-	not ".." in split(linux.CgroupsPath, "/")
 	startswith(input.OCI.Version, "1.")
 }
 
 # What runtime-rs leaves of hooks that ran on the host.
 no_hooks := {"Prestart": [], "CreateRuntime": [], "CreateContainer": [], "StartContainer": [], "Poststart": [], "Poststop": []}
+
+# The agent also reads ":" as a separator, so ".." is refused anywhere.
+creation["cgroup"] := true if {
+	path := input.OCI.Linux.CgroupsPath
+	not contains(path, "..")
+	is_cgroup_for_mesh(path)
+}
+
+is_cgroup_for_mesh(_) if not pod.mesh
+
+# The mesh's firewall lets the agent's cgroup pass, so that the guest can pull images.
+is_cgroup_for_mesh(path) if {
+	regex.match("^[A-Za-z0-9_./-]*kubepods[A-Za-z0-9_./:-]+$", path)
+	not contains(path, "kata-agent")
+}
 
 # All containers are the same replica. "environment" checks the value of HOSTNAME.
 creation["hostname"] := true if {

@@ -24,6 +24,8 @@ export interface PolicySource {
   readonly logs: ReadonlySet<string>;
   /** Names of the containers that Witan adds. */
   readonly injected?: ReadonlySet<string>;
+  /** Whether the pod is in the service mesh. */
+  readonly isMeshed?: boolean;
   /** Volumes that may change while the pod runs. */
   readonly changing: ReadonlySet<string>;
 }

@@ -1,0 +1,160 @@
+/**
+ * Puts a pod in the service mesh. The initializer loads a firewall before it opens the start gate,
+ * and the renewer runs the proxy and the resolver. Applications lose every way around them, and
+ * every file and variable through which the host could tell them where a name leads.
+ */
+import { posix } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { isObject } from '@witan/core';
+import { MESH_GROUP, MESH_LIST_MAX, MESH_PORTS, type MeshSettings } from '@witan/manifest';
+import { asFields, asText, field, invalid, optionalList, requiredField } from '../fields.ts';
+import type { Fields, Located } from '../fields.ts';
+import { earlierSettings } from '../guest-texts.ts';
+import { checkPort, MESH_ANNOTATIONS, type MeshWishes } from '../mesh/annotations.ts';
+import { INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../names.ts';
+import { isBuiltIn, mapIn, textIn } from '../pods.ts';
+import { capabilitiesOf, numberIn, refuseNodeNamespaces, usersOf } from '../policy/security.ts';
+import { addMounts, addVariables, addVolume, reserved } from './injector.ts';
+import type { Injector, InputContainer, PodDraft } from './injector.ts';
+import { rewriteProbes } from './mesh-probes.ts';
+import { variableNames } from './renewer.ts';
+
+/** Kata binds a device from the guest, so the host cannot supply the contents of these files. */
+const EMPTY_VOLUME = 'witan-empty';
+const EMPTY_FILES: readonly string[] = ['/etc/hosts', '/etc/resolv.conf'];
+/** Capabilities that can change the firewall or send packets past it. */
+const FORBIDDEN: readonly string[] = ['NET_ADMIN', 'NET_RAW', 'SYS_ADMIN', 'SYS_MODULE'];
+const API_SERVER = /^kubernetes\.default(\.svc(\..+)?)?$/;
+/** The proxy starts from files, so it is slow only on a starved node. */
+const STARTUP_ATTEMPTS = 600;
+
+/** Runs after the injectors that add Witan's containers. */
+export const mesh: Injector = { inject };
+
+function inject(pod: PodDraft): void {
+  const wishes = pod.wishes.mesh;
+  const earlier = pod.previous.size > 0 ? earlierSettings(pod.template)['mesh'] : undefined;
+  if (wishes === undefined) {
+    if (earlier === undefined) return;
+    const expected = 'the original file, to take a pod out of the mesh';
+    throw invalid({ path: pod.template.path, value: 'a pod generated for the mesh' }, expected);
+  }
+  checkPod(pod);
+  const annotations = ((pod.template.value.metadata ??= {}).annotations ??= {});
+  annotations[MESH_ANNOTATIONS.mesh] = 'true';
+  pod.spec.value.enableServiceLinks = false;
+  addVolume(pod, { name: EMPTY_VOLUME, hostPath: { path: '/dev/null', type: 'CharDevice' } });
+  for (const container of pod.applications) {
+    confine(pod, container);
+    addServiceVariables(pod, container, wishes);
+  }
+  equipOwnContainers(pod);
+  pod.measured.mesh = {
+    ...wishes.firewall,
+    hostAliases: hostAliasesOf(pod.spec),
+    probes: rewriteProbes(pod, isObject(earlier) ? earlier['probes'] : undefined),
+  };
+  const isStatefulSet = pod.source.kind === 'StatefulSet';
+  if (isStatefulSet && isBuiltIn(textIn(pod.object, 'apiVersion') ?? '')) {
+    pod.measured.ordinals = true;
+  }
+}
+
+function checkPod({ spec, wishes }: PodDraft): void {
+  refuseNodeNamespaces(spec);
+  const fqdn = field(spec, 'setHostnameAsFQDN');
+  if (fqdn?.value === true) throw invalid(fqdn, 'false in the mesh: a hostname has no domain');
+  if (wishes.renewer === false) {
+    const expected = 'no witan.dev/renewer: "false" in the mesh; the renewer runs the proxy';
+    throw invalid({ path: spec.path, value: 'a pod without the renewer' }, expected);
+  }
+}
+
+function confine(pod: PodDraft, container: InputContainer): void {
+  const context = mapIn(container, 'securityContext');
+  const changes = mapIn(context, 'capabilities');
+  const isRawAdded = optionalList(changes, 'add').some((one) => /^NET_RAW$/i.test(asText(one)));
+  if (!isRawAdded && capabilitiesOf(context).includes('NET_RAW')) {
+    (((container.value.securityContext ??= {}).capabilities ??= {}).drop ??= []).push('NET_RAW');
+  }
+  const held = capabilitiesOf(mapIn(container, 'securityContext'));
+  const found = FORBIDDEN.filter((name) => held.includes(name));
+  if (found.length > 0) {
+    const expected = `an unprivileged container without ${FORBIDDEN.join(', ')} in the mesh`;
+    throw invalid({ path: context.path, value: found.join(', ') }, expected);
+  }
+  checkGroups(pod, container);
+  for (const port of optionalList(container, 'ports').map(asFields)) {
+    checkPort(requiredField(port, 'containerPort'), numberIn(port, 'containerPort') ?? 0);
+  }
+  const mounts = EMPTY_FILES.map((path) => ({
+    name: EMPTY_VOLUME,
+    mountPath: path,
+    readOnly: true,
+  }));
+  for (const mount of optionalList(container, 'volumeMounts').map(asFields)) {
+    const place = posix.resolve('/', String(mount.value['mountPath']));
+    if (EMPTY_FILES.includes(place) && !mounts.some((own) => isDeepStrictEqual(own, mount.value))) {
+      throw reserved(mount, `no mount at ${place} in the mesh; use hostAliases`, place);
+    }
+  }
+  addMounts(container.value, ...mounts);
+}
+
+/** The firewall lets the mesh's group leave the pod. */
+function checkGroups({ spec, source, isEnforced }: PodDraft, container: InputContainer): void {
+  const unknown = { user: { uid: 0, gid: 0, groups: [] } };
+  const image = isEnforced ? source.imageOf(requiredField(container, 'image')) : unknown;
+  const { gids, groups, moreGroups } = usersOf(container, spec, image);
+  if (![...gids, ...groups, ...moreGroups].includes(MESH_GROUP)) return;
+  throw reserved(container, `no group ${MESH_GROUP}, which the proxy uses`, String(MESH_GROUP));
+}
+
+/** Replaces the kubelet's variables with names. They come first, so that others can use them. */
+function addServiceVariables(pod: PodDraft, container: InputContainer, wishes: MeshWishes): void {
+  const services = [
+    ...wishes.templateCalls.filter(({ name }) => !name.includes('.')),
+    ...wishes.egress.filter(({ name }) => API_SERVER.test(name)),
+  ];
+  const taken = new Set(variableNames(container, pod.source.contents));
+  const added = services.flatMap(({ name: host, port }) => {
+    const prefix = host.replace(/\..*/, '').toUpperCase().replaceAll('-', '_');
+    const variables = [
+      { name: `${prefix}_SERVICE_HOST`, value: host },
+      { name: `${prefix}_SERVICE_PORT`, value: String(port) },
+    ];
+    return variables.filter(({ name }) => !taken.has(name) && taken.add(name));
+  });
+  if (added.length > 0) container.value.env = [...added, ...(container.value.env ?? [])];
+}
+
+function equipOwnContainers({ own }: PodDraft): void {
+  for (const name of [INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME]) {
+    const container = own.get(name);
+    if (container === undefined) continue;
+    const context = (container.securityContext ??= {});
+    context.runAsGroup = MESH_GROUP;
+    // The firewall allows the group only TCP.
+    addVariables(container, { RES_OPTIONS: 'use-vc' });
+    if (name === INITIALIZER_NAME) context.capabilities = { drop: ['ALL'], add: ['NET_ADMIN'] };
+    if (name !== RENEWER_NAME) continue;
+    // The proxy is ready after the Workload API, for which the hook would wait.
+    delete container.lifecycle;
+    const httpGet = { port: MESH_PORTS.status, path: '/ready' };
+    container.startupProbe = { httpGet, periodSeconds: 1, failureThreshold: STARTUP_ATTEMPTS };
+  }
+}
+
+function hostAliasesOf(spec: Located<Fields>): MeshSettings['hostAliases'] {
+  const bounded = (parent: Located<Fields>, key: string): readonly Located[] => {
+    const items = optionalList(parent, key);
+    if (items.length <= MESH_LIST_MAX) return items;
+    throw invalid(requiredField(parent, key), `at most ${MESH_LIST_MAX} items in the mesh`);
+  };
+  return bounded(spec, 'hostAliases')
+    .map(asFields)
+    .map((alias) => ({
+      ip: asText(requiredField(alias, 'ip')),
+      hostnames: bounded(alias, 'hostnames').map(asText),
+    }));
+}

@@ -1,0 +1,156 @@
+/** Parses the annotations of the service mesh. */
+import { textList } from '@witan/core';
+import {
+  isDnsName,
+  isReservedMeshPort,
+  MESH_LIST_MAX,
+  parseEndpoint,
+  type MeshEndpoint,
+  type MeshFirewall,
+  type MeshIngress,
+} from '@witan/manifest';
+import { asText, field, invalid, type Fields, type Located } from '../fields.ts';
+import { mapIn, type ConfidentialPod } from '../pods.ts';
+
+/** Annotations that change only the manifest. On the object itself, they restart no pod. */
+export const RULE_ANNOTATIONS: Readonly<
+  Record<'calls' | 'callsPods' | 'ingress' | 'egress', string>
+> = {
+  calls: 'witan.dev/calls',
+  callsPods: 'witan.dev/calls-pods',
+  ingress: 'witan.dev/ingress',
+  egress: 'witan.dev/egress',
+};
+
+/** All annotations of the mesh; docs/mesh.md describes them. */
+export const MESH_ANNOTATIONS: Readonly<
+  Record<keyof typeof RULE_ANNOTATIONS | keyof MeshFirewall | 'mesh', string>
+> = {
+  ...RULE_ANNOTATIONS,
+  mesh: 'witan.dev/mesh',
+  udpIn: 'witan.dev/udp-in',
+  udpOut: 'witan.dev/udp-out',
+  metrics: 'witan.dev/mesh-metrics',
+  evidence: 'witan.dev/evidence',
+};
+
+/** In `witan.dev/calls`, allows the calls that `generate` would otherwise only propose. */
+const AUTO = 'auto';
+const DNS_PORT = 53;
+
+/** The mesh settings of one workload. Names are as the owner wrote them. */
+export interface MeshWishes {
+  readonly calls: readonly Located<MeshEndpoint>[];
+  /** The calls in the pod template, which also get environment variables. */
+  readonly templateCalls: readonly MeshEndpoint[];
+  readonly allowsProposals: boolean;
+  readonly callsPods: readonly Located<MeshEndpoint>[];
+  readonly ingress: readonly MeshIngress[];
+  readonly egress: readonly MeshEndpoint[];
+  readonly firewall: MeshFirewall;
+}
+
+/**
+ * Any mesh annotation puts a pod in the mesh.
+ *
+ * @param isDefault whether pods without `witan.dev/mesh` are in the mesh
+ * @returns undefined for a pod outside the mesh
+ * @throws KubernetesError KUBERNETES_FIELD_INVALID, KUBERNETES_FIELD_WRONG_TYPE
+ */
+export function readMeshWishes(pod: ConfidentialPod, isDefault: boolean): MeshWishes | undefined {
+  const ofObject = mapIn(mapIn(pod.object.top, 'metadata'), 'annotations');
+  const find = (key: string): readonly Located[] => {
+    const isRule = Object.values<string>(RULE_ANNOTATIONS).includes(key);
+    return [pod.annotations, ...(isRule ? [ofObject] : [])].flatMap((map) => valueIn(map, key));
+  };
+  const [choice] = find(MESH_ANNOTATIONS.mesh);
+  const [other] = Object.values(MESH_ANNOTATIONS).flatMap((key) =>
+    key === MESH_ANNOTATIONS.mesh ? [] : find(key),
+  );
+  if (choice !== undefined && !readSwitch(choice)) {
+    if (other !== undefined) throw invalid(other, 'no mesh settings with witan.dev/mesh: "false"');
+    return undefined;
+  }
+  if (choice === undefined && other === undefined && !isDefault) return undefined;
+  const items = (key: string): readonly Located<string>[] => itemsOf(find(key));
+  const calls = items(MESH_ANNOTATIONS.calls);
+  const callsOf = (some: readonly Located<string>[]): readonly Located<MeshEndpoint>[] =>
+    some.filter(({ value }) => value !== AUTO).map((one) => readEndpoint(one, 'SERVICE:PORT'));
+  const ofTemplate = itemsOf(valueIn(pod.annotations, MESH_ANNOTATIONS.calls));
+  return {
+    calls: callsOf(calls),
+    templateCalls: callsOf(ofTemplate).map(({ value }) => value),
+    allowsProposals: calls.some(({ value }) => value === AUTO),
+    callsPods: items(MESH_ANNOTATIONS.callsPods).map((one) => readEndpoint(one, 'WORKLOAD:PORT')),
+    ingress: readIngress(items(MESH_ANNOTATIONS.ingress)),
+    egress: items(MESH_ANNOTATIONS.egress).map(readEgress),
+    firewall: {
+      udpIn: items(MESH_ANNOTATIONS.udpIn).map(readUdpPort),
+      udpOut: items(MESH_ANNOTATIONS.udpOut).map(readUdpPort),
+      metrics: find(MESH_ANNOTATIONS.metrics).some(readSwitch),
+      evidence: find(MESH_ANNOTATIONS.evidence).some(readSwitch),
+    },
+  };
+}
+
+/** @throws KubernetesError KUBERNETES_FIELD_INVALID unless an application may use the port */
+export function checkPort(located: Located, port: number): number {
+  if (!Number.isInteger(port) || port < 1 || port > 65_535) {
+    throw invalid(located, 'a port from 1 to 65535');
+  }
+  if (isReservedMeshPort(port)) throw invalid(located, `another port; the mesh reserves ${port}`);
+  return port;
+}
+
+/** A chart writes an empty annotation for a value that is not set. */
+function valueIn(annotations: Located<Fields>, key: string): readonly Located[] {
+  const found = field(annotations, key);
+  return found === undefined || found.value === '' ? [] : [found];
+}
+
+/** The distinct items of comma-separated lists. */
+function itemsOf(lists: readonly Located[]): readonly Located<string>[] {
+  const items = new Map<string, Located<string>>();
+  for (const list of lists) {
+    for (const value of textList(asText(list))) items.set(value, { value, path: list.path });
+    if (items.size > MESH_LIST_MAX) throw invalid(list, `at most ${MESH_LIST_MAX} items`);
+  }
+  return [...items.values()];
+}
+
+function readSwitch(located: Located): boolean {
+  const text = asText(located);
+  if (text !== 'true' && text !== 'false') throw invalid(located, '"true" or "false"');
+  return text === 'true';
+}
+
+function readEndpoint(item: Located<string>, form: string): Located<MeshEndpoint> {
+  const value = parseEndpoint(item.value);
+  if (value === undefined) throw invalid(item, `${form}, separated by commas`);
+  return { value, path: item.path };
+}
+
+function readEgress(item: Located<string>): MeshEndpoint {
+  const { value } = readEndpoint(item, 'NAME:PORT');
+  if (!isDnsName(value.name)) throw invalid(item, 'a host name, or a wildcard like *.example.com');
+  if (value.port === DNS_PORT) throw invalid(item, 'another port; the pod answers DNS itself');
+  return value;
+}
+
+function readIngress(items: readonly Located<string>[]): readonly MeshIngress[] {
+  const ports = new Set<number>();
+  return items.map((item) => {
+    const [, digits, mode] = /^([1-9][0-9]{0,4})\/(.*)$/.exec(item.value) ?? [];
+    if (mode !== 'tls' && mode !== 'open') throw invalid(item, 'PORT/tls or PORT/open');
+    const port = checkPort(item, Number(digits));
+    if (ports.has(port)) throw invalid(item, 'one mode for each port');
+    ports.add(port);
+    return { port, mode };
+  });
+}
+
+function readUdpPort(item: Located<string>): number {
+  const port = checkPort(item, /^[1-9][0-9]*$/.test(item.value) ? Number(item.value) : 0);
+  if (port === DNS_PORT) throw invalid(item, 'another port; the pod answers DNS itself');
+  return port;
+}
