@@ -7,6 +7,7 @@ import { askThroughForwarder } from './forwarder.ts';
 import { checkChart, checkReapply } from './install-checks.ts';
 import { change, deleteLeaders, deleteTwo, drainNode, loseEverything, loseNode } from './life.ts';
 import { checkPostRenderer } from './post-render.ts';
+import { checkMesh } from './mesh-checks.ts';
 import { startServices, trustReplicas } from './services.ts';
 import type { Stage } from './stage.ts';
 import { openUnattended } from './unattended.ts';
@@ -79,6 +80,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   chart: { run: checkChart },
   'post-render': { run: checkPostRenderer },
   deploy: plain(checkDeploy),
+  mesh: plain(checkMesh),
   leaders: plain(async (stage, { leaders }) => {
     await deleteLeaders(stage, leaders);
   }),
