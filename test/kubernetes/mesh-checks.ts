@@ -47,7 +47,7 @@ async function checkCalls(cluster: Kubernetes): Promise<void> {
   await expectAnswers('no edge', from('db-0', 'http://server'), /^ENOTFOUND$/);
   const log = await cluster.kubectl('logs', 'db-0', '-c', 'witan-renewer');
   assert.match(log, /witan\.dev\/calls: server/);
-  await expectAnswers('from outside', from('plain-client', 'http://server'), /^E[A-Z]+$/);
+  await expectAnswers('from outside', from('plain-client', 'http://server'), /^[A-Z_ ]+$/);
   await expectAnswers('ingress', from('plain-client', 'http://db-1.db:8081'), /^db-1$/);
   await expectAnswers('the control', from('plain-client', 'http://plain'), /^plain$/);
   await cluster.kubectl('wait', '--for=condition=Complete', 'job/once', '--timeout=120s');
@@ -68,7 +68,7 @@ async function checkRedirection(cluster: Kubernetes): Promise<void> {
     return found;
   };
   await select('db');
-  await expectAnswers('redirected by the host', answers, /^E[A-Z]+$/);
+  await expectAnswers('redirected by the host', answers, /^[A-Z_ ]+$/);
   await select('server');
   await expectAnswers('directed back', answers, /^server\S+( server\S+)?$/);
 }

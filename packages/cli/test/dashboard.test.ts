@@ -79,7 +79,7 @@ describe('the dashboard', () => {
       expect(policy).toContain(`${part}-src 'sha256-${digest}'`);
     }
     expect(policy).toContain("default-src 'none'");
-    expect(body).not.toMatch(/src=|href=|https?:\/\//);
+    expect(body.replace('http://www.w3.org/2000/svg', '')).not.toMatch(/src=|href=|https?:\/\//);
     expect(looks).toBe(0);
     expect((await ask(port, '/state')).status).toBe(500);
     expect(looks).toBe(1);

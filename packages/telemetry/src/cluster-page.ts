@@ -3,6 +3,7 @@
  * polls `state` every two seconds, and inserts the data as text, never as markup.
  */
 import { createHash } from 'node:crypto';
+import type { Drawing } from './call-graph.ts';
 import { PAGE_STYLE } from './page-style.ts';
 
 /** One row of a table, by the names of its columns. */
@@ -20,6 +21,9 @@ export interface PageState {
   readonly findings: readonly string[];
   readonly replicas: readonly PageRow[];
   readonly facts: PageRow;
+  /** The service mesh: its graph, and its calls and exceptions. */
+  readonly graph?: Drawing;
+  readonly mesh?: readonly PageRow[];
   readonly waiting?: readonly PageRow[];
   readonly history?: readonly PageRow[];
   readonly recoveries?: readonly PageRow[];
@@ -34,6 +38,7 @@ const SCRIPT = `
 const main = document.querySelector('main');
 const SIMULATED = 'SIMULATED TEE: no hardware protects this cluster.';
 const TABLES = [
+  ['mesh', 'Calls and exceptions in the mesh', 'Every connection is denied.'],
   ['waiting', 'Waiting for approvals', 'Nothing waits.'],
   ['history', 'History', 'No manifest was set yet.'],
   ['rotations', 'Rotations', 'Nothing was rotated.'],
@@ -73,6 +78,12 @@ const tableOf = (title, rows, none) => {
   section.append(scroll);
   return section;
 };
+const draw = ({ tag = 'svg', attributes, text = '', shapes = [] }) => {
+  const element = document.createElementNS('http://www.w3.org/2000/svg', tag);
+  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+  element.append(text, ...shapes.map(draw));
+  return element;
+};
 const show = (state) => {
   const facts = make('dl');
   for (const [name, value] of Object.entries(state.facts)) {
@@ -92,6 +103,7 @@ const show = (state) => {
     ...(state.findings.length ? [findings] : []),
     tableOf('Replicas', state.replicas, 'None answers.'),
     ...(Object.keys(state.facts).length ? [make('h2', 'In force'), facts] : []),
+    ...(state.graph ? [make('h2', 'Service mesh'), draw(state.graph)] : []),
     ...TABLES.flatMap(([name, title, none]) =>
       state[name] ? [tableOf(title, state[name], none)] : []),
     ...(state.source ? [make('p', state.source, 'soft source')] : []),

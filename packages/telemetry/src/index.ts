@@ -9,3 +9,4 @@ export * from './metric-table.ts';
 export * from './names.ts';
 export * from './page-style.ts';
 export * from './printable.ts';
+export { drawCallGraph, type Drawing, type GraphEdge } from './call-graph.ts';

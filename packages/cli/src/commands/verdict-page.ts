@@ -1,8 +1,9 @@
 /** Renders the result of `witan verify` as a self-contained HTML report. */
 import type { VerifyReport } from '@witan/client';
-import type { ValidatedManifest } from '@witan/manifest';
-import { PAGE_STYLE } from '@witan/telemetry';
+import type { Mesh, ValidatedManifest } from '@witan/manifest';
+import { drawCallGraph, PAGE_STYLE, type Drawing } from '@witan/telemetry';
 import { describeEnforcement, type Enforcement } from '../policies.ts';
+import { callsOf, graphOf } from '../protections/mesh.ts';
 import { qualificationOf, rowsOf, type Review } from '../protections/review.ts';
 import { VERSION } from '../version.ts';
 
@@ -34,6 +35,7 @@ export function verdictPage(
   ] as const;
   const parts = [
     section('Protections', ['', 'for', 'result'], review ? rowsOf(review) : []),
+    meshSection(manifest?.mesh),
     section(
       'Checks',
       ['', 'check', 'result'],
@@ -79,6 +81,22 @@ ${parts.join('')}
 </main>
 </html>
 `;
+}
+
+function meshSection(mesh: Mesh | undefined): string {
+  const drawing = drawCallGraph(graphOf(mesh));
+  const rows = callsOf(mesh).map(({ from, name, to }) => [from, name, to.join(', ')]);
+  const graph = drawing === undefined ? '' : `<h2>Service mesh</h2>\n${svgOf(drawing)}\n`;
+  return graph + section('Calls in the mesh', ['caller', 'name', 'served by'], rows);
+}
+
+function svgOf({ attributes, shapes }: Drawing): string {
+  const element = (tag: string, of: Drawing['attributes'], content: string): string => {
+    const pairs = Object.entries(of).map(([name, value]) => ` ${name}="${escaped(String(value))}"`);
+    return `<${tag}${pairs.join('')}>${content}</${tag}>`;
+  };
+  const children = shapes.map((one) => element(one.tag, one.attributes, escaped(one.text ?? '')));
+  return element('svg', attributes, children.join('\n'));
 }
 
 function factOf([name, value]: readonly [string, string]): string {

@@ -105,6 +105,7 @@ const NO_MANIFEST: Review = {
     },
   ],
   changes: [],
+  calls: [],
   advice: [],
 };
 

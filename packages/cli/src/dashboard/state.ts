@@ -1,17 +1,20 @@
 /** The dashboard's data, verified as in any other command. */
 import { ClientError, recoveriesOf, type Client, type EndpointStatus } from '@witan/client';
 import { describeError } from '@witan/core';
-import type { PageRow, PageState } from '@witan/telemetry';
+import type { Mesh } from '@witan/manifest';
+import { drawCallGraph, type PageRow, type PageState } from '@witan/telemetry';
 import { describeChange } from '../commands/approvals.ts';
 import { findingsOf } from '../doctor/findings.ts';
 import { namesIn } from '../owner-names.ts';
+import { callsOf, exceptionsOf, graphOf } from '../protections/mesh.ts';
 
 const HISTORY_SHOWN = 20;
 
 /** Quorum-confirmed state. Lists that could not be confirmed are empty. */
 type Confirmed = Required<
   Pick<PageState, 'facts' | 'waiting' | 'history' | 'recoveries' | 'rotations' | 'problem'>
->;
+> &
+  Pick<PageState, 'graph' | 'mesh'>;
 
 const NOTHING = { facts: {}, waiting: [], history: [], recoveries: [], rotations: [] };
 
@@ -108,8 +111,22 @@ async function confirmedPart(client: Client): Promise<Confirmed> {
       time: new Date(timeMs).toISOString(),
       'approved by': approvedBy.map(nameOf).join(', '),
     })),
+    ...(manifest.mesh && meshPart(manifest.mesh)),
     problem: '',
   };
+}
+
+function meshPart(mesh: Mesh): Pick<PageState, 'graph' | 'mesh'> {
+  const graph = drawCallGraph(graphOf(mesh));
+  const calls = callsOf(mesh).map(({ from, name, to }) => ({
+    workload: from,
+    calls: name,
+    'served by': to.join(', '),
+  }));
+  const exceptions = [...mesh.workloads.values()].flatMap((one) =>
+    exceptionsOf(one).map(([, exception]) => ({ workload: one.name, exception })),
+  );
+  return { ...(graph && { graph }), mesh: [...calls, ...exceptions] };
 }
 
 /** Replicas that run an earlier build may not implement a method. */

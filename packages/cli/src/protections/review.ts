@@ -7,9 +7,11 @@ import { printable } from '@witan/core';
 import type { CommandContext } from '../context.ts';
 import type { Output } from '../printer.ts';
 import { changesOf, describeChangeSets, type ChangeSet } from './changes.ts';
-import { configurationOf, type Documents } from './documents.ts';
+import { configurationOf, type Documents, type Initdata } from './documents.ts';
 import { formerOwnersOf } from './former-owners.ts';
 import { COORDINATOR_ITEMS, WORKLOAD_ITEMS, type Items, type Level } from './items.ts';
+import { callsOf, changedCalls, describeCalls, exceptionsOf, membershipOf } from './mesh.ts';
+import type { MeshCall } from './mesh.ts';
 import { PLATFORM_ITEMS } from './platform-items.ts';
 import { adviceOn } from './retired.ts';
 import { COORDINATORS, labelOf, subjectsOf, type Guests } from './subjects.ts';
@@ -29,6 +31,7 @@ export interface Protection {
 export interface Review {
   readonly items: readonly Protection[];
   readonly changes: readonly ChangeSet[];
+  readonly calls: readonly MeshCall[];
   readonly advice: readonly string[];
 }
 
@@ -55,7 +58,8 @@ const ALWAYS: Protection = {
 
 /** The list for a manifest as it stands. */
 export function reviewOf(manifest: Guests, documents: Documents): Review {
-  return { items: itemsOf(manifest, documents, undefined), changes: [], advice: [] };
+  const items = itemsOf(manifest, documents, undefined);
+  return { items, changes: [], calls: callsOf(manifest.mesh), advice: [] };
 }
 
 /** The list for a proposed manifest. @param before the one in force; undefined for the first */
@@ -67,6 +71,7 @@ export function reviewOfUpdate(
   return {
     items: itemsOf(after, documents, before),
     changes: changesOf(before, after, documents),
+    calls: changedCalls(before?.mesh, after.mesh),
     advice: adviceOn(before, after),
   };
 }
@@ -81,6 +86,7 @@ function itemsOf(
   const found = [...subjectsOf(manifest)].flatMap(([subject, entries]) => {
     const findings = (values: ReferenceValues, of: Guests = manifest) => [
       ...findingsOf(subject, values, documents),
+      ...meshFindings(subject, of, documents.get(configurationOf(values))),
       ...formerOwnersOf(documents.get(configurationOf(values))?.bytes, of),
     ];
     const known = new Set(
@@ -115,6 +121,20 @@ function findingsOf(
     ...(document === undefined ? [UNKNOWN_INITDATA] : apply(items, document)),
     ...apply(PLATFORM_ITEMS, values),
   ];
+}
+
+function meshFindings(
+  subject: string,
+  { mesh }: Guests,
+  document: Initdata | undefined,
+): readonly Finding[] {
+  if (subject === COORDINATORS) return [];
+  const listed = mesh?.workloads.get(subject);
+  const items: Items<undefined> = {
+    mesh: () => (document === undefined ? [] : membershipOf(listed !== undefined, document)),
+    'mesh-exception': () => exceptionsOf(listed),
+  };
+  return apply(items, undefined);
 }
 
 function apply<Input>(items: Items<Input>, input: Input): readonly Finding[] {
@@ -157,7 +177,8 @@ function someOf(subjects: readonly string[]): string {
 export function describeReview(review: Review): string {
   const lines = rowsOf(review).map(([sign, who, text]) => `  ${sign.padEnd(7)}  ${who}: ${text}\n`);
   const advice = review.advice.map((line) => `${line}\n`).join('');
-  return `${describeChangeSets(review.changes)}Protections\n${lines.join('')}${advice}`;
+  const above = describeChangeSets(review.changes) + describeCalls(review.calls);
+  return `${above}Protections\n${lines.join('')}${advice}`;
 }
 
 /** The member `protections` of a command's JSON. */
@@ -168,6 +189,7 @@ export function reviewToJson(review: Review): Output['Protections'] {
     changes: review.changes.flatMap(({ subjects, changes }) =>
       changes.map((change) => ({ subjects, ...change })),
     ),
+    ...(review.calls.length > 0 && { calls: review.calls.map((call) => ({ ...call })) }),
     advice: review.advice,
   };
 }

@@ -1,0 +1,127 @@
+/** The service mesh as signers and verifiers see it: every call, and every exception. */
+import { isObject } from '@witan/core';
+import { endpointText, targetsOfCall, type Mesh, type MeshWorkload } from '@witan/manifest';
+import type { GraphEdge } from '@witan/telemetry';
+import { fieldsOf, type Initdata } from './documents.ts';
+import { when, type Statement } from './items.ts';
+
+/** A call that a manifest allows, or that an update no longer allows. */
+export interface MeshCall {
+  readonly from: string;
+  /** `SERVICE.NAMESPACE:PORT`, or `*:PORT` for any pod address. */
+  readonly name: string;
+  /** `WORKLOAD:PORT` of each workload that can answer. */
+  readonly to: readonly string[];
+  readonly change: 'none' | 'added' | 'removed';
+}
+
+const SIGNS = { none: ' ', added: '+', removed: '-' } as const;
+const OUTSIDE = '(outside the mesh)';
+
+/** The calls of a manifest. */
+export function callsOf(mesh: Mesh | undefined): readonly MeshCall[] {
+  if (mesh === undefined) return [];
+  return [...mesh.workloads.values()].flatMap(({ name: from, calls, callsPods }) =>
+    [
+      ...calls.map((call) => [endpointText(call), targetsOfCall(mesh, call)] as const),
+      ...callsPods.map((call) => [`*:${call.port}`, [call]] as const),
+    ].map(([name, to]): MeshCall => ({ from, name, to: to.map(endpointText), change: 'none' })),
+  );
+}
+
+/** The calls of an update. A call that reaches other workloads or ports counts as replaced. */
+export function changedCalls(
+  before: Mesh | undefined,
+  after: Mesh | undefined,
+): readonly MeshCall[] {
+  const [old, now] = [callsOf(before), callsOf(after)];
+  const [oldKeys, keys] = [new Set(old.map(callText)), new Set(now.map(callText))];
+  return [
+    ...now.map((call): MeshCall =>
+      oldKeys.has(callText(call)) ? call : { ...call, change: 'added' },
+    ),
+    ...old.flatMap((call): MeshCall[] =>
+      keys.has(callText(call)) ? [] : [{ ...call, change: 'removed' }],
+    ),
+  ];
+}
+
+/** For the terminal. The manifest parser allows only DNS names, so no name can forge a line. */
+export function describeCalls(calls: readonly MeshCall[]): string {
+  if (calls.length === 0) return '';
+  const lines = calls.map((call) => `  ${SIGNS[call.change]} ${callText(call)}\n`);
+  return `Calls in the mesh (all others are denied)\n${lines.join('')}`;
+}
+
+function callText({ from, name, to }: MeshCall): string {
+  return `${from} may call ${name}, served by ${to.join(', ')}`;
+}
+
+/** Every way in or out of a workload's pods that is not mutual TLS between attested pods. */
+export function exceptionsOf(workload: MeshWorkload | undefined): readonly Statement[] {
+  if (workload === undefined) return [];
+  const { ingress, egress, udpIn, udpOut, metrics, evidence } = workload;
+  return [
+    ...ingress.map(({ port, mode }) =>
+      mode === 'tls'
+        ? `anyone can connect to port ${port}, over TLS without a client certificate`
+        : `anyone can connect to port ${port}, and the mesh does not encrypt those connections`,
+    ),
+    ...egress.map(
+      (to) => `may connect to ${endpointText(to)}; the host can answer unless the program uses TLS`,
+    ),
+    ...udpIn.map((port) => `anyone can send unprotected UDP to port ${port}`),
+    ...udpOut.map((port) => `may send unprotected UDP to port ${port} of any address`),
+    ...(metrics ? ["anyone can read the proxy's metrics, which name its peers"] : []),
+    ...(evidence ? ['application containers can request evidence of the pod on port 8006'] : []),
+  ].map((text) => ['host', text]);
+}
+
+/** Whether the pods of one initdata document enforce what the manifest says of their workload. */
+export function membershipOf(
+  isListed: boolean,
+  { settings, rules }: Initdata,
+): readonly Statement[] {
+  if (!isObject(settings['mesh'])) {
+    const hosts = 'not in the mesh: the host writes /etc/hosts, and can redirect even localhost';
+    return isListed
+      ? [['missing', 'pods without the mesh hold this identity, and accept and send plaintext']]
+      : when(rules !== undefined, 'host', hosts);
+  }
+  if (!isListed)
+    return [['missing', 'the manifest has no mesh rules for these pods to start with']];
+  const probes = [settings['mesh']['probes']].flat().filter(isObject).map(probeText);
+  const isEnforced = rules?.state === 'current' && rules.pod?.mesh === true;
+  return [
+    isEnforced
+      ? ['ok', 'in the mesh: traffic is mutual TLS between attested pods, but for its exceptions']
+      : ['missing', 'in the mesh, but no current guest policy keeps the host from bypassing it'],
+    ...when(probes.length > 0, 'host', `anyone can trigger ${[...new Set(probes)].join(', ')}`),
+  ];
+}
+
+function probeText(probe: unknown): string {
+  const { kind, port, path } = fieldsOf(probe);
+  const request = kind === 'http' ? `GET ${String(path)}` : `a ${String(kind)} probe`;
+  return `${request} on port ${String(port)}`;
+}
+
+/** One edge for each pair of workloads, and for each exception that leads in or out. */
+export function graphOf(mesh: Mesh | undefined): readonly GraphEdge[] {
+  if (mesh === undefined) return [];
+  return [...mesh.workloads.values()].flatMap((workload) => {
+    const { name, calls, callsPods, ingress, egress, udpIn, udpOut } = workload;
+    const targets = [...calls.flatMap((call) => targetsOfCall(mesh, call)), ...callsPods];
+    const outside = [...egress.map(endpointText), ...udpOut.map((port) => `UDP port ${port}`)];
+    const isOpen = ingress.length + udpIn.length > 0;
+    return [
+      ...(isOpen ? [{ from: OUTSIDE, to: name, isException: true }] : []),
+      ...[...new Set(targets.map((one) => one.name))].map((to) => ({
+        from: name,
+        to,
+        isException: false,
+      })),
+      ...outside.map((to) => ({ from: name, to, isException: true })),
+    ];
+  });
+}
