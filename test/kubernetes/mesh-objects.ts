@@ -18,7 +18,8 @@ const SERVER = `${EXIT_ON_TERM}
  */
 export const REQUEST: string = `
   const [url, count] = process.argv.slice(1);
-  const headers = { marker: 'payload-of-' + (fs.existsSync('/witan/mesh.json') ? 'mesh' : 'plain') };
+  const kind = fs.existsSync('/witan/mesh.json') ? 'mesh' : 'plain';
+  const headers = { marker: 'payload-of-' + kind };
   const once = () => new Promise((resolve) => {
     const options = { agent: false, headers, signal: AbortSignal.timeout(20000) };
     http.get(url, options, (response) => response.once('data', (data) => resolve(String(data))))

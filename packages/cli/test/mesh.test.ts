@@ -10,7 +10,11 @@ import { describeReview, reviewOf } from '../src/protections/review.ts';
 import { deployment, GenerateScene } from './support/generate-scene.ts';
 
 const SERVICE = `---
-{apiVersion: v1, kind: Service, metadata: {name: db}, spec: {selector: {app: db}, ports: [{port: 5432}]}}
+apiVersion: v1
+kind: Service
+metadata: {name: db}
+spec: {selector: {app: db},
+  ports: [{port: 5432}]}}
 `;
 const OPEN = {
   'witan.dev/calls': 'db:5432',

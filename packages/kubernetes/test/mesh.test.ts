@@ -46,11 +46,23 @@ spec:
       containers:
       - {name: app, image: '${IMAGE}', ports: [{containerPort: 8008}]}
 ---
-{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80, targetPort: http}]}}
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {selector: {app: web},
+  ports: [{port: 80, targetPort: http}]}}
 ---
-{apiVersion: v1, kind: Service, metadata: {name: db}, spec: {clusterIP: None, selector: {app: db}, ports: [{name: pg, port: 1, targetPort: 5432}]}}
+apiVersion: v1
+kind: Service
+metadata: {name: db}
+spec: {clusterIP: None, selector: {app: db},
+  ports: [{name: pg, port: 1, targetPort: 5432}]}}
 ---
-{apiVersion: v1, kind: Service, metadata: {name: cache}, spec: {sessionAffinity: ClientIP, selector: {app: db}, ports: [{port: 6379}, {port: 7, protocol: UDP}]}}
+apiVersion: v1
+kind: Service
+metadata: {name: cache}
+spec: {sessionAffinity: ClientIP, selector: {app: db},
+  ports: [{port: 6379}, {port: 7, protocol: UDP}]}}
 `;
 const IMAGES = { [IMAGE]: { Entrypoint: ['/app'] } };
 const MESH = { mesh: true };
@@ -226,7 +238,8 @@ describe('the policy of a pod in the mesh', async () => {
     return life.slice(0, at + 1);
   };
   const hostFile = (name: string) => (request: Creation) => {
-    const source = `/run/kata-containers/shared/containers/${request.container_id}-${'0'.repeat(16)}-${name}`;
+    const copy = `${request.container_id}-${'0'.repeat(16)}-${name}`;
+    const source = `/run/kata-containers/shared/containers/${copy}`;
     Object.assign(request.OCI.Mounts.find((one) => one.destination === `/etc/${name}`) ?? {}, {
       source,
     });
