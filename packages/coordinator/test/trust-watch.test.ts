@@ -49,3 +49,11 @@ it('has a limit, and frees the place of a caller that has gone (I10)', async () 
   caller.abort();
   expect(watch.hasRoom).toBe(true);
 });
+
+it('sends large CRLs to one workload after the other (I10)', async () => {
+  const watch = new TrustWatch();
+  const sent: number[] = [];
+  for (const turn of [0, 1]) void watch.pace(10 ** 12).then(() => sent.push(turn));
+  await setImmediate();
+  expect(sent).toEqual([0]);
+});

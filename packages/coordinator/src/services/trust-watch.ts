@@ -2,13 +2,17 @@
  * Holds workloads' trust requests until there is something new to tell them, so that a change
  * reaches every pod at once without polling.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { StateView } from '@witan/state-machine';
 import { trustVersion } from './revocations.ts';
 
-/** Maximum held requests: half of the connection limit. Further workloads are told to poll. */
-const WAITING_MAX = 2048;
+/** Maximum held requests; each connection takes about 200 KiB. Further workloads poll. */
+const WAITING_MAX = 1024;
 /** Longest wait, after which the workload is sent the unchanged bundle. */
 const WAIT_MS_MAX = 60_000;
+
+/** Rate at which CRLs are sent to released requests: 50 MB/s. */
+const BYTES_PER_MS = 50_000;
 
 type Watched = Pick<StateView, 'head' | 'generation' | 'rotations' | 'revocationNumber'>;
 
@@ -22,6 +26,8 @@ export class TrustWatch {
   readonly #waitingMax: number;
   #state = '';
   #isStopped = false;
+  /** When the responses that have had their turn are sent, on the monotonic clock. */
+  #sentAtMs = 0;
 
   constructor(waitingMax: number = WAITING_MAX) {
     this.#waitingMax = waitingMax;
@@ -57,6 +63,16 @@ export class TrustWatch {
       signal.addEventListener('abort', release);
       this.#waiting.add(release);
     });
+  }
+
+  /**
+   * Waits for a released request's turn. CRLs can have megabytes, and a copy for every workload at
+   * once would exhaust the memory (I10).
+   */
+  async pace(bytes: number): Promise<void> {
+    const delayMs = this.#sentAtMs - performance.now();
+    this.#sentAtMs = performance.now() + Math.max(0, delayMs) + bytes / BYTES_PER_MS;
+    if (delayMs >= 1) await sleep(delayMs, undefined, { ref: false });
   }
 
   /** Releases all requests and holds no more. */

@@ -86,6 +86,10 @@ async function getTrust(
   if (request.waitMs > 0 && request.changedFrom === trustTag(before)) {
     await context.trustWatch.wait(request.waitMs, signal);
     await currentView(context);
+    const revocations = context.revocationsOf(clusterOf(context));
+    await revocations.prepare();
+    const { lists } = revocations.current();
+    await context.trustWatch.pace(lists.reduce((sum, list) => sum + list.byteLength, 0));
   }
   const cluster = clusterOf(context);
   // Only pods that the active manifest still lists may renew or fetch the trust bundle.
