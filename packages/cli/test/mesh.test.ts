@@ -14,7 +14,7 @@ apiVersion: v1
 kind: Service
 metadata: {name: db}
 spec: {selector: {app: db},
-  ports: [{port: 5432}]}}
+  ports: [{port: 5432}]}
 `;
 const OPEN = {
   'witan.dev/calls': 'db:5432',

@@ -50,19 +50,19 @@ apiVersion: v1
 kind: Service
 metadata: {name: web}
 spec: {selector: {app: web},
-  ports: [{port: 80, targetPort: http}]}}
+  ports: [{port: 80, targetPort: http}]}
 ---
 apiVersion: v1
 kind: Service
 metadata: {name: db}
 spec: {clusterIP: None, selector: {app: db},
-  ports: [{name: pg, port: 1, targetPort: 5432}]}}
+  ports: [{name: pg, port: 1, targetPort: 5432}]}
 ---
 apiVersion: v1
 kind: Service
 metadata: {name: cache}
 spec: {sessionAffinity: ClientIP, selector: {app: db},
-  ports: [{port: 6379}, {port: 7, protocol: UDP}]}}
+  ports: [{port: 6379}, {port: 7, protocol: UDP}]}
 `;
 const IMAGES = { [IMAGE]: { Entrypoint: ['/app'] } };
 const MESH = { mesh: true };

@@ -142,10 +142,12 @@ CreateSandboxRequest := {"allowed": true, "ops": [
 	every option in ["noexec", "nosuid", "nodev"] { option in memory.options }
 }
 
-is_hostname_for_mesh(_) if not pod.mesh
+is_meshed if object.get(pod, "mesh", false) == true
+
+is_hostname_for_mesh(_) if not is_meshed
 
 # A resolver without a search list appends the hostname's domain to short names.
-is_hostname_for_mesh(hostname) if not contains(hostname, ".")
+is_hostname_for_mesh(hostname) if not regex.match(`\.`, hostname)
 
 may_share_processes(shared) if shared == false
 
@@ -392,16 +394,16 @@ no_hooks := {"Prestart": [], "CreateRuntime": [], "CreateContainer": [], "StartC
 # The agent also reads ":" as a separator, so ".." is refused anywhere.
 creation["cgroup"] := true if {
 	path := input.OCI.Linux.CgroupsPath
-	not contains(path, "..")
+	not regex.match(`\.\.`, path)
 	is_cgroup_for_mesh(path)
 }
 
-is_cgroup_for_mesh(_) if not pod.mesh
+is_cgroup_for_mesh(_) if not is_meshed
 
 # The mesh's firewall lets the agent's cgroup pass, so that the guest can pull images.
 is_cgroup_for_mesh(path) if {
 	regex.match("^[A-Za-z0-9_./-]*kubepods[A-Za-z0-9_./:-]+$", path)
-	not contains(path, "kata-agent")
+	not regex.match("kata-agent", path)
 }
 
 # All containers are the same replica. "environment" checks the value of HOSTNAME.
