@@ -10,6 +10,7 @@ import { dnsTargets } from './dns.ts';
 import { imageTargets } from './images.ts';
 import { policyTargets } from './policies.ts';
 import { kataTargets } from './kata.ts';
+import { backupTargets } from './backups.ts';
 import { volumeTargets } from './volumes.ts';
 
 const USAGE = `Usage: npm run fuzz -- [--runs N] [--only TARGET]… [--seed N] [--json]
@@ -47,6 +48,7 @@ async function main(): Promise<number> {
     ...kataTargets(),
     ...dnsTargets(),
     ...volumeTargets(),
+    ...backupTargets(),
   ];
   const results = [...fuzzEvidence(runs, seed, only), ...(await fuzzAll(runs, seed, only, more))];
   const lines = results.map(({ target, problem, accepted, runs: tried }) => ({

@@ -5,6 +5,7 @@ import { dnsTargets } from './dns.ts';
 import { imageTargets } from './images.ts';
 import { policyTargets } from './policies.ts';
 import { kataTargets } from './kata.ts';
+import { backupTargets } from './backups.ts';
 import { volumeTargets } from './volumes.ts';
 
 it('refuses damaged files with typed errors that hold no secret (I10)', async () => {
@@ -14,6 +15,7 @@ it('refuses damaged files with typed errors that hold no secret (I10)', async ()
     ...kataTargets(),
     ...dnsTargets(),
     ...volumeTargets(),
+    ...backupTargets(),
   ];
   const names = targets.map(({ name }) => name);
   const results = await fuzzAll(300, 1, names, targets);

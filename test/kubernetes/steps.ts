@@ -1,6 +1,7 @@
 /** The steps of the test, in their order. */
 import { join } from 'node:path';
 import { runTemplate, type NodePower } from '@witan/suite';
+import { checkBackup } from './backup.ts';
 import { buildOf, nextBuild } from './builds.ts';
 import { checkDeploy } from './deploy-checks.ts';
 import { askThroughForwarder } from './forwarder.ts';
@@ -81,6 +82,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   'post-render': { run: checkPostRenderer },
   deploy: plain(checkDeploy),
   mesh: plain(checkMesh),
+  backup: plain(checkBackup),
   leaders: plain(async (stage, { leaders }) => {
     await deleteLeaders(stage, leaders);
   }),

@@ -5,6 +5,14 @@ const ERRORS = {
   CLI_NO_FLOOR_KEEPER:
     'these Coordinators have no floor keeper; configure floorKeeper in their initdata (docs/floor-keeper.md)',
   CLI_USAGE: 'invalid usage; see --help',
+  CLI_BACKUP_FOREIGN:
+    'the backup is not signed by the verified cluster; use a backup that was taken after the last seed rotation (docs/backup.md)',
+  CLI_LOSS_NOT_ACCEPTED:
+    'a restore loses every change after the backup, and nothing was sent; pass --accept-loss to continue',
+  CLI_RESTORE_SLOTS_MISSING:
+    'a restore needs an endpoint for every slot, and nothing was sent; pass all endpoints, and install as many replicas as the backup has or use --accept-missing',
+  CLI_RESTORE_TARGET_IN_USE:
+    'these Coordinators already serve a cluster, and nothing was sent; restore into a new installation with empty volumes',
   CLI_FILE_UNREADABLE: 'cannot read the file; check its path, permissions and content',
   CLI_FILE_EXISTS: 'the file already exists; remove it, or choose another path',
   CLI_FILE_NOT_WRITTEN:

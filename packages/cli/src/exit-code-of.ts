@@ -34,6 +34,7 @@ export function exitCodeOf(error: unknown): number {
     const refusals: readonly string[] = [
       'CLI_VERIFICATION_FAILED',
       'CLI_SHARE_MISMATCH',
+      'CLI_BACKUP_FOREIGN',
       'CLI_RECEIPT_REFUSED',
       'CLI_POLICY_REFUSES',
       'CLI_VOLUME_UNVERIFIED',
@@ -65,7 +66,7 @@ export function exitCodeOf(error: unknown): number {
   if (!(error instanceof CodedError)) return EXIT_FAILED;
   const code = String(error.code);
   if (code.startsWith('ENDORSEMENTS_')) return exitCodeOfEndorsements(code);
-  if (code === 'IMAGE_DIGEST_DIFFERS') return EXIT_REFUSED;
+  if (code === 'IMAGE_DIGEST_DIFFERS' || code === 'BACKUP_INVALID') return EXIT_REFUSED;
   return INPUT_PREFIXES.some((prefix) => code.startsWith(prefix)) ? EXIT_USAGE : EXIT_FAILED;
 }
 

@@ -11,12 +11,16 @@ const MIB = 1024 * 1024;
 const INPUT_BYTES_MAX: number = 16 * MIB;
 
 /** @throws CliError CLI_FILE_UNREADABLE */
-export async function readInput(path: string, what: string): Promise<Uint8Array> {
+export async function readInput(
+  path: string,
+  what: string,
+  bytesMax: number = INPUT_BYTES_MAX,
+): Promise<Uint8Array> {
   try {
     const status = await stat(path);
     // A pipe, as from the shell's <(…), has no size beforehand.
-    if (!status.isFile()) return await readStream(createReadStream(path), path, what);
-    if (status.size > INPUT_BYTES_MAX) throw tooLarge(what, path, status.size);
+    if (!status.isFile()) return await readStream(createReadStream(path), path, what, bytesMax);
+    if (status.size > bytesMax) throw tooLarge(what, path, bytesMax, status.size);
     return new Uint8Array(await readFile(path));
   } catch (cause) {
     if (cause instanceof CliError) throw cause;
@@ -35,20 +39,21 @@ export async function readStream(
   stream: Readable,
   path: string,
   what: string,
+  bytesMax: number = INPUT_BYTES_MAX,
 ): Promise<Uint8Array> {
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of stream) {
     const bytes = Buffer.from(chunk as Uint8Array);
     size += bytes.length;
-    if (size > INPUT_BYTES_MAX) throw tooLarge(what, path, 'more');
+    if (size > bytesMax) throw tooLarge(what, path, bytesMax, 'more');
     chunks.push(bytes);
   }
   return new Uint8Array(Buffer.concat(chunks));
 }
 
-function tooLarge(what: string, path: string, found: number | string): CliError {
-  const fields = { what, path, expected: `at most ${INPUT_BYTES_MAX} bytes`, found };
+function tooLarge(what: string, path: string, bytesMax: number, found: number | string): CliError {
+  const fields = { what, path, expected: `at most ${bytesMax} bytes`, found };
   return new CliError('CLI_FILE_UNREADABLE', 'the file is too large', { fields });
 }
 

@@ -8,6 +8,7 @@ import { addContext } from './commands/context-group.ts';
 import { addCluster } from './commands/cluster-group.ts';
 import { addEndorsements } from './commands/endorsements-group.ts';
 import { addPolicy } from './commands/policy-group.ts';
+import { addBackup } from './backup/add-backup.ts';
 import { addFloor } from './commands/floor-group.ts';
 import { addRotate } from './commands/rotate-group.ts';
 import { addShare } from './commands/share-group.ts';
@@ -81,6 +82,7 @@ export async function run(options: RunOptions): Promise<number> {
   addShare(program, runCommand);
   addVolume(program, runCommand);
   addRecover(program, runCommand);
+  addBackup(program, runCommand);
   addEndorsements(program, runCommand);
   addInstall(program, runCommand, options.simulatedTee);
   addDeploy(program, runCommand, (given, print) => run({ ...options, argv: given, stdout: print }));

@@ -1,9 +1,9 @@
 /**
  * The client's expectations of a deployment: its cluster id, trust anchors and floor. Values not
  * known in advance are pinned from the first verified response. After that they never change or
- * decrease (I6, I8).
+ * decrease (I6, I8), unless owners accept a loss (accepted-loss.ts).
  */
-import { bytesEqual, type ClusterId, type Crypto } from '@witan/core';
+import { bytesEqual, type ClusterId, type Crypto, type Epoch } from '@witan/core';
 import {
   ManifestError,
   compareToFloor,
@@ -144,6 +144,20 @@ export class Anchors {
     }
   }
 
+  /** A copy that expects the same clusters and keys, but accepts any state of them. */
+  withoutFloors(): Anchors {
+    const copy = new Anchors(keysOf(this.#known), this.#crypto);
+    copy.recall(new Map([...this.#stored].map(([cluster, known]) => [cluster, keysOf(known)])));
+    return copy;
+  }
+
+  /** Forgets the state seen so far, after owners gave it up in the recovery of `lossEpoch`. */
+  resetFloor(floor: Floor, lossEpoch: Epoch): void {
+    const { clusterId } = floor;
+    this.#known = { ...keysOf(this.knownOf(clusterId)), clusterId, floor, lossEpoch };
+    this.#stored = new Map(this.#stored).set(clusterId, this.#known);
+  }
+
   /** Stores an audit log head that was proved to extend the known one. */
   acceptLog(log: TreeHead): void {
     this.#known = { ...this.#known, log };
@@ -180,6 +194,17 @@ export function clusterOfAnswer(bytes: Uint8Array, anchors: Anchors): ClusterId 
   const clusterId = clusterIdFromWire(bytes);
   anchors.checkCluster(clusterId);
   return clusterId;
+}
+
+/** The expectations that do not depend on the cluster's state. */
+function keysOf(known: Expectations): Expectations {
+  const { clusterId, rootCertificate, historyPublicKey, formerHistoryKeys } = known;
+  return {
+    ...(clusterId && { clusterId }),
+    ...(rootCertificate && { rootCertificate }),
+    ...(historyPublicKey && { historyPublicKey }),
+    ...(formerHistoryKeys && { formerHistoryKeys }),
+  };
 }
 
 function later(

@@ -4,6 +4,7 @@
  */
 import type { ClusterId, Sha256Hex } from '@witan/core';
 import type { RecoveryHeader, ValidatedManifest } from '@witan/manifest';
+import { followAcceptedLoss, mayBeAcceptedLoss } from './accepted-loss.ts';
 import { Anchors, type AnswerAnchors } from './anchors.ts';
 import {
   fetchLeaves,
@@ -21,6 +22,7 @@ import {
   type PendingChanges,
   type WithdrawRequest,
 } from './approvals.ts';
+import { fetchBackup, sendBackup, type SavedBackup } from './backup.ts';
 import {
   askCanStop,
   askStepDown,
@@ -131,6 +133,10 @@ export interface Client extends VolumeCalls {
   submitShare(submission: ShareSubmission): Promise<SubmittedShare>;
   /** The newest recovery header on the disks of a sealed cluster. It is not verified. */
   getRecoveryHeader(cluster: ClusterId): Promise<RecoveryHeader | undefined>;
+  /** Downloads an encrypted backup of the current state, and verifies its signature. */
+  saveBackup(): Promise<SavedBackup>;
+  /** Uploads a backup to every endpoint. Each must be a replica without state. */
+  restoreBackup(file: Uint8Array): Promise<void>;
   /** For initializers: the current trust bundle, and a version that signals when to renew. */
   getTrust(request?: TrustRequest): Promise<Trust>;
   /** The rotation history and the status of each rotation. */
@@ -320,6 +326,18 @@ class CoordinatorClient implements Client {
     return this.#run((attempt) => fetchRecoveryHeader(attempt, this.#anchors, cluster));
   }
 
+  async saveBackup(): Promise<SavedBackup> {
+    await this.#historyPublicKey();
+    const { crypto } = this.#connector.settings;
+    return await this.#run((attempt) => fetchBackup(attempt, this.#anchors, crypto));
+  }
+
+  async restoreBackup(file: Uint8Array): Promise<void> {
+    const send = (attempt: Attempt) => sendBackup(attempt, file).then(() => undefined);
+    const failed = (await this.#atEach(this.#connector.endpoints, send)).find(Boolean);
+    if (failed !== undefined) throw failed.error;
+  }
+
   async getTrust(request: TrustRequest = {}): Promise<Trust> {
     const endsAtMs = performance.now() + (request.waitMs ?? 0);
     const { result, answer } = await this.#runAsWorkload((attempt) => {
@@ -454,7 +472,7 @@ class CoordinatorClient implements Client {
     return this.#run(operation);
   }
 
-  /** Runs the operation, and retries once if the owners have rotated the known history key. */
+  /** Runs the operation, and retries once if owners rotated the history key or accepted a loss. */
   async #following<Value>(
     attempt: Attempt,
     operation: (attempt: Attempt) => Promise<Value>,
@@ -462,11 +480,11 @@ class CoordinatorClient implements Client {
     try {
       return await operation(attempt);
     } catch (error) {
-      if (!mayBeLaterKey(error)) throw error;
+      if (!mayBeLaterKey(error) && !mayBeAcceptedLoss(error)) throw error;
       const { settings } = this.#connector;
       const ask = this.#options.prover === undefined ? askAsOwner : askAsWorkload;
-      const isLater = await followSeeds(attempt, this.#anchors, settings, ask);
-      if (!isLater) throw error;
+      const follow = mayBeLaterKey(error) ? followSeeds : followAcceptedLoss;
+      if (!(await follow(attempt, this.#anchors, settings, ask))) throw error;
       return operation(attempt);
     }
   }
@@ -501,7 +519,7 @@ class CoordinatorClient implements Client {
     this.#anchors.accept(answer, mark);
     const { known } = this.#anchors;
     const { clusterId, rootCertificate, historyPublicKey, floor, recovery, log } = known;
-    const { formerHistoryKeys, verified } = known;
+    const { formerHistoryKeys, verified, lossEpoch } = known;
     const complete =
       clusterId !== undefined &&
       rootCertificate !== undefined &&
@@ -513,7 +531,7 @@ class CoordinatorClient implements Client {
     const keys = { historyPublicKey, ...(formerHistoryKeys && { formerHistoryKeys }) };
     const anchors = { clusterId, rootCertificate, rootLinks, ...keys, floor };
     const kept = { ...(log && { log }), ...(verified && { verified }) };
-    const newest = { ...(recovery && { recovery }), ...kept };
+    const newest = { ...(recovery && { recovery }), ...(lossEpoch && { lossEpoch }), ...kept };
     await this.#options.store?.save({ ...anchors, manifest, endpoints, ...newest });
   }
 }

@@ -68,6 +68,7 @@ export type {
   RotateRequest,
   RotationsAnswer,
 } from './rotations.ts';
+export type { SavedBackup } from './backup.ts';
 export type { ChangeVolumeRequest, VolumeList, VolumeStatus } from './volume-admin.ts';
 export {
   volumeRefusalOf,

@@ -23,6 +23,8 @@ export interface Expectations {
   readonly recovery?: SeenRecovery;
   /** The head of the audit log that was verified last. */
   readonly log?: TreeHead;
+  /** Set by the client after it has followed an owner-accepted loss into this epoch. */
+  readonly lossEpoch?: number;
   /** The verified part of the history. */
   readonly verified?: VerifiedPart;
 }

@@ -41,6 +41,7 @@ const ERRORS = {
     'fewer owners approved than the active manifest requires; collect the missing approvals',
   APPROVALS_TOO_MANY: 'more approvals than the limit; send one for each owner',
   UPDATES_NOT_ALLOWED: 'active manifest allows no updates; bootstrap a new cluster instead',
+  BACKUP_INVALID: 'the file is truncated, modified or not a backup; use another backup',
   HISTORY_CLUSTER_DIFFERS:
     'history contains a transition of another cluster; do not trust the replica that sent it',
   HISTORY_EPOCH_DECREASES:

@@ -39,6 +39,7 @@ export * from './recovery/recovery.ts';
 
 export * from './merkle/index.ts';
 
+export * from './history/backup.ts';
 export * from './history/chain.ts';
 export * from './history/cluster-binding.ts';
 export * from './history/first-owners.ts';

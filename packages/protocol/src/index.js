@@ -6,7 +6,7 @@ export * from './gen/witan/peer/v1/lead_pb.js';
 export * from './gen/witan/peer/v1/peer_pb.js';
 export * from './gen/witan/peer/v1/stop_pb.js';
 export * from './gen/witan/user/v1/approvals_pb.js';
-export * from './gen/witan/user/v1/approvals_pb.js';
+export * from './gen/witan/user/v1/backup_pb.js';
 export * from './gen/witan/user/v1/cluster_pb.js';
 export * from './gen/witan/user/v1/rotation_pb.js';
 export * from './gen/witan/user/v1/user_pb.js';

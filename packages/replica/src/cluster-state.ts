@@ -215,6 +215,11 @@ export function seedOfState(snapshot: Uint8Array, keyring: Keyring): number {
   return keyring.seedOfSnapshot(splitSnapshot(snapshot).state);
 }
 
+/** The sealed key generations of a snapshot. @throws CanonicalError if they are truncated */
+export function generationsOfSnapshot(snapshot: Uint8Array): Uint8Array {
+  return splitSnapshot(snapshot).generations ?? new Uint8Array();
+}
+
 /** Whether both are the same bytes in memory. */
 function isSameView(left: Uint8Array, right: Uint8Array): boolean {
   return (

@@ -2,6 +2,8 @@
 import { CodedError, type ErrorDetails } from '@witan/core';
 
 const ERRORS = {
+  REPLICA_NOT_EMPTY:
+    'the replica already has state or another backup; restore only into a new installation with empty volumes',
   REPLICA_NOT_LEADER:
     'only the leader accepts commands; send the request to the leader named in the error',
   REPLICA_NO_LEADER: 'no leader is known; make sure that a majority of the voters is reachable',

@@ -1,5 +1,5 @@
 /** Drives consensus for one replica: replica.ts has its lifecycle, engine/ the replicated log. */
-export type { CommandOutcome } from './cluster-state.ts';
+export { generationsOfSnapshot, type CommandOutcome } from './cluster-state.ts';
 export { Cluster } from './cluster.ts';
 export type { PeerAppraisal } from './custody-types.ts';
 export { decide, founderOf, type Decision, type WaitCode } from './discovery/decide.ts';
@@ -73,6 +73,7 @@ export type {
   SeedSource,
   ShareCount,
   ShareSubmission,
+  BackupLog,
 } from './recovery/ports.ts';
 export type { RecoveryProgress } from './recovery/progress.ts';
 export type { ConfirmAnswer, ConfirmRefusal, ConfirmRequest } from './recovery/reuse.ts';

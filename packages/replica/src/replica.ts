@@ -19,6 +19,7 @@ import { createGenesis, deliverGenesis } from './discovery/founding.ts';
 import { instanceBegunBy, refuseGenesis, type Genesis } from './discovery/genesis.ts';
 import type { PeerStatus, PeerStatusKind } from './discovery/peer-status.ts';
 import { isLed, isSuperseded, probePeers, wasReplaced } from './discovery/probe-peers.ts';
+import { ReplicaError } from './errors.ts';
 import { isSameInstance, type ClusterInstance, type PeerIdentity } from './identity.ts';
 import {
   answerJoin,
@@ -28,7 +29,7 @@ import {
   type JoinRequest,
 } from './membership/join.ts';
 import { RecoveryParticipation } from './recovery/participation.ts';
-import type { RecoveryNotice, ShareSubmission } from './recovery/ports.ts';
+import type { BackupLog, RecoveryNotice, ShareSubmission } from './recovery/ports.ts';
 import type { RecoveryProgress } from './recovery/progress.ts';
 import { takeFormerLog } from './recovery/reuse.ts';
 import type { Phase, ReplicaOptions } from './replica-options.ts';
@@ -185,6 +186,33 @@ export class Replica {
   submitShare(submission: ShareSubmission): { readonly owner: Sha256Hex } {
     this.#pauseMs = PROBE_PAUSE_MS;
     return this.#recovery.submit(submission);
+  }
+
+  /** @throws ReplicaError REPLICA_NOT_EMPTY if a restore could discard any state */
+  checkEmpty(): void {
+    const cluster = this.#cluster;
+    const isSettled = cluster !== undefined && (cluster.journalOpen || this.boundTo !== undefined);
+    const hasState = this.#options.holdsSealedState || this.#recovery.leftCluster !== undefined;
+    if (isSettled || hasState) throw new ReplicaError('REPLICA_NOT_EMPTY');
+  }
+
+  /**
+   * Leaves the empty cluster of a new installation, and waits for shares that unseal the backup.
+   *
+   * @throws ReplicaError REPLICA_NOT_EMPTY; nothing has changed then
+   */
+  restore(backup: BackupLog): void {
+    this.checkEmpty();
+    const { clusterId, index, generation } = backup.claim.held;
+    // Only a bootstrap shows that all slots are empty. Otherwise anybody could disturb a replica
+    // that is about to join a cluster or its recovery.
+    const isNew = this.#cluster !== undefined || this.#recovery.isRestoring(backup);
+    if (!isNew || !this.#custody.mayEnter(clusterId)) throw new ReplicaError('REPLICA_NOT_EMPTY');
+    this.#leaveUnsettled();
+    this.#custody.bind(clusterId);
+    this.#recovery.restore(backup);
+    this.#pauseMs = PROBE_PAUSE_MS;
+    this.#event('backup received', { clusterId, index, generation });
   }
 
   /** The progress of a full recovery; undefined if none is running. */

@@ -15,6 +15,12 @@ export interface Output {
 
   readonly AuditSecret: { readonly "ok": boolean; readonly "simulated": boolean; readonly "clusterId": string; readonly "log": Output['LogReach']; readonly "secret": string; readonly "releases": readonly ({ readonly "versions": readonly (number)[]; readonly "workload": string; readonly "serial": string; readonly "measurement": string; readonly "spkiSha256": string; readonly "generation": number; readonly "time": string })[] };
 
+  readonly BackupRestore: Output['Recover'];
+
+  readonly BackupSave: { readonly "ok": boolean; readonly "file": string; readonly "clusterId": string; readonly "transitionHash": string; readonly "time": string; readonly "stateSha256": string; readonly "epoch": number; readonly "generation": number; readonly "commitIndex": number; readonly "threshold": number; readonly "stateBytes": number; readonly "slots": readonly (string)[]; readonly "owners": readonly (string)[] };
+
+  readonly BackupVerify: { readonly "ok": boolean; readonly "file": string; readonly "clusterId": string; readonly "transitionHash": string; readonly "time": string; readonly "stateSha256": string; readonly "epoch": number; readonly "generation": number; readonly "commitIndex": number; readonly "threshold": number; readonly "stateBytes": number; readonly "sharesDecrypted": number; readonly "slots": readonly (string)[]; readonly "owners": readonly (string)[] };
+
   readonly Certificate: { readonly "place": string; readonly "subject": string; readonly "issuer": string; readonly "validFrom": string; readonly "validUntil": string; readonly "sha256": string | null; readonly "details": readonly (string)[] };
 
   readonly CertificateAuthority: { readonly "phase": string; readonly "active": number; readonly "holdersLeft": number; readonly "workloadsLeft": readonly (string)[] };

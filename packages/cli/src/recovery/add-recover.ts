@@ -32,11 +32,11 @@ export function addRecover(program: Command, run: RunCommand): void {
         list,
       )
       .option(...INITDATA)
-      .option('--no-floor', 'accept a state older than the newest that this machine has seen')
+      .option('--no-floor', "do not send this machine's floor")
       .option(
         '--accept-missing <slot...>',
-        'recover without these slots, or without the floor-keeper; changes that only they ' +
-          'have are lost',
+        'recover without these slots, the floor-keeper, or newer-state than the disks have; ' +
+          'what only they have is lost',
       )
       .option(
         '--wait <seconds>',

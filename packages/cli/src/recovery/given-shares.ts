@@ -1,5 +1,5 @@
 /** Reads the shares that an owner submits: plaintext, or JWE decrypted with the owner's key. */
-import type { KeyObject } from 'node:crypto';
+import { createPublicKey, hash, type KeyObject } from 'node:crypto';
 import { Secret, type ClusterId } from '@witan/core';
 import {
   KeysError,
@@ -9,6 +9,7 @@ import {
   openShare,
   type RecoveryShare,
 } from '@witan/keys';
+import type { RecoveryHeader } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
 import { type CliError, wrongOption } from '../errors.ts';
 import { readKeyFile } from '../owner-keys/key-file.ts';
@@ -42,6 +43,27 @@ export async function readShares(
   const other = shares.find(({ clusterId }) => clusterId !== first.clusterId);
   if (other !== undefined) throw usage('--share', first.clusterId, other.clusterId);
   return { clusterId: first.clusterId, shares };
+}
+
+/**
+ * Decrypts each key's own share in a recovery header.
+ *
+ * @throws KeysError KEYS_SHARE_NOT_FOR_KEY if a key has no share there
+ */
+export async function openOwnShares(
+  context: CommandContext,
+  header: RecoveryHeader,
+  keyPaths: readonly string[],
+): Promise<readonly RecoveryShare[]> {
+  const shares: RecoveryShare[] = [];
+  for (const path of keyPaths) {
+    const key = await readKeyFile(context, path, loadShareOwnerPrivateKey);
+    const owner = hash('sha256', createPublicKey(key).export({ type: 'spki', format: 'der' }));
+    const own = header.shares.find((share) => share.owner === owner);
+    if (own === undefined) throw new KeysError('KEYS_SHARE_NOT_FOR_KEY', { fields: { path } });
+    shares.push(await openShare(own.jwe, key));
+  }
+  return shares;
 }
 
 async function readShare(path: string, keys: readonly KeyObject[]): Promise<RecoveryShare> {

@@ -111,7 +111,8 @@ function sayings(about: {
     BELOW_FLOOR: [
       `The newest state has ${found}, but ${who} has seen ${expected}. The cluster will ` +
         'not unseal an older state.',
-      'find the newer disks: these were rolled back, or one is missing',
+      'find the newer disks; if they are permanently lost, a threshold of owners can accept the ' +
+        'loss with witan recover --accept-missing newer-state',
     ],
     CLUSTERS_DIFFER: [
       `The disks belong to different clusters: ${found}.`,

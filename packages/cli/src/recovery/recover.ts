@@ -11,7 +11,7 @@ import {
 } from '@witan/client';
 import { describeError, type ClusterId } from '@witan/core';
 import { encodeShare, type RecoveryShare } from '@witan/keys';
-import { FLOOR_KEEPER_GIVEN_UP } from '@witan/manifest';
+import { FLOOR_KEEPER_GIVEN_UP, NEWER_STATE_GIVEN_UP } from '@witan/manifest';
 import type { ValidatedManifest } from '@witan/manifest';
 import { unknownSlot } from '../commands/cluster.ts';
 import { trusted, type TrustOptions } from '../commands/trust.ts';
@@ -28,7 +28,7 @@ import { SIMULATED_WARNING, type Output } from '../printer.ts';
 import { ownerNames } from '../recoveries.ts';
 import { describeProgress, progressToJson, type NameOf } from './progress-text.ts';
 import { approvedManifest, showApproved } from './approved-manifest.ts';
-import { readShares } from './given-shares.ts';
+import { readShares, type GivenShares } from './given-shares.ts';
 import { furthestView, watchRecovery, type Watched } from './watch.ts';
 
 /** Options of `witan recover`. */
@@ -51,10 +51,26 @@ const WAIT_SECONDS_MAX = 86_400;
  */
 export async function recover(context: CommandContext, options: RecoverOptions): Promise<void> {
   if (options.status === true) return showStatus(context, options);
-  const waitMs = waitMsOf(options);
-  const { clusterId, shares } = await readShares(context, options.share ?? [], options.key ?? []);
+  waitMsOf(options);
+  const given = await readShares(context, options.share ?? [], options.key ?? []);
+  return await recoverWith(context, options, given);
+}
+
+/**
+ * Submits the shares, waits for the recovery, and wipes them.
+ *
+ * @param prepare runs before the first share is sent, with the manifest that replicas must match
+ */
+export async function recoverWith(
+  context: CommandContext,
+  options: RecoverOptions,
+  { clusterId, shares }: GivenShares,
+  prepare?: (manifest: ValidatedManifest) => Promise<void>,
+): Promise<void> {
   try {
+    const waitMs = waitMsOf(options);
     const plan = await planOf(context, options, clusterId);
+    await prepare?.(plan.manifest);
     const client = await connect(context, options, plan.manifest.coordinators, plan.expected);
     try {
       const reviewed = await showApproved(context, plan, options);
@@ -171,7 +187,7 @@ function listsMachines({ coordinators }: ValidatedManifest): boolean {
 async function refuseUnknownSlots(client: Client, slots: readonly string[]): Promise<void> {
   if (slots.length === 0) return;
   const expected = furthestView(await client.getStatus())?.expected ?? [];
-  const known = [...expected, FLOOR_KEEPER_GIVEN_UP];
+  const known = [...expected, FLOOR_KEEPER_GIVEN_UP, NEWER_STATE_GIVEN_UP];
   const unknown = slots.find((slot) => !known.includes(slot));
   if (unknown !== undefined && expected.length > 0) throw unknownSlot(unknown, known);
 }

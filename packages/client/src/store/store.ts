@@ -15,6 +15,8 @@ export interface PinnedDeployment {
   readonly rootCertificate: Uint8Array;
   /** Links from earlier roots to this one, if known. Not stored. */
   readonly rootLinks?: readonly RootLink[];
+  /** Owners gave up the state of all earlier epochs, so this record replaces theirs. Not stored. */
+  readonly lossEpoch?: number;
   /** DER SubjectPublicKeyInfo. */
   readonly historyPublicKey: Uint8Array;
   /** Earlier history keys that owners have replaced, oldest first. */
@@ -60,7 +62,7 @@ export function newer(
   stored: PinnedDeployment | undefined,
   offered: PinnedDeployment,
 ): PinnedDeployment {
-  if (stored === undefined) return offered;
+  if (stored === undefined || (offered.lossEpoch ?? 0) > stored.floor.epoch) return offered;
   const recovery = laterRecovery(stored.recovery, offered.recovery);
   const log = laterLog(stored.log, offered.log);
   const verified = laterPart(stored.verified, offered.verified);
@@ -121,7 +123,7 @@ export function recordsToWrite(
   const losers = stored
     .filter((record) => record !== own && record.endpoints.some((one) => taken.has(one)))
     .map((record) => ({ ...record, endpoints: record.endpoints.filter((one) => !taken.has(one)) }));
-  const { rootLinks: _, ...record } = newer(own, offered);
+  const { rootLinks: _, lossEpoch: _loss, ...record } = newer(own, offered);
   return [{ ...record, endpoints }, ...losers];
 }
 

@@ -3,6 +3,7 @@ import type { Role, ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
 import { approvalService } from './approvals.ts';
 import { auditService } from './audit.ts';
+import { backupService } from './backup.ts';
 import { clusterService } from './cluster.ts';
 import type { ServiceContext } from './context.ts';
 import { leadService } from './lead.ts';
@@ -31,6 +32,7 @@ export function servicesByRole(
       auditService(context),
       clusterService(context),
       recoveryService(context),
+      backupService(context),
       rotationService(context),
       approvalService(context),
       volumeAdminService(context),

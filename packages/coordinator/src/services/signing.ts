@@ -8,13 +8,16 @@ import {
   deriveMeshCaKey,
   loadCertificateAuthority,
   signP256,
+  spkiOf,
   type CertificateAuthority,
 } from '@witan/keys';
 import {
+  backupPrefix,
   highWaterMarkBytes,
   keptMarkBytes,
   recoveryBytes,
   transitionBytes,
+  type BackupHeader,
   type HighWaterMark,
   type KeptMark,
   type SignedKeptMark,
@@ -80,6 +83,16 @@ export class Signing {
   recovery(cluster: Cluster, { recovery }: SignedRecovery): WireSigned<'recovery'> {
     const bytes = recoveryBytes(recovery);
     return { recovery: bytes, signature: signP256(this.#keysOf(cluster).history, bytes) };
+  }
+
+  /** The signed header of a backup file. */
+  backupPrefix(
+    cluster: Cluster,
+    facts: Omit<BackupHeader, 'timeMs' | 'historyPublicKey'>,
+  ): Uint8Array {
+    const { history } = this.#keysOf(cluster);
+    const header = { ...facts, timeMs: this.#clock.now(), historyPublicKey: spkiOf(history) };
+    return backupPrefix(header, (bytes) => signP256(history, bytes));
   }
 
   /** The mesh CA in use; undefined before the first manifest. */

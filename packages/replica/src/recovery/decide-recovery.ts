@@ -17,7 +17,12 @@ import {
   type Sha256Hex,
   type SlotName,
 } from '@witan/core';
-import { compareToFloor, type Floor, type FloorVerdict } from '@witan/manifest';
+import {
+  compareToFloor,
+  NEWER_STATE_GIVEN_UP,
+  type Floor,
+  type FloorVerdict,
+} from '@witan/manifest';
 import type { PeerIdentity } from '../identity.ts';
 import type { KeeperObstacle } from './floor-keeper.ts';
 
@@ -165,7 +170,7 @@ export function decideRecovery(facts: RecoveryFacts): RecoveryDecision {
     return wait({ code: 'SHARES_MISSING', expected, found: owners.length });
   }
   const refusal = belowFloor(best, [...authorisations, ...facts.unproven]);
-  if (refusal !== undefined) return wait(refusal);
+  if (refusal !== undefined && !isGivenUp(NEWER_STATE_GIVEN_UP, facts)) return wait(refusal);
   if (candidates.length > 1 && complete.length !== 1) {
     const openings = candidates.map(({ recoveryHash }) => recoveryHash).toSorted();
     return wait({ code: 'OPENINGS_DIFFER', openings });

@@ -20,6 +20,7 @@ import {
 } from '@witan/core';
 import {
   FLOOR_KEEPER_GIVEN_UP,
+  NEWER_STATE_GIVEN_UP,
   recoveryHash,
   type Recovery,
   type ValidatedManifest,
@@ -48,6 +49,7 @@ import { keeperObstacle, type KeeperReading } from './floor-keeper.ts';
 import { HeldLogs, type KnownSeed } from './held-logs.ts';
 import { NextManifests, type SetManifest } from './next-manifests.ts';
 import type {
+  BackupLog,
   OpenedLog,
   RecoveryCalls,
   RecoveryCustody,
@@ -74,7 +76,8 @@ export interface FullRecoveryOptions extends ReplayOptions {
 }
 
 interface HowOpened extends Pick<KnownSeed, 'source'> {
-  readonly isKeeperGivenUp: boolean;
+  /** What owners gave up besides slots: the floor keeper, or newer state. */
+  readonly givenUp: readonly SlotName[];
   readonly isUnconfirmed: boolean;
 }
 
@@ -114,6 +117,12 @@ export class FullRecovery {
   /** Takes over this incarnation's log after it has left a cluster that lost quorum. */
   holdOwnLog(log: OpenedLog): void {
     this.#logs.takeMemory(log);
+    this.#options.onChange();
+  }
+
+  /** @throws ReplicaError REPLICA_NOT_EMPTY if this replica holds another backup */
+  holdBackup(backup: BackupLog): void {
+    if (!this.#logs.takeBackup(backup)) throw new ReplicaError('REPLICA_NOT_EMPTY');
     this.#options.onChange();
   }
 
@@ -346,7 +355,12 @@ export class FullRecovery {
   }
 
   #promise(reports: readonly RecoveryReport[]): void {
-    this.#promised = toEpoch(Math.max(nextEpoch(reports), this.#keptEpoch + 1));
+    const seed = this.#logs.seed?.seed;
+    // Clients follow an accepted loss only into an epoch above their floor.
+    const isLoss = seed !== undefined && this.isGivenUp(NEWER_STATE_GIVEN_UP, seed);
+    const floors = isLoss ? this.#authorised(seed).authorisations.map(({ floor }) => floor) : [];
+    const taken = Math.max(this.#keptEpoch, ...floors.map((floor) => floor?.epoch ?? 0));
+    this.#promised = toEpoch(Math.max(nextEpoch(reports), taken + 1));
   }
 
   async #conclude(notices: readonly RecoveryNotice[]): Promise<Genesis | undefined> {
@@ -363,17 +377,21 @@ export class FullRecovery {
     if (log === undefined) return undefined;
     // The keeper is asked last, by the replica that would start the epoch.
     const reading = await this.#options.recovery.floorKeeper?.(log);
-    const isKeeperGivenUp = isGivenUp(FLOOR_KEEPER_GIVEN_UP, this.#authorised(seed.seed));
+    const givenUp = [FLOOR_KEEPER_GIVEN_UP, NEWER_STATE_GIVEN_UP].filter((name) =>
+      this.isGivenUp(name, seed.seed),
+    );
+    const isKeeperGivenUp = givenUp.includes(FLOOR_KEEPER_GIVEN_UP);
+    const isLossAccepted = givenUp.includes(NEWER_STATE_GIVEN_UP);
     const isUnconfirmed = !this.#isConfirmed(log, reading);
     const obstacle =
-      forkedFloor(log.machine, this.#authorisations.all(), this.#options.crypto) ??
+      (isLossAccepted ? undefined : this.#loss(log)) ??
       this.#keeperObstacle(log, reading, isKeeperGivenUp) ??
       (isUnconfirmed ? this.#doubt(log, isKeeperGivenUp ? undefined : reading) : undefined);
     if (obstacle !== undefined) {
       this.#decision = { kind: 'wait', obstacle, best: decision.best };
       return undefined;
     }
-    const genesis = await this.#reopen(decision, log, { ...seed, isKeeperGivenUp, isUnconfirmed });
+    const genesis = await this.#reopen(decision, log, { ...seed, givenUp, isUnconfirmed });
     // A later epoch may have been promised meanwhile.
     return this.#promised <= decision.epoch ? genesis : undefined;
   }
@@ -402,6 +420,12 @@ export class FullRecovery {
     );
     if (slots.length === 0) return decision;
     return { ...decision, obstacle: { code: 'MANIFEST_UNCONFIRMED', slots } };
+  }
+
+  /** Why recovering this state would lose changes. */
+  #loss({ isBackup, machine }: HeldLog): RecoveryObstacle | undefined {
+    if (isBackup) return { code: 'STATE_MISSING', slots: [NEWER_STATE_GIVEN_UP] };
+    return forkedFloor(machine, this.#authorisations.all(), this.#options.crypto);
   }
 
   /** Why an unconfirmed state may be forged and must not be recovered at all. */
@@ -438,7 +462,7 @@ export class FullRecovery {
   async #reopen(
     opening: Opening,
     log: HeldLog,
-    { source, isKeeperGivenUp, isUnconfirmed }: HowOpened,
+    { source, givenUp, isUnconfirmed }: HowOpened,
   ): Promise<Genesis> {
     const { self, recovery: ports, openKeyring, crypto, onEvent } = this.#options;
     const { best, epoch, acceptedMissing, owners } = opening;
@@ -453,9 +477,7 @@ export class FullRecovery {
       key: source,
       owners,
       participants: members.map(({ slot, incarnation }) => ({ slot, incarnation })),
-      acceptedMissing: isKeeperGivenUp
-        ? [...acceptedMissing, FLOOR_KEEPER_GIVEN_UP].toSorted()
-        : acceptedMissing,
+      acceptedMissing: [...new Set([...acceptedMissing, ...givenUp])].toSorted(),
       timeMs: unixMillis(ports.nowMs()),
     };
     // Use that log's seeds, which name the active one; those from a peer may lack it.

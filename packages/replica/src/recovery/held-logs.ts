@@ -13,6 +13,7 @@ import {
 } from '../seeds/seed-chain.ts';
 import { electable, furthestFirst, type HeldState } from './decide-recovery.ts';
 import type {
+  BackupLog,
   ClaimedLog,
   OpenedLog,
   PossibleSeed,
@@ -44,6 +45,7 @@ export class HeldLogs {
   #claims: readonly ClaimedLog[] | undefined;
   #logs: readonly HeldLog[] = [];
   #memory: HeldLog | undefined;
+  #backup: BackupLog | undefined;
   #seed: KnownSeed | undefined;
   /** Whether the disks were read with that seed. */
   #opened = false;
@@ -83,7 +85,7 @@ export class HeldLogs {
 
   /** Whether the disk has a journal of this cluster, or none at all. */
   suits(clusterId: ClusterId): boolean {
-    const claimed = this.#claims ?? [];
+    const claimed = this.#claimed();
     return claimed.length === 0 || claimed.some(({ held }) => held.clusterId === clusterId);
   }
 
@@ -103,10 +105,22 @@ export class HeldLogs {
     this.#setSeed({ seed: this.#memory.seed, clusterId: log.clusterId, source: 'memory' });
   }
 
+  /** Adds a backup. @returns false if another one is already here */
+  takeBackup(backup: BackupLog): boolean {
+    const { held, header } = backup.claim;
+    if (this.#backup !== undefined) return this.#backup.claim.held.incarnation === held.incarnation;
+    this.#backup = backup;
+    this.#options.recovery.shares.learn(header);
+    // Read again, with any seed that is already known.
+    this.#setSeed(this.#seed);
+    this.#triedWith = [];
+    return true;
+  }
+
   /** The states to report: decrypted if possible, otherwise from the disks' unverified metadata. */
   held(): readonly HeldState[] {
     if (this.seed !== undefined) return this.#all().map(({ held }) => held);
-    return (this.#claims ?? []).map(({ held }) => held);
+    return this.#claimed().map(({ held }) => held);
   }
 
   find(state: HeldState): HeldLog | undefined {
@@ -123,6 +137,7 @@ export class HeldLogs {
   clear(): void {
     this.#logs = [];
     this.#memory = undefined;
+    this.#backup = undefined;
     this.#setSeed(undefined);
     this.#triedWith = [];
     this.#triedOf = [];
@@ -132,6 +147,10 @@ export class HeldLogs {
     this.#seed = seed;
     this.#opened = false;
     this.#revision += 1;
+  }
+
+  #claimed(): readonly ClaimedLog[] {
+    return [...(this.#claims ?? []), ...(this.#backup === undefined ? [] : [this.#backup.claim])];
   }
 
   #all(): readonly HeldLog[] {
@@ -207,7 +226,9 @@ export class HeldLogs {
 
   async #read(seed: SeedBundle, clusterId: ClusterId): Promise<readonly HeldLog[]> {
     const { recovery: ports, onEvent, crypto } = this.#options;
-    const former = await ports.disks.open(seed);
+    const disks = await ports.disks.open(seed);
+    const backup = this.#backup?.open(seed);
+    const former = backup === undefined ? disks : [...disks, backup];
     const options = {
       ...this.#options,
       onSeedMissing: (machine: HeldLog['machine']) => {

@@ -12,7 +12,7 @@ import { ReplicaError } from '../errors.ts';
 import type { ClusterInstance } from '../identity.ts';
 import type { SeedBundle } from '../seeds/seed-chain.ts';
 import { FullRecovery, type FullRecoveryOptions } from './full-recovery.ts';
-import type { OpenedLog, RecoveryNotice, ShareSubmission } from './ports.ts';
+import type { BackupLog, OpenedLog, RecoveryNotice, ShareSubmission } from './ports.ts';
 import type { RecoveryProgress } from './progress.ts';
 
 /** The view of a cluster that may need recovery. */
@@ -86,6 +86,17 @@ export class RecoveryParticipation {
   submit(submission: ShareSubmission): { readonly owner: Sha256Hex } {
     if (!this.#mayRecover()) throw notRecovering();
     return this.#recovery.submit(submission);
+  }
+
+  /** Whether this replica or a peer already holds this backup. */
+  isRestoring({ claim }: BackupLog): boolean {
+    return this.#recovery.progress().best?.incarnation === claim.held.incarnation;
+  }
+
+  /** Starts the recovery of a backup. @throws as `FullRecovery.holdBackup` */
+  restore(backup: BackupLog): void {
+    this.#recovery.holdBackup(backup);
+    this.#isActive = true;
   }
 
   /**

@@ -86,6 +86,15 @@ export interface OpenedLog {
   readonly seed: SeedBundle;
   /** Decrypts the log's contents. Not shared with other logs. */
   readonly keyring: Keyring;
+  /** Set for a backup, whose `incarnation` identifies the file. */
+  readonly isBackup?: boolean;
+}
+
+/** A backup that an owner has uploaded. */
+export interface BackupLog {
+  readonly claim: ClaimedLog;
+  /** @returns undefined if the seed does not decrypt and authenticate it */
+  open(seed: SeedBundle): OpenedLog | undefined;
 }
 
 /** A disk's plaintext metadata. The host controls it, so it is informational only. */

@@ -50,6 +50,8 @@ export interface HeldLog {
    * the next snapshot, and a thief of the older seed can forge one, with owners of their own.
    */
   readonly isSealedByItsSeed: boolean;
+  /** A backup says nothing about later changes, so owners must give them up. */
+  readonly isBackup: boolean;
 }
 
 /**
@@ -83,7 +85,10 @@ export function replayFormerLog(former: OpenedLog, options: ReplayOptions): Held
   const { machine } = state;
   checkSeeds(machine, options);
   ring.forgetLater(machine.rotations.seeds.number);
-  const voters = votersOf(machine, machine.configuration.voters);
+  const { isBackup = false } = former;
+  const voters = isBackup
+    ? machine.slots.map((slot) => ({ slot, incarnation }))
+    : votersOf(machine, machine.configuration.voters);
   const held: HeldState = {
     incarnation,
     clusterId,
@@ -97,10 +102,10 @@ export function replayFormerLog(former: OpenedLog, options: ReplayOptions): Held
     // Capped by the history, because the list can be forged.
     appliedSeed: Math.min(listed, machine.rotations.seeds.number),
     voters,
-    votersOutgoing: votersOf(machine, machine.configuration.votersOutgoing),
+    votersOutgoing: isBackup ? [] : votersOf(machine, machine.configuration.votersOutgoing),
   };
   const isSealedByItsSeed = seedOfState(snapshot.data, keyring) >= machine.rotations.seeds.number;
-  return { held, machine, keyring, seed: ring.encode(false), isSealedByItsSeed };
+  return { held, machine, keyring, seed: ring.encode(false), isSealedByItsSeed, isBackup };
 }
 
 /**

@@ -1,0 +1,82 @@
+/** Downloads and uploads backup files. */
+import { bytesEqual, type Crypto } from '@witan/core';
+import {
+  BACKUP_BYTES_MAX,
+  compareToFloor,
+  ManifestError,
+  readBackup,
+  type BackupHeader,
+} from '@witan/manifest';
+import { BackupService } from '@witan/protocol';
+import { refuseBelow, type Anchors } from './anchors.ts';
+import type { Attempt } from './connector.ts';
+import { ClientError } from './errors.ts';
+
+/** The size of every uploaded chunk but the last. */
+const CHUNK_BYTES = 64 * 1024;
+
+/** A backup file and its verified header. */
+export interface SavedBackup {
+  readonly file: Uint8Array;
+  readonly header: BackupHeader;
+}
+
+/**
+ * @param anchors must hold the cluster's history key
+ * @throws ClientError; RemoteError, TransportError
+ */
+export async function fetchBackup(
+  { connection, timeoutMs }: Attempt,
+  anchors: Anchors,
+  crypto: Crypto,
+): Promise<SavedBackup> {
+  const { floor } = anchors.known;
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  const { saveBackup } = BackupService.method;
+  for await (const { chunk } of connection.stream(saveBackup, streamOf([{}]), { timeoutMs })) {
+    bytes += chunk.byteLength;
+    if (chunk.byteLength === 0 || bytes > BACKUP_BYTES_MAX) throw malformed();
+    chunks.push(chunk);
+  }
+  const file = Buffer.concat(chunks);
+  const header = headerOf(file, crypto);
+  anchors.checkCluster(header.floor.clusterId);
+  const { historyPublicKey } = anchors.known;
+  if (historyPublicKey === undefined || !bytesEqual(historyPublicKey, header.historyPublicKey)) {
+    throw new ClientError('CLIENT_PIN_MISMATCH', { anchor: 'history key' });
+  }
+  if (floor !== undefined) refuseBelow(compareToFloor(header.floor, floor));
+  return { file, header };
+}
+
+/** @throws RemoteError, TransportError */
+export async function sendBackup(
+  { connection, timeoutMs }: Attempt,
+  file: Uint8Array,
+): Promise<void> {
+  const chunks = Array.from({ length: Math.ceil(file.byteLength / CHUNK_BYTES) }, (_, at) => ({
+    chunk: file.subarray(at * CHUNK_BYTES, (at + 1) * CHUNK_BYTES),
+  }));
+  const call = connection.stream(BackupService.method.restoreBackup, streamOf(chunks), {
+    timeoutMs,
+  });
+  for await (const _ of call) return;
+  throw malformed();
+}
+
+function headerOf(file: Uint8Array, crypto: Crypto): BackupHeader {
+  try {
+    return readBackup(file, crypto).header;
+  } catch (cause) {
+    throw cause instanceof ManifestError ? malformed(cause) : cause;
+  }
+}
+
+function malformed(cause?: unknown): ClientError {
+  return new ClientError('CLIENT_ANSWER_MALFORMED', { part: 'backup' }, cause);
+}
+
+async function* streamOf<Item>(items: readonly Item[]): AsyncGenerator<Item> {
+  for (const item of items) yield await Promise.resolve(item);
+}

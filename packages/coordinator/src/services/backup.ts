@@ -1,0 +1,138 @@
+/** The backup service. Callers are not authenticated, so each transfer is bounded (I10). */
+import { createHash } from 'node:crypto';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { BACKUP_BYTES_MAX, encodeRecoveryHeader, ManifestError, readBackup } from '@witan/manifest';
+import { BackupService } from '@witan/protocol';
+import { inTurns, ReplicaError } from '@witan/replica';
+import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
+import type { PeerClaims } from '../evidence/rules.ts';
+import { CHUNK_BYTES } from '../peers/snapshot-chunks.ts';
+import { backupLog } from '../recovery/backup-log.ts';
+import { nodeScheduler } from '../scheduler.ts';
+import { clusterOf, currentView, type ServiceContext } from './context.ts';
+
+/** A transfer that takes longer gives way to the next one. */
+const TRANSFER_MS_MAX = 120_000;
+
+/** One transfer at a time, because each holds a copy of the state. */
+class Transfer {
+  #current: { readonly startedMs: number; parts: Uint8Array[] } | undefined;
+
+  /** @returns the buffer of the new transfer; it is emptied if another one takes over */
+  begin(): Uint8Array[] {
+    const startedMs = performance.now();
+    if (this.#current !== undefined && startedMs - this.#current.startedMs < TRANSFER_MS_MAX) {
+      throw new PublicError('UNAVAILABLE', 'BACKUP_BUSY', 'another backup is being transferred');
+    }
+    this.#current?.parts.splice(0);
+    this.#current = { startedMs, parts: [] };
+    return this.#current.parts;
+  }
+
+  check(parts: readonly Uint8Array[]): void {
+    if (this.#current?.parts === parts) return;
+    throw new PublicError('ABORTED', 'BACKUP_TIMED_OUT', 'the transfer took too long');
+  }
+
+  end(parts: readonly Uint8Array[]): void {
+    if (this.#current?.parts === parts) this.#current = undefined;
+  }
+}
+
+export function backupService(context: ServiceContext): ServiceRegistration<PeerClaims> {
+  const transfer = new Transfer();
+  return serviceRegistration<typeof BackupService, PeerClaims>(BackupService, {
+    async *saveBackup() {
+      const parts = transfer.begin();
+      try {
+        await takeBackup(context, parts);
+        for (let at = 0; ; at += 1) {
+          transfer.check(parts);
+          const chunk = parts[at];
+          if (chunk === undefined) return;
+          // A copy, so that a stalled reader does not keep the whole state alive.
+          yield { chunk: Uint8Array.from(chunk) };
+        }
+      } finally {
+        transfer.end(parts);
+      }
+    },
+
+    restoreBackup: async (requests) => {
+      const { replica } = context;
+      publicly(() => replica.checkEmpty());
+      const parts = transfer.begin();
+      try {
+        let bytes = 0;
+        for await (const { chunk } of requests) {
+          transfer.check(parts);
+          bytes += chunk.byteLength;
+          // Only the last chunk may be short, which bounds their number.
+          const isUneven = (parts.at(-1)?.byteLength ?? CHUNK_BYTES) < CHUNK_BYTES;
+          if (isUneven || bytes > BACKUP_BYTES_MAX) throw tooLarge(bytes);
+          parts.push(chunk);
+        }
+        transfer.check(parts);
+        publicly(() => {
+          const backup = readBackup(Buffer.concat(parts), context.crypto);
+          replica.restore(backupLog(backup, replica.peerStatus().self.incarnation));
+        });
+        return {};
+      } finally {
+        transfer.end(parts);
+      }
+    },
+  });
+}
+
+/** Appends the file to `parts`, in chunks. */
+async function takeBackup(context: ServiceContext, parts: Uint8Array[]): Promise<void> {
+  await currentView(context);
+  const cluster = clusterOf(context);
+  const { machine } = cluster.state;
+  const { header } = machine.shares;
+  if (header === undefined) {
+    const code = machine.generation === 0 ? 'NO_MANIFEST' : 'NO_RECOVERY_OWNERS';
+    throw new PublicError('FAILED_PRECONDITION', code, 'nobody could decrypt a backup');
+  }
+  const position = { floor: machine.floor(), term: cluster.status().term, slots: machine.slots };
+  const seedNumber = machine.rotations.seeds.number;
+  const state = await inTurns(cluster.state.snapshotSlices(), nodeScheduler);
+  const hash = createHash('sha256');
+  let stateBytes = 0;
+  for (const piece of state) {
+    for (let at = 0; at < piece.byteLength; at += CHUNK_BYTES) {
+      const chunk = piece.subarray(at, at + CHUNK_BYTES);
+      hash.update(chunk);
+      stateBytes += chunk.byteLength;
+      if (parts.push(chunk) % 64 === 0) await nextTurn();
+    }
+  }
+  // After a seed rotation, the shares above would not decrypt this state.
+  if (clusterOf(context).state.machine.rotations.seeds.number !== seedNumber) {
+    throw new PublicError('UNAVAILABLE', 'BACKUP_BUSY', 'the seed was rotated meanwhile');
+  }
+  parts.unshift(
+    context.signing.backupPrefix(cluster, {
+      ...position,
+      recoveryHeader: encodeRecoveryHeader(header),
+      stateBytes,
+      stateSha256: hash.digest(),
+    }),
+  );
+}
+
+function tooLarge(found: number): PublicError {
+  const fields = { expected: `at most ${BACKUP_BYTES_MAX} bytes in full chunks`, found };
+  return new PublicError('INVALID_ARGUMENT', 'BACKUP_INVALID', 'invalid upload', fields);
+}
+
+function publicly(run: () => void): void {
+  try {
+    run();
+  } catch (error) {
+    if (!(error instanceof ReplicaError) && !(error instanceof ManifestError)) throw error;
+    const status = error instanceof ReplicaError ? 'FAILED_PRECONDITION' : 'INVALID_ARGUMENT';
+    throw new PublicError(status, error.code, error.message, error.fields, error);
+  }
+}

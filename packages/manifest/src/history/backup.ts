@@ -1,0 +1,137 @@
+/**
+ * The backup file: a header signed by the cluster's history key, followed by the sealed state.
+ * The header is public, and lets anybody check the file without decrypting it. The state is sealed
+ * under the seed, which a threshold of the shares in the header reconstructs (I4).
+ */
+import {
+  bytesEqual,
+  CanonicalWriter,
+  slotName,
+  unixMillis,
+  type Crypto,
+  type SlotName,
+  type UnixMillis,
+} from '@witan/core';
+import { ManifestError } from '../errors.ts';
+import { decodeRecord, expectLabel, SIGNATURE_BYTES } from '../records.ts';
+import { decodeFloor, encodeFloor, type Floor } from './high-water-mark.ts';
+
+const LABEL = 'witan/backup/v1';
+const HEADER_BYTES_MAX = 1024 * 1024;
+const STATE_BYTES_MAX = 512 * 1024 * 1024;
+const SLOTS_MAX = 64;
+
+/** The size limit of a backup file: the largest state and its header. */
+export const BACKUP_BYTES_MAX: number = STATE_BYTES_MAX + 2 * HEADER_BYTES_MAX;
+
+/**
+ * Stands for all changes after the recovered state. When a threshold of owners gives it up like a
+ * missing slot, the cluster may recover below their floors, and clients follow it there (I6).
+ */
+export const NEWER_STATE_GIVEN_UP: SlotName = slotName('newer-state');
+
+/** The public part of a backup. */
+export interface BackupHeader {
+  /** The position of the state in the cluster's history. */
+  readonly floor: Floor;
+  readonly term: number;
+  /** Time on the replica that took the backup; informational only. */
+  readonly timeMs: UnixMillis;
+  readonly slots: readonly SlotName[];
+  /** The encoded recovery header, with the owners' encrypted shares. */
+  readonly recoveryHeader: Uint8Array;
+  /** DER SubjectPublicKeyInfo. */
+  readonly historyPublicKey: Uint8Array;
+  readonly stateBytes: number;
+  readonly stateSha256: Uint8Array;
+}
+
+/** A complete backup. */
+export interface Backup {
+  readonly header: BackupHeader;
+  /** A snapshot, sealed by the cluster. */
+  readonly state: Uint8Array;
+}
+
+/** The bytes of the file that precede the state. */
+export function backupPrefix(
+  header: BackupHeader,
+  sign: (bytes: Uint8Array) => Uint8Array,
+): Uint8Array {
+  const signed = new CanonicalWriter()
+    .text(LABEL)
+    .bytes(encodeFloor(header.floor))
+    .u64(header.term)
+    .u64(header.timeMs)
+    .list(header.slots, (writer, slot) => writer.text(slot))
+    .bytes(header.recoveryHeader)
+    .bytes(header.historyPublicKey)
+    .u64(header.stateBytes)
+    .fixed(header.stateSha256)
+    .finish();
+  return new CanonicalWriter().bytes(signed).bytes(sign(signed)).finish();
+}
+
+/**
+ * Parses a backup, and checks it against the key in its own header. Anybody can sign such a file,
+ * so the caller must compare that key with the cluster's.
+ *
+ * @throws ManifestError BACKUP_INVALID
+ */
+export function readBackup(file: Uint8Array, crypto: Crypto): Backup {
+  if (file.byteLength > BACKUP_BYTES_MAX) throw invalid('size', BACKUP_BYTES_MAX, file.byteLength);
+  const { signed, signature, header } = readPrefix(file);
+  const publicKey = header.historyPublicKey;
+  if (!crypto.verify({ algorithm: 'ecdsa-p256-sha256', publicKey, data: signed, signature })) {
+    throw invalid('header', 'a signature by its history key', 'an invalid signature');
+  }
+  const state = file.subarray(prefixBytes(signed.byteLength));
+  if (state.byteLength !== header.stateBytes) {
+    throw invalid('state', `${header.stateBytes} bytes`, `${state.byteLength} bytes`);
+  }
+  if (!bytesEqual(crypto.hash('sha256', state), header.stateSha256)) {
+    throw invalid('state', 'the SHA-256 in the header', 'a different digest');
+  }
+  return { header, state };
+}
+
+/** The header and the signature each follow a 32-bit length. */
+function prefixBytes(headerBytes: number): number {
+  return 4 + headerBytes + 4 + SIGNATURE_BYTES;
+}
+
+function readPrefix(file: Uint8Array): {
+  readonly signed: Uint8Array;
+  readonly signature: Uint8Array;
+  readonly header: BackupHeader;
+} {
+  const length = file.subarray(0, 4).reduce((sum, byte) => sum * 256 + byte, 0);
+  try {
+    const prefix = file.subarray(0, prefixBytes(length));
+    const parts = decodeRecord('backup', prefix, prefixBytes(HEADER_BYTES_MAX), (reader) => ({
+      signed: reader.bytes(HEADER_BYTES_MAX),
+      signature: reader.bytes(SIGNATURE_BYTES),
+    }));
+    const header = decodeRecord('backup', parts.signed, HEADER_BYTES_MAX, (reader) => {
+      expectLabel(reader, LABEL);
+      return {
+        floor: decodeFloor(reader.bytes(HEADER_BYTES_MAX)),
+        term: reader.u64(),
+        timeMs: unixMillis(reader.u64()),
+        slots: reader.list(SLOTS_MAX, (from) => slotName(from.text(63))),
+        recoveryHeader: reader.bytes(HEADER_BYTES_MAX),
+        historyPublicKey: reader.bytes(HEADER_BYTES_MAX),
+        stateBytes: reader.u64(),
+        stateSha256: reader.fixed(32),
+      };
+    });
+    return { ...parts, header };
+  } catch (cause) {
+    if (!(cause instanceof ManifestError)) throw cause;
+    throw invalid('header', `a complete ${LABEL} header`, 'other bytes');
+  }
+}
+
+function invalid(path: string, expected: string | number, found: string | number): ManifestError {
+  return new ManifestError('BACKUP_INVALID', { path, expected, found });
+}

@@ -1,0 +1,171 @@
+/** Backup and restore with real Coordinators; two of three owners can recover. */
+import assert from 'node:assert/strict';
+import { generateKeyPairSync, sign } from 'node:crypto';
+import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { allServe, clientOf, runInitializer, waitForStatuses } from '@witan/devcluster';
+import { nodeCrypto } from '@witan/keys';
+import { backupPrefix, readBackup } from '@witan/manifest';
+import { runWitan, useDeployment } from '../support/deployment.ts';
+
+const test = useDeployment({ recoveryOwners: { bob: 'p384', carol: 'p256' } });
+const path = (...parts: readonly string[]): string => join(test.directory, ...parts);
+const key = (owner: string): string[] => [
+  '--key',
+  join(dirname(test.current.ownerKeyFile), `${owner}.key.pem`),
+];
+
+/** Runs a command against all replicas. @param config the configuration directory */
+function witan(config: string, ...argv: readonly string[]): ReturnType<typeof runWitan> {
+  const endpoints = test.current.cluster.endpoints.join(',');
+  return runWitan(...argv, '--endpoint', endpoints, '--config-dir', path(config));
+}
+
+function restore(config: string, ...argv: readonly string[]): ReturnType<typeof runWitan> {
+  return witan(config, 'backup', 'restore', path('shop.backup'), '--accept-loss', ...argv);
+}
+
+function verifyFile(name: string, ...argv: readonly string[]): ReturnType<typeof runWitan> {
+  return runWitan('backup', 'verify', path(name), '--config-dir', path('config'), ...argv);
+}
+
+/** Starts a container of one long-lived pod, whose floor is in its output directory. */
+async function pod(name: string): Promise<{ code: number | null; files: string[] }> {
+  const { cluster } = test.current;
+  const output = path('pod');
+  const initdata = await test.current.initdata('orders');
+  const options = { name, initdata, endpoints: cluster.endpoints, output, args: ['--once'] };
+  const { exit } = await runInitializer(cluster, options);
+  const secrets = (await readdir(join(output, 'secrets'))).map((one) => join('secrets', one));
+  const files = ['ca.pem', ...secrets].map((file) => readFile(join(output, file), 'hex'));
+  return { code: exit.exitCode, files: await Promise.all(files) };
+}
+
+async function setManifestAgain(): Promise<void> {
+  const { manifestFile, ownerKeyFile } = test.current;
+  await writeFile(manifestFile, `${await readFile(manifestFile, 'utf8')}\n`);
+  const set = await witan('config', 'set', '--manifest', manifestFile, '--owner-key', ownerKeyFile);
+  expect(set.code, set.stderr).toBe(0);
+}
+
+/** Replaces the cluster with a new installation on empty disks. */
+async function reinstall(): Promise<void> {
+  const { cluster } = test.current;
+  const slots = cluster.slots.map(({ slot }) => slot);
+  for (const slot of slots) await cluster.killSlot(slot);
+  for (const slot of slots) {
+    await rm(path('cluster', 'slots', slot, 'data'), { recursive: true });
+    await cluster.startSlot(slot);
+  }
+  await phase('founded');
+}
+
+async function phase(name: string): Promise<void> {
+  await waitForStatuses(
+    test.current.cluster,
+    `all are ${name}`,
+    (all) => all.length === 3 && all.every((status) => status.phase === name),
+  );
+}
+
+let backup: Buffer;
+let before: readonly string[];
+
+beforeAll(async () => {
+  const saved = await witan('config', 'backup', 'save', path('shop.backup'), '--json');
+  assert.equal(saved.code, 0, saved.stderr);
+  backup = await readFile(path('shop.backup'));
+  // Both the owner and the pod then see more than the backup has.
+  await setManifestAgain();
+  ({ files: before } = await pod('before'));
+  assert.equal((await witan('config', 'verify')).code, 0);
+  await cp(path('config'), path('auditor'), { recursive: true });
+});
+
+describe('a backup', () => {
+  it('is verified offline, contains no plaintext, and is never overwritten (I4)', async () => {
+    const verified = await verifyFile('shop.backup', ...key('bob'), '--json');
+    expect(JSON.parse(verified.stdout)).toMatchObject({
+      generation: 1,
+      threshold: 2,
+      sharesDecrypted: 1,
+    });
+    expect(backup.includes('orders')).toBe(false);
+    const again = await witan('config', 'backup', 'save', path('shop.backup'));
+    expect(again.stderr).toContain('CLI_FILE_EXISTS');
+  });
+
+  it('is not restored over a running cluster, even by a client that does not check', async () => {
+    expect((await restore('config', ...key('bob'))).stderr).toContain('CLI_RESTORE_TARGET_IN_USE');
+    const client = await clientOf(test.current.cluster);
+    await expect(client.restoreBackup(backup)).rejects.toMatchObject({
+      fields: { remoteCode: 'REPLICA_NOT_EMPTY' },
+    });
+    client.close();
+  });
+
+  it('changes nothing if it is truncated, altered, foreign or not accepted', async () => {
+    await reinstall();
+    await writeFile(path('short.backup'), backup.subarray(0, -1));
+    const short = await witan('config', 'backup', 'restore', path('short.backup'), '--accept-loss');
+    expect([short.code, short.stderr.includes('BACKUP_INVALID')]).toEqual([3, true]);
+    const client = await clientOf(test.current.cluster);
+    await expect(
+      client.restoreBackup(backup.with(-1, backup.at(-1) === 0 ? 1 : 0)),
+    ).rejects.toMatchObject({ fields: { remoteCode: 'BACKUP_INVALID' } });
+    client.close();
+    await writeFile(path('forged.backup'), resigned(backup));
+    expect((await verifyFile('forged.backup')).stderr).toContain('CLI_BACKUP_FOREIGN');
+    const unasked = await witan('config', 'backup', 'restore', path('shop.backup'), ...key('bob'));
+    expect(unasked.stderr).toMatch(/returns to generation 1[^]*CLI_LOSS_NOT_ACCEPTED/);
+    const [one = ''] = test.current.cluster.endpoints;
+    const argv = ['backup', 'restore', path('shop.backup'), '--accept-loss', ...key('bob')];
+    const partial = await runWitan(...argv, '--endpoint', one, '--config-dir', path('config'));
+    expect(partial.stderr).toContain('CLI_RESTORE_SLOTS_MISSING');
+    await phase('founded');
+  });
+
+  it('is restored once a threshold of owners accepts the loss (I6, I7, I8)', async () => {
+    expect((await restore('config', ...key('bob'), '--wait', '0')).code).toBe(6);
+    // Enough shares, but only one owner has accepted the loss.
+    const [cluster = ''] = await readdir(path('config', 'shares'));
+    const share = ['--share', path('config', 'shares', cluster, 'carol.share.jwe')];
+    const plain = await witan('config', 'recover', ...share, ...key('carol'));
+    expect(plain.code).toBe(6);
+    expect(plain.stdout).toContain('--accept-missing newer-state');
+    const restored = await restore('config', ...key('carol'), '--json');
+    expect(JSON.parse(restored.stdout), restored.stderr).toMatchObject({ epoch: 2, generation: 1 });
+    const { cluster: running } = test.current;
+    await waitForStatuses(running, 'all vote', (all) => allServe(running, all));
+
+    // A machine that took no part, and has verified the lost generation.
+    const verified = await witan('auditor', 'verify');
+    expect(verified.code, verified.stdout).toBe(0);
+    expect(verified.stdout).toContain('OWNERS GAVE UP ALL CHANGES after generation 1');
+    expect((await witan('auditor', 'history')).stdout).toContain('newer-state');
+    expect(before.length).toBeGreaterThan(1);
+    expect(await pod('after')).toEqual({ code: 0, files: before });
+    await setManifestAgain();
+    expect((await witan('auditor', 'verify')).code).toBe(0);
+  });
+
+  it('cannot roll clients back a second time within one epoch (I6)', async () => {
+    await reinstall();
+    const trust = ['--manifest', test.current.manifestFile, '--no-floor'];
+    const again = await restore('stranger', ...key('alice'), ...key('bob'), ...trust, '--json');
+    expect(JSON.parse(again.stdout), again.stderr).toMatchObject({ epoch: 2 });
+    expect((await witan('auditor', 'verify')).code).toBe(3);
+  });
+});
+
+/** The same backup under another history key. */
+function resigned(file: Uint8Array): Buffer {
+  const { header, state } = readBackup(file, nodeCrypto);
+  const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const historyPublicKey = publicKey.export({ type: 'spki', format: 'der' });
+  const prefix = backupPrefix({ ...header, historyPublicKey }, (bytes) =>
+    sign('sha256', bytes, { key: privateKey, dsaEncoding: 'ieee-p1363' }),
+  );
+  return Buffer.concat([prefix, state]);
+}

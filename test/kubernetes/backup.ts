@@ -1,0 +1,85 @@
+/** Backs up, loses the Coordinators' volumes and then the whole namespace, and restores. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { COORDINATORS, until, type Owner } from '@witan/suite';
+import { inOtherNamespace, install } from './other-namespace.ts';
+import { Stage } from './stage.ts';
+
+const example = (name: string): string =>
+  new URL(`../../deploy/examples/${name}`, import.meta.url).pathname;
+
+export async function checkBackup(stage: Stage): Promise<void> {
+  await inOtherNamespace(stage, 'backup', async (owner) => {
+    const { cluster } = owner;
+    const deploy = ['deploy', '-f', example('talk.yaml'), '--namespace', cluster.namespace];
+    const { stdout: coordinators } = await install(owner);
+    await cluster.apply(coordinators);
+    await owner.witan(deploy);
+    const before = await new Stage(owner).told('client');
+    await runCronJob(owner);
+    await owner.ask(['backup', 'save', 'shop.backup']);
+    const issued = await issuedIdentities(owner);
+    // The pods see more than the backup has.
+    await owner.ask(['rotate', 'mesh-ca', 'prepare', '--owner-key', owner.keyFile]);
+    await renewed(owner, issued);
+    const pods = await podsOf(owner);
+
+    await cluster.kubectl('delete', 'statefulset', 'witan', '--cascade=orphan');
+    await cluster.kubectl('delete', 'pods', '-l', COORDINATORS, '--grace-period=1');
+    await cluster.kubectl('delete', 'pvc', '--all', '--wait=false');
+    await until('the volumes to be deleted', 120_000, async () =>
+      (await cluster.kubectl('get', 'pvc', '-o', 'name')).includes('witan-0') ? undefined : true,
+    );
+    await restore(owner, coordinators, 2);
+    await renewed(owner, issued);
+    assert.equal(await podsOf(owner), pods, 'no application pod was restarted');
+
+    await cluster.remove();
+    await cluster.create();
+    await restore(owner, coordinators, 3);
+    await owner.witan(deploy);
+    const after = await new Stage(owner).told('client');
+    assert.ok(before.root !== undefined && before.secret !== undefined);
+    assert.deepEqual([after.root, after.secret], [before.root, before.secret]);
+  });
+}
+
+async function runCronJob(owner: Owner): Promise<void> {
+  const { cluster } = owner;
+  const manifest = owner.write('trusted.json', await owner.ask(['manifest']));
+  const file = `--from-file=manifest.json=${manifest}`;
+  await cluster.kubectl('create', 'configmap', 'witan-manifest', file);
+  await cluster.apply(readFileSync(example('backup.yaml'), 'utf8'));
+  await cluster.kubectl('create', 'job', 'now', '--from=cronjob/witan-backup');
+  await cluster.kubectl('wait', 'job/now', '--for=condition=complete', '--timeout=100s');
+  assert.match(await cluster.kubectl('logs', 'job/now'), /Saved \/backups\/now-.*\.backup/);
+  await cluster.kubectl('delete', 'job', 'now');
+}
+
+async function restore(owner: Owner, coordinators: string, epoch: number): Promise<void> {
+  await owner.cluster.apply(coordinators);
+  await owner.cluster.ready(COORDINATORS, 3);
+  const argv = ['backup', 'restore', 'shop.backup', '--key', owner.keyFile, '--accept-loss'];
+  assert.match(await owner.ask(argv), new RegExp(`serving in epoch ${epoch}`));
+  await owner.cluster.ready(COORDINATORS, 3);
+  assert.match(await owner.ask(['verify']), /OWNERS GAVE UP/);
+}
+
+async function renewed(owner: Owner, issued: number): Promise<void> {
+  await until('both running pods to renew', 240_000, async () =>
+    (await issuedIdentities(owner)) >= issued + 2 ? true : undefined,
+  );
+}
+
+async function issuedIdentities(owner: Owner): Promise<number> {
+  const { replicas } = JSON.parse(await owner.ask(['status', '--json'])) as {
+    readonly replicas: readonly { readonly issuedIdentities?: number }[];
+  };
+  return Math.max(...replicas.map((replica) => replica.issuedIdentities ?? 0));
+}
+
+/** The names and restart counts of the application pods. */
+function podsOf({ cluster }: Owner): Promise<string> {
+  const columns = '{range .items[*]}{.metadata.name} {..restartCount}{"\\n"}{end}';
+  return cluster.kubectl('get', 'pods', '-l', 'app in (client,server)', `-o=jsonpath=${columns}`);
+}
