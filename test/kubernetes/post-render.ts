@@ -8,7 +8,7 @@ import type { Stage } from './stage.ts';
 
 const MANIFEST = 'witan-made/manifest.json';
 const CONFIG = '--config=witan-config.yaml';
-const WAIT_MS = 120_000;
+const WAIT_MS = 240_000;
 
 async function approve(owner: Owner): Promise<void> {
   const key = ['--owner-key', 'keys/owner.key.pem', '--timeout', '120'];
@@ -17,14 +17,18 @@ async function approve(owner: Owner): Promise<void> {
 
 /** Waits until the pod has read its certificate, its measured Secret and this greeting. */
 async function expectGreeting({ cluster }: Owner, greeting: string): Promise<void> {
-  await cluster.kubectl('rollout', 'status', 'deployment/shop', '--timeout=180s');
   const wanted = new RegExp(`^${greeting} 16 .*DNS:shop\\.${cluster.namespace}\\.svc`, 'm');
-  await until(`the greeting ${greeting}`, WAIT_MS, async () => {
-    const logs = await cluster
-      .kubectl('logs', '--selector=app=shop', '--container=app')
-      .catch(() => '');
-    return wanted.test(logs) ? true : undefined;
-  });
+  const logsOf = (container: string): Promise<string> =>
+    cluster.kubectl('logs', '--selector=app=shop', container).catch(() => '');
+  try {
+    await until(`the greeting ${greeting}`, WAIT_MS, async () =>
+      wanted.test(await logsOf('--container=app')) ? true : undefined,
+    );
+  } catch (cause) {
+    const events = await cluster.kubectl('events', '--types=Warning');
+    const logs = [await logsOf('--container=witan-initializer'), await logsOf('--container=app')];
+    throw new Error([events, ...logs].join('\n'), { cause });
+  }
 }
 
 function generation({ cluster }: Owner): Promise<string> {

@@ -68,4 +68,4 @@ export { parseSelector } from './adapt/selector.ts';
 export { inspectDeployment } from './adapt/warnings.ts';
 export { PLACEHOLDER_IMAGE, withPlaceholder } from './problems/diagnose.ts';
 export { locatorOf, type Locate } from './problems/locate.ts';
-export type { Position, Report } from './problems/report.ts';
+export type { Position, Report } from './report.ts';

@@ -3,7 +3,7 @@
  * contacts a Coordinator. @witan/manifest defines the format.
  */
 import { createHash } from 'node:crypto';
-import { sha256Hex, toBase64, type Sha256Hex } from '@witan/core';
+import { sha256Hex, type Sha256Hex } from '@witan/core';
 import {
   AGENT_POLICY_ENTRY,
   literalJson,
@@ -74,7 +74,7 @@ export function hostDataOf(initdata: Uint8Array): Sha256Hex {
  * @throws KubernetesError KUBERNETES_INITDATA_TOO_LARGE
  */
 export function initdataAnnotation(initdata: Uint8Array, path: string): string {
-  const value = toBase64(gzip(initdata));
+  const value = Buffer.from(gzip(initdata)).toString('base64');
   if (value.length > INITDATA_ANNOTATION_CHARACTERS_MAX) {
     throw new KubernetesError('KUBERNETES_INITDATA_TOO_LARGE', {
       path,

@@ -2,7 +2,7 @@
 import { isObject } from '@witan/core';
 import { clip } from './errors.ts';
 import { asFields, asList, field, type Fields, type Located } from './fields.ts';
-import { attempt, stopAtFirst, type Report } from './problems/report.ts';
+import { attempt, stopAtFirst, type Report } from './report.ts';
 import type { YamlPath } from './yaml-edit.ts';
 import type { Source, SourceDocument } from './yaml-source.ts';
 

@@ -13,7 +13,7 @@ import {
   type Located,
 } from './fields.ts';
 import type { KubernetesObject } from './objects.ts';
-import { attempt, stopAtFirst, type Report } from './problems/report.ts';
+import { attempt, stopAtFirst, type Report } from './report.ts';
 import type { YamlPath } from './yaml-edit.ts';
 
 /** Path of the pod template in each built-in kind. */

@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { load } from 'js-yaml';
 import { visit } from 'yaml';
-import { withEmptyFields } from './adapt/empty-fields.ts';
+import { withEmptyFields } from './empty-fields.ts';
 import { KubernetesError } from './errors.ts';
 import type { Fields } from './fields.ts';
 import { DEPLOYMENT_CHARACTERS_MAX } from './limits.ts';

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { bytesEqual, type Sha256Hex } from '@witan/core';
 import type { Mesh, Ordinals } from '@witan/manifest';
-import { fillEmptyValues, withoutEmptyFields } from './adapt/empty-fields.ts';
+import { fillEmptyValues, withoutEmptyFields } from './empty-fields.ts';
 import { readWishes } from './annotations.ts';
 import { claimsOf, type FindClaim } from './claims.ts';
 import { draftOf, type Drafts } from './drafts.ts';
@@ -25,7 +25,7 @@ import { contentsOf, type FindContents } from './policy/contents.ts';
 import { agentPolicyOf, sourceOf, type Images } from './inject/policy-inputs.ts';
 import { checkContainers, isPinned, policyDocument } from './policy.ts';
 import { atInputPaths, diagnose, withPlaceholder } from './problems/diagnose.ts';
-import { attempt, stopAtFirst, type Report } from './problems/report.ts';
+import { attempt, stopAtFirst, type Report } from './report.ts';
 import { rewrite } from './rewrite.ts';
 import { checkRuntimeClass } from './runtime-classes.ts';
 import { ordinalsOf, serviceNames, type NamesOf } from './services.ts';

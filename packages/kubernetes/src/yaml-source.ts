@@ -19,7 +19,7 @@ import {
   DOCUMENTS_MAX,
   VALUES_MAX,
 } from './limits.ts';
-import { attempt, stopAtFirst, type Report } from './problems/report.ts';
+import { attempt, stopAtFirst, type Report } from './report.ts';
 import { indentValues } from './yaml-indent.ts';
 import { YAML_OPTIONS } from './yaml-schema.ts';
 import { splitStream, type Chunk } from './yaml-stream.ts';

@@ -6,7 +6,7 @@ import { asFields, asText, field, invalid, keyPath, optionalList } from '../fiel
 import type { Fields, Located } from '../fields.ts';
 import { mapIn } from '../pods.ts';
 import { locatorOf, type Locate } from '../problems/locate.ts';
-import { attempt, type Position, type Report } from '../problems/report.ts';
+import { attempt, type Position, type Report } from '../report.ts';
 import { readSources, type DeploymentFile } from '../yaml-source.ts';
 import { parseSelector } from './selector.ts';
 

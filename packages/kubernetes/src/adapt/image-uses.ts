@@ -7,7 +7,7 @@ import { objectsOf } from '../objects.ts';
 import { findPods, type ConfidentialPod } from '../pods.ts';
 import type { YamlPath } from '../yaml-edit.ts';
 import type { Source, SourceDocument } from '../yaml-source.ts';
-import { withChanges } from './changes.ts';
+import { withChanges } from '../source-changes.ts';
 
 /** One image field. */
 export interface ImageUse extends WantedImage {

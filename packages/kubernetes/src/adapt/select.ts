@@ -3,11 +3,11 @@ import { RUNTIME_CLASS_PREFIX } from '../custom-kinds.ts';
 import { KubernetesError } from '../errors.ts';
 import { objectsOf, type KubernetesObject } from '../objects.ts';
 import { mapIn, templatesOf, textIn, type FoundTemplate } from '../pods.ts';
-import { attempt, type Report } from '../problems/report.ts';
+import { attempt, type Report } from '../report.ts';
 import type { Source } from '../yaml-source.ts';
-import { withChanges, type Change } from './changes.ts';
+import { withChanges, type Change } from '../source-changes.ts';
 import type { Subject, WorkloadRule } from './config.ts';
-import { withoutEmptyFields } from './empty-fields.ts';
+import { withoutEmptyFields } from '../empty-fields.ts';
 import { isHelmTest } from '../helm.ts';
 
 /** Which pods become confidential, and their settings. */

@@ -9,7 +9,7 @@ import { findPods, mapIn, type ConfidentialPod } from '../pods.ts';
 import type { DeployedWorkload } from '../transform.ts';
 import type { Source } from '../yaml-source.ts';
 import { helmHooksOf, isFromHelm, isHelmTest, isPostRendered } from '../helm.ts';
-import { withoutEmptyFields } from './empty-fields.ts';
+import { withoutEmptyFields } from '../empty-fields.ts';
 import { unsupportedDevices } from './devices.ts';
 import { misplacedAnnotations } from './misplaced.ts';
 

@@ -6,7 +6,7 @@ import { invalid, type Fields, type Located } from '../fields.ts';
 import type { KubernetesObject } from '../objects.ts';
 import { isBuiltIn, textIn } from '../pods.ts';
 import type { FindContents } from '../policy/contents.ts';
-import { attempt, type Report } from '../problems/report.ts';
+import { attempt, type Report } from '../report.ts';
 import type { SourceDocument } from '../yaml-source.ts';
 import { addressAllocator, type AddressOf } from './addresses.ts';
 import { checkPort, type MeshWishes } from './annotations.ts';

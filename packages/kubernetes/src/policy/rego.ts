@@ -17,7 +17,9 @@ export const HEAD = '\n# This pod.\npod := ';
  */
 export function policyRego(pod: PodPolicy, path: string): string {
   const json = literalJson(canonicalJson(pod));
-  for (const line of json.split('\n')) {
+  // Checking each line is slow. A UTF-16 code unit takes at most three bytes.
+  const isSafe = json.length * 3 <= LINE_BYTES_MAX && !json.includes('\\ud');
+  for (const line of isSafe ? [] : json.split('\n')) {
     const fields = { path, found: clip(line.trim()) };
     if (Buffer.byteLength(line) > LINE_BYTES_MAX) {
       const expected = `texts of at most ${LINE_BYTES_MAX} bytes; put longer ones into a ConfigMap`;

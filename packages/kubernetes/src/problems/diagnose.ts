@@ -12,7 +12,7 @@ import type { PodDraft } from '../inject/injector.ts';
 import { mapIn, type ConfidentialPod } from '../pods.ts';
 import type { YamlPath } from '../yaml-edit.ts';
 import { isWithin, keysTo } from './locate.ts';
-import type { Report } from './report.ts';
+import type { Report } from '../report.ts';
 
 /** Takes the place of an image that has a problem of its own. */
 export const PLACEHOLDER_IMAGE: string = `placeholder.invalid/image@sha256:${'0'.repeat(64)}`;

@@ -6,7 +6,7 @@ import { keyPath, type Located } from '../fields.ts';
 import { objectsOf } from '../objects.ts';
 import type { YamlPath } from '../yaml-edit.ts';
 import { lineOf, type Source, type SourceDocument } from '../yaml-source.ts';
-import type { Position } from './report.ts';
+import type { Position } from '../report.ts';
 
 /** @returns undefined for a path outside the files. A missing field has the line of its parent. */
 export type Locate = (path: string) => Position | undefined;

@@ -3,10 +3,10 @@
  * transformation does not see it either. It stays in the text.
  */
 import { isObject } from '@witan/core';
-import type { Fields } from '../fields.ts';
-import { matchItems } from '../yaml-edit.ts';
-import type { Source } from '../yaml-source.ts';
-import { mapFields } from './changes.ts';
+import type { Fields } from './fields.ts';
+import { matchItems } from './yaml-edit.ts';
+import type { Source } from './yaml-source.ts';
+import { mapFields } from './source-changes.ts';
 
 /** Maps with the user's own keys, in which an empty value is a value. */
 const FREE_MAPS: ReadonlySet<string> = new Set([

@@ -1,7 +1,7 @@
 /** Changes the values of documents before they are transformed. The text is edited at the end. */
-import type { Fields } from '../fields.ts';
-import type { YamlPath } from '../yaml-edit.ts';
-import type { Source, SourceDocument } from '../yaml-source.ts';
+import type { Fields } from './fields.ts';
+import type { YamlPath } from './yaml-edit.ts';
+import type { Source, SourceDocument } from './yaml-source.ts';
 
 /** A new value for a field. Missing maps on its path are created. */
 export interface Change {

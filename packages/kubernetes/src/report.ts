@@ -1,6 +1,6 @@
 /** Lets a run continue after an error, so that it can report all problems at once. */
 import type { CodedError } from '@witan/core';
-import { KubernetesError } from '../errors.ts';
+import { KubernetesError } from './errors.ts';
 
 /** A position in an input file. */
 export interface Position {
