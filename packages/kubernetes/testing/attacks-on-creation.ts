@@ -67,6 +67,9 @@ export const ATTACKS_ON_CREATION: readonly Attack[] = [
   changing('a mask over the TDX measurement registers', ({ OCI }) => {
     OCI.Linux.MaskedPaths.push('/sys/devices/virtual/misc/tdx_guest');
   }),
+  changing('a cgroup path that leads upward', ({ OCI }) => {
+    Object.assign(OCI.Linux, { CgroupsPath: 'kubepods:..:system.slice' });
+  }),
   changing('a private mount where propagation is declared', (request) => {
     mountAt(request, '/scratch').options = ['rbind', 'rprivate', 'rw'];
   }),

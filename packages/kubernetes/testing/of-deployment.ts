@@ -12,7 +12,7 @@ import { knownImages } from '../src/policy/known-images.ts';
 import { readReachable } from '../src/images/reachable.ts';
 import { imagesIn, sourceOf } from '../src/inject/policy-inputs.ts';
 
-const NO_WISHES = { logs: new Set<string>(), changing: new Set<string>(), mesh: undefined };
+const NO_WISHES = { logs: new Set<string>(), changing: new Set<string>() };
 
 /** @param images JSON with the configurations of images; see known-images.ts */
 export async function policiesOf(

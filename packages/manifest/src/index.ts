@@ -1,7 +1,7 @@
 /**
  * The manifest and everything that owners and the cluster sign about it, by subject. Each folder
- * imports only from those before it: document, approvals, seeds, recovery, merkle, history, audit
- * log.
+ * imports only from those before it: document, mesh, approvals, seeds, recovery, merkle, history,
+ * audit log.
  */
 export * from './errors.ts';
 export * from './initdata.ts';
@@ -20,8 +20,8 @@ export { versionsOf } from './document/secrets.ts';
 export * from './document/types.ts';
 export { withdrawnWorkloads } from './document/withdrawn.ts';
 
-export * from './mesh/types.ts';
-export { DEFAULT_CLUSTER_DOMAIN, endpointText, parseEndpoint, readMesh } from './mesh/parse.ts';
+export * from './document/mesh-types.ts';
+export { DEFAULT_CLUSTER_DOMAIN, endpointText, parseEndpoint, readMesh } from './document/mesh.ts';
 export * from './mesh/settings.ts';
 export * from './mesh/view.ts';
 export * from './mesh/write.ts';

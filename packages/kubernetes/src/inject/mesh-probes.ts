@@ -7,6 +7,7 @@ import { MESH_LIST_MAX, MESH_PORTS, type MeshProbe } from '@witan/manifest';
 import { asFields, asText, field, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import { checkPort } from '../mesh/annotations.ts';
+import { namedPort } from '../mesh/services.ts';
 import { mapIn, textIn } from '../pods.ts';
 import { numberIn } from '../policy/security.ts';
 import type { PodDraft } from './injector.ts';
@@ -48,16 +49,6 @@ export function rewriteProbes(pod: PodDraft, earlier: unknown): readonly MeshPro
     for (const key of HOOKS) rewrite(container, mapIn(hooks, key), { timeoutSeconds: grace });
   }
   return probes;
-}
-
-/** The number of a named container port; undefined if the containers declare none. */
-export function namedPort(
-  containers: readonly Located<Fields>[],
-  name: string,
-): number | undefined {
-  const ports = containers.flatMap((container) => optionalList(container, 'ports').map(asFields));
-  const found = ports.find((port) => textIn(port, 'name') === name);
-  return found && numberIn(found, 'containerPort');
 }
 
 /** Undefined for a handler that does not use the network. */

@@ -37,7 +37,7 @@ export function imagesIn(spec: Located<Fields>): readonly WantedImage[] {
 /** @param images undefined where they do not matter yet */
 export function sourceOf(
   pod: ConfidentialPod,
-  wishes: Pick<WorkloadWishes, 'logs' | 'changing' | 'mesh'>,
+  wishes: Pick<WorkloadWishes, 'logs' | 'changing'> & Partial<Pick<WorkloadWishes, 'mesh'>>,
   contents: FindContents,
   images: Images = new Map(),
 ): PolicySource {

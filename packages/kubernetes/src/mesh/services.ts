@@ -5,7 +5,6 @@ import type { MeshEndpoint, MeshMember, MeshService, MeshServicePort } from '@wi
 import { KubernetesError } from '../errors.ts';
 import { asFields, asText, field, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
-import { namedPort } from '../inject/mesh-probes.ts';
 import { TWIN_LABEL } from '../names.ts';
 import type { KubernetesObject } from '../objects.ts';
 import { mapIn, textIn, type ConfidentialPod } from '../pods.ts';
@@ -106,6 +105,16 @@ export function twinOf(service: FoundService, existing: FoundService | undefined
     },
     spec: { clusterIP: 'None', ...(Object.fromEntries(copied) as Fields) },
   };
+}
+
+/** The number of a named container port; undefined if the containers declare none. */
+export function namedPort(
+  containers: readonly Located<Fields>[],
+  name: string,
+): number | undefined {
+  const ports = containers.flatMap((container) => optionalList(container, 'ports').map(asFields));
+  const found = ports.find((port) => textIn(port, 'name') === name);
+  return found && numberIn(found, 'containerPort');
 }
 
 function twinName(name: string): string {

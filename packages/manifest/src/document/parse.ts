@@ -29,7 +29,7 @@ import {
 } from './instances.ts';
 import { ROOT_PATH, type JsonValue } from './json.ts';
 import * as limits from '../limits.ts';
-import { parseMesh } from '../mesh/parse.ts';
+import { parseMesh } from './mesh.ts';
 import {
   ipAddressKey,
   isLabel,

@@ -4,7 +4,7 @@
  */
 import type { ReferenceValues } from '@witan/attestation';
 import type { Brand, Sha256Hex } from '@witan/core';
-import type { Mesh } from '../mesh/types.ts';
+import type { Mesh } from './mesh-types.ts';
 
 /** The only schema version so far. */
 export type ApiVersion = 'witan.dev/v1';

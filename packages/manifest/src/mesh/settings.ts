@@ -1,6 +1,6 @@
 /** The measured settings of a pod in the mesh, and the ports and group that its proxy uses. */
 import type { JsonField } from '@witan/core';
-import type { MeshFirewall } from './types.ts';
+import type { MeshFirewall } from '../document/mesh-types.ts';
 
 /** The primary group of Witan's own containers. The firewall lets only this group leave the pod. */
 export const MESH_GROUP: number = 15006;

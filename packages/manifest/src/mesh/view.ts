@@ -1,6 +1,6 @@
 /** Derives what one workload's pods need from the mesh. */
 import { utf8 } from '@witan/core';
-import { DEFAULT_CLUSTER_DOMAIN, endpointText } from './parse.ts';
+import { DEFAULT_CLUSTER_DOMAIN, endpointText } from '../document/mesh.ts';
 import type {
   Mesh,
   MeshCaller,
@@ -10,7 +10,7 @@ import type {
   MeshService,
   MeshView,
   MeshWorkload,
-} from './types.ts';
+} from '../document/mesh-types.ts';
 import { meshJson } from './write.ts';
 
 const CLOSED: MeshFirewall = { udpIn: [], udpOut: [], metrics: false, evidence: false };

@@ -1,7 +1,7 @@
 /** Converts a mesh to the JSON of a `mesh` section. Fields with default values are omitted. */
 import type { JsonObject, JsonValue } from '../document/json.ts';
-import { DEFAULT_CLUSTER_DOMAIN, endpointText } from './parse.ts';
-import type { Mesh, MeshService, MeshWorkload } from './types.ts';
+import { DEFAULT_CLUSTER_DOMAIN, endpointText } from '../document/mesh.ts';
+import type { Mesh, MeshService, MeshWorkload } from '../document/mesh-types.ts';
 
 /** The inverse of `parseMesh`. */
 export function meshJson({ clusterDomain, workloads, services }: Mesh): JsonObject {

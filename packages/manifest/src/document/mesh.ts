@@ -1,7 +1,7 @@
 /** Parses and validates a `mesh` section: a manifest's, or the excerpt that a pod receives. */
 import { itemPath, utf8, type JsonField, type JsonFields } from '@witan/core';
-import { checkUnique, readDocument } from '../document/field.ts';
-import { isDnsName, isLabel, isWildcard, readLabel } from '../document/names.ts';
+import { checkUnique, readDocument } from './field.ts';
+import { isDnsName, isLabel, isWildcard, readLabel } from './names.ts';
 import { ManifestError } from '../errors.ts';
 import * as limits from '../limits.ts';
 import type {
@@ -13,7 +13,7 @@ import type {
   MeshService,
   MeshServicePort,
   MeshWorkload,
-} from './types.ts';
+} from './mesh-types.ts';
 
 /** The cluster domain of a section that names none. */
 export const DEFAULT_CLUSTER_DOMAIN = 'cluster.local';
