@@ -17,6 +17,7 @@ import { PLATFORM_ITEMS } from '../src/protections/platform-items.ts';
 import { attestedReplicas } from '../src/protections/replicas.ts';
 import { describeReview, missingIn, reviewOf, reviewOfUpdate } from '../src/protections/review.ts';
 import type { Guests } from '../src/protections/subjects.ts';
+import { VOLUME_ITEMS } from '../src/protections/volume-items.ts';
 import { WORKLOAD } from '../testing/reference-values.ts';
 
 const IMAGE = `registry.example.com/app@sha256:${'1'.repeat(64)}`;
@@ -70,9 +71,16 @@ function valuesOf(document: string, platform: object = WORKLOAD) {
   return parseReferenceValues({ ...platform, ...own }, '');
 }
 
-function guests(web: readonly string[], platform?: object): Guests {
+function guests(web: readonly string[], platform?: object, fields?: object): Guests {
   const referenceValues = web.map((document) => valuesOf(document, platform));
-  const workload = { name: 'web', referenceValues, dnsNames: [], ipAddresses: [] };
+  const workload = {
+    name: 'web',
+    referenceValues,
+    dnsNames: [],
+    ipAddresses: [],
+    encryptedVolumes: [],
+    ...fields,
+  };
   return { coordinators: [], workloads: new Map([['web', workload]]) } as unknown as Guests;
 }
 
@@ -381,8 +389,40 @@ it('lists a document with any value in any field, and never throws', async () =>
   }
 }, 120_000);
 
+describe('encrypted volumes in a manifest', () => {
+  const withVolumes = (count: number, roles = ['recovery']): Guests => {
+    const fields = { encryptedVolumes: ['data'], ordinals: { start: 0, count } };
+    return { ...guests(['unknown'], undefined, fields), owners: [{ roles }] } as unknown as Guests;
+  };
+  const update = (before: Guests, after: Guests): string =>
+    describeReview(reviewOfUpdate(before, after, documents()));
+
+  it('are described without their initdata, and never as rollback protection', () => {
+    const text = update(guests(['unknown']), withVolumes(3));
+    expect(text).toMatch(/web: \(new\) .* all data of the volumes data \(ordinals 0 to 2\)/);
+    expect(text).toMatch(/host +web: .*no rollback protection/);
+    expect(text).not.toMatch(/witan volume erase|no recovery owners/);
+  });
+
+  it('lack an escrow without recovery owners', () => {
+    const review = reviewOf(withVolumes(1, ['update']), documents());
+    expect(missingIn(review).map(({ id }) => id)).toContain('volume-escrow');
+  });
+
+  it('keep their keys when an update removes them', () => {
+    for (const after of [withVolumes(2), guests(['unknown'])]) {
+      expect(update(withVolumes(3), after)).toContain('keeps their keys');
+    }
+  });
+});
+
 it('has every item in the manual', () => {
   const page = readFileSync(new URL('../../../docs/protections.md', import.meta.url), 'utf8');
-  const ids = Object.keys({ ...COORDINATOR_ITEMS, ...WORKLOAD_ITEMS, ...PLATFORM_ITEMS });
+  const ids = Object.keys({
+    ...COORDINATOR_ITEMS,
+    ...WORKLOAD_ITEMS,
+    ...PLATFORM_ITEMS,
+    ...VOLUME_ITEMS,
+  });
   expect(ids.filter((id) => !page.includes(`\`${id}\``))).toEqual([]);
 });

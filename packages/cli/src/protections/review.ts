@@ -15,6 +15,7 @@ import type { MeshCall } from './mesh.ts';
 import { PLATFORM_ITEMS } from './platform-items.ts';
 import { adviceOn } from './retired.ts';
 import { COORDINATORS, labelOf, subjectsOf, type Guests } from './subjects.ts';
+import { adviceOnVolumes, VOLUME_ITEMS, volumeUseOf } from './volume-items.ts';
 
 /** One line of the list. */
 export interface Protection {
@@ -72,7 +73,7 @@ export function reviewOfUpdate(
     items: itemsOf(after, documents, before),
     changes: changesOf(before, after, documents),
     calls: changedCalls(before?.mesh, after.mesh),
-    advice: adviceOn(before, after),
+    advice: [...adviceOn(before, after), ...adviceOnVolumes(before, after)],
   };
 }
 
@@ -88,6 +89,7 @@ function itemsOf(
       ...findingsOf(subject, values, documents),
       ...meshFindings(subject, of, documents.get(configurationOf(values))),
       ...formerOwnersOf(documents.get(configurationOf(values))?.bytes, of),
+      ...volumeFindingsOf(subject, of),
     ];
     const known = new Set(
       (formers.get(subject) ?? []).flatMap((values) => findings(values, before)).map(keyOf),
@@ -135,6 +137,11 @@ function meshFindings(
     'mesh-exception': () => exceptionsOf(listed),
   };
   return apply(items, undefined);
+}
+
+function volumeFindingsOf(subject: string, manifest: Guests): readonly Finding[] {
+  const use = volumeUseOf(manifest, subject);
+  return use === undefined ? [] : apply(VOLUME_ITEMS, use);
 }
 
 function apply<Input>(items: Items<Input>, input: Input): readonly Finding[] {
