@@ -233,6 +233,24 @@ describe('pods', () => {
     await expect(pinned.open()).rejects.toMatchObject({ code: 'CLIENT_OTHER_CLUSTER' });
   });
 
+  it("are refused for invalid requests, and for another workload's volume (I10)", async () => {
+    const { ref } = await podWith(disk);
+    const client = clients.at(-1);
+    const changes = [
+      { token: new Uint8Array(31) },
+      { volume: 'data/0' },
+      { ordinal: 2 ** 31 },
+      { labels: [...disk.labels, ...disk.labels] },
+      { workload: 'orders' },
+    ];
+    const calls = [
+      ...changes.map((change) => client?.openVolume({ ...ref, labels: [], ...change })),
+      client?.advanceVolume({ ...ref, sizeBytes: 2 ** 60 }),
+    ];
+    const codes = await Promise.all(calls.map((call) => refusalOf(Promise.resolve(call))));
+    expect(codes.filter((code) => code !== 'REQUEST_INVALID')).toEqual(['WORKLOAD_NOT_YOURS']);
+  });
+
   it('lose their certificate only when the manifest drops their own ordinal', async () => {
     const pods = [await podWith(disk), await podWith({ labels: [] }, 2)];
     for (const pod of pods) await pod.mount();

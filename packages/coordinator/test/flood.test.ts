@@ -1,4 +1,7 @@
 /** A workload that asks for certificates without end (I10). */
+import { sha256Hex } from '@witan/core';
+import { createVolumeKey } from '@witan/keys';
+import type { VolumeStep } from '@witan/state-machine';
 import { expect, it } from 'vitest';
 import { LeaderState } from './support/state.ts';
 
@@ -44,4 +47,28 @@ it('has all places where no other workload is listed', async () => {
   await leader.must('manifest-set', leader.set({ web: {} }));
   await issueAll(leader, 'web', 4);
   expect(await leader.issue('web')).toEqual({ kind: 'issued-full', expected: 4 });
+});
+
+it('cannot fill the CRL by displacing itself from its volume', async () => {
+  const leader = new LeaderState();
+  leader.issuedMax = 3 * 64;
+  await leader.must('manifest-set', leader.set({ db: { encryptedVolumes: ['data'] } }));
+  const name = { workload: 'db', volume: 'data', ordinal: 0 };
+  const use = (request: VolumeStep): Promise<void> => {
+    const { generation } = leader.machine;
+    return leader.must('volume-used', leader.run({ kind: 'use-volume', name, generation, request }));
+  };
+  const { id, key } = createVolumeKey();
+  await use({ kind: 'create', id, key });
+  await use({ kind: 'ready', id, sizeBytes: 1 });
+  const reopen = async (counter: number): Promise<string> => {
+    const tokenSha256 = sha256Hex(String(counter).repeat(64));
+    await use({ kind: 'open', id, counter, tokenSha256, sizeBytes: 1, key: undefined });
+    await use({ kind: 'confirm', counter: counter + 1, tokenSha256 });
+    return (await leader.issue('db', leader.newKey(), { ordinal: 0, tokenSha256 })).kind;
+  };
+  for (const counter of [0, 1, 2]) expect(await reopen(counter)).toBe('issued');
+  expect(await reopen(3)).toBe('issued-full');
+  leader.nowMs += DAY_MS;
+  expect(await reopen(4)).toBe('issued');
 });

@@ -7,6 +7,7 @@ import type { CommandResult } from '@witan/state-machine';
 import { reopened, restored } from '@witan/state-machine/testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { tokenDigest } from '../src/services/volume-steps.ts';
 import { VolumeAuthority } from '../testing/index.ts';
 import { refusalOf, SIZE, VolumePod, type Disk } from '../testing/volume-pod.ts';
 
@@ -147,7 +148,41 @@ describe('the holder', () => {
   });
 });
 
+describe('a displaced pod', () => {
+  it('cannot confirm, and gets no response to a step that was committed before', async () => {
+    const { cluster, pod } = await mounted();
+    const tokenSha256 = tokenDigest(pod.token);
+    const step = { kind: 'advance', tokenSha256, sizeBytes: SIZE } as const;
+    const used = cluster.apply(NAME, step);
+    if (used.kind !== 'volume-used') throw new Error(used.kind);
+    expect(cluster.grant(NAME, step, used).byteLength).toBeGreaterThan(0);
+    const { counter } = await new VolumePod(cluster, pod.disk).open();
+    expect(() => cluster.grant(NAME, step, used)).toThrow(
+      expect.objectContaining({ code: 'VOLUME_NOT_HOLDER' }),
+    );
+    const confirming = cluster.confirmVolume({ ...pod.ref, counter });
+    expect(await refusalOf(confirming)).toBe('VOLUME_NOT_HOLDER');
+  });
+
+  it('no longer blocks a rotation', async () => {
+    const { cluster, pod, open } = await mounted();
+    cluster.issue(pod);
+    const left = (): number => cluster.state.held.holdersLeft(1000, 0).count;
+    expect(left()).toBe(1);
+    await open(pod.disk);
+    expect(left()).toBe(0);
+  });
+});
+
 describe('owners', () => {
+  it('accept one disk, and not the labels that were pending', async () => {
+    const { cluster, pod, open } = await mounted();
+    const { label } = await cluster.advanceVolume({ ...pod.ref, sizeBytes: SIZE });
+    accept(cluster, pod.disk);
+    await new VolumePod(cluster, pod.disk).open();
+    expect(await refusalOf(open({ labels: [label] }))).toBe('VOLUME_DISK_STALE');
+  });
+
   it('accept a snapshot once, with its own size, and then no other copy opens', async () => {
     const { cluster, pod, dataKey, open } = await mounted();
     const snapshot = copyOf(pod.disk);
@@ -233,6 +268,15 @@ describe('a recovery that loses state (I7)', () => {
     expect(await refusalOf(open(lost))).toBe('VOLUME_DISK_STALE');
   });
 
+  it('erases the labels that it has lost, too', async () => {
+    const { cluster, pod } = await mounted();
+    const old = restored(cluster.state);
+    await pod.advance();
+    cluster.state = reopened(old);
+    for (const action of ['erase', 'reset'] as const) cluster.change({ ...NAME, action });
+    expect(accept(cluster, pod.disk)).toBe('VOLUME_ERASED');
+  });
+
   it('cannot use an escrow under a seed that it does not have', async () => {
     const { pod } = await mounted();
     const other = new VolumeAuthority();
@@ -274,6 +318,14 @@ it('logs each key release, and no key or token', async () => {
   for (const secret of [toHex(key), dataKey, toHex(pod.token)]) {
     expect(remaining).not.toContain(secret);
   }
+});
+
+it('keeps the size when a late duplicate of the open request follows a growth', async () => {
+  const { cluster, pod: first } = await mounted();
+  const pod = new VolumePod(cluster, first.disk);
+  await pod.open();
+  await cluster.advanceVolume({ ...pod.ref, sizeBytes: 2 * SIZE });
+  expect((await pod.open()).sizeBytes).toBe(2 * SIZE);
 });
 
 describe('under crashes, late duplicates and restored snapshots', () => {

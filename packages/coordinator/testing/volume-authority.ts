@@ -115,6 +115,11 @@ export class VolumeAuthority {
     return this.#call(() => void this.#commit(nameOf(request), step));
   }
 
+  /** Issues the label of a step that was applied earlier. */
+  grant(name: VolumeName, step: VolumeStep, used: VolumeUsed): Uint8Array {
+    return grantOf(this.#source(), name, step, used).label;
+  }
+
   /** Applies a step, as the log would deliver it. */
   apply(name: VolumeName, request: VolumeStep): CommandResult {
     const { generation } = this.state;

@@ -29,6 +29,9 @@ import { isSimulated } from '../evidence/simulated.ts';
 /** Certificates are backdated for verifiers whose clocks are behind. */
 const CLOCK_SKEW_MS = 5 * 60_000;
 
+/** The holders of one ordinal's volumes share this part of the quota: 4,096 certificates. */
+const HOLDER_QUOTA_DIVISOR = 64;
+
 /** A command records 64 bytes of a measurement at most; none is longer. */
 const MEASUREMENT_HEX_MAX = 128;
 
@@ -146,13 +149,37 @@ async function prepareIssue(
   const { view, clock } = options;
   const isAlone = view.manifest?.workloads.size === 1;
   const placesMax = options.issuedMax / (isAlone ? 1 : 2);
-  const isFull = (): boolean =>
-    view.resultOf(operation.requestKey) === undefined &&
-    view.isIssuedFullFor(operation.workload, placesMax, clock.now() - CLOCK_SKEW_MS);
-  if (isFull()) await options.confirm();
-  return isFull()
-    ? answered(options, { kind: 'issued-full', expected: placesMax })
-    : preparePlain(operation, () => identityCommand(operation, options), options);
+  const holderMax = options.issuedMax / HOLDER_QUOTA_DIVISOR;
+  const limitReached = (): number | undefined => {
+    if (view.resultOf(operation.requestKey) !== undefined) return undefined;
+    const nowMs = clock.now();
+    if (view.isIssuedFullFor(operation.workload, placesMax, nowMs - CLOCK_SKEW_MS)) return placesMax;
+    return isOrdinalFull(view, operation, holderMax, nowMs) ? holderMax : undefined;
+  };
+  if (limitReached() !== undefined) await options.confirm();
+  const expected = limitReached();
+  return expected === undefined
+    ? preparePlain(operation, () => identityCommand(operation, options), options)
+    : answered(options, { kind: 'issued-full', expected });
+}
+
+/**
+ * A pod can have its own certificates revoked by opening its volume under a new token. Without a
+ * limit, it could make the active CA's CRL too large to send, which would stop all workloads (I10).
+ */
+function isOrdinalFull(
+  view: PreparerOptions['view'],
+  { workload, instance }: Operation & { kind: 'issue' },
+  holderMax: number,
+  nowMs: number,
+): boolean {
+  if (instance === undefined) return false;
+  const serials = view.volumes.serialsOf({ workload, ordinal: instance.ordinal });
+  if (serials.size < holderMax) return false;
+  const revocable = [...serials]
+    .map((serial) => view.issuedBySerial(serial))
+    .filter((record) => record?.generation === view.generation && record.notAfterMs > nowMs);
+  return revocable.length >= holderMax;
 }
 
 async function preparePlain(

@@ -32,6 +32,7 @@ import {
   requestKey,
   StateMachine,
   type CommandResult,
+  type PodInstance,
   type RequestKey,
 } from '@witan/state-machine';
 import { prepareOperation, type Prepared } from '../../src/commands/prepare.ts';
@@ -82,7 +83,7 @@ export class LeaderState {
   }
 
   /** Has a certificate recorded for a workload. */
-  async issue(workload: string, requestKey = this.newKey()): Promise<CommandResult> {
+  async issue(workload: string, requestKey = this.newKey(), instance?: PodInstance): Promise<CommandResult> {
     return await this.run({
       kind: 'issue',
       requestKey,
@@ -92,6 +93,7 @@ export class LeaderState {
       generation: this.machine.generation,
       servedBy: slotName('witan-0'),
       measurement: 'c0'.repeat(48),
+      instance,
     });
   }
 

@@ -26,6 +26,9 @@ export interface PodInstance {
   readonly tokenSha256: Sha256Hex | undefined;
 }
 
+/** One ordinal of a workload. */
+type Pod = Pick<VolumeName, 'workload' | 'ordinal'>;
+
 /** A certificate that was issued for an ordinal. */
 export interface InstanceCertificate extends PodInstance {
   readonly serial: string;
@@ -45,6 +48,8 @@ export interface VolumesView {
   /** Returns true if the name has a record or one can be added. */
   hasRoomFor(name: VolumeName): boolean;
   certificateOf(serial: string): InstanceCertificate | undefined;
+  /** Returns the serial numbers of the certificates of all holders of an ordinal's volumes. */
+  serialsOf(pod: Pod): ReadonlySet<string>;
 }
 
 const instance = { ordinal: field.u64, tokenSha256: field.optional(field.digest) };
@@ -59,7 +64,7 @@ const CERTIFICATE = field.struct<InstanceCertificate>({
 export class VolumeTable implements VolumesView {
   readonly #records = new Map<string, VolumeRecord>();
   readonly #certificates = new Map<string, InstanceCertificate>();
-  /** Serial numbers of each pod's unrevoked certificates. Derived from `#certificates`. */
+  /** Serial numbers of holders' certificates, by ordinal. Derived from `#certificates`. */
   readonly #serials = new Map<string, Set<string>>();
   #revocations = 0;
 
@@ -94,6 +99,10 @@ export class VolumeTable implements VolumesView {
     return this.#certificates.get(serial);
   }
 
+  serialsOf(pod: Pod): ReadonlySet<string> {
+    return this.#serials.get(podKey(pod)) ?? new Set();
+  }
+
   /**
    * Stores a record. If that displaces the holder, it revokes the holder's certificates.
    *
@@ -104,23 +113,19 @@ export class VolumeTable implements VolumesView {
     const tokenSha256 = this.get(name).holder?.tokenSha256;
     this.#records.set(volumeNameText(name), record);
     if (tokenSha256 === undefined || tokenSha256 === record.holder?.tokenSha256) return false;
-    const pod = podKey({ ...name, tokenSha256 });
-    const serials = this.#serials.get(pod);
-    if (serials === undefined) return false;
-    this.#serials.delete(pod);
-    for (const serial of serials) {
-      const certificate = this.#certificates.get(serial);
-      if (certificate === undefined) continue;
-      this.#certificates.set(serial, { ...certificate, revokedAtMs: timeMs });
-    }
+    const revoked = [...this.serialsOf(name)]
+      .flatMap((serial) => this.#certificates.get(serial) ?? [])
+      .filter((one) => one.tokenSha256 === tokenSha256 && one.revokedAtMs === undefined);
+    if (revoked.length === 0) return false;
+    for (const one of revoked) this.#certificates.set(one.serial, { ...one, revokedAtMs: timeMs });
     this.#revocations += 1;
     return true;
   }
 
   addCertificate(certificate: InstanceCertificate): void {
-    const { serial, tokenSha256, revokedAtMs } = certificate;
+    const { serial, tokenSha256 } = certificate;
     this.#certificates.set(serial, certificate);
-    if (tokenSha256 === undefined || revokedAtMs !== undefined) return;
+    if (tokenSha256 === undefined) return;
     const pod = podKey(certificate);
     this.#serials.set(pod, (this.#serials.get(pod) ?? new Set<string>()).add(serial));
   }
@@ -163,8 +168,8 @@ export class VolumeTable implements VolumesView {
   }
 }
 
-function podKey(pod: PodInstance & { readonly workload: string }): string {
-  return `${pod.workload}/${pod.ordinal}/${pod.tokenSha256 ?? ''}`;
+function podKey({ workload, ordinal }: Pod): string {
+  return `${workload}/${ordinal}`;
 }
 
 function* writeNumber(writer: CanonicalWriter, value: number): Slices {
