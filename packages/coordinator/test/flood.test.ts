@@ -56,7 +56,10 @@ it('cannot fill the CRL by displacing itself from its volume', async () => {
   const name = { workload: 'db', volume: 'data', ordinal: 0 };
   const use = (request: VolumeStep): Promise<void> => {
     const { generation } = leader.machine;
-    return leader.must('volume-used', leader.run({ kind: 'use-volume', name, generation, request }));
+    return leader.must(
+      'volume-used',
+      leader.run({ kind: 'use-volume', name, generation, request }),
+    );
   };
   const { id, key } = createVolumeKey();
   await use({ kind: 'create', id, key });

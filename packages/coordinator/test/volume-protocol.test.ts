@@ -1,12 +1,13 @@
 /** The volume protocol on the real state machine and labels, without channels or consensus. */
 import { inspect } from 'node:util';
 import { toHex } from '@witan/core';
-import { decodeVolumeLabelUnverified, type VolumeLabel } from '@witan/keys';
+import { createVolumeKey, decodeVolumeLabelUnverified, type VolumeLabel } from '@witan/keys';
 import { decodeLeaf } from '@witan/manifest';
 import type { CommandResult } from '@witan/state-machine';
 import { reopened, restored } from '@witan/state-machine/testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { VolumeRate } from '../src/services/volume-rate.ts';
 import { tokenDigest } from '../src/services/volume-steps.ts';
 import { VolumeAuthority } from '../testing/index.ts';
 import { refusalOf, SIZE, VolumePod, type Disk } from '../testing/volume-pod.ts';
@@ -326,6 +327,29 @@ it('keeps the size when a late duplicate of the open request follows a growth', 
   await pod.open();
   await cluster.advanceVolume({ ...pod.ref, sizeBytes: 2 * SIZE });
   expect((await pod.open()).sizeBytes).toBe(2 * SIZE);
+});
+
+it('limits the steps that add to the audit log, for each volume (I10)', async () => {
+  const { cluster, pod } = await mounted();
+  const rate = new VolumeRate();
+  const record = cluster.state.volumes.get(NAME);
+  const advance = {
+    kind: 'advance',
+    tokenSha256: tokenDigest(pod.token),
+    sizeBytes: SIZE,
+  } as const;
+  const limited = [
+    ...cluster.proposed.map(({ step }) => step).filter(({ kind }) => /create|open/.test(kind)),
+    { ...advance, sizeBytes: 2 * SIZE },
+  ];
+  const create = { kind: 'create', ...createVolumeKey() } as const;
+  for (let at = 0; at < 256; at += 1) rate.take(record, create, 0);
+  const exceeded = expect.objectContaining({ code: 'VOLUME_RATE_EXCEEDED' }) as Error;
+  for (const step of limited) expect(() => rate.take(record, step, 9_999)).toThrow(exceeded);
+  rate.take(record, advance, 0);
+  rate.take(cluster.state.volumes.get({ ...NAME, ordinal: 1 }), create, 0);
+  rate.take(record, create, 10_000);
+  expect(() => rate.take(record, create, 10_000)).toThrow(exceeded);
 });
 
 describe('under crashes, late duplicates and restored snapshots', () => {

@@ -153,7 +153,8 @@ async function prepareIssue(
   const limitReached = (): number | undefined => {
     if (view.resultOf(operation.requestKey) !== undefined) return undefined;
     const nowMs = clock.now();
-    if (view.isIssuedFullFor(operation.workload, placesMax, nowMs - CLOCK_SKEW_MS)) return placesMax;
+    if (view.isIssuedFullFor(operation.workload, placesMax, nowMs - CLOCK_SKEW_MS))
+      return placesMax;
     return isOrdinalFull(view, operation, holderMax, nowMs) ? holderMax : undefined;
   };
   if (limitReached() !== undefined) await options.confirm();

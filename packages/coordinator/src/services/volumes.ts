@@ -17,7 +17,7 @@ import {
   type VolumeAnchorsSchema,
   type VolumeReference,
 } from '@witan/protocol';
-import type { VolumeStep, VolumeUsed } from '@witan/state-machine';
+import { refuseUnlisted, type VolumeStep, type VolumeUsed } from '@witan/state-machine';
 import {
   ConcurrencyLimiter,
   PublicError,
@@ -40,6 +40,7 @@ import {
 } from './context.ts';
 import { acceptable, refusalOf } from './refusals.ts';
 import { rootLinksOf } from './trust.ts';
+import { VolumeRate } from './volume-rate.ts';
 import {
   grantOf,
   openingStep,
@@ -59,6 +60,7 @@ const LABELS_MAX = 2;
 
 interface Call {
   readonly context: ServiceContext;
+  readonly rate: VolumeRate;
   readonly peer: AttestedPeer<PeerClaims>;
   readonly reference: VolumeReference | undefined;
 }
@@ -70,6 +72,7 @@ interface Committed extends OpeningStep {
 
 export function volumeService(context: ServiceContext): ServiceRegistration<PeerClaims> {
   const turns = new ConcurrencyLimiter(AT_ONCE_MAX);
+  const rate = new VolumeRate();
   return serviceRegistration<typeof VolumeService, PeerClaims>(VolumeService, {
     openVolume: ({ reference, labels }, { peer, signal }) =>
       turns.run(hostOf(peer), signal, async () => {
@@ -77,7 +80,7 @@ export function volumeService(context: ServiceContext): ServiceRegistration<Peer
         // The labels are checked against the record before the write, so it must be current (I5).
         await currentView(context);
         const { name, step, result, found } = await commit(
-          { context, peer, reference },
+          { context, rate, peer, reference },
           (volume, token) => openingStep(sourceOf(context), volume, token, labels),
         ).catch((error: unknown) => {
           const isRefusal = error instanceof PublicError && error.status === 'PERMISSION_DENIED';
@@ -97,9 +100,12 @@ export function volumeService(context: ServiceContext): ServiceRegistration<Peer
 
     updateVolume: ({ reference, step: wire }, { peer, signal }) =>
       turns.run(hostOf(peer), signal, async () => {
-        const { name, step, result } = await commit({ context, peer, reference }, (_, token) => ({
-          step: stepFromWire(wire, token),
-        }));
+        const { name, step, result } = await commit(
+          { context, rate, peer, reference },
+          (_, token) => ({
+            step: stepFromWire(wire, token),
+          }),
+        );
         const anchors = anchorsOf(context, name);
         if (step.kind !== 'advance') return { anchors };
         return { anchors, label: grantOf(sourceOf(context), name, step, result).label };
@@ -109,7 +115,7 @@ export function volumeService(context: ServiceContext): ServiceRegistration<Peer
 
 /** Commits one step for the attested workload, and waits until this replica has applied it. */
 async function commit(
-  { context, peer, reference }: Call,
+  { context, rate, peer, reference }: Call,
   choose: (name: VolumeName, tokenSha256: Sha256Hex) => OpeningStep,
 ): Promise<Committed> {
   if (reference === undefined) throw invalid('reference', 'a volume', 'nothing');
@@ -120,6 +126,11 @@ async function commit(
     const name = volumeNameOfText(volumeNameText({ ...reference, workload }));
     if (name === undefined) throw invalid('volume', 'a DNS label and an ordinal', 'other values');
     const chosen = choose(name, tokenSha256);
+    const { view } = sourceOf(context);
+    // The state machine refuses the others, so they need no bucket.
+    if (refuseUnlisted(view, name) === undefined) {
+      rate.take(view.volumes.get(name), chosen.step, performance.now());
+    }
     const appraised = generation(claims.generation);
     const operation = {
       kind: 'use-volume',

@@ -83,7 +83,11 @@ export class LeaderState {
   }
 
   /** Has a certificate recorded for a workload. */
-  async issue(workload: string, requestKey = this.newKey(), instance?: PodInstance): Promise<CommandResult> {
+  async issue(
+    workload: string,
+    requestKey = this.newKey(),
+    instance?: PodInstance,
+  ): Promise<CommandResult> {
     return await this.run({
       kind: 'issue',
       requestKey,
