@@ -33,7 +33,7 @@ import { refuseStep, ROTATE } from './rotate.ts';
 import { SET_MANIFEST } from './set-manifest.ts';
 import { refuseSlots } from './slot-changes.ts';
 import type { StateView } from './view.ts';
-import { CHANGE_VOLUME, refuseVolumeChange } from './volumes/change-volume.ts';
+import { CHANGE_VOLUME, refuseVolumeChange } from './change-volume.ts';
 
 export interface ApproveCommand {
   readonly kind: 'approve';

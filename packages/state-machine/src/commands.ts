@@ -44,9 +44,9 @@ import {
   type ChangeVolumeCode,
   type ChangeVolumeCommand,
   type VolumeChanged,
-} from './volumes/change-volume.ts';
-import type { VolumeCode } from './volumes/record.ts';
-import { USE_VOLUME, type UseVolumeCommand, type VolumeUsed } from './volumes/use-volume.ts';
+} from './change-volume.ts';
+import type { VolumeCode } from './volume-record.ts';
+import { USE_VOLUME, type UseVolumeCommand, type VolumeUsed } from './use-volume.ts';
 import {
   WITHDRAW,
   type ApprovalWithdrawn,

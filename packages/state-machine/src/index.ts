@@ -33,11 +33,6 @@ export type { SlotChange } from './slot-changes.ts';
 export * from './state-machine.ts';
 export { STATE_VERSION_MAX, type MemberVersion, type VersionsView } from './versions.ts';
 export * from './view.ts';
-export { isHeldBy, mayCreate, refuseDisk, type VolumeRecord } from './volumes/record.ts';
-export type { PodInstance, VolumesView } from './volumes/table.ts';
-export {
-  refuseInstance,
-  refuseUnlisted,
-  type VolumeStep,
-  type VolumeUsed,
-} from './volumes/use-volume.ts';
+export { isHeldBy, mayCreate, refuseDisk, type VolumeRecord } from './volume-record.ts';
+export type { PodInstance, VolumesView } from './volume-table.ts';
+export { refuseInstance, refuseUnlisted, type VolumeStep, type VolumeUsed } from './use-volume.ts';

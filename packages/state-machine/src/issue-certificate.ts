@@ -6,8 +6,8 @@ import type { KeyedCommandType } from './command-type.ts';
 import * as field from './fields.ts';
 import * as limits from './limits.ts';
 import type { StateView } from './view.ts';
-import { POD_INSTANCE, type PodInstance } from './volumes/table.ts';
-import { refuseInstance } from './volumes/use-volume.ts';
+import { POD_INSTANCE, type PodInstance } from './volume-table.ts';
+import { refuseInstance } from './use-volume.ts';
 
 /** A certificate that the cluster agreed to issue. */
 export interface IssuedIdentity {

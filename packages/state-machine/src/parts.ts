@@ -28,7 +28,7 @@ import { Sections } from './sections.ts';
 import { Seeds } from './seeds.ts';
 import { Versions } from './versions.ts';
 import type { StateView } from './view.ts';
-import { VolumeTable } from './volumes/table.ts';
+import { VolumeTable } from './volume-table.ts';
 
 /** The snapshot format with the volume table. A cluster writes it once that has an entry. */
 const SNAPSHOT_VERSION_VOLUMES = 9;

@@ -34,7 +34,7 @@ import {
 import { badValue, readHex, writeHex } from './codec.ts';
 import * as limits from './limits.ts';
 import { readStep } from './rotations.ts';
-import { volumeChange } from './volumes/record.ts';
+import { volumeChange } from './volume-record.ts';
 
 /** A change that owners can approve one at a time. */
 export type ProposedAction =

@@ -56,7 +56,7 @@ import type { RotationsView } from './rotations.ts';
 import { Sections } from './sections.ts';
 import type { SlotChange } from './slot-changes.ts';
 import { Versions, type VersionsView } from './versions.ts';
-import { VolumeTable } from './volumes/table.ts';
+import { VolumeTable } from './volume-table.ts';
 import { floorOf, type ApplyResult, type MembershipResult, type StateView } from './view.ts';
 
 /** The state and the methods that change it. Other code gets a read-only `StateView`. */

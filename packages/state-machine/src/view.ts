@@ -24,7 +24,7 @@ import type { RotationsView } from './rotations.ts';
 import type { CommandResult, IssuedIdentity } from './results.ts';
 import type { Sections } from './sections.ts';
 import type { VersionsView } from './versions.ts';
-import type { VolumesView } from './volumes/table.ts';
+import type { VolumesView } from './volume-table.ts';
 
 /** The outcome of applying one log entry. */
 export interface ApplyResult {

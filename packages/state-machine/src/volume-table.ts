@@ -14,10 +14,10 @@ import {
   type UnixMillis,
 } from '@witan/core';
 import { volumeNameText, type VolumeName } from '@witan/manifest';
-import { badValue } from '../codec.ts';
-import * as field from '../fields.ts';
-import * as limits from '../limits.ts';
-import { emptyRecord, VOLUME_RECORD, type VolumeRecord } from './record.ts';
+import { badValue } from './codec.ts';
+import * as field from './fields.ts';
+import * as limits from './limits.ts';
+import { emptyRecord, VOLUME_RECORD, type VolumeRecord } from './volume-record.ts';
 
 /** The pod that a certificate is for. */
 export interface PodInstance {

@@ -17,10 +17,10 @@ import {
   type VolumeChange,
   type VolumeName,
 } from '@witan/manifest';
-import { badValue } from '../codec.ts';
-import * as field from '../fields.ts';
-import { VOLUME_KEY_BYTES } from '../limits.ts';
-import { refused, type Refused } from '../refusals.ts';
+import { badValue } from './codec.ts';
+import * as field from './fields.ts';
+import { VOLUME_KEY_BYTES } from './limits.ts';
+import { refused, type Refused } from './refusals.ts';
 
 /** In the order of their encoding. */
 const VOLUME_STATES = ['creating', 'ready', 'accepted', 'reset', 'erased'] as const;

@@ -7,12 +7,12 @@
  */
 import type { Generation, Secret, Sha256Hex, UnixMillis } from '@witan/core';
 import { hasOrdinal, volumeNameText, type LeafEvent, type VolumeName } from '@witan/manifest';
-import { badValue } from '../codec.ts';
-import type { CommandType, MutableState } from '../command-type.ts';
-import * as field from '../fields.ts';
-import { VOLUME_RECORDS_MAX } from '../limits.ts';
-import { refused, type Refused } from '../refusals.ts';
-import type { StateView } from '../view.ts';
+import { badValue } from './codec.ts';
+import type { CommandType, MutableState } from './command-type.ts';
+import * as field from './fields.ts';
+import { VOLUME_RECORDS_MAX } from './limits.ts';
+import { refused, type Refused } from './refusals.ts';
+import type { StateView } from './view.ts';
 import {
   diskText,
   isHeldBy,
@@ -26,8 +26,8 @@ import {
   volumeName,
   type DiskVersion,
   type VolumeRecord,
-} from './record.ts';
-import type { PodInstance } from './table.ts';
+} from './volume-record.ts';
+import type { PodInstance } from './volume-table.ts';
 
 /** Begins a volume on a blank disk. The serving replica chooses a random ID and key. */
 interface Create {

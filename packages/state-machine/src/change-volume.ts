@@ -11,12 +11,12 @@ import {
   type LeafEvent,
   type VolumeChange,
 } from '@witan/manifest';
-import { authorize, contentOf } from '../approval-content.ts';
-import type { KeyedCommandType } from '../command-type.ts';
-import * as field from '../fields.ts';
-import { approvedBy } from '../log-leaves.ts';
-import { conflictOf, type Refused } from '../refusals.ts';
-import type { StateView } from '../view.ts';
+import { authorize, contentOf } from './approval-content.ts';
+import type { KeyedCommandType } from './command-type.ts';
+import * as field from './fields.ts';
+import { approvedBy } from './log-leaves.ts';
+import { conflictOf, type Refused } from './refusals.ts';
+import type { StateView } from './view.ts';
 import {
   diskText,
   mayCreate,
@@ -24,7 +24,7 @@ import {
   refuseVolume,
   volumeChange,
   type VolumeRecord,
-} from './record.ts';
+} from './volume-record.ts';
 import { putVolume, refuseFull, refuseUnlisted } from './use-volume.ts';
 
 export interface ChangeVolumeCommand {
