@@ -78,11 +78,11 @@ export function appraise(
 /** Tries each entry of a non-empty list in turn and returns the first match. */
 export function anyOf<Entry>(
   entries: readonly Entry[],
-  judgeOne: (entry: Entry) => Verdict,
+  appraiseOne: (entry: Entry) => Verdict,
 ): AppraisalResult {
   const refusals: Refusal[] = [];
   for (const [entryIndex, entry] of entries.entries()) {
-    const verdict = judgeOne(entry);
+    const verdict = appraiseOne(entry);
     if (verdict.ok) {
       const { claims, checks, findings, validUntil } = verdict;
       return { kind: 'accepted', entryIndex, claims, checks, findings, validUntil };

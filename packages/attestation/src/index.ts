@@ -86,7 +86,11 @@ export * from './azure/appraise.ts';
 export type { AzureClaims } from './azure/claims.ts';
 export * from './azure/evidence.ts';
 export { HCL_MAGIC, HCL_OFFSETS, parseHclReport, type HclReport } from './azure/hcl-report.ts';
-export { azureExpectationOf, judgeAzureFreshness, type AzureExpectation } from './azure/policy.ts';
+export {
+  azureExpectationOf,
+  appraiseAzureFreshness,
+  type AzureExpectation,
+} from './azure/policy.ts';
 export * from './azure/reference-values.ts';
 export { parseRuntimeData, type RsaPublicKey, type RuntimeData } from './azure/runtime-data.ts';
 export { TDREPORT_OFFSETS } from './azure/td-report.ts';

@@ -22,7 +22,7 @@ export function dealtSince(
   return after?.resharing === before?.resharing ? undefined : after;
 }
 
-export type Kept =
+export type SavedShares =
   | { readonly kind: 'written'; readonly header: RecoveryHeader; readonly files: WrittenShares }
   | { readonly kind: 'failed'; readonly error: unknown };
 
@@ -31,7 +31,7 @@ export async function keepShares(
   directory: string,
   header: RecoveryHeader | undefined,
   manifest: Pick<ManifestContent, 'owners'>,
-): Promise<Kept | undefined> {
+): Promise<SavedShares | undefined> {
   if (header === undefined) return undefined;
   try {
     const files = await writeShares(directory, header, namedShares(header, manifest));

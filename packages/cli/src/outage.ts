@@ -2,7 +2,7 @@
 import { createClient, type ClientOptions, type EndpointStatus } from '@witan/client';
 
 /** Timeout of the status request to each replica, in milliseconds. */
-const LOOK_MS = 5_000;
+const POLL_INTERVAL_MS = 5_000;
 
 /**
  * Reports immediately that the command is waiting, then prints each replica's status.
@@ -17,7 +17,7 @@ export async function tellOutage(
   const { onEvent: _silent, ...same } = options;
   const seconds = Math.round(options.timeoutMs / 1000);
   note(`No response yet from ${options.endpoints.join(', ')}; waiting for up to ${seconds} s.\n`);
-  const client = createClient({ ...same, timeoutMs: LOOK_MS, signal: ended });
+  const client = createClient({ ...same, timeoutMs: POLL_INTERVAL_MS, signal: ended });
   try {
     const answers = await client.getStatus();
     if (!ended.aborted) note(answers.map(describe).join(''));

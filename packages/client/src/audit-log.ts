@@ -74,7 +74,7 @@ export interface FetchedLeaves {
 /** Maximum number of pages. The replica chooses the page size. */
 const PAGES_MAX = 10_000;
 
-interface Vouched {
+interface SignedResponse {
   readonly highWaterMark?: Parameters<typeof markFromWire>[0];
   readonly historyPublicKey: Uint8Array;
 }
@@ -230,7 +230,7 @@ class LeafReader {
     return connection.unary(AuditService.method.getLeaves, request, { timeoutMs });
   }
 
-  #vouched(wire: Vouched): ReturnType<typeof vouched> {
+  #vouched(wire: SignedResponse): ReturnType<typeof vouched> {
     return vouched(wire, this.#anchors, this.#floor);
   }
 }
@@ -255,7 +255,7 @@ export async function checkLogContinues(
 }
 
 /** Checks the anchors of an answer. */
-function vouched(wire: Vouched, anchors: Anchors, floor: Anchors['known']['floor']) {
+function vouched(wire: SignedResponse, anchors: Anchors, floor: Anchors['known']['floor']) {
   const signed = markFromWire(wire.highWaterMark);
   const { historyPublicKey } = wire;
   const answer = { clusterId: signed.mark.clusterId, historyPublicKey, mark: signed };

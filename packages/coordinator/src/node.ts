@@ -33,7 +33,7 @@ import { VERSION } from './version.ts';
 import { LeaderCommands } from './commands/leader-commands.ts';
 import { historyPublicKey } from './commands/seed-parts.ts';
 import { endorsementsOf, proverOf } from './evidence/endorsements.ts';
-import { InForce } from './evidence/in-force.ts';
+import { ActiveManifest } from './evidence/active-manifest.ts';
 import { Reverification } from './evidence/reverification.ts';
 import { Rules, type PeerClaims } from './evidence/rules.ts';
 import {
@@ -65,7 +65,7 @@ import { SlotStorage } from './storage/slot-storage.ts';
 import { VolumeWatch } from './storage/volume-watch.ts';
 
 /** Interval for polling the volume's free space, in milliseconds. */
-const VOLUME_LOOK_MS = 1_000;
+const VOLUME_POLL_INTERVAL_MS = 1_000;
 
 /** Attestation settings shared by this replica's incoming and outgoing channels. */
 interface ChannelParts {
@@ -141,7 +141,7 @@ class Wiring {
   readonly #event: ReturnType<typeof eventLog>;
   readonly #endorsements: ProgramEndorsements;
   readonly #peer: PeerIdentity;
-  readonly #inForce = new InForce();
+  readonly #inForce = new ActiveManifest();
   readonly #volume: VolumeWatch;
   readonly #clocks: ClockWatch;
   readonly #storage: SlotStorage;
@@ -159,7 +159,7 @@ class Wiring {
   readonly #directory: DataDirectory;
   readonly #checkFirstManifest: ReturnType<typeof watchFirstManifest>;
   /** Generation and digest of the manifest against which peers were last appraised. */
-  #judgedBy = '0 ';
+  #verifiedAgainst = '0 ';
   #phase: Phase = 'discovering';
 
   constructor(
@@ -184,7 +184,7 @@ class Wiring {
     };
     const { dataDirectory } = config;
     const reports = { dataDirectory, log, counters };
-    this.#volume = new VolumeWatch(reports, () => this.#inForce.cluster, VOLUME_LOOK_MS);
+    this.#volume = new VolumeWatch(reports, () => this.#inForce.cluster, VOLUME_POLL_INTERVAL_MS);
     const incarnation = identity.id;
     this.#storage = new SlotStorage({ directory, volume: this.#volume, incarnation, log });
     this.#sealing = seedWrappingOf(initdata.sealing, {
@@ -395,8 +395,8 @@ class Wiring {
     this.#floor?.changed(cluster);
     this.#trustWatch.changed(cluster?.state.machine, cluster?.leader() !== undefined);
     const digest = manifest?.digest ?? '';
-    if (`${generation} ${digest}` !== this.#judgedBy) {
-      this.#judgedBy = `${generation} ${digest}`;
+    if (`${generation} ${digest}` !== this.#verifiedAgainst) {
+      this.#verifiedAgainst = `${generation} ${digest}`;
       this.#event('manifest in force', { generation, digest });
       this.#reverification.now();
     }

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { incarnationId, slotName, unixMillis } from '@witan/core';
 import type { PeerIdentity } from '@witan/replica';
-import { ClockWatch, type Led } from '../src/services/clock-watch.ts';
+import { ClockWatch, type WatchedCluster } from '../src/services/clock-watch.ts';
 
 const NOW_MS = Date.UTC(2026, 0, 2);
 const YEAR_MS = 365 * 86_400_000;
@@ -27,7 +27,7 @@ async function successorOf(
       status: () => ({ nodeId: 1, configuration: { voters: members.map((one) => one.nodeId) } }),
       transferLeadership: (nodeId: number) => moved.push(nodeId),
     },
-  } as unknown as Led;
+  } as unknown as WatchedCluster;
   const watch = new ClockWatch({
     cluster: () => cluster,
     read: async ({ nodeId }) => {

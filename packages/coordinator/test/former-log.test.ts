@@ -28,7 +28,7 @@ import type { RecoveryHeader } from '@witan/manifest';
 import { LogChain, encodeDurableRecord, encodeSeeds, type HashParts } from '@witan/replica';
 import { encodeSnapshot, nodeId, type Entry } from 'raft-ts';
 import { configurationDigest, type DiskClaims } from '../src/storage/claims.ts';
-import { ClaimsNoter } from '../src/storage/claims-noter.ts';
+import { DiskMetadataWriter } from '../src/storage/disk-metadata-writer.ts';
 import { SealedLog } from '../src/storage/durable-log.ts';
 import { readFormerLog, readSummaryUnverified } from '../src/storage/former-log.ts';
 import { encodeOwner } from '../src/storage/journal-owner.ts';
@@ -399,7 +399,7 @@ describe('claims', () => {
       noted.push(claimed);
       return Promise.resolve();
     };
-    const noter = new ClaimsNoter({ note }, () => undefined);
+    const noter = new DiskMetadataWriter({ note }, () => undefined);
     noter.stateChanged(state);
     noter.stateChanged({ ...state, appliedIndex: 13 });
     expect(noted).toHaveLength(1);
@@ -416,7 +416,7 @@ describe('claims', () => {
       dealShares({ seed, clusterId: CLUSTER, resharing, threshold: 1, owners: [ownerKey] });
     const directory = fresh();
     const log = logAt(directory);
-    const noter = new ClaimsNoter(log, (error) => expect.fail(String(error)));
+    const noter = new DiskMetadataWriter(log, (error) => expect.fail(String(error)));
     noter.stateChanged({ ...state, shares: { resharing: 1, header: await dealt(1) } });
     const chain = new LogChain(hash);
     chain.reset(1, chain.genesis());

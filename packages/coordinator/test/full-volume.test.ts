@@ -12,7 +12,7 @@ import type { EventLog } from '@witan/telemetry';
 import { skipUnless } from '@witan/testkit/needs';
 import { openDataDirectory } from '../src/storage/data-directory.ts';
 import { SealedLog } from '../src/storage/durable-log.ts';
-import { VolumeWatch, type Office } from '../src/storage/volume-watch.ts';
+import { VolumeWatch, type Leadership } from '../src/storage/volume-watch.ts';
 import { useScratch } from './support/scratch.ts';
 
 const MIB = 1024 * 1024;
@@ -26,7 +26,7 @@ interface World {
   readonly path: string;
   /** That of a leader that has applied all there is. */
   readonly office: {
-    readonly status: Mock<Office['status']>;
+    readonly status: Mock<Leadership['status']>;
     readonly leaderQueries: { readonly handOver: Mock<() => void> };
   };
   readonly log: SealedLog;
@@ -45,7 +45,7 @@ async function world(name: string, usedBytes = 0): Promise<World> {
   const lines: (readonly [string, unknown])[] = [];
   const status = { role: 'leader', commitIndex: 7, appliedIndex: 7 } as const;
   const handOver = vi.fn<() => void>();
-  const office = { status: vi.fn<Office['status']>(() => status), leaderQueries: { handOver } };
+  const office = { status: vi.fn<Leadership['status']>(() => status), leaderQueries: { handOver } };
   const write: EventLog['info'] = (message, fields) => void lines.push([message, fields]);
   const counters = new Metrics();
   const options = { dataDirectory: path, log: { info: write, warn: write }, counters };

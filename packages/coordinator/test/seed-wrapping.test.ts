@@ -18,7 +18,7 @@ import { parseInitdata } from '../src/initdata.ts';
 import type { ProviderState, SealingBinding, SealingProvider } from '../src/sealing/envelope.ts';
 import { SeedWrapping, seedWrappingOf } from '../src/sealing/seed-wrapping.ts';
 import { decodeClaims, encodeClaims, type DiskClaims } from '../src/storage/claims.ts';
-import { ClaimsNoter } from '../src/storage/claims-noter.ts';
+import { DiskMetadataWriter } from '../src/storage/disk-metadata-writer.ts';
 import { SealedLog } from '../src/storage/durable-log.ts';
 import { useScratch } from './support/scratch.ts';
 
@@ -77,7 +77,7 @@ function world(earlier: readonly string[] = [], provider = new Vault()) {
     noted.push(claims);
     return Promise.resolve();
   };
-  const noter = new ClaimsNoter({ note }, () => undefined);
+  const noter = new DiskMetadataWriter({ note }, () => undefined);
   const onEvent = (event: string): void => {
     events.push(event);
   };
@@ -190,7 +190,7 @@ describe('seed wrapping', () => {
       next.push(claims);
       return Promise.resolve();
     };
-    const nextNoter = new ClaimsNoter({ note }, () => undefined);
+    const nextNoter = new DiskMetadataWriter({ note }, () => undefined);
     nextNoter.stateChanged(state);
     wrapping.changed(cluster, nextNoter);
     expect(wrappedIn(next)).toEqual([`${CLUSTER}/seed/0`]);

@@ -26,7 +26,7 @@ import { freePorts, isTeeSim, startTeeSim } from './processes.ts';
 import {
   coordinatorValuesOf,
   developmentRootsOf,
-  foundingTee,
+  bootstrapTee,
   writeReferenceValues,
   type Tee,
   type TeeChoice,
@@ -138,7 +138,7 @@ export async function withHardware(
 
 /** The initial slot states, in order and without processes. */
 export function slotsAt(places: readonly Place[], choice: TeeChoice): readonly SlotState[] {
-  const tee = foundingTee(choice);
+  const tee = bootstrapTee(choice);
   return places.map((place, index) => ({
     slot: `witan-${index}`,
     ...place,

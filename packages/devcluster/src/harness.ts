@@ -19,7 +19,7 @@ import { refuseInterrupted, type DevCluster } from './cluster.ts';
 import { DevClusterError } from './errors.ts';
 import type { LoadLine, LoadSettings } from './guests/load.ts';
 import { sleepMs } from './processes.ts';
-import { foundingTee } from './reference-values.ts';
+import { bootstrapTee } from './reference-values.ts';
 
 /** A generous timeout, for heavily loaded machines. */
 const WAIT_MS = 60_000;
@@ -143,7 +143,7 @@ export async function runInitializer(
   await mkdir(options.output, { recursive: true, mode: 0o700 });
   const logFile = join(cluster.layout.directory, `initializer-${options.name}.log`);
   const guest = await cluster.tee.launch({
-    ...(options.hardware ?? { tee: foundingTee(cluster.teeChoice) }),
+    ...(options.hardware ?? { tee: bootstrapTee(cluster.teeChoice) }),
     program: options.program ?? 'initializer',
     initdata: options.initdata,
     chip: `chip-${options.name}`,
@@ -236,7 +236,7 @@ export async function startLoad(
   const whole: LoadSettings = { endpoints: cluster.endpoints, ...settings, coordinators };
   await writeFile(`${base}.json`, JSON.stringify(whole));
   const guest = await cluster.tee.launch({
-    tee: foundingTee(cluster.teeChoice),
+    tee: bootstrapTee(cluster.teeChoice),
     program: LOAD_PROGRAM,
     initdata,
     chip: 'chip-load',

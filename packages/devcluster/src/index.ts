@@ -42,7 +42,7 @@ export {
   type Upgrade,
 } from './next-version.ts';
 export { withWorkloads, type LargeManifest } from './many-workloads.ts';
-export { runWitan, type Said } from './quickstart/witan.ts';
+export { runWitan, type CommandResult } from './quickstart/witan.ts';
 export { resizeCluster } from './resize.ts';
 export { joinSockets, Relay } from './relay.ts';
 export { filesBelow } from './drills/search.ts';

@@ -20,7 +20,7 @@ export function acceptedTees(choice: TeeChoice): readonly Tee[] {
 }
 
 /** The TEE type that a cluster is bootstrapped on. */
-export function foundingTee(choice: TeeChoice): Tee {
+export function bootstrapTee(choice: TeeChoice): Tee {
   return choice === 'mixed' ? 'snp' : choice;
 }
 

@@ -11,7 +11,7 @@ import {
   acceptedTees,
   configured,
   coordinatorValuesOf,
-  foundingTee,
+  bootstrapTee,
   publishInitdata,
   type Tee,
 } from './reference-values.ts';
@@ -48,7 +48,7 @@ export async function resizeCluster(cluster: DevCluster, count: number): Promise
 async function grow(cluster: DevCluster, count: number): Promise<void> {
   const { layout, teeChoice, slots } = cluster;
   const ports = await freePorts(count - slots.length);
-  const tee: Tee = foundingTee(teeChoice);
+  const tee: Tee = bootstrapTee(teeChoice);
   const added = ports.map((port, index): SlotState => {
     const address = `127.0.0.1:${port}`;
     const slot = `witan-${slots.length + index}`;

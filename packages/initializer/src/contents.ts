@@ -55,7 +55,7 @@ export async function copyChecked(
   for (const [volume, files] of expected) {
     for (const [path, digest] of files) {
       const content = await readContent(join(places.host, volume, path), { volume, key: path });
-      demandDigest(content, digest, { volume, key: path });
+      requireDigest(content, digest, { volume, key: path });
       const mode = modes?.get(volume)?.get(path) ?? FILE_MODE;
       await write(join(places.checked, volume, path), content, mode, group);
     }
@@ -77,7 +77,7 @@ async function readContent(file: string, place: Place): Promise<Uint8Array> {
   throw differs(place, `at most ${FILE_BYTES_MAX} bytes`, 'more');
 }
 
-function demandDigest(content: Uint8Array, expected: string, place: Place): void {
+function requireDigest(content: Uint8Array, expected: string, place: Place): void {
   const [algorithm] = expected.split(':');
   const bytes =
     algorithm === 'scrypt'

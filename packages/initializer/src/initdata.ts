@@ -69,8 +69,8 @@ function gunzip(packed: Uint8Array, maxOutputLength: number): Uint8Array {
  */
 export function parseWorkloadInitdata(bytes: Uint8Array): WorkloadInitdata {
   const settings = settingsOf(bytes);
-  demandText(settings, 'apiVersion', 'witan.dev/v1');
-  demandText(settings, 'kind', 'Workload');
+  requireText(settings, 'apiVersion', 'witan.dev/v1');
+  requireText(settings, 'kind', 'Workload');
   const workload = settings.field('workload').string();
   const coordinator = settings.field('coordinator').object();
   const mesh = settings.optional('mesh');
@@ -100,7 +100,7 @@ function settingsOf(bytes: Uint8Array): JsonFields {
   return new JsonField(value, '', refuse).object();
 }
 
-function demandText(settings: JsonFields, name: string, expected: string): void {
+function requireText(settings: JsonFields, name: string, expected: string): void {
   const field = settings.field(name);
   if (field.value !== expected) throw field.invalid(expected);
 }

@@ -28,10 +28,10 @@ export async function listenPrivately(
   const server = createServer(onConnection);
   let staging: string | undefined;
   try {
-    await demandFree(path);
+    await requireFree(path);
     staging = await mkdtemp(join(dirname(path), '.s-'));
     const made = join(staging, 's');
-    demandLength(made);
+    requireLength(made);
     await listen(server, made);
     if (group !== undefined) await chown(made, SAME_USER, group);
     await chmod(made, group === undefined ? 0o600 : 0o660);
@@ -50,14 +50,14 @@ export async function listenPrivately(
 }
 
 /** Nothing but a socket is ever replaced. */
-async function demandFree(path: string): Promise<void> {
-  demandLength(path);
+async function requireFree(path: string): Promise<void> {
+  requireLength(path);
   const found = await lstat(path).catch(() => undefined);
   if (found === undefined || found.isSocket()) return;
   throw failed({ path, expected: 'a socket, or nothing', found: 'something else' });
 }
 
-function demandLength(path: string): void {
+function requireLength(path: string): void {
   const bytes = Buffer.byteLength(path);
   if (bytes <= PATH_BYTES_MAX) return;
   throw failed({ path, expected: `at most ${PATH_BYTES_MAX} bytes`, found: `${bytes} bytes` });

@@ -6,7 +6,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { InitializerError } from './errors.ts';
 
 /** Maximum interval between expiry checks, because the wall clock can be changed. */
-const LOOK_MS = 60_000;
+const POLL_INTERVAL_MS = 60_000;
 
 /** Tracks the current certificate. All steps are synchronous, so they cannot interleave. */
 export class ReadyFile {
@@ -32,7 +32,7 @@ export class ReadyFile {
       const options = { fields: { path: this.#path }, cause };
       throw new InitializerError('INITIALIZER_OUTPUT_FAILED', message, options);
     }
-    if (leftMs > 0) this.#lookIn(Math.min(leftMs, LOOK_MS), notAfter);
+    if (leftMs > 0) this.#lookIn(Math.min(leftMs, POLL_INTERVAL_MS), notAfter);
   }
 
   /** Removes the file, because nothing would remove it at expiry after this process exits. */

@@ -144,9 +144,9 @@ async function checkMeasured(
   const evidence = await provider.collect(standaloneReportData(SELF_LABEL, new Uint8Array(32)));
   const ofFile = configDigestFor(evidence.kind, digest);
   const local = await requireLocalConfigId(provider, evidence.kind, allowsOldTdxKernel(env));
-  if (local !== undefined) demandMeasured(local, ofFile);
+  if (local !== undefined) requireMeasured(local, ofFile);
   // Last: the host makes the quote, and could use it to test a guess at the file.
-  demandMeasured(readConfigDigestUnverified(evidence), ofFile);
+  requireMeasured(readConfigDigestUnverified(evidence), ofFile);
   if (local !== undefined || evidence.kind === 'snp') return;
   stderr(
     'witan-initializer: the kernel (before Linux 6.16) does not show MRCONFIGID; ' +
@@ -155,7 +155,7 @@ async function checkMeasured(
 }
 
 /** @param measured the digest that the hardware measured at launch */
-function demandMeasured(measured: Uint8Array, ofFile: Uint8Array): void {
+function requireMeasured(measured: Uint8Array, ofFile: Uint8Array): void {
   if (bytesEqual(measured, ofFile)) return;
   const fields = { expected: toHex(measured), found: 'a file with another digest' };
   throw new InitializerError('INITIALIZER_INITDATA_NOT_MEASURED', { fields });

@@ -28,7 +28,7 @@ const APPEND_BYTES_MAX: number = 256 * 1024 * 1024;
 /** Maximum number of queued snapshots. */
 const SNAPSHOTS_PENDING_MAX = 4;
 
-interface Settlers<Value> {
+interface Resolvers<Value> {
   readonly resolve: (value: Value) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -38,7 +38,7 @@ type Task =
       readonly kind: 'append';
       readonly records: readonly Uint8Array[];
       readonly byteLength: number;
-      readonly settlers: Settlers<void>;
+      readonly settlers: Resolvers<void>;
     }
   | {
       readonly kind: 'cut';
@@ -46,9 +46,9 @@ type Task =
       readonly owner: Uint8Array | undefined;
       /** Size of the snapshot that goes before the segment, or 0 for none. */
       readonly snapshotBytes: number;
-      readonly settlers: Settlers<SegmentStart>;
+      readonly settlers: Resolvers<SegmentStart>;
     }
-  | { readonly kind: 'end'; readonly settlers: Settlers<void> };
+  | { readonly kind: 'end'; readonly settlers: Resolvers<void> };
 
 /** The journal on a JournalFs. */
 export class SegmentedJournal implements DiskJournal {
@@ -229,7 +229,7 @@ export class SegmentedJournal implements DiskJournal {
       if (isPossible) {
         settlers.resolve(await this.#cut(owner, 0));
       } else {
-        settlers.reject(noRoomFor(snapshotBytes, this.#settings.directory));
+        settlers.reject(diskFullError(snapshotBytes, this.#settings.directory));
       }
     } else if (first?.kind === 'end') {
       await this.#writer?.end();
@@ -337,7 +337,7 @@ function checkSnapshot(snapshot: SnapshotToSave): void {
   for (const record of snapshot.tail) checkSize('record', record.byteLength, 1, RECORD_BYTES_MAX);
 }
 
-function noRoomFor(byteLength: number, directory: string): JournalError {
+function diskFullError(byteLength: number, directory: string): JournalError {
   const fields = { operation: 'save a snapshot', path: directory, bytesNeeded: byteLength };
   return new JournalError('JOURNAL_DISK_FULL', { fields });
 }

@@ -96,7 +96,7 @@ export function readSegment(path: string, bytes: Uint8Array, sequence: number): 
   for (;;) {
     const frame = readFrame(bytes, offset, chain);
     if (frame === undefined) {
-      const end = judgeEnd(path, bytes, offset, start.header);
+      const end = classifyEnd(path, bytes, offset, start.header);
       return { header: start.header, records, offset, chain, end };
     }
     if (frame.kind === 'record') records.push(frame.payload);
@@ -146,7 +146,7 @@ function readSegmentHeader(
 }
 
 /** Why there is no valid frame at `offset`: nothing more was written, a crash, or damage. */
-function judgeEnd(
+function classifyEnd(
   path: string,
   bytes: Uint8Array,
   offset: number,

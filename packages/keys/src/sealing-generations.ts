@@ -47,7 +47,7 @@ export interface NumberedSeed {
   readonly seed: Seed;
 }
 
-interface Begun {
+interface GenerationEntry {
   readonly seedNumber: number;
   readonly entropy: Secret;
 }
@@ -57,7 +57,7 @@ export class SealingGenerations {
   readonly #clusterId: ClusterId;
   readonly #seeds = new Map<number, Seed>();
   /** Generation n at n-1. */
-  readonly #begun: Begun[] = [];
+  readonly #begun: GenerationEntry[] = [];
   readonly #roots = new Map<number, Seed>();
   /** Seeds with lower numbers are retired; the first seed is still stored. */
   #usableFrom = FIRST_SEED;
@@ -242,12 +242,12 @@ export class SealingGenerations {
   }
 }
 
-function isSame(left: Begun, right: Begun): boolean {
+function isSame(left: GenerationEntry, right: GenerationEntry): boolean {
   return left.seedNumber === right.seedNumber && left.entropy.equals(right.entropy);
 }
 
 interface Decoded {
-  readonly begun: readonly Begun[];
+  readonly begun: readonly GenerationEntry[];
   readonly seeds: readonly NumberedSeed[];
 }
 

@@ -88,7 +88,7 @@ export {
   decodeSeeds,
   encodeSeeds,
   seedDigest,
-  seedInForce,
+  activeSeedOf,
   type HeldSeed,
   type SeedChain,
 } from './seeds/seed-chain.ts';

@@ -223,7 +223,7 @@ export class Replica {
   /**
    * Says which peers are replicas: the cluster's, once this is a member (I4); else the recovered.
    */
-  get manifestInForce(): ValidatedManifest | undefined {
+  get activeManifest(): ValidatedManifest | undefined {
     const cluster = this.#cluster;
     return cluster?.isMember() === true ? cluster.state.machine.manifest : this.#recovery.manifest;
   }

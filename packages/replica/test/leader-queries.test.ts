@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { slotName } from '@witan/core';
 import { ReplicaError, type Cluster, type StopVerdict } from '@witan/replica';
-import { judgeStop } from '../src/membership/judge-stop.ts';
+import { decideStop } from '../src/membership/judge-stop.ts';
 import { World, type Node } from '../testing/world.ts';
 
 const THREE = ['witan-0', 'witan-1', 'witan-2'];
@@ -87,11 +87,11 @@ it('says no while somebody is swapped in', () => {
   const [one, two] = [slotName('witan-0'), slotName('witan-2')];
   const joint = { voters: [1, 2], votersOutgoing: [1, 3], learners: [] };
   const code = 'SWAP_UNDER_WAY';
-  expect(judgeStop(one, { ...facts, configuration: joint })).toMatchObject({ safe: false, code });
+  expect(decideStop(one, { ...facts, configuration: joint })).toMatchObject({ safe: false, code });
   const learning = { voters: [1, 2], votersOutgoing: [], learners: [3] };
-  expect(judgeStop(one, { ...facts, configuration: learning })).toMatchObject({ code });
+  expect(decideStop(one, { ...facts, configuration: learning })).toMatchObject({ code });
   // The learner itself may go: nobody counts on it.
-  expect(judgeStop(two, { ...facts, configuration: learning })).toMatchObject({ safe: true });
+  expect(decideStop(two, { ...facts, configuration: learning })).toMatchObject({ safe: true });
 });
 
 it('steps down once for a request that is repeated, and not at once again', async () => {

@@ -4,7 +4,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Secret, clusterId, concatBytes, toHex, utf8 } from '@witan/core';
 import type { StateView } from '@witan/state-machine';
-import { ReplicaError, decodeSeeds, encodeSeeds, seedDigest, seedInForce } from '@witan/replica';
+import { ReplicaError, decodeSeeds, encodeSeeds, seedDigest, activeSeedOf } from '@witan/replica';
 import { clusterIdOf } from '../src/seeds/cluster-id.ts';
 import {
   CANDIDATES_MAX,
@@ -41,7 +41,7 @@ describe('the seeds of a cluster as one value', () => {
   it('are the 32 bytes of the first one, as long as there is no other', () => {
     const one = chain({ seeds: [{ number: 1, seed: FIRST }], candidates: [] });
     expect(encodeSeeds(one).equals(FIRST)).toBe(true);
-    expect(seedInForce(FIRST)).toEqual({ number: 1, seed: FIRST });
+    expect(activeSeedOf(FIRST)).toEqual({ number: 1, seed: FIRST });
   });
 
   it('come out as they went in', () => {
@@ -54,7 +54,7 @@ describe('the seeds of a cluster as one value', () => {
       expect(encodeSeeds(read).equals(encodeSeeds(some))).toBe(true);
       expect(read.usableFrom).toBe(some.usableFrom);
     }
-    expect(seedInForce(encodeSeeds(chain()))?.number).toBe(2);
+    expect(activeSeedOf(encodeSeeds(chain()))?.number).toBe(2);
   });
 
   it('are proved by the first one alone (I6)', () => {

@@ -48,7 +48,7 @@ import type { StateMachineOptions } from './options.ts';
 import { NO_SHARES, readShares, writeShares, type GivenShares } from './recovery-shares.ts';
 
 /** The trust anchors that are set with the first manifest (I8). */
-export interface FoundingKeys {
+export interface BootstrapKeys {
   /** DER */
   readonly rootCertificate: Uint8Array;
   /** DER SubjectPublicKeyInfo */
@@ -63,7 +63,7 @@ export interface NewGeneration {
   readonly manifest: ValidatedManifest;
   readonly meshCaCertificate: Uint8Array;
   /** Present only in the first generation. */
-  readonly founding: FoundingKeys | undefined;
+  readonly founding: BootstrapKeys | undefined;
   /** The recovery shares that are valid in this generation. */
   readonly shares: GivenShares;
   /** Workloads whose earlier certificates are revoked. */
@@ -88,7 +88,7 @@ export class Ledger {
   #recoveryHead: Sha256Hex = NO_TRANSITION;
   #manifest: ValidatedManifest | undefined;
   #meshCaCertificate: Uint8Array | undefined;
-  #founding: FoundingKeys | undefined;
+  #founding: BootstrapKeys | undefined;
   #shares: GivenShares = NO_SHARES;
 
   get transitions(): readonly SignedTransition[] {
@@ -111,7 +111,7 @@ export class Ledger {
     return this.#meshCaCertificate;
   }
 
-  get founding(): FoundingKeys | undefined {
+  get founding(): BootstrapKeys | undefined {
     return this.#founding;
   }
 

@@ -21,7 +21,7 @@ import {
 import { contentOf, refuseWithdrawn } from './approval-content.ts';
 import type { DecideContext, KeyedCommandType } from './command-type.ts';
 import * as field from './fields.ts';
-import type { FoundingKeys, NewGeneration } from './ledger.ts';
+import type { BootstrapKeys, NewGeneration } from './ledger.ts';
 import { CERTIFICATE_BYTES_MAX, PUBLIC_KEY_BYTES_MAX } from './limits.ts';
 import { approvedBy } from './log-leaves.ts';
 import { nextShares } from './recovery-shares.ts';
@@ -146,7 +146,7 @@ function nextGeneration(
   const content = contentOf(view, { kind: 'manifest', manifest: command.manifest }, crypto);
   const withdrawn = refuseWithdrawn(proposals, command.approvals, content, crypto);
   if (withdrawn !== undefined) return withdrawn;
-  const founding = foundingKeys(view, command);
+  const founding = bootstrapKeys(view, command);
   if (founding !== undefined && 'kind' in founding) return founding;
   const manifest = parse(command.manifest);
   const approvals = checkApprovals({
@@ -192,10 +192,10 @@ function nextGeneration(
 /**
  * The root certificate and history key are required with the first manifest, and only then (I8).
  */
-function foundingKeys(
+function bootstrapKeys(
   view: StateView,
   command: SetManifestCommand,
-): FoundingKeys | Refused | undefined {
+): BootstrapKeys | Refused | undefined {
   const { rootCertificate, historyPublicKey } = command;
   if (view.manifest !== undefined) {
     if (rootCertificate === undefined && historyPublicKey === undefined) return undefined;

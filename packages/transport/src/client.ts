@@ -166,7 +166,7 @@ function partyOf<Claims>(options: ConnectOptions<Claims>): ExchangeParty<Claims>
     clock,
     prover,
     clusterId,
-    judgeableTypes: canonicalEvidenceTypes(verifier.evidenceTypes ?? []),
+    verifiableTypes: canonicalEvidenceTypes(verifier.evidenceTypes ?? []),
     admit: (peerRole): Admission<Claims> => {
       if (peerRole === 'replica') return { kind: 'must-prove', role: peerRole, verifier };
       throw new TransportError('ROLE_REFUSED', 'a server must be a replica', { role: peerRole });

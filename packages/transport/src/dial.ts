@@ -46,7 +46,7 @@ export interface Dialled<Claims> {
 /** @throws TransportError; CONNECT_FAILED has the field `waitedMs` if no address responded */
 export async function dial<Claims>(options: DialOptions<Claims>): Promise<Dialled<Claims>> {
   const { signal, address, reachMs } = options;
-  const reaching = new Reaching(reachMs);
+  const reaching = new PendingConnect(reachMs);
   let attested: Omit<Dialled<Claims>, 'client'> | undefined;
   const failed = Promise.withResolvers<never>();
   failed.promise.catch(() => undefined);
@@ -94,7 +94,7 @@ export async function dial<Claims>(options: DialOptions<Claims>): Promise<Dialle
 }
 
 /** A pending TCP connect that can be cancelled or time out. */
-class Reaching {
+class PendingConnect {
   readonly #abort = new AbortController();
   readonly #timer: NodeJS.Timeout | undefined;
   #isDone = false;

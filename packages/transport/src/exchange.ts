@@ -43,7 +43,7 @@ export interface ExchangeParty<Claims> {
   readonly prover: ChannelProver | undefined;
   readonly clusterId: Uint8Array | undefined;
   /** Evidence types to announce. */
-  readonly judgeableTypes: readonly string[];
+  readonly verifiableTypes: readonly string[];
   /** @throws TransportError ROLE_REFUSED */
   readonly admit: (role: Role) => Admission<Claims>;
   /** Called once both HELLOs have been exchanged. */
@@ -62,7 +62,7 @@ export type Admission<Claims> =
   | { readonly kind: 'without-evidence' };
 
 /** A verifier's result with its request, stored for reverification. */
-export interface Judged<Claims> {
+export interface StoredVerification<Claims> {
   readonly verifier: ChannelVerifier<Claims>;
   readonly request: VerificationRequest;
   readonly claims: Claims;
@@ -76,7 +76,7 @@ export interface ExchangeResult<Claims> {
   readonly clusterId: Uint8Array | undefined;
   readonly channelBinding: Uint8Array;
   /** Absent for role client. */
-  readonly judged: Judged<Claims> | undefined;
+  readonly judged: StoredVerification<Claims> | undefined;
 }
 
 /** Both HELLOs and the values derived from them. */
@@ -113,7 +113,7 @@ export async function exchange<Claims>(
   const received =
     admission.kind === 'must-prove' ? expectFrame(frames, 'evidence') : Promise.resolve(undefined);
   const rest = (): Promise<ExchangeResult<Claims>> =>
-    proveAndJudge(frames, party, session, admission, received);
+    proveAndVerify(frames, party, session, admission, received);
   if (party.inTurn === undefined) return await rest();
   // Wait for the evidence before queueing, so that a silent peer cannot occupy the limiter.
   await received;
@@ -121,7 +121,7 @@ export async function exchange<Claims>(
 }
 
 /** The expensive phase: generates our evidence, verifies the peer's, and exchanges verdicts. */
-async function proveAndJudge<Claims>(
+async function proveAndVerify<Claims>(
   frames: FrameSocket,
   party: ExchangeParty<Claims>,
   session: Session,
@@ -162,7 +162,7 @@ async function greet<Claims>(
     role: party.role,
     nonce: Uint8Array.from(randomBytes(NONCE_BYTES)),
     clusterId: party.clusterId,
-    evidenceTypes: party.judgeableTypes,
+    evidenceTypes: party.verifiableTypes,
   };
   const ownFrame: Frame = { type: 'hello', payload: encodeHello(own) };
   if (party.side === 'client') await frames.write(ownFrame);
@@ -238,7 +238,7 @@ async function judge<Claims>(
   session: Session,
   verifier: ChannelVerifier<Claims>,
   evidence: Uint8Array,
-): Promise<Judged<Claims>> {
+): Promise<StoredVerification<Claims>> {
   const expectedReportData = channelReportData({
     proverRole: session.peer.role,
     direction: directionOf(party.side === 'client' ? 'server' : 'client'),
@@ -282,7 +282,7 @@ export async function askVerifier<Claims>(
 }
 
 /** Reverifies a peer against the current policy. @throws TransportError as `askVerifier` does */
-export async function judgeAgain<Claims>(
+export async function reverifyPeer<Claims>(
   result: ExchangeResult<Claims>,
   clock: Clock,
 ): Promise<ExchangeResult<Claims>> {

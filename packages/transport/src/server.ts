@@ -26,7 +26,7 @@ import type { OnTransportEvent, TransportEvent } from './events.ts';
 import {
   asTransportError,
   exchange,
-  judgeAgain,
+  reverifyPeer,
   type Admission,
   type ExchangeResult,
 } from './exchange.ts';
@@ -109,7 +109,7 @@ export function createAttestedServer<Claims>(
 class Listener<Claims> implements AttestedServer<Claims> {
   readonly #options: AttestedServerOptions<Claims>;
   readonly #limits: ServerLimits;
-  readonly #judgeableTypes: readonly string[];
+  readonly #verifiableTypes: readonly string[];
   readonly #tcp: TcpServer;
   readonly #tls: TlsServer;
   /** Keyed by TCP 4-tuple, because a TLS socket does not expose its underlying socket. */
@@ -131,7 +131,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
     this.#limits = { ...SERVER_LIMITS, ...options.limits };
     const turns = (): ConcurrencyLimiter => new ConcurrencyLimiter(this.#limits.turnsAtOnceMax);
     this.#turns = { replica: turns(), initializer: turns(), client: turns() };
-    this.#judgeableTypes = canonicalEvidenceTypes(
+    this.#verifiableTypes = canonicalEvidenceTypes(
       Object.values(options.verifiers).flatMap((verifier) => verifier.evidenceTypes ?? []),
     );
     this.#tls = createTlsServer(
@@ -289,7 +289,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
         clock: this.#options.clock,
         prover: this.#options.prover,
         clusterId: this.#options.helloClusterId(),
-        judgeableTypes: this.#judgeableTypes,
+        verifiableTypes: this.#verifiableTypes,
         admit: (role) => this.#admit(role),
         onGreeted: () => attempt.limit(this.#limits.handshakeTimeoutMs),
         inTurn: (role, work) => this.#inTurn(attempt, frames, role, work),
@@ -297,7 +297,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
       // The peer may have delayed its own verdict while the policy changed (I1).
       while (judgedAt !== this.#reverifications) {
         judgedAt = this.#reverifications;
-        result = await frames.guard(judgeAgain(result, this.#options.clock));
+        result = await frames.guard(reverifyPeer(result, this.#options.clock));
       }
       frames.release();
       this.#establish(attempt, socket, result);

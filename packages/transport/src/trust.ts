@@ -5,7 +5,7 @@
  */
 import { toHex, type Clock } from '@witan/core';
 import type { AttestedPeer } from './channel.ts';
-import { askVerifier, type ExchangeResult, type Judged } from './exchange.ts';
+import { askVerifier, type ExchangeResult, type StoredVerification } from './exchange.ts';
 import { TransportError, throwIfBroken } from './errors.ts';
 import { sha256 } from './report-data.ts';
 
@@ -20,7 +20,7 @@ type Mutable<Type> = { -readonly [Key in keyof Type]: Type[Key] };
 export class Trust<Claims> {
   readonly peer: AttestedPeer<Claims>;
   readonly #peer: Mutable<AttestedPeer<Claims>>;
-  readonly #judged: Judged<Claims> | undefined;
+  readonly #judged: StoredVerification<Claims> | undefined;
   readonly #clock: Clock;
   readonly #onLost: (reason: string) => void;
   #timer: NodeJS.Timeout | undefined;

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect as connectTcp } from 'node:net';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Clock, UnixMillis } from '@witan/core';
-import type { Judged } from '../src/exchange.ts';
+import type { StoredVerification } from '../src/exchange.ts';
 import { encodeFrame } from '../src/frames.ts';
 import { encodeHello } from '../src/hello.ts';
 import { SERVER_LIMITS } from '../src/limits.ts';
@@ -138,7 +138,7 @@ describe('a peer whose collateral ends', () => {
     const validUntilMs = Date.now() + YEAR_MS;
     const claims = { measurement: 'good' };
     const { spkiDer } = makeIdentity();
-    const judged: Judged<Claims> = {
+    const judged: StoredVerification<Claims> = {
       verifier: { verify: async () => ({ ok: true, claims, validUntilMs }) },
       request: {
         evidence: new Uint8Array(),

@@ -97,7 +97,7 @@ it('notices a server that does not judge again', { timeout: LONG_MS }, async () 
   vi.resetModules();
   vi.doMock('../src/exchange.ts', async (importOriginal) => ({
     ...(await importOriginal<typeof Exchange>()),
-    judgeAgain: (result: unknown) => Promise.resolve(result),
+    reverifyPeer: (result: unknown) => Promise.resolve(result),
   }));
   const { steps } = await play(0);
   const late: string[] = [];

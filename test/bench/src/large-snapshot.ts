@@ -13,7 +13,7 @@ const VALUE_BYTES = 15 * 1024;
 const LATE = 2;
 const START_MS = 20_000;
 const ARRIVE_MS = 120_000;
-const LOOK_MS = 50;
+const POLL_INTERVAL_MS = 50;
 
 /** What was seen. */
 export interface LargeSnapshotResult {
@@ -46,7 +46,7 @@ export async function streamLargeSnapshot(
     await system.startMember(LATE);
     while ((await system.figures()).at(-1)?.keys !== (await system.figures())[0]?.keys) {
       if (performance.now() - startedMs > ARRIVE_MS) throw new Error('the snapshot never arrived');
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
     }
     const caughtUpMs = performance.now() - startedMs;
     await writes.reach(500);

@@ -4,7 +4,7 @@ import { GrpcClient } from './grpc-client.ts';
 
 const NOTHING = new Uint8Array(0);
 const STATUS_MS = 1_000;
-const LOOK_MS = 2;
+const POLL_INTERVAL_MS = 2;
 
 /** Clients of all members of a group. */
 export class Members {
@@ -58,7 +58,7 @@ export class Members {
     while (performance.now() < untilMs) {
       const leader = await this.leader();
       if (leader >= 0) return leader;
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
     }
     throw new Error('the group has no leader');
   }

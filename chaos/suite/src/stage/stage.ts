@@ -3,7 +3,7 @@
  * can do to it. The same scenarios play on processes of this machine and on pods.
  */
 import type { ReplicaStatus } from '@witan/client';
-import type { Said } from '@witan/devcluster';
+import type { CommandResult } from '@witan/devcluster';
 import { SuiteError } from '../errors.ts';
 
 /** What a host can do. A stage lacks some, and says why. */
@@ -83,7 +83,7 @@ export interface Stage {
    * Runs a `witan` command that asks a cluster, as the owner of this one would. The options that
    * name the cluster are added, or only the replicas of `slots`; so is `--json`.
    */
-  witan(argv: readonly string[], slots?: readonly string[]): Promise<Said>;
+  witan(argv: readonly string[], slots?: readonly string[]): Promise<CommandResult>;
 
   /** The replicas that answer, each attested. */
   statuses(): Promise<readonly ReplicaStatus[]>;

@@ -28,7 +28,7 @@ export function azureExpectationOf(reportData: Uint8Array, crypto: Crypto): Azur
 }
 
 /** Checks only the nonce and user data, which needs no reference values. */
-export function judgeAzureFreshness(
+export function appraiseAzureFreshness(
   { nonce, userData }: Pick<AzureClaims, 'nonce' | 'userData'>,
   expected: AzureExpectation,
   checks: CheckList,
@@ -41,7 +41,7 @@ export function judgeAzureFreshness(
 }
 
 /** Runs every paravisor and vTPM check of the reference values. */
-export function judgeAzure(
+export function appraiseAzure(
   claims: Claims,
   demands: AzureDemands,
   expected: AzureExpectation,
@@ -50,7 +50,7 @@ export function judgeAzure(
 ): void {
   const { azure } = claims;
   if (azure === undefined) return;
-  judgeAzureFreshness(azure, expected, checks);
+  appraiseAzureFreshness(azure, expected, checks);
   const values = new Map(claims.measurements.map(({ name, value }) => [name, value]));
   if (demands.pcrs === 'any') {
     checks.note('register-unchecked', 'no register of the vTPM was compared');
@@ -68,11 +68,11 @@ export function judgeAzure(
     const wanted = toHex(extended);
     checks.judge('AZURE_INIT_DATA', found === wanted, wanted, found ?? 'not quoted');
   }
-  judgeConfiguration(azure, demands, checks);
+  appraiseConfiguration(azure, demands, checks);
 }
 
 /** A setting that the paravisor does not report counts as disabled. */
-function judgeConfiguration(
+function appraiseConfiguration(
   { vmConfiguration }: AzureClaims,
   demands: AzureDemands,
   checks: CheckList,

@@ -14,16 +14,16 @@ import { AttestationError } from '../errors.ts';
 import type { SnpClaims } from '../snp/claims.ts';
 import { verifySnpGenuine, type GenuineSnp } from '../snp/genuine.ts';
 import type { SnpGenuineOptions } from '../snp/options.ts';
-import { judgeSnp } from '../snp/policy.ts';
+import { appraiseSnp } from '../snp/policy.ts';
 import type { TdxClaims } from '../tdx/claims.ts';
 import { verifyTdxGenuine, type GenuineTdx } from '../tdx/genuine.ts';
 import type { TdxGenuineOptions } from '../tdx/options.ts';
-import { judgeTdx } from '../tdx/policy.ts';
+import { appraiseTdx } from '../tdx/policy.ts';
 import { refusedBy, verdictOf } from '../verdict.ts';
 import type { AzureClaims } from './claims.ts';
 import type { AzSnpEvidence, AzTdxEvidence, AzureEvidence } from './evidence.ts';
 import { parseHclReport, type HclReport } from './hcl-report.ts';
-import { judgeAzure, type AzureExpectation } from './policy.ts';
+import { appraiseAzure, type AzureExpectation } from './policy.ts';
 import type { AzSnpReferenceValues, AzTdxReferenceValues } from './reference-values.ts';
 import { parseRuntimeData, runtimeReportData, type RuntimeData } from './runtime-data.ts';
 import { checkTdReport } from './td-report.ts';
@@ -121,8 +121,8 @@ export function concludeSnpAzure(
   crypto: Crypto,
 ): Verdict<SnpClaims> {
   const all = new CheckList(checks);
-  judgeSnp(genuine, referenceValues.hardware, genuine.report.reportData, all);
-  judgeAzure(genuine.claims, referenceValues, expected, crypto, all);
+  appraiseSnp(genuine, referenceValues.hardware, genuine.report.reportData, all);
+  appraiseAzure(genuine.claims, referenceValues, expected, crypto, all);
   return verdictOf(all, genuine.claims, genuine.validUntil);
 }
 
@@ -134,8 +134,8 @@ export function concludeTdxAzure(
   crypto: Crypto,
 ): Verdict<TdxClaims> {
   const all = new CheckList(checks);
-  judgeTdx(genuine, referenceValues.hardware, genuine.quote.body.reportData, now, all);
-  judgeAzure(genuine.claims, referenceValues, expected, crypto, all);
+  appraiseTdx(genuine, referenceValues.hardware, genuine.quote.body.reportData, now, all);
+  appraiseAzure(genuine.claims, referenceValues, expected, crypto, all);
   return verdictOf(all, genuine.claims, genuine.validUntil);
 }
 

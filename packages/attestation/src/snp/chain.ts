@@ -53,7 +53,7 @@ const KNOWN_EXTENSIONS: readonly string[] = [
  *
  * @throws AttestationError SNP_ENDORSEMENT_MISSING
  */
-export function demandEndorsement(name: string, der: Uint8Array | undefined): Uint8Array {
+export function requireEndorsement(name: string, der: Uint8Array | undefined): Uint8Array {
   if (der === undefined) throw new AttestationError('SNP_ENDORSEMENT_MISSING', { expected: name });
   return der;
 }
@@ -92,13 +92,13 @@ export function checkAuthorities(
 ): void {
   const selfSigned = bytesEqual(root.issuer.der, root.subject.der) && isSignedBy(root, root);
   checks.demand('SNP_ROOT_SIGNATURE', selfSigned);
-  demandIssuer('SNP_INTERMEDIATE_ISSUER', intermediate, root, checks);
+  requireIssuer('SNP_INTERMEDIATE_ISSUER', intermediate, root, checks);
   checks.demand('SNP_INTERMEDIATE_SIGNATURE', isSignedBy(intermediate, root));
   checks.demand('SNP_CA_CONSTRAINTS', mayIssue(root, 1) && mayIssue(intermediate, 0));
   checks.demand('SNP_CA_KEY', hasCaKey(root) && hasCaKey(intermediate));
-  demandKnownExtensions([root, intermediate], checks);
-  demandValidity('SNP_CA_VALIDITY', root, options, checks);
-  demandValidity('SNP_CA_VALIDITY', intermediate, options, checks);
+  requireKnownExtensions([root, intermediate], checks);
+  requireValidity('SNP_CA_VALIDITY', root, options, checks);
+  requireValidity('SNP_CA_VALIDITY', intermediate, options, checks);
 }
 
 /** Row 7: the endorsement key certificate. Gives its vendor extensions. */
@@ -109,11 +109,11 @@ export function checkVek(
   options: SnpGenuineOptions,
   checks: CheckList,
 ): VekExtensions {
-  demandIssuer('SNP_VEK_ISSUER', vek, intermediate, checks);
+  requireIssuer('SNP_VEK_ISSUER', vek, intermediate, checks);
   checks.demand('SNP_VEK_SIGNATURE', isSignedBy(vek, intermediate));
   const { publicKey } = vek;
   checks.demand('SNP_VEK_KEY', publicKey.kind === 'ec' && publicKey.curve === 'p384');
-  demandKnownExtensions([vek], checks);
+  requireKnownExtensions([vek], checks);
   const extensions = readVekExtensions(vek);
   const identity = vek.subject.commonName ?? '';
   const fits =
@@ -121,7 +121,7 @@ export function checkVek(
     (extensions.hardwareId !== undefined) === (signer === 'VCEK') &&
     (extensions.cspId !== undefined) === (signer === 'VLEK');
   checks.demand('SNP_VEK_IDENTITY', fits, `SEV-${signer}`, identity);
-  demandValidity('SNP_VEK_VALIDITY', vek, options, checks);
+  requireValidity('SNP_VEK_VALIDITY', vek, options, checks);
   return extensions;
 }
 
@@ -186,7 +186,7 @@ function hasCaKey({ publicKey }: Certificate): boolean {
   return publicKey.kind === 'rsa' && publicKey.modulusBits === CA_MODULUS_BITS;
 }
 
-function demandIssuer(
+function requireIssuer(
   code: AttestationErrorCode,
   certificate: Certificate,
   issuer: Certificate,
@@ -200,14 +200,14 @@ function demandIssuer(
   );
 }
 
-function demandKnownExtensions(certificates: readonly Certificate[], checks: CheckList): void {
+function requireKnownExtensions(certificates: readonly Certificate[], checks: CheckList): void {
   const unknown = certificates
     .map(({ extensions }) => unknownCritical(extensions, KNOWN_EXTENSIONS))
     .find((oid) => oid !== undefined);
   checks.demand('SNP_CERTIFICATE_EXTENSION', unknown === undefined, 'none', unknown ?? 'none');
 }
 
-function demandValidity(
+function requireValidity(
   code: AttestationErrorCode,
   certificate: Certificate,
   { now }: SnpGenuineOptions,

@@ -13,7 +13,7 @@ import {
   checkRevocation,
   checkRoot,
   checkVek,
-  demandEndorsement,
+  requireEndorsement,
   parseCrlEndorsement,
   parseEndorsement,
   type AcceptedRoot,
@@ -101,15 +101,15 @@ function gatherChain(
       ? {}
       : parseCertificateTable(endorsements.certificateTable);
   const tableVek = signer === 'VCEK' ? table.vcek : table.vlek;
-  const vek = demandEndorsement('vek', endorsements.vek ?? tableVek);
+  const vek = requireEndorsement('vek', endorsements.vek ?? tableVek);
   const intermediate = endorsements.intermediate ?? table.intermediate;
   const { root } = endorsements;
   const missing = intermediate === undefined || root === undefined;
   const own = missing ? ownAuthorities(report, signer, vek, root, roots) : undefined;
   return {
     vek,
-    intermediate: demandEndorsement('intermediate', intermediate ?? own?.intermediate),
-    root: demandEndorsement('root', root ?? own?.root),
+    intermediate: requireEndorsement('intermediate', intermediate ?? own?.intermediate),
+    root: requireEndorsement('root', root ?? own?.root),
     crl: endorsements.crl,
   };
 }

@@ -18,20 +18,20 @@ const NO_MIGRATION_AGENT: string = 'ff'.repeat(32);
  *
  * @param expectedReportData the 64 bytes that the report must carry
  */
-export function judgeSnp(
+export function appraiseSnp(
   genuine: GenuineSnp,
   reference: SnpReferenceValues,
   expectedReportData: Uint8Array,
   checks: CheckList,
 ): void {
   const { claims } = genuine;
-  judgeOrigin(claims, reference, checks);
-  judgeTcb(claims, reference, checks);
-  judgeGuestPolicy(genuine, reference, checks);
-  judgePlatform(genuine, reference, checks);
+  appraiseOrigin(claims, reference, checks);
+  appraiseTcb(claims, reference, checks);
+  appraiseGuestPolicy(genuine, reference, checks);
+  appraisePlatform(genuine, reference, checks);
   checks.judge('SNP_VMPL', claims.vmpl === reference.vmpl, reference.vmpl, claims.vmpl);
   if (claims.vmpl !== 0) checks.note('vmpl-not-zero', `VMPL ${claims.vmpl}`);
-  judgeIdentity(genuine, reference, checks);
+  appraiseIdentity(genuine, reference, checks);
   const { reportData } = genuine.report;
   const expected = toHex(expectedReportData);
   checks.judge(
@@ -43,7 +43,7 @@ export function judgeSnp(
 }
 
 /** Checks root, product and signer. A development root is accepted only if listed (I11). */
-function judgeOrigin(claims: SnpClaims, reference: SnpReferenceValues, checks: CheckList): void {
+function appraiseOrigin(claims: SnpClaims, reference: SnpReferenceValues, checks: CheckList): void {
   const developmentRoots = reference.developmentRoots ?? [];
   checks.judge(
     'SNP_DEVELOPMENT_ROOT',
@@ -56,7 +56,7 @@ function judgeOrigin(claims: SnpClaims, reference: SnpReferenceValues, checks: C
 }
 
 /** Row 13. */
-function judgeTcb(claims: SnpClaims, reference: SnpReferenceValues, checks: CheckList): void {
+function appraiseTcb(claims: SnpClaims, reference: SnpReferenceValues, checks: CheckList): void {
   const { reportedTcb, currentTcb, committedTcb, launchTcb } = claims;
   const below = (tcb: SnpTcb, minimum: SnpTcb): boolean => tcbPartsBelow(tcb, minimum).length > 0;
   checks.judge(
@@ -78,12 +78,12 @@ function judgeTcb(claims: SnpClaims, reference: SnpReferenceValues, checks: Chec
   );
   if (provisional) checks.note('provisional-firmware', tcbText(committedTcb));
   const { minimumTcb, minimumLaunchTcb, minimumCommittedTcb } = reference;
-  judgeMinimum('reported', reportedTcb, minimumTcb, claims, checks);
-  judgeMinimum('launch', launchTcb, minimumLaunchTcb, claims, checks);
-  judgeMinimum('committed', committedTcb, minimumCommittedTcb, claims, checks);
+  appraiseMinimum('reported', reportedTcb, minimumTcb, claims, checks);
+  appraiseMinimum('launch', launchTcb, minimumLaunchTcb, claims, checks);
+  appraiseMinimum('committed', committedTcb, minimumCommittedTcb, claims, checks);
 }
 
-function judgeMinimum(
+function appraiseMinimum(
   which: string,
   tcb: SnpTcb,
   demanded: SnpMinimumTcb | undefined,
@@ -100,7 +100,7 @@ function judgeMinimum(
 }
 
 /** Row 14: the guest policy. */
-function judgeGuestPolicy(
+function appraiseGuestPolicy(
   { report: { policy }, claims }: GenuineSnp,
   reference: SnpReferenceValues,
   checks: CheckList,
@@ -142,7 +142,7 @@ function judgeGuestPolicy(
 }
 
 /** Row 14: PLATFORM_INFO. */
-function judgePlatform(
+function appraisePlatform(
   { report, claims }: GenuineSnp,
   reference: SnpReferenceValues,
   checks: CheckList,
@@ -169,7 +169,7 @@ function judgePlatform(
 }
 
 /** Row 16. */
-function judgeIdentity(
+function appraiseIdentity(
   { claims, report }: GenuineSnp,
   reference: SnpReferenceValues,
   checks: CheckList,

@@ -9,7 +9,7 @@ import { refusedBy, verdictOf } from '../verdict.ts';
 import type { SnpClaims } from './claims.ts';
 import { verifySnpGenuine, type GenuineSnp } from './genuine.ts';
 import type { SnpEndorsements, SnpGenuineOptions, SnpVerifyRequest } from './options.ts';
-import { judgeSnp } from './policy.ts';
+import { appraiseSnp } from './policy.ts';
 import type { SnpReferenceValues } from './reference-values.ts';
 
 /** The verdict on one report against one set of reference values. */
@@ -50,7 +50,7 @@ export function concludeSnp(
   expectedReportData: Uint8Array,
 ): SnpVerdict {
   const all = new CheckList(checks);
-  judgeSnp(genuine, referenceValues, expectedReportData, all);
+  appraiseSnp(genuine, referenceValues, expectedReportData, all);
   return verdictOf(all, genuine.claims, genuine.validUntil);
 }
 

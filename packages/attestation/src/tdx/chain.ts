@@ -95,7 +95,7 @@ export function checkPckChain(
     mayIssue(root, 1) && mayIssue(authority, 0) && pck.basicConstraints?.ca !== true,
   );
   checks.demand('TDX_CHAIN_KEY', [root, authority, pck].every(hasP256Key), 'ec p256');
-  demandKnownExtensions([root, authority, pck], checks);
+  requireKnownExtensions([root, authority, pck], checks);
   for (const certificate of [root, authority]) {
     checks.demand(
       'TDX_CA_VALIDITY',
@@ -157,7 +157,7 @@ export function checkTcbSigner(
   }
   const underRoot = isIssuedBy(signer, root) && isSignedBy(signer, root, options.crypto);
   checks.demand('TDX_TCB_SIGNER', underRoot && hasP256Key(signer), 'signed by the root', name);
-  demandKnownExtensions([signer], checks);
+  requireKnownExtensions([signer], checks);
   const { now } = options;
   const valid = isValidAt(signer, now);
   checks.demand('TDX_TCB_SIGNER_VALIDITY', valid, validityOf(signer), `${now} ms`);
@@ -206,7 +206,7 @@ function hasP256Key({ publicKey }: Certificate): boolean {
   return publicKey.kind === 'ec' && publicKey.curve === 'p256';
 }
 
-function demandKnownExtensions(certificates: readonly Certificate[], checks: CheckList): void {
+function requireKnownExtensions(certificates: readonly Certificate[], checks: CheckList): void {
   const unknown = certificates
     .map(({ extensions }) => unknownCritical(extensions, KNOWN_EXTENSIONS))
     .find((oid) => oid !== undefined);

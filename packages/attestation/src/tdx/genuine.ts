@@ -115,7 +115,7 @@ function readTcbInfo(
   checks.demand('TDX_TCB_INFO_SIGNATURE', signed.good);
   const tcbInfo = parseTcbInfo(signed.document);
   checks.judge('TDX_TCB_INFO_ID', true, 'TDX version 3', tcbInfo.id);
-  demandFresh('TDX_TCB_INFO_VALIDITY', tcbInfo, options, checks);
+  requireFresh('TDX_TCB_INFO_VALIDITY', tcbInfo, options, checks);
   checks.demand('TDX_FMSPC_MISMATCH', tcbInfo.fmspc === pck.fmspc, pck.fmspc, tcbInfo.fmspc);
   checks.demand('TDX_PCEID_MISMATCH', tcbInfo.pceId === pck.pceId, pck.pceId, tcbInfo.pceId);
   return tcbInfo;
@@ -132,7 +132,7 @@ function readQeIdentity(
   checks.demand('TDX_QE_IDENTITY_SIGNATURE', signed.good);
   const qeIdentity = parseQeIdentity(signed.document);
   checks.judge('TDX_QE_IDENTITY_ID', true, 'TD_QE version 2', qeIdentity.id);
-  demandFresh('TDX_QE_IDENTITY_VALIDITY', qeIdentity, options, checks);
+  requireFresh('TDX_QE_IDENTITY_VALIDITY', qeIdentity, options, checks);
   return qeIdentity;
 }
 
@@ -274,7 +274,7 @@ function noteFindings(quote: TdxQuote, root: AcceptedTdxRoot, checks: CheckList)
   }
 }
 
-function demandFresh(
+function requireFresh(
   code: AttestationErrorCode,
   { issueDate, nextUpdate }: Document,
   { now }: TdxGenuineOptions,

@@ -17,7 +17,7 @@ const DAY_MS: number = 24 * 3600 * 1000;
  *
  * @param expectedReportData the 64 bytes that the quote must carry
  */
-export function judgeTdx(
+export function appraiseTdx(
   { quote, claims }: GenuineTdx,
   reference: TdxReferenceValues,
   expectedReportData: Uint8Array,
@@ -30,11 +30,11 @@ export function judgeTdx(
     'a production root, or one of developmentRoots',
     claims.rootFingerprint,
   );
-  judgeTcb(claims, reference, now, checks);
-  judgeAttributes(quote.body.tdAttributes, claims, reference, checks);
+  appraiseTcb(claims, reference, now, checks);
+  appraiseAttributes(quote.body.tdAttributes, claims, reference, checks);
   checks.judge('TDX_XFAM', xfamIsAllowed(quote.body.xfam), 'bits of 0x6dbe7', claims.xfam);
-  judgePlatform(claims, reference, checks);
-  judgeMeasurements(claims, reference, checks);
+  appraisePlatform(claims, reference, checks);
+  appraiseMeasurements(claims, reference, checks);
   checks.judge(
     'TDX_REPORT_DATA',
     bytesEqual(quote.body.reportData, expectedReportData),
@@ -43,7 +43,7 @@ export function judgeTdx(
   );
 }
 
-function judgeTcb(
+function appraiseTcb(
   claims: TdxClaims,
   reference: TdxReferenceValues,
   now: UnixMillis,
@@ -79,7 +79,7 @@ function judgeTcb(
   );
 }
 
-function judgeAttributes(
+function appraiseAttributes(
   attributes: bigint,
   claims: TdxClaims,
   reference: TdxReferenceValues,
@@ -102,7 +102,11 @@ function judgeAttributes(
   checks.judge('TDX_ATTRIBUTES', wrong.length === 0, expected, found);
 }
 
-function judgePlatform(claims: TdxClaims, reference: TdxReferenceValues, checks: CheckList): void {
+function appraisePlatform(
+  claims: TdxClaims,
+  reference: TdxReferenceValues,
+  checks: CheckList,
+): void {
   const flags = ['smt', 'dynamicPlatform', 'cachedKeys'] as const;
   const { smtEnabled: smt, dynamicPlatform, cachedKeys } = claims;
   const found = { smt, dynamicPlatform, cachedKeys };
@@ -120,7 +124,7 @@ function judgePlatform(claims: TdxClaims, reference: TdxReferenceValues, checks:
   allow('TDX_PLATFORM_NOT_ALLOWED', platformInstanceIds, id, checks);
 }
 
-function judgeMeasurements(
+function appraiseMeasurements(
   claims: TdxClaims,
   reference: TdxReferenceValues,
   checks: CheckList,

@@ -10,7 +10,7 @@ import { refusedBy, verdictOf } from '../verdict.ts';
 import type { TdxClaims } from './claims.ts';
 import { verifyTdxGenuine, type GenuineTdx } from './genuine.ts';
 import type { TdxEndorsements, TdxGenuineOptions, TdxVerifyRequest } from './options.ts';
-import { judgeTdx } from './policy.ts';
+import { appraiseTdx } from './policy.ts';
 import type { TdxReferenceValues } from './reference-values.ts';
 
 /** The verdict on one quote against one set of reference values. */
@@ -52,7 +52,7 @@ export function concludeTdx(
   expectedReportData: Uint8Array,
 ): TdxVerdict {
   const all = new CheckList(checks);
-  judgeTdx(genuine, referenceValues, expectedReportData, now, all);
+  appraiseTdx(genuine, referenceValues, expectedReportData, now, all);
   return verdictOf(all, genuine.claims, genuine.validUntil);
 }
 

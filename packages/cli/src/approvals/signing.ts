@@ -52,7 +52,7 @@ export type Signed =
   | { readonly kind: 'signed'; readonly approval: Approval; readonly owner: Owner }
   | { readonly kind: 'prepared'; readonly path: string; readonly owner: Owner };
 
-type InForce = ValidatedManifest;
+type ActiveManifest = ValidatedManifest;
 
 const UNITS: Readonly<Record<string, number>> = { m: 60, h: 3600, d: 86_400 };
 const SECONDS_MAX = 30 * 86_400;
@@ -75,7 +75,7 @@ export function secondsOf(text: string): number {
 export async function signAs(
   context: CommandContext,
   options: SigningOptions,
-  inForce: InForce,
+  inForce: ActiveManifest,
   what: ToSign,
 ): Promise<Signed> {
   const { key: path, owner: name, prepare, attach } = options;
@@ -100,7 +100,7 @@ async function signHere(
   context: CommandContext,
   path: string,
   options: SigningOptions,
-  inForce: InForce,
+  inForce: ActiveManifest,
   what: ToSign,
 ): Promise<Signed> {
   const signer = await openSigner(context, path);
@@ -114,7 +114,7 @@ async function signHere(
 }
 
 /** A withdrawal may be of any change, so an owner with any role that approves may withdraw. */
-function mayApprove(owner: Owner, inForce: InForce, { action, use }: ToSign): boolean {
+function mayApprove(owner: Owner, inForce: ActiveManifest, { action, use }: ToSign): boolean {
   if (use === 'witan-revocation+jws') {
     return owner.roles.includes('update') || owner.roles.includes('membership');
   }
@@ -124,7 +124,7 @@ function mayApprove(owner: Owner, inForce: InForce, { action, use }: ToSign): bo
 /** @param name the owner's name, where the user gave one instead of a key */
 function notAnOwner(
   path: string,
-  inForce: InForce,
+  inForce: ActiveManifest,
   { action }: ToSign,
   found: string,
   name?: string,
@@ -172,7 +172,7 @@ async function prepareAt(
 async function attachTo(
   prepared: string,
   signatureFile: string,
-  inForce: InForce,
+  inForce: ActiveManifest,
   what: ToSign,
 ): Promise<Signed> {
   const parsed = parseSigningInput(await readInput(prepared, 'prepared file'));

@@ -99,7 +99,7 @@ async function give(
   if (change.action.kind === 'manifest') {
     const { digest } = change.action.manifest;
     if (digest === inForce.digest) {
-      reportInForce(context, clusterId, digest);
+      reportAlreadyActive(context, clusterId, digest);
       return;
     }
     refuseLockout(change.action.manifest, options.allowNoUpdates);
@@ -108,7 +108,7 @@ async function give(
 }
 
 /** Rerunning the command must not propose the same change again. */
-function reportInForce({ printer }: CommandContext, clusterId: string, digest: string): void {
+function reportAlreadyActive({ printer }: CommandContext, clusterId: string, digest: string): void {
   printer.result<'Approve'>(
     { ok: true, clusterId, manifestDigest: digest, inEffect: true, sent: false },
     'The manifest is active. Nothing was signed or sent.\n',

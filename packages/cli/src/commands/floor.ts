@@ -118,7 +118,7 @@ ${key}\n`);
   );
 }
 
-interface Asked extends KeeperReport {
+interface KeeperQuery extends KeeperReport {
   readonly pinned: PinnedDeployment | undefined;
 }
 
@@ -130,7 +130,7 @@ async function askReplicas(
   context: CommandContext,
   options: FloorOptions,
   accept: (status: ReplicaStatus) => boolean = () => true,
-): Promise<Asked> {
+): Promise<KeeperQuery> {
   const { client, pinned } = await clientFor(context, options);
   try {
     const answers = await client.getStatus();

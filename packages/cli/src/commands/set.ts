@@ -217,7 +217,7 @@ function reportUnchanged({ printer }: CommandContext, deployment: SettledDeploym
   );
 }
 
-interface Reached {
+interface ConnectedCluster {
   readonly client: Client;
   readonly deployment: Deployment;
 }
@@ -231,7 +231,7 @@ async function reach(
   options: SetOptions,
   manifest: ValidatedManifest,
   pinned: PinnedDeployment | undefined,
-): Promise<Reached> {
+): Promise<ConnectedCluster> {
   if (pinned !== undefined) {
     const { coordinators } = parseStored(pinned.manifest);
     const client = await connect(context, options, coordinators, expectationsOf(pinned));

@@ -16,7 +16,7 @@ export interface SlotOptions extends TrustOptions, CollectOptions {
 }
 
 const COUNTS: readonly number[] = [1, 3, 5, 7];
-const LOOK_MS = 250;
+const POLL_INTERVAL_MS = 250;
 
 /**
  * Appends consecutively numbered slots, or removes the last ones.
@@ -84,7 +84,7 @@ async function change(
   });
 }
 
-type Sent =
+type SlotChangeOutcome =
   | { readonly kind: 'unchanged' }
   | {
       readonly kind: 'changed';
@@ -100,7 +100,7 @@ async function order(
   manifest: ValidatedManifest,
   before: MembersAnswer,
   to: readonly SlotName[],
-): Promise<Sent | undefined> {
+): Promise<SlotChangeOutcome | undefined> {
   const { clusterId, transitionHash: previousTransition } = before;
   const number = before.slotChanges.length;
   const place = { clusterId, previousTransition, number };
@@ -123,7 +123,7 @@ function report(
   { printer }: CommandContext,
   before: MembersAnswer,
   slots: readonly SlotName[],
-  sent: Sent,
+  sent: SlotChangeOutcome,
   pending: Pending | undefined,
 ): void {
   const { clusterId } = before;
@@ -165,7 +165,7 @@ async function pendingAfter(
     if (performance.now() >= untilMs) {
       return { vacant: vacant.join(','), leaving: leaving.join(',') };
     }
-    await pause(LOOK_MS, context.signal);
+    await pause(POLL_INTERVAL_MS, context.signal);
   }
 }
 

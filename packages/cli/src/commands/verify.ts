@@ -110,7 +110,7 @@ const NO_MANIFEST: Review = {
 };
 
 /** The replicas' responses. */
-interface Asked {
+interface ReplicaResponses {
   readonly checked: VerifyReport;
   readonly statuses: readonly EndpointStatus[];
   /** The manifest that the report covers; undefined if it could not be fetched. */
@@ -122,7 +122,7 @@ async function ask(
   client: Client,
   expected: ValidatedManifest | undefined,
   known: ValidatedManifest | undefined,
-): Promise<Asked> {
+): Promise<ReplicaResponses> {
   try {
     const checked = await client.verify(expected);
     const statuses = await client.getStatus().catch(() => []);
@@ -169,7 +169,7 @@ function reportToJson(report: VerifyReport, first: boolean): Omit<Output['Verify
 }
 
 /** Additional data printed with the report. */
-interface Beside {
+interface ReportExtras {
   /** Whether this run has pinned the cluster. */
   readonly isPinned: boolean;
   readonly nameOf: ReturnType<typeof ownerNames>;
@@ -181,7 +181,7 @@ interface Beside {
 
 function describe(
   report: VerifyReport,
-  { isPinned, nameOf, verbose, workloads, keeper, review }: Beside,
+  { isPinned, nameOf, verbose, workloads, keeper, review }: ReportExtras,
 ): string {
   const head = [
     ['cluster', report.clusterId ?? 'unknown'],

@@ -2,7 +2,7 @@
 import { pause, type Client, type EndpointStatus } from '@witan/client';
 import type { CommandContext } from '../context.ts';
 
-const LOOK_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 
 /**
  * Shows the statuses, and then each change, until the command is interrupted.
@@ -24,7 +24,7 @@ export async function watchStatuses(
     const seen = JSON.stringify(answers.map(lastingPart));
     if (seen !== shown) show(answers);
     shown = seen;
-    await pause(LOOK_MS, signal);
+    await pause(POLL_INTERVAL_MS, signal);
   }
 }
 

@@ -7,7 +7,7 @@ import { updateContexts, type NamedCluster } from './file.ts';
 import { findTarget, settingsDirectory } from './find.ts';
 
 /** A cluster to remember. */
-export interface Met {
+export interface ClusterContact {
   /** Default: derived from the first endpoint. */
   readonly name?: string;
   readonly endpoints: readonly string[];
@@ -24,7 +24,7 @@ export interface Met {
 export async function remember(
   context: CommandContext,
   options: Pick<ClusterOptions, 'configDir'>,
-  met: Met,
+  met: ClusterContact,
 ): Promise<void> {
   const directory = settingsDirectory(context, options);
   try {
@@ -82,7 +82,7 @@ export async function rememberTarget(
 }
 
 /** Matches by name, then by id, and last by address, which another cluster may have taken over. */
-function knownAs(all: readonly NamedCluster[], met: Met): NamedCluster | undefined {
+function knownAs(all: readonly NamedCluster[], met: ClusterContact): NamedCluster | undefined {
   if (met.name !== undefined) return all.find((one) => one.name === met.name);
   // The same `kubernetes:` endpoint in another Kubernetes cluster is another address.
   const isNearby = ({ kubeContext }: NamedCluster): boolean =>

@@ -46,14 +46,14 @@ export interface JudgeRequest {
 }
 
 /** The checks against one entry of the reference values. */
-export interface JudgedEntry {
+export interface AppraisedEntry {
   readonly name: string;
   readonly accepted: boolean;
   readonly checks: readonly Check[];
 }
 
 /** The verdict with its whole record. */
-export interface Judgement {
+export interface Appraisal {
   readonly accepted: boolean;
   /** Reason for the rejection; undefined if accepted. */
   readonly code: AttestationErrorCode | undefined;
@@ -61,7 +61,7 @@ export interface Judgement {
   /** Authenticity checks, plus the report data check if only report data was given. */
   readonly checks: readonly Check[];
   /** One for each entry that was tried. */
-  readonly entries: readonly JudgedEntry[];
+  readonly entries: readonly AppraisedEntry[];
   readonly findings: readonly Finding[];
   /** Present when the evidence is genuine. */
   readonly claims: Claims | undefined;
@@ -70,7 +70,7 @@ export interface Judgement {
 }
 
 /** Never throws for anything in the evidence, the endorsements or the reference values. */
-export function judge(request: JudgeRequest): Judgement {
+export function judge(request: JudgeRequest): Appraisal {
   const established = establish(request);
   if (established.kind === 'refused') {
     const { code, checks } = established.verdict;
@@ -87,7 +87,7 @@ export function judge(request: JudgeRequest): Judgement {
   return withEventLog(judgement, claims, request.eventLog);
 }
 
-type Genuine = Omit<Judgement, 'accepted' | 'code' | 'entries'>;
+type Genuine = Omit<Appraisal, 'accepted' | 'code' | 'entries'>;
 
 function establish({ evidence, now, expected, addedRoots }: JudgeRequest) {
   const development = developmentRoots(evidence, expected ?? [], addedRoots);
@@ -119,7 +119,7 @@ function hardwareOf(values: AnyReferenceValues): ReferenceValues {
 }
 
 /** Without reference values a debug guest is refused: its host can read all of its memory. */
-function concludeGenuine(genuine: Genuine, claims: Claims, request: JudgeRequest): Judgement {
+function concludeGenuine(genuine: Genuine, claims: Claims, request: JudgeRequest): Appraisal {
   const debugCode = claims.tee === 'snp' ? 'SNP_POLICY_DEBUG' : 'TDX_DEBUG';
   const debugCheck: Check = {
     code: debugCode,
@@ -166,7 +166,7 @@ function concludeExpected(
   claims: Claims,
   expected: readonly ExpectedValues[],
   request: JudgeRequest,
-): Judgement {
+): Appraisal {
   const result = appraised(claims, expected, request);
   // Comparing what the evidence carries with itself would show nothing.
   const isCompared = request.reportData !== undefined || request.quoteNonce !== undefined;
@@ -223,7 +223,7 @@ function withRoots(values: AnyReferenceValues, added: readonly string[]): AnyRef
 }
 
 /** Adds the event log check: a log from a different boot causes rejection. */
-function withEventLog(judgement: Judgement, claims: Claims, log: EventLog | undefined): Judgement {
+function withEventLog(judgement: Appraisal, claims: Claims, log: EventLog | undefined): Appraisal {
   if (log === undefined) return judgement;
   const replayed = checkEventLog(log, claims, nodeCrypto);
   const failed = replayed.find(({ passed }) => !passed);

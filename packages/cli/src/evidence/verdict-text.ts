@@ -2,7 +2,7 @@
 import { AttestationError, measurementHint, type Check, type Claims } from '@witan/attestation';
 import { nodeCrypto } from '@witan/keys';
 import { SIMULATED_WARNING, table } from '../printer.ts';
-import type { JudgedEntry, Judgement } from './judge.ts';
+import type { AppraisedEntry, Appraisal } from './judge.ts';
 import { isoTime, readableTimes, shortened } from './text.ts';
 import { warnOfRoots } from './trust-roots.ts';
 import type { Verification } from './verify.ts';
@@ -38,7 +38,7 @@ export function describeVerification(verification: Verification): string {
   return sections.join('');
 }
 
-function describeEntry({ name, accepted, checks }: JudgedEntry): string {
+function describeEntry({ name, accepted, checks }: AppraisedEntry): string {
   const title = `Checks against ${name}: ${accepted ? 'fits' : 'does not fit'}`;
   const hint = measurementHint(checks, nodeCrypto);
   return `\n${title}\n${checkTable(checks)}${hint === undefined ? '' : `  ${hint}.\n`}`;
@@ -93,7 +93,7 @@ function plainText(value: unknown): string {
     .join(', ');
 }
 
-function conclusion(compared: boolean, judgement: Judgement, bound: boolean): string {
+function conclusion(compared: boolean, judgement: Appraisal, bound: boolean): string {
   const { accepted, genuine, claims, code } = judgement;
   const lines: string[] = [];
   if (!accepted) lines.push(`REFUSED: ${code ?? ''}`);

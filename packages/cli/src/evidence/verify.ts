@@ -14,7 +14,7 @@ import { gatherEndorsements } from './endorsement-paths.ts';
 import { readEventLogFile } from './event-log-file.ts';
 import { readEvidenceFile, type EvidenceFile } from './evidence-file.ts';
 import { readExpectedValues } from './expected-values.ts';
-import { judge, type Judgement } from './judge.ts';
+import { judge, type Appraisal } from './judge.ts';
 import { mergeMaterial, readMaterialFile, type Material } from './material.ts';
 import { nonceReportData, parseQuoteNonce, parseReportData } from './report-data.ts';
 import { prepareToken, writeToken } from './token.ts';
@@ -54,7 +54,7 @@ export interface Verification {
   /** Whether a verifier-chosen value was compared. */
   readonly isFresh: boolean;
   readonly eventLog: EventLog | undefined;
-  readonly judgement: Judgement;
+  readonly judgement: Appraisal;
 }
 
 /**
@@ -95,7 +95,7 @@ export async function verificationOf(
   const quoteNonce =
     options.quoteNonce === undefined ? undefined : parseQuoteNonce(options.quoteNonce);
   const file = await readEvidenceFile(path);
-  demandFitting(options, file.evidence);
+  requireFitting(options, file.evidence);
   const eventLog =
     options.eventLog === undefined ? undefined : await readEventLogFile(options.eventLog);
   const roots = await readTrustRoots(options.trustRoot ?? []);
@@ -133,7 +133,7 @@ export async function verificationOf(
 }
 
 /** Rejects options that do not apply to this kind of evidence. @throws CliError CLI_USAGE */
-function demandFitting(options: VerifyEvidenceOptions, { kind }: AnyEvidence): void {
+function requireFitting(options: VerifyEvidenceOptions, { kind }: AnyEvidence): void {
   if (options.allowDebug === true && options.referenceValues !== undefined) {
     throw excluding('--allow-debug or --reference-values, which has its own debug field');
   }

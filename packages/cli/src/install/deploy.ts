@@ -69,7 +69,7 @@ interface SetResult {
 }
 
 /** Output of `witan manifest --json`. */
-interface InForce {
+interface ActiveManifest {
   readonly manifest: string;
   readonly transitionHash: string;
 }
@@ -107,7 +107,7 @@ export async function deploy(
     return;
   }
   const owners = await ownersOf(steps, options, options.out);
-  const previous = await fetchInForce(steps, options, asked, inForce(options));
+  const previous = await fetchActiveManifest(steps, options, asked, inForce(options));
   const argv = await generateArguments(options, target, owners, inForce(options));
   const isFirst = previous.length === 0 && options.endpoint === undefined;
   const isNew = options.cluster === NEW_CLUSTER;
@@ -250,7 +250,7 @@ async function dryRun(
     const owners = await ownersOf(steps, options, scratch);
     const former = inForce({ out: scratch });
     if (await exists(inForce(options))) await copyFile(inForce(options), former);
-    await fetchInForce(steps, options, asked, former);
+    await fetchActiveManifest(steps, options, asked, former);
     const argv = await generateArguments(options, target, owners, former);
     const isText = isForPeople(context);
     const said = await steps.witan([...argv, '--dry-run'], !isText);
@@ -305,7 +305,7 @@ async function ownersOf(steps: Steps, options: DeployOptions, root: string): Pro
  * @param path where the active manifest is stored
  * @returns options that make `set` build on exactly this manifest
  */
-async function fetchInForce(
+async function fetchActiveManifest(
   steps: Steps,
   options: DeployOptions,
   asked: readonly string[],
@@ -315,7 +315,7 @@ async function fetchInForce(
   if (keep !== undefined) await writeOutput({ path, content: await readText(keep, 'manifest') });
   if (options.cluster === NEW_CLUSTER || !(await exists(path))) return [];
   const said = await steps.witan(['manifest', '--manifest', path, ...asked]);
-  const { manifest, transitionHash } = JSON.parse(said) as InForce;
+  const { manifest, transitionHash } = JSON.parse(said) as ActiveManifest;
   await writeOutput({ path, content: manifest });
   return ['--previous', transitionHash];
 }

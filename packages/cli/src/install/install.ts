@@ -146,7 +146,10 @@ interface Rendered {
   readonly text: string;
 }
 
-async function writeObjects({ helm, kustomize }: InstallOptions, made: Made): Promise<Rendered> {
+async function writeObjects(
+  { helm, kustomize }: InstallOptions,
+  made: PreparedInstallation,
+): Promise<Rendered> {
   const { name, namespace, tee } = made.settings;
   const { yaml, files } = made.installation;
   if (helm !== undefined) {
@@ -188,7 +191,7 @@ async function finishUpgrade(
 }
 
 /** An installation, and the Coordinators that it takes over from. */
-interface Made {
+interface PreparedInstallation {
   readonly settings: InstallSettings;
   readonly installation: Installation;
   readonly replaced: readonly unknown[];
@@ -202,8 +205,8 @@ function installOver(
   inUse: Installed | undefined,
   images: MeasuredImages,
   settings: InstallSettings,
-): Made {
-  const over = (peers: readonly unknown[]): Made => {
+): PreparedInstallation {
+  const over = (peers: readonly unknown[]): PreparedInstallation => {
     const complete = { ...settings, peers };
     return { settings: complete, installation: installation(complete), replaced: peers };
   };

@@ -18,7 +18,7 @@ import { readDocuments, type DocumentOptions } from '../protections/documents.ts
 import { reviewOfUpdate, showReview } from '../protections/review.ts';
 import { furthestView } from './watch.ts';
 
-const LOOK_MS = 300;
+const POLL_INTERVAL_MS = 300;
 
 /** The recovery that the manifest is approved for. */
 export interface Approving {
@@ -98,6 +98,6 @@ async function newestTransition(
         fields,
       });
     }
-    await pause(LOOK_MS, context.signal);
+    await pause(POLL_INTERVAL_MS, context.signal);
   }
 }

@@ -29,7 +29,7 @@ import { ownerNames } from '../recoveries.ts';
 import { describeProgress, progressToJson, type NameOf } from './progress-text.ts';
 import { approvedManifest, showApproved } from './approved-manifest.ts';
 import { readShares, type GivenShares } from './given-shares.ts';
-import { furthestView, watchRecovery, type Watched } from './watch.ts';
+import { furthestView, watchRecovery, type RecoveryObservation } from './watch.ts';
 
 /** Options of `witan recover`. */
 export interface RecoverOptions extends TrustOptions {
@@ -199,7 +199,7 @@ function isNothingToRecover(error: unknown): boolean {
 interface Outcome {
   readonly plan: Plan;
   readonly submitted: readonly SubmittedShare[];
-  readonly watched: Watched;
+  readonly watched: RecoveryObservation;
 }
 
 async function report(context: CommandContext, client: Client, outcome: Outcome): Promise<void> {

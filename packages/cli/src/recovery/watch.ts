@@ -4,7 +4,7 @@ import type { ClusterId } from '@witan/core';
 import type { CommandContext } from '../context.ts';
 import { progressLine } from './progress-text.ts';
 
-const LOOK_MS = 300;
+const POLL_INTERVAL_MS = 300;
 /** By default, stop polling after this long when an operator has to act. */
 const SETTLED_MS = 3_000;
 /** Minimum interval between two submissions of the same shares. */
@@ -15,7 +15,7 @@ const WAIT_MS_DEFAULT = 30_000;
 const PASSING: readonly string[] = ['PROMISES_MISSING', 'SEED_UNCONFIRMED'];
 
 /** The last observed state. */
-export interface Watched {
+export interface RecoveryObservation {
   /** Whether a replica serves in a cluster with a leader. */
   readonly serving: boolean;
   /** The most advanced view; undefined if no replica is recovering. */
@@ -41,7 +41,7 @@ export async function watchRecovery(
   cluster: ClusterId,
   waitMs: number | undefined,
   { owners, submitAgain }: Submitted,
-): Promise<Watched> {
+): Promise<RecoveryObservation> {
   const startedMs = performance.now();
   let shown = '';
   let changedMs = startedMs;
@@ -67,7 +67,7 @@ export async function watchRecovery(
     const isSettled = waitMs === undefined && needsPerson && nowMs - changedMs > SETTLED_MS;
     if (isSettled || nowMs - startedMs > (waitMs ?? WAIT_MS_DEFAULT))
       return { serving: false, view };
-    await pause(LOOK_MS, context.signal);
+    await pause(POLL_INTERVAL_MS, context.signal);
   }
 }
 

@@ -65,8 +65,8 @@ export function recordedUpTo(
 ): number {
   const last = addedTo(fetched).findLast(({ generation, previous }) => {
     const isFirst = generation === 1;
-    const judgedBy = isFirst ? fetched.history.hashes[0] : previous;
-    return generation <= upTo && (judgedBy === undefined || !manifests.has(judgedBy));
+    const verifiedAgainst = isFirst ? fetched.history.hashes[0] : previous;
+    return generation <= upTo && (verifiedAgainst === undefined || !manifests.has(verifiedAgainst));
   });
   return last?.generation ?? fetched.since?.recordedUpTo ?? 0;
 }

@@ -60,7 +60,7 @@ interface Reading {
 }
 
 /** Results from the replicas that were already asked. */
-interface Shown {
+interface EarlierResults {
   readonly manifests: ManifestsOfHistory;
   readonly log: FollowedLog | undefined;
   readonly history: FetchedHistory | undefined;
@@ -110,7 +110,7 @@ export async function verifyReplicas(
 async function factsOf(
   endpoint: string,
   reading: Reading,
-  { manifests, log: before, history: other }: Shown,
+  { manifests, log: before, history: other }: EarlierResults,
 ): Promise<ReplicaFacts> {
   const { connector, anchors, follow } = reading;
   try {

@@ -21,7 +21,7 @@ import {
 } from '@witan/state-machine';
 import { createCertificates, rotationCertificates } from './authorities.ts';
 import { completedBy } from './approve.ts';
-import { dealNext, inForceOf, seedParts, type SeedSource } from './seed-parts.ts';
+import { dealNext, activeStateOf, seedParts, type SeedSource } from './seed-parts.ts';
 import type { Operation } from './operations.ts';
 import { refuseFirstManifest } from '../first-owners.ts';
 import { isSimulated } from '../evidence/simulated.ts';
@@ -255,7 +255,7 @@ async function manifestCommand(
   }
   const isDue = plain.result.kind === 'refused' && plain.result.code === 'RECOVERY_HEADER_MISSING';
   if (!isDue) return plain;
-  const recoveryHeader = await dealNext(manifest, inForceOf(options), view);
+  const recoveryHeader = await dealNext(manifest, activeStateOf(options), view);
   return previewed(encodeCommand({ ...parts, recoveryHeader }));
 }
 
@@ -275,7 +275,7 @@ async function commandParts(
     approvals: operation.approvals,
     timeMs: clock.now(),
   });
-  const historyKey = deriveHistorySigningKey(inForceOf(options), clusterId);
+  const historyKey = deriveHistorySigningKey(activeStateOf(options), clusterId);
   const isFirst = view.generation === 0;
   const certificates = createCertificates(options, transition, isSimulated(manifest));
   return {

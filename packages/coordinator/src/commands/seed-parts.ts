@@ -46,13 +46,13 @@ export async function seedParts(
   const link = seedLinkFor(view, { step, timeMs }, distinctApprovals(approvals));
   const next = candidate && candidateOf(candidate.number, candidate.digest);
   if (link === undefined || next === undefined || view.manifest === undefined) return undefined;
-  const historyKey = deriveHistorySigningKey(inForceOf(options), view.clusterId);
+  const historyKey = deriveHistorySigningKey(activeStateOf(options), view.clusterId);
   const linkSignature = signP256(historyKey, seedLinkBytes(link));
   return { linkSignature, recoveryHeader: await dealNext(view.manifest, next, view) };
 }
 
 /** The active seed, which signs and is split into shares. */
-export function inForceOf({ seedOf, view }: Omit<SeedSource, 'candidateOf'>): Seed {
+export function activeStateOf({ seedOf, view }: Omit<SeedSource, 'candidateOf'>): Seed {
   return seedInUse(seedOf, view.rotations.seeds.number);
 }
 

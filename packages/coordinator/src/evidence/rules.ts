@@ -72,7 +72,7 @@ const SIGNATURES_MAX = 4_096;
 const REPLICAS_MAX = 256;
 
 /** Evidence that a replica presented on a channel, and the report data that binds it to its key. */
-interface Presented {
+interface PresentedEvidence {
   readonly evidence: Evidence;
   readonly reportData: Uint8Array;
 }
@@ -101,7 +101,7 @@ export class Rules implements PeerAppraisal {
   readonly #crypto: Crypto;
   readonly #byConfiguration = new WeakMap<ValidatedManifest, Configurations>();
   /** By incarnation, oldest first. */
-  readonly #replicas = new Map<string, Presented>();
+  readonly #replicas = new Map<string, PresentedEvidence>();
 
   constructor(options: RulesOptions) {
     this.#options = options;
@@ -143,7 +143,7 @@ export class Rules implements PeerAppraisal {
 
   workloadVerifier(): ChannelVerifier<PeerClaims> {
     return this.#verifier((evidence, { expectedReportData }) =>
-      this.judgeWorkload(evidence, expectedReportData),
+      this.appraiseWorkload(evidence, expectedReportData),
     );
   }
 
@@ -153,7 +153,7 @@ export class Rules implements PeerAppraisal {
   }
 
   /** Appraises a workload's evidence against the active manifest. */
-  judgeWorkload(evidence: Evidence, expectedReportData: Uint8Array): Verification<PeerClaims> {
+  appraiseWorkload(evidence: Evidence, expectedReportData: Uint8Array): Verification<PeerClaims> {
     const manifest = this.#options.manifest();
     if (manifest === undefined) {
       // The cluster may have a manifest that this replica has not caught up with, or that waits for
@@ -184,7 +184,7 @@ export class Rules implements PeerAppraisal {
     };
   }
 
-  #remember(spkiDer: Uint8Array, presented: Presented): void {
+  #remember(spkiDer: Uint8Array, presented: PresentedEvidence): void {
     const incarnation = toHex(this.#crypto.hash('sha256', spkiDer));
     this.#replicas.delete(incarnation);
     this.#replicas.set(incarnation, presented);
@@ -213,12 +213,12 @@ export class Rules implements PeerAppraisal {
   ): ChannelVerifier<PeerClaims> {
     return {
       evidenceTypes: ['snp', 'tdx'],
-      verify: (request) => this.#judgeSafely(judge, request),
+      verify: (request) => this.#appraiseSafely(judge, request),
     };
   }
 
   /** Unreadable evidence is refused like any other that does not pass. */
-  async #judgeSafely(
+  async #appraiseSafely(
     judge: (evidence: Evidence, request: VerificationRequest) => Verification<PeerClaims>,
     request: VerificationRequest,
   ): Promise<Verification<PeerClaims>> {

@@ -90,14 +90,14 @@ export async function checkMeasured(
   const evidence: Evidence = await provider.collect(REPORT_DATA);
   const ofFile = configDigestFor(evidence.kind, crypto.hash('sha256', bytes));
   const local = await requireLocalConfigId(provider, evidence.kind, allowOldTdxKernel);
-  if (local !== undefined) demandMeasured(local, ofFile);
+  if (local !== undefined) requireMeasured(local, ofFile);
   // Last: the host makes the quote, and could use it to test a guess at the file.
-  demandMeasured(readConfigDigestUnverified(evidence), ofFile);
+  requireMeasured(readConfigDigestUnverified(evidence), ofFile);
   return { evidence, isConfirmed: evidence.kind === 'snp' || local !== undefined };
 }
 
 /** @param measured the digest that the hardware measured at launch */
-function demandMeasured(measured: Uint8Array, ofFile: Uint8Array): void {
+function requireMeasured(measured: Uint8Array, ofFile: Uint8Array): void {
   if (bytesEqual(measured, ofFile)) return;
   const fields = { expected: toHex(measured), found: 'a file with another digest' };
   throw new CoordinatorError('COORDINATOR_INITDATA_NOT_MEASURED', { fields });

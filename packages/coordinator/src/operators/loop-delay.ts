@@ -5,7 +5,7 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 
 /** Sampling interval, in milliseconds. Shorter delays are not detected. */
-const LOOK_MS = 10;
+const POLL_INTERVAL_MS = 10;
 /** Half of the minimum election timeout. */
 const LONG_SECONDS = 0.2;
 const NANOSECONDS = 1e9;
@@ -23,11 +23,11 @@ export interface LoopDelay {
  * @param onLong called with a window's longest delay if followers may have noticed it
  */
 export function watchLoopDelay(onLong: (seconds: number) => void, windowMs: number): LoopDelay {
-  const histogram = monitorEventLoopDelay({ resolution: LOOK_MS });
+  const histogram = monitorEventLoopDelay({ resolution: POLL_INTERVAL_MS });
   histogram.enable();
   let before = 0;
   // The histogram records the time between two samples.
-  const longest = (): number => Math.max(0, histogram.max / NANOSECONDS - LOOK_MS / 1000);
+  const longest = (): number => Math.max(0, histogram.max / NANOSECONDS - POLL_INTERVAL_MS / 1000);
   const timer = setInterval(() => {
     before = longest();
     histogram.reset();

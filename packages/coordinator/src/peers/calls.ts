@@ -24,7 +24,7 @@ import { RemoteError } from '@witan/transport';
 import { CoordinatorError } from '../errors.ts';
 import { isListed } from '../evidence/rules.ts';
 import type { PeerConnection } from './attested-peers.ts';
-import type { Line } from './lanes.ts';
+import type { PeerLink } from './lanes.ts';
 import { noticeFromWire, noticeToWire, withoutSecrets } from './recovery-wire.ts';
 import { reopeningMessages } from './reopening.ts';
 import { seedDeliveryToWire } from './seed-wire.ts';
@@ -71,7 +71,7 @@ export async function askOver(
 
 /** @returns `unknown` from a build that does not support this call */
 export async function holdStop(
-  { connection, incarnation }: Pick<Line, 'connection' | 'incarnation'>,
+  { connection, incarnation }: Pick<PeerLink, 'connection' | 'incarnation'>,
   slot: SlotName,
   receiver: IncarnationId,
   forMs: number | 'release',
@@ -90,13 +90,13 @@ export async function holdStop(
 }
 
 /** @returns milliseconds since 1970 */
-export async function readClock({ connection }: Pick<Line, 'connection'>): Promise<number> {
+export async function readClock({ connection }: Pick<PeerLink, 'connection'>): Promise<number> {
   const options = { timeoutMs: READ_CLOCK_MS };
   return toNumber((await connection.unary(ClockService.method.read, {}, options)).timeMs);
 }
 
 export async function deliverSeed(
-  { connection, incarnation }: Pick<Line, 'connection' | 'incarnation'>,
+  { connection, incarnation }: Pick<PeerLink, 'connection' | 'incarnation'>,
   receiver: IncarnationId,
   delivery: SeedDelivery,
 ): Promise<SeedReceipt> {
@@ -136,7 +136,7 @@ export async function exchangeNotices(
  * @throws RemoteError, TransportError
  */
 export function deliverReopening(
-  { connection, reopenings }: Pick<Line, 'connection' | 'reopenings'>,
+  { connection, reopenings }: Pick<PeerLink, 'connection' | 'reopenings'>,
   genesis: Genesis,
   reopening: Reopening,
 ): Promise<SeedReceipt> {

@@ -6,7 +6,7 @@ import type { Outbox } from './outbox.ts';
 import { memberToWire, openingToWire } from './wire.ts';
 
 /** An established connection. */
-export interface Line {
+export interface PeerLink {
   readonly connection: PeerConnection;
   readonly incarnation: string;
   readonly lanes: Partial<Record<Lane, Outbox>>;
@@ -18,8 +18,8 @@ export interface Line {
 
 /** The connection state of one slot: connected, connecting, or backing off. */
 export interface Slot {
-  line: Line | undefined;
-  dialling: Promise<Line> | undefined;
+  line: PeerLink | undefined;
+  dialling: Promise<PeerLink> | undefined;
   redialMs: number;
   notBeforeMs: number;
   lastError: string;
@@ -74,7 +74,7 @@ export async function* requestsOf(
 }
 
 /** Closes the streams of a connection. */
-export function closeLanes(line: Line): void {
+export function closeLanes(line: PeerLink): void {
   for (const lane of ['urgent', 'bulk'] as const) {
     line.lanes[lane]?.close();
     delete line.lanes[lane];

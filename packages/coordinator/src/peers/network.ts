@@ -48,11 +48,11 @@ import {
   type LeadAnswer,
 } from './calls.ts';
 import { confirmAnswerFromWire, confirmRequestToWire } from './confirm-wire.ts';
-import { closeLanes, lifeOf, originOf, requestsOf, type Line, type Slot } from './lanes.ts';
+import { closeLanes, lifeOf, originOf, requestsOf, type PeerLink, type Slot } from './lanes.ts';
 import { operationToWire } from './operation-wire.ts';
 import { Outbox } from './outbox.ts';
 import { decodeResult } from './plain-answers.ts';
-import { Places } from './places.ts';
+import { AddressBook } from './address-book.ts';
 import { sendSnapshot } from './snapshot-out.ts';
 import {
   joinAnswerFromWire,
@@ -85,7 +85,7 @@ export interface NetworkOptions {
 export class PeerNetwork implements PeerCalls {
   readonly #options: NetworkOptions;
   readonly #slots = new Map<SlotName, Slot>();
-  readonly #places: Places;
+  readonly #places: AddressBook;
   readonly #abort = new AbortController();
   readonly #connecting = setInterval(() => this.#connectMembers(), REDIAL_MS_MAX).unref();
   /** Number of reverification requests. A verdict from before the latest one may be outdated. */
@@ -93,7 +93,7 @@ export class PeerNetwork implements PeerCalls {
 
   constructor(options: NetworkOptions) {
     this.#options = options;
-    this.#places = new Places(options.addresses);
+    this.#places = new AddressBook(options.addresses);
     this.#places.learn(options.self);
   }
 
@@ -303,7 +303,7 @@ export class PeerNetwork implements PeerCalls {
   }
 
   /** A stream names its cluster and epoch only once, so another instance needs new streams. */
-  #keepToLife(line: Line): void {
+  #keepToLife(line: PeerLink): void {
     const cluster = this.#options.cluster();
     const isSame =
       cluster === undefined || line.life === undefined
@@ -314,7 +314,7 @@ export class PeerNetwork implements PeerCalls {
     line.life = cluster === undefined ? undefined : lifeOf(cluster);
   }
 
-  #openStream(to: PeerIdentity, line: Line, lane: Lane): Outbox | undefined {
+  #openStream(to: PeerIdentity, line: PeerLink, lane: Lane): Outbox | undefined {
     const first = originOf(this.#options.self, this.#options.cluster());
     if (first === undefined) return undefined;
     const outbox = new Outbox();
@@ -328,7 +328,11 @@ export class PeerNetwork implements PeerCalls {
   async #drain(
     responses: AsyncIterable<unknown>,
     to: PeerIdentity,
-    { line, lane, outbox }: { readonly line: Line; readonly lane: Lane; readonly outbox: Outbox },
+    {
+      line,
+      lane,
+      outbox,
+    }: { readonly line: PeerLink; readonly lane: Lane; readonly outbox: Outbox },
   ): Promise<void> {
     try {
       for await (const response of responses) void response;
@@ -340,7 +344,7 @@ export class PeerNetwork implements PeerCalls {
     this.#options.onLost(to);
   }
 
-  #line(slot: SlotName): Promise<Line> {
+  #line(slot: SlotName): Promise<PeerLink> {
     const state = this.#slot(slot);
     if (state.line !== undefined) return Promise.resolve(state.line);
     if (state.dialling !== undefined) return state.dialling;
@@ -354,7 +358,7 @@ export class PeerNetwork implements PeerCalls {
     return state.dialling;
   }
 
-  async #dial(slot: SlotName, state: Slot): Promise<Line> {
+  async #dial(slot: SlotName, state: Slot): Promise<PeerLink> {
     const addresses = this.#places.addressesOf(slot);
     const address = addresses[state.failures % addresses.length];
     if (address === undefined) throw unreachable(slot, 'no address is set');
@@ -372,8 +376,8 @@ export class PeerNetwork implements PeerCalls {
         connection.close('another slot');
         throw unreachable(slot, `${found} answers there`);
       }
-      const reopenings: Line['reopenings'] = new Map();
-      const line: Line = { connection, incarnation, lanes: {}, reopenings, life: undefined };
+      const reopenings: PeerLink['reopenings'] = new Map();
+      const line: PeerLink = { connection, incarnation, lanes: {}, reopenings, life: undefined };
       state.line = line;
       state.redialMs = REDIAL_MS;
       this.#options.onEvent('peer attested', { peer: slot, incarnation: line.incarnation });

@@ -34,7 +34,7 @@ export const HELD_SHARES_MAX: number = HEADERS_MAX * SHARES_MAX;
 const ALTERED_MAX = 1024;
 
 /** A header and the shares that it has accepted. */
-interface Sheet {
+interface ShareSet {
   readonly digest: string;
   readonly bytes: Uint8Array;
   readonly header: RecoveryHeader;
@@ -56,7 +56,7 @@ const TELLING: readonly KeysErrorCode[] = [
 /** Recovery headers and the shares that owners have submitted for them. */
 export class CollectedShares implements RecoveryShares {
   /** Sheets by the digest of their header. */
-  readonly #sheets = new Map<string, Sheet>();
+  readonly #sheets = new Map<string, ShareSet>();
   /** Shares by their digest. */
   readonly #shares = new Map<string, Secret>();
   readonly #altered = new Set<string>();
@@ -75,7 +75,7 @@ export class CollectedShares implements RecoveryShares {
     }
     const bytes = Uint8Array.from(header);
     const start = { seed: undefined, verdict: 'untried' } as const;
-    const sheet: Sheet = { digest, bytes, header: decoded, collector, ...start };
+    const sheet: ShareSet = { digest, bytes, header: decoded, collector, ...start };
     this.#sheets.set(digest, sheet);
     this.#tryToOpen(sheet);
   }
@@ -168,7 +168,7 @@ export class CollectedShares implements RecoveryShares {
   }
 
   /** Headers sorted by their seed's verdict, then by most shares, then by newest set. */
-  #inOrder(): readonly Sheet[] {
+  #inOrder(): readonly ShareSet[] {
     return [...this.#sheets.values()].toSorted(
       (left, right) =>
         worthOf(right) - worthOf(left) ||
@@ -177,7 +177,7 @@ export class CollectedShares implements RecoveryShares {
     );
   }
 
-  #tryToOpen(sheet: Sheet): void {
+  #tryToOpen(sheet: ShareSet): void {
     if (sheet.seed !== undefined || !sheet.collector.isComplete) return;
     try {
       sheet.seed = sheet.collector.open();
@@ -218,7 +218,7 @@ export class CollectedShares implements RecoveryShares {
   }
 }
 
-function worthOf({ seed, verdict }: Sheet): number {
+function worthOf({ seed, verdict }: ShareSet): number {
   if (seed === undefined) return 1;
   return { opens: 3, untried: 2, 'opens nothing': 0 }[verdict];
 }

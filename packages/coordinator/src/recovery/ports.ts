@@ -2,7 +2,7 @@
 import type { IncarnationId } from '@witan/core';
 import { deriveHistorySigningKey, seedFromBytes, signP256, systemClock } from '@witan/keys';
 import { recoveryBytes } from '@witan/manifest';
-import { seedInForce, type RecoveryPorts } from '@witan/replica';
+import { activeSeedOf, type RecoveryPorts } from '@witan/replica';
 import { formerDisks, type FormerDisksOptions } from './former-disks.ts';
 import { CollectedShares } from './collected-shares.ts';
 
@@ -24,7 +24,7 @@ export function recoveryPorts(options: RecoveryPartsOptions): RecoveryPorts {
     shares,
     disks: formerDisks({ ...options, onTried }),
     sign: (seed, recovery) => {
-      const inForce = seedInForce(seed)?.seed ?? seed;
+      const inForce = activeSeedOf(seed)?.seed ?? seed;
       const key = deriveHistorySigningKey(seedFromBytes(inForce.expose()), recovery.clusterId);
       return { recovery, signature: signP256(key, recoveryBytes(recovery)) };
     },

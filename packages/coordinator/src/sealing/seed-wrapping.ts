@@ -5,9 +5,9 @@
  */
 import { explainError, type ClusterId } from '@witan/core';
 import { seedFromBytes, type TransitSettings } from '@witan/keys';
-import { seedInForce, type HeldSeed, type Scheduler, type SeedBundle } from '@witan/replica';
+import { activeSeedOf, type HeldSeed, type Scheduler, type SeedBundle } from '@witan/replica';
 import type { GaugeValues } from '@witan/telemetry';
-import type { ClaimsNoter } from '../storage/claims-noter.ts';
+import type { DiskMetadataWriter } from '../storage/disk-metadata-writer.ts';
 import { envelopeProvider, type ProviderState, type SealingProvider } from './envelope.ts';
 import {
   SEED_LABEL,
@@ -73,7 +73,7 @@ export class SeedWrapping {
   readonly #unwrapped: UnwrappedSeeds;
   /** Read at construction, because the earlier journals are deleted once this incarnation votes. */
   readonly #earlier: Promise<readonly WrappedSeed[]>;
-  #claims: ClaimsNoter | undefined;
+  #claims: DiskMetadataWriter | undefined;
   #clusterId: ClusterId | undefined;
   /** Number of the seed that is wrapped, or being wrapped, for that cluster. */
   #number: number | undefined;
@@ -101,7 +101,7 @@ export class SeedWrapping {
   }
 
   /** Call with the current state, and with the writer of the disk's metadata. */
-  changed(cluster: ClusterToWrap | undefined, claims: ClaimsNoter | undefined): void {
+  changed(cluster: ClusterToWrap | undefined, claims: DiskMetadataWriter | undefined): void {
     if (cluster === undefined) return;
     // The cluster is running, so the seeds unwrapped for a recovery are no longer needed.
     this.#unwrapped.wipe();
@@ -118,7 +118,7 @@ export class SeedWrapping {
       // A process that enters the next epoch begins another journal, which needs the seed as well.
       if (this.#wrapped !== undefined) claims?.seedWrapped(this.#wrapped);
     }
-    const held = seedInForce(cluster.seed);
+    const held = activeSeedOf(cluster.seed);
     if (held === undefined || held.number === this.#number) return;
     this.#number = held.number;
     void this.#wrap(clusterId, held, RETRY_MS);

@@ -8,7 +8,7 @@ import type { Cluster, PeerIdentity } from '@witan/replica';
 import type { EventLog } from '@witan/telemetry';
 
 /** The part of a cluster that the watch uses. */
-export interface Led {
+export interface WatchedCluster {
   status(): Pick<ReturnType<Cluster['status']>, 'role'>;
   members(): readonly PeerIdentity[];
   readonly engine: {
@@ -22,7 +22,7 @@ export interface Led {
 
 /** Dependencies of `ClockWatch`. */
 export interface ClockWatchOptions {
-  readonly cluster: () => Led | undefined;
+  readonly cluster: () => WatchedCluster | undefined;
   /** Asks a replica for its clock. */
   readonly read: (peer: PeerIdentity) => Promise<number>;
   readonly clock: Clock;
@@ -31,7 +31,7 @@ export interface ClockWatchOptions {
 
 /** Maximum skew. Clients reject certificates that are not yet valid, despite their backdating. */
 const APART_MS = 60_000;
-const LOOK_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 
 /** The maximum value of a Date (ECMA-262, "Time Values"). A host may report any time. */
 const DATE_MS_MAX = 8.64e15;
@@ -49,7 +49,7 @@ export class ClockWatch {
   #isLooking = false;
 
   /** Does not keep the process alive. */
-  constructor(options: ClockWatchOptions, lookMs: number = LOOK_MS) {
+  constructor(options: ClockWatchOptions, lookMs: number = POLL_INTERVAL_MS) {
     this.#options = options;
     this.#timer = setInterval(() => {
       void this.#lookOnce();

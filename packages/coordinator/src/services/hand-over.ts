@@ -6,7 +6,7 @@ import { askLeader } from './lead.ts';
 
 const HAND_OVER_MS = 1_500;
 const SETTLE_MS = 500;
-const LOOK_MS = 20;
+const POLL_INTERVAL_MS = 20;
 const ASK_AGAIN_MS = 500;
 
 /** Transfers leadership, with a short timeout. From now on no other replica may stop. */
@@ -21,7 +21,7 @@ export async function handOver(cluster: Cluster | undefined): Promise<void> {
   cluster.engine.transferLeadership(best.nodeId);
   const untilMs = performance.now() + HAND_OVER_MS;
   while (performance.now() < untilMs && cluster.status().role === 'leader') {
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
   }
   // Once the next leader responds, this replica's proposals are applied and their callers answered.
   await cluster.engine.readBarrier({ timeoutMs: SETTLE_MS }).catch((error: unknown) => {

@@ -179,5 +179,5 @@ function refuseStranger(context: ServiceContext, peer: AttestedPeer<PeerClaims>)
 /** Whether there is no active manifest and the peer is only listed. */
 function isStranger({ replica }: ServiceContext, { claims }: AttestedPeer<PeerClaims>): boolean {
   // The verdict may predate the manifest; the channel is then appraised again immediately.
-  return isListed(claims) && replica.manifestInForce === undefined;
+  return isListed(claims) && replica.activeManifest === undefined;
 }

@@ -66,7 +66,7 @@ export interface Revocations {
   readonly revokedCount: number;
 }
 
-interface Made {
+interface CachedRevocations {
   readonly key: string;
   readonly atMs: number;
   readonly revocations: Revocations;
@@ -82,7 +82,7 @@ export class ClusterRevocations {
   readonly #bytesMax: number;
   readonly #signed = new SignedLists();
   readonly #formerManifests = new FormerManifests();
-  #made: Made | undefined;
+  #made: CachedRevocations | undefined;
   #making: Promise<unknown> | undefined;
 
   /** @param bytesMax of all lists together */

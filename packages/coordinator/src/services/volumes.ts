@@ -49,7 +49,7 @@ import {
   type OpeningStep,
   type VolumeSource,
 } from './volume-steps.ts';
-import { chooseWorkload, judgeNow } from './workload.ts';
+import { chooseWorkload, appraiseNow } from './workload.ts';
 
 /** Maximum number of attempts. A manifest change during a request restarts it. */
 const ATTEMPTS_MAX = 4;
@@ -121,7 +121,7 @@ async function commit(
   if (reference === undefined) throw invalid('reference', 'a volume', 'nothing');
   const tokenSha256 = tokenDigest(reference.token);
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
-    const claims = await judgeNow(context, peer);
+    const claims = await appraiseNow(context, peer);
     const workload = chooseWorkload(claims, reference.workload);
     const name = volumeNameOfText(volumeNameText({ ...reference, workload }));
     if (name === undefined) throw invalid('volume', 'a DNS label and an ordinal', 'other values');

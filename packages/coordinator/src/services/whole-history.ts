@@ -54,7 +54,7 @@ function noManifest(): PublicError {
   return new PublicError('FAILED_PRECONDITION', 'NO_MANIFEST', message);
 }
 
-type Wanted = Pick<GetHistoryRequest, 'fromGeneration' | 'toGeneration' | 'withManifests'>;
+type HistoryRange = Pick<GetHistoryRequest, 'fromGeneration' | 'toGeneration' | 'withManifests'>;
 
 /**
  * The records of one page, at least one unless the range is empty.
@@ -63,7 +63,7 @@ type Wanted = Pick<GetHistoryRequest, 'fromGeneration' | 'toGeneration' | 'withM
  */
 export function historyPage(
   view: Pick<StateView, 'transitions' | 'manifestBytes'>,
-  request: Wanted,
+  request: HistoryRange,
   bytesMax: number,
 ): readonly MessageInitShape<typeof GetHistoryResponse_RecordSchema>[] {
   const from = Math.max(1, toNumber(request.fromGeneration));

@@ -67,7 +67,7 @@ export function workloadService(context: ServiceContext): ServiceRegistration<Pe
 
     followHistory: async (request, { peer }) => {
       // The same response as for owners, but only for pods that the active manifest still lists.
-      await judgeNow(context, peer);
+      await appraiseNow(context, peer);
       if (request.asked === undefined) throw refused('NOTHING_ASKED');
       return { history: await historyOf(context, request.asked) };
     },
@@ -93,7 +93,7 @@ async function getTrust(
   }
   const cluster = clusterOf(context);
   // Only pods that the active manifest still lists may renew or fetch the trust bundle.
-  const claims = await judgeNow(context, peer);
+  const claims = await appraiseNow(context, peer);
   const workload = request.workload === '' ? '' : chooseWorkload(claims, request.workload);
   await context.revocationsOf(cluster).prepare();
   const view = cluster.state.machine;
@@ -117,7 +117,7 @@ async function issueCredentials(
   const evidenceSha256 = digest(context, peer.evidence ?? new Uint8Array(0));
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
     const cluster = clusterOf(context);
-    const claims = await judgeNow(context, peer);
+    const claims = await appraiseNow(context, peer);
     const name = chooseWorkload(claims, request.workload);
     const instance = instanceOf(cluster.state.machine.manifest?.workloads.get(name), request);
     const operation: Operation = {
@@ -235,7 +235,7 @@ export function trustDomain(cluster: Cluster): string {
 }
 
 /** Appraises the channel's evidence against the active manifest, which may have changed since. */
-export async function judgeNow(
+export async function appraiseNow(
   context: ServiceContext,
   peer: AttestedPeer<PeerClaims>,
 ): Promise<WorkloadClaims> {
@@ -245,7 +245,7 @@ export async function judgeNow(
   if (isCurrent) return claims;
   if (evidence === undefined || expectedReportData === undefined) throw refused('NO_EVIDENCE');
   const complete = await context.rules.complete(decodeEvidence(evidence));
-  const verdict = context.rules.judgeWorkload(complete, expectedReportData);
+  const verdict = context.rules.appraiseWorkload(complete, expectedReportData);
   if (!verdict.ok || verdict.claims.kind !== 'workload') {
     context.counters.count('workloads_refused');
     throw refused(verdict.ok ? 'NOT_A_WORKLOAD' : 'EVIDENCE_REFUSED');

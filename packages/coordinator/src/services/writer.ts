@@ -37,7 +37,7 @@ const REFUSAL_MS = 500;
 /** Timeout of one attempt, on both the leader and the forwarding replica. */
 const ATTEMPT_MS = 2_500;
 /** Interval at which a forwarded write checks for a leader change. */
-const LOOK_MS = 50;
+const POLL_INTERVAL_MS = 50;
 
 /** Errors that are returned to the caller instead of being retried. */
 const TOLD: readonly ReplicaErrorCode[] = ['REPLICA_STOPPED', 'REPLICA_NOT_KEPT'];
@@ -128,7 +128,7 @@ export class Writer {
     const { network, scheduler } = this.#options;
     const answering = network.execute(leader, operation, timeoutMs);
     for (;;) {
-      const answer = await within(scheduler, LOOK_MS, answering);
+      const answer = await within(scheduler, POLL_INTERVAL_MS, answering);
       if (answer !== undefined) return answer;
       if (cluster.leader()?.incarnation !== leader.incarnation) return { kind: 'not-leader' };
     }

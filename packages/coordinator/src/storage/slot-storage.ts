@@ -5,7 +5,7 @@
 import { describeError, type ClusterId, type Epoch, type IncarnationId } from '@witan/core';
 import type { Cluster, DurableLog, Keyring, Phase, SeedBundle } from '@witan/replica';
 import type { EventLog } from '@witan/telemetry';
-import { ClaimsNoter } from './claims-noter.ts';
+import { DiskMetadataWriter } from './disk-metadata-writer.ts';
 import type { DataDirectory } from './data-directory.ts';
 import { SealedLog } from './durable-log.ts';
 import { createKeyring, generationsOf, type KeyringOptions } from './keyring.ts';
@@ -22,7 +22,7 @@ export interface SlotStorageOptions {
 export class SlotStorage {
   readonly #options: SlotStorageOptions;
   #journal: SealedLog | undefined;
-  #claims: ClaimsNoter | undefined;
+  #claims: DiskMetadataWriter | undefined;
   #keys: KeyringOptions | undefined;
   #droppedEarlier = false;
 
@@ -31,7 +31,7 @@ export class SlotStorage {
   }
 
   /** The writer of the disk's metadata; undefined while there is no journal. */
-  get claims(): ClaimsNoter | undefined {
+  get claims(): DiskMetadataWriter | undefined {
     return this.#claims;
   }
 
@@ -54,7 +54,7 @@ export class SlotStorage {
       ...volume.listeners(),
     });
     this.#journal = journal;
-    this.#claims = new ClaimsNoter(journal, (error) => {
+    this.#claims = new DiskMetadataWriter(journal, (error) => {
       log.warn('writing the disk metadata failed', {
         error: describeError(error),
       });

@@ -21,7 +21,7 @@ export interface VolumeWatchOptions {
 }
 
 /** The cluster state that decides whether this replica remains the leader. */
-export interface Office {
+export interface Leadership {
   readonly leaderQueries: Pick<Cluster['leaderQueries'], 'handOver'>;
   status(): Pick<ReturnType<Cluster['status']>, 'role' | 'commitIndex' | 'appliedIndex'>;
 }
@@ -42,7 +42,7 @@ export class VolumeWatch {
    *
    * @param office this replica's cluster, once it has one
    */
-  constructor(options: VolumeWatchOptions, office: () => Office | undefined, lookMs: number) {
+  constructor(options: VolumeWatchOptions, office: () => Leadership | undefined, lookMs: number) {
     this.#path = options.dataDirectory;
     this.#reports = options;
     options.counters.observe(() => this.#gauges());
@@ -138,7 +138,7 @@ function adequateBytes(stateBytes: number): number {
  * written more than it has, and therefore has free space. Otherwise no replica could take over,
  * because votes must be written to disk.
  */
-function letOthersLead(office: Office | undefined): void {
+function letOthersLead(office: Leadership | undefined): void {
   if (office === undefined) return;
   const { role, commitIndex, appliedIndex } = office.status();
   if (role === 'leader' && commitIndex > appliedIndex) office.leaderQueries.handOver();

@@ -20,7 +20,7 @@ import {
   type Acknowledged,
 } from '../harness.ts';
 import { makeDirectory } from '../layout.ts';
-import { acceptedTees, foundingTee, type Tee, type TeeChoice } from '../reference-values.ts';
+import { acceptedTees, bootstrapTee, type Tee, type TeeChoice } from '../reference-values.ts';
 import { callMesh, serveMesh } from './mesh.ts';
 import { Steps, type Facts, type StepReport } from './steps.ts';
 import type { RunCli } from './witan.ts';
@@ -240,7 +240,7 @@ class Run {
     const cluster = this.#running();
     const [first, second] = cluster.endpoints;
     const runs = await Promise.all([
-      this.#initializeOne('storefront', first ?? '', foundingTee(this.#options.tee)),
+      this.#initializeOne('storefront', first ?? '', bootstrapTee(this.#options.tee)),
       // The last kind of the list is the other one in a mixed cluster.
       this.#initializeOne('orders', second ?? '', this.#otherTee()),
     ]);

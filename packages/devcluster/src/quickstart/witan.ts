@@ -3,14 +3,14 @@ import { run } from '@witan/cli';
 import { DevClusterError } from '../errors.ts';
 
 /** The result of a command. */
-export interface Said {
+export interface CommandResult {
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
 }
 
 /** Runs a command and returns its output, whether or not it succeeded. */
-export async function runWitan(argv: readonly string[]): Promise<Said> {
+export async function runWitan(argv: readonly string[]): Promise<CommandResult> {
   let stdout = '';
   let stderr = '';
   const code = await run({

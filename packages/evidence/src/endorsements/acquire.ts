@@ -128,7 +128,7 @@ export class Acquirer {
     }
     try {
       if (offline) throw offlineProblem(state, held);
-      const item = await this.#patiently(this.#fly(request, issuerChain), patienceMs);
+      const item = await this.#withRetries(this.#fly(request, issuerChain), patienceMs);
       return { kind: 'found', item, source: 'network', problem: undefined };
     } catch (error) {
       if (!(error instanceof EndorsementsError)) throw error;
@@ -169,7 +169,7 @@ export class Acquirer {
   }
 
   /** @throws EndorsementsError ENDORSEMENTS_TIMEOUT; the download continues */
-  async #patiently(flight: Promise<VerifiedItem>, patienceMs: number): Promise<VerifiedItem> {
+  async #withRetries(flight: Promise<VerifiedItem>, patienceMs: number): Promise<VerifiedItem> {
     if (!Number.isFinite(patienceMs)) return flight;
     const landed = new AbortController();
     const late = this.#context.timer.wait(patienceMs, landed.signal).then(() => {
@@ -229,7 +229,7 @@ export class Acquirer {
       const chain = answer.issuerChain ?? issuerChain;
       const item = verifyItem(request, { issuerChain: chain, body: answer.body }, trust);
       const now = clock.now();
-      demandValid(item, now);
+      requireValid(item, now);
       await keeper.keep(item, now);
       return item;
     } catch (error) {
@@ -257,7 +257,7 @@ export class Acquirer {
 }
 
 /** @throws EndorsementsError ENDORSEMENTS_EXPIRED unless the endorsement is valid at `now` */
-export function demandValid(item: VerifiedItem, now: UnixMillis): void {
+export function requireValid(item: VerifiedItem, now: UnixMillis): void {
   if (item.notBefore <= now && now <= item.notAfter) return;
   throw expired(item, now);
 }

@@ -165,7 +165,7 @@ function readItem(entryValue: unknown, contentValue: unknown): BundleItem {
   const key = entry.get('key');
   if (typeof key !== 'string') throw malformed('a key for each item');
   if (parseKey(key) === undefined) throw unknownItem(key);
-  demandFields(entry, key, ENTRY_FIELDS);
+  requireFields(entry, key, ENTRY_FIELDS);
   const content = fieldsOf(contentValue, key, CONTENT_FIELDS);
   const sha256 = entry.get('sha256');
   const fetchedAt = entry.get('fetchedAt');
@@ -192,11 +192,11 @@ function readBytes(value: unknown, lettersMax: number): Uint8Array {
 function fieldsOf(value: unknown, what: string, names?: string): ReadonlyMap<string, unknown> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw malformed(what);
   const fields = new Map(Object.entries(value));
-  if (names !== undefined) demandFields(fields, what, names);
+  if (names !== undefined) requireFields(fields, what, names);
   return fields;
 }
 
-function demandFields(fields: ReadonlyMap<string, unknown>, what: string, names: string): void {
+function requireFields(fields: ReadonlyMap<string, unknown>, what: string, names: string): void {
   if ([...fields.keys()].toSorted().join(',') !== names) throw malformed(`${what} of ${names}`);
 }
 

@@ -15,7 +15,7 @@ const QUOTE_HEADER_BYTES = 48;
 const BODY_DESCRIPTOR_BYTES = 6;
 
 /** @throws AttesterError ATTESTER_REPORT_DATA_SIZE */
-export function demandReportDataSize(reportData: Uint8Array): void {
+export function requireReportDataSize(reportData: Uint8Array): void {
   if (reportData.byteLength === REPORT_DATA_BYTES) return;
   throw new AttesterError('ATTESTER_REPORT_DATA_SIZE', {
     fields: { expected: REPORT_DATA_BYTES, found: reportData.byteLength },
@@ -32,9 +32,9 @@ export function snpReportOver(
   outblob: Uint8Array,
   reportData: Uint8Array,
 ): Uint8Array {
-  demandAtLeast(source, outblob, SNP_REPORT_BYTES);
+  requireAtLeast(source, outblob, SNP_REPORT_BYTES);
   const report = outblob.slice(0, SNP_REPORT_BYTES);
-  demandBound(source, report, SNP_OFFSETS.reportData, reportData);
+  requireBound(source, report, SNP_OFFSETS.reportData, reportData);
   return report;
 }
 
@@ -48,16 +48,16 @@ export function tdxQuoteOver(
   outblob: Uint8Array,
   reportData: Uint8Array,
 ): Uint8Array {
-  demandAtLeast(source, outblob, QUOTE_HEADER_BYTES);
+  requireAtLeast(source, outblob, QUOTE_HEADER_BYTES);
   const version = (outblob[0] ?? 0) | ((outblob[1] ?? 0) << 8);
   const body = QUOTE_HEADER_BYTES + (version >= 5 ? BODY_DESCRIPTOR_BYTES : 0);
   const at = body + TD_REPORT_DATA_OFFSET;
-  demandAtLeast(source, outblob, at + REPORT_DATA_BYTES);
-  demandBound(source, outblob, at, reportData);
+  requireAtLeast(source, outblob, at + REPORT_DATA_BYTES);
+  requireBound(source, outblob, at, reportData);
   return outblob.slice();
 }
 
-function demandAtLeast(source: string, bytes: Uint8Array, byteLength: number): void {
+function requireAtLeast(source: string, bytes: Uint8Array, byteLength: number): void {
   if (bytes.byteLength >= byteLength) return;
   throw new AttesterError('ATTESTER_REPORT_SIZE', {
     fields: { source, expected: `at least ${byteLength}`, found: bytes.byteLength },
@@ -65,7 +65,7 @@ function demandAtLeast(source: string, bytes: Uint8Array, byteLength: number): v
 }
 
 /** Checks that the evidence has the expected report data at an offset. */
-function demandBound(
+function requireBound(
   source: string,
   bytes: Uint8Array,
   offset: number,

@@ -13,7 +13,7 @@ import { AttesterError } from './errors.ts';
 import type { TsmFileSystem } from './file-system.ts';
 import { KnownKind } from './known-kind.ts';
 import type { AnyEvidence, CollectOptions, EvidenceOf, EvidenceProvider } from './provider.ts';
-import { demandReportDataSize, snpReportOver, tdxQuoteOver } from './report-data.ts';
+import { requireReportDataSize, snpReportOver, tdxQuoteOver } from './report-data.ts';
 import {
   retrying,
   retryPolicy,
@@ -83,7 +83,7 @@ export function createTsmProvider<Kind extends TsmKind = 'snp'>(
       return kind.get();
     },
     collect: async (reportData, { signal }: CollectOptions = {}) => {
-      demandReportDataSize(reportData);
+      requireReportDataSize(reportData);
       const request: TsmRequest<Kind> = {
         fs,
         basePath,

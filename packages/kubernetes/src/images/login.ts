@@ -10,7 +10,7 @@ import type { Credential } from './credentials.ts';
 import { ImageError } from './errors.ts';
 import { parseJson, textOf } from './json.ts';
 import { CREDENTIALS_BYTES_MAX } from './limits.ts';
-import { refuseBusy } from './patience.ts';
+import { refuseBusy } from './retry.ts';
 
 /** Parameters of a login. */
 export interface LoginRequest {

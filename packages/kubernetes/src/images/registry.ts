@@ -2,7 +2,7 @@
 import { createHttp, DownloadError, type Http, type HttpOptions } from '@witan/downloads';
 import type { Env } from './credentials.ts';
 import { ImageError, type ImageErrorCode } from './errors.ts';
-import { failureOf, type Patience } from './patience.ts';
+import { failureOf, type RetryPolicy } from './retry.ts';
 import { HUB } from './reference.ts';
 import { Repository, type Place } from './repository.ts';
 import type { ImageSource, Item, Use } from './source.ts';
@@ -12,7 +12,7 @@ export interface RegistryOptions {
   readonly env: Env;
   /** Mirror URLs to try before each registry; a URL's path is prepended to the image name. */
   readonly mirrors: ReadonlyMap<string, readonly URL[]>;
-  readonly patience: Patience;
+  readonly patience: RetryPolicy;
   /** `environment` (default), `none` or a URL. */
   readonly proxy?: string;
   /** CA certificates in PEM, in addition to Node's. */

@@ -12,7 +12,7 @@ import { findCredential, type Env } from './credentials.ts';
 import { ImageError } from './errors.ts';
 import { logIn } from './login.ts';
 import { MANIFEST_TYPES } from './manifest.ts';
-import { patiently, refuseBusy, type Patience } from './patience.ts';
+import { withRetries, refuseBusy, type RetryPolicy } from './retry.ts';
 import { readReason } from './reason.ts';
 import type { Item, Use } from './source.ts';
 
@@ -31,7 +31,7 @@ export interface Place {
 export interface Asking {
   readonly http: Http;
   readonly env: Env;
-  readonly patience: Patience;
+  readonly patience: RetryPolicy;
   /** Idle timeout in milliseconds. */
   readonly silenceMsMax: number;
 }
@@ -59,7 +59,7 @@ export class Repository {
     const { base, repository, upstream } = this.#place;
     const url = new URL(`/v2/${repository}/${kind}/${name}`, base);
     if (upstream !== undefined) url.searchParams.set('ns', upstream);
-    return patiently(this.#asking.patience, async () => {
+    return withRetries(this.#asking.patience, async () => {
       let response = await this.#get(url);
       // Never send credentials to a redirect target, even if it asks for them.
       const demands = response.status === 401 && response.host === url.host;

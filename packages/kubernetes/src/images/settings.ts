@@ -8,7 +8,7 @@ import { textList } from '@witan/core';
 import { errnoOf } from '@witan/downloads';
 import type { Env } from './credentials.ts';
 import { ImageError } from './errors.ts';
-import { PATIENCE } from './patience.ts';
+import { PATIENCE } from './retry.ts';
 import { createImageReader, type ImageReader } from './reader.ts';
 
 /** Explicit settings; each defaults to the environment variable in its comment. */

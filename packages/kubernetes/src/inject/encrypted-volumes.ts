@@ -52,7 +52,7 @@ export const encryptedVolumes: Injector = { containers: { [VOLUMES_NAME]: 'initi
 function inject(pod: PodDraft): void {
   const names = pod.wishes.encryptedVolumes;
   if (names.length === 0) return;
-  demandBinding(pod);
+  requireBinding(pod);
   keepToOnePod(pod);
   restoreMounts(pod);
   refuseReservedMounts(pod);
@@ -75,7 +75,7 @@ function inject(pod: PodDraft): void {
 }
 
 /** Otherwise the host could bootstrap a cluster, and give the pod a volume whose key it knows. */
-function demandBinding({ settings: { coordinator }, spec }: PodDraft): void {
+function requireBinding({ settings: { coordinator }, spec }: PodDraft): void {
   if (coordinator.firstOwners !== undefined || coordinator.rootCertificatePem !== undefined) return;
   const expected = 'an owner with the role update, or --pin-cluster, for encrypted volumes';
   throw invalid({ path: spec.path, value: 'a pod that accepts any cluster' }, expected);

@@ -23,7 +23,7 @@ export function keepToOnePod({ object, source, warnings }: PodDraft): void {
   const kind = isBuiltIn(textIn(object, 'apiVersion') ?? '') ? source.kind : 'custom';
   const spec = mapIn(object, 'spec');
   if (kind === 'Deployment') {
-    demandSingle(spec, 'replicas');
+    requireSingle(spec, 'replicas');
     const type = textIn(mapIn(spec, 'strategy'), 'type');
     if (type !== undefined && type !== 'Recreate') {
       warnings.push(
@@ -32,7 +32,7 @@ export function keepToOnePod({ object, source, warnings }: PodDraft): void {
     }
     Object.assign(spec.value, { strategy: { type: 'Recreate' } });
   } else if (kind === 'Job') {
-    demandSingle(spec, 'parallelism');
+    requireSingle(spec, 'parallelism');
     Object.assign(spec.value, { podReplacementPolicy: 'Failed' });
   } else if (kind !== 'Pod' && kind !== 'StatefulSet') {
     const expected = 'a StatefulSet, Deployment, Job or Pod for encrypted volumes';
@@ -40,7 +40,7 @@ export function keepToOnePod({ object, source, warnings }: PodDraft): void {
   }
 }
 
-function demandSingle(spec: Located<Fields>, key: string): void {
+function requireSingle(spec: Located<Fields>, key: string): void {
   if ((numberIn(spec, key) ?? 1) <= 1) return;
   throw invalid(requiredField(spec, key), `at most 1 with encrypted volumes; ${ONE_POD}`);
 }
@@ -76,7 +76,7 @@ function claimTemplateOf({ object, source }: PodDraft, name: string): Located<Fi
 /** @returns undefined if the files do not define the claim */
 function claimOf(pod: PodDraft, name: string): Located<Fields> | undefined {
   const reference = claimReferenceOf(pod, name);
-  if (pod.source.kind === 'StatefulSet') demandSingle(mapIn(pod.object, 'spec'), 'replicas');
+  if (pod.source.kind === 'StatefulSet') requireSingle(mapIn(pod.object, 'spec'), 'replicas');
   if (reference.value['readOnly'] === true) {
     throw invalid(
       requiredField(reference, 'readOnly'),

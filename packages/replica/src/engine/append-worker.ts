@@ -34,8 +34,8 @@ import type { RaftEngineOptions } from './options.ts';
 /** Target size of the records for entries after a snapshot; far below the journal's limit. */
 const TAIL_RECORD_BYTES: number = 8 * 1024 * 1024;
 /** Retry interval while the disk has no free space for a snapshot. */
-const ROOM_MS = 5_000;
-const NO_ROOM = 'not enough disk space for a snapshot';
+const DISK_FULL_RETRY_MS = 5_000;
+const DISK_FULL = 'not enough disk space for a snapshot';
 
 export interface AppendWorkerOptions {
   readonly storage: EngineStorage;
@@ -241,7 +241,7 @@ export class AppendWorker {
     if (this.#awaited <= snapshot.metadata.index) this.#awaited = 0;
     // The log on disk does not lead to the new state, so the snapshot must be written first.
     while (this.#open && !this.#stopped && !(await this.#hasRoom(snapshot))) {
-      await sleep(scheduler, ROOM_MS);
+      await sleep(scheduler, DISK_FULL_RETRY_MS);
     }
     if (!this.#open && snapshotOpensJournal(snapshot)) this.#open = true;
     if (!this.#open || this.#stopped) return;
@@ -280,7 +280,7 @@ export class AppendWorker {
     const tail = from < end ? storage.entries(from, end, Number.MAX_SAFE_INTEGER) : [];
     const byteLength = tail.reduce((sum, entry) => sum + entry.data.byteLength, data.byteLength);
     const hasRoom = await durable.hasRoomFor(byteLength);
-    if (!hasRoom && this.#hadRoom) this.#options.onEvent?.(NO_ROOM, { bytes: byteLength });
+    if (!hasRoom && this.#hadRoom) this.#options.onEvent?.(DISK_FULL, { bytes: byteLength });
     this.#hadRoom = hasRoom;
     return hasRoom;
   }

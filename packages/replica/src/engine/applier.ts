@@ -22,7 +22,7 @@ import { Waiters } from './waiters.ts';
 
 const CONF_CHANGE_BYTES_MAX = 64 * 1024;
 /** Number of entries applied between clock checks. */
-const LOOK_AT_CLOCK = 16;
+const CLOCK_CHECK_INTERVAL = 16;
 /** Commands of at least this size are read ahead, in slices. */
 const LARGE_BYTES = 32 * 1024;
 
@@ -104,7 +104,7 @@ export class Applier<Outcome = unknown> {
       if (isDue && !this.#isRead(entry)) return [];
       this.#done += 1;
       if (isDue) this.#apply(entry);
-      if (this.#done % LOOK_AT_CLOCK !== 0) continue;
+      if (this.#done % CLOCK_CHECK_INTERVAL !== 0) continue;
       if (this.#options.scheduler.monotonicMs() >= untilMs) return [];
     }
     this.#queue.shift();

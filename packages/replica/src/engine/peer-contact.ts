@@ -2,18 +2,18 @@
 import type { EngineStatus } from './consensus-engine.ts';
 
 /** Message statistics of one peer. */
-export interface Heard {
+export interface ContactStats {
   /** When its last message came, in milliseconds; minus infinity before the first. */
   readonly lastMs: number;
   readonly count: number;
 }
 
-const NOTHING: Heard = { lastMs: Number.NEGATIVE_INFINITY, count: 0 };
+const NOTHING: ContactStats = { lastMs: Number.NEGATIVE_INFINITY, count: 0 };
 /** More peers than any configuration has; beyond it the oldest are forgotten (I10). */
 const PEERS_MAX = 256;
 
 export class PeerContact {
-  readonly #heard = new Map<number, Heard>();
+  readonly #heard = new Map<number, ContactStats>();
 
   note(nodeId: number, nowMs: number): void {
     const { count } = this.from(nodeId);
@@ -33,7 +33,7 @@ export class PeerContact {
     return new Map(rows);
   }
 
-  from(nodeId: number): Heard {
+  from(nodeId: number): ContactStats {
     return this.#heard.get(nodeId) ?? NOTHING;
   }
 }

@@ -18,7 +18,7 @@ export interface SnapshotMakerOptions {
   readonly place: () => { readonly metadata: Snapshot['metadata']; readonly link: Uint8Array };
 }
 
-interface Making extends ReturnType<SnapshotMakerOptions['place']> {
+interface PendingSnapshot extends ReturnType<SnapshotMakerOptions['place']> {
   readonly slices: Slices<Uint8Array>;
   isLong: boolean;
 }
@@ -26,7 +26,7 @@ interface Making extends ReturnType<SnapshotMakerOptions['place']> {
 /** Makes one snapshot at a time, and keeps the newest. */
 export class SnapshotMaker {
   readonly #options: SnapshotMakerOptions;
-  #making: Making | undefined;
+  #making: PendingSnapshot | undefined;
   /** The latest snapshot, and whether it took more than one loop iteration. */
   made: { readonly snapshot: Snapshot; readonly isLong: boolean } | undefined;
 
@@ -79,7 +79,7 @@ export class SnapshotMaker {
     return snapshot;
   }
 
-  #begin(place: ReturnType<SnapshotMakerOptions['place']>): Making {
+  #begin(place: ReturnType<SnapshotMakerOptions['place']>): PendingSnapshot {
     const { subscriber } = this.#options;
     const state = subscriber.snapshotSlices?.() ?? inOneSlice(subscriber.snapshot());
     return { ...place, slices: linked(state, place.link), isLong: false };

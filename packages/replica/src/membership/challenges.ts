@@ -11,7 +11,7 @@ const UNDER_WAY_TICKS = 3;
 const CHALLENGES_MAX = 32;
 
 interface Challenge {
-  readonly newcomer: PeerIdentity;
+  readonly joiner: PeerIdentity;
   readonly holder: number;
   ticks: number;
   /** The holder's message count once in-flight messages had drained; undefined until then. */
@@ -23,10 +23,10 @@ export class Challenges {
   readonly #open = new Map<IncarnationId, Challenge>();
 
   /** @param holder node id of the live incarnation */
-  note(newcomer: PeerIdentity, holder: number): void {
-    const known = this.#open.get(newcomer.incarnation);
+  note(joiner: PeerIdentity, holder: number): void {
+    const known = this.#open.get(joiner.incarnation);
     if (known?.holder === holder || this.#open.size >= CHALLENGES_MAX) return;
-    this.#open.set(newcomer.incarnation, { newcomer, holder, ticks: 0, heard: undefined });
+    this.#open.set(joiner.incarnation, { joiner, holder, ticks: 0, heard: undefined });
   }
 
   /**
@@ -42,7 +42,7 @@ export class Challenges {
       challenge.ticks += 1;
       if (challenge.ticks === UNDER_WAY_TICKS) challenge.heard = heard;
       const isAlive = challenge.heard !== undefined && (heard ?? 0) > challenge.heard;
-      if (isAlive) clones.push(challenge.newcomer);
+      if (isAlive) clones.push(challenge.joiner);
       if (isAlive || heard === undefined) this.#open.delete(incarnation);
     }
     return clones;

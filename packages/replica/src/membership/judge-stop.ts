@@ -49,7 +49,7 @@ export interface StopFacts {
 }
 
 /** Decides by the active configuration, which stopping a process does not change. */
-export function judgeStop(slot: SlotName, facts: StopFacts): StopVerdict {
+export function decideStop(slot: SlotName, facts: StopFacts): StopVerdict {
   const { members, configuration, isReady } = facts;
   const { voters, votersOutgoing, learners } = configuration;
   const needed = Math.floor(voters.length / 2) + 1;

@@ -55,7 +55,7 @@ export interface LeaderQueriesOptions extends StopReservationsOptions {
 }
 
 /** Interval for polling the engine's status, in milliseconds. */
-const LOOK_MS = 25;
+const POLL_INTERVAL_MS = 25;
 /** Retry interval for a leadership transfer, in milliseconds. */
 const TRANSFER_MS = 1_500;
 
@@ -122,7 +122,7 @@ export class LeaderQueries {
     const untilMs = scheduler.monotonicMs() + timeoutMs;
     while (scheduler.monotonicMs() < untilMs) {
       if (!liveness.isSettled(engine.status().term) && leading(engine).term === term) {
-        await sleep(scheduler, LOOK_MS);
+        await sleep(scheduler, POLL_INTERVAL_MS);
         continue;
       }
       const successor = this.successor();
@@ -130,7 +130,7 @@ export class LeaderQueries {
       engine.transferLeadership(successor.nodeId);
       const againMs = scheduler.monotonicMs() + TRANSFER_MS;
       while (scheduler.monotonicMs() < Math.min(againMs, untilMs)) {
-        await sleep(scheduler, LOOK_MS);
+        await sleep(scheduler, POLL_INTERVAL_MS);
         const status = engine.status();
         const isOver = status.leaderId !== 0 && status.leaderId !== self;
         if (isOver) return this.#ledBy(status, from);

@@ -10,7 +10,7 @@ import type { PeerIdentity } from '../identity.ts';
 const SILENT_TICKS = 10;
 
 /** A member's message count, and the number of ticks since it last changed. */
-interface Sign {
+interface Heartbeat {
   readonly heard: number;
   readonly silentTicks: number;
 }
@@ -18,7 +18,7 @@ interface Sign {
 /** Counts the ticks of silence of each member; of one term at a time. */
 export class MemberLiveness {
   /** A member without an entry counts as live: a grace period for new leaders and new members. */
-  #signs: ReadonlyMap<number, Sign> = new Map();
+  #signs: ReadonlyMap<number, Heartbeat> = new Map();
   #term = 0;
   #ticksInTerm = 0;
 
@@ -30,7 +30,7 @@ export class MemberLiveness {
   /** Call at regular intervals. */
   tick({ term, progress }: EngineStatus): void {
     const isSameTerm = term === this.#term;
-    const signs = isSameTerm ? this.#signs : new Map<number, Sign>();
+    const signs = isSameTerm ? this.#signs : new Map<number, Heartbeat>();
     this.#ticksInTerm = isSameTerm ? this.#ticksInTerm + 1 : 0;
     this.#term = term;
     this.#signs = new Map(

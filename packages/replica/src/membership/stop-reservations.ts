@@ -17,7 +17,7 @@ import { ReplicaError } from '../errors.ts';
 import type { PeerIdentity } from '../identity.ts';
 import { sleep, within, type Scheduler } from '../scheduler.ts';
 import { CAUGHT_UP_ENTRIES } from './admission.ts';
-import { judgeStop, type StopVerdict } from './judge-stop.ts';
+import { decideStop, type StopVerdict } from './judge-stop.ts';
 import type { MemberLiveness } from './liveness.ts';
 import { STOP_HELD_MS, type StopMark } from './stop-mark.ts';
 
@@ -52,7 +52,7 @@ export interface StopCalls {
 type Hold = { readonly heldMs: number } | 'unknown' | 'silent';
 
 /** Interval for polling message counts, in milliseconds. */
-const LOOK_MS = 25;
+const POLL_INTERVAL_MS = 25;
 /** Time allowed for messages sent before the request to arrive, in milliseconds. */
 const UNDER_WAY_MS = 100;
 /** Followers answer heartbeats many times within this, in milliseconds. */
@@ -135,7 +135,7 @@ export class StopReservations {
     const untilMs = scheduler.monotonicMs() + Math.min(FRESH_MS, timeoutMs);
     for (;;) {
       const status = leading(engine);
-      const verdict = judgeStop(slot, {
+      const verdict = decideStop(slot, {
         slots: slots(),
         members: members(),
         configuration: status.configuration,
@@ -147,7 +147,7 @@ export class StopReservations {
       });
       const mayChange = verdict.code === 'QUORUM_WOULD_BE_LOST';
       if (!mayChange || scheduler.monotonicMs() >= untilMs) return verdict;
-      await sleep(scheduler, LOOK_MS);
+      await sleep(scheduler, POLL_INTERVAL_MS);
     }
   }
 

@@ -32,7 +32,7 @@ import type { PeerStatus } from '../discovery/peer-status.ts';
 import { ReplicaError } from '../errors.ts';
 import type { PeerIdentity } from '../identity.ts';
 import type { Keyring } from '../seeds/keyring.ts';
-import { seedInForce, type SeedBundle } from '../seeds/seed-chain.ts';
+import { activeSeedOf, type SeedBundle } from '../seeds/seed-chain.ts';
 import { Authorisations, type ShareAuthorisation } from './authorisations.ts';
 import { forkedFloor, isConfirmed } from './confirmation.ts';
 import {
@@ -338,7 +338,7 @@ export class FullRecovery {
     seed: SeedBundle,
   ): Pick<RecoveryFacts, 'authorisations' | 'unproven' | 'shareThreshold'> {
     const { shares } = this.#options.recovery;
-    const { seed: inForce } = seedInForce(seed) ?? { seed };
+    const { seed: inForce } = activeSeedOf(seed) ?? { seed };
     const proven = shares.authorisers(inForce);
     const all = this.#authorisations.all();
     const isProven = ({ share }: ShareAuthorisation): boolean =>
@@ -508,7 +508,7 @@ function reportsOf(notices: readonly RecoveryNotice[]): readonly RecoveryReport[
 }
 
 function seedNumberOf(seed: SeedBundle | undefined): number {
-  return (seed && seedInForce(seed)?.number) ?? 0;
+  return (seed && activeSeedOf(seed)?.number) ?? 0;
 }
 
 function senderOf({ self, boundTo }: RecoveryNotice): Receiver {

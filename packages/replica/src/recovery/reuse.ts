@@ -80,7 +80,7 @@ export interface ReuseOptions extends FormerLogSource {
 }
 
 /** The cluster to which a joining replica was admitted. */
-export interface Entered {
+export interface AdmittedCluster {
   readonly seed: SeedBundle;
   readonly clusterId: ClusterId;
   readonly epoch: Epoch;
@@ -102,7 +102,7 @@ export interface TakenLog {
  */
 export async function takeFormerLog(
   options: ReuseOptions,
-  entered: Entered,
+  entered: AdmittedCluster,
   isOver: () => boolean,
 ): Promise<TakenLog | undefined> {
   const log = await findReusable(options, entered);
@@ -122,7 +122,7 @@ export async function takeFormerLog(
 
 async function findReusable(
   options: ReuseOptions,
-  entered: Entered,
+  entered: AdmittedCluster,
 ): Promise<ReusedLog | undefined> {
   const { readFormerLog, crypto, onEvent } = options;
   const { clusterId, epoch, seed } = entered;
@@ -144,7 +144,7 @@ async function findReusable(
 
 async function confirm(
   options: ReuseOptions,
-  entered: Entered,
+  entered: AdmittedCluster,
   marks: readonly LogMark[],
 ): Promise<LogMark | undefined> {
   const { onEvent } = options;
@@ -162,7 +162,7 @@ type LeadersAnswer = Exclude<ConfirmAnswer, { readonly kind: 'not-leader' }>;
 /** Asks all members in parallel, so that a dead one causes no delay. Only the leader confirms. */
 function askMembers(
   { self, peers, scheduler, onEvent }: ReuseOptions,
-  { clusterId, epoch, members }: Entered,
+  { clusterId, epoch, members }: AdmittedCluster,
   marks: readonly LogMark[],
 ): Promise<LeadersAnswer | undefined> {
   const request = { clusterId, epoch, marks: marks.map(({ index, link }) => ({ index, link })) };

@@ -137,7 +137,7 @@ export function seedDigest(
 }
 
 /** The active seed. */
-export function seedInForce(seed: SeedBundle): HeldSeed | undefined {
+export function activeSeedOf(seed: SeedBundle): HeldSeed | undefined {
   return decodeSeeds(seed).seeds.at(-1);
 }
 

@@ -23,13 +23,13 @@ export function simulatedTsmFileSystem(env: NodeJS.ProcessEnv = process.env): Ts
   const link = hardwareLink(env);
   return {
     mkdir: async (path) => {
-      demandDone(await link.request({ op: 'mkdir', path }), path);
+      requireDone(await link.request({ op: 'mkdir', path }), path);
     },
     rmdir: async (path) => {
-      demandDone(await link.request({ op: 'rmdir', path }), path);
+      requireDone(await link.request({ op: 'rmdir', path }), path);
     },
     writeFile: async (path, data) => {
-      demandDone(await link.request({ op: 'write', path, data: toBase64(data) }), path);
+      requireDone(await link.request({ op: 'write', path, data: toBase64(data) }), path);
     },
     readFile: async (path, bytesMax) => {
       const answer = await link.request({ op: 'read', path });
@@ -90,7 +90,7 @@ async function fetchEndorsements(link: HardwareLink): Promise<NamedEndorsements>
   return Object.fromEntries(parts) as NamedEndorsements;
 }
 
-function demandDone(answer: LinkAnswer, path: string): void {
+function requireDone(answer: LinkAnswer, path: string): void {
   if (answer.kind !== 'done') throw failure(answer, path);
 }
 

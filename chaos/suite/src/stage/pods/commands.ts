@@ -1,6 +1,6 @@
 /** Runs the commands that a user would run, and gives what they said. */
 import { spawn } from 'node:child_process';
-import type { Said } from '@witan/devcluster';
+import type { CommandResult } from '@witan/devcluster';
 import { SuiteError } from '../../errors.ts';
 
 /** Settings of one run. */
@@ -18,7 +18,7 @@ export async function attempt(
   command: string,
   args: readonly string[],
   { input = '', env = {}, cwd, timeoutMs = TIMEOUT_MS }: CommandSettings = {},
-): Promise<Said> {
+): Promise<CommandResult> {
   return await new Promise((resolve) => {
     const child = spawn(command, args, {
       env: { ...process.env, ...env },

@@ -1,7 +1,7 @@
 /** An owner of a cluster on Kubernetes, who works with it through `witan` and kubectl alone. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Said } from '@witan/devcluster';
+import type { CommandResult } from '@witan/devcluster';
 import { attempt, run, type CommandSettings } from './commands.ts';
 import type { Kubernetes } from './kubernetes.ts';
 
@@ -46,7 +46,7 @@ export class Owner {
   }
 
   /** Like `witan`, for commands that may fail. */
-  async tryWitan(args: readonly string[]): Promise<Said> {
+  async tryWitan(args: readonly string[]): Promise<CommandResult> {
     return await attempt(process.execPath, this.#line(args), this.#settings());
   }
 

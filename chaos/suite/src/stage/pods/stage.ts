@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { parseReferenceValues, type ReferenceValues } from '@witan/attestation';
 import { createClient, type ReplicaStatus } from '@witan/client';
-import type { Said } from '@witan/devcluster';
+import type { CommandResult } from '@witan/devcluster';
 import type { Place } from '../../work/program.ts';
 import { refuse, type Ability, type DiskFault, type Link, type Stage } from '../stage.ts';
 import { Door } from './door.ts';
@@ -84,7 +84,10 @@ export class PodStage implements Stage {
     return [...this.#doors].map(([slot, { address }]) => ({ slot, address }));
   }
 
-  async witan(argv: readonly string[], slots: readonly string[] = this.slots): Promise<Said> {
+  async witan(
+    argv: readonly string[],
+    slots: readonly string[] = this.slots,
+  ): Promise<CommandResult> {
     const places = this.places.filter(({ slot }) => slots.includes(slot));
     const endpoint = places.map(({ address }) => address).join(',');
     return await this.#parts.owner.tryWitan([...argv, '--endpoint', endpoint, '--json']);

@@ -10,7 +10,7 @@ import {
   statusesOf,
   type Deployment,
   type DevCluster,
-  type Said,
+  type CommandResult,
 } from '@witan/devcluster';
 import { TeeSimError, type GuestStatus, type ProgramSpec } from '@witan/tee-sim';
 import { SuiteError } from '../../errors.ts';
@@ -159,7 +159,10 @@ export class ProcessStage implements Stage {
     return this.deployment.cluster;
   }
 
-  async witan(argv: readonly string[], slots: readonly string[] = this.slots): Promise<Said> {
+  async witan(
+    argv: readonly string[],
+    slots: readonly string[] = this.slots,
+  ): Promise<CommandResult> {
     const endpoints = slots.map((slot) => this.#cluster.slot(slot).address).join(',');
     const config = join(this.#directory, 'config');
     return await runWitan([...argv, '--endpoint', endpoints, '--config-dir', config, '--json']);

@@ -35,7 +35,7 @@ export function kataCommandLine(configuration: KataConfiguration, vcpus: number)
 }
 
 /** Refuses settings whose parameters `kataCommandLine` does not know. */
-export function demandCalculable(configuration: KataConfiguration): void {
+export function requireCalculable(configuration: KataConfiguration): void {
   const memoryAgent = Table.of(configuration, `${AGENT}.mem_agent`);
   if (memoryAgent.flag('mem_agent_enable') || memoryAgent.flag('enable')) {
     throw invalidKata(`${AGENT}.mem_agent`, 'no memory agent, or --command-line', 'one');

@@ -12,7 +12,7 @@ import { isRealHardware, SNP_ACPI_WARNING, weakValueWarnings } from '../../weak-
 import { measurementsIn } from '../found-measurements.ts';
 import { snpHostOf } from '../measure.ts';
 import { snpPlatform, tdxPlatform, type PlatformOptions } from '../platform-values.ts';
-import { demandCalculable, kataCommandLine } from './command-line.ts';
+import { requireCalculable, kataCommandLine } from './command-line.ts';
 import { describeExplanations, explainMeasurements } from './explain.ts';
 import { recordedCommandLine, withVcpus } from './recorded-line.ts';
 import { countsUpTo, rtmr2Values, snpLaunches, tdxImage, type CommandLineOf } from './registers.ts';
@@ -103,7 +103,7 @@ async function commandLineOf(
     const warnings = compareRecorded(withVcpus(recorded, 1), kataCommandLine(guest, 1));
     return { lineOf: (vcpus) => withVcpus(recorded, vcpus), warnings };
   }
-  demandCalculable(guest);
+  requireCalculable(guest);
   const newer =
     `Kata ${guest.version} is newer than 4.1, whose command line was assumed; if attestation ` +
     'fails, give the one from the node’s journal with --command-line';

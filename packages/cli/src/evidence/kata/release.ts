@@ -45,7 +45,7 @@ export async function readKataGuest(
   for (const path of dropIns) document = mergeToml(document, await readToml(path));
   const version = await versionOf(root, options.kataVersion);
   const configuration = { runtime: runtimeOf(document), version, document };
-  demandSupported(configuration);
+  requireSupported(configuration);
   const hypervisor = Table.of(configuration, HYPERVISOR);
   const tee = teeOf(hypervisor);
   const files: (readonly [string, string])[] = [
@@ -129,7 +129,7 @@ function runtimeOf(document: TomlTable): KataRuntime {
 }
 
 /** The Go runtime got `kernel_verity_params` in 3.27; runtime-rs rewrote initdata before 3.31. */
-function demandSupported({ runtime, version }: KataConfiguration): void {
+function requireSupported({ runtime, version }: KataConfiguration): void {
   const minor = runtime === 'go' ? 27 : 31;
   if (isBefore(version, 3, minor)) throw invalidKata('VERSION', `3.${minor} or later`, version);
 }

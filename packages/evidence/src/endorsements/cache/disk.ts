@@ -19,7 +19,7 @@ import { EndorsementsError } from '../errors.ts';
 import { CONTENT_BYTES_MAX, INDEX_ENTRY_BYTES_MAX, KEY_LENGTH_MAX } from '../limits.ts';
 
 /** Content with its fetch time, by the clock of the program that fetched it. */
-export interface Kept {
+export interface CachedItem {
   readonly content: Content;
   readonly fetchedAt: UnixMillis;
 }
@@ -60,7 +60,7 @@ export class DiskCache {
    *
    * @throws EndorsementsError ENDORSEMENTS_CACHE_DAMAGED if the entry is corrupt
    */
-  async read(key: string): Promise<Kept | undefined> {
+  async read(key: string): Promise<CachedItem | undefined> {
     const name = nameOfKey(key);
     const entry = await this.readEntry(name);
     if (entry === undefined) return undefined;
@@ -79,7 +79,7 @@ export class DiskCache {
    *
    * @throws EndorsementsError ENDORSEMENTS_CACHE_UNWRITABLE with the system's error
    */
-  async write({ content, fetchedAt }: Kept): Promise<void> {
+  async write({ content, fetchedAt }: CachedItem): Promise<void> {
     const encoded = encodeContent(content);
     const digest = digestOf(this.#crypto, encoded);
     const entry = { version: ENTRY_VERSION, key: content.key, content: digest, fetchedAt };

@@ -1,6 +1,6 @@
 /** Selects the source of one endorsement: the evidence, the cache or the network. */
 import type { Clock, UnixMillis } from '@witan/core';
-import { demandValid, type Acquirer } from '../acquire.ts';
+import { requireValid, type Acquirer } from '../acquire.ts';
 import type { Content } from '../content.ts';
 import { EndorsementsError } from '../errors.ts';
 import type { OnEndorsementEvent } from '../events.ts';
@@ -120,7 +120,7 @@ function verifiedHint(
 ): VerifiedItem | undefined {
   try {
     const item = verifyItem(request, hint, trust);
-    demandValid(item, clock.now());
+    requireValid(item, clock.now());
     return item;
   } catch (error) {
     if (!(error instanceof EndorsementsError)) throw error;

@@ -92,14 +92,14 @@ export class RateLimiter {
     let nowMs = this.#timer.nowMs();
     this.#refill(state, nowMs);
     let startAtMs = nowMs + Math.max(0, 1 - state.tokens) * this.#options.intervalMs;
-    demandInTime(host, Math.max(startAtMs, state.blockedUntilMs), nowMs, deadlineMs);
+    requireInTime(host, Math.max(startAtMs, state.blockedUntilMs), nowMs, deadlineMs);
     // Reserve the token now, so that later requests queue behind this one.
     state.tokens -= 1;
     // An earlier request may have received a Retry-After in the meantime.
     for (;;) {
       startAtMs = Math.max(startAtMs, state.blockedUntilMs);
       if (startAtMs <= nowMs) return;
-      demandInTime(host, startAtMs, nowMs, deadlineMs);
+      requireInTime(host, startAtMs, nowMs, deadlineMs);
       await pause(startAtMs - nowMs, signal, this.#timer);
       nowMs = Math.max(this.#timer.nowMs(), startAtMs);
     }
@@ -139,7 +139,7 @@ export class RateLimiter {
 }
 
 /** @throws EndorsementsError ENDORSEMENTS_RATE_LIMITED if the start is after the deadline */
-function demandInTime(host: string, startAtMs: number, nowMs: number, deadlineMs: number): void {
+function requireInTime(host: string, startAtMs: number, nowMs: number, deadlineMs: number): void {
   if (startAtMs <= deadlineMs) return;
   const fields = { host, retryInMs: Math.ceil(startAtMs - nowMs) };
   throw new EndorsementsError('ENDORSEMENTS_RATE_LIMITED', { fields });

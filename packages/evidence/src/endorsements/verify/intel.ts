@@ -154,7 +154,7 @@ function verifySigner(
   return { certificate: certificate ?? root, rootFingerprint };
 }
 
-interface Dated {
+interface ValidityPeriod {
   readonly issueDate: UnixMillis;
   readonly nextUpdate: UnixMillis;
   readonly tcbEvaluationDataNumber: number;
@@ -163,7 +163,7 @@ interface Dated {
 /** A document is usable while both it and its signer's certificate are valid. */
 function documentFindings(
   { document, signature }: SignedDocument,
-  { issueDate, nextUpdate, tcbEvaluationDataNumber }: Dated,
+  { issueDate, nextUpdate, tcbEvaluationDataNumber }: ValidityPeriod,
   { certificate, rootFingerprint }: Signer,
 ): Findings {
   return {

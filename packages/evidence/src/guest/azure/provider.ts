@@ -15,7 +15,7 @@ import { errnoOf } from '@witan/downloads';
 import { AttesterError } from '../errors.ts';
 import { KnownKind } from '../known-kind.ts';
 import type { AnyEvidence, EvidenceOf, EvidenceProvider } from '../provider.ts';
-import { demandReportDataSize, REPORT_DATA_BYTES, tdxQuoteOver } from '../report-data.ts';
+import { requireReportDataSize, REPORT_DATA_BYTES, tdxQuoteOver } from '../report-data.ts';
 import { retrying, retryPolicy, throwIfAborted } from '../retry.ts';
 import type { RetryOptions, RetryPolicy, Transient } from '../retry.ts';
 import { isTransient } from '../tsm-errors.ts';
@@ -63,7 +63,7 @@ export function createAzureProvider<Kind extends AzureKind>(
       return kind.get();
     },
     collect: async (reportData, { signal } = {}) => {
-      demandReportDataSize(reportData);
+      requireReportDataSize(reportData);
       const session = new Session(options, kind, policy, reportData.slice(), signal);
       // The VM has a single NV index for user data, so collections are serialized.
       const mine = last.then(async () => await session.collect());
@@ -126,13 +126,13 @@ class Session<Kind extends AzureKind> {
     const index = await this.#send(tpm.nvReadPublic(USER_DATA_INDEX));
     if (index === undefined) {
       const defined = await this.#send(tpm.nvDefineSpace(USER_DATA_INDEX, REPORT_DATA_BYTES));
-      demandPresent(defined, 'NV_DefineSpace');
+      requirePresent(defined, 'NV_DefineSpace');
     } else {
       const found = tpm.readNvPublic(index);
       index.expect('size of the user data index', REPORT_DATA_BYTES, found);
     }
     const written = await this.#send(tpm.nvWrite(USER_DATA_INDEX, this.#reportData));
-    demandPresent(written, 'NV_Write');
+    requirePresent(written, 'NV_Write');
   }
 
   /** Waits until the paravisor has taken the user data into its report. */
@@ -171,7 +171,7 @@ class Session<Kind extends AzureKind> {
     for (let offset = 0; offset < byteLength; offset += NV_CHUNK_BYTES) {
       const wanted = Math.min(NV_CHUNK_BYTES, byteLength - offset);
       const read = await this.#send(tpm.nvRead(REPORT_INDEX, wanted, offset));
-      demandPresent(read, 'NV_Read');
+      requirePresent(read, 'NV_Read');
       const chunk = read.sized();
       read.expect('bytes', wanted, chunk.byteLength);
       chunks.push(chunk);
@@ -185,12 +185,12 @@ class Session<Kind extends AzureKind> {
     while (pcrs.length < tpm.PCR_COUNT) {
       const next = Array.from({ length: tpm.PCRS_PER_READ }, (_, index) => pcrs.length + index);
       const read = await this.#send(tpm.pcrRead(next));
-      demandPresent(read, 'PCR_Read');
+      requirePresent(read, 'PCR_Read');
       pcrs.push(...tpm.readPcrs(read, next.length));
     }
     const extraData = sha256(this.#reportData);
     const answer = await this.#send(tpm.quote(ATTESTATION_KEY, extraData));
-    demandPresent(answer, 'Quote');
+    requirePresent(answer, 'Quote');
     const { message, signature } = tpm.readQuote(answer);
     const attested = readTpmAttest(message);
     if (!bytesEqual(attested.extraData, extraData)) {
@@ -236,7 +236,7 @@ function sha256(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(createHash('sha256').update(bytes).digest());
 }
 
-function demandPresent(
+function requirePresent(
   answer: TpmReader | undefined,
   command: string,
 ): asserts answer is TpmReader {

@@ -12,7 +12,7 @@ import { ask, createHttp, errnoOf, type BoundedAnswer } from '@witan/downloads';
 import { AttesterError, type AttesterErrorCode } from '../errors.ts';
 import { KnownKind } from '../known-kind.ts';
 import type { EvidenceOf, EvidenceProvider } from '../provider.ts';
-import { demandReportDataSize, snpReportOver, tdxQuoteOver } from '../report-data.ts';
+import { requireReportDataSize, snpReportOver, tdxQuoteOver } from '../report-data.ts';
 import { retrying, retryPolicy, throwIfAborted } from '../retry.ts';
 import type { RetryOptions, Transient } from '../retry.ts';
 import type { TsmKind } from '../tsm-provider.ts';
@@ -59,7 +59,7 @@ export function createGuestComponentsProvider<Kind extends TsmKind>(
       return kind.get();
     },
     collect: async (wanted, { signal } = {}) => {
-      demandReportDataSize(wanted);
+      requireReportDataSize(wanted);
       const reportData = wanted.slice();
       const url = `${source}?runtime_data=${toBase64Url(reportData)}&encoding=base64`;
       const limits = { timeoutMs, bytesMax: ANSWER_BYTES_MAX };

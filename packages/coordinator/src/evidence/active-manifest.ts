@@ -7,12 +7,12 @@ import type { ValidatedManifest } from '@witan/manifest';
 import type { Cluster, Replica } from '@witan/replica';
 
 /** The part of a replica that is read. */
-type Followed = Pick<Replica, 'cluster' | 'manifestInForce'>;
+type ReplicaView = Pick<Replica, 'cluster' | 'activeManifest'>;
 
-export class InForce {
-  #replica: Followed | undefined;
+export class ActiveManifest {
+  #replica: ReplicaView | undefined;
 
-  follow(replica: Followed): void {
+  follow(replica: ReplicaView): void {
     this.#replica = replica;
   }
 
@@ -32,7 +32,7 @@ export class InForce {
 
   /** The active manifest; in a recovery, that of the best known state (I1). */
   get manifest(): ValidatedManifest | undefined {
-    return this.#replica?.manifestInForce;
+    return this.#replica?.activeManifest;
   }
 
   /** Generation of the active manifest, 0 before the first. */

@@ -9,7 +9,7 @@ import { ImageError } from './errors.ts';
 import { readReason } from './reason.ts';
 
 /** The retry policy. */
-export interface Patience {
+export interface RetryPolicy {
   /** Total attempts. Default 4. */
   readonly attemptsMax: number;
   /** Before the second attempt, in milliseconds; doubled each time. Default 500. */
@@ -19,7 +19,7 @@ export interface Patience {
 }
 
 /** The default retry policy. */
-export const PATIENCE: Patience = { attemptsMax: 4, delayMs: 500, waitMsMax: 60_000 };
+export const PATIENCE: RetryPolicy = { attemptsMax: 4, delayMs: 500, waitMsMax: 60_000 };
 
 /** A retryable response. */
 class Busy extends Error {
@@ -51,8 +51,8 @@ export async function refuseBusy(
 }
 
 /** @throws ImageError IMAGE_UNREACHABLE, IMAGE_SETTING_INVALID; and what `work` throws */
-export async function patiently<Result>(
-  { attemptsMax, delayMs, waitMsMax }: Patience,
+export async function withRetries<Result>(
+  { attemptsMax, delayMs, waitMsMax }: RetryPolicy,
   work: () => Promise<Result>,
 ): Promise<Result> {
   for (let attempt = 1; ; attempt += 1) {

@@ -29,7 +29,7 @@ export function claimsOfState(
 }
 
 /** Writes the metadata only when the members, the manifest or the shares have changed. */
-export class ClaimsNoter {
+export class DiskMetadataWriter {
   readonly #log: Pick<SealedLog, 'note'>;
   readonly #failed: (error: unknown) => void;
   #members: readonly MemberRecord[] | undefined;

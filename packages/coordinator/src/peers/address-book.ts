@@ -9,7 +9,7 @@ const MEMBERS_MAX = 64;
  * Combines the configured addresses with those that members announce, because slots are added after
  * startup and replicas come back at new addresses.
  */
-export class Places {
+export class AddressBook {
   readonly #given: ReadonlyMap<SlotName, string>;
   /** Members by incarnation, the newest last. */
   readonly #members = new Map<string, PeerIdentity>();
