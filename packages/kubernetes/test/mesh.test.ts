@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import type { TransformSettings } from '../src/index.ts';
 import { lifeOf, type Asked } from '../testing/host.ts';
-import { advising, IMAGE, pod, transform } from './support/deployments.ts';
+import { advising, BOUND, IMAGE, pod, transform } from './support/deployments.ts';
 import { guestsOf, refusalsOf } from './support/guest.ts';
 
 const SHOP = `apiVersion: apps/v1
@@ -134,6 +134,12 @@ describe('the mesh section', () => {
     expect(transform(plain, { formerMesh: made.mesh }).meshWarnings).toHaveLength(2);
   });
 
+  it('warns that the host can redirect localhost in a pod outside the mesh (I13)', () => {
+    const local = pod('    args: [--url=redis://localhost:6379]\n');
+    expect(transform(local).meshWarnings).toEqual([expect.stringContaining('use 127.0.0.1')]);
+    expect(transform(local, MESH).meshWarnings).toEqual([]);
+  });
+
   it.each([
     ['db:5432', 'nobody:1', 'a Service in the files'],
     ['db:5432', 'cache:7', 'a TCP port of the Service cache.default: 6379'],
@@ -209,6 +215,20 @@ describe('a pod in the mesh', () => {
   it("is refused if its image has the proxy's group", async () => {
     const images = { [IMAGE]: { Entrypoint: ['/app'], User: '1000:15006' } };
     await expect(guestsOf(pod(), images, MESH)).rejects.toThrow(advising('no group 15006'));
+  });
+
+  it('lets the sidecar of encrypted volumes pass the firewall, and keeps its policy', async () => {
+    const volume = `    volumeMounts: [{name: data, mountPath: /data}]
+  volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {}}
+`;
+    const text = pod(volume, '  annotations: {witan.dev/encrypted-volumes: data}\n');
+    const { yaml } = transform(text, { ...MESH, ...BOUND });
+    expect(transform(yaml, BOUND).yaml).toBe(yaml);
+    const [guest] = await guestsOf(text, IMAGES, { ...MESH, ...BOUND });
+    expect(guest?.policy.containers['witan-volumes']?.gids).toEqual([15006]);
+    expect(guest && refusalsOf(guest)).toEqual([]);
   });
 
   it('is refused on a cluster without native sidecars', () => {

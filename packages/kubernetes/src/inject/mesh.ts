@@ -43,6 +43,10 @@ function inject(pod: PodDraft): void {
   const annotations = ((pod.template.value.metadata ??= {}).annotations ??= {});
   annotations[MESH_ANNOTATIONS.mesh] = 'true';
   pod.spec.value.enableServiceLinks = false;
+  // Other injectors add their volumes again, so this one has to move to stay the last.
+  if (earlier !== undefined) {
+    pod.spec.value.volumes &&= pod.spec.value.volumes.filter(({ name }) => name !== EMPTY_VOLUME);
+  }
   addVolume(pod, { name: EMPTY_VOLUME, hostPath: { path: '/dev/null', type: 'CharDevice' } });
   for (const container of pod.applications) {
     confine(pod, container);
