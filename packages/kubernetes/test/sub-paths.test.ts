@@ -124,6 +124,11 @@ describe('an emptyDir', () => {
     ]);
   });
 
+  it('makes the parent of such a mount point a volume, so that any user can write to it', () => {
+    const text = podWith(SCRATCH, { app: [['/b', 'a/b']], other: [['/all']] });
+    expect(mountsOf(text)).toContain('other /all/a scratch-a');
+  });
+
   it('adds no mount where the container has one already', () => {
     const text = podWith(SCRATCH, { app: [['/all'], ['/all/a', 'b'], ['/x', 'a']] });
     expect(mountsOf(text).filter((one) => one.includes('/all/a'))).toEqual([
@@ -192,6 +197,17 @@ describe('a directory that an init container prepares', () => {
       },
     ]);
     expect(guest && refusalsOf(guest)).toEqual([]);
+  });
+
+  it('is an ordinary directory there, even if a later container needs it as a mount point', () => {
+    const pod = podWith(SCRATCH, { init: [['/emptydir']], app: [['/all'], ['/a', 'a']] });
+    expect(mountsOf(pod)).toEqual([
+      'init /emptydir scratch',
+      'app /all scratch',
+      'app /a scratch-a',
+      'app /all/a scratch-a',
+    ]);
+    expect(transform(pod).yaml).toContain('- scratch/a\n');
   });
 
   it.each([

@@ -1,7 +1,7 @@
 /**
  * Gives each `subPath` of an `emptyDir` its own volume. A container that mounts a directory above
- * such a part must see it too. If only init containers do, and before any container mounts the
- * part, the part is copied when they have finished. Otherwise it is mounted inside their mount.
+ * such a part must see it too. For init containers that end before the part is first mounted, it is
+ * copied afterwards. For all others it is mounted inside their mount.
  */
 import { posix } from 'node:path';
 import { asFields, invalid, optionalList, type Fields, type Located } from '../fields.ts';
@@ -20,6 +20,14 @@ export interface UsedVolume {
 /** Only the running pod shows whether a part is a file. This leaves out `.cache` and `conf.d`. */
 const FILE_NAME = /[^/]\.[a-z]{2,10}$/i;
 
+/** How the mounts above a part see it. */
+interface Access {
+  /** Whether early containers see an ordinary directory, which is copied after them. */
+  readonly isCopied: boolean;
+  /** The mounts inside which the part is mounted. */
+  readonly inside: readonly VolumeUse[];
+}
+
 /** The init container after which parts are copied; undefined if no part can be. */
 export function lastWriter(
   pod: PodDraft,
@@ -29,8 +37,8 @@ export function lastWriter(
     volumes.some(({ uses }) =>
       uses.some(
         ({ subPath }) =>
-          usesAbove(uses, subPath).at(-1)?.container === container &&
-          isCopied(pod, uses, subPath, container),
+          usesAbove(uses, subPath).some((use) => use.container === container) &&
+          accessTo(pod, uses, subPath, container).isCopied,
       ),
     ),
   );
@@ -42,69 +50,85 @@ export function splitEmptyDir(
   { name, volume, uses }: UsedVolume,
   writer: InputContainer | undefined,
 ): readonly DirectoryCopy[] {
-  const volumes = new Map([['', name]]);
-  const nested = new Map<string, string>();
-  const copied = new Map<string, string>();
-  for (const { subPath, isVariable } of uses) {
-    if (volumes.has(subPath)) continue;
-    const [above] = usesAbove(uses, subPath);
-    if (isVariable && above !== undefined) {
-      throw invalid(above.mount, 'a volume that no other container mounts with subPathExpr');
-    }
+  for (const use of uses) checkPart(pod, name, use, uses);
+  const parts = new Map<string, Access & { readonly volume: string }>();
+  const subPaths = new Set(uses.map(({ subPath }) => subPath).filter((path) => path !== ''));
+  for (const subPath of subPaths) {
+    const access = accessTo(pod, uses, subPath, writer);
     const part = partName(pod, name, subPath);
     addVolume(pod, { ...structuredClone(volume.value), name: part });
-    volumes.set(subPath, part);
-    if (above === undefined) continue;
-    if (FILE_NAME.test(subPath)) {
-      pod.warnings.push(
-        `if ${subPath} in volume ${name} is a file, the pod will not work: Kata can mount only ` +
-          'directories of an emptyDir; mount the volume without subPath',
-      );
-    }
-    (writer && isCopied(pod, uses, subPath, writer) ? copied : nested).set(subPath, part);
+    parts.set(subPath, { ...access, volume: part });
+    // The runtime would create the parent of a mount point as a directory that only root can write.
+    const parent = posix.dirname(subPath);
+    if (parent !== '.' && access.inside.some((use) => use.subPath !== parent)) subPaths.add(parent);
   }
-  mountInside(uses, nested);
-  for (const use of uses) remount(use, volumes.get(use.subPath) ?? name);
-  if (nested.size > 0) {
+  mountInside(uses, parts);
+  const volumeOf = (subPath: string): string => parts.get(subPath)?.volume ?? name;
+  for (const use of uses) remount(use, volumeOf(use.subPath));
+  const pathsWith = (test: (access: Access) => boolean): readonly string[] =>
+    [...parts].flatMap(([subPath, access]) => (test(access) ? [subPath] : [])).toSorted();
+  const nested = pathsWith(({ inside }) => inside.length > 0);
+  if (nested.length > 0) {
     pod.warnings.push(
-      `in volume ${name}, ${[...nested.keys()].join(', ')} become mount points: each is a ` +
-        'directory that exists from the start and cannot be renamed or removed',
+      `in volume ${name}, ${nested.join(', ')} become mount points: each is a directory that ` +
+        'exists from the start and cannot be renamed or removed',
     );
   }
-  return [...copied].map(([subPath, to]) => {
-    const parents = usesAbove(uses, subPath).map((use) => use.subPath);
-    const nearest = parents.toSorted().at(-1) ?? '';
-    return { from: `${volumes.get(nearest)}/${below(nearest, subPath)}`, to };
+  const written = pathsWith(({ isCopied }) => !isCopied);
+  return pathsWith(({ isCopied }) => isCopied).map((subPath) => {
+    const nearest = written.findLast((path) => below(path, subPath) !== undefined) ?? '';
+    return { from: `${volumeOf(nearest)}/${below(nearest, subPath)}`, to: volumeOf(subPath) };
   });
+}
+
+function checkPart(
+  { warnings }: PodDraft,
+  volume: string,
+  { subPath, isVariable }: VolumeUse,
+  uses: readonly VolumeUse[],
+): void {
+  const [above] = usesAbove(uses, subPath);
+  if (above === undefined) return;
+  if (isVariable) {
+    throw invalid(above.mount, 'a volume that no other container mounts with subPathExpr');
+  }
+  const warning =
+    `if ${subPath} in volume ${volume} is a file, the pod will not work: Kata can mount only ` +
+    'directories of an emptyDir; mount the volume without subPath';
+  if (FILE_NAME.test(subPath) && !warnings.includes(warning)) warnings.push(warning);
 }
 
 function usesAbove(uses: readonly VolumeUse[], part: string): readonly VolumeUse[] {
   return uses.filter(({ subPath }) => below(subPath, part) !== undefined);
 }
 
-/** Whether all containers that see a part from above end with `writer`, before it is mounted. */
-function isCopied(
+/** Containers up to `writer` are early. Those that see a copied part end before its first use. */
+function accessTo(
   { applications }: PodDraft,
   uses: readonly VolumeUse[],
   part: string,
-  writer: InputContainer,
-): boolean {
-  const earlier = applications.slice(0, applications.indexOf(writer) + 1);
-  return (
-    usesAbove(uses, part).every(
-      ({ container }) => earlier.includes(container) && !container.keepsRunning,
-    ) && !uses.some(({ container, subPath }) => subPath === part && earlier.includes(container))
-  );
+  writer: InputContainer | undefined,
+): Access {
+  const early = applications.slice(0, writer === undefined ? 0 : applications.indexOf(writer) + 1);
+  const isEarly = ({ container }: VolumeUse): boolean => early.includes(container);
+  const above = usesAbove(uses, part);
+  const isCopied =
+    above.some(isEarly) &&
+    !above.some((use) => isEarly(use) && use.container.keepsRunning) &&
+    !uses.some((use) => isEarly(use) && `${use.subPath}/`.startsWith(`${part}/`));
+  return { isCopied, inside: above.filter((use) => !(isCopied && isEarly(use))) };
 }
 
-/** @param parts volume names by subPath */
-function mountInside(uses: readonly VolumeUse[], parts: ReadonlyMap<string, string>): void {
+function mountInside(
+  uses: readonly VolumeUse[],
+  parts: ReadonlyMap<string, Access & { readonly volume: string }>,
+): void {
   const created = new Set<string>();
   const added: (readonly [Container, VolumeMount])[] = [];
   for (const use of uses) {
-    for (const [subPath, name] of parts) {
-      const rest = below(use.subPath, subPath);
-      if (rest === undefined || isCovered(use, rest)) continue;
+    for (const [subPath, { volume, inside }] of parts) {
+      const rest = below(use.subPath, subPath) ?? '';
+      if (!inside.includes(use) || isCovered(use, rest)) continue;
       // The runtime creates the mount point, which fails in a read-only directory.
       if (use.mount.value.readOnly === true && !created.has(subPath)) {
         throw invalid(use.mount, `a writable mount, because ${subPath} is mounted inside it`);
@@ -112,7 +136,7 @@ function mountInside(uses: readonly VolumeUse[], parts: ReadonlyMap<string, stri
       created.add(subPath);
       const { subPath: _subPath, subPathExpr: _expression, ...options } = use.mount.value;
       const mountPath = posix.join(mountPathOf(use.mount), rest);
-      added.push([use.container.value, { ...options, name, mountPath }]);
+      added.push([use.container.value, { ...options, name: volume, mountPath }]);
     }
   }
   for (const [container, mount] of added) addMounts(container, mount);
