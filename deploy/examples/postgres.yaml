@@ -67,7 +67,7 @@ spec:
               containerPort: 5432
           readinessProbe:
             exec:
-              command: [pg_isready, --host=localhost]
+              command: [pg_isready, --username=orders]
             timeoutSeconds: 10
           # Reloading makes PostgreSQL read its renewed certificate.
           livenessProbe:

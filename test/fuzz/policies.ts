@@ -31,6 +31,7 @@ const POD = {
       environment: ['A=b'],
       fromHost: [{ name: 'IP', form: '^[0-9.]+$', optional: false }],
       fromHostname: {},
+      optionalCapabilities: [],
       services: 'all',
       uid: 1,
       gids: [1],

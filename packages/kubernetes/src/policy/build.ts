@@ -28,6 +28,7 @@ import {
 import { inOrder, type Ordered } from './order.ts';
 import {
   capabilitiesOf,
+  NODE_DEPENDENT_CAPABILITIES,
   numberIn,
   refuseNodeNamespaces,
   sysctlsOf,
@@ -121,6 +122,7 @@ function containerPolicy(
     services,
     ...usersOf(container, spec, image, source.injected?.has(name)),
     capabilities: capabilitiesOf(context),
+    optionalCapabilities: isPrivileged ? NODE_DEPENDENT_CAPABILITIES : [],
     noNewPrivileges: context.value['allowPrivilegeEscalation'] === false,
     directory: textIn(container, 'workingDir') ?? (image.workingDirectory || '/'),
     terminal: container.value['tty'] === true,
@@ -201,6 +203,7 @@ function sandboxPolicy({ spec }: PolicySource, workload: readonly string[]): Con
     groups: [],
     moreGroups: users.groups,
     capabilities: USUAL_CAPABILITIES,
+    optionalCapabilities: [],
     noNewPrivileges: true,
     directory: '/',
     terminal: false,

@@ -53,6 +53,8 @@ export interface ContainerPolicy {
   readonly moreGroups: readonly number[];
   /** Without `CAP_`, sorted. */
   readonly capabilities: readonly string[];
+  /** Those of `capabilities` that may be missing. */
+  readonly optionalCapabilities: readonly string[];
   readonly noNewPrivileges: boolean;
   readonly directory: string;
   readonly terminal: boolean;

@@ -92,7 +92,7 @@ function isText(text: unknown): boolean {
 /** Fields of a container that policies of earlier versions lack. */
 const LATER_FIELDS = {
   shadowed: [],
-  fromHostname: {},
+  fromHostname: {}, optionalCapabilities: [],
   rootPropagation: '',
   terminationLog: null,
   gpus: 0,

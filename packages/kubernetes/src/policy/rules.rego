@@ -311,8 +311,9 @@ creation["user"] := true if {
 # Fewer can be as bad as more: a program that cannot give up root stays root.
 creation["capabilities"] := true if {
 	expected := {capability | some capability in declared.capabilities}
+	optional := {capability | some capability in declared.optionalCapabilities}
 	every group in ["Bounding", "Effective", "Permitted"] {
-		{trim_prefix(capability, "CAP_") | some capability in process.Capabilities[group]} == expected
+		({trim_prefix(capability, "CAP_") | some capability in process.Capabilities[group]} | optional) == expected
 	}
 	process.Capabilities.Inheritable == []
 	process.Capabilities.Ambient == []

@@ -61,6 +61,17 @@ const OTHER_CAPABILITIES: readonly string[] = [
   'WAKE_ALARM',
 ];
 
+/**
+ * A privileged container gets only the capabilities that containerd has. Linux before 5.9 lacks the
+ * first three, and nodes that run in a sandbox the last. None is needed to give up privileges.
+ */
+export const NODE_DEPENDENT_CAPABILITIES: readonly string[] = [
+  'BPF',
+  'CHECKPOINT_RESTORE',
+  'PERFMON',
+  'SYS_RESOURCE',
+];
+
 /** Users and groups as the rules compare them. */
 export type Users = Pick<ContainerPolicy, 'uid' | 'gids' | 'groups' | 'moreGroups'>;
 

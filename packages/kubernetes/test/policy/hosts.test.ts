@@ -121,6 +121,18 @@ describe('a guest allows', () => {
     expect(refusalsOf(guest, changed(guest, from, to))).toEqual([]);
   });
 
+  it('a privileged container to lack only capabilities that its node may lack', async () => {
+    const guest = await guestOf({ container: { securityContext: { privileged: true } } });
+    expect(refusalsOf(guest, changed(guest, '"CAP_SYS_RESOURCE",', ''))).toEqual([]);
+    expect(refusalsOf(guest, changed(guest, '"CAP_SYS_ADMIN",', ''))[0]).toBe(
+      'CreateContainerRequest app: capabilities',
+    );
+    const plain = await guestOf({
+      container: { securityContext: { capabilities: { add: ['BPF'] } } },
+    });
+    expect(refusalsOf(plain, changed(plain, ',"CAP_BPF"', ''))).not.toEqual([]);
+  });
+
   it('no writable /sys in the sandbox of a pod without a privileged container', async () => {
     const guest = await guestOf({});
     const [first] = refusalsOf(guest, changed(guest, '"nodev","ro"', '"nodev","rw"'));
