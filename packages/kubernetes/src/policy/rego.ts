@@ -92,7 +92,8 @@ function isText(text: unknown): boolean {
 /** Fields of a container that policies of earlier versions lack. */
 const LATER_FIELDS = {
   shadowed: [],
-  fromHostname: {}, optionalCapabilities: [],
+  fromHostname: {},
+  optionalCapabilities: [],
   rootPropagation: '',
   terminationLog: null,
   gpus: 0,
