@@ -20,7 +20,7 @@ const ITEMS = [
 ];
 const CONF = { name: 'conf', configMap: { name: 'conf', items: ITEMS } };
 
-type Mount = readonly [mountPath: string, subPath?: string, more?: object];
+type Mount = readonly [mountPath: string, subPath?: string | undefined, more?: object];
 
 /** A pod whose containers mount one volume. A container named `init` is an init container. */
 function podWith(

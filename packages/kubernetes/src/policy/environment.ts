@@ -29,7 +29,8 @@ export const SERVICE_VARIABLE: RegExp =
   /^[A-Z][A-Z0-9_]*_(SERVICE_(HOST|PORT(_\w+)?)|PORT(_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?)?)$/;
 /** Matches any value: the name is declared, but the host supplies the value. */
 const ANY = '^';
-const JOB_INDEX = 'JOB_COMPLETION_INDEX';
+/** The environment variable with the index of a pod in an indexed Job. */
+export const JOB_INDEX: string = 'JOB_COMPLETION_INDEX';
 
 type Variable = { readonly text: PolicyText } | Omit<HostVariable, 'name'>;
 

@@ -5,6 +5,7 @@
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { HostnamePart } from './document.ts';
+import { JOB_INDEX } from './environment.ts';
 import type { PolicySource } from './subject.ts';
 
 const ANY_HOSTNAME = '^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$';
@@ -41,7 +42,7 @@ export function hostnameVariables(
 ): Readonly<Record<string, HostnamePart>> {
   const parts = partsByField(source);
   const variables = new Map<string, HostnamePart>();
-  if (parts === OF_JOB) variables.set('JOB_COMPLETION_INDEX', 'index');
+  if (parts === OF_JOB) variables.set(JOB_INDEX, 'index');
   for (const entry of optionalList(container, 'env').map(asFields)) {
     const name = textIn(entry, 'name') ?? '';
     const path = textIn(mapIn(mapIn(entry, 'valueFrom'), 'fieldRef'), 'fieldPath');
