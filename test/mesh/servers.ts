@@ -1,5 +1,5 @@
 /** Starts unmodified servers in pods. */
-import { writeFileSync } from 'node:fs';
+import { realpathSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { MARKER } from './host.ts';
 import { findProgram, until, type Program } from './machine.ts';
@@ -45,7 +45,7 @@ export function startNginx(pod: Pod): Promise<Program> {
 
 /** A command of PostgreSQL with its full path. */
 export function postgresProgram(name: string): string {
-  return join(dirname(findProgram('initdb') ?? ''), name);
+  return join(dirname(realpathSync(findProgram('initdb') ?? '')), name);
 }
 
 /** @param client the host name or address range that `pg_hba.conf` accepts */

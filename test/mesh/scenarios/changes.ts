@@ -39,12 +39,15 @@ async function underLoad(
   ]);
   await Promise.all([startPostgres(db, '198.18.0.0/16'), startNginx(web)]);
   await client.run(`echo "select '${MARKER}'" > query`);
-  const options = '-h db -U postgres -n -f query -c 4 -R 50 -T 3600 -P 1';
+  const options = '-h db -U postgres -n -f query -c 4 -R 50 -T 3600 -P 1 postgres';
   const sessions = client.start(`exec ${postgresProgram('pgbench')} ${options}`);
   const requests = client.start(
     "until [ -e stop ]; do curl -sSf -H 'Connection: close' 'http://web/[1-5]'; sleep 0.1; done",
   );
-  await until('the load', () => sessions.output.includes('progress') && requests.output !== '');
+  await until(
+    () => `the load: ${sessions.output} ${requests.output.slice(-300)}`,
+    () => sessions.output.includes('progress') && requests.output !== '',
+  );
   await change(web);
   const [before, requestsBefore] = [sessions.output.length, requests.output.length];
   await until(
@@ -88,7 +91,9 @@ function changes(stage: Stage): Promise<string> {
     }
     for (const authority of ['mesh-ca', 'root']) {
       for (const step of ['prepare', 'activate', 'retire']) {
-        await renewing(stage, () => stage.witan('rotate', authority, step));
+        // The deleted pods of earlier scenarios never renew.
+const force = step === 'prepare' ? [] : ['--force'];
+await renewing(stage, () => stage.witan('rotate', authority, step, ...force));
       }
     }
     // A rolling update.

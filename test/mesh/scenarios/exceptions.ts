@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, rmdirSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
-import { MESH_PORTS } from '@witan/manifest';
+import { MESH_GROUP, MESH_PORTS } from '@witan/manifest';
 import { HOST_IPV4, MARKER } from '../host.ts';
 import { Program, shell, until } from '../machine.ts';
 import { call, startEcho, startNginx } from '../servers.ts';
@@ -152,6 +152,7 @@ async function guest(stage: Stage): Promise<void> {
   const groups = [root, join(root, 'system.slice'), agent, join(root, 'kubepods'), container];
   for (const group of groups) mkdirSync(group);
   const enter = (group: string): string => `echo $$ > ${group}/cgroup.procs`;
+  const asSidecar = `setpriv --regid=${MESH_GROUP} --clear-groups`;
   const mount = ['sh', '-ec', 'mount -t cgroup2 none /sys/fs/cgroup; exec "$@"', 'sh'];
   const wrapper = ['sh', '-ec', `${enter(root)}; exec "$@"`, 'sh', 'unshare', '--cgroup', ...mount];
   try {
@@ -164,15 +165,20 @@ async function guest(stage: Stage): Promise<void> {
         `${enter(agent)}; exec socat TCP-LISTEN:8006,bind=127.0.0.1,fork SYSTEM:"echo evidence"`,
       );
       const evidence = 'socat -u TCP:127.0.0.1:8006 -';
-      assert.equal(await pod.run(`setpriv --regid=15006 --clear-groups ${evidence}`), 'evidence');
+      assert.equal(await pod.run(`${asSidecar} ${evidence}`), 'evidence');
       assert.match(
         (await pod.try(`${enter(container)}; ${evidence}`)).output,
         name === 'open' ? /^evidence/ : /refused/,
       );
       // Image pulls work without a sidecar, and only from the agent's cgroup.
-      const dig = `dig +short +tries=1 @${HOST_IPV4} registry.example`;
-      assert.equal(await pod.run(`${enter(agent)}; ${dig}`), HOST_IPV4);
-      assert.notEqual((await pod.try(`${enter(container)}; ${dig}`)).code, 0);
+      const dig = `dig +short +tries=1 -b 0.0.0.0#40000 @${HOST_IPV4}`;
+      assert.equal(await pod.run(`${enter(agent)}; ${dig} registry.example`), HOST_IPV4);
+      // A program that gets the same source port does not inherit the guest's flow.
+      assert.notEqual((await pod.try(`${enter(container)}; ${dig} ${MARKER}`)).code, 0);
+      assert.notEqual(
+        (await pod.try(`${asSidecar} ${dig.replace('40000', '0')} ${MARKER}`)).code,
+        0,
+      );
       await withOutsideServer(async () => {
         const pull = `curl -sS http://${HOST_IPV4}:8443`;
         assert.equal(await pod.run(`${enter(agent)}; ${pull}`), 'outside');

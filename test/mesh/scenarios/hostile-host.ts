@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MESH_GROUP } from '@witan/manifest';
 import { HOST_IPV4, MARKER } from '../host.ts';
 import { Program, shell, until } from '../machine.ts';
 import type { Pod } from '../pod.ts';
@@ -125,27 +124,6 @@ async function addresses(stage: Stage): Promise<void> {
   }
 }
 
-/** A program that gets the source port of one of the sidecar's flows does not inherit the flow. */
-async function flows(stage: Stage): Promise<void> {
-  await stage.set({ workloads: { client: {} } });
-  const client = await stage.pod('client');
-  const listen = `TCP-LISTEN:7100,bind=${HOST_IPV4},fork,reuseaddr`;
-  const server = new Program(['socat', '-u', listen, '-']);
-  try {
-    await until('the server', () => shell('ss -Hltn sport = :7100') !== '');
-    const target = `${HOST_IPV4}:7100,sourceport=40000,reuseaddr,connect-timeout=2,linger=0`;
-    const asSidecar = `setpriv --regid=${MESH_GROUP} --clear-groups`;
-    await client.run(`echo from-sidecar | ${asSidecar} socat - TCP:${target}`);
-    await until('the allowed flow', () => server.output.includes('from-sidecar'));
-    await client.try(`echo ${MARKER} | socat - TCP:${target}`);
-    const udp = await client.try(`echo ${MARKER} | ${asSidecar} socat -u - UDP:${HOST_IPV4}:53`);
-    assert.match(udp.output, /Operation not permitted/);
-    assert.ok(!server.output.includes(MARKER));
-  } finally {
-    server.signal();
-  }
-}
-
 async function refusals(stage: Stage): Promise<void> {
   await stage.set({
     workloads: { client: { calls: ['echo:7000', 'echo:7002'] }, stranger: {}, echo: {} },
@@ -205,7 +183,6 @@ export const HOSTILE_HOST: Readonly<Record<string, Scenario>> = {
   },
   names: { summary: 'no query reaches the host', programs: ['dig'], run: names },
   addresses: { summary: "the host removes a pod's address under live connections", run: addresses },
-  flows: { summary: "a program reuses the ports of the sidecar's flow", run: flows },
   refusals: {
     summary: 'no edge, no certificate, plaintext, UDP, loopback ports',
     programs: ['openssl'],

@@ -57,8 +57,8 @@ async function postgres(stage: Stage): Promise<string> {
   const query = `${postgresProgram('psql')} ${server} -Atc "select '${MARKER}'"`;
   assert.equal(await client.run(query), MARKER);
   assert.match((await report.try(query)).output, /no pg_hba.conf entry for host "198\.18\./);
-  await client.run(`${postgresProgram('pgbench')} ${server} -i -q`);
-  const output = await client.run(`${postgresProgram('pgbench')} ${server} -c 8 -t 100`);
+  await client.run(`${postgresProgram('pgbench')} ${server} -i -q postgres`);
+  const output = await client.run(`${postgresProgram('pgbench')} ${server} -c 8 -t 100 postgres`);
   assert.match(output, /actually processed: 800\/800/);
   return '800 pgbench transactions';
 }

@@ -37,7 +37,8 @@ export class Relays {
 
   /** The number of connections that are established or being set up. */
   get size(): number {
-    return this.#admitted;
+    // A relay can outlast the channel that was admitted, until its last bytes are delivered.
+    return Math.max(this.#admitted, this.#open.size);
   }
 
   /**

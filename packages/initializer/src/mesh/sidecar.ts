@@ -11,6 +11,7 @@ import { lookUpAtHost } from './hints.ts';
 import { Proxy } from './proxy.ts';
 import { libc, originalDestination, type Endpoint } from './socket-options.ts';
 import { createMetricsServer, createStatusServer } from './status-server.ts';
+import type { Telemetry } from './telemetry.ts';
 
 const BACKLOG = 4096;
 const ADDRESSES = { 4: ['127.0.0.1', '0.0.0.0'], 6: ['::1', '::'] } as const;
@@ -45,8 +46,12 @@ export async function startSidecar(
     libc();
     for (const family of [4, 6] as const) {
       const [loopback, any] = ADDRESSES[family];
-      const outbound = redirected(family, (socket, to) => proxy.outbound.accept(socket, to));
-      const inbound = redirected(family, (socket, to) => proxy.inbound.accept(socket, to.port));
+      const outbound = redirected(family, proxy.telemetry, (socket, to) =>
+        proxy.outbound.accept(socket, to),
+      );
+      const inbound = redirected(family, proxy.telemetry, (socket, to) =>
+        proxy.inbound.accept(socket, to.port),
+      );
       try {
         await listen(outbound, MESH_PORTS.outbound, loopback);
       } catch (error) {
@@ -83,12 +88,16 @@ export async function startSidecar(
 /** A server for connections that the firewall has redirected. */
 function redirected(
   family: Family,
+  telemetry: Telemetry,
   accept: (socket: Socket, to: Endpoint) => Promise<void>,
 ): Server {
   return createServer({ allowHalfOpen: true, noDelay: true, pauseOnConnect: true }, (socket) => {
     const destination = originalDestination(socket, family);
-    if (destination === undefined) socket.resetAndDestroy();
-    else void accept(socket, destination);
+    if (destination === undefined) return void socket.resetAndDestroy();
+    accept(socket, destination).catch((error: unknown) => {
+      telemetry.fault(error);
+      socket.destroy();
+    });
   });
 }
 

@@ -1,4 +1,5 @@
 /** Metrics per edge, and the log of denials. Both are bounded, whatever peers send (I10). */
+import { describeError } from '@witan/core';
 
 /** The caller of connections that do not come from the mesh. */
 export const OUTSIDE: string = '(outside)';
@@ -84,6 +85,11 @@ export class Telemetry {
     const fix = annotation && `; to allow it, add "${annotation.text}" to ${annotation.workload}`;
     const verb = reason === 'unreachable' ? 'failed' : outcome;
     this.#logOnce(reason, `${verb} ${caller} -> ${target}: ${detail}${fix ?? ''}`);
+  }
+
+  /** Logs an unexpected error that ended one connection. It must not end the others (I10). */
+  fault(error: unknown): void {
+    this.#logOnce('fault', `a connection failed unexpectedly: ${describeError(error)}`);
   }
 
   /** All metrics in the Prometheus text format. */

@@ -151,11 +151,12 @@ export class TunnelPool {
     if (this.#byEndpoint.size >= TUNNELS_MAX) {
       return { reason: 'unreachable', detail: `the proxy already has ${TUNNELS_MAX} tunnels` };
     }
-    const pending = this.#dial(endpoint, key).then((result) => {
-      if (result instanceof ClientTunnel && result.isUsable) this.#byEndpoint.set(key, result);
-      else this.#byEndpoint.delete(key);
-      return result;
-    });
+    const pending = this.#dial(endpoint, key)
+      .finally(() => this.#byEndpoint.delete(key))
+      .then((result) => {
+        if (result instanceof ClientTunnel && result.isUsable) this.#byEndpoint.set(key, result);
+        return result;
+      });
     this.#byEndpoint.set(key, pending);
     return pending;
   }

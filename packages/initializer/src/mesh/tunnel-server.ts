@@ -6,7 +6,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { TLSSocket } from 'node:tls';
-import { ignore, SocketChannel, StreamChannel } from './channel.ts';
+import { ABORTED, ignore, SocketChannel, StreamChannel } from './channel.ts';
 import type { DialApplication } from './dial.ts';
 import type { Peer } from './peer-verifier.ts';
 import type { ProxyContext } from './state.ts';
@@ -94,7 +94,12 @@ export class TunnelServer {
     });
     const held = { count: 0 };
     session.on('stream', (stream, headers) => {
-      if (headers[':method'] === 'CONNECT') return void this.#connect(stream, headers, peer, held);
+      if (headers[':method'] === 'CONNECT') {
+        return void this.#connect(stream, headers, peer, held).catch((error: unknown) => {
+          this.#context.telemetry.fault(error);
+          stream.destroy(ABORTED);
+        });
+      }
       stream.on('error', ignore);
       if (headers[':path'] !== CHAIN_PATH) return respond(stream, 404);
       tunnel.offer(headers);
