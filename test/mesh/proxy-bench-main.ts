@@ -70,9 +70,15 @@ async function startHaproxy(
 }
 
 async function memoryWithConnections({ client, host, pids }: Path): Promise<number> {
-  const holder = client.start(`ulimit -n 16384; for i in $(seq ${CONNECTIONS}); do
-    exec {fd}<>/dev/tcp/${host}/80; printf 'GET / HTTP/1.1\\r\\nHost: a\\r\\n\\r\\n' >&$fd
-    read -r -N 12 -u $fd; done; echo open; sleep 600`);
+  // In batches of 100, each connection makes one request and then stays open.
+  const holder = client.start(`ulimit -n 16384; for batch in $(seq ${CONNECTIONS / 100}); do
+    fds=; for i in $(seq 100); do
+      exec {fd}<>/dev/tcp/${host}/80; printf 'GET / HTTP/1.1\\r\\nHost: a\\r\\n\\r\\n' >&$fd
+      fds="$fds $fd"
+    done
+    for fd in $fds; do read -r -N 12 -u $fd; done
+  done; echo open; sleep 600`);
+  // No timeout: haproxy needs a minute of CPU time for as many handshakes.
   while (holder.isRunning && holder.output === '') await sleep(100);
   assert.equal(holder.output, 'open\n');
   const size = mebibytes(pids);
@@ -108,6 +114,7 @@ async function compareCpu(
   ] as const;
   const figures: Figure[] = [];
   for (const [name, target, load] of loads) {
+    process.stderr.write(`Measuring ${name}\n`);
     const samples: [number[], number[]] = [[], []];
     for (let round = 0; round < rounds; round += 1) {
       for (const [at, path] of paths.entries()) {
@@ -149,6 +156,7 @@ async function measure(stage: Stage, rounds: number, seconds: number): Promise<r
   ];
   const mesh: Path = { client, host: 'web', pids: sidecars(client, web) };
   const haproxy: Path = { client: near, host: '127.0.0.1', pids: haproxies };
+  process.stderr.write('Measuring memory\n');
   await sleep(IDLE_MS);
   const idle = { mesh: mebibytes(mesh.pids), other: mebibytes(sidecars(near, far)) };
   const busy = {
