@@ -92,8 +92,8 @@ function changes(stage: Stage): Promise<string> {
     for (const authority of ['mesh-ca', 'root']) {
       for (const step of ['prepare', 'activate', 'retire']) {
         // The deleted pods of earlier scenarios never renew.
-const force = step === 'prepare' ? [] : ['--force'];
-await renewing(stage, () => stage.witan('rotate', authority, step, ...force));
+        const force = step === 'prepare' ? [] : ['--force'];
+        await renewing(stage, () => stage.witan('rotate', authority, step, ...force));
       }
     }
     // A rolling update.

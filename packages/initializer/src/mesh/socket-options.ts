@@ -26,11 +26,16 @@ interface Libc {
   setsockopt(fd: number, level: number, name: number, value: Int32Array, length: number): number;
 }
 
+/** The package is also type-checked against Node 20, which has no `node:ffi`. */
+interface Ffi {
+  dlopen(path: null, signatures: Record<keyof Libc, object>): { functions: Libc };
+}
+
 let loaded: Libc | undefined;
 
 /** Loads the C library. Throws if this Node version has no `node:ffi`. */
 export function libc(): Libc {
-  loaded ??= process.getBuiltinModule('node:ffi').dlopen(null, {
+  loaded ??= (process.getBuiltinModule('node:ffi' as string) as Ffi).dlopen(null, {
     getsockopt: { arguments: ['i32', 'i32', 'i32', 'buffer', 'buffer'], return: 'i32' },
     setsockopt: { arguments: ['i32', 'i32', 'i32', 'buffer', 'u32'], return: 'i32' },
   }).functions;
