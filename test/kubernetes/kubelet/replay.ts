@@ -119,7 +119,7 @@ function containerOf({ OCI, container_id }: Creation, config: OciSpec): object {
 function processOf(process: OciProcess): object {
   const { uid, gid, additionalGids = [] } = process.user;
   const sets = ['Bounding', 'Effective', 'Inheritable', 'Permitted', 'Ambient'].map(
-    (set) => [set, process.capabilities[set.toLowerCase()] ?? []] as const,
+    (set) => [set, onFullNode(process.capabilities[set.toLowerCase()] ?? [])] as const,
   );
   return {
     Terminal: process.terminal === true,
@@ -131,6 +131,15 @@ function processOf(process: OciProcess): object {
     NoNewPrivileges: process.noNewPrivileges === true,
     SelinuxLabel: '',
   };
+}
+
+/**
+ * To containerd, all capabilities are those that it has itself, and a test node inside a container
+ * may lack CAP_SYS_RESOURCE. The generated pods get CAP_MAC_ADMIN only by asking for all.
+ */
+function onFullNode(capabilities: readonly string[]): readonly string[] {
+  const hasAll = capabilities.includes('CAP_MAC_ADMIN');
+  return hasAll ? [...new Set([...capabilities, 'CAP_SYS_RESOURCE'])] : capabilities;
 }
 
 /** Kata's runtime passes no capabilities with an exec. */

@@ -88,7 +88,9 @@ class Generator {
 
   text(): string {
     const reference = (): string => `$(${this.one([...NAMES, ...REFERENCES])})`;
-    return this.list(4, () => (this.flag() ? reference() : this.one(PIECES))).join('');
+    const text = this.list(4, () => (this.flag() ? reference() : this.one(PIECES))).join('');
+    // Kubelet 1.34 corrupts a non-ASCII character after a lone `$`, and cannot start the pod.
+    return text.replaceAll(/\$[$é]/g, (pair) => pair.replace('é', 'e'));
   }
 
   command(program: string): readonly string[] {
@@ -182,6 +184,7 @@ class Generator {
   }
 
   podSpec(): object {
+    const users = this.users();
     const sysctl = this.one(['net.ipv4.tcp_syncookies', 'kernel/shm_rmid_forced']);
     return {
       runtimeClassName: RUNTIME_CLASS,
@@ -189,7 +192,8 @@ class Generator {
       containers: ['app', ...this.list(1, () => 'other')].map((one) => this.container(one, 'main')),
       volumes: Object.entries(VOLUMES).map(([name, volume]) => ({ name, ...volume })),
       securityContext: {
-        ...this.users(),
+        // containerd 1.6 cannot start a sandbox that has a group but no user.
+        ...(users['runAsUser'] !== undefined && users),
         ...this.some(5, {
           fsGroup: 4000,
           supplementalGroups: [5, 6],
@@ -224,6 +228,8 @@ export function workloadOf(seed: number): object {
   const labels = { seed: String(seed), tier: 'web' };
   const annotations = {
     note: '$(A)\n',
+    'witan.dev/initializer-resources': 'cpu=1m',
+    'witan.dev/renewer-resources': 'cpu=1m',
     'witan.dev/workload': `w${seed}`,
     'witan.dev/renewer': random.one(['true', 'false', 'false', 'false']),
     ...random.some(2, { 'witan.dev/logs': random.one(['*', 'app']) }),
