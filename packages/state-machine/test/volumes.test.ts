@@ -151,6 +151,12 @@ describe('a change of a volume', () => {
     expect(restored(state).proposals).toMatchObject([{ action: { change: { ordinal: 1 } } }]);
   });
 
+  it('can be decoded with the longest name and counter', () => {
+    const name = { workload: 'w'.repeat(63), volume: 'v'.repeat(63), ordinal: 2 ** 31 - 1 };
+    const command = change(heldState(), { ...ACCEPT, ...name, counter: 10 ** 15 - 1 });
+    expect(decodeCommand(encodeCommand(command))).toMatchObject({ change: command.change });
+  });
+
   it.each([
     'erase web/data',
     'erase web/data/00',

@@ -15,7 +15,7 @@ const VOLUME_ID = /^[0-9a-f]{32}$/;
 /** Length of a volume ID in bytes. */
 export const VOLUME_ID_BYTES: number = 16;
 /** Length of the longest `volumeChangeText`. */
-export const VOLUME_CHANGE_CHARS_MAX: number = 200;
+export const VOLUME_CHANGE_CHARS_MAX: number = 205;
 
 /** Identifies one encrypted volume in a cluster. */
 export interface VolumeName {
