@@ -315,6 +315,27 @@ describe('owners', () => {
     const answer = await witan('volume', ...argv, ...both());
     expect(answer).toMatchObject({ code: 2, json: { error: { code } } });
   });
+
+  it('list and change volumes beyond the first page of 1,000', LONG, async () => {
+    const names = Array.from({ length: 1010 }, (_, ordinal) => `db/data/${ordinal}`);
+    await setManifest(names.length, both());
+    const { ref } = await podWith({ labels: [] });
+    const client = clients.at(-1);
+    // In descending order, so that the list has to be sorted across its pages.
+    for (let end = names.length; end > 0; end -= 10) {
+      const ordinals = Array.from({ length: 10 }, (_, at) => end - 1 - at);
+      const opening = ordinals.map(async (ordinal) => {
+        await client?.openVolume({ ...ref, ordinal, labels: [] });
+      });
+      await Promise.all(opening.map(refusalOf));
+    }
+    // The second change is signed with a number from the second page.
+    for (const action of ['erase', 'reset'])
+      await succeed('volume', action, 'db/data/5', ...both());
+    const volumes = (await succeed('volume', 'list'))['volumes'] as { name: string }[];
+    expect(volumes.map(({ name }) => name)).toEqual(names);
+    expect(volumes[5]).toMatchObject({ state: 'reset', changes: 2 });
+  });
 });
 
 describe('the data', () => {
