@@ -19,7 +19,7 @@ import type { Attempt } from './connector.ts';
 import { ClientError } from './errors.ts';
 import { clusterIdFromWire, markFromWire, plainText } from './wire.ts';
 
-const STATES = ['creating', 'ready', 'accepted', 'reset', 'erased'] as const;
+const STATES = ['creating', 'ready', 'accepted', 'reset', 'erased', 'unknown'] as const;
 /** More pages than a cluster's records can fill. */
 const PAGES_MAX = 100;
 

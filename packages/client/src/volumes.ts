@@ -28,6 +28,8 @@ const REFUSALS = {
   VOLUME_DISK_STALE:
     'the disk is an outdated copy of the volume; attach the latest one, or run witan volume accept',
   VOLUME_RECORD_BEHIND: "the cluster has no record of the disk's label; run witan volume accept",
+  VOLUME_STATE_UNKNOWN:
+    'a recovery lost state, so the volume may exist; attach its disk, or run witan volume reset',
   VOLUME_LABEL_INVALID: "the disk's label is damaged or forged; attach an intact copy",
   VOLUME_ESCROW_UNAVAILABLE:
     "the disk's key is under a seed that the cluster does not have; run witan volume restore",

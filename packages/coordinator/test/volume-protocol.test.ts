@@ -2,9 +2,9 @@
 import { inspect } from 'node:util';
 import { toHex } from '@witan/core';
 import { createVolumeKey, decodeVolumeLabelUnverified, type VolumeLabel } from '@witan/keys';
-import { decodeLeaf } from '@witan/manifest';
+import { decodeLeaf, NEWER_STATE_GIVEN_UP } from '@witan/manifest';
 import type { CommandResult } from '@witan/state-machine';
-import { reopened, restored } from '@witan/state-machine/testing';
+import { reopened, reopenedWithout, restored, type State } from '@witan/state-machine/testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { VolumeRate } from '../src/services/volume-rate.ts';
@@ -238,6 +238,55 @@ describe('owners', () => {
     expect(await refusalOf(pod.advance())).toBe('VOLUME_NOT_LISTED');
     cluster.setManifest({ 'workloads/web/encryptedVolumes': ['data'] });
     expect(await open(pod.disk)).toBe(dataKey);
+  });
+});
+
+it('keeps an unconfirmed label valid across a full recovery (I8)', async () => {
+  const { cluster, pod, dataKey, open } = await mounted();
+  const advance = () => cluster.advanceVolume({ ...pod.ref, sizeBytes: SIZE });
+  // The cluster stops before the confirmation, and the pod before it writes its next label.
+  pod.disk.labels = [(await advance()).label];
+  cluster.state = reopened(cluster.state);
+  await advance();
+  expect(await open(pod.disk)).toBe(dataKey);
+});
+
+describe('a recovery in which owners accept a loss (I7, I13)', () => {
+  const withLoss = (state: State): State =>
+    restored(reopenedWithout(state, [NEWER_STATE_GIVEN_UP]));
+
+  it.each(['unused', 'creating', 'reset'])(
+    'formats no disk for a volume that was %s, until owners decide',
+    async (how) => {
+      const cluster = new VolumeAuthority();
+      const unformatted: Disk = { labels: [] };
+      if (how === 'creating') unformatted.labels = [(await new VolumePod(cluster).open()).label];
+      if (how === 'reset') {
+        await new VolumePod(cluster).mount();
+        cluster.change({ ...NAME, action: 'reset' });
+      }
+      const old = restored(cluster.state);
+      const pod = new VolumePod(cluster);
+      const dataKey = await pod.mount();
+      const open = (disk: Disk) => new VolumePod(cluster, disk).mount();
+      cluster.state = withLoss(old);
+      expect(await refusalOf(open(unformatted))).toBe('VOLUME_STATE_UNKNOWN');
+      expect(await refusalOf(open(pod.disk))).toBe('VOLUME_RECORD_BEHIND');
+      accept(cluster, pod.disk);
+      expect(await open(pod.disk)).toBe(dataKey);
+      cluster.state = withLoss(old);
+      cluster.change({ ...NAME, action: 'reset' });
+      expect(await open(unformatted)).not.toBe(dataKey);
+    },
+  );
+
+  it('leaves the volumes that it knows alone, as a recovery without loss does all', async () => {
+    const { cluster, pod, open } = await mounted();
+    const { state } = cluster;
+    cluster.state = withLoss(state);
+    expect(await refusalOf(pod.advance())).toBe('none');
+    cluster.state = reopened(state);
+    expect(await refusalOf(open({ labels: [] }, 1))).toBe('none');
   });
 });
 

@@ -130,7 +130,7 @@ export class StateMachine implements StateView {
     members: readonly MemberInfo[],
     options: SnapshotOptions,
   ): StateMachine {
-    const { epoch, from } = signed.recovery;
+    const { epoch, from, acceptedMissing } = signed.recovery;
     const { crypto } = options;
     const keys = historyKeysFor(signed.recovery, this);
     verifyRecoveries([...this.recoveries, signed], this.clusterId, keys, crypto);
@@ -138,6 +138,8 @@ export class StateMachine implements StateView {
     const membership = membershipOf(this.#membership, members);
     copy.ledger.recovered(signed, crypto);
     copy.lifecycle.recovered();
+    if (acceptedMissing.length > 0)
+      copy.volumes.markUnknown(this.manifest?.workloads.values() ?? []);
     const appliedIndex = from.index + 1;
     const proposals = copy.proposals.recovered();
     // The state version stays active, but the new members' versions must be recorded again.

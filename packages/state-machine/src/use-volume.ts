@@ -20,6 +20,7 @@ import {
   mayCreate,
   nextCounter,
   refuseDisk,
+  refuseUnknown,
   refuseVolume,
   volumeId,
   volumeKey,
@@ -220,6 +221,7 @@ function create(record: VolumeRecord, { id, key }: Create): VolumeRecord | Refus
   if (record.state === 'erased') {
     return refuseVolume('VOLUME_ERASED', record, 'a volume that owners have reset', 'a blank disk');
   }
+  if (record.state === 'unknown') return refuseUnknown(record, 'a blank disk');
   const disk = record.accepted ?? { id: record.current?.id ?? '', counter: record.confirmed };
   return refuseVolume('VOLUME_DISK_BLANK', record, diskText(disk), 'a blank disk');
 }
@@ -274,9 +276,9 @@ function withConfirmed(record: VolumeRecord, confirmed: number): VolumeRecord {
 
 function issueCounter(record: VolumeRecord, epoch: number): VolumeRecord {
   const issued = nextCounter(record, epoch);
-  // The pending range must not span the counters that a recovery skipped.
-  const pendingFrom = issued === record.issued + 1 ? (record.pendingFrom ?? issued) : issued;
-  return { ...record, issued, pendingFrom };
+  // The label on the disk may be a pending one from before a recovery. The range then includes the
+  // counters that the recovery skipped, but any label with one of them is newer than `confirmed`.
+  return { ...record, issued, pendingFrom: record.pendingFrom ?? issued };
 }
 
 function notHolder(record: VolumeRecord): Refused {

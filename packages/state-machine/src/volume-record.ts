@@ -23,7 +23,7 @@ import { VOLUME_KEY_BYTES } from './limits.ts';
 import { refused, type Refused } from './refusals.ts';
 
 /** In the order of their encoding. */
-const VOLUME_STATES = ['creating', 'ready', 'accepted', 'reset', 'erased'] as const;
+const VOLUME_STATES = ['creating', 'ready', 'accepted', 'reset', 'erased', 'unknown'] as const;
 
 /**
  * - `creating`: a pod is formatting a disk, which has no data yet.
@@ -31,6 +31,7 @@ const VOLUME_STATES = ['creating', 'ready', 'accepted', 'reset', 'erased'] as co
  * - `accepted`: owners chose the one disk that may open next.
  * - `reset`: owners allowed a new, empty volume.
  * - `erased`: owners deleted the key.
+ * - `unknown`: a recovery may have lost the volume's creation, so owners must accept or reset it.
  */
 export type VolumeState = (typeof VOLUME_STATES)[number];
 
@@ -87,6 +88,8 @@ export type VolumeCode =
   | 'VOLUME_DISK_STALE'
   /** The cluster has no record of this disk's label, because a recovery lost state. */
   | 'VOLUME_RECORD_BEHIND'
+  /** A recovery lost state, so the cluster cannot tell whether a blank disk is the first one. */
+  | 'VOLUME_STATE_UNKNOWN'
   /** The cluster has no key for the accepted disk, and cannot decrypt the escrow in its label. */
   | 'VOLUME_ESCROW_UNAVAILABLE'
   /** Owners have erased the volume. */
@@ -162,12 +165,18 @@ export function refuseDisk(record: VolumeRecord, disk: DiskVersion): Refused | u
   }
   if (state !== 'ready' || current === undefined) {
     const isLost = disk.counter > issued;
+    if (state === 'unknown' && !isLost) return refuseUnknown(record, diskText(disk));
     return refuse(isLost ? 'VOLUME_RECORD_BEHIND' : 'VOLUME_DISK_FOREIGN', 'a blank disk');
   }
   const expected = diskText({ id: current.id, counter: confirmed });
   if (disk.id !== current.id) return refuse('VOLUME_DISK_FOREIGN', expected);
   if (isValidCounter(record, disk.counter)) return undefined;
   return refuse(disk.counter > issued ? 'VOLUME_RECORD_BEHIND' : 'VOLUME_DISK_STALE', expected);
+}
+
+/** Refuses a disk for a volume in the state `unknown`. */
+export function refuseUnknown(record: VolumeRecord, found: string): Refused {
+  return refuseVolume('VOLUME_STATE_UNKNOWN', record, 'a decision of the owners', found);
 }
 
 /** Creates a refusal whose path is the volume's name. */

@@ -13,11 +13,11 @@ import {
   type Slices,
   type UnixMillis,
 } from '@witan/core';
-import { volumeNameText, type VolumeName } from '@witan/manifest';
+import { volumeNameText, type VolumeName, type Workload } from '@witan/manifest';
 import { badValue } from './codec.ts';
 import * as field from './fields.ts';
 import * as limits from './limits.ts';
-import { emptyRecord, VOLUME_RECORD, type VolumeRecord } from './volume-record.ts';
+import { emptyRecord, mayCreate, VOLUME_RECORD, type VolumeRecord } from './volume-record.ts';
 
 /** The pod that a certificate is for. */
 export interface PodInstance {
@@ -122,6 +122,18 @@ export class VolumeTable implements VolumesView {
     return true;
   }
 
+  /**
+   * Called after a recovery that may have lost state. A volume that takes a blank disk may have
+   * been created since, and its application must not start on an empty one unnoticed (I13).
+   */
+  markUnknown(workloads: Iterable<Workload>): void {
+    for (const name of volumeNamesOf(workloads)) {
+      const record = this.get(name);
+      if (!mayCreate(record) || !this.hasRoomFor(name)) continue;
+      this.#records.set(volumeNameText(name), { ...record, state: 'unknown' });
+    }
+  }
+
   addCertificate(certificate: InstanceCertificate): void {
     const { serial, tokenSha256 } = certificate;
     this.#certificates.set(serial, certificate);
@@ -165,6 +177,16 @@ export class VolumeTable implements VolumesView {
     table.#revocations = reader.u64();
     if (table.isEmpty) throw badValue('an empty volume table');
     return table;
+  }
+}
+
+function* volumeNamesOf(workloads: Iterable<Workload>): Iterable<VolumeName> {
+  for (const { name: workload, encryptedVolumes, ordinals } of workloads) {
+    for (const volume of encryptedVolumes) {
+      for (let offset = 0; offset < ordinals.count; offset += 1) {
+        yield { workload, volume, ordinal: ordinals.start + offset };
+      }
+    }
   }
 }
 

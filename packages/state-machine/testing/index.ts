@@ -17,6 +17,7 @@ export {
   newState,
   owner,
   reopened,
+  reopenedWithout,
   restored,
   rotate,
   setManifest,

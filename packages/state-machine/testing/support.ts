@@ -297,3 +297,8 @@ export function recoveryOf(state: State, change: Partial<Recovery> = {}): Signed
 export function reopened(state: State, to: readonly MemberInfo[] = successors): State {
   return state.reopened(recoveryOf(state), to, reading);
 }
+
+/** The state after a recovery in which owners gave up these slots or other sources of state. */
+export function reopenedWithout(state: State, acceptedMissing: Recovery['acceptedMissing']): State {
+  return state.reopened(recoveryOf(state, { acceptedMissing }), successors, reading);
+}

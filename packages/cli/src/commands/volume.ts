@@ -67,6 +67,7 @@ function rowOf(volume: VolumeStatus): readonly string[] {
   const notes = [
     ...(accepted === undefined ? [] : [`waits for id ${accepted.id} counter ${accepted.counter}`]),
     ...(state === 'reset' ? ['waits for a blank disk'] : []),
+    ...(state === 'unknown' ? ['waits for accept or reset'] : []),
     ...(listed ? [] : ['not in the manifest']),
   ];
   return [

@@ -197,7 +197,7 @@ export interface Output {
 
   readonly VolumeErase: Output['VolumeAccept'];
 
-  readonly VolumeList: { readonly "ok": boolean; readonly "clusterId": string; readonly "volumes": readonly ({ readonly "name": string; readonly "workload": string; readonly "volume": string; readonly "ordinal": number; readonly "state": "creating" | "ready" | "accepted" | "reset" | "erased"; readonly "sizeBytes": number; readonly "counter": number; readonly "hasHolder": boolean; readonly "listed": boolean; readonly "changes": number; readonly "id"?: string | undefined; readonly "confirmedAtMs"?: number | undefined; readonly "accepted"?: { readonly "id": string; readonly "counter": number } | undefined })[] };
+  readonly VolumeList: { readonly "ok": boolean; readonly "clusterId": string; readonly "volumes": readonly ({ readonly "name": string; readonly "workload": string; readonly "volume": string; readonly "ordinal": number; readonly "state": "creating" | "ready" | "accepted" | "reset" | "erased" | "unknown"; readonly "sizeBytes": number; readonly "counter": number; readonly "hasHolder": boolean; readonly "listed": boolean; readonly "changes": number; readonly "id"?: string | undefined; readonly "confirmedAtMs"?: number | undefined; readonly "accepted"?: { readonly "id": string; readonly "counter": number } | undefined })[] };
 
   readonly VolumeReset: Output['VolumeAccept'];
 

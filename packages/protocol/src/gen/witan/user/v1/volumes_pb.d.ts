@@ -54,7 +54,7 @@ export declare type Volume = Message<"witan.user.v1.Volume"> & {
   name: string;
 
   /**
-   * creating, ready, accepted, reset or erased.
+   * creating, ready, accepted, reset, erased or unknown.
    *
    * @generated from field: string state = 2;
    */
