@@ -10,13 +10,14 @@ import type { Pod } from './pod.ts';
 import { startNginx } from './servers.ts';
 import { Stage } from './stage.ts';
 
-const USAGE = `Usage: npm run bench -- proxy [--rounds N] [--seconds N]
+const USAGE = `Usage: npm run bench -- proxy [--rounds N] [--seconds N] [--only TEXT]
 
 Measures the CPU time and memory of both proxies of a call to nginx, for the mesh and for haproxy.
 Needs Linux, root, nft, haproxy, nginx, wrk and curl. Exits with code 1 if a target is missed.
 
   --rounds N   measurements of each kind, of which the median counts (default: 3)
   --seconds N  duration of each measurement of requests (default: 4)
+  --only TEXT  only the measurements whose name contains this, such as GB or MiB
 `;
 const CONNECTIONS = 5000;
 const TICKS_PER_SECOND = 100;
@@ -28,6 +29,12 @@ interface Path {
   readonly client: Pod;
   readonly host: string;
   readonly pids: readonly number[];
+}
+
+interface Options {
+  readonly rounds: number;
+  readonly seconds: number;
+  readonly only: string;
 }
 
 interface Figure {
@@ -101,8 +108,7 @@ async function download({ client, host }: Path): Promise<number> {
 
 async function compareCpu(
   paths: readonly [Path, Path],
-  rounds: number,
-  seconds: number,
+  { rounds, seconds, only }: Options,
 ): Promise<Figure[]> {
   const requests = (options: string, scale: number) => async (path: Path) =>
     (await wrk(path, `-d ${seconds}s ${options}`)) / scale;
@@ -113,7 +119,7 @@ async function compareCpu(
     ['s per GB', 2, download],
   ] as const;
   const figures: Figure[] = [];
-  for (const [name, target, load] of loads) {
+  for (const [name, target, load] of loads.filter(([name]) => name.includes(only))) {
     process.stderr.write(`Measuring ${name}\n`);
     const samples: [number[], number[]] = [[], []];
     for (let round = 0; round < rounds; round += 1) {
@@ -129,7 +135,25 @@ async function compareCpu(
   return figures;
 }
 
-async function measure(stage: Stage, rounds: number, seconds: number): Promise<readonly Figure[]> {
+/** @param renewers the renewers of pods outside the mesh */
+async function compareMemory(
+  [mesh, haproxy]: readonly [Path, Path],
+  renewers: readonly number[],
+): Promise<Figure[]> {
+  process.stderr.write('Measuring memory\n');
+  await sleep(IDLE_MS);
+  const idle = { mesh: mebibytes(mesh.pids), other: mebibytes(renewers) };
+  const busy = {
+    mesh: await memoryWithConnections(mesh),
+    other: await memoryWithConnections(haproxy),
+  };
+  return [
+    { name: `MiB with ${CONNECTIONS} connections`, ...busy, target: 0.75 },
+    { name: 'MiB idle, beside a plain renewer', ...idle, target: 1.15 },
+  ];
+}
+
+async function measure(stage: Stage, options: Options): Promise<readonly Figure[]> {
   const plain = { isMeshed: false } as const;
   await stage.set({
     workloads: { client: { calls: ['web:80'] }, web: {}, near: plain, far: plain },
@@ -156,24 +180,17 @@ async function measure(stage: Stage, rounds: number, seconds: number): Promise<r
   ];
   const mesh: Path = { client, host: 'web', pids: sidecars(client, web) };
   const haproxy: Path = { client: near, host: '127.0.0.1', pids: haproxies };
-  process.stderr.write('Measuring memory\n');
-  await sleep(IDLE_MS);
-  const idle = { mesh: mebibytes(mesh.pids), other: mebibytes(sidecars(near, far)) };
-  const busy = {
-    mesh: await memoryWithConnections(mesh),
-    other: await memoryWithConnections(haproxy),
-  };
-  return [
-    ...(await compareCpu([mesh, haproxy], rounds, seconds)),
-    { name: `MiB with ${CONNECTIONS} connections`, ...busy, target: 0.75 },
-    { name: 'MiB idle, beside a plain renewer', ...idle, target: 1.15 },
-  ];
+  // Memory comes first, because bulk transfers leave buffers behind.
+  const wantsMemory = 'MiB'.includes(options.only);
+  const memory = wantsMemory ? await compareMemory([mesh, haproxy], sidecars(near, far)) : [];
+  return [...(await compareCpu([mesh, haproxy], options)), ...memory];
 }
 
 const { values } = parseArgs({
   options: {
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '4' },
+    only: { type: 'string', default: '' },
     help: { type: 'boolean', default: false },
   },
 });
@@ -193,7 +210,7 @@ chmodSync(directory, 0o755);
 const stage = await Stage.start(directory, 1);
 let figures: readonly Figure[];
 try {
-  figures = await measure(stage, rounds, seconds);
+  figures = await measure(stage, { rounds, seconds, only: values.only });
 } finally {
   await stage.clear();
   await stage.deployment.cluster.shutdown();
