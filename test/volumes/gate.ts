@@ -42,7 +42,7 @@ export async function fencing(context: Context): Promise<void> {
   await first.stop('sidecar', 'KILL');
   await writeFile(clone, await readFile(original), { flag: 'r+' });
   const second = await Pod.create(machine, deployment, 6);
-  await second.mount({ disk: 1, check: 2 });
+  await second.mount({ disk: 1 });
   assert.equal(await machine.run(`cat ${second.data}/file`), 'kept');
   assertExit(await first.runInitializer(), 3, 'VOLUME_NOT_HOLDER');
   passed('the pod that opened a clone is the holder, and the other gets no credentials');

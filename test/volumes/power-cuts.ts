@@ -137,7 +137,7 @@ async function withoutWitan(
   passed('commits continue after the sidecar is killed');
   for (const pid of deployment.pids) process.kill(pid, 'SIGSTOP');
   try {
-    await pod.mount();
+    await pod.mount({ check: 30 });
     await moreRows(acknowledged);
   } finally {
     for (const pid of deployment.pids) process.kill(pid, 'SIGCONT');

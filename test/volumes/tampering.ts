@@ -63,12 +63,9 @@ export async function tampering(context: Context): Promise<void> {
 export async function refusals(context: Context): Promise<void> {
   const image = await blankDisk(context, 'refusals', 128 * MIB);
   await using machine = await boot(context, [image]);
-  const pod = await Pod.create(machine, context.deployment, 2);
-  await pod.mount();
-  await machine.run(`echo kept >${pod.data}/file`);
+  await withVolume(context, machine, 2, (data) => machine.run(`echo kept >${data}/file`));
   const snapshot = await readFile(image);
-  assertExit(await pod.stop('sidecar', 'TERM'), 0, 'mounted');
-  await pod.remove();
+  await withVolume(context, machine, 2, (data) => machine.run(`grep kept ${data}/file`));
   const current = await readFile(image);
   const edited = Buffer.from(current);
   edited.writeUInt8(14, superblockOffset + 9);
