@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { globSync } from 'node:fs';
-import { chown, mkdir, readFile } from 'node:fs/promises';
+import { chown, mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -65,7 +65,9 @@ export async function powerCuts(context: Context): Promise<void> {
   for (const text of [MARKER, 'PG_VERSION', 'postgresql.conf'])
     assert.ok(!disk.includes(text), text);
   passed('the disk image contains no row and no file name');
-  await witan(deployment.directory, 'dev', 'down');
+  // Without --keep-files, the CLI would also forget that it has verified the cluster.
+  await witan(deployment.directory, 'dev', 'down', '--keep-files');
+  await rm(join(deployment.directory, '.witan'), { recursive: true });
   const restored = await restore(context, image);
   assert.ok((await readFile(restored)).includes(MARKER));
   assertHasAll(await rowsOf(restored), acknowledged.ids);
@@ -192,7 +194,7 @@ async function rowsOf(ext4: string): Promise<readonly string[]> {
   const copy = `${ext4}.files`;
   await mkdir(copy);
   await execute('/sbin/debugfs', ['-R', `rdump /data/postgres/main ${copy}`, ext4]);
-  await execute('rm', [join(copy, 'main/postmaster.pid')]);
+  await rm(join(copy, 'main/postmaster.pid'), { force: true });
   const options = ['--single', '-D', join(copy, 'main'), 'postgres'];
   const input = `select id from t where v = '${MARKER}' || id\n`;
   const settings = { ...unprivileged(), input, encoding: 'utf8', maxBuffer: 1024 * MIB } as const;
