@@ -64,7 +64,6 @@ spec:
           volumeMounts:
             - name: settings
               mountPath: /settings
-              subPath: {{ .Values.subPath | quote }}
             - name: auth
               mountPath: /auth
       volumes:
