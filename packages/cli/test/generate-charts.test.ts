@@ -306,3 +306,12 @@ it.each([
   );
   expect([made.code, made.stderr.includes('allows no device')]).toEqual([0, isNamed]);
 });
+
+it.each([
+  [undefined, 'kubectl apply --namespace shop -f'],
+  ['other', 'kubectl apply -f'],
+])('the hint for a pod in the namespace %s is: %s', async (namespace, hint) => {
+  const file = await scene.write('in.yaml', deployment('web', {}, { object: { namespace } }));
+  const more = ['-f', file, '--no-policy', '--namespace', 'shop', '--out', scene.desk.path('made')];
+  expect((await scene.desk.witan(['generate', ...scene.options, ...more])).stdout).toContain(hint);
+});

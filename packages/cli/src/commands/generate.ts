@@ -123,7 +123,7 @@ export async function generate(context: CommandContext, options: GenerateOptions
   // Validate the manifest as `set` does before writing anything.
   const checked = parseStored(utf8(manifest));
   const paths = isPrinted ? [] : await outputPaths(files, out, options.out === undefined);
-  const { namespace } = options;
+  const namespace = prepared.needsNamespace ? options.namespace : undefined;
   const written = { manifest: join(out, 'manifest.json'), deployments: paths, namespace };
   if (options.out === undefined && (await isOfOthers(written.manifest, MANIFEST_MARK))) {
     const fields = { path: written.manifest, nextStep: 'give --out another directory' };
@@ -195,6 +195,8 @@ interface Input extends Omit<BindingInput, 'transform'> {
 /** A deployment without problems. */
 interface Prepared extends Pick<Outcome, 'deployment' | 'workloads' | 'warnings'> {
   readonly lock: Outputs['lock'];
+  /** Whether a pod names no namespace. kubectl rejects `--namespace` for objects in others. */
+  readonly needsNamespace: boolean;
 }
 
 /** @throws ProblemsError with everything that is wrong in the files */
@@ -239,15 +241,21 @@ async function prepare(
     locate,
     report: problems.report,
   });
-  if (!problems.isEmpty) for (const line of findings) context.printer.note(`${line}\n`);
+  if (!problems.isEmpty) for (const line of findings.lines) context.printer.note(`${line}\n`);
   problems.throwIfAny(locate);
   const warnings = [
     ...warningsOf(deployment, values, initializerImage, former),
-    ...findings,
+    ...findings.lines,
     ...workloads.flatMap(({ machine }) => machine.warnings),
     ...binding.warnings,
   ];
-  return { deployment, workloads, warnings, lock: pinned.lock };
+  return {
+    deployment,
+    workloads,
+    warnings,
+    lock: pinned.lock,
+    needsNamespace: findings.needsNamespace,
+  };
 }
 
 /** The data that a successful run reports. */

@@ -17,7 +17,7 @@ export function findingsOf(
   workloads: readonly DeployedWorkload[],
   { namespace, isPostRenderer = false }: FindingOptions,
   { locate, report }: { readonly locate: Locate; readonly report: Report },
-): readonly string[] {
+): { readonly lines: readonly string[]; readonly needsNamespace: boolean } {
   const findings = inspectDeployment(sources, namespace ?? 'default', workloads);
   const open = namespace === undefined ? findings.withoutNamespace : [];
   const [first] = open;
@@ -26,8 +26,9 @@ export function findingsOf(
     report(missingOption({ option: '--namespace', expected, found: 'nothing' }), first.path);
   }
   const unnamed = open.filter(({ isFromHelm }) => isFromHelm && !isPostRenderer);
-  return [...findings.warnings, ...unnamed].map(({ path, text }) => {
+  const lines = [...findings.warnings, ...unnamed].map(({ path, text }) => {
     const position = locate(path);
     return position === undefined ? text : `${describePosition(position)}: ${text}`;
   });
+  return { lines, needsNamespace: findings.withoutNamespace.length > 0 };
 }
