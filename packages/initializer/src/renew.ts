@@ -141,7 +141,8 @@ export class Renewal {
 
   async #accept(trust: Trust): Promise<void> {
     const before = this.#held.trust;
-    const isNew = trust.version !== before.version;
+    // After a restore, a cluster can reach the same version again with another CA.
+    const isNew = trust.version !== before.version || !isSame(trust.meshCas, before.meshCas);
     const lists = (one: Trust): readonly Uint8Array[] => one.revocationLists;
     if (isNew || !isSame(lists(trust), lists(before))) await this.#options.writeTrust(trust);
     this.#held = { ...this.#held, trust };

@@ -134,7 +134,12 @@ export class Session {
   async #announce({ mesh }: Trust): Promise<void> {
     const { initdata, announcer, stderr } = this.#task;
     const mismatch = meshMismatch(initdata, mesh);
-    if (mismatch !== undefined) stderr(`witan-initializer: ${mismatch}; all traffic is denied\n`);
+    if (mismatch !== undefined) {
+      stderr(
+        `witan-initializer: ${mismatch}; the proxy denies all connections, but declared UDP, ` +
+          'metrics and evidence ports stay open until the pod is deleted\n',
+      );
+    }
     await this.#live?.reload();
     await announcer.written();
   }

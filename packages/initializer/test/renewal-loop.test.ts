@@ -80,6 +80,13 @@ it('renews although changes never stop', async () => {
   expect(events.filter((event) => event.startsWith('certificate'))).toHaveLength(1);
 });
 
+it('renews if a restored cluster reaches the same version with another mesh CA', async () => {
+  const { events, change } = start();
+  change({ ...trustOf(1), tag: 'restored', meshCas: [Uint8Array.of(1)] });
+  await vi.advanceTimersByTimeAsync(1_100);
+  expect(events).toEqual(['lists 1', 'certificate 1']);
+});
+
 it('renews a revoked certificate at once', async () => {
   const { events, change } = start();
   change(trustOf(2, [Uint8Array.of(2, 16, ...serial)]));

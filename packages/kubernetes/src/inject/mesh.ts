@@ -3,6 +3,7 @@
  * and the renewer runs the proxy and the resolver. Applications lose every way around them, and
  * every file and variable through which the host could tell them where a name leads.
  */
+import { BlockList, isIP } from 'node:net';
 import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { isObject } from '@witan/core';
@@ -158,7 +159,18 @@ function hostAliasesOf(spec: Located<Fields>): MeshSettings['hostAliases'] {
   return bounded(spec, 'hostAliases')
     .map(asFields)
     .map((alias) => ({
-      ip: asText(requiredField(alias, 'ip')),
+      ip: aliasAddress(requiredField(alias, 'ip')),
       hostnames: bounded(alias, 'hostnames').map(asText),
     }));
+}
+
+/** An alias for a virtual address would point a name at another Service, unseen by signers. */
+function aliasAddress(located: Located): string {
+  const address = asText(located);
+  const virtual = new BlockList();
+  virtual.addSubnet('198.18.0.0', 15);
+  virtual.addSubnet('fd77:6974:616e::', 48, 'ipv6');
+  const family = address.includes('%') ? 0 : isIP(address);
+  if (family !== 0 && !virtual.check(address, family === 4 ? 'ipv4' : 'ipv6')) return address;
+  throw invalid(located, "an IP address outside the mesh's virtual ranges");
 }
