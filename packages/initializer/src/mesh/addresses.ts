@@ -48,7 +48,9 @@ export function familyOf(address: string): Family {
 export function addressBytes(address: string): Buffer {
   if (isIPv4(address)) return Buffer.from(address.split('.').map(Number));
   // The URL parser also converts an embedded IPv4 address to hexadecimal groups.
-  const halves = new URL(`http://[${address}]`).hostname.slice(1, -1).split('::');
+  const halves = new URL(`http://[${address.replace(/%.*/, '')}]`).hostname
+    .slice(1, -1)
+    .split('::');
   const [head = '', tail = ''] = halves.map((half) =>
     half
       .split(':')

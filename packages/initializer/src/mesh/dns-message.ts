@@ -33,7 +33,7 @@ const QUESTION_NAME = 0xc000 | HEADER_BYTES;
 const FLAG = { response: 0x8000, opcode: 0x7800, truncated: 0x0200, recursionDesired: 0x0100 };
 /** Authoritative, and recursion available: stub resolvers skip a server that has neither. */
 const RESPONSE_FLAGS = FLAG.response | 0x0400 | 0x0080;
-const CODE = { ok: 0, malformed: 1, noSuchName: 3, notImplemented: 4 };
+const CODE = { ok: 0, malformed: 1, failure: 2, noSuchName: 3, notImplemented: 4 };
 
 /**
  * @param bytesMax at least 512; a longer response is sent without records and marked as truncated
@@ -51,9 +51,15 @@ export function respond(query: Buffer, answer: Answerer, bytesMax: number): Buff
   const read = query.readUInt16BE(4) === 1 ? readQuestion(query) : undefined;
   if (read === undefined) return header(CODE.malformed, 0, 0);
   const question = query.subarray(HEADER_BYTES, read.end);
-  const records = read.question === undefined ? undefined : answer(read.question);
+  let records: readonly Buffer[] | undefined;
+  try {
+    records = read.question && answer(read.question)?.map(writeRecord);
+  } catch {
+    // One failed lookup must not end the sidecar (I10).
+    return Buffer.concat([header(CODE.failure, 1, 0), question]);
+  }
   if (records === undefined) return Buffer.concat([header(CODE.noSuchName, 1, 0), question]);
-  const body = Buffer.concat([question, ...records.map(writeRecord)]);
+  const body = Buffer.concat([question, ...records]);
   return HEADER_BYTES + body.length <= bytesMax
     ? Buffer.concat([header(CODE.ok, 1, records.length), body])
     : Buffer.concat([header(FLAG.truncated, 1, 0), question]);

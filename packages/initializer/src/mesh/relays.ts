@@ -1,12 +1,12 @@
 /** Copies bytes between applications and peers, within fixed limits on memory (I10). */
 import type { Channel, Reader } from './channel.ts';
-import type { Denial, Edge, EdgeCounters, Telemetry } from './telemetry.ts';
+import { OUTSIDE, type Denial, type Edge, type EdgeCounters, type Telemetry } from './telemetry.ts';
 
 /** Limits for all connections of a pod together. */
 export interface RelayLimits {
   /** Established connections, and those that are being set up. */
   readonly connections: number;
-  /** Bytes that wait for slow receivers. Above it, the connections with the most are reset. */
+  /** Bytes that wait for slow receivers. Above it, connections are reset. */
   readonly bufferedBytes: number;
 }
 
@@ -136,7 +136,11 @@ export class Relays {
     for (const connection of this.#open) total += bufferedBytes(connection);
     if (total <= this.#limits.bufferedBytes) return;
     const detail = `slow receivers hold more than ${this.#limits.bufferedBytes} bytes in the proxy`;
-    for (const connection of [...this.#open].sort((a, b) => bufferedBytes(b) - bufferedBytes(a))) {
+    const isOutside = ({ edge }: Connection): number => Number(edge.caller === OUTSIDE);
+    const victims = [...this.#open]
+      .filter((connection) => bufferedBytes(connection) > 0)
+      .sort((a, b) => isOutside(b) - isOutside(a) || bufferedBytes(b) - bufferedBytes(a));
+    for (const connection of victims) {
       if (total <= this.#limits.bufferedBytes) return;
       total -= bufferedBytes(connection);
       this.#cut(connection, { ...connection.edge, reason: 'overloaded', detail });

@@ -1,9 +1,12 @@
 /** The plaintext ports of a meshed pod: readiness and probe results, and optionally metrics. */
 import { createServer, type Server } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Probes } from './probes.ts';
 import type { Telemetry } from './telemetry.ts';
 
-const CONNECTIONS_MAX = 256;
+/** Connections that have not sent a request yet. A new one replaces the oldest. */
+const IDLE_MAX = 256;
+const CONNECTIONS_MAX = 4096;
 const REQUEST_TIMEOUT_MS = 5000;
 
 type Send = (status: number, body?: string) => void;
@@ -29,8 +32,15 @@ export function createMetricsServer(telemetry: Telemetry): Server {
 function createPlainServer(handle: (path: string, send: Send) => void): Server {
   const options = { requestTimeout: REQUEST_TIMEOUT_MS, connectionsCheckingInterval: 1000 };
   const headers = { 'content-type': 'text/plain; version=0.0.4', connection: 'close' };
-  const server = createServer(options, ({ url = '' }, response) => {
+  const idle = new Set<Socket>();
+  const server = createServer(options, ({ url = '', socket }, response) => {
+    idle.delete(socket);
     handle(url, (status, body) => response.writeHead(status, headers).end(body));
+  });
+  server.on('connection', (socket: Socket) => {
+    const [oldest] = idle;
+    if (oldest !== undefined && idle.size >= IDLE_MAX) idle.delete(oldest.destroy());
+    idle.add(socket.on('close', () => idle.delete(socket)));
   });
   server.maxConnections = CONNECTIONS_MAX;
   server.maxRequestsPerSocket = 1;
