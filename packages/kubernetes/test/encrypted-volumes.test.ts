@@ -113,6 +113,28 @@ describe('a StatefulSet', () => {
     expect(yaml).not.toContain('subPath: pg');
   });
 
+  it("encrypts an image's VOLUME inside the mount, which the host would fill", async () => {
+    const Volumes = { '/data/pg/': {}, '/data/scratch/a': {}, '/database': {} };
+    const volumeMounts = [
+      { name: 'data', mountPath: '/data', subPath: 'top' },
+      { name: 'scratch', mountPath: '/data/scratch' },
+    ];
+    const volumes = [{ name: 'scratch', emptyDir: {} }];
+    const text = deployment({ container: { volumeMounts }, spec: { volumes } });
+    const [guest] = await guestsOf(text, { [IMAGE]: { Cmd: ['/app'], Volumes } }, BOUND);
+    expect(guest?.policy.containers['app']?.mounts).toMatchObject({
+      '/data/pg': { memory: expect.stringMatching(/^witan-encrypted-data-top-pg-/) as string },
+      '/data/scratch/a': { copied: 'a' },
+      '/database': { copied: 'database' },
+    });
+  });
+
+  it('takes its claim template over a volume of the same name, as Kubernetes does', () => {
+    const spec = { volumes: [{ name: 'data', emptyDir: {} }] };
+    const made = generate(deployment({ spec, mount: { subPath: 'pg' } }));
+    expect(made.spec.containers[0]?.volumeMounts?.[0]?.name).toMatch(/^witan-encrypted-/);
+  });
+
   it('is refused if its earlier initdata is gone, instead of writing to memory', () => {
     const edited = generate(deployment()).yaml.replace(/^.*cc_init_data: .*\n/m, '');
     expect(() => transform(edited, BOUND)).toThrow(advising('the name of the claim'));
@@ -179,6 +201,7 @@ describe('generate refuses, and advises', () => {
     ['at most 8 volumes', { names: 'a,b,c,d,e,f,g,h,i' }],
     ['a persistentVolumeClaim', volumes({ name: 'data', ephemeral: {} })],
     ['a claim that no other volume uses', volumes(VOLUME, { ...VOLUME, name: 'copy' })],
+    ['terminationMessagePath', { container: { terminationMessagePath: '/data/last' } }],
     ['a fixed subPath', { mount: { subPathExpr: '$(POD)' } }],
     ['None or HostToContainer', { mount: { mountPropagation: 'Bidirectional' } }],
     ['volumeMounts of data', { container: { volumeMounts: [] } }],

@@ -3,18 +3,20 @@
  * privileged sidecar opens the device and binds each directory over an `emptyDir` in memory. The
  * mount propagates to the application. The initializer checks it before it opens the start gate.
  */
+import { posix } from 'node:path';
 import { isObject } from '@witan/core';
 import { asFields, invalid, optionalList, requiredField } from '../fields.ts';
 import { earlierSettings } from '../guest-texts.ts';
 import { INITIALIZER_NAME, OUTPUT_VOLUME, RENEWER_NAME, VOLUMES_NAME } from '../names.ts';
 import { mapIn } from '../pods.ts';
+import { terminationLogOf } from '../policy/mounts.ts';
 import { capabilitiesOf, numberIn } from '../policy/security.ts';
 import { initializerContainer } from './initializer.ts';
 import { addContainer, addMounts, addVariables, addVolume, reserved } from './injector.ts';
 import type { Injector, PodDraft } from './injector.ts';
 import type { Container } from './types.ts';
 import { convertClaim, keepToOnePod } from './volume-claims.ts';
-import { partName, remount, usesOf, type VolumeUse } from './volume-uses.ts';
+import { below, mountPathOf, partName, remount, usesOf, type VolumeUse } from './volume-uses.ts';
 
 /** The member `volumes` of the measured settings. */
 export interface VolumeSettings {
@@ -84,6 +86,7 @@ function requireBinding({ settings: { coordinator }, spec }: PodDraft): void {
 /** Points the mounts of one claim to `emptyDir` volumes, one for each directory. */
 function encrypt(pod: PodDraft, name: string): ClaimSettings {
   convertClaim(pod, name);
+  for (const use of usesOf(pod, name)) coverHostPaths(pod, use);
   const uses = usesOf(pod, name);
   uses.forEach(checkUse);
   // An init container often runs as root only to prepare the volume for another user.
@@ -108,6 +111,30 @@ function encrypt(pod: PodDraft, name: string): ClaimSettings {
   const fsGroup = numberIn(ofPod, 'fsGroup');
   const group = fsGroup === undefined ? {} : { fsGroup };
   return { name, uid: idOf('runAsUser'), gid: idOf('runAsGroup'), ...group, mounts };
+}
+
+/**
+ * containerd mounts a directory of the host at each `VOLUME` of the image that the pod does not
+ * mount itself. Inside an encrypted volume, that would take the data: mount the subPath there.
+ */
+function coverHostPaths({ source, isEnforced }: PodDraft, use: VolumeUse): void {
+  const { container, mount, subPath, isVariable } = use;
+  const top = mountPathOf(mount);
+  const paths = optionalList(container, 'volumeMounts').map((one) => mountPathOf(asFields(one)));
+  const deeper = paths.filter((path) => below(top, path) !== undefined);
+  const inside = (path: string): string | undefined =>
+    deeper.some((other) => `${path}/`.startsWith(`${other}/`)) ? undefined : below(top, path);
+  if (inside(posix.resolve('/', terminationLogOf(container))) !== undefined) {
+    throw invalid(mount, 'a mountPath that does not contain the terminationMessagePath');
+  }
+  if (!isEnforced || isVariable) return;
+  for (const path of source.imageOf(requiredField(container, 'image')).volumes) {
+    const mountPath = posix.resolve('/', path);
+    const rest = inside(mountPath);
+    if (rest === undefined) continue;
+    const { subPathExpr: _expression, ...options } = mount.value;
+    addMounts(container.value, { ...options, mountPath, subPath: posix.join(subPath, rest) });
+  }
 }
 
 function checkUse({ mount, subPath, isVariable }: VolumeUse): void {

@@ -12,6 +12,7 @@ import { addCopier, earlierCopies } from './directory-copier.ts';
 import { lastWriter, splitEmptyDir, type UsedVolume } from './empty-dir-parts.ts';
 import { addVolume, type Injector, type PodDraft } from './injector.ts';
 import type { Volume } from './types.ts';
+import { claimTemplateOf } from './volume-claims.ts';
 import { below, partName, remount, usesOf, type VolumeUse } from './volume-uses.ts';
 
 /** Volume sources that list their files in `items`. */
@@ -21,6 +22,7 @@ const ITEM_SOURCES: readonly string[] = ['configMap', 'secret', 'downwardAPI'];
 export const subPaths: Injector = { containers: { [COPIER_NAME]: 'initializer' }, inject };
 
 function inject(pod: PodDraft): void {
+  dropReplacedVolumes(pod);
   const volumes = volumesWithParts(pod);
   const emptyDirs = volumes.filter(({ volume }) => field(volume, 'emptyDir') !== undefined);
   const earlier = earlierCopies(pod);
@@ -32,6 +34,14 @@ function inject(pod: PodDraft): void {
     const hasFiles = [...ITEM_SOURCES, 'projected'].some((key) => field(volume, key) !== undefined);
     if (hasFiles && !pod.source.changing.has(name)) splitFiles(pod, volume, uses);
   }
+}
+
+/** The StatefulSet controller replaces a volume by the claim template of the same name. */
+function dropReplacedVolumes(pod: PodDraft): void {
+  const volumes = optionalList(pod.spec, 'volumes').map(asFields);
+  const kept = volumes.filter((one) => !claimTemplateOf(pod, textIn(one, 'name') ?? ''));
+  if (kept.length < volumes.length)
+    pod.spec.value.volumes = kept.map(({ value }) => value as Volume);
 }
 
 function volumesWithParts(pod: PodDraft): readonly UsedVolume[] {

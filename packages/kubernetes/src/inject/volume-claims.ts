@@ -66,7 +66,11 @@ export function convertClaim(pod: PodDraft, name: string): void {
   Object.assign(spec.value, { volumeMode: 'Block' });
 }
 
-function claimTemplateOf({ object, source }: PodDraft, name: string): Located<Fields> | undefined {
+/** The claim template of a StatefulSet with this name. */
+export function claimTemplateOf(
+  { object, source }: PodDraft,
+  name: string,
+): Located<Fields> | undefined {
   if (source.kind !== 'StatefulSet') return undefined;
   return optionalList(mapIn(object, 'spec'), 'volumeClaimTemplates')
     .map(asFields)
