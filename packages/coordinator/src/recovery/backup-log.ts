@@ -1,6 +1,7 @@
 /** Presents an uploaded backup to a full recovery, as the log of an earlier incarnation. */
-import { bytesEqual, CodedError, incarnationId, toHex, type IncarnationId } from '@witan/core';
-import { NO_TRANSITION, type Backup } from '@witan/manifest';
+import { createHash } from 'node:crypto';
+import { bytesEqual, CodedError, incarnationId, type IncarnationId } from '@witan/core';
+import { backupPrefix, NO_TRANSITION, type Backup } from '@witan/manifest';
 import {
   decodeSeeds,
   generationsOfSnapshot,
@@ -16,10 +17,12 @@ import { createKeyring, generationsOf, openGenerations, seedsOf } from '../stora
  * @param self this process, which seals under its own subkeys (I9)
  */
 export function backupLog(backup: Backup, self: IncarnationId): BackupLog {
-  const { floor, term, slots, recoveryHeader, stateSha256 } = backup.header;
+  const { floor, term, slots, recoveryHeader } = backup.header;
   const { commitIndex: index, ...position } = floor;
   // Each slot must present this very backup, so that the replicas cannot recover separately.
-  const incarnation = incarnationId(toHex(stateSha256));
+  // The ID covers the header and its label, so no upload can pass for another file or a replica.
+  const unsigned = backupPrefix(backup.header, () => new Uint8Array());
+  const incarnation = incarnationId(createHash('sha256').update(unsigned).digest('hex'));
   const voters = slots.map((slot) => ({ slot, incarnation }));
   const held = { ...position, incarnation, term, index, voters, votersOutgoing: [] };
   return {

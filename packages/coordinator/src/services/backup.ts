@@ -70,7 +70,8 @@ export function backupService(context: ServiceContext): ServiceRegistration<Peer
           // Only the last chunk may be short, which bounds their number.
           const isUneven = (parts.at(-1)?.byteLength ?? CHUNK_BYTES) < CHUNK_BYTES;
           if (isUneven || bytes > BACKUP_BYTES_MAX) throw tooLarge(bytes);
-          parts.push(chunk);
+          // A copy, because the chunk is a view of a message that can be much larger.
+          parts.push(new Uint8Array(chunk));
         }
         transfer.check(parts);
         publicly(() => {
