@@ -133,7 +133,7 @@ describe('a backup', () => {
     const share = ['--share', path('config', 'shares', cluster, 'carol.share.jwe')];
     const plain = await witan('config', 'recover', ...share, ...key('carol'));
     expect(plain.code).toBe(6);
-    expect(plain.stdout).toContain('--accept-missing newer-state');
+    expect(plain.stdout).toMatch(/--accept-missing after-1-\d+-[0-9a-f]{32}\./);
     const restored = await restore('config', ...key('carol'), '--json');
     expect(JSON.parse(restored.stdout), restored.stderr).toMatchObject({ epoch: 2, generation: 1 });
     const { cluster: running } = test.current;

@@ -1,7 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { clusterId, epoch, generation, incarnationId, sha256Hex, slotName } from '@witan/core';
-import { NO_TRANSITION, type Floor } from '@witan/manifest';
+import {
+  changesAfter,
+  epochsThrough,
+  NEWER_STATE_GIVEN_UP,
+  NO_TRANSITION,
+  type Floor,
+} from '@witan/manifest';
 import { nodeIdOf } from '@witan/state-machine';
 import {
   decideRecovery,
@@ -329,5 +335,48 @@ describe('an epoch that was opened twice', () => {
       held(slot, { ...life, voters: [voter(slot)] });
     const both = [report(0, alone(0, first)), report(1, alone(1, second)), report(2)];
     expect(obstacle({ reports: both })).toEqual({ code: 'OPENINGS_DIFFER', openings });
+  });
+});
+
+describe('an accepted loss (I6)', () => {
+  const seen = { ...floor, commitIndex: 200 };
+  const acceptMissing = [NEWER_STATE_GIVEN_UP, changesAfter(held(0))];
+  const accepting = (owner: number, change: Partial<Authorisation> = {}) =>
+    authorisation(owner, { floor: seen, acceptMissing, ...change });
+  const authorisations = [accepting(0), accepting(1)];
+  const all = (change: Partial<HeldState>, promised = 2) =>
+    [0, 1, 2].map((slot) => ({ ...report(slot, held(slot, change)), promised: epoch(promised) }));
+
+  it('opens the named state below the floors, and is recorded', () => {
+    expect(decide({ authorisations })).toMatchObject({
+      kind: 'open',
+      epoch: 2,
+      acceptedMissing: [NEWER_STATE_GIVEN_UP],
+    });
+  });
+
+  it('takes a threshold of owners', () => {
+    const one = [accepting(0), authorisation(1)];
+    expect(obstacle({ authorisations: one }).code).toBe('BELOW_FLOOR');
+  });
+
+  it.each([
+    ['an older state', all({ index: 50 })],
+    ['another history', all({ transitionHash: sha256Hex('22'.repeat(32)) })],
+    ['a state of the restored cluster', all({ epoch: epoch(2) }, 3)],
+  ])('does not apply to %s, which the host gives to clones that have the shares', (_, reports) => {
+    expect(obstacle({ authorisations, reports }).code).toBe('BELOW_FLOOR');
+  });
+
+  it('cannot be repeated in a later epoch, even with the help of one owner', () => {
+    const reports = all({}, 3);
+    const later = { floor: { ...seen, epoch: epoch(2) } };
+    const missing = { code: 'STATE_MISSING', slots: [epochsThrough(2)] };
+    expect(obstacle({ authorisations, reports })).toEqual(missing);
+    const one = [accepting(0, later), accepting(1)];
+    expect(obstacle({ authorisations: one, reports })).toEqual(missing);
+    const extended = accepting(1, { acceptMissing: [...acceptMissing, epochsThrough(2)] });
+    const both = [accepting(0, later), extended];
+    expect(decide({ authorisations: both, reports })).toMatchObject({ kind: 'open', epoch: 3 });
   });
 });

@@ -4,8 +4,8 @@ import { bytesEqual, toHex } from '@witan/core';
 import { nodeCrypto, type RecoveryShare } from '@witan/keys';
 import {
   BACKUP_BYTES_MAX,
+  changesAfter,
   decodeRecoveryHeaderUnverified,
-  NEWER_STATE_GIVEN_UP,
   readBackup,
   type BackupHeader,
   type ValidatedManifest,
@@ -92,7 +92,8 @@ export async function restoreBackup(
     const fields = { expected: clusterId, found: given.clusterId };
     throw new CliError('CLI_USAGE', 'the share belongs to another cluster', { fields });
   }
-  const accepted = { ...options, acceptMissing: [...acceptMissing, NEWER_STATE_GIVEN_UP] };
+  const loss = changesAfter({ ...header.floor, index: header.floor.commitIndex });
+  const accepted = { ...options, acceptMissing: [...acceptMissing, loss] };
   await recoverWith(context, accepted, given, (manifest) =>
     upload(context, options, manifest, { file, header }),
   );

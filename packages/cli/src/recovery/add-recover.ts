@@ -35,7 +35,7 @@ export function addRecover(program: Command, run: RunCommand): void {
       .option('--no-floor', "do not send this machine's floor")
       .option(
         '--accept-missing <slot...>',
-        'recover without these slots, the floor-keeper, or newer-state than the disks have; ' +
+        'recover without these slots, the floor-keeper, or the changes after a named state; ' +
           'what only they have is lost',
       )
       .option(

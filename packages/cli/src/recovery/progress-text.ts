@@ -1,5 +1,6 @@
 /** Describes the progress of a full recovery, its blockers and the next step. */
 import type { RecoveryObstacleView, RecoveryView } from '@witan/client';
+import { changesAfter, isLossName } from '@witan/manifest';
 import type { Output } from '../printer.ts';
 
 /** The name of an owner by fingerprint. */
@@ -18,7 +19,7 @@ export function describeProgress(view: RecoveryView, nameOf: NameOf): string {
   if (shares.missing.length > 0 && obstacle?.code === 'SHARES_MISSING') {
     lines.push(`  missing   shares of ${shares.missing.map(nameOf).toSorted().join(', ')}`);
   }
-  return `${lines.join('\n')}\n${describeObstacle(obstacle, nameOf)}`;
+  return `${lines.join('\n')}\n${describeObstacle(obstacle, nameOf, best)}`;
 }
 
 /** One line, to be shown when it has changed. */
@@ -37,12 +38,23 @@ export function progressLine(view: RecoveryView): string {
 export function describeObstacle(
   obstacle: RecoveryObstacleView | undefined,
   nameOf: NameOf,
+  best?: RecoveryView['best'],
 ): string {
   if (obstacle === undefined) return 'All conditions are met: the cluster is unsealing.\n';
   const { code, slots, expected, found, owner } = obstacle;
-  const [what, next] = sayings({ slots: slots.join(', '), expected, found, who: nameOf(owner) })[
-    code as Code
-  ] ?? [`Recovery is blocked by ${code}.`, 'check every replica with witan recover --status'];
+  const loss = slots.find(isLossName);
+  if (code === 'STATE_MISSING' && loss !== undefined) {
+    return (
+      'This recovery would discard later changes, and too few owners have accepted that.\n' +
+      `Next: a threshold of owners must repeat their command with --accept-missing ${loss}.\n`
+    );
+  }
+  const after = best === undefined ? 'STATE' : changesAfter(best);
+  const about = { slots: slots.join(', '), expected, found, who: nameOf(owner), after };
+  const [what, next] = sayings(about)[code as Code] ?? [
+    `Recovery is blocked by ${code}.`,
+    'check every replica with witan recover --status',
+  ];
   return `${what}\nNext: ${next}.\n`;
 }
 
@@ -81,8 +93,9 @@ function sayings(about: {
   readonly expected: string;
   readonly found: string;
   readonly who: string;
+  readonly after: string;
 }): Readonly<Record<Code, readonly [string, string]>> {
-  const { slots, expected, found, who } = about;
+  const { slots, expected, found, who, after } = about;
   return {
     SHARES_MISSING: [
       `More owners must submit a share. Needed: ${expected}; received: ${found}.`,
@@ -112,7 +125,7 @@ function sayings(about: {
       `The newest state has ${found}, but ${who} has seen ${expected}. The cluster will ` +
         'not unseal an older state.',
       'find the newer disks; if they are permanently lost, a threshold of owners can accept the ' +
-        'loss with witan recover --accept-missing newer-state',
+        `loss with witan recover --accept-missing ${after}`,
     ],
     CLUSTERS_DIFFER: [
       `The disks belong to different clusters: ${found}.`,

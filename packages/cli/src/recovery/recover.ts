@@ -11,7 +11,7 @@ import {
 } from '@witan/client';
 import { describeError, type ClusterId } from '@witan/core';
 import { encodeShare, type RecoveryShare } from '@witan/keys';
-import { FLOOR_KEEPER_GIVEN_UP, NEWER_STATE_GIVEN_UP } from '@witan/manifest';
+import { FLOOR_KEEPER_GIVEN_UP, isLossName } from '@witan/manifest';
 import type { ValidatedManifest } from '@witan/manifest';
 import { unknownSlot } from '../commands/cluster.ts';
 import { trusted, type TrustOptions } from '../commands/trust.ts';
@@ -187,8 +187,8 @@ function listsMachines({ coordinators }: ValidatedManifest): boolean {
 async function refuseUnknownSlots(client: Client, slots: readonly string[]): Promise<void> {
   if (slots.length === 0) return;
   const expected = furthestView(await client.getStatus())?.expected ?? [];
-  const known = [...expected, FLOOR_KEEPER_GIVEN_UP, NEWER_STATE_GIVEN_UP];
-  const unknown = slots.find((slot) => !known.includes(slot));
+  const known = [...expected, FLOOR_KEEPER_GIVEN_UP];
+  const unknown = slots.find((slot) => !known.includes(slot) && !isLossName(slot));
   if (unknown !== undefined && expected.length > 0) throw unknownSlot(unknown, known);
 }
 

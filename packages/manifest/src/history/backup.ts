@@ -20,15 +20,39 @@ const LABEL = 'witan/backup/v1';
 const HEADER_BYTES_MAX = 1024 * 1024;
 const STATE_BYTES_MAX = 512 * 1024 * 1024;
 const SLOTS_MAX = 64;
+const NAME_MAX = 63;
 
 /** The size limit of a backup file: the largest state and its header. */
 export const BACKUP_BYTES_MAX: number = STATE_BYTES_MAX + 2 * HEADER_BYTES_MAX;
 
 /**
- * Stands for all changes after the recovered state. When a threshold of owners gives it up like a
- * missing slot, the cluster may recover below their floors, and clients follow it there (I6).
+ * In a recovery record: a threshold of owners gave up all changes after the recovered state, so
+ * clients follow the cluster below their floors (I6).
  */
 export const NEWER_STATE_GIVEN_UP: SlotName = slotName('newer-state');
+
+/**
+ * The name under which an owner gives up all changes after one state, like a missing slot. It
+ * identifies that state, because the host chooses the disks of every replica that gets the share.
+ */
+export function changesAfter(state: {
+  readonly epoch: number;
+  readonly index: number;
+  readonly transitionHash: string;
+}): SlotName {
+  const { epoch, index, transitionHash } = state;
+  return slotName(`after-${epoch}-${index}-${transitionHash.slice(0, 32)}`.slice(0, NAME_MAX));
+}
+
+/** The name under which an owner extends such a loss to epochs that they have not seen. */
+export function epochsThrough(epoch: number): SlotName {
+  return slotName(`through-epoch-${epoch}`);
+}
+
+/** Whether a name has the form of `changesAfter` or `epochsThrough`. */
+export function isLossName(name: string): boolean {
+  return /^(after-[0-9]+-[0-9]+-[0-9a-f]+|through-epoch-[0-9]+)$/.test(name);
+}
 
 /** The public part of a backup. */
 export interface BackupHeader {
@@ -118,7 +142,7 @@ function readPrefix(file: Uint8Array): {
         floor: decodeFloor(reader.bytes(HEADER_BYTES_MAX)),
         term: reader.u64(),
         timeMs: unixMillis(reader.u64()),
-        slots: reader.list(SLOTS_MAX, (from) => slotName(from.text(63))),
+        slots: reader.list(SLOTS_MAX, (from) => slotName(from.text(NAME_MAX))),
         recoveryHeader: reader.bytes(HEADER_BYTES_MAX),
         historyPublicKey: reader.bytes(HEADER_BYTES_MAX),
         stateBytes: reader.u64(),

@@ -18,7 +18,9 @@ import {
   type SlotName,
 } from '@witan/core';
 import {
+  changesAfter,
   compareToFloor,
+  epochsThrough,
   NEWER_STATE_GIVEN_UP,
   type Floor,
   type FloorVerdict,
@@ -131,7 +133,7 @@ export interface Opening {
   readonly at: SlotName;
   /** The new epoch's first voters, ascending by slot. */
   readonly members: readonly PeerIdentity[];
-  /** Slots given up, ascending. */
+  /** Slots given up, and `NEWER_STATE_GIVEN_UP` after an accepted loss; ascending. */
   readonly acceptedMissing: readonly SlotName[];
   /** Who authorised it, ascending. */
   readonly owners: readonly Sha256Hex[];
@@ -170,7 +172,7 @@ export function decideRecovery(facts: RecoveryFacts): RecoveryDecision {
     return wait({ code: 'SHARES_MISSING', expected, found: owners.length });
   }
   const refusal = belowFloor(best, [...authorisations, ...facts.unproven]);
-  if (refusal !== undefined && !isGivenUp(NEWER_STATE_GIVEN_UP, facts)) return wait(refusal);
+  if (refusal !== undefined && !isGivenUp(changesAfter(best), facts)) return wait(refusal);
   if (candidates.length > 1 && complete.length !== 1) {
     const openings = candidates.map(({ recoveryHash }) => recoveryHash).toSorted();
     return wait({ code: 'OPENINGS_DIFFER', openings });
@@ -192,6 +194,11 @@ function open(
     const obstacle = { code: 'PROMISES_MISSING' as const, slots: late.toSorted() };
     return { kind: 'wait', obstacle, best };
   }
+  const isLoss = isGivenUp(changesAfter(best), facts);
+  if (isLoss && !mayLoseEpoch(epoch - 1, best, facts)) {
+    const obstacle = { code: 'STATE_MISSING' as const, slots: [epochsThrough(epoch - 1)] };
+    return { kind: 'wait', obstacle, best };
+  }
   const members = reports.map(({ self }) => self).toSorted(bySlot);
   const holds = ({ held }: RecoveryReport): boolean =>
     held.some(
@@ -202,8 +209,22 @@ function open(
     .map(({ self }) => self.slot)
     .toSorted()[0];
   assert(at !== undefined, 'a replica reported the best state');
-  const acceptedMissing = absentSlots(best, reports).toSorted();
+  const lost = isLoss ? [NEWER_STATE_GIVEN_UP] : [];
+  const acceptedMissing = [...absentSlots(best, reports), ...lost].toSorted();
   return { kind: 'open', epoch, best, at, members, acceptedMissing, owners };
+}
+
+/**
+ * Whether a threshold of the owners who accept a loss has seen or named this epoch. Otherwise a
+ * clone that keeps their shares could repeat the loss later, and roll back the restored cluster.
+ */
+function mayLoseEpoch(epoch: number, best: HeldState, facts: RecoveryFacts): boolean {
+  const authorisations = facts.authorisations.filter(
+    ({ floor, acceptMissing }) =>
+      epoch <= Math.max(best.epoch, floor?.epoch ?? 0) ||
+      acceptMissing.includes(epochsThrough(epoch)),
+  );
+  return isGivenUp(changesAfter(best), { ...facts, authorisations });
 }
 
 /** Sorts logs by epoch, then by Raft's up-to-date rule, most recent first. */

@@ -19,6 +19,7 @@ import {
   type SlotName,
 } from '@witan/core';
 import {
+  changesAfter,
   FLOOR_KEEPER_GIVEN_UP,
   NEWER_STATE_GIVEN_UP,
   recoveryHash,
@@ -76,8 +77,7 @@ export interface FullRecoveryOptions extends ReplayOptions {
 }
 
 interface HowOpened extends Pick<KnownSeed, 'source'> {
-  /** What owners gave up besides slots: the floor keeper, or newer state. */
-  readonly givenUp: readonly SlotName[];
+  readonly isKeeperGivenUp: boolean;
   readonly isUnconfirmed: boolean;
 }
 
@@ -357,8 +357,10 @@ export class FullRecovery {
   #promise(reports: readonly RecoveryReport[]): void {
     const seed = this.#logs.seed?.seed;
     // Clients follow an accepted loss only into an epoch above their floor.
-    const isLoss = seed !== undefined && this.isGivenUp(NEWER_STATE_GIVEN_UP, seed);
-    const floors = isLoss ? this.#authorised(seed).authorisations.map(({ floor }) => floor) : [];
+    const authorised = seed && this.#authorised(seed);
+    const held = reports.flatMap((report) => report.held);
+    const isLoss = authorised && held.some((state) => isGivenUp(changesAfter(state), authorised));
+    const floors = isLoss ? authorised.authorisations.map(({ floor }) => floor) : [];
     const taken = Math.max(this.#keptEpoch, ...floors.map((floor) => floor?.epoch ?? 0));
     this.#promised = toEpoch(Math.max(nextEpoch(reports), taken + 1));
   }
@@ -377,11 +379,8 @@ export class FullRecovery {
     if (log === undefined) return undefined;
     // The keeper is asked last, by the replica that would start the epoch.
     const reading = await this.#options.recovery.floorKeeper?.(log);
-    const givenUp = [FLOOR_KEEPER_GIVEN_UP, NEWER_STATE_GIVEN_UP].filter((name) =>
-      this.isGivenUp(name, seed.seed),
-    );
-    const isKeeperGivenUp = givenUp.includes(FLOOR_KEEPER_GIVEN_UP);
-    const isLossAccepted = givenUp.includes(NEWER_STATE_GIVEN_UP);
+    const isKeeperGivenUp = this.isGivenUp(FLOOR_KEEPER_GIVEN_UP, seed.seed);
+    const isLossAccepted = decision.acceptedMissing.includes(NEWER_STATE_GIVEN_UP);
     const isUnconfirmed = !this.#isConfirmed(log, reading);
     const obstacle =
       (isLossAccepted ? undefined : this.#loss(log)) ??
@@ -391,7 +390,7 @@ export class FullRecovery {
       this.#decision = { kind: 'wait', obstacle, best: decision.best };
       return undefined;
     }
-    const genesis = await this.#reopen(decision, log, { ...seed, givenUp, isUnconfirmed });
+    const genesis = await this.#reopen(decision, log, { ...seed, isKeeperGivenUp, isUnconfirmed });
     // A later epoch may have been promised meanwhile.
     return this.#promised <= decision.epoch ? genesis : undefined;
   }
@@ -423,8 +422,8 @@ export class FullRecovery {
   }
 
   /** Why recovering this state would lose changes. */
-  #loss({ isBackup, machine }: HeldLog): RecoveryObstacle | undefined {
-    if (isBackup) return { code: 'STATE_MISSING', slots: [NEWER_STATE_GIVEN_UP] };
+  #loss({ isBackup, machine, held }: HeldLog): RecoveryObstacle | undefined {
+    if (isBackup) return { code: 'STATE_MISSING', slots: [changesAfter(held)] };
     return forkedFloor(machine, this.#authorisations.all(), this.#options.crypto);
   }
 
@@ -462,7 +461,7 @@ export class FullRecovery {
   async #reopen(
     opening: Opening,
     log: HeldLog,
-    { source, givenUp, isUnconfirmed }: HowOpened,
+    { source, isKeeperGivenUp, isUnconfirmed }: HowOpened,
   ): Promise<Genesis> {
     const { self, recovery: ports, openKeyring, crypto, onEvent } = this.#options;
     const { best, epoch, acceptedMissing, owners } = opening;
@@ -477,7 +476,9 @@ export class FullRecovery {
       key: source,
       owners,
       participants: members.map(({ slot, incarnation }) => ({ slot, incarnation })),
-      acceptedMissing: [...new Set([...acceptedMissing, ...givenUp])].toSorted(),
+      acceptedMissing: isKeeperGivenUp
+        ? [...acceptedMissing, FLOOR_KEEPER_GIVEN_UP].toSorted()
+        : acceptedMissing,
       timeMs: unixMillis(ports.nowMs()),
     };
     // Use that log's seeds, which name the active one; those from a peer may lack it.
