@@ -9,8 +9,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { toYaml } from '@witan/kubernetes';
 import { Kubernetes, Owner, until } from '@witan/suite';
-import { stringify } from 'yaml';
 
 const IMAGE = 'localhost/witan/cli:0.2.0';
 const NODE = '/usr/local/bin/node';
@@ -149,7 +149,7 @@ await cluster.create();
 try {
   const place = ['--namespace', cluster.namespace, '--kubernetes', await Kubernetes.version()];
   await cluster.apply(await owner.witan(['install', '--simulated', '--replicas', '1', ...place]));
-  const yaml = OBJECTS.map((object) => stringify(object)).join('---\n');
+  const yaml = OBJECTS.map((object) => toYaml(object)).join('---\n');
   await owner.witan(['deploy', '-f', owner.write('app.yaml', yaml), ...place]);
   await checkJobs(cluster);
   await checkSecondApply(owner);

@@ -8,7 +8,6 @@ import { describeError } from '@witan/core';
 import * as kubernetes from '@witan/kubernetes';
 import { readInitdata } from '@witan/manifest';
 import { Kubernetes } from '@witan/suite';
-import { stringify } from 'yaml';
 import { readPolicyRego } from '../../../packages/kubernetes/src/policy/rego.ts';
 import { SETTINGS } from '../../../packages/kubernetes/test/support/deployments.ts';
 import { openInBoth } from '../../../packages/kubernetes/testing/both-engines.ts';
@@ -43,7 +42,7 @@ interface ListedPod {
 async function generated(seed: number): Promise<kubernetes.TransformedDeployment> {
   const sources = kubernetes.readSources([
     { name: 'workload', text: JSON.stringify(workloadOf(seed)) },
-    { name: 'shared', text: SHARED_OBJECTS.map((one) => stringify(one)).join('---\n') },
+    { name: 'shared', text: SHARED_OBJECTS.map((one) => kubernetes.toYaml(one)).join('---\n') },
   ]);
   const read = kubernetes.knownImages(JSON.stringify(IMAGES), 'images');
   const { images } = await kubernetes.readReachable(kubernetes.imagesOfDeployment(sources), read);
