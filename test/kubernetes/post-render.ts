@@ -55,18 +55,25 @@ async function checkUpgrade(owner: Owner, helm: Helm, release: readonly string[]
 async function checkReapply(owner: Owner, yaml: string): Promise<void> {
   const { cluster } = owner;
   const file = ['--filename', owner.write('release.yaml', yaml)];
+  const spec = ['get', 'deployment/shop', '--output=jsonpath={.spec}'];
+  const before = await cluster.kubectl(...spec);
   await cluster.kubectl('apply', ...file);
-  const before = await generation(owner);
   const lines = (await cluster.kubectl('apply', ...file)).trim().split('\n');
   assert.deepEqual(
     lines.map((line) => line.split(' ')[1]),
     Array(4).fill('unchanged'),
   );
+  const serverSide = (manager: string): Promise<string> =>
+    cluster.kubectl('apply', '--server-side', `--field-manager=${manager}`, ...file);
+  // This removes kubectl's last-applied annotation, which increases a Deployment's generation.
+  await serverSide('first');
+  const migrated = await generation(owner);
   for (const manager of ['first', 'second']) {
-    await cluster.kubectl('apply', '--server-side', `--field-manager=${manager}`, ...file);
+    await serverSide(manager);
     await cluster.kubectl('diff', '--server-side', `--field-manager=${manager}`, ...file);
   }
-  assert.equal(await generation(owner), before);
+  assert.equal(await generation(owner), migrated);
+  assert.equal(await cluster.kubectl(...spec), before);
 }
 
 /** @returns why the step is skipped */
