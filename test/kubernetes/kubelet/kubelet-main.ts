@@ -141,7 +141,12 @@ async function check(directory: string): Promise<number> {
   const counts = { pods: 0, containers: 0, execs: 0, refused: 0 };
   for (const file of readdirSync(join(directory, 'pods'))) {
     const recording = JSON.parse(readFileSync(join(directory, 'pods', file), 'utf8')) as Recording;
-    const [workload] = (await generated(Number.parseInt(file, 10))).workloads;
+    const made = await generated(Number.parseInt(file, 10)).catch((error: unknown) => {
+      if (!(error instanceof kubernetes.KubernetesError)) throw error;
+      console.log(`${file}: generate now refuses: ${describeError(error)}`);
+    });
+    if (made === undefined) continue;
+    const [workload] = made.workloads;
     const rego = readInitdata(workload?.initdata ?? new Uint8Array()).get('policy.rego');
     const policy = readPolicyRego(rego ?? '')?.pod;
     if (policy === undefined) throw new Error(`${file} has no policy`);

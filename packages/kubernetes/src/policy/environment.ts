@@ -62,9 +62,10 @@ export function environmentOf(
     const variable = declared.get(name);
     if (variable !== undefined && 'text' in variable) return variable.text;
     const isLink = SERVICE_VARIABLE.test(name) && (hasLinks || name.startsWith('KUBERNETES_'));
-    if (variable === undefined && (!isLink || ofImage.has(name))) return undefined;
+    if (variable === undefined && !isLink) return undefined;
     referenced.add(name);
-    return [{ variable: name }];
+    // The image's value is written into the pod unless a later entry sets the name.
+    return variable === undefined && ofImage.has(name) ? undefined : [{ variable: name }];
   };
   for (const item of optionalList(container, 'envFrom')) {
     for (const [name, variable] of variablesFrom(asFields(item), source)) {

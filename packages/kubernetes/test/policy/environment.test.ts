@@ -87,6 +87,12 @@ describe('a reference to a value of the cluster', () => {
     await expect(policyOf({ env })).rejects.toMatchObject({ code: 'KUBERNETES_FIELD_INVALID' });
   });
 
+  it('is refused if a Service could replace the image’s value before it is redefined', async () => {
+    const text = job({ env: [{ name: 'DB_PORT', value: '$(DB_PORT)/a' }] });
+    const guests = guestsOf(text, { [IMAGE]: { Cmd: ['/app'], Env: ['DB_PORT=1'] } });
+    await expect(guests).rejects.toMatchObject({ code: 'KUBERNETES_FIELD_INVALID' });
+  });
+
   it('is accepted if the same definition is repeated', async () => {
     const policy = await policyOf({ env: [POD_IP, reference, POD_IP] });
     expect(policy?.environment).toContainEqual(['B=', { variable: 'A' }]);
