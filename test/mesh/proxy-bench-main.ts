@@ -165,6 +165,12 @@ async function measure(stage: Stage, options: Options): Promise<readonly Figure[
     stage.pod('near'),
     stage.pod('far'),
   ]);
+  // Simulated guests run from source. A process that exits fills Node's compile cache, so the next
+  // one does not load the TypeScript parser, which the images do not load either.
+  for (const pod of [client, web, near, far]) {
+    await pod.stopSidecar('SIGTERM');
+    await pod.startSidecar();
+  }
   const sidecars = (...pods: Pod[]): number[] => pods.map(({ sidecar }) => sidecar?.pid ?? 0);
   for (const pod of [web, far]) {
     await pod.run('head -c 1024 /dev/urandom > small; truncate -s 500M large');

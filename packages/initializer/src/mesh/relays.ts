@@ -1,4 +1,5 @@
 /** Copies bytes between applications and peers, within fixed limits on memory (I10). */
+import { countBuffer } from './buffer-collector.ts';
 import type { Channel, Reader } from './channel.ts';
 import { OUTSIDE, type Denial, type Edge, type EdgeCounters, type Telemetry } from './telemetry.ts';
 
@@ -107,6 +108,7 @@ export class Relays {
     const reader: Reader = {
       data: (chunk) => {
         counters[counter] += chunk.length;
+        countBuffer(chunk.length);
         this.#sweep ??= setTimeout(() => this.#limitMemory(), SWEEP_INTERVAL_MS).unref();
         // A chunk can be a small view of a large buffer. Copy it if it has to wait.
         const isView = sink.writableLength > 0 && chunk.length < chunk.buffer.byteLength;

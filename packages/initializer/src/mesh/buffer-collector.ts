@@ -1,0 +1,24 @@
+/**
+ * Node allocates a buffer for every read, outside the JavaScript heap. Relaying allocates little
+ * else, so V8 would free these buffers in full collections, which cost more than the encryption.
+ * A minor collection frees them too, and takes about a millisecond.
+ */
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+
+const INTERVAL_BYTES = 8 * 1024 * 1024;
+
+let collect: ((options: { type: 'minor' }) => void) | undefined;
+let bytesSinceCollection = 0;
+
+/** Counts relayed bytes, and frees their buffers at intervals. */
+export function countBuffer(bytes: number): void {
+  bytesSinceCollection += bytes;
+  if (bytesSinceCollection < INTERVAL_BYTES) return;
+  bytesSinceCollection = 0;
+  if (collect === undefined) {
+    setFlagsFromString('--expose-gc');
+    collect = runInNewContext('gc') as NonNullable<typeof collect>;
+  }
+  collect({ type: 'minor' });
+}
