@@ -333,6 +333,13 @@ describe('a manifest is refused with the place, the expected and the found value
     expect(error.fields['found']).toBeDefined();
   });
 
+  it('an unknown field of a workload, with the list of fields that the releases store', () => {
+    const { fields } = refusalOf(() => parse(bytesOf(edited(base, { [`${web}/extra`]: 1 }))));
+    expect(String(fields['expected'])).toBe(
+      'referenceValues,dnsNames,ipAddresses,secrets,certificateLifetimeSeconds',
+    );
+  });
+
   it('a document above 1 MiB, before reading it', () => {
     expect(codeOf(() => parse(new Uint8Array(MANIFEST_BYTES_MAX + 1)))).toBe('MANIFEST_TOO_LARGE');
   });

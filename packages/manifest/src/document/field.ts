@@ -17,6 +17,12 @@ export function* readDocumentSlices(bytes: Uint8Array): Slices<JsonField> {
   return new JsonField(yield* readJsonSlices(bytes), '', refuse);
 }
 
+/**
+ * Fields added after the last release. Errors do not list them, because replicas of all versions
+ * must store the same refusal for the same manifest.
+ */
+const LATER_FIELDS: readonly string[] = ['mesh', 'encryptedVolumes', 'ordinals'];
+
 function refuse(problem: JsonProblem): ManifestError {
   const { path: place, expected, found } = problem;
   const path = place === '' ? ROOT_PATH : place;
@@ -32,7 +38,7 @@ function refuse(problem: JsonProblem): ManifestError {
     case 'unknown':
       return new ManifestError('MANIFEST_UNKNOWN_FIELD', {
         path,
-        expected: [...problem.known],
+        expected: problem.known.filter((name) => !LATER_FIELDS.includes(name)),
         found: clip(String(found)),
       });
     case 'count': {
