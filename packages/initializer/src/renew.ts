@@ -143,6 +143,11 @@ export class Renewal {
     const before = this.#held.trust;
     // After a restore, a cluster can reach the same version again with another CA.
     const isNew = trust.version !== before.version || !isSame(trust.meshCas, before.meshCas);
+    // Owners can retire a CA once its last holder was issued a new certificate, which that pod may
+    // not have loaded yet.
+    const isRetired =
+      trust.roots.length < before.roots.length || trust.meshCas.length < before.meshCas.length;
+    if (isRetired) await pause(SETTLE_MS, this.#options.signal);
     const lists = (one: Trust): readonly Uint8Array[] => one.revocationLists;
     if (isNew || !isSame(lists(trust), lists(before))) await this.#options.writeTrust(trust);
     this.#held = { ...this.#held, trust };

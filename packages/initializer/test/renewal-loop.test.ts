@@ -87,6 +87,19 @@ it('renews if a restored cluster reaches the same version with another mesh CA',
   expect(events).toEqual(['lists 1', 'certificate 1']);
 });
 
+it.each(['roots', 'meshCas'])(
+  'removes one of the %s only after peers could reload',
+  async (cas) => {
+    const { events, change } = start();
+    change({ ...trustOf(2), [cas]: [Uint8Array.of(1), Uint8Array.of(2)] });
+    await vi.advanceTimersByTimeAsync(1_100);
+    change({ ...trustOf(3), [cas]: [Uint8Array.of(1)] });
+    await vi.advanceTimersByTimeAsync(100);
+    expect(events).toEqual(['lists 2', 'certificate 2']);
+    await vi.waitFor(() => expect(events).toContain('lists 3'), { timeout: 10_000 });
+  },
+);
+
 it('renews a revoked certificate at once', async () => {
   const { events, change } = start();
   change(trustOf(2, [Uint8Array.of(2, 16, ...serial)]));
