@@ -140,7 +140,8 @@ describe('the page', () => {
       contentType: 'text/html; charset=utf-8',
     });
     expect(headers?.['content-security-policy']).toContain("default-src 'none'");
-    expect(body).not.toMatch(/src=|href=|https?:\/\//);
+    // The SVG namespace is only a name.
+    expect(body.replace("'http://www.w3.org/2000/svg'", '')).not.toMatch(/src=|href=|https?:\/\//);
   });
 
   it.each(CASES)('shows a replica that %s', (_, of, code) => {

@@ -44,5 +44,5 @@ it('allows an old TDX kernel only where the annotation says so', () => {
   const withdrawn = yaml.replace(`${key}: "true"`, `${key}: "false"`);
   expect(transform(withdrawn).yaml).not.toContain('WITAN_ALLOW_OLD_TDX_KERNEL');
   expect(transform(pod()).yaml).not.toContain('WITAN_ALLOW_OLD_TDX_KERNEL');
-  expect(() => transform(annotated(key, 'yes'))).toThrow('not allowed');
+  expect(() => transform(annotated(key, 'yes'))).toThrow('invalid value');
 });
