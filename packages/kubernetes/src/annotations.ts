@@ -4,7 +4,16 @@ import { isIP } from 'node:net';
 import { textList } from '@witan/core';
 import { isDnsName, VOLUMES_PER_WORKLOAD_MAX } from '@witan/manifest';
 import { KubernetesError } from './errors.ts';
-import { asFields, asText, field, invalid, keyPath, optionalList, type Located } from './fields.ts';
+import {
+  asFields,
+  asSwitch,
+  asText,
+  field,
+  invalid,
+  keyPath,
+  optionalList,
+  type Located,
+} from './fields.ts';
 import { MESH_ANNOTATIONS, readMeshWishes, type MeshWishes } from './mesh/annotations.ts';
 import { readAmounts, type OwnResources } from './own-resources.ts';
 import type { ConfidentialPod } from './pods.ts';
@@ -100,6 +109,7 @@ export function readWishes(given: ConfidentialPod, isMeshDefault: boolean = fals
   const secrets = field(annotations, ANNOTATIONS.secrets);
   const lifetime = field(annotations, ANNOTATIONS.certificateLifetime);
   const renewer = field(annotations, ANNOTATIONS.renewer);
+  const oldKernel = field(annotations, ANNOTATIONS.allowOldTdxKernel);
   return {
     name: name === undefined ? nameOfObject(pod) : readLabel(name),
     dnsNames: names?.filter((one) => isIP(one) === 0),
@@ -114,7 +124,7 @@ export function readWishes(given: ConfidentialPod, isMeshDefault: boolean = fals
       renewer: readAmounts(field(annotations, ANNOTATIONS.renewerResources)),
       volumes: readAmounts(field(annotations, ANNOTATIONS.volumesResources)),
     },
-    allowOldTdxKernel: readSwitch(field(annotations, ANNOTATIONS.allowOldTdxKernel)),
+    allowOldTdxKernel: oldKernel !== undefined && asSwitch(oldKernel),
     mesh: readMeshWishes(pod, isMeshDefault),
     renewer: renewer === undefined ? undefined : readBoolean(renewer),
   };
@@ -158,13 +168,6 @@ function readParts(
   if (names.length === 1 && names[0] === '*') return new Set(known);
   if (names.length > 0 && names.every((name) => known.includes(name))) return new Set(names);
   throw invalid(found, `names out of ${known.join(', ')}, separated by commas, or *`);
-}
-
-function readSwitch(located: Located | undefined): boolean {
-  if (located === undefined) return false;
-  const text = asText(located);
-  if (text !== 'true' && text !== 'false') throw invalid(located, '"true" or "false"');
-  return text === 'true';
 }
 
 function isLabel(text: string): boolean {

@@ -57,6 +57,21 @@ export function asText(located: Located): string {
   throw wrongType(located, 'text (in quotes where it looks like a number or a boolean)');
 }
 
+/** The string `true` or `false`, as annotations write a boolean. */
+export function asSwitch(located: Located): boolean {
+  const text = asText(located);
+  if (text !== 'true' && text !== 'false') throw invalid(located, '"true" or "false"');
+  return text === 'true';
+}
+
+/** The keys and values of a mapping, each value with its path. */
+export function membersOf(map: Located<Fields>): readonly (readonly [string, Located])[] {
+  return Object.entries(map.value).map(([key, value]) => [
+    key,
+    { value, path: keyPath(map.path, key) },
+  ]);
+}
+
 /** The items of an optional list field. */
 export function optionalList(parent: Located<Fields>, key: string): readonly Located[] {
   const found = field(parent, key);

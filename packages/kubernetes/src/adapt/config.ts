@@ -2,7 +2,7 @@
 import { isObject } from '@witan/core';
 import { ANNOTATIONS } from '../annotations.ts';
 import { RUNTIME_CLASS_PREFIX } from '../custom-kinds.ts';
-import { asFields, asText, field, invalid, keyPath, optionalList } from '../fields.ts';
+import { asFields, asText, field, invalid, membersOf, optionalList } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import { mapIn } from '../pods.ts';
 import { locatorOf, type Locate } from '../problems/locate.ts';
@@ -125,11 +125,4 @@ function checkKeys(map: Located<Fields>, known: readonly string[], report: Repor
   for (const [key, { path }] of membersOf(map)) {
     if (!known.includes(key)) report(invalid({ value: key, path }, known.join(', ')));
   }
-}
-
-function membersOf(map: Located<Fields>): readonly (readonly [string, Located])[] {
-  return Object.entries(map.value).map(([key, value]) => [
-    key,
-    { value, path: keyPath(map.path, key) },
-  ]);
 }

@@ -4,7 +4,7 @@
  */
 import { canonicalJson } from '../canonical-json.ts';
 import { KubernetesError } from '../errors.ts';
-import { asFields, asList, asText, field, invalid, keyPath, requiredField } from '../fields.ts';
+import { asFields, asList, asText, field, invalid, membersOf, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import type { ImageConfiguration, ImageUser } from './configuration.ts';
 import type { WantedImage } from './reachable.ts';
@@ -32,8 +32,9 @@ export class ImageLock {
       if (found.value !== wanted) throw invalid(found, wanted);
     }
     const lock = new ImageLock();
-    for (const [tag, digest] of membersOf(file, 'tags')) lock.#tags.set(tag, asDigest(digest));
-    for (const [digest, image] of membersOf(file, 'images')) {
+    for (const [tag, digest] of membersOf(asFields(requiredField(file, 'tags'))))
+      lock.#tags.set(tag, asDigest(digest));
+    for (const [digest, image] of membersOf(asFields(requiredField(file, 'images')))) {
       lock.#images.set(asDigest({ ...image, value: digest }), readImage(asFields(image)));
     }
     return lock;
@@ -86,14 +87,6 @@ function parseJson(text: string, path: string): unknown {
     const fields = { path, expected, found: 'invalid JSON' };
     throw new KubernetesError('KUBERNETES_FIELD_INVALID', fields, cause);
   }
-}
-
-function membersOf(file: Located<Fields>, key: string): readonly (readonly [string, Located])[] {
-  const map = asFields(requiredField(file, key));
-  return Object.entries(map.value).map(([name, value]) => [
-    name,
-    { value, path: keyPath(map.path, name) },
-  ]);
 }
 
 function readImage(image: Located<Fields>): LockedImage {

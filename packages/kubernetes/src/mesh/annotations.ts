@@ -9,7 +9,7 @@ import {
   type MeshFirewall,
   type MeshIngress,
 } from '@witan/manifest';
-import { asText, field, invalid, type Fields, type Located } from '../fields.ts';
+import { asSwitch, asText, field, invalid, type Fields, type Located } from '../fields.ts';
 import { mapIn, type ConfidentialPod } from '../pods.ts';
 
 /** Annotations that change only the manifest. On the object itself, they restart no pod. */
@@ -67,7 +67,7 @@ export function readMeshWishes(pod: ConfidentialPod, isDefault: boolean): MeshWi
   const [other] = Object.values(MESH_ANNOTATIONS).flatMap((key) =>
     key === MESH_ANNOTATIONS.mesh ? [] : find(key),
   );
-  if (choice !== undefined && !readSwitch(choice)) {
+  if (choice !== undefined && !asSwitch(choice)) {
     if (other !== undefined) throw invalid(other, 'no mesh settings with witan.dev/mesh: "false"');
     return undefined;
   }
@@ -87,8 +87,8 @@ export function readMeshWishes(pod: ConfidentialPod, isDefault: boolean): MeshWi
     firewall: {
       udpIn: items(MESH_ANNOTATIONS.udpIn).map(readUdpPort),
       udpOut: items(MESH_ANNOTATIONS.udpOut).map(readUdpPort),
-      metrics: find(MESH_ANNOTATIONS.metrics).some(readSwitch),
-      evidence: find(MESH_ANNOTATIONS.evidence).some(readSwitch),
+      metrics: find(MESH_ANNOTATIONS.metrics).some(asSwitch),
+      evidence: find(MESH_ANNOTATIONS.evidence).some(asSwitch),
     },
   };
 }
@@ -116,12 +116,6 @@ function itemsOf(lists: readonly Located[]): readonly Located<string>[] {
     if (items.size > MESH_LIST_MAX) throw invalid(list, `at most ${MESH_LIST_MAX} items`);
   }
   return [...items.values()];
-}
-
-function readSwitch(located: Located): boolean {
-  const text = asText(located);
-  if (text !== 'true' && text !== 'false') throw invalid(located, '"true" or "false"');
-  return text === 'true';
 }
 
 function readEndpoint(item: Located<string>, form: string): Located<MeshEndpoint> {
