@@ -2,6 +2,7 @@
 import { bytesEqual, type Crypto } from '@witan/core';
 import {
   BACKUP_BYTES_MAX,
+  BACKUP_CHUNK_BYTES,
   compareToFloor,
   ManifestError,
   readBackup,
@@ -11,9 +12,6 @@ import { BackupService } from '@witan/protocol';
 import { refuseBelow, type Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import { ClientError } from './errors.ts';
-
-/** The size of every uploaded chunk but the last. */
-const CHUNK_BYTES = 64 * 1024;
 
 /** A backup file and its verified header. */
 export interface SavedBackup {
@@ -55,9 +53,12 @@ export async function sendBackup(
   { connection, timeoutMs }: Attempt,
   file: Uint8Array,
 ): Promise<void> {
-  const chunks = Array.from({ length: Math.ceil(file.byteLength / CHUNK_BYTES) }, (_, at) => ({
-    chunk: file.subarray(at * CHUNK_BYTES, (at + 1) * CHUNK_BYTES),
-  }));
+  const chunks = Array.from(
+    { length: Math.ceil(file.byteLength / BACKUP_CHUNK_BYTES) },
+    (_, at) => ({
+      chunk: file.subarray(at * BACKUP_CHUNK_BYTES, (at + 1) * BACKUP_CHUNK_BYTES),
+    }),
+  );
   const call = connection.stream(BackupService.method.restoreBackup, streamOf(chunks), {
     timeoutMs,
   });

@@ -1,12 +1,17 @@
 /** The backup service. Callers are not authenticated, so each transfer is bounded (I10). */
 import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { BACKUP_BYTES_MAX, encodeRecoveryHeader, ManifestError, readBackup } from '@witan/manifest';
+import {
+  BACKUP_BYTES_MAX,
+  BACKUP_CHUNK_BYTES,
+  encodeRecoveryHeader,
+  ManifestError,
+  readBackup,
+} from '@witan/manifest';
 import { BackupService } from '@witan/protocol';
 import { inTurns, ReplicaError } from '@witan/replica';
 import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
-import { CHUNK_BYTES } from '../peers/snapshot-chunks.ts';
 import { backupLog } from '../recovery/backup-log.ts';
 import { nodeScheduler } from '../scheduler.ts';
 import { clusterOf, currentView, type ServiceContext } from './context.ts';
@@ -60,7 +65,7 @@ export function backupService(context: ServiceContext): ServiceRegistration<Peer
 
     restoreBackup: async (requests) => {
       const { replica } = context;
-      publicly(() => replica.checkEmpty());
+      withPublicErrors(() => replica.checkEmpty());
       const parts = transfer.begin();
       try {
         let bytes = 0;
@@ -68,13 +73,13 @@ export function backupService(context: ServiceContext): ServiceRegistration<Peer
           transfer.check(parts);
           bytes += chunk.byteLength;
           // Only the last chunk may be short, which bounds their number.
-          const isUneven = (parts.at(-1)?.byteLength ?? CHUNK_BYTES) < CHUNK_BYTES;
+          const isUneven = (parts.at(-1)?.byteLength ?? BACKUP_CHUNK_BYTES) < BACKUP_CHUNK_BYTES;
           if (isUneven || bytes > BACKUP_BYTES_MAX) throw tooLarge(bytes);
           // A copy, because the chunk is a view of a message that can be much larger.
           parts.push(new Uint8Array(chunk));
         }
         transfer.check(parts);
-        publicly(() => {
+        withPublicErrors(() => {
           const backup = readBackup(Buffer.concat(parts), context.crypto);
           replica.restore(backupLog(backup, replica.peerStatus().self.incarnation));
         });
@@ -102,8 +107,8 @@ async function takeBackup(context: ServiceContext, parts: Uint8Array[]): Promise
   const hash = createHash('sha256');
   let stateBytes = 0;
   for (const piece of state) {
-    for (let at = 0; at < piece.byteLength; at += CHUNK_BYTES) {
-      const chunk = piece.subarray(at, at + CHUNK_BYTES);
+    for (let at = 0; at < piece.byteLength; at += BACKUP_CHUNK_BYTES) {
+      const chunk = piece.subarray(at, at + BACKUP_CHUNK_BYTES);
       hash.update(chunk);
       stateBytes += chunk.byteLength;
       if (parts.push(chunk) % 64 === 0) await nextTurn();
@@ -128,7 +133,7 @@ function tooLarge(found: number): PublicError {
   return new PublicError('INVALID_ARGUMENT', 'BACKUP_INVALID', 'invalid upload', fields);
 }
 
-function publicly(run: () => void): void {
+function withPublicErrors(run: () => void): void {
   try {
     run();
   } catch (error) {

@@ -22,6 +22,9 @@ const STATE_BYTES_MAX = 512 * 1024 * 1024;
 const SLOTS_MAX = 64;
 const NAME_MAX = 63;
 
+/** The chunk size of a transfer. In an upload, only the last chunk may be shorter. */
+export const BACKUP_CHUNK_BYTES: number = 64 * 1024;
+
 /** The size limit of a backup file: the largest state and its header. */
 export const BACKUP_BYTES_MAX: number = STATE_BYTES_MAX + 2 * HEADER_BYTES_MAX;
 

@@ -54,7 +54,7 @@ export declare const SaveBackupResponseSchema: GenMessage<SaveBackupResponse>;
  */
 export declare type RestoreBackupRequest = Message<"witan.user.v1.RestoreBackupRequest"> & {
   /**
-   * The next bytes of the file; never empty.
+   * The next bytes of the file: at least 64 KiB, except in the last message.
    *
    * @generated from field: bytes chunk = 1;
    */
