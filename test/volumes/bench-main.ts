@@ -19,7 +19,9 @@ const GIB = 1024 * MIB;
 /** At this size, cryptsetup chooses the same journal size as Witan has. */
 const DISK_BYTES = 2 * GIB;
 const LARGE_BYTES = 100 * GIB;
-const SYNC_WRITES = 200;
+const SYNC_WRITES = 100;
+/** Transfers are short and vary more than reopening does, so they are repeated more often. */
+const TRANSFERS_PER_ROUND = 3;
 const KEY = '--key-file /etc/passwd';
 const LUKS = `witan-bench-${process.pid}`;
 
@@ -43,9 +45,14 @@ function record(name: string, value: number): void {
   samples.set(name, [...(samples.get(name) ?? []), value]);
 }
 
-function median(name: string): number {
-  const sorted = (samples.get(name) ?? []).toSorted((one, other) => one - other);
-  return sorted[Math.floor(sorted.length / 2)] ?? Number.NaN;
+function median(all: readonly number[] = []): number {
+  return all.toSorted((one, other) => one - other)[Math.floor(all.length / 2)] ?? Number.NaN;
+}
+
+/** Compares samples that were taken back to back, so that a change of load affects both. */
+function medianRatio(key: string): number {
+  const [own = [], luks = []] = ['witan', 'luks'].map((name) => samples.get(`${name} ${key}`));
+  return median(own.map((value, index) => value / (luks[index] ?? Number.NaN)));
 }
 
 async function seconds(machine: Machine, command: string): Promise<number> {
@@ -100,11 +107,13 @@ async function measure(machine: Machine): Promise<void> {
   let pod = await Pod.create(machine, context.deployment, 0);
   await pod.mount();
   await formatLuks(machine, luks);
-  for (let round = 0; round < rounds; round += 1) {
-    const both = [['witan', pod.data, own] as const, ['luks', 'luks', luks] as const];
+  const both = [['witan', pod.data, own] as const, ['luks', 'luks', luks] as const];
+  for (let round = 0; round < rounds * TRANSFERS_PER_ROUND; round += 1) {
     for (const [name, path, disk] of round % 2 === 0 ? both : both.toReversed()) {
       await transfers(machine, name, path, disk);
     }
+  }
+  for (let round = 0; round < rounds; round += 1) {
     await pod.stop('sidecar', 'KILL');
     await pod.remove();
     await machine.run(`umount luks && cryptsetup close ${LUKS}`);
@@ -142,18 +151,19 @@ const FIGURES = [
   ['open', 'Reopen with attestation, seconds', 'at most', 1],
 ] as const;
 const verdicts = FIGURES.map(([key, title, bound, target]) => {
-  const ratio = median(`witan ${key}`) / median(`luks ${key}`);
+  const ratio = medianRatio(key);
   const columns = ['witan', 'luks'].map((name) => {
     const all = samples.get(`${name} ${key}`) ?? [];
     const range = [Math.min(...all), Math.max(...all)].map((one) => one.toPrecision(3));
-    return `${name} ${median(`${name} ${key}`).toPrecision(3)} (${range.join(' to ')})`;
+    return `${name} ${median(all).toPrecision(3)} (${range.join(' to ')})`;
   });
   const text = `${title}: ${columns.join(', ')}, ratio ${ratio.toFixed(2)}, ${bound} ${target}`;
   return { text, isMet: bound === 'at least' ? ratio >= target : ratio <= target };
 });
+const firstUse = median(samples.get('first use'));
 verdicts.push({
-  text: `First use of 100 GiB: writes ${median('first use').toFixed(2)} % of it, under 1 %`,
-  isMet: median('first use') < 1,
+  text: `First use of 100 GiB: writes ${firstUse.toFixed(2)} % of it, under 1 %`,
+  isMet: firstUse < 1,
 });
 for (const { text, isMet } of verdicts) console.log(`${isMet ? 'met   ' : 'MISSED'}  ${text}`);
 process.exit(verdicts.every(({ isMet }) => isMet) ? 0 : 1);
