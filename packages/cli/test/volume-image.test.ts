@@ -102,6 +102,13 @@ test('counts changed sectors and leaves them as zeros', async () => {
   expect(await decrypted(flipped(markAt(1, 5)))).toBe('ae---b 1');
 });
 
+test('counts sectors that have data but whose tag was zeroed', async () => {
+  const zeroed = (block: number): Patch => [volumeBlockAt(block).tag, new Uint8Array(48)];
+  expect(await decrypted(zeroed(0))).toBe('-e-ddb 1');
+  // The only written sector of its area.
+  expect(await decrypted(zeroed(27_647))).toBe('ae-dd- 1');
+});
+
 test('leaves no output after a wrong key, and never replaces a file', async () => {
   await writeImage();
   const wrong = decryptImage({ image, output, dataKey: new Secret(new Uint8Array(96)) });

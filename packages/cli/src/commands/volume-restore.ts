@@ -53,6 +53,7 @@ export async function volumeRestore(
     { ok: unreadableSectors === 0, ...facts },
     `Wrote volume ${name} (id ${id}, counter ${counter}) to ${output}, unencrypted.\n` +
       (verified ? '' : 'UNVERIFIED: anybody could have made this image and its files.\n') +
+      'Not checked: whether the host reverted sectors to earlier contents or to zeros.\n' +
       `Replay its journal with e2fsck -p ${output}, then mount it.\n`,
   );
   if (unreadableSectors === 0) return;

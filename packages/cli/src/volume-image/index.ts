@@ -10,8 +10,7 @@ import { readJournal, type Journal, type SealedBlock } from './journal.ts';
 const { headBytes, areasOffset, areaTagBytes, areaDataBytes, blockBytes, tagBytes } = VOLUME_LAYOUT;
 const XTS_KEY_BYTES = 64;
 const MAC_BYTES = 32;
-const UNWRITTEN_TAG = Buffer.alloc(tagBytes);
-const UNWRITTEN_TAGS = Buffer.alloc(areaTagBytes);
+const ZEROS = Buffer.alloc(blockBytes);
 
 /** The result of `decryptImage`. */
 export interface DecryptedImage {
@@ -38,7 +37,7 @@ export async function readLabels(image: string): Promise<readonly Uint8Array[]> 
 
 /**
  * Writes the volume's ext4 file system to a new file that only its owner can read. A sector whose
- * tag is all zeros counts as never written. The image is not changed.
+ * tag and data are all zeros counts as never written. The image is not changed.
  *
  * @throws CliError CLI_FILE_UNREADABLE, CLI_FILE_EXISTS, CLI_FILE_NOT_WRITTEN
  */
@@ -88,16 +87,19 @@ async function* writtenBlocks(
   for (let first = 0; first < blocks; first += blocksPerArea) {
     const area = volumeBlockAt(first);
     const tags = await source.read(area.tag, areaTagBytes);
-    if (tags.equals(UNWRITTEN_TAGS)) continue;
     const count = Math.min(blocksPerArea, blocks - first);
     const data = await source.read(area.data, count * blockBytes);
     for (let index = 0; index < count; index += 1) {
       const tag = tags.subarray(index * tagBytes, (index + 1) * tagBytes);
-      if (tag.equals(UNWRITTEN_TAG) || journal.blocks.has(first + index)) continue;
       const ciphertext = data.subarray(index * blockBytes, (index + 1) * blockBytes);
+      if (journal.blocks.has(first + index) || (isZero(tag) && isZero(ciphertext))) continue;
       yield [first + index, { ciphertext, tag }];
     }
   }
+}
+
+function isZero(bytes: Buffer): boolean {
+  return ZEROS.compare(bytes, 0, bytes.length, 0, bytes.length) === 0;
 }
 
 /** The tag is an HMAC, then the IV. The HMAC covers the position in 512-byte sectors. */
