@@ -2,8 +2,8 @@
  * `npm test` and `npm run test:e2e`: run-tests.ts fast|e2e [PATH...] [vitest option...]
  *
  * Without paths, runs the named suite. With paths, runs every test file under them, whichever suite
- * it belongs to. Prints the skipped tests with their reasons and, last, `N passed, N failed`. Exits
- * with code 1 unless at least one test passed and none failed.
+ * it belongs to. Prints the skipped and failed tests and, last, `N passed, N failed`. Exits with
+ * code 1 unless at least one test passed and none failed.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -35,7 +35,7 @@ function runVitest(argv: readonly string[]): TestReport {
   });
   const report = existsSync(path)
     ? (JSON.parse(readFileSync(path, 'utf8')) as TestReport)
-    : { passed: 0, failed: 0, skips: [], durations: [] };
+    : { passed: 0, failed: 0, failures: [], skips: [], durations: [] };
   rmSync(directory, { recursive: true, force: true });
   // A crash, or an error during shutdown, is a failure too.
   return status !== 0 && report.failed === 0 ? { ...report, failed: 1 } : report;
@@ -60,11 +60,12 @@ function main([name, ...argv]: readonly string[]): number {
   const isWholeSuite = filter.length === 0 && options.project === undefined;
   const projects = isWholeSuite ? SUITES[suite].map((project) => `--project=${project}`) : [];
   const report = runVitest([...projects, ...vitestArguments(argv)]);
-  const { passed, failed, skips } = report;
+  const { passed, failed, failures, skips } = report;
   writeDurations(isWholeSuite ? suite : 'selected', report);
   if (isWholeSuite && suite === 'fast') console.log('`npm run test:e2e` runs the other tests');
   for (const { count, file, label } of skips) console.log(`SKIPPED ${count} in ${file}: ${label}`);
   console.log(`${skips.reduce((sum, { count }) => sum + count, 0)} skipped`);
+  for (const failure of failures) console.log(`FAILED ${failure}`);
   if (passed + failed === 0) console.log('no test ran');
   console.log(`${passed} passed, ${failed} failed`);
   return passed > 0 && failed === 0 ? 0 : 1;

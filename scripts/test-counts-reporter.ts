@@ -1,8 +1,9 @@
 /**
- * A vitest reporter that writes counts, skipped tests and durations as JSON to the file that
- * WITAN_TEST_COUNTS names. run-tests.ts prints them.
+ * A vitest reporter that writes counts, failed and skipped tests and durations as JSON to the file
+ * that WITAN_TEST_COUNTS names. run-tests.ts prints them.
  */
 import { writeFileSync } from 'node:fs';
+import { basename } from 'node:path';
 import type { Reporter, SerializedError, TestCase, TestModule } from 'vitest/node';
 
 /** Skipped tests of one file that have the same suite and reason. */
@@ -24,15 +25,20 @@ interface Duration {
 export interface TestReport {
   readonly passed: number;
   readonly failed: number;
+  /** One line for each failure: the file, the test and the start of the error. */
+  readonly failures: readonly string[];
   readonly skips: readonly Skip[];
   readonly durations: readonly Duration[];
 }
 
 class TestCountsReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[], errors: readonly SerializedError[]): void {
+    const unhandled = errors.map((error) => `unhandled error: ${summaryOf([error])}`);
+    const failures = [...modules.flatMap(failuresOf), ...unhandled];
     const report: TestReport = {
       passed: modules.flatMap((module) => [...module.children.allTests('passed')]).length,
-      failed: modules.reduce((sum, module) => sum + failuresOf(module), errors.length),
+      failed: failures.length,
+      failures,
       skips: modules.flatMap(skipsOf),
       durations: modules.map(durationOf),
     };
@@ -41,10 +47,21 @@ class TestCountsReporter implements Reporter {
   }
 }
 
-function failuresOf(module: TestModule): number {
+function failuresOf(module: TestModule): readonly string[] {
+  const file = module.relativeModuleId;
+  const tests = [...module.children.allTests('failed')];
+  if (tests.length > 0 || module.state() !== 'failed') {
+    return tests.map((test) => `${file} > ${test.fullName}: ${summaryOf(test.result().errors)}`);
+  }
   // A hook or an import can fail without failing a test.
-  const atLeast = module.state() === 'failed' ? 1 : 0;
-  return Math.max(atLeast, [...module.children.allTests('failed')].length);
+  const errors = [module, ...module.children.allSuites()].flatMap((one) => one.errors());
+  return [`${file}: ${summaryOf(errors)}`];
+}
+
+function summaryOf([error]: readonly SerializedError[] = []): string {
+  const [frame] = error?.stacks ?? [];
+  const place = frame === undefined ? '' : ` (${basename(frame.file)}:${frame.line})`;
+  return `${(error?.message ?? '').replaceAll(/\s+/g, ' ').slice(0, 400)}${place}`;
 }
 
 function skipsOf(module: TestModule): readonly Skip[] {
