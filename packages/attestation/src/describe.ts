@@ -86,6 +86,16 @@ export function describeRefusal(
   return withNextStep(code, hint === undefined ? text : `${text}. ${hint}`);
 }
 
+/** Codes of the checks that the closest entry failed, beginning with the verdict's code. */
+export function failedCheckCodes({
+  code,
+  refusals,
+}: AppraisalResult & { readonly kind: 'refused' }): readonly AttestationErrorCode[] {
+  const closest = refusals.find((refusal) => refusal.code === code);
+  const failed = closest === undefined ? [] : failedChecks(closest).map((check) => check.code);
+  return [...new Set([code, ...failed])].slice(0, CHECKS_SHOWN);
+}
+
 /** Suggests a matching value or how to find one; undefined if no measurement check failed. */
 export function measurementHint(checks: readonly Check[], crypto: Crypto): string | undefined {
   const failed = checks.filter(({ passed, code }) => !passed && MEASUREMENTS.includes(code));

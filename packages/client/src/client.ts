@@ -26,6 +26,7 @@ import { fetchBackup, sendBackup, type SavedBackup } from './backup.ts';
 import {
   askCanStop,
   askStepDown,
+  fetchCertificates,
   fetchMembers,
   sendSlots,
   type ChangeSlotsRequest,
@@ -33,6 +34,7 @@ import {
   type RecordedSlotChange,
   type StepDownAnswer,
   type StopAnswer,
+  type WorkloadCertificates,
 } from './cluster.ts';
 import { Connector, type Attempt } from './connector.ts';
 import { fetchCredentials, type Credentials, type CredentialsRequest } from './credentials.ts';
@@ -118,6 +120,8 @@ export interface Client extends VolumeCalls {
   getReceipt(of: ReceiptOf): Promise<{ readonly receipt: Receipt; readonly leaf: LogLeaf }>;
   /** A range of the audit log, by default all retained leaves, verified against a signed head. */
   getLeaves(range?: LeafRange): Promise<FetchedLeaves>;
+  /** Summarizes the valid certificates of each workload that has any. */
+  getCertificates(): Promise<readonly WorkloadCertificates[]>;
   /** Slots and members, as the leader sees them. */
   getMembers(): Promise<MembersAnswer>;
   /**
@@ -294,6 +298,10 @@ class CoordinatorClient implements Client {
     );
     this.#anchors.accept(answer, fetched.mark);
     return fetched;
+  }
+
+  getCertificates(): Promise<readonly WorkloadCertificates[]> {
+    return this.#run((attempt) => fetchCertificates(attempt, this.#anchors));
   }
 
   getMembers(): Promise<MembersAnswer> {

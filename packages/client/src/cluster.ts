@@ -216,3 +216,30 @@ function changeFromWire(wire: SlotChange): RecordedSlotChange {
 function plain(text: string): string {
   return plainText(text, TEXT_CHARS_MAX);
 }
+
+/** A workload's certificates that are neither expired nor revoked. Times are Unix milliseconds. */
+export interface WorkloadCertificates {
+  readonly name: string;
+  readonly certificates: number;
+  /** Number of certified keys. A pod keeps its key when it renews. */
+  readonly keys: number;
+  /** Earliest expiry among the newest certificate of each key. */
+  readonly firstExpiryMs: number;
+  readonly lastExpiryMs: number;
+}
+
+/** @throws ClientError; errors of the channel */
+export async function fetchCertificates(
+  { connection, timeoutMs }: Attempt,
+  anchors: Anchors,
+): Promise<readonly WorkloadCertificates[]> {
+  const wire = await connection.unary(ClusterService.method.getCertificates, {}, { timeoutMs });
+  clusterOfAnswer(wire.clusterId, anchors);
+  return wire.workloads.map(({ name, certificates, keys, firstExpiryMs, lastExpiryMs }) => ({
+    name: plainText(name, 253),
+    certificates,
+    keys,
+    firstExpiryMs: Number(firstExpiryMs),
+    lastExpiryMs: Number(lastExpiryMs),
+  }));
+}

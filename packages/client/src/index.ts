@@ -18,6 +18,7 @@ export type {
   RecordedSlotChange,
   StepDownAnswer,
   StopAnswer,
+  WorkloadCertificates,
 } from './cluster.ts';
 export type { Credentials, CredentialsRequest } from './credentials.ts';
 export type {
@@ -40,6 +41,7 @@ export type {
 } from './recovery.ts';
 export type { SetManifestRequest, SetManifestResult } from './set-manifest.ts';
 export type {
+  RefusedAttestation,
   ReplicaMember,
   ReplicaPhase,
   ReplicaStatus,

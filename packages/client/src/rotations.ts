@@ -59,6 +59,8 @@ export interface RotationsAnswer {
   readonly root: CaProgress;
   readonly meshCa: CaProgress;
   readonly seed: SeedProgress;
+  /** DER: the active root CA, and a second one during a rotation. Empty from older replicas. */
+  readonly rootCertificates: readonly Uint8Array[];
   /** Whether a new generation of sealing keys is still to begin. */
   readonly sealingPending: boolean;
 }
@@ -110,6 +112,7 @@ export async function fetchRotations(attempt: Attempt, anchors: Anchors): Promis
     root: caFromWire(wire.root),
     meshCa: caFromWire(wire.meshCa),
     seed: seedFromWire(wire.seed),
+    rootCertificates: wire.rootCertificates,
     sealingPending: wire.sealingPending,
   };
 }

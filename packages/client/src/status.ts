@@ -69,6 +69,21 @@ export interface ReplicaStatus {
   readonly sealing?: SealingView;
   /** Its floor keeper; absent where the measured configuration names none. */
   readonly floorKeeper?: FloorKeeperView;
+  /** Its most recent refusals of evidence, newest first; absent if there are none. */
+  readonly refusedAttestations?: readonly RefusedAttestation[];
+}
+
+/** Attestations that a replica refused for the same reasons. */
+export interface RefusedAttestation {
+  /** `replica` or `workload`. */
+  readonly role: string;
+  /** The workload whose initdata digest the evidence claims, unverified; empty if there is none. */
+  readonly workload: string;
+  /** Error codes of the failed checks. */
+  readonly checks: readonly string[];
+  readonly count: number;
+  /** Time of the last refusal, in Unix milliseconds. */
+  readonly lastMs: number;
 }
 
 /** The floor keeper's status, as a replica sees it. */
@@ -135,6 +150,7 @@ export function phaseOf(phase: GetStatusResponse_Phase): ReplicaPhase {
 
 const TEXT_CHARS_MAX = 500;
 const COUNTERS_MAX = 200;
+const REFUSALS_MAX = 64;
 
 /**
  * @throws ClientError for a mark that contradicts what is known, or that is confirmed and below the
@@ -163,6 +179,13 @@ export async function fetchStatus(
   const incarnation = connection.peer.spkiSha256;
   const mark = statusMark(wire, anchors, floor);
   const recovery = recoveryView(wire.recovery);
+  const refusedAttestations = wire.refusedAttestations.slice(0, REFUSALS_MAX).map((one) => ({
+    role: plain(one.role),
+    workload: plain(one.workload),
+    checks: one.checks.slice(0, REFUSALS_MAX).map(plain),
+    count: Number(one.count),
+    lastMs: Number(one.lastMs),
+  }));
   const self = members.find((member) => member.incarnation === incarnation);
   return {
     endpoint,
@@ -192,6 +215,7 @@ export async function fetchStatus(
     ...(recovery === undefined ? {} : { recovery }),
     ...(wire.sealing === undefined ? {} : { sealing: sealingView(wire.sealing) }),
     ...(wire.floorKeeper === undefined ? {} : { floorKeeper: floorView(wire.floorKeeper) }),
+    ...(refusedAttestations.length > 0 && { refusedAttestations }),
   };
 }
 

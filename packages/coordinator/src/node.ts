@@ -43,6 +43,7 @@ import {
   type CoordinatorTee,
   type SelfEvidence,
 } from './evidence/self.ts';
+import { RefusedAttestations } from './evidence/refused.ts';
 import { channelLog } from './operators/channel-log.ts';
 import { eventLog } from './operators/event-log.ts';
 import { replicaGauges } from './operators/gauges.ts';
@@ -52,6 +53,7 @@ import { PeerNetwork } from './peers/network.ts';
 import { recoveryPorts } from './recovery/ports.ts';
 import { sealingGauges, seedWrappingOf, type SeedWrapping } from './sealing/seed-wrapping.ts';
 import { servicesByRole } from './services/by-role.ts';
+import { measured } from './services/measured.ts';
 import { ClockWatch } from './services/clock-watch.ts';
 import type { ServiceContext } from './services/context.ts';
 import { rememberRevocations } from './services/revocations.ts';
@@ -272,6 +274,7 @@ class Wiring {
     return new Rules({
       self,
       listed,
+      refused: new RefusedAttestations(this.#options.counters, systemClock),
       manifest: () => this.#inForce.manifest,
       generation: () => this.#inForce.generation,
       profile: this.#options.profile,
@@ -359,7 +362,13 @@ class Wiring {
   }
 
   #createServer(channel: ChannelParts): AttestedServer<PeerClaims> {
-    const services = servicesByRole(this.#services);
+    const { replica, initializer, client } = servicesByRole(this.#services);
+    const { counters } = this.#options;
+    const services = {
+      replica,
+      initializer: initializer.map((service) => measured(service, counters)),
+      client: client.map((service) => measured(service, counters)),
+    };
     return createAttestedServer<PeerClaims>({
       ...channel,
       verifiers: {

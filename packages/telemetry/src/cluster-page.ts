@@ -24,6 +24,8 @@ export interface PageState {
   /** The service mesh: its graph, and its calls and exceptions. */
   readonly graph?: Drawing;
   readonly mesh?: readonly PageRow[];
+  readonly workloads?: readonly PageRow[];
+  readonly refusals?: readonly PageRow[];
   readonly waiting?: readonly PageRow[];
   readonly history?: readonly PageRow[];
   readonly recoveries?: readonly PageRow[];
@@ -38,8 +40,10 @@ const SCRIPT = `
 const main = document.querySelector('main');
 const SIMULATED = 'SIMULATED TEE: no hardware protects this cluster.';
 const TABLES = [
+  ['workloads', 'Workloads', 'The manifest lists no workload.'],
+  ['refusals', 'Refused attestations', 'No replica has refused evidence since it started.'],
   ['mesh', 'Calls and exceptions in the mesh', 'Every connection is denied.'],
-  ['waiting', 'Waiting for approvals', 'Nothing waits.'],
+  ['waiting', 'Waiting for approvals', 'No change is pending.'],
   ['history', 'History', 'No manifest was set yet.'],
   ['rotations', 'Rotations', 'Nothing was rotated.'],
   ['recoveries', 'Full recoveries', 'The cluster never had to be recovered.'],
@@ -101,8 +105,8 @@ const show = (state) => {
     ...(state.simulated ? [make('p', SIMULATED, 'bad')] : []),
     ...(state.problem ? [make('p', state.problem, 'bad')] : []),
     ...(state.findings.length ? [findings] : []),
-    tableOf('Replicas', state.replicas, 'None answers.'),
-    ...(Object.keys(state.facts).length ? [make('h2', 'In force'), facts] : []),
+    tableOf('Replicas', state.replicas, 'No replica responds.'),
+    ...(Object.keys(state.facts).length ? [make('h2', 'Active state'), facts] : []),
     ...(state.graph ? [make('h2', 'Service mesh'), draw(state.graph)] : []),
     ...TABLES.flatMap(([name, title, none]) =>
       state[name] ? [tableOf(title, state[name], none)] : []),
@@ -117,7 +121,7 @@ const look = async () => {
     if (text !== shown) show(JSON.parse(text));
     shown = text;
   } catch {
-    main.replaceChildren(make('h1', 'Nothing answers here any more', 'bad'));
+    main.replaceChildren(make('h1', 'The dashboard server is unreachable', 'bad'));
     shown = '';
   }
   setTimeout(look, 2000);

@@ -3,14 +3,16 @@
  * them.
  */
 
-/** Definition of a counter or gauge. */
+/** Definition of a metric. */
 export interface MetricRow {
-  readonly kind: 'counter' | 'gauge';
+  readonly kind: 'counter' | 'gauge' | 'histogram';
+  /** Label values must be constants of the program, never input. */
+  readonly labels?: readonly string[];
   /** One sentence for docs and for the text exposition. */
   readonly help: string;
 }
 
-/** Metrics by name. A counter `x` is exposed as `witan_x_total`, and a gauge `x` as `witan_x`. */
+/** Metrics by name. A counter `x` is exposed as `witan_x_total`, and any other as `witan_x`. */
 export const METRICS = {
   applied_index: { kind: 'gauge', help: 'Highest log index applied by this replica.' },
   certificates_issued: {
@@ -51,11 +53,20 @@ export const METRICS = {
     help: 'Join requests rejected for an unknown slot or a mismatched identity.',
   },
   generation: { kind: 'gauge', help: 'Generation of the manifest applied by this replica.' },
+  handshake_duration_seconds: {
+    kind: 'histogram',
+    labels: ['role'],
+    help: 'Duration of successful attestation handshakes, by role of the peer.',
+  },
   handshakes_refused: {
     kind: 'counter',
     help: 'Handshakes that failed, for any reason, before evidence was accepted.',
   },
   journal_bytes: { kind: 'counter', help: 'Bytes written to the journal.' },
+  journal_sync_duration_seconds: {
+    kind: 'histogram',
+    help: 'Duration of a write and flush of the journal.',
+  },
   journal_syncs: { kind: 'counter', help: 'Times the journal was flushed to disk.' },
   journal_waiting: {
     kind: 'gauge',
@@ -84,6 +95,16 @@ export const METRICS = {
   recovery_shares: {
     kind: 'counter',
     help: 'Recovery shares submitted to this replica and accepted.',
+  },
+  refusals: {
+    kind: 'counter',
+    labels: ['stage', 'reason'],
+    help: 'Refused handshakes, attestations and requests, by stage and reason.',
+  },
+  request_duration_seconds: {
+    kind: 'histogram',
+    labels: ['method'],
+    help: 'Duration of requests from pods and owners, by method.',
   },
   resident_memory_bytes: { kind: 'gauge', help: 'Resident memory size of this process, in bytes.' },
   floor_kept_age_seconds: {
@@ -157,5 +178,7 @@ type NamesOfKind<Kind extends MetricRow['kind']> = {
 export type MetricName = keyof typeof METRICS;
 /** Name of a counter. */
 export type CounterName = NamesOfKind<'counter'>;
+/** Name of a histogram. */
+export type HistogramName = NamesOfKind<'histogram'>;
 /** Name of a gauge. */
 export type GaugeName = NamesOfKind<'gauge'>;

@@ -69,6 +69,41 @@ describe('metrics', () => {
   });
 });
 
+describe('metrics with labels', () => {
+  it('have a series for each combination, and a total in the snapshot', () => {
+    const metrics = new Metrics();
+    metrics.count('refusals', 2, ['request', 'CONFLICT']);
+    metrics.count('refusals', 1, ['handshake', 'A"\n}']);
+    expect(metrics.snapshot()['refusals']).toBe(3);
+    expect(metrics.exposition()).toContain(
+      'witan_refusals_total{stage="request",reason="CONFLICT"} 2\n' +
+        'witan_refusals_total{stage="handshake",reason="A___"} 1\n#',
+    );
+    expect(() => metrics.count('refusals')).toThrow('invariant violated');
+  });
+
+  it('count durations in cumulative buckets', () => {
+    const metrics = new Metrics();
+    for (const ms of [5, 250, 60_000]) metrics.time('request_duration_seconds', ms, ['GetStatus']);
+    metrics.time('journal_sync_duration_seconds', 2);
+    const lines = metrics.exposition().split('\n');
+    const name = 'witan_request_duration_seconds';
+    expect(lines).toEqual(
+      expect.arrayContaining([
+        `${name}_bucket{method="GetStatus",le="0.0025"} 0`,
+        `${name}_bucket{method="GetStatus",le="0.005"} 1`,
+        `${name}_bucket{method="GetStatus",le="10"} 2`,
+        `${name}_bucket{method="GetStatus",le="+Inf"} 3`,
+        `${name}_sum{method="GetStatus"} 60.255`,
+        `${name}_count{method="GetStatus"} 3`,
+        'witan_journal_sync_duration_seconds_bucket{le="0.0025"} 1',
+        'witan_journal_sync_duration_seconds_count 1',
+      ]),
+    );
+    expect(metrics.snapshot()).not.toHaveProperty('request_duration_seconds');
+  });
+});
+
 describe('docs/telemetry.md', () => {
   const path = join(import.meta.dirname, '../../../docs/telemetry.md');
   const sections = readFileSync(path, 'utf8').split(/^## /m);

@@ -5,7 +5,11 @@ import { exposedName, METRICS } from '@witan/telemetry';
 import { describe, expect, it } from 'vitest';
 
 const MONITORING = join(import.meta.dirname, '../../../deploy/monitoring');
-const KNOWN = new Set(Object.entries(METRICS).map(([name, row]) => exposedName(name, row)));
+const KNOWN = new Set(
+  Object.entries(METRICS).map(
+    ([name, row]) => exposedName(name, row) + (row.kind === 'histogram' ? '_bucket' : ''),
+  ),
+);
 
 function unknownIn(text: string): readonly string[] {
   return [...text.matchAll(/\bwitan_\w+/g)]

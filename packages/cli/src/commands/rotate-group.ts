@@ -8,6 +8,7 @@ import {
   withCluster,
   withOwners,
 } from '../options.ts';
+import type { RootCaOptions } from './root-ca.ts';
 import type { RevocationsOptions, RotateOptions } from './rotate.ts';
 import type { TrustOptions } from './trust.ts';
 
@@ -101,5 +102,16 @@ function addRevocations(program: Command, run: RunCommand): void {
   finish(command, 'witan revocations --out crl.pem --endpoint witan-0:7070').action(
     (options: RevocationsOptions & JsonOption) =>
       run(options, async (context) => (await import('./rotate.ts')).revocations(context, options)),
+  );
+  const rootCa = withCluster(
+    program
+      .command('root-ca')
+      .description('print the root CA of a verified cluster, for clients outside it')
+      .option(...MANIFEST)
+      .option('--out <file>', 'write the PEM file instead of printing it'),
+  );
+  finish(rootCa, 'witan root-ca --out ca.pem --endpoint witan-0:7070').action(
+    (options: RootCaOptions & JsonOption) =>
+      run(options, async (context) => (await import('./root-ca.ts')).rootCa(context, options)),
   );
 }

@@ -1,5 +1,11 @@
 /** Read-only commands trust the Coordinators listed in a manifest that the user has. */
-import type { Client, PinnedDeployment } from '@witan/client';
+import {
+  ClientError,
+  type Client,
+  type PinnedDeployment,
+  type SettledDeployment,
+  type VerifyReport,
+} from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import {
   connect,
@@ -38,4 +44,36 @@ export async function trusted(context: CommandContext, options: TrustOptions): P
   }
   const held = pinned === undefined ? undefined : expectationsOf(pinned);
   return { client: await connect(context, options, coordinators, held), expected, pinned };
+}
+
+/**
+ * Runs `use` with a client of a verified cluster. Unless the cluster is pinned and no manifest is
+ * expected, it must first pass the checks of `witan verify`.
+ *
+ * @throws CliError CLI_VERIFICATION_FAILED, CLI_NOTHING_TO_TRUST; ClientError
+ */
+export async function withVerified<Value>(
+  context: CommandContext,
+  options: TrustOptions,
+  use: (client: Client, deployment: SettledDeployment) => Promise<Value>,
+): Promise<Value> {
+  const { client, expected, pinned } = await trusted(context, options);
+  try {
+    if (expected !== undefined || pinned === undefined)
+      requireVerified(await client.verify(expected));
+    const deployment = await client.getDeployment();
+    if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
+    return await use(client, deployment);
+  } finally {
+    client.close();
+  }
+}
+
+/** @throws CliError CLI_VERIFICATION_FAILED; ClientError CLIENT_UNREACHABLE if inconclusive */
+export function requireVerified({ ok, checks, onlyUnreachable }: VerifyReport): void {
+  if (ok) return;
+  const failed = checks.filter(({ kind }) => kind === 'failed').map(({ name }) => name);
+  const fields = { checks: failed.join(', ') };
+  if (onlyUnreachable) throw new ClientError('CLIENT_UNREACHABLE', fields);
+  throw new CliError('CLI_VERIFICATION_FAILED', 'a verification check failed', { fields });
 }

@@ -3,14 +3,18 @@ import type { VerifyReport } from '@witan/client';
 import type { Mesh, ValidatedManifest } from '@witan/manifest';
 import { drawCallGraph, PAGE_STYLE, type Drawing } from '@witan/telemetry';
 import { describeEnforcement, type Enforcement } from '../policies.ts';
+import type { Documents } from '../protections/documents.ts';
 import { callsOf, graphOf } from '../protections/mesh.ts';
 import { qualificationOf, rowsOf, type Review } from '../protections/review.ts';
 import { VERSION } from '../version.ts';
+import { manifestTables } from './verdict-tables.ts';
 
 /** Additional data shown with the report. */
 export interface PageContext {
   /** The expected manifest, if known. */
   readonly manifest: ValidatedManifest | undefined;
+  /** The initdata of its guests, as far as it was found. */
+  readonly documents?: Documents;
   /** Name of an owner by fingerprint, where it is known. */
   readonly nameOf: (fingerprint: string) => string | undefined;
   readonly workloads: readonly Enforcement[];
@@ -22,7 +26,7 @@ export interface PageContext {
 /** @returns HTML in which all data from the cluster is escaped */
 export function verdictPage(
   report: VerifyReport,
-  { manifest, nameOf, workloads, review, nowMs = Date.now() }: PageContext,
+  { manifest, documents = new Map(), nameOf, workloads, review, nowMs = Date.now() }: PageContext,
 ): string {
   const { ok, simulated, replicas, checks, recoveries } = report;
   const facts = [
@@ -52,6 +56,7 @@ export function verdictPage(
       ]),
     ),
     section('Workloads', ['workload', 'guest policy', 'names'], describeEnforcement(workloads)),
+    ...(manifest ? manifestTables(manifest, documents) : []).map((table) => section(...table)),
     section(
       'Full recoveries',
       ['epoch', 'time', 'authorised by'],

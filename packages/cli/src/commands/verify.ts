@@ -1,16 +1,14 @@
 /** `witan verify`: everything that a data owner can check, against every replica given. */
-import {
-  ClientError,
-  type Client,
-  type EndpointStatus,
-  type FloorKeeperView,
-  type FollowedLog,
-  type VerifyCheck,
-  type VerifyReport,
+import type {
+  Client,
+  EndpointStatus,
+  FloorKeeperView,
+  FollowedLog,
+  VerifyCheck,
+  VerifyReport,
 } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import { parseStored, type CommandContext } from '../context.ts';
-import { CliError } from '../errors.ts';
 import { describeKeeper, newestKeeper } from '../floor-text.ts';
 import { countKinds, describeCounts, headToJson, leafToJson, rowOfLeaf } from '../leaves.ts';
 import { describeEnforcement, enforcementOf, type Enforcement } from '../policies.ts';
@@ -29,7 +27,7 @@ import {
   type Review,
 } from '../protections/review.ts';
 import { describeRecoveries, ownerNames, recoveriesToJson } from '../recoveries.ts';
-import { trusted, type TrustOptions } from './trust.ts';
+import { requireVerified, trusted, type TrustOptions } from './trust.ts';
 
 /** Options of `witan verify`. */
 export interface VerifyOptions extends TrustOptions, Pick<DocumentOptions, 'initdata'> {
@@ -78,20 +76,17 @@ export async function verify(context: CommandContext, options: VerifyOptions): P
   if (options.report !== undefined) {
     // Loaded lazily, because most runs write no report.
     const { verdictPage } = await import('./verdict-page.ts');
-    const page = verdictPage(report, { manifest: inForce ?? known, nameOf, workloads, review });
+    const page = verdictPage(report, {
+      manifest: inForce ?? known,
+      documents,
+      nameOf,
+      workloads,
+      review,
+    });
     await writeOutput({ path: options.report, content: page });
     context.printer.note(`Report: ${options.report}\n`);
   }
-  if (report.ok) return;
-  const failed = report.checks.filter(({ kind }) => kind === 'failed').map(({ name }) => name);
-  const fields = { checks: failed.join(', ') };
-  if (report.onlyUnreachable) {
-    // No check failed, but the result is inconclusive.
-    throw new ClientError('CLIENT_UNREACHABLE', fields);
-  }
-  throw new CliError('CLI_VERIFICATION_FAILED', 'a verification check failed', {
-    fields,
-  });
+  requireVerified(report);
 }
 
 const NO_MANIFEST: Review = {

@@ -7,6 +7,7 @@ import { describeChange } from '../commands/approvals.ts';
 import { findingsOf } from '../doctor/findings.ts';
 import { namesIn } from '../owner-names.ts';
 import { callsOf, exceptionsOf, graphOf } from '../protections/mesh.ts';
+import { refusalRows, workloadRows } from './pods.ts';
 
 const HISTORY_SHOWN = 20;
 
@@ -14,7 +15,7 @@ const HISTORY_SHOWN = 20;
 type Confirmed = Required<
   Pick<PageState, 'facts' | 'waiting' | 'history' | 'recoveries' | 'rotations' | 'problem'>
 > &
-  Pick<PageState, 'graph' | 'mesh'>;
+  Pick<PageState, 'graph' | 'mesh' | 'workloads'>;
 
 const NOTHING = { facts: {}, waiting: [], history: [], recoveries: [], rotations: [] };
 
@@ -41,6 +42,7 @@ export async function stateOf(client: Client): Promise<PageState> {
     isHealthy,
     findings: findings.map(({ found, next }) => `${found}: ${next}`),
     replicas: answers.map(replicaRow),
+    refusals: refusalRows(statuses),
     ...confirmed,
   };
 }
@@ -70,11 +72,12 @@ async function confirmedPart(client: Client): Promise<Confirmed> {
     return { ...NOTHING, facts: { manifest: 'none yet: witan set' }, problem: '' };
   }
   const { manifest, mark } = deployment;
-  const [{ history, recovered }, pending, rotations, revocations] = await Promise.all([
+  const [{ history, recovered }, pending, rotations, revocations, issued] = await Promise.all([
     client.getHistory(),
     client.getPending().catch(unknownThere),
     client.getRotations().catch(unknownThere),
     client.getRevocations().catch(unknownThere),
+    client.getCertificates().catch(unknownThere),
   ]);
   const nameOf = namesIn(manifest.owners);
   return {
@@ -111,6 +114,7 @@ async function confirmedPart(client: Client): Promise<Confirmed> {
       time: new Date(timeMs).toISOString(),
       'approved by': approvedBy.map(nameOf).join(', '),
     })),
+    ...(issued && { workloads: workloadRows(manifest.workloads.keys(), issued) }),
     ...(manifest.mesh && meshPart(manifest.mesh)),
     problem: '',
   };

@@ -123,18 +123,24 @@ function summaryOf(values: ReferenceValues, documents: Documents): readonly Gues
   const digest = configurationOf(values);
   const document = documents.get(digest);
   if (document === undefined) return [unknown(`new initdata ${digest} was not found`)];
-  const { rules, spec } = document;
+  return diffPolicies({}, { containers: Object.fromEntries(containersOf(document)) });
+}
+
+/** A guest's containers by name, from its enforced policy or else from its pod specification. */
+export function containersOf({
+  rules,
+  spec,
+}: Initdata): readonly (readonly [string, { readonly image: unknown }])[] {
+  if (rules?.pod !== undefined) {
+    return Object.entries(rules.pod.containers)
+      .filter(([name]) => name !== SANDBOX)
+      .map(([name, one]) => [name, { image: one.image, arguments: one.arguments }] as const);
+  }
   const listed = [spec['initContainers'], spec['containers']].flat().filter(isObject);
-  const containers: readonly (readonly [string, object])[] =
-    rules?.pod === undefined
-      ? listed.map(({ name, image, command, args }) => {
-          const whole = [command ?? [], args ?? []].flat();
-          return [String(name), { image, ...(whole.length > 0 && { arguments: whole }) }] as const;
-        })
-      : Object.entries(rules.pod.containers)
-          .filter(([name]) => name !== SANDBOX)
-          .map(([name, one]) => [name, { image: one.image, arguments: one.arguments }] as const);
-  return diffPolicies({}, { containers: Object.fromEntries(containers) });
+  return listed.map(({ name, image, command, args }) => {
+    const whole = [command ?? [], args ?? []].flat();
+    return [String(name), { image, ...(whole.length > 0 && { arguments: whole }) }] as const;
+  });
 }
 
 /** For people; empty where nothing changes. Names are the proposer's, and cannot forge a line. */

@@ -8,6 +8,7 @@ import {
   appraise,
   decodeEvidence,
   describeRefusal,
+  failedCheckCodes,
   readConfigDigestUnverified,
   rememberingSignatures,
   wantedConfigDigest,
@@ -21,6 +22,7 @@ import { CodedError, describeError, toHex, type Clock, type Crypto } from '@wita
 import type { ValidatedManifest, Workload } from '@witan/manifest';
 import type { PeerAppraisal } from '@witan/replica';
 import type { ChannelVerifier, Verification, VerificationRequest } from '@witan/transport';
+import type { AttestationRefusal, CountedRefusal, RefusedAttestations } from './refused.ts';
 import type { SelfEvidence } from './self.ts';
 import { isTwin } from './twin.ts';
 
@@ -59,6 +61,7 @@ export interface RulesOptions {
   readonly clock: Clock;
   /** Fetches endorsements that the evidence lacks. If absent, none are fetched. */
   readonly endorsements?: EndorsementSource;
+  readonly refused?: RefusedAttestations;
 }
 
 /** Without a match by configuration, this many workloads are tried, to give a useful reason. */
@@ -116,12 +119,12 @@ export class Rules implements PeerAppraisal {
   }
 
   replicaVerifier(): ChannelVerifier<PeerClaims> {
-    return this.#verifier((evidence, { expectedReportData, spkiDer }) => {
+    return this.#verifier('replica', (evidence, { expectedReportData, spkiDer }) => {
       const { manifest, self, listed } = this.#options;
       const inForce = manifest()?.coordinators;
       const values = inForce ?? [...self.selfSimilar, ...listed];
       const result = this.#appraise(evidence, expectedReportData, values);
-      if (result.kind === 'refused') return refusal(result, this.#crypto);
+      if (result.kind === 'refused') return this.#refuse(result, 'replica');
       this.#remember(spkiDer, { evidence, reportData: expectedReportData });
       const isSimilar = result.entryIndex < self.selfSimilar.length;
       const rule = inForce !== undefined ? 'manifest' : isSimilar ? 'similar' : 'listed';
@@ -142,7 +145,7 @@ export class Rules implements PeerAppraisal {
   }
 
   workloadVerifier(): ChannelVerifier<PeerClaims> {
-    return this.#verifier((evidence, { expectedReportData }) =>
+    return this.#verifier('workload', (evidence, { expectedReportData }) =>
       this.appraiseWorkload(evidence, expectedReportData),
     );
   }
@@ -168,13 +171,15 @@ export class Rules implements PeerAppraisal {
       code: 'APPRAISAL_NO_REFERENCE_VALUES',
       refusals: [],
     };
-    for (const { name, referenceValues } of this.#candidates(manifest, evidence)) {
+    const fitting = this.#fitting(manifest, evidence);
+    const candidates = fitting ?? [...manifest.workloads.values()].slice(0, WORKLOADS_TRIED);
+    for (const { name, referenceValues } of candidates) {
       const result = this.#appraise(evidence, expectedReportData, referenceValues);
       if (result.kind === 'accepted') accepted.push({ name, result });
       else if (refused.refusals.length === 0) refused = result;
     }
     const [first] = accepted;
-    if (first === undefined) return refusal(refused, this.#crypto);
+    if (first === undefined) return this.#refuse(refused, 'workload', fitting?.[0]?.name);
     const workloads = accepted.map(({ name }) => name);
     const { claims, validUntil } = first.result;
     return {
@@ -182,6 +187,20 @@ export class Rules implements PeerAppraisal {
       claims: { kind: 'workload', claims, workloads, generation },
       validUntilMs: validUntil,
     };
+  }
+
+  /** The most recent refusals, newest first. */
+  recentRefusals(): readonly CountedRefusal[] {
+    return this.#options.refused?.list() ?? [];
+  }
+
+  #refuse(
+    result: AppraisalResult & { kind: 'refused' },
+    role: AttestationRefusal['role'],
+    workload: string = '',
+  ): Verification<PeerClaims> {
+    this.#options.refused?.add({ role, workload, checks: failedCheckCodes(result) });
+    return { ok: false, code: result.code, detail: describeRefusal(result, this.#crypto) };
   }
 
   #remember(spkiDer: Uint8Array, presented: PresentedEvidence): void {
@@ -200,25 +219,26 @@ export class Rules implements PeerAppraisal {
   }
 
   /** Workloads with a matching configuration digest. The others need not be appraised. */
-  #candidates(manifest: ValidatedManifest, evidence: Evidence): readonly Workload[] {
+  #fitting(manifest: ValidatedManifest, evidence: Evidence): readonly Workload[] | undefined {
     const digest = toHex(readConfigDigestUnverified(evidence));
     const known = this.#byConfiguration.get(manifest) ?? byConfiguration(manifest);
     this.#byConfiguration.set(manifest, known);
-    const fitting = known.get(`${evidence.kind} ${digest}`);
-    return fitting ?? [...manifest.workloads.values()].slice(0, WORKLOADS_TRIED);
+    return known.get(`${evidence.kind} ${digest}`);
   }
 
   #verifier(
+    role: AttestationRefusal['role'],
     judge: (evidence: Evidence, request: VerificationRequest) => Verification<PeerClaims>,
   ): ChannelVerifier<PeerClaims> {
     return {
       evidenceTypes: ['snp', 'tdx'],
-      verify: (request) => this.#appraiseSafely(judge, request),
+      verify: (request) => this.#appraiseSafely(role, judge, request),
     };
   }
 
   /** Unreadable evidence is refused like any other that does not pass. */
   async #appraiseSafely(
+    role: AttestationRefusal['role'],
     judge: (evidence: Evidence, request: VerificationRequest) => Verification<PeerClaims>,
     request: VerificationRequest,
   ): Promise<Verification<PeerClaims>> {
@@ -227,6 +247,7 @@ export class Rules implements PeerAppraisal {
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       const code = String(error.code);
+      this.#options.refused?.add({ role, workload: '', checks: [code] });
       return { ok: false, code, detail: describeError(error) };
     }
   }
@@ -247,11 +268,4 @@ export class Rules implements PeerAppraisal {
       developmentRoots: profile === 'development' ? 'as-listed' : 'refused',
     });
   }
-}
-
-function refusal(
-  result: AppraisalResult & { kind: 'refused' },
-  crypto: Crypto,
-): Verification<PeerClaims> {
-  return { ok: false, code: result.code, detail: describeRefusal(result, crypto) };
 }

@@ -26,10 +26,15 @@ export function channelLog({
     switch (event.kind) {
       case 'handshake-failed':
         counters.count('handshakes_refused');
+        // RefusedAttestations counts those by their failed check.
+        if (event.error.code !== 'EVIDENCE_REFUSED') {
+          counters.count('refusals', 1, ['handshake', event.error.code]);
+        }
         refusals.refused(event);
         return;
       case 'connection-dropped':
         counters.count('connections_dropped');
+        counters.count('refusals', 1, ['connection', event.error.code]);
         refusals.refused(event);
         return;
       case 'call-failed':
@@ -40,6 +45,7 @@ export function channelLog({
         return;
       case 'connection-established':
         counters.count('channels_attested');
+        counters.time('handshake_duration_seconds', event.handshakeMs, [event.role]);
         return;
       case 'connection-closed':
         return;

@@ -19,6 +19,7 @@ import {
 } from './context.ts';
 import { askLeader, slotOf } from './lead.ts';
 import { acceptable, refusalOf } from './refusals.ts';
+import { certificateSummaries } from './valid-certificates.ts';
 
 const ROLES: Readonly<Record<MemberReport['role'], GetMembersResponse_Role>> = {
   leader: GetMembersResponse_Role.LEADER,
@@ -27,7 +28,13 @@ const ROLES: Readonly<Record<MemberReport['role'], GetMembersResponse_Role>> = {
 };
 
 export function clusterService(context: ServiceContext): ServiceRegistration<PeerClaims> {
+  const summaries = certificateSummaries(context);
   return serviceRegistration<typeof ClusterService, PeerClaims>(ClusterService, {
+    getCertificates: async () => {
+      const workloads = await summaries();
+      return { clusterId: clusterIdBytes(clusterOf(context)), workloads };
+    },
+
     getMembers: async () => {
       const report = await askLeader(context, { question: { case: 'members', value: {} } });
       // Owners sign the slots, list number and transition, so read them from one state (I5).

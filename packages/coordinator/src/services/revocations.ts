@@ -109,6 +109,13 @@ export class ClusterRevocations {
     return this.#fresh() ?? finishSlices(this.slices());
   }
 
+  /** A test for revoked certificates. It is fast after `prepare`. */
+  matcher(): (record: IssuedIdentity) => boolean {
+    const view = this.#cluster.state.machine;
+    const takenAt = this.#formerManifests.takenNames(view);
+    return (record) => (view.revocationOf(record) ?? takenAt(record)) !== undefined;
+  }
+
   /** Computes the revocations, yielding after each manifest and each CRL. */
   *slices(): Slices<Revocations> {
     // If the state changes meanwhile, the result has the old cache key and counts as stale.

@@ -49,6 +49,9 @@ export function rotationService(context: ServiceContext): ServiceRegistration<Pe
         root: caToWire(view, rotations.root, now),
         meshCa: caToWire(view, rotations.meshCa, now),
         seed: seedToWire(view),
+        rootCertificates: [view.rootCertificate, rotations.root.beside].filter(
+          (one) => one !== undefined,
+        ),
         sealingPending: cluster.isRekeyingDue,
         ...(manifest === undefined ? {} : { highWaterMark: context.signing.mark(cluster) }),
       };

@@ -51,6 +51,11 @@ export function statusOf(
     version: context.version,
     ...mark,
     simulated: context.simulatedSelf,
+    refusedAttestations: context.rules
+      .recentRefusals()
+      .map(({ checks, count, lastMs, ...peer }) => {
+        return { ...peer, checks: [...checks], count: BigInt(count), lastMs: BigInt(lastMs) };
+      }),
     counters: Object.fromEntries(
       Object.entries(context.counters.snapshot()).map(([name, value]) => {
         return [name, BigInt(Math.round(value))];

@@ -65,8 +65,9 @@ export class VolumeWatch {
       onOpen: () => {
         log.info('journal opened', {});
       },
-      onSync: ({ bytes }) => {
+      onSync: ({ bytes, durationMs }) => {
         counters.count('journal_syncs');
+        counters.time('journal_sync_duration_seconds', durationMs);
         counters.count('journal_bytes', bytes);
       },
       onWait: (wait) => {

@@ -15,6 +15,95 @@ import type { Approval, Member } from "../../common/v1/common_pb.js";
 export declare const file_witan_user_v1_cluster: GenFile;
 
 /**
+ * Has no parameters.
+ *
+ * @generated from message witan.user.v1.GetCertificatesRequest
+ */
+export declare type GetCertificatesRequest = Message<"witan.user.v1.GetCertificatesRequest"> & {
+};
+
+/**
+ * Describes the message witan.user.v1.GetCertificatesRequest.
+ * Use `create(GetCertificatesRequestSchema)` to create a new message.
+ */
+export declare const GetCertificatesRequestSchema: GenMessage<GetCertificatesRequest>;
+
+/**
+ * The certificates that are neither expired nor revoked.
+ *
+ * @generated from message witan.user.v1.GetCertificatesResponse
+ */
+export declare type GetCertificatesResponse = Message<"witan.user.v1.GetCertificatesResponse"> & {
+  /**
+   * Cluster id, 32 bytes.
+   *
+   * @generated from field: bytes cluster_id = 1;
+   */
+  clusterId: Uint8Array;
+
+  /**
+   * Workloads that have such certificates.
+   *
+   * @generated from field: repeated witan.user.v1.GetCertificatesResponse.Workload workloads = 2;
+   */
+  workloads: GetCertificatesResponse_Workload[];
+};
+
+/**
+ * Describes the message witan.user.v1.GetCertificatesResponse.
+ * Use `create(GetCertificatesResponseSchema)` to create a new message.
+ */
+export declare const GetCertificatesResponseSchema: GenMessage<GetCertificatesResponse>;
+
+/**
+ * The certificates of one workload.
+ *
+ * @generated from message witan.user.v1.GetCertificatesResponse.Workload
+ */
+export declare type GetCertificatesResponse_Workload = Message<"witan.user.v1.GetCertificatesResponse.Workload"> & {
+  /**
+   * Name of the workload.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * Number of certificates.
+   *
+   * @generated from field: uint32 certificates = 2;
+   */
+  certificates: number;
+
+  /**
+   * Number of certified keys. A pod keeps its key when it renews.
+   *
+   * @generated from field: uint32 keys = 3;
+   */
+  keys: number;
+
+  /**
+   * Earliest expiry among the newest certificate of each key, in Unix milliseconds.
+   *
+   * @generated from field: uint64 first_expiry_ms = 4;
+   */
+  firstExpiryMs: bigint;
+
+  /**
+   * Latest expiry, in Unix milliseconds.
+   *
+   * @generated from field: uint64 last_expiry_ms = 5;
+   */
+  lastExpiryMs: bigint;
+};
+
+/**
+ * Describes the message witan.user.v1.GetCertificatesResponse.Workload.
+ * Use `create(GetCertificatesResponse_WorkloadSchema)` to create a new message.
+ */
+export declare const GetCertificatesResponse_WorkloadSchema: GenMessage<GetCertificatesResponse_Workload>;
+
+/**
  * Nothing to choose yet.
  *
  * @generated from message witan.user.v1.GetMembersRequest
@@ -541,6 +630,16 @@ export declare const ClusterService: GenService<{
     methodKind: "unary";
     input: typeof ChangeSlotsRequestSchema;
     output: typeof ChangeSlotsResponseSchema;
+  },
+  /**
+   * Summarizes the valid certificates of each workload. The summary may be two seconds old.
+   *
+   * @generated from rpc witan.user.v1.ClusterService.GetCertificates
+   */
+  getCertificates: {
+    methodKind: "unary";
+    input: typeof GetCertificatesRequestSchema;
+    output: typeof GetCertificatesResponseSchema;
   },
 }>;
 

@@ -12,34 +12,55 @@ import { file_witan_common_v1_common } from "../../common/v1/common_pb.js";
  * Describes the file witan/user/v1/cluster.proto.
  */
 export const file_witan_user_v1_cluster = /*@__PURE__*/
-  fileDesc("Cht3aXRhbi91c2VyL3YxL2NsdXN0ZXIucHJvdG8SDXdpdGFuLnVzZXIudjEiEwoRR2V0TWVtYmVyc1JlcXVlc3QiowQKEkdldE1lbWJlcnNSZXNwb25zZRISCgpjbHVzdGVyX2lkGAEgASgMEg0KBWVwb2NoGAIgASgEEgwKBHRlcm0YAyABKAQSFAoMY29tbWl0X2luZGV4GAQgASgEEg0KBXNsb3RzGAUgAygJEjgKB21lbWJlcnMYBiADKAsyJy53aXRhbi51c2VyLnYxLkdldE1lbWJlcnNSZXNwb25zZS5FbnRyeRIYChBjaGFuZ2VfdW5kZXJfd2F5GAcgASgIEi8KDHNsb3RfY2hhbmdlcxgIIAMoCzIZLndpdGFuLnVzZXIudjEuU2xvdENoYW5nZRIXCg90cmFuc2l0aW9uX2hhc2gYCSABKAwSFgoOdmVyc2lvbl9pbl91c2UYCiABKA0arwEKBUVudHJ5EicKBm1lbWJlchgBIAEoCzIXLndpdGFuLmNvbW1vbi52MS5NZW1iZXISNAoEcm9sZRgCIAEoDjImLndpdGFuLnVzZXIudjEuR2V0TWVtYmVyc1Jlc3BvbnNlLlJvbGUSEQoJcmVhY2hhYmxlGAMgASgIEhMKC21hdGNoX2luZGV4GAQgASgEEg4KBmJlaGluZBgFIAEoBBIPCgdsZWF2aW5nGAYgASgIIk8KBFJvbGUSFAoQUk9MRV9VTlNQRUNJRklFRBAAEg8KC1JPTEVfTEVBREVSEAESDgoKUk9MRV9WT1RFUhACEhAKDFJPTEVfTEVBUk5FUhADInkKClNsb3RDaGFuZ2USDgoGbnVtYmVyGAEgASgEEg0KBXNsb3RzGAIgAygJEhcKD3RyYW5zaXRpb25faGFzaBgDIAEoDBITCgthcHByb3ZlZF9ieRgEIAMoDBIPCgd0aW1lX21zGAUgASgEEg0KBWluZGV4GAYgASgEIpMBChJDaGFuZ2VTbG90c1JlcXVlc3QSEwoLcmVxdWVzdF9rZXkYASABKAwSGwoTcHJldmlvdXNfdHJhbnNpdGlvbhgCIAEoDBIOCgZudW1iZXIYAyABKAQSDQoFc2xvdHMYBCADKAkSLAoJYXBwcm92YWxzGAUgAygLMhkud2l0YW4uY29tbW9uLnYxLkFwcHJvdmFsIlQKE0NoYW5nZVNsb3RzUmVzcG9uc2USKQoGY2hhbmdlGAEgASgLMhkud2l0YW4udXNlci52MS5TbG90Q2hhbmdlEhIKCmNsdXN0ZXJfaWQYAiABKAwiLwoOQ2FuU3RvcFJlcXVlc3QSDAoEc2xvdBgBIAEoCRIPCgdyZWxlYXNlGAIgASgIIpYBCg9DYW5TdG9wUmVzcG9uc2USDAoEc2FmZRgBIAEoCBIMCgRjb2RlGAIgASgJEg4KBm5lZWRlZBgDIAEoDRINCgVyZWFkeRgEIAMoCRIPCgdtaXNzaW5nGAUgAygJEhIKCmNsdXN0ZXJfaWQYBiABKAwSDgoGaG9sZGVyGAcgASgJEhMKC3Jlc2VydmVkX21zGAggASgNIh8KD1N0ZXBEb3duUmVxdWVzdBIMCgR0ZXJtGAEgASgEIk4KEFN0ZXBEb3duUmVzcG9uc2USDAoEZnJvbRgBIAEoCRIKCgJ0bxgCIAEoCRIMCgR0ZXJtGAMgASgEEhIKCmNsdXN0ZXJfaWQYBCABKAwy0AIKDkNsdXN0ZXJTZXJ2aWNlElEKCkdldE1lbWJlcnMSIC53aXRhbi51c2VyLnYxLkdldE1lbWJlcnNSZXF1ZXN0GiEud2l0YW4udXNlci52MS5HZXRNZW1iZXJzUmVzcG9uc2USSAoHQ2FuU3RvcBIdLndpdGFuLnVzZXIudjEuQ2FuU3RvcFJlcXVlc3QaHi53aXRhbi51c2VyLnYxLkNhblN0b3BSZXNwb25zZRJLCghTdGVwRG93bhIeLndpdGFuLnVzZXIudjEuU3RlcERvd25SZXF1ZXN0Gh8ud2l0YW4udXNlci52MS5TdGVwRG93blJlc3BvbnNlElQKC0NoYW5nZVNsb3RzEiEud2l0YW4udXNlci52MS5DaGFuZ2VTbG90c1JlcXVlc3QaIi53aXRhbi51c2VyLnYxLkNoYW5nZVNsb3RzUmVzcG9uc2ViBnByb3RvMw", [file_witan_common_v1_common]);
+  fileDesc("Cht3aXRhbi91c2VyL3YxL2NsdXN0ZXIucHJvdG8SDXdpdGFuLnVzZXIudjEiGAoWR2V0Q2VydGlmaWNhdGVzUmVxdWVzdCLgAQoXR2V0Q2VydGlmaWNhdGVzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoDBJCCgl3b3JrbG9hZHMYAiADKAsyLy53aXRhbi51c2VyLnYxLkdldENlcnRpZmljYXRlc1Jlc3BvbnNlLldvcmtsb2FkGm0KCFdvcmtsb2FkEgwKBG5hbWUYASABKAkSFAoMY2VydGlmaWNhdGVzGAIgASgNEgwKBGtleXMYAyABKA0SFwoPZmlyc3RfZXhwaXJ5X21zGAQgASgEEhYKDmxhc3RfZXhwaXJ5X21zGAUgASgEIhMKEUdldE1lbWJlcnNSZXF1ZXN0IqMEChJHZXRNZW1iZXJzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoDBINCgVlcG9jaBgCIAEoBBIMCgR0ZXJtGAMgASgEEhQKDGNvbW1pdF9pbmRleBgEIAEoBBINCgVzbG90cxgFIAMoCRI4CgdtZW1iZXJzGAYgAygLMicud2l0YW4udXNlci52MS5HZXRNZW1iZXJzUmVzcG9uc2UuRW50cnkSGAoQY2hhbmdlX3VuZGVyX3dheRgHIAEoCBIvCgxzbG90X2NoYW5nZXMYCCADKAsyGS53aXRhbi51c2VyLnYxLlNsb3RDaGFuZ2USFwoPdHJhbnNpdGlvbl9oYXNoGAkgASgMEhYKDnZlcnNpb25faW5fdXNlGAogASgNGq8BCgVFbnRyeRInCgZtZW1iZXIYASABKAsyFy53aXRhbi5jb21tb24udjEuTWVtYmVyEjQKBHJvbGUYAiABKA4yJi53aXRhbi51c2VyLnYxLkdldE1lbWJlcnNSZXNwb25zZS5Sb2xlEhEKCXJlYWNoYWJsZRgDIAEoCBITCgttYXRjaF9pbmRleBgEIAEoBBIOCgZiZWhpbmQYBSABKAQSDwoHbGVhdmluZxgGIAEoCCJPCgRSb2xlEhQKEFJPTEVfVU5TUEVDSUZJRUQQABIPCgtST0xFX0xFQURFUhABEg4KClJPTEVfVk9URVIQAhIQCgxST0xFX0xFQVJORVIQAyJ5CgpTbG90Q2hhbmdlEg4KBm51bWJlchgBIAEoBBINCgVzbG90cxgCIAMoCRIXCg90cmFuc2l0aW9uX2hhc2gYAyABKAwSEwoLYXBwcm92ZWRfYnkYBCADKAwSDwoHdGltZV9tcxgFIAEoBBINCgVpbmRleBgGIAEoBCKTAQoSQ2hhbmdlU2xvdHNSZXF1ZXN0EhMKC3JlcXVlc3Rfa2V5GAEgASgMEhsKE3ByZXZpb3VzX3RyYW5zaXRpb24YAiABKAwSDgoGbnVtYmVyGAMgASgEEg0KBXNsb3RzGAQgAygJEiwKCWFwcHJvdmFscxgFIAMoCzIZLndpdGFuLmNvbW1vbi52MS5BcHByb3ZhbCJUChNDaGFuZ2VTbG90c1Jlc3BvbnNlEikKBmNoYW5nZRgBIAEoCzIZLndpdGFuLnVzZXIudjEuU2xvdENoYW5nZRISCgpjbHVzdGVyX2lkGAIgASgMIi8KDkNhblN0b3BSZXF1ZXN0EgwKBHNsb3QYASABKAkSDwoHcmVsZWFzZRgCIAEoCCKWAQoPQ2FuU3RvcFJlc3BvbnNlEgwKBHNhZmUYASABKAgSDAoEY29kZRgCIAEoCRIOCgZuZWVkZWQYAyABKA0SDQoFcmVhZHkYBCADKAkSDwoHbWlzc2luZxgFIAMoCRISCgpjbHVzdGVyX2lkGAYgASgMEg4KBmhvbGRlchgHIAEoCRITCgtyZXNlcnZlZF9tcxgIIAEoDSIfCg9TdGVwRG93blJlcXVlc3QSDAoEdGVybRgBIAEoBCJOChBTdGVwRG93blJlc3BvbnNlEgwKBGZyb20YASABKAkSCgoCdG8YAiABKAkSDAoEdGVybRgDIAEoBBISCgpjbHVzdGVyX2lkGAQgASgMMrIDCg5DbHVzdGVyU2VydmljZRJRCgpHZXRNZW1iZXJzEiAud2l0YW4udXNlci52MS5HZXRNZW1iZXJzUmVxdWVzdBohLndpdGFuLnVzZXIudjEuR2V0TWVtYmVyc1Jlc3BvbnNlEkgKB0NhblN0b3ASHS53aXRhbi51c2VyLnYxLkNhblN0b3BSZXF1ZXN0Gh4ud2l0YW4udXNlci52MS5DYW5TdG9wUmVzcG9uc2USSwoIU3RlcERvd24SHi53aXRhbi51c2VyLnYxLlN0ZXBEb3duUmVxdWVzdBofLndpdGFuLnVzZXIudjEuU3RlcERvd25SZXNwb25zZRJUCgtDaGFuZ2VTbG90cxIhLndpdGFuLnVzZXIudjEuQ2hhbmdlU2xvdHNSZXF1ZXN0GiIud2l0YW4udXNlci52MS5DaGFuZ2VTbG90c1Jlc3BvbnNlEmAKD0dldENlcnRpZmljYXRlcxIlLndpdGFuLnVzZXIudjEuR2V0Q2VydGlmaWNhdGVzUmVxdWVzdBomLndpdGFuLnVzZXIudjEuR2V0Q2VydGlmaWNhdGVzUmVzcG9uc2ViBnByb3RvMw", [file_witan_common_v1_common]);
+
+/**
+ * Describes the message witan.user.v1.GetCertificatesRequest.
+ * Use `create(GetCertificatesRequestSchema)` to create a new message.
+ */
+export const GetCertificatesRequestSchema = /*@__PURE__*/
+  messageDesc(file_witan_user_v1_cluster, 0);
+
+/**
+ * Describes the message witan.user.v1.GetCertificatesResponse.
+ * Use `create(GetCertificatesResponseSchema)` to create a new message.
+ */
+export const GetCertificatesResponseSchema = /*@__PURE__*/
+  messageDesc(file_witan_user_v1_cluster, 1);
+
+/**
+ * Describes the message witan.user.v1.GetCertificatesResponse.Workload.
+ * Use `create(GetCertificatesResponse_WorkloadSchema)` to create a new message.
+ */
+export const GetCertificatesResponse_WorkloadSchema = /*@__PURE__*/
+  messageDesc(file_witan_user_v1_cluster, 1, 0);
 
 /**
  * Describes the message witan.user.v1.GetMembersRequest.
  * Use `create(GetMembersRequestSchema)` to create a new message.
  */
 export const GetMembersRequestSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_cluster, 0);
+  messageDesc(file_witan_user_v1_cluster, 2);
 
 /**
  * Describes the message witan.user.v1.GetMembersResponse.
  * Use `create(GetMembersResponseSchema)` to create a new message.
  */
 export const GetMembersResponseSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_cluster, 1);
+  messageDesc(file_witan_user_v1_cluster, 3);
 
 /**
  * Describes the message witan.user.v1.GetMembersResponse.Entry.
  * Use `create(GetMembersResponse_EntrySchema)` to create a new message.
  */
 export const GetMembersResponse_EntrySchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_cluster, 1, 0);
+  messageDesc(file_witan_user_v1_cluster, 3, 0);
 
 /**
  * Describes the enum witan.user.v1.GetMembersResponse.Role.
  */
 export const GetMembersResponse_RoleSchema = /*@__PURE__*/
-  enumDesc(file_witan_user_v1_cluster, 1, 0);
+  enumDesc(file_witan_user_v1_cluster, 3, 0);
 
 /**
  * What a member is.
@@ -54,49 +75,49 @@ export const GetMembersResponse_Role = /*@__PURE__*/
  * Use `create(SlotChangeSchema)` to create a new message.
  */
 export const SlotChangeSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_cluster, 2);
+  messageDesc(file_witan_user_v1_cluster, 4);
 
 /**
  * Describes the message witan.user.v1.ChangeSlotsRequest.
  * Use `create(ChangeSlotsRequestSchema)` to create a new message.
  */
 export const ChangeSlotsRequestSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_cluster, 3);
+  messageDesc(file_witan_user_v1_cluster, 5);
 
 /**
  * Describes the message witan.user.v1.ChangeSlotsResponse.
  * Use `create(ChangeSlotsResponseSchema)` to create a new message.
  */
 export const ChangeSlotsResponseSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_cluster, 4);
+  messageDesc(file_witan_user_v1_cluster, 6);
 
 /**
  * Describes the message witan.user.v1.CanStopRequest.
  * Use `create(CanStopRequestSchema)` to create a new message.
  */
 export const CanStopRequestSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_cluster, 5);
+  messageDesc(file_witan_user_v1_cluster, 7);
 
 /**
  * Describes the message witan.user.v1.CanStopResponse.
  * Use `create(CanStopResponseSchema)` to create a new message.
  */
 export const CanStopResponseSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_cluster, 6);
+  messageDesc(file_witan_user_v1_cluster, 8);
 
 /**
  * Describes the message witan.user.v1.StepDownRequest.
  * Use `create(StepDownRequestSchema)` to create a new message.
  */
 export const StepDownRequestSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_cluster, 7);
+  messageDesc(file_witan_user_v1_cluster, 9);
 
 /**
  * Describes the message witan.user.v1.StepDownResponse.
  * Use `create(StepDownResponseSchema)` to create a new message.
  */
 export const StepDownResponseSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_cluster, 8);
+  messageDesc(file_witan_user_v1_cluster, 10);
 
 /**
  * For operators, over a channel on which the Coordinator has proved itself.

@@ -247,6 +247,13 @@ export declare type GetRotationsResponse = Message<"witan.user.v1.GetRotationsRe
    * @generated from field: witan.user.v1.SeedStatus seed = 9;
    */
   seed?: SeedStatus | undefined;
+
+  /**
+   * The root CAs that pods trust, in DER: the active one, and a second one during a rotation.
+   *
+   * @generated from field: repeated bytes root_certificates = 10;
+   */
+  rootCertificates: Uint8Array[];
 };
 
 /**

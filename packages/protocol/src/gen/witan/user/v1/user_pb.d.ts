@@ -549,6 +549,13 @@ export declare type GetStatusResponse = Message<"witan.user.v1.GetStatusResponse
    * @generated from field: witan.user.v1.FloorKeeperStatus floor_keeper = 23;
    */
   floorKeeper?: FloorKeeperStatus | undefined;
+
+  /**
+   * The attestations that this replica refused most recently, newest first.
+   *
+   * @generated from field: repeated witan.user.v1.RefusedAttestation refused_attestations = 24;
+   */
+  refusedAttestations: RefusedAttestation[];
 };
 
 /**
@@ -665,6 +672,54 @@ export enum GetStatusResponse_Phase {
  * Describes the enum witan.user.v1.GetStatusResponse.Phase.
  */
 export declare const GetStatusResponse_PhaseSchema: GenEnum<GetStatusResponse_Phase>;
+
+/**
+ * Attestations that were refused for the same reasons.
+ *
+ * @generated from message witan.user.v1.RefusedAttestation
+ */
+export declare type RefusedAttestation = Message<"witan.user.v1.RefusedAttestation"> & {
+  /**
+   * replica or workload.
+   *
+   * @generated from field: string role = 1;
+   */
+  role: string;
+
+  /**
+   * The workload whose initdata digest the evidence claims, unverified; empty if there is none.
+   *
+   * @generated from field: string workload = 2;
+   */
+  workload: string;
+
+  /**
+   * Error codes of the failed checks.
+   *
+   * @generated from field: repeated string checks = 3;
+   */
+  checks: string[];
+
+  /**
+   * Number of refusals.
+   *
+   * @generated from field: uint64 count = 4;
+   */
+  count: bigint;
+
+  /**
+   * Time of the last one, in Unix milliseconds.
+   *
+   * @generated from field: uint64 last_ms = 5;
+   */
+  lastMs: bigint;
+};
+
+/**
+ * Describes the message witan.user.v1.RefusedAttestation.
+ * Use `create(RefusedAttestationSchema)` to create a new message.
+ */
+export declare const RefusedAttestationSchema: GenMessage<RefusedAttestation>;
 
 /**
  * How a sealing provider has answered one replica.

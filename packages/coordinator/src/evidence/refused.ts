@@ -1,0 +1,51 @@
+/**
+ * The attestations that this replica refused most recently. Any client can read the list, so it
+ * names the failed checks only. Their expected and found values go to the local log.
+ */
+import type { Clock, UnixMillis } from '@witan/core';
+import type { Metrics } from '@witan/telemetry';
+
+/** Why a peer was refused. */
+export interface AttestationRefusal {
+  readonly role: 'replica' | 'workload';
+  /** The workload whose initdata digest the evidence claims, unverified; empty if there is none. */
+  readonly workload: string;
+  /** Error codes of the failed checks. The first is the reason. */
+  readonly checks: readonly string[];
+}
+
+/** Equal refusals. */
+export interface CountedRefusal extends AttestationRefusal {
+  readonly count: number;
+  readonly lastMs: UnixMillis;
+}
+
+const REFUSALS_MAX = 32;
+
+export class RefusedAttestations {
+  readonly #metrics: Metrics;
+  readonly #clock: Clock;
+  /** Oldest first. */
+  readonly #refusals = new Map<string, CountedRefusal>();
+
+  constructor(metrics: Metrics, clock: Clock) {
+    this.#metrics = metrics;
+    this.#clock = clock;
+  }
+
+  add(refusal: AttestationRefusal): void {
+    const { role, workload, checks } = refusal;
+    this.#metrics.count('refusals', 1, ['attestation', checks[0] ?? '']);
+    const key = [role, workload, ...checks].join(' ');
+    const count = (this.#refusals.get(key)?.count ?? 0) + 1;
+    this.#refusals.delete(key);
+    this.#refusals.set(key, { ...refusal, count, lastMs: this.#clock.now() });
+    const [oldest = ''] = this.#refusals.keys();
+    if (this.#refusals.size > REFUSALS_MAX) this.#refusals.delete(oldest);
+  }
+
+  /** Newest first. */
+  list(): readonly CountedRefusal[] {
+    return [...this.#refusals.values()].toReversed();
+  }
+}
