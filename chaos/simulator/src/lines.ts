@@ -9,9 +9,10 @@ export function breakLines(world: World, process: SimProcess): void {
   for (const other of world.live()) {
     if (other === process || world.network.isCut(process, other)) continue;
     if (world.diskRandom.chance(0.3)) continue;
+    const loss = world.diskRandom.chance(0.5) ? 'refused' : 'closed';
     world.timeline.after(world.diskRandom.exponential(NOTICED_MS), () => {
       other.enter(() => {
-        other.replica.cluster?.reportUnreachable(process.self);
+        other.replica.cluster?.reportUnreachable(process.self, loss);
       });
     });
   }

@@ -291,7 +291,7 @@ class Wiring {
       connect: attestedPeers({ ...channel, verifier: () => this.#rules.replicaVerifier() }),
       cluster: () => this.#inForce.cluster,
       members: () => this.#inForce.cluster?.members() ?? [],
-      onLost: (peer) => this.#inForce.cluster?.reportUnreachable(peer),
+      onLost: (peer, loss) => this.#inForce.cluster?.reportUnreachable(peer, loss),
       onEvent: this.#event,
     });
   }

@@ -157,6 +157,34 @@ it('attests members before the first message, and again when a connection breaks
   }
 });
 
+it('reports a member as refusing only if it cannot reconnect', async () => {
+  const [own, other] = [createIncarnationIdentity(), createIncarnationIdentity()];
+  const { server, port } = await serve(other);
+  const way = await breakable(port);
+  const peer = peerOf('witan-1', other, way.port);
+  const seen: string[] = [];
+  const network = new PeerNetwork({
+    self: peerOf('witan-0', own, 1),
+    addresses: new Map([[peer.slot, peer.address]]),
+    connect: attestedPeers({ identity: channelOf(own), prover, verifier: () => verifier }),
+    cluster: () => CLUSTER,
+    members: () => [peer],
+    onLost: (_, loss) => seen.push(loss),
+    onEvent: (event) => event === 'peer attested' && seen.push('attested'),
+  });
+  const sees = (...all: string[]) => expect.poll(() => seen, { timeout: 20_000 }).toEqual(all);
+  try {
+    await sees('attested');
+    way.drop();
+    await sees('attested', 'attested');
+    way.cut();
+    await sees('attested', 'attested', 'refused');
+  } finally {
+    network.close();
+    await server.close(0);
+  }
+});
+
 it('reaches a replica that came back where no setting names it', async () => {
   const [own, other] = [createIncarnationIdentity(), createIncarnationIdentity()];
   const former = await breakable(1);

@@ -286,8 +286,8 @@ export class RawNode {
   }
 
   /**
-   * Replaces the random election timeout, until the next change of role or term. For tests and
-   * simulations that need a certain node to campaign first.
+   * Replaces the random election timeout, until the next change of role or term. For drivers
+   * that stagger their candidates, and for tests.
    * @param ticks at least 1
    */
   setElectionTimeoutTicks(ticks: number): void {

@@ -26,6 +26,7 @@ import type { Applied, Configuration, EngineStatus } from './engine/consensus-en
 import { BOOTSTRAP_INDEX } from './engine/engine-storage.ts';
 import { LogChain } from './engine/log-chain.ts';
 import type { MessageSink } from './engine/message-sink.ts';
+import type { ConnectionLoss } from './engine/leader-watch.ts';
 import { RaftEngine } from './engine/raft-engine.ts';
 import type { ReusedLog } from './engine/start.ts';
 import type { ClusterInstance, PeerIdentity } from './identity.ts';
@@ -303,8 +304,8 @@ export class Cluster implements ClusterInstance {
     this.#refusals.note(kind, from, { clusterId, epoch });
   }
 
-  reportUnreachable(peer: PeerIdentity): void {
-    this.engine.reportUnreachable(peer.nodeId);
+  reportUnreachable(peer: PeerIdentity, loss?: ConnectionLoss): void {
+    this.engine.reportUnreachable(peer.nodeId, loss);
   }
 
   async join(request: JoinRequest, from: IncarnationId): Promise<JoinAnswer> {

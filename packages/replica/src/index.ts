@@ -35,6 +35,7 @@ export type {
   SnapshotTransfer,
 } from './engine/message-sink.ts';
 export type { RaftEngineOptions } from './engine/options.ts';
+export type { ConnectionLoss } from './engine/leader-watch.ts';
 export { RaftEngine } from './engine/raft-engine.ts';
 export { DEFAULT_TUNING, type EngineTuning } from './engine/tuning.ts';
 export { ReplicaError, stopped, type ReplicaErrorCode } from './errors.ts';

@@ -71,11 +71,10 @@ class LargeState implements StateSubscriber {
   restored = 0;
   #applied = 0;
 
-  constructor(thread: Thread, isSliced: boolean) {
+  constructor(thread: Thread, isSliced: boolean, isReadSliced: boolean) {
     this.#thread = thread;
-    if (!isSliced) return;
-    this.snapshotSlices = () => this.#slices();
-    this.prepare = () => this.#read();
+    if (isSliced) this.snapshotSlices = () => this.#slices();
+    if (isReadSliced) this.prepare = () => this.#read();
   }
 
   apply(): void {
@@ -121,10 +120,10 @@ class Cluster {
   /** How long the slowest write took. */
   slowestMs = 0;
 
-  constructor(isSliced: boolean) {
+  constructor(isSliced: boolean, isReadSliced: boolean = isSliced) {
     const partOf = (id: number): EnginePart => {
       const scheduler = new Thread(this.scheduler);
-      const subscriber = new LargeState(scheduler, isSliced);
+      const subscriber = new LargeState(scheduler, isSliced, isReadSliced);
       this.threads.set(id, scheduler);
       this.states.set(id, subscriber);
       return { scheduler, subscriber };
@@ -169,8 +168,8 @@ it('is written for journals without an election, and holds up no write', async (
 });
 
 /** @returns the cluster once replica 5 has come back and was sent the state */
-async function returned(isSliced: boolean): Promise<Cluster> {
-  const cluster = new Cluster(isSliced);
+async function returned(isReadSliced: boolean): Promise<Cluster> {
+  const cluster = new Cluster(true, isReadSliced);
   await cluster.scheduler.run(1_000);
   cluster.cut.add(5);
   await cluster.write(140);

@@ -102,8 +102,8 @@ export async function runReplica(
   };
   const store = new KvStore();
   const durable = await openJournalLog(settings.directory, counts);
-  const network: PeerNetwork = createNetwork(settings, onEvent, (peer) => {
-    engine.reportUnreachable(peer.nodeId);
+  const network: PeerNetwork = createNetwork(settings, onEvent, (peer, loss) => {
+    engine.reportUnreachable(peer.nodeId, loss);
   });
   const engine: RaftEngine = createEngine({ settings, store, durable, network, onEvent });
   await servePeers(settings, engine);
@@ -147,6 +147,7 @@ function createNetwork(
       return dangerConnectPlain(address, identityOf(other).incarnation);
     },
     cluster: () => CLUSTER,
+    members: () => others.map(identityOf),
     onLost,
     onEvent,
   });

@@ -21,6 +21,7 @@ import {
   type ClusterInstance,
   type ConfirmAnswer,
   type ConfirmRequest,
+  type ConnectionLoss,
   type Genesis,
   type JoinAnswer,
   type JoinRequest,
@@ -78,7 +79,7 @@ export interface NetworkOptions {
   readonly cluster: () => ClusterInstance | undefined;
   /** The members to stay connected to, so that an election does not wait for a handshake. */
   readonly members?: () => readonly PeerIdentity[];
-  readonly onLost: (peer: PeerIdentity) => void;
+  readonly onLost: (peer: PeerIdentity, loss: ConnectionLoss) => void;
   readonly onEvent: (event: string, fields: Readonly<Record<string, string | number>>) => void;
 }
 
@@ -302,6 +303,15 @@ export class PeerNetwork implements PeerCalls {
     }
   }
 
+  /** Redials a member at once. A failure is early evidence that its process has crashed. */
+  #reconnect({ incarnation }: PeerLink): void {
+    const member = this.#options.members?.().find((one) => one.incarnation === incarnation);
+    if (member === undefined) return;
+    this.#line(member.slot).catch(() => {
+      if (!this.#abort.signal.aborted) this.#options.onLost(member, 'refused');
+    });
+  }
+
   /** A stream names its cluster and epoch only once, so another instance needs new streams. */
   #keepToLife(line: PeerLink): void {
     const cluster = this.#options.cluster();
@@ -341,7 +351,7 @@ export class PeerNetwork implements PeerCalls {
     }
     outbox.close();
     if (line.lanes[lane] === outbox) delete line.lanes[lane];
-    this.#options.onLost(to);
+    this.#options.onLost(to, 'closed');
   }
 
   #line(slot: SlotName): Promise<PeerLink> {
@@ -384,6 +394,7 @@ export class PeerNetwork implements PeerCalls {
       void connection.closed.then(() => {
         if (state.line === line) state.line = undefined;
         closeLanes(line);
+        this.#reconnect(line);
       });
       return line;
     } catch (error) {

@@ -1,17 +1,26 @@
 /**
- * Detects a crashed leader before the election timeout, by its closed connections. A follower that
- * then hears nothing for a heartbeat interval forgets the leader and starts a PreVote. Followers
- * that still hear the leader refuse, so one broken connection does not depose it. Followers
- * campaign in order of node id to avoid a split vote.
+ * Decides when a follower campaigns. Followers take turns in order of node ID, to avoid a split
+ * vote. Every campaign starts with a PreVote, which followers that still hear the leader ignore, so
+ * one broken connection does not depose it. Safety does not depend on any of these times.
+ *
+ * | Evidence                                        | First follower campaigns after |
+ * | ----------------------------------------------- | ------------------------------ |
+ * | The connection closed, and reconnecting failed  | a tenth of a heartbeat         |
+ * | The connection closed                           | 1.5 heartbeats of silence      |
+ * | None                                            | 1.5 minimum election timeouts  |
  */
 import type { BasicStatus } from 'raft-ts';
 import type { Scheduler } from '../scheduler.ts';
+import type { EngineTuning } from './tuning.ts';
+
+/** What happened to the connection to a peer: it closed, or it also could not be reopened. */
+export type ConnectionLoss = 'closed' | 'refused';
 
 /** Dependencies and settings of `LeaderWatch`. */
 export interface LeaderWatchOptions {
   readonly scheduler: Scheduler;
   readonly status: () => Pick<BasicStatus, 'role' | 'lead' | 'term'>;
-  /** Number of voters, other than that leader, with a lower node id than this one. */
+  /** This node's `rankAfter` that leader. */
   readonly rank: (leader: number) => number;
   /** Number of messages received from that node. */
   readonly heard: (nodeId: number) => number;
@@ -25,37 +34,81 @@ export interface LeaderWatchOptions {
 }
 
 /** Maximum number of PreVote attempts before falling back to the election timeout. */
-const QUESTIONS_MAX = 40;
-/** In units of `silenceMs`: the wait for the leader, and that for each follower of a lower rank. */
+const PRE_VOTES_MAX = 40;
+/** In heartbeat intervals: the wait for the leader, and that for each follower of a lower rank. */
 const WAIT = 1.5;
+/** In heartbeat intervals: the wait for a leader that refuses connections. */
+const REFUSED_WAIT = 0.1;
+/** A dead leader's last messages can arrive after the loss. Each restarts the wait, this often. */
+const RESTARTS_MAX = 2;
+
+/**
+ * A node's place among the leader's successors, from 0. The order of IDs starts after the leader
+ * and wraps around, so that two overloaded nodes cannot keep succeeding each other.
+ */
+export function rankAfter(leader: number, nodeId: number, voters: readonly number[]): number {
+  const isBetween = (id: number): boolean =>
+    leader < nodeId ? id > leader && id < nodeId : id > leader || id < nodeId;
+  return voters.filter(isBetween).length;
+}
+
+/**
+ * The election timeout of a follower that has a leader. It exceeds the other followers' leases
+ * (`electionTicks`) by a margin, so that they grant its first PreVote.
+ */
+export function followerTimeoutTicks(
+  { electionTicks, heartbeatTicks }: Pick<EngineTuning, 'electionTicks' | 'heartbeatTicks'>,
+  rank: number,
+): number {
+  return Math.ceil(WAIT * (electionTicks + rank * heartbeatTicks));
+}
 
 /** Reacts to a lost connection to the leader. */
 export class LeaderWatch {
   readonly #options: LeaderWatchOptions;
   #cancel: (() => void) | undefined;
+  #suspect = 0;
+  #restartsLeft = 0;
 
   constructor(options: LeaderWatchOptions) {
     this.#options = options;
   }
 
-  /** Reports that the connection to a node has closed. */
-  lineLost(nodeId: number): void {
+  /** Reports the loss of the connection to a node. */
+  connectionLost(nodeId: number, loss: ConnectionLoss): void {
+    if (!this.#follows(nodeId)) return;
+    const isWatching = this.#cancel !== undefined && this.#suspect === nodeId;
+    if (isWatching && loss === 'closed') return;
+    this.#suspect = nodeId;
+    this.#restartsLeft = RESTARTS_MAX;
+    this.#awaitSilence(loss === 'refused' ? REFUSED_WAIT : WAIT);
+  }
+
+  #awaitSilence(heartbeats: number): void {
     const { heard, silenceMs } = this.#options;
-    if (this.#cancel !== undefined || !this.#follows(nodeId)) return;
-    const before = heard(nodeId);
-    this.#after(WAIT * silenceMs, () => {
-      if (this.#follows(nodeId) && heard(nodeId) === before) this.#askInTurn(nodeId);
+    const before = heard(this.#suspect);
+    this.#after(heartbeats * silenceMs, () => {
+      if (this.#follows(this.#suspect) && heard(this.#suspect) === before) this.#askInTurn();
+      else this.#restart();
     });
   }
 
-  #askInTurn(leader: number): void {
+  /** Waits again if the suspected leader was heard. */
+  #restart(): void {
+    if (this.#restartsLeft === 0 || !this.#follows(this.#suspect)) return;
+    this.#restartsLeft -= 1;
+    this.#awaitSilence(WAIT);
+  }
+
+  #askInTurn(): void {
     const { status, rank, silenceMs, onGone } = this.#options;
     const { term } = status();
     onGone();
-    this.#after(rank(leader) * WAIT * silenceMs, () => {
+    this.#after(rank(this.#suspect) * WAIT * silenceMs, () => {
       const now = status();
-      // Otherwise an election has begun, or the leader is back.
-      if (now.term === term && now.lead === 0) this.#ask(QUESTIONS_MAX);
+      // Otherwise an election has begun, or the leader was heard.
+      if (now.term === term && now.lead === 0) this.#ask(PRE_VOTES_MAX);
+      else this.#restart();
     });
   }
 
@@ -79,10 +132,12 @@ export class LeaderWatch {
       if (role === stuckAs) this.#ask(times);
       // Votes take longer because they are synced to disk. The vote may also be split.
       else if (role === 'StateCandidate') this.#lookAgain(times, this.#options.silenceMs, role);
+      else this.#restart();
     });
   }
 
   #after(waitMs: number, then: () => void): void {
+    this.#cancel?.();
     this.#cancel = this.#options.scheduler.after(waitMs, () => {
       this.#cancel = undefined;
       then();

@@ -32,7 +32,12 @@ import type {
 import { durableStateOf, type DurableState } from './durable-records.ts';
 import { EngineStorage } from './engine-storage.ts';
 import { encodeEnvelope } from './envelope.ts';
-import { LeaderWatch } from './leader-watch.ts';
+import {
+  followerTimeoutTicks,
+  LeaderWatch,
+  rankAfter,
+  type ConnectionLoss,
+} from './leader-watch.ts';
 import { Mailer } from './mailer.ts';
 import { confChangeOf, raftConfigOf, type RaftEngineOptions } from './options.ts';
 import { PeerContact } from './peer-contact.ts';
@@ -126,7 +131,7 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
       this.#enter(() => this.#node.announceCommit());
     });
     this.#stopTicking = startTicking(options.scheduler, tickMs, () => {
-      this.#enter(() => this.#node.tick());
+      this.#enter(() => this.#tick());
     });
   }
 
@@ -193,9 +198,9 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
   }
 
   /** Reports that the connection to a peer is lost. */
-  reportUnreachable(peer: number): void {
+  reportUnreachable(peer: number, loss: ConnectionLoss = 'closed'): void {
     if (this.#stopped) return;
-    this.#leaderWatch.lineLost(peer);
+    this.#leaderWatch.connectionLost(peer, loss);
     this.#enter(() => this.#node.reportUnreachable(raftNodeId(peer)));
   }
 
@@ -355,18 +360,30 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
   }
 
   #createLeaderWatch(): LeaderWatch {
-    const { scheduler, randomInt, nodeId } = this.#options;
+    const { scheduler, randomInt } = this.#options;
     return new LeaderWatch({
       scheduler,
       randomInt,
       status: () => this.#node.basicStatus(),
       heard: (nodeId) => this.#contact.from(nodeId).count,
       silenceMs: this.#tuning.heartbeatTicks * this.#tuning.tickMs,
-      rank: (leader) =>
-        this.#applier.configuration.voters.filter((id) => id !== leader && id < nodeId).length,
+      rank: (leader) => this.#rank(leader),
       onGone: () => this.#enter(() => this.#node.forgetLeader()),
       campaign: () => this.campaign(),
     });
+  }
+
+  #rank(leader: number): number {
+    return rankAfter(leader, this.#options.nodeId, this.#applier.configuration.voters);
+  }
+
+  #tick(): void {
+    const { role, lead } = this.#node.basicStatus();
+    // Without a leader, the timeout stays random.
+    if (role === 'StateFollower' && lead !== 0) {
+      this.#node.setElectionTimeoutTicks(followerTimeoutTicks(this.#tuning, this.#rank(lead)));
+    }
+    this.#node.tick();
   }
 
   #isHeld(): boolean {

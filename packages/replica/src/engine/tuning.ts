@@ -6,7 +6,10 @@ export interface EngineTuning {
   readonly tickMs: number;
   /** Ticks between heartbeats. Default 2: 100 ms. */
   readonly heartbeatTicks: number;
-  /** Minimum election timeout, in ticks. The actual timeout is random, up to twice this value. */
+  /**
+   * Minimum election timeout, in ticks. Without a leader the timeout is random, up to twice this
+   * value; with one, see `followerTimeoutTicks`.
+   */
   readonly electionTicks: number;
   /** Largest batch of entries in one message, in bytes. */
   readonly appendBytesMax: number;
@@ -35,9 +38,9 @@ export interface EngineTuning {
 }
 
 /**
- * Elections start 400 to 750 ms after the last sign of a leader; etcd's defaults are 1000 to 2000.
- * A leader whose process dies is noticed by its connections, in half of that. All replicas of a
- * cluster must use the same times.
+ * An election starts 600 ms after the leader's last message; etcd's default is 1000 to 2000 ms. A
+ * crashed process is detected sooner (leader-watch.ts). All replicas of a cluster must use the same
+ * times.
  */
 export const DEFAULT_TUNING: EngineTuning = {
   tickMs: 50,
