@@ -103,11 +103,13 @@ async function spreadAgain(stage: Stage): Promise<void> {
   });
 }
 
-/** Switches a node off that holds a Coordinator and not the load. */
+/** Powers off the leader's node, or another Coordinator's if the load runs beside the leader. */
 export async function loseNode(stage: Stage, power: NodePower): Promise<void> {
   const [load] = await stage.cluster.pods('app=load');
   const pods = await stage.cluster.pods(COORDINATORS);
-  const node = pods.map(({ spec }) => spec.nodeName).find((name) => name !== load?.spec.nodeName);
+  const leaders = await stage.cluster.nodeOf(await leaderOf(stage));
+  const nodes = [leaders, ...pods.map(({ spec }) => spec.nodeName)];
+  const node = nodes.find((name) => name !== load?.spec.nodeName);
   if (node === undefined) throw new Error('every Coordinator is on the node of the load');
   try {
     await stage.during('node off for 30 s', async () => {

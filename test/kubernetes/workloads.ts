@@ -22,7 +22,8 @@ export async function prepare({ owner }: Stage, plan: Plan): Promise<string> {
 /** Sets the manifest and rolls out all workloads. */
 export async function deploy({ owner }: Stage): Promise<void> {
   await deployWorkloads(owner, WORKLOADS, 'load', {
-    endpoints: [`witan.${owner.cluster.namespace}.svc:7070`],
+    // The two Services that generated pods use.
+    endpoints: ['witan', 'witan-all'].map((name) => `${name}.${owner.cluster.namespace}.svc:7070`),
     coordinators: installedValues(owner).coordinators,
     workload: 'load',
     channel: 'fresh',

@@ -58,6 +58,7 @@ import {
   type SubmittedShare,
 } from './recovery.ts';
 import { sendManifest, type SetManifestRequest, type SetManifestResult } from './set-manifest.ts';
+import { whileResponsive } from './stalls.ts';
 import {
   fetchRevocations,
   fetchRotations,
@@ -264,7 +265,9 @@ class CoordinatorClient implements Client {
   async issueCredentials(request: CredentialsRequest): Promise<Credentials> {
     const requestKey = this.#requestKey();
     const { result, answer } = await this.#runAsWorkload((attempt) =>
-      fetchCredentials(attempt, request, requestKey, this.#anchors, this.#connector.settings),
+      whileResponsive(attempt, () =>
+        fetchCredentials(attempt, request, requestKey, this.#anchors, this.#connector.settings),
+      ),
     );
     await this.#keep(answer, result.mark, result.manifest.bytes);
     return result;

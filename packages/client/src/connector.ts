@@ -19,8 +19,9 @@ import {
   type CoordinatorClaims,
 } from './coordinator-verifier.ts';
 import { ClientError } from './errors.ts';
-import { failureOf, isAddress, isSilence, type Failure } from './failures.ts';
+import { failureOf, isAddress, isSilence, isUnconnected, type Failure } from './failures.ts';
 import { Outcomes } from './outcomes.ts';
+import { raceConnections, type Connected } from './stalls.ts';
 import { whyNotServed } from './why-not-served.ts';
 import {
   BACKOFF_MS_MAX,
@@ -41,19 +42,26 @@ export interface Attempt {
   readonly connection: Connection;
   /** Time remaining until the operation's deadline. */
   readonly timeoutMs: number;
+  /** Whether to give up early on a replica that stalls. Later attempts wait for a slow one. */
+  readonly isImpatient?: boolean;
 }
 
-/** Timeouts of one attempt, in milliseconds. */
+/** How long one attempt waits, in milliseconds. */
 interface Times {
   readonly leftMs: number;
   /** For the TCP connect alone; absent where there is no other endpoint to try. */
   readonly reachMs?: number | undefined;
+  /** The endpoint to race if the handshake stalls; absent to wait instead. */
+  readonly rival?: string | undefined;
 }
 
 /** A cluster has few replicas, and each of them one chip at a time. */
 const SNP_CHAINS_MAX = 8;
 /** Reports are appraised on connecting, and again against the manifest in the response. */
 const SIGNATURES_MAX = 64;
+
+/** A round that reached no replica caused no load, so it counts this little for the backoff. */
+const UNCONNECTED_WEIGHT = 0.25;
 
 /** A workload that waits for changes must notice a replica that has vanished. */
 const WORKLOAD_KEEPALIVE = { keepaliveIdleMs: 5_000, keepaliveTimeoutMs: 10_000 };
@@ -65,7 +73,7 @@ export class Connector {
   readonly #options: ClientOptions;
   readonly #clusterId: () => ClusterId | undefined;
   #identity: Promise<ChannelIdentity> | undefined;
-  #current: { readonly endpoint: string; readonly connection: Connection } | undefined;
+  #current: Connected<CoordinatorClaims> | undefined;
 
   /** @throws ClientError CLIENT_ENDPOINTS_INVALID */
   constructor(options: ClientOptions, clusterId: () => ClusterId | undefined) {
@@ -111,11 +119,13 @@ export class Connector {
       const error = outcomes.error();
       return error.code === 'CLIENT_NOT_SERVED' ? (reason ?? error) : error;
     };
+    let backoffRounds = 0;
     for (let round = 1; ; round += 1) {
       const hints: string[] = [];
       let allRefused = true;
       let allSilent = true;
-      for (const endpoint of queue) {
+      let noneReached = true;
+      for (const [at, endpoint] of queue.entries()) {
         const leftMs = endsAtMs - performance.now();
         if (leftMs <= 0) throw giveUp();
         // The timeout for a silent endpoint doubles every other round, so it does not delay the
@@ -123,11 +133,14 @@ export class Connector {
         // replica.
         const doubled = Math.floor((round - 1) / 2);
         const reachMs = Math.min(REACH_MS * 2 ** doubled, CONNECT_TIMEOUT_MS_DEFAULT);
-        const outcome = await this.#attempt(endpoint, { leftMs, reachMs }, operation);
+        // Race only until a replica has been reached, to add no load to a busy cluster.
+        const rival = outcomes.hasReached ? undefined : (queue[at + 1] ?? queue[0]);
+        const outcome = await this.#attempt(endpoint, { leftMs, reachMs, rival }, operation);
         if (outcome.kind === 'done') return outcome.value;
         if (outcome.kind === 'final') throw outcome.error;
         outcomes.add(endpoint, outcome);
         allSilent &&= isSilence(outcome);
+        noneReached &&= isUnconnected(outcome);
         if (outcome.kind === 'elsewhere') {
           allRefused = false;
           if (outcome.hint !== undefined) hints.push(outcome.hint);
@@ -143,7 +156,8 @@ export class Connector {
         }
       }
       // Connect timeouts caused no load and already acted as a delay.
-      if (!allSilent && !(await this.#wait(round, endsAtMs))) throw giveUp();
+      backoffRounds += noneReached ? UNCONNECTED_WEIGHT : 1;
+      if (!allSilent && !(await this.#wait(Math.ceil(backoffRounds), endsAtMs))) throw giveUp();
       // A hint is an address like any other: the Coordinator behind it is attested first.
       queue = [...new Set([...hints, ...this.#order()])];
     }
@@ -170,15 +184,18 @@ export class Connector {
   }
 
   async #attempt<Value>(
-    endpoint: string,
+    first: string,
     times: Times,
     operation: (attempt: Attempt) => Promise<Value>,
   ): Promise<{ readonly kind: 'done'; readonly value: Value } | Failure> {
     const startedAtMs = performance.now();
+    let endpoint = first;
     try {
-      const connection = await this.#connect(endpoint, times);
+      const connected = await this.#connect(first, times);
+      ({ endpoint } = connected);
       const leftMs = Math.max(1, times.leftMs - (performance.now() - startedAtMs));
-      const value = await operation({ endpoint, connection, timeoutMs: leftMs });
+      const isImpatient = times.rival !== undefined;
+      const value = await operation({ ...connected, timeoutMs: leftMs, isImpatient });
       return { kind: 'done', value };
     } catch (caught) {
       if (this.#options.signal?.aborted === true) {
@@ -192,14 +209,18 @@ export class Connector {
     }
   }
 
-  async #connect(endpoint: string, times: Times): Promise<Connection> {
-    if (this.#current?.endpoint === endpoint) return this.#current.connection;
-    const { prover, onEvent } = this.#options;
+  async #connect(first: string, times: Times): Promise<Connected<CoordinatorClaims>> {
+    if (this.#current?.endpoint === first) return this.#current;
+    const { prover, onEvent, locate } = this.#options;
     const options: ConnectOptions<CoordinatorClaims> = {
-      ...(await this.#connectOptions(endpoint, times)),
+      ...(await this.#connectOptions(first, times)),
       ...(prover === undefined ? {} : { role: 'initializer', prover, limits: WORKLOAD_KEEPALIVE }),
     };
-    const connection = await connectAttested(options);
+    // Locating a second endpoint can be expensive, such as starting a port forward.
+    const { endpoint, connection } =
+      times.rival === undefined || locate !== undefined
+        ? { endpoint: first, connection: await connectAttested(options) }
+        : await raceConnections(options, times.rival);
     this.close();
     this.#current = { endpoint, connection };
     void connection.closed.then(() => {
@@ -209,7 +230,7 @@ export class Connector {
     if (connection.peer.claims?.claims.simulated === true) {
       onEvent?.({ kind: 'simulated-tee', endpoint });
     }
-    return connection;
+    return { endpoint, connection };
   }
 
   /** Options for a channel on which this client presents no evidence. */

@@ -80,6 +80,11 @@ export function isSilence({ error: { cause } }: Failure): boolean {
   return cause instanceof TransportError && cause.fields['waitedMs'] !== undefined;
 }
 
+/** Whether the attempt ended without a TCP connection. */
+export function isUnconnected({ error: { cause } }: Failure): boolean {
+  return cause instanceof TransportError && cause.code === 'CONNECT_FAILED';
+}
+
 function remoteFailure(error: RemoteError, endpoint: string): Failure {
   const { status, detail } = error;
   const code = detail?.code ?? '';

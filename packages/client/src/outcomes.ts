@@ -1,15 +1,22 @@
 /** Records an operation's failures by endpoint, to explain why it got no response. */
 import { RemoteError } from '@witan/transport';
 import { ClientError } from './errors.ts';
-import type { Failure } from './failures.ts';
+import { isUnconnected, type Failure } from './failures.ts';
 
 /** The failed attempts of one operation. */
 export class Outcomes {
   /** Whether each endpoint ever responded. */
   readonly #answered = new Map<string, boolean>();
   #telling: Failure | undefined;
+  #hasReached = false;
+
+  /** Whether any attempt got as far as a TCP connection. */
+  get hasReached(): boolean {
+    return this.#hasReached;
+  }
 
   add(endpoint: string, failure: Failure): void {
+    this.#hasReached ||= !isUnconnected(failure);
     const isAnswer = weightOf(failure) > 0;
     this.#answered.set(endpoint, isAnswer || this.#answered.get(endpoint) === true);
     const before = this.#telling;

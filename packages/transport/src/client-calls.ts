@@ -79,6 +79,20 @@ export function callUnary<Input extends DescMessage, Output extends DescMessage>
   });
 }
 
+/**
+ * Calls a method that does not exist, which any gRPC server rejects without queueing. This replaces
+ * an HTTP/2 PING, which grpc-js cannot send on demand.
+ */
+export function callNothing(channel: CallChannel): Promise<void> {
+  return new Promise((resolve) => {
+    const over = channel.begin();
+    channel.client.makeUnaryRequest('/witan.Ping/Ping', asIs, asIs, Buffer.alloc(0), () => {
+      over();
+      resolve();
+    });
+  });
+}
+
 /** Locally known causes of a stream's failure. */
 interface CallState {
   cancelledHere: boolean;

@@ -21,6 +21,7 @@ import type {
   Role,
 } from './channel.ts';
 import {
+  callNothing,
   callStream,
   callUnary,
   type CallChannel,
@@ -64,6 +65,8 @@ export interface ConnectOptions<Claims> {
    * try. Defaults to the rest of `timeoutMs`.
    */
   readonly reachTimeoutMs?: number;
+  /** Called when the peer's HELLO has arrived. */
+  readonly onGreeted?: () => void;
   readonly signal?: AbortSignal;
   readonly limits?: Partial<ClientLimits>;
   readonly onEvent?: OnTransportEvent;
@@ -95,6 +98,8 @@ export interface AttestedConnection<Claims> {
     requests: AsyncIterable<MessageInitShape<Input>>,
     options?: CallOptions,
   ): ResponseStream<MessageShape<Output>>;
+  /** Resolves when the peer's process has responded or the connection has ended; never rejects. */
+  ping(): Promise<void>;
   /** Reverifies the peer against the current policy, and closes the connection on failure. */
   reverify(): Promise<boolean>;
   /** Settles once, when the connection has ended; never rejects. */
@@ -119,6 +124,7 @@ export async function connectAttested<Claims>(
   const limit = (ms: number): NodeJS.Timeout => setTimeout(() => abort.abort(tooSlow(ms)), ms);
   let timer = limit(timeoutMs);
   const onGreeted = (): void => {
+    options.onGreeted?.();
     if (turnTimeoutMs === undefined) return;
     clearTimeout(timer);
     timer = limit(turnTimeoutMs);
@@ -223,6 +229,10 @@ class Connection<Claims> implements AttestedConnection<Claims> {
     options: CallOptions = {},
   ): ResponseStream<MessageShape<Output>> {
     return callStream(this.#channel(), method, requests, options);
+  }
+
+  async ping(): Promise<void> {
+    if (!this.#ended) await callNothing(this.#channel());
   }
 
   reverify(): Promise<boolean> {

@@ -5,8 +5,8 @@
  */
 import type { TcpAddress } from './tcp-address.ts';
 
-/** Delay before the next parallel connection attempt, in milliseconds. */
-const ATTEMPT_DELAY_MS = 250;
+/** Delay before the next parallel connection attempt, in milliseconds: the RFC's minimum. */
+const ATTEMPT_DELAY_MS = 100;
 /** Timeout of a repeated connection attempt, in milliseconds; bounds the number of sockets. */
 const REPEAT_REACH_MS = 2_000;
 

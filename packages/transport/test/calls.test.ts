@@ -220,3 +220,14 @@ describe('a malformed message', () => {
     expect(await codeOf(connection.unary(method, {}))).toBe('RESPONSE_MALFORMED');
   });
 });
+
+it('responds to a ping while a call is pending, and stays usable', async () => {
+  const pinged = Promise.withResolvers<{ epoch: bigint }>();
+  const { connection } = await userCalls({ getDeployment: () => pinged.promise });
+  const pending = connection.unary(UserService.method.getDeployment, {});
+  await connection.ping();
+  pinged.resolve({ epoch: 4n });
+  expect((await pending).epoch).toBe(4n);
+  connection.close();
+  await connection.ping();
+});

@@ -38,13 +38,13 @@ it('dials once where the address answers, however long the handshake takes', asy
   expect(await race(['a'], [10])).toMatchObject({ result: 0, open: [true] });
 });
 
-it('dials a silent address again every 250 ms, and aborts the losers', async () => {
+it('dials a silent address again every 100 ms, and aborts the losers', async () => {
   const seen = await race(['a'], ['silent', 'silent', 0]);
-  expect(seen).toMatchObject({ result: 2, tenths: 15, open: [false, false, true] });
+  expect(seen).toMatchObject({ result: 2, tenths: 12, open: [false, false, true] });
 });
 
 it('lets the first dial win on a slow network', async () => {
-  expect(await race(['a'], [600, 600, 600])).toMatchObject({
+  expect(await race(['a'], [250, 250, 250])).toMatchObject({
     result: 0,
     open: [true, false, false],
   });
@@ -60,5 +60,5 @@ it('gives up when the first dial of each address has failed', async () => {
     tenths: 0,
     result: 'Error: refused',
   });
-  expect(await race(['a'], [], 300)).toMatchObject({ tenths: 3, open: [true, false] });
+  expect(await race(['a'], [], 280)).toMatchObject({ tenths: 3, open: [true, false, false] });
 });

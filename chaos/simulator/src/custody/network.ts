@@ -148,7 +148,8 @@ export class Network {
     const calls = { stream, unary } as Pick<AttestedConnection<unknown>, 'stream' | 'unary'>;
     const again = async (): Promise<boolean> =>
       (await reverify(link, client)) && this.#links.has(link);
-    return { ...calls, peer: client.peer, reverify: again, closed: closed.promise, close };
+    const ping = (): Promise<void> => Promise.resolve();
+    return { ...calls, peer: client.peer, ping, reverify: again, closed: closed.promise, close };
   }
 }
 
