@@ -52,6 +52,12 @@ export class Members {
     ).length;
   }
 
+  /** The highest term that a member reports. */
+  async term(): Promise<number> {
+    const all = await Promise.all(this.endpoints.map((_, at) => this.#status(at)));
+    return Math.max(...all.map((status) => Number(status?.term ?? 0)));
+  }
+
   /** Waits for a leader. @throws Error when there is none after `withinMs` */
   async untilLeader(withinMs: number): Promise<number> {
     const untilMs = performance.now() + withinMs;
