@@ -143,8 +143,7 @@ async function checkScaleDown(owner: Owner): Promise<void> {
   const first = await uidOf('pod/witan-0');
   await cluster.apply(yaml);
   await cluster.kubectl('wait', '--for=delete', 'pod/witan-1', 'pod/witan-2', '--timeout=120s');
-  // The last replica waits four minutes for a quorum without it.
-  await until('the replacement of witan-0', 300_000, async () => {
+  await until('the replacement of witan-0', 120_000, async () => {
     const [pod] = await cluster.pods(COORDINATORS);
     return pod?.metadata.uid !== first && pod?.status.phase === 'Running' ? true : undefined;
   });

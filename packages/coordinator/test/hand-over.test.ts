@@ -10,16 +10,17 @@ const SLOT = slotName('witan-0');
 const HELD_MS = 30_000;
 
 /** A replica whose leader gives it leave at once. */
-function replicaWith(stopMark: StopMark): ServiceContext {
+function replicaWith(stopMark: StopMark, slots = [SLOT, 'witan-1', 'witan-2']): ServiceContext {
   const canStop = () => {
     stopMark.hold(HELD_MS);
-    return Promise.resolve({ safe: true, needed: 2, ready: [], missing: [] });
+    return Promise.resolve({ safe: slots.length > 1, needed: 2, ready: [], missing: [] });
   };
   const cluster = {
     engine: { isStopped: false },
     leader: () => ({ slot: SLOT }),
     status: () => ({ role: 'leader' }),
     stopMark,
+    slots,
     leaderQueries: { canStop, successor: () => undefined },
   };
   const replica = { cluster, phase: () => 'serving' };
@@ -38,4 +39,11 @@ it('also where it never asked', async () => {
   await handOver(replicaWith(stopMark).replica.cluster);
   stopMark.hold('release');
   expect(stopMark.leftMs).toBeGreaterThan(HELD_MS - 5_000);
+});
+
+it('does not delay the shutdown of the only replica', async () => {
+  const events: string[] = [];
+  const context = replicaWith(new StopMark(nodeScheduler), [SLOT]);
+  await waitUntilSafe(context, 1_000, (event) => events.push(event));
+  expect(events).toEqual([]);
 });

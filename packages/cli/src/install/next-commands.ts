@@ -28,8 +28,8 @@ export function nextCommands(outcome: InstallOutcome): string {
   if (replicas > 1) return numbered(heading, [deploy, scale, apply]);
   const recover = `witan recover --share SHARE --key KEY ${endpoint}`;
   return (
-    'Warning: a single replica takes four minutes to stop, and its replacement is sealed. Have ' +
-    'the recovery shares ready, and submit them when the new pod is running.\n' +
+    'Warning: the replacement of a single replica is sealed. Have the recovery shares ready, and ' +
+    'submit them when the new pod is running.\n' +
     numbered(heading, [deploy, scale, apply, recover])
   );
 }

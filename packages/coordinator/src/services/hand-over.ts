@@ -30,8 +30,8 @@ export async function handOver(cluster: Cluster | undefined): Promise<void> {
 }
 
 /**
- * Polls the leader until it grants the stop reservation. Without a leader or without another voter,
- * only `timeoutMs` ends the wait.
+ * Polls the leader until it grants the stop reservation. Without a leader, only `timeoutMs` ends
+ * the wait. A cluster with one slot never has a quorum without it, so that replica does not wait.
  */
 export async function waitUntilSafe(
   context: ServiceContext,
@@ -42,7 +42,9 @@ export async function waitUntilSafe(
   let told = '';
   while (performance.now() < untilMs && context.replica.phase() === 'serving') {
     // Repeat each time, because a recovery replaces the cluster.
-    context.replica.cluster?.stopMark.leave();
+    const { cluster } = context.replica;
+    cluster?.stopMark.leave();
+    if (cluster?.slots.length === 1) return;
     const refused = await refusal(context, untilMs);
     if (refused === undefined) return;
     const what = Object.values(refused).join(' ');
