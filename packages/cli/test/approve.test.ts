@@ -68,6 +68,8 @@ async function signApart(manifest: string): Promise<readonly string[]> {
   expect(prepared, prepared.stderr).toMatchObject({ code: 0 });
   const data = await readFile(bytes ?? '');
   await writeFile(desk.path('to-sign.sig'), sign('sha256', data, createPrivateKey(bobPem)));
+  // An editor may have saved the file again since it was signed.
+  await writeFile(bytes ?? '', `\uFEFF${data.toString()}\r\n`);
   const elsewhere = ['--prepare', bytes ?? '', '--attach', desk.path('to-sign.sig')];
   const attached = await approve(manifest, ...elsewhere, '--out', bob ?? '');
   expect(attached, attached.stderr).toMatchObject({ code: 0 });

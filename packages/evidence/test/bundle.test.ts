@@ -81,6 +81,13 @@ describe('a bundle', () => {
     expect(await site.list()).toEqual([]);
   });
 
+  it('is imported after PowerShell has saved it again', async () => {
+    const text = await exported();
+    await writeFile(file(), `\uFEFF${text.trim()}\r\n`, 'utf16le');
+    const { imported } = await bench.store({ directory: other() }).importBundle(file());
+    expect(imported).toHaveLength(7);
+  });
+
   it('with an item of a later version is refused by its name', async () => {
     const text = await exported();
     await writeFile(file(), text.replace('"key":"intel-root-crl"', '"key":"arm-cca-chain"'));

@@ -2,7 +2,7 @@
  * Signs an approval with a local key or externally. For external signing, the exact bytes are
  * written to a file; the signature is read from another file and verified before it is sent.
  */
-import { bytesEqual } from '@witan/core';
+import { bytesEqual, decodeTextFile, unwrapToken, utf8 } from '@witan/core';
 import { nodeCrypto, readForeignSignature, signingHint } from '@witan/keys';
 import {
   approvalRule,
@@ -175,7 +175,8 @@ async function attachTo(
   inForce: ActiveManifest,
   what: ToSign,
 ): Promise<Signed> {
-  const parsed = parseSigningInput(await readInput(prepared, 'prepared file'));
+  const text = decodeTextFile(await readInput(prepared, 'prepared file')) ?? '';
+  const parsed = parseSigningInput(utf8(unwrapToken(text)));
   const isSame =
     parsed !== undefined &&
     parsed.header.use === what.use &&

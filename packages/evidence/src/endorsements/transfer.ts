@@ -1,5 +1,5 @@
 /** Export and import of bundles: between the cache directory and one file. */
-import type { Clock, UnixMillis } from '@witan/core';
+import { decodeTextFile, utf8, type Clock, type UnixMillis } from '@witan/core';
 import { errnoOf, readBounded, writeAtomically } from '@witan/downloads';
 import type { HeldItem } from './cache/memory.ts';
 import { decodeBundle, encodeBundle, type ManifestEntry } from './bundle.ts';
@@ -129,10 +129,11 @@ function select(all: readonly HeldItem[], { kinds, keys }: BundleSelection): rea
   );
 }
 
+/** A bundle is one line of text, so its encoding and line break can be restored. */
 async function readBundle(file: string): Promise<Uint8Array> {
   try {
     const bytes = await readBounded(file, BUNDLE_BYTES_MAX);
-    if (bytes !== undefined) return bytes;
+    if (bytes !== undefined) return utf8(`${decodeTextFile(bytes)?.trim() ?? ''}\n`);
   } catch (error) {
     throw fileError(file, error);
   }

@@ -8,7 +8,7 @@
 import { execFile } from 'node:child_process';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Secret } from '@witan/core';
+import { normalizeTextFile, Secret } from '@witan/core';
 import { errnoOf } from '@witan/downloads';
 import { ImageError } from './errors.ts';
 import { memberObjectOf, objectOf, parseJson, textOf, type Json } from './json.ts';
@@ -80,7 +80,7 @@ function credentialFiles(env: Env): readonly string[] {
 async function readJson(path: string, problems: string[]): Promise<Json | undefined> {
   try {
     if ((await stat(path)).size > CREDENTIALS_BYTES_MAX) throw new RangeError('too large');
-    return parseJson(path, await readFile(path));
+    return parseJson(path, normalizeTextFile(await readFile(path)));
   } catch (error) {
     const reason = errnoOf(error);
     if (reason !== 'ENOENT' && reason !== 'ENOTDIR') problems.push(`${path} cannot be read`);

@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { textList } from '@witan/core';
+import { decodeTextFile, textList } from '@witan/core';
 import { errnoOf } from '@witan/downloads';
 import type { Env } from './credentials.ts';
 import { ImageError } from './errors.ts';
@@ -86,9 +86,11 @@ function mirrorsOf(items: readonly string[]): ReadonlyMap<string, readonly URL[]
 }
 
 async function readAuthorities(path: string): Promise<string> {
-  const text = await readFile(path, 'utf8').catch((error: unknown) => {
+  const bytes = await readFile(path).catch((error: unknown) => {
     throw invalid(`authorities ${path}`, 'a readable file', errnoOf(error) ?? 'a failure');
   });
+  // Comments between the certificates may have any encoding.
+  const text = decodeTextFile(bytes) ?? bytes.toString('latin1');
   if (text.includes('-----BEGIN CERTIFICATE-----')) return text;
   throw invalid(`authorities ${path}`, 'certificates in PEM', 'none');
 }

@@ -26,6 +26,13 @@ async function writeJson(path: string, value: unknown): Promise<void> {
 }
 
 describe('credentials', () => {
+  it('are read from a file that PowerShell wrote', async () => {
+    await using home = await temporary();
+    const text = `\uFEFF${JSON.stringify({ auths: { 'a.example': entry('a') } })}\r\n`;
+    await writeFile(join(home.path, 'config.json'), text, 'utf16le');
+    expect(await found('a.example/app', { DOCKER_CONFIG: home.path })).toBe('password user a');
+  });
+
   it('are found under every name that Docker and Podman give a registry', async () => {
     await using home = await temporary();
     const env = { HOME: home.path };

@@ -3,6 +3,7 @@ import { createServer } from 'node:http';
 import { connect, type AddressInfo } from 'node:net';
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { rootCertificates } from 'node:tls';
 import { describeError } from '@witan/core';
 import { describe, expect, it } from 'vitest';
 import { imageReaderFrom } from '../../src/index.ts';
@@ -141,4 +142,11 @@ describe('settings', () => {
       proxy.close();
     }
   });
+});
+
+it('reads CA certificates from a UTF-16 file', async () => {
+  await using home = await temporary();
+  const authorities = join(home.path, 'ca.pem');
+  await writeFile(authorities, `\uFEFF${rootCertificates[0]}`, 'utf16le');
+  await expect(imageReaderFrom({ authorities, cache: 'none' }, {})).resolves.toBeDefined();
 });
