@@ -1,6 +1,5 @@
 /** Runs the injectors on a confidential pod. Injection is idempotent. */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
-import { COPIER_NAME } from '../names.ts';
 import { pinnedContents } from './pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
 import { encryptedVolumes } from './encrypted-volumes.ts';
@@ -94,7 +93,8 @@ function checkReplaced({ spec, applications }: PodDraft, before: InputContainer)
     throw reserved(before, 'another name for an application container', name);
   }
   const isLate = applications.some((one) => one.isInit && one.index < before.index);
-  if (before.isInit && isLate && name !== COPIER_NAME) {
+  const mayBeLate = INJECTORS.some(({ lateContainers }) => lateContainers?.includes(name));
+  if (before.isInit && isLate && !mayBeLate) {
     throw reserved(before, `${name} before other init containers`, `at position ${before.index}`);
   }
 }

@@ -16,6 +16,8 @@ import type { Container, EnvVar, PodSpec, PodTemplate, Volume, VolumeMount } fro
 export interface Injector {
   /** The containers that it may add, with the image of each. Their names are reserved. */
   readonly containers?: Readonly<Record<string, OwnProgram>>;
+  /** Those of its init containers that may follow the owner's. All others must come first. */
+  readonly lateContainers?: readonly string[];
   /** Changes the draft. Running it on its own output must change nothing. */
   readonly inject: (pod: PodDraft) => void;
 }

@@ -19,7 +19,11 @@ import { below, partName, remount, usesOf, type VolumeUse } from './volume-uses.
 const ITEM_SOURCES: readonly string[] = ['configMap', 'secret', 'downwardAPI'];
 
 /** Splits `emptyDir` volumes, and the directories of volumes that Kubernetes fills. */
-export const subPaths: Injector = { containers: { [COPIER_NAME]: 'initializer' }, inject };
+export const subPaths: Injector = {
+  containers: { [COPIER_NAME]: 'initializer' },
+  lateContainers: [COPIER_NAME],
+  inject,
+};
 
 function inject(pod: PodDraft): void {
   dropReplacedVolumes(pod);
