@@ -5,7 +5,7 @@
 import { CodedError, describeError, isObject, printable, type FieldValue } from '@witan/core';
 import { CliError } from './errors.ts';
 import type { Output } from './gen/output.ts';
-import { nextStepOf } from './next-steps.ts';
+import { nextStepOf, stepOf } from './next-steps.ts';
 import type { OutputFormat } from './output-formats.ts';
 import { describePosition, ProblemsError } from './problems.ts';
 
@@ -153,12 +153,14 @@ function errorToJson(error: unknown): { readonly [name: string]: Json } {
   }
   if (!(error instanceof CodedError)) return { code: 'INTERNAL', message: describeFailure(error) };
   const code = String(error.code);
+  const nextStep = stepOf(error);
   const fields = Object.entries(error.fields).map(([name, value]) => [name, plain(value)]);
   return {
     code,
     message: error.message,
     fields: Object.fromEntries(fields) as { readonly [name: string]: Json },
     description: describeError(error),
+    ...(nextStep === '' ? {} : { nextStep }),
     ...(error instanceof CliError && error.nearest.length > 0 ? { nearest: error.nearest } : {}),
   };
 }

@@ -88,3 +88,12 @@ it('paints errors for terminals that show colours', () => {
   expect(showsColours({ isTTY: true }, { TERM: 'dumb' })).toBe(false);
   expect(showsColours({}, {})).toBe(false);
 });
+
+it('includes the next step in a JSON error', () => {
+  const out: string[] = [];
+  const stdout = (text: string): number => out.push(text);
+  const options = { format: 'json', kind: '', stdout, stderr: () => 0, colours: false } as const;
+  const error = new CliError('CLI_CLUSTER_UNKNOWN', 'no such cluster');
+  createPrinter(options).failure(error);
+  expect(JSON.parse(out.join(''))).toMatchObject({ error: { nextStep: String(error.nextStep) } });
+});
