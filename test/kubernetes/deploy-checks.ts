@@ -61,7 +61,9 @@ async function deploy(
 async function checkFailures(owner: Owner): Promise<void> {
   const service = { apiVersion: 'v1', kind: 'Service', metadata: { name: 'portless' }, spec: {} };
   const asRoot = deployment('root', { securityContext: {} });
-  await deploy(owner, [service, asRoot], [1, /portless.* is invalid.*violates PodSecurity/s]);
+  const rejected = [1, /portless.* is invalid.*violates PodSecurity/s] as const;
+  await deploy(owner, [service, asRoot], rejected, '--dry-run');
+  await deploy(owner, [service, asRoot], rejected);
   const stuck = deployment('stuck', { nodeSelector: { 'example.com/no': 'node' } });
   await deploy(owner, [job('process.exit(3)')], [1, /container app exited with code 3/]);
   await deploy(owner, [stuck], [1, /found=Pod stuck-.*FailedScheduling/], '--timeout', '15');
@@ -94,6 +96,10 @@ async function checkPrerequisites(owner: Owner): Promise<void> {
   ];
   const file = owner.write('new.json', JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
   try {
+    const { code, stderr } = await owner.tryWitan(['deploy', '-f', file, '--dry-run']);
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /has not checked Widget/);
+    await assert.rejects(owner.cluster.kubectl('get', `namespace/${namespace}`));
     assert.match(await owner.witan(['deploy', '-f', file]), /^Verified/m);
   } finally {
     const objects = [`namespace/${namespace}`, `crd/widgets.${group}`];

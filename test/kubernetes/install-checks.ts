@@ -31,6 +31,7 @@ export async function checkReapply(stage: Stage): Promise<void> {
     // kubectl resends the selector of every PodDisruptionBudget, and calls that `configured`.
     const changed = lines.filter((line) => !/ unchanged$|^poddisruptionbudget/.test(line));
     assert.deepEqual(changed, []);
+    await cluster.kubectl('diff', '--filename', file);
     for (const manager of ['first', 'second']) {
       const flags = ['--server-side', `--field-manager=${manager}`];
       await cluster.kubectl('apply', ...flags, '--filename', file);

@@ -85,7 +85,7 @@ export async function run(options: RunOptions): Promise<number> {
   addBackup(program, runCommand);
   addEndorsements(program, runCommand);
   addInstall(program, runCommand, options.simulatedTee);
-  addDeploy(program, runCommand, (given, print) => run({ ...options, argv: given, stdout: print }));
+  addDeploy(program, runCommand, (given, output) => run({ ...options, argv: given, ...output }));
   addCompletion(program, runCommand);
   options.extraCommands?.(program, runCommand);
   program.hook('preAction', (_, command) => {

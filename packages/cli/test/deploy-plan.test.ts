@@ -10,7 +10,7 @@ import {
 import { describe, expect, it } from 'vitest';
 import { titleOf, type KubeObject } from '../src/deploy/objects.ts';
 import { planChanges } from '../src/deploy/plan.ts';
-import { refuseOldPods } from '../src/deploy/preflight.ts';
+import { previewOnServer, refuseOldPods } from '../src/deploy/preflight.ts';
 import { progressOf } from '../src/deploy/progress.ts';
 import { Steps } from '../src/deploy/steps.ts';
 import { waitForPods } from '../src/deploy/wait.ts';
@@ -22,7 +22,13 @@ class FakeSteps extends Steps {
   objects: readonly KubeObject[] = [];
   errors: readonly string[] = [];
 
-  override query([verb, what = '']: readonly string[]): Promise<KubectlResult> {
+  readonly sent: object[] = [];
+
+  override query(
+    [verb, what = '']: readonly string[],
+    sent: readonly object[] = [],
+  ): Promise<KubectlResult> {
+    this.sent.push(...sent);
     const items = this.objects.filter(({ kind }) => what.startsWith(kind.toLowerCase()));
     const errors = verb === 'get' ? [] : this.errors;
     const stdout = JSON.stringify({ items });
@@ -123,6 +129,75 @@ it('does not overlook a stuck pod that an operator or a CronJob created', async 
   const stuck = waitForPods(clusterWith(workload('Pod', FIRST, status)), { objects: [], digests });
   await expect(stuck).rejects.toMatchObject({
     fields: { found: 'Pod shop/once: container init is waiting: ImagePullBackOff' },
+  });
+});
+
+describe('the final error about a scheduled pod', () => {
+  const event = (reason: string, second: number, fieldPath?: string): KubeObject =>
+    ({
+      kind: 'Event',
+      metadata: {},
+      involvedObject: { kind: 'Pod', name: 'once', fieldPath },
+      reason,
+      message: `at ${second}`,
+      lastTimestamp: `2026-01-01T00:00:0${second}Z`,
+    }) as unknown as KubeObject;
+  const events = [
+    event('FailedScheduling', 1),
+    event('FailedMount', 2),
+    event('Unhealthy', 3, 'spec.containers{app}'),
+    event('Failed', 4, 'spec.containers{app}'),
+    event('BackOff', 5, 'spec.initContainers{init}'),
+  ];
+  const crashed = {
+    state: { waiting: { reason: 'CrashLoopBackOff' } },
+    lastState: { terminated: { exitCode: 2, reason: 'Error', message: 'starting\nno disk\n' } },
+    restartCount: 1,
+  };
+
+  it.each([
+    [crashed, 'container app exited with code 2: no disk'],
+    [{ state: { running: {} } }, 'Unhealthy: at 3'],
+    [{ state: { waiting: { reason: 'ErrImagePull' } } }, 'Failed: at 4'],
+  ])('quotes no resolved event: case %#', async (container, found) => {
+    const status = {
+      ...condition('PodScheduled'),
+      containerStatuses: [{ name: 'app', ...container }],
+    };
+    const pod = workload('Pod', FIRST, status);
+    await expect(
+      waitForPods(clusterWith(pod, ...events), { objects: [pod] }),
+    ).rejects.toMatchObject({
+      fields: { found: expect.stringContaining(found) as string },
+    });
+  });
+});
+
+describe('the server-side check of --dry-run', () => {
+  const how = { namespace: [], mayRecreate: false };
+  const object = (kind: string, name: string, namespace = 'shop', spec = {}): KubeObject => ({
+    apiVersion: 'v1',
+    kind,
+    metadata: { name, namespace },
+    spec,
+  });
+
+  it('leaves out only what depends on a missing prerequisite', async () => {
+    const prerequisites = [object('Namespace', 'new'), object('ServiceAccount', 'robot')];
+    const pod = object('Pod', 'web', 'shop', { serviceAccountName: 'robot' });
+    const steps = clusterWith();
+    const all = [...prerequisites, pod, object('Secret', 'key', 'new')];
+    expect(await previewOnServer(steps, all, how)).toBe(false);
+    expect(steps.sent).toEqual([...prerequisites, object('Pod', 'web')]);
+  });
+
+  it.each([
+    'The connection to the server was refused',
+    'secrets "key" is forbidden: User "reader" cannot patch resource "secrets"',
+  ])('is skipped after: %s', async (error) => {
+    const steps = clusterWith();
+    steps.errors = [error];
+    expect(await previewOnServer(steps, [object('Secret', 'key')], how)).toBe(false);
   });
 });
 

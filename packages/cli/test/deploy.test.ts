@@ -168,9 +168,17 @@ describe('deploy', () => {
 
   it('writes and applies nothing in a dry run', async () => {
     const said = await deploy('--dry-run', '--json');
-    expect(JSON.parse(said.stdout)).toMatchObject({ kind: 'Deploy', ok: true, dryRun: true });
+    expect(JSON.parse(said.stdout)).toMatchObject({
+      kind: 'Deploy',
+      ok: true,
+      dryRun: true,
+      serverChecked: false,
+    });
     await expect(stat(test.desk.path('out'))).rejects.toMatchObject({ code: 'ENOENT' });
-    expect(said.stderr).not.toContain('$ kubectl');
+    expect(said.stderr).toContain('Namespace shop does not exist yet');
+    expect(said.stderr).not.toMatch(/^\$ kubectl (?!.*--dry-run=server)/m);
+    await isRunBy(test.scene, { refuses: { 'apply --dry-run': 'The Service "a" is invalid' } });
+    expect((await deploy('--dry-run')).stderr).toContain('CLI_DEPLOYMENT_REJECTED');
     expect(test.scene.cluster.manifests).toHaveLength(0);
   });
 

@@ -1,21 +1,38 @@
 /** Explains why a workload is not ready, from container states, events and logs. */
 import { CliError } from '../errors.ts';
-import { titleOf, type ContainerStatus, type KubeObject } from './objects.ts';
+import { lastLine } from '../kubernetes/kubectl.ts';
+import {
+  conditionOf,
+  titleOf,
+  type ContainerStatus,
+  type KubeObject,
+  type Termination,
+} from './objects.ts';
 import { progressOf } from './progress.ts';
 import type { Steps } from './steps.ts';
 
 interface Event {
-  readonly involvedObject: { readonly kind: string; readonly name: string; readonly uid?: string };
+  readonly involvedObject: {
+    readonly kind: string;
+    readonly name: string;
+    readonly uid?: string;
+    /** For example `spec.containers{app}`. */
+    readonly fieldPath?: string;
+  };
   readonly metadata: { readonly creationTimestamp?: string };
   readonly reason?: string;
   readonly message?: string;
   readonly lastTimestamp?: string | null;
+  readonly series?: { readonly lastObservedTime?: string } | null;
 }
 
 /** The pods of one workload usually fail for the same reason. */
 const PODS_MAX = 2;
 const EVENTS_MAX = 3;
 const LOG_LINES = '5';
+/** Reasons of events that are resolved once a container has started. */
+const BEFORE_START =
+  /^(?:Failed(?:Mount|AttachVolume|MapVolume|CreatePodSandBox)|NetworkNotReady)$/;
 /** A Deployment names its ReplicaSets by appending a hash. */
 const REPLICA_SET_SUFFIX = /-[a-z0-9]+$/;
 
@@ -45,7 +62,7 @@ function isPartOf(
   return isReplicaSet && other.name.replace(REPLICA_SET_SUFFIX, '') === metadata.name;
 }
 
-/** @returns one line for each finding, events first */
+/** @returns one line for each finding; of each workload, the most specific one first */
 export async function diagnose(
   steps: Steps,
   workloads: readonly KubeObject[],
@@ -56,30 +73,62 @@ export async function diagnose(
     const events = await warningEvents(steps, namespace);
     for (const workload of group) {
       const pods = unreadyPods(workload, allPods);
-      const claims = pods
-        .flatMap(({ spec }) => spec?.volumes ?? [])
-        .map((volume) => volume.persistentVolumeClaim?.claimName);
-      // A recreated pod may have the name of its predecessor, whose events are still stored.
-      const related = events.filter(({ involvedObject: { kind, name, uid } }) => {
-        if (kind === 'Pod') return pods.some(({ metadata }) => metadata.uid === uid);
-        if (kind === 'PersistentVolumeClaim') return claims.includes(name);
-        return isPartOf(workload, { kind, name });
-      });
-      const newest = new Map(related.map((event) => [event.reason, event]));
-      const described = [...newest.values()].slice(-EVENTS_MAX).map(describeEvent);
-      lines.push(...described, ...pods.flatMap(describeContainer));
+      const ordered = [
+        ...events.filter((event) => pods.some((pod) => explains(event, pod))),
+        ...events.filter(
+          ({ involvedObject: one }) => one.kind !== 'Pod' && isPartOf(workload, one),
+        ),
+      ];
+      const newest = [...Map.groupBy(ordered, ({ reason }) => reason).values()];
+      const described = newest.slice(0, EVENTS_MAX).flatMap((one) => one.slice(0, 1));
+      const exited = pods.filter((pod) => exitOf(blockingContainer(pod)) !== undefined);
+      lines.push(
+        ...exited.flatMap(describeContainer),
+        ...described.map(describeEvent),
+        ...pods.filter((pod) => !exited.includes(pod)).flatMap(describeContainer),
+      );
     }
   }
   return lines;
 }
 
-/** Oldest first. A user without access to events still gets the container states. */
+/** Whether an event is about the step that the pod is stuck in, and not about an earlier one. */
+function explains({ involvedObject, reason }: Event, pod: KubeObject): boolean {
+  const { kind, name, uid, fieldPath = '' } = involvedObject;
+  const container = blockingContainer(pod);
+  const { initContainerStatuses = [], containerStatuses = [] } = pod.status ?? {};
+  const hasStarted = [...initContainerStatuses, ...containerStatuses].some(hasRun);
+  if (kind === 'PersistentVolumeClaim') {
+    const claims = pod.spec?.volumes?.map((volume) => volume.persistentVolumeClaim?.claimName);
+    return claims?.includes(name) === true && conditionOf(pod, 'PodScheduled') === undefined;
+  }
+  // A recreated pod may have the name of its predecessor, whose events are still stored.
+  if (kind !== 'Pod' || uid !== pod.metadata.uid) return false;
+  if (reason === 'FailedScheduling') return conditionOf(pod, 'PodScheduled') === undefined;
+  if (BEFORE_START.test(reason ?? '')) return !hasStarted;
+  if (fieldPath === '' || container === undefined) return true;
+  if (!fieldPath.endsWith(`{${container.name}}`)) return false;
+  // `Failed` is about pulling the image or creating the container.
+  return reason !== 'Failed' || container.state?.running === undefined;
+}
+
+function hasRun({ state, restartCount = 0 }: ContainerStatus): boolean {
+  return state?.waiting === undefined || restartCount > 0;
+}
+
+/** How a container ended, unless it has been restarted since. */
+function exitOf(container: ContainerStatus | undefined): Termination | undefined {
+  const isBackingOff = container?.state?.waiting?.reason === 'CrashLoopBackOff';
+  return isBackingOff ? container.lastState?.terminated : container?.state?.terminated;
+}
+
+/** Newest first. A user without access to events still gets the container states. */
 async function warningEvents(steps: Steps, namespace: string): Promise<readonly Event[]> {
   const timeOf = (event: Event): string =>
-    event.lastTimestamp ?? event.metadata.creationTimestamp ?? '';
+    event.series?.lastObservedTime ?? event.lastTimestamp ?? event.metadata.creationTimestamp ?? '';
   try {
     const events = await steps.get<Event>(namespace, ['events', '--field-selector=type=Warning']);
-    return events.toSorted((left, right) => timeOf(left).localeCompare(timeOf(right)));
+    return events.toSorted((left, right) => timeOf(right).localeCompare(timeOf(left)));
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     steps.noteOnce(`Warning: cannot list events: ${String(error.fields['found'])}`);
@@ -102,9 +151,14 @@ function blockingContainer({ status = {} }: KubeObject): ContainerStatus | undef
 function describeContainer(pod: KubeObject): readonly string[] {
   const container = blockingContainer(pod);
   if (container === undefined) return [];
-  const { waiting, terminated } = container.state ?? {};
+  const { waiting } = container.state ?? {};
+  const exit = exitOf(container);
   const subject = `${titleOf(pod)}: container ${container.name}`;
-  if (terminated !== undefined) return [`${subject} exited with code ${terminated.exitCode}`];
+  if (exit !== undefined) {
+    const reason = exit.reason === 'Error' ? undefined : exit.reason;
+    const details = [reason, lastLine(exit.message ?? '')].filter(Boolean);
+    return [[`${subject} exited with code ${exit.exitCode}`, ...details].join(': ')];
+  }
   if (waiting === undefined) return [`${subject} is running, but is not ready`];
   return [`${subject} is waiting: ${[waiting.reason, waiting.message].filter(Boolean).join(': ')}`];
 }
@@ -117,8 +171,7 @@ export async function showLogs(
 ): Promise<void> {
   for (const pod of workloads.flatMap((workload) => unreadyPods(workload, allPods).slice(0, 1))) {
     const container = blockingContainer(pod);
-    if (container === undefined) continue;
-    if (container.state?.waiting !== undefined && (container.restartCount ?? 0) === 0) continue;
+    if (container === undefined || !hasRun(container)) continue;
     const { name, namespace } = pod.metadata;
     const where = ['--namespace', namespace, '--container', container.name];
     const argv = ['logs', name, ...where, '--tail', LOG_LINES];

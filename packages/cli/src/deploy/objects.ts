@@ -7,6 +7,13 @@ import { documentsOf, type Initdata } from '../protections/documents.ts';
 
 type Labels = Readonly<Record<string, string>>;
 
+/** How a container ended. */
+export interface Termination {
+  readonly reason?: string;
+  readonly exitCode: number;
+  readonly message?: string;
+}
+
 /** The state of one container. */
 export interface ContainerStatus {
   readonly name: string;
@@ -14,8 +21,9 @@ export interface ContainerStatus {
   readonly state?: {
     readonly waiting?: { readonly reason?: string; readonly message?: string };
     readonly running?: object;
-    readonly terminated?: { readonly reason?: string; readonly exitCode: number };
+    readonly terminated?: Termination;
   };
+  readonly lastState?: { readonly terminated?: Termination };
   readonly restartCount?: number;
 }
 
@@ -89,6 +97,14 @@ export async function readObjects(
   const files = await Promise.all(
     paths.map(async (name) => ({ name, text: await readText(name, 'generated deployment') })),
   );
+  return objectsIn(files, namespace);
+}
+
+/** Parses generated YAML. @param namespace for objects that name none */
+export function objectsIn(
+  files: readonly { readonly name: string; readonly text: string }[],
+  namespace: string,
+): readonly KubeObject[] {
   return objectsOf(readSources(files)).map(({ apiVersion, kind, top }) => {
     const { metadata } = top.value as Partial<KubeObject>;
     const placed = { ...metadata, namespace: metadata?.namespace || namespace };

@@ -4,22 +4,22 @@ import { CliError } from '../errors.ts';
 import { kubectlFailed } from '../kubernetes/kubectl.ts';
 import { configurationOf } from '../protections/documents.ts';
 import { subjectsOf } from '../protections/subjects.ts';
-import { initdataOf, isActive, isKind, podOf, titleOf, type KubeObject } from './objects.ts';
-import type { Plan } from './plan.ts';
+import { initdataOf, isActive, podOf, titleOf, type KubeObject } from './objects.ts';
+import { planChanges, type Plan } from './plan.ts';
+import {
+  applyPrerequisites,
+  dependsOn,
+  missingPrerequisites,
+  withoutReferences,
+} from './prerequisites.ts';
 import type { Steps } from './steps.ts';
 
-/** The API server can validate other objects only if these exist. None of them starts a pod. */
-const PREREQUISITES = [
-  'Namespace',
-  'CustomResourceDefinition',
-  'PriorityClass',
-  'RuntimeClass',
-  'ServiceAccount',
-];
 /** Rejections of a sample pod that would also apply to the pods of its controller. */
 const POD_REJECTED = /violates PodSecurity|RuntimeClass .* not found|no PriorityClass with name/;
 /** Errors of kubectl's connection, which say nothing about the objects. */
 const UNREACHABLE = /connection refused|was refused|Unable to connect|must be logged in|^timed out/;
+/** A server-side dry run needs the same permissions as the change itself. */
+const NO_PERMISSION = /forbidden: User .* cannot /;
 const DRY_RUN = ['--dry-run=server', '--filename=-'];
 
 /**
@@ -30,11 +30,61 @@ const DRY_RUN = ['--dry-run=server', '--filename=-'];
  */
 export async function dryRunOnServer(
   steps: Steps,
-  { apply, recreate }: Plan,
+  plan: Plan,
   namespace: readonly string[],
 ): Promise<void> {
-  await applyPrerequisites(steps, apply, namespace);
-  const check = async (verb: string, objects: readonly object[]): Promise<readonly string[]> => {
+  await applyPrerequisites(steps, plan.apply, namespace);
+  refuse(steps, await rejections(steps, plan, namespace, []));
+}
+
+/**
+ * The checks of `dryRunOnServer` without any change to the cluster. It warns about the objects
+ * that it cannot check, for lack of a prerequisite, a connection or a permission.
+ *
+ * @returns whether the API server has accepted every object
+ * @throws CliError CLI_DEPLOYMENT_REJECTED, CLI_RECREATE_REQUIRED
+ */
+export async function previewOnServer(
+  steps: Steps,
+  objects: readonly KubeObject[],
+  { namespace, mayRecreate }: { namespace: readonly string[]; mayRecreate: boolean },
+): Promise<boolean> {
+  const skip = (subject: string, reason: string): false => {
+    steps.noteOnce(`Warning: Kubernetes has not checked ${subject}: ${reason}`);
+    return false;
+  };
+  try {
+    const { apply, recreate } = await planChanges(steps, objects, mayRecreate);
+    const missing = await missingPrerequisites(steps, apply);
+    const checked = apply.filter((object) => {
+      const needed = missing.find((one) => dependsOn(object, one));
+      if (needed === undefined) return true;
+      return skip(titleOf(object), `${needed.kind} ${needed.metadata.name} does not exist yet`);
+    });
+    const problems = await rejections(steps, { apply: checked, recreate }, namespace, missing);
+    const denied = problems.filter((line) => NO_PERMISSION.test(line));
+    for (const line of denied) skip('an object', line);
+    refuse(
+      steps,
+      problems.filter((line) => !denied.includes(line)),
+    );
+    return checked.length === apply.length && denied.length === 0;
+  } catch (error) {
+    if (!(error instanceof CliError)) throw error;
+    if (error.code !== 'CLI_KUBECTL_FAILED' && error.code !== 'CLI_KUBECTL_MISSING') throw error;
+    return skip('the deployment', String(error.fields['found'] ?? error.message));
+  }
+}
+
+/** @param missing prerequisites that the cluster does not have yet */
+async function rejections(
+  steps: Steps,
+  { apply, recreate }: Plan,
+  namespace: readonly string[],
+  missing: readonly KubeObject[],
+): Promise<readonly string[]> {
+  const check = async (verb: string, given: readonly KubeObject[]): Promise<readonly string[]> => {
+    const objects = given.map((one) => withoutReferences(one, missing));
     if (objects.length === 0) return [];
     const argv = [verb, ...namespace, ...DRY_RUN];
     steps.show('kubectl', argv);
@@ -47,48 +97,39 @@ export async function dryRunOnServer(
     return errors.length === 0 ? ['kubectl failed without a message'] : errors;
   };
   const updated = apply.filter((object) => !recreate.includes(object));
-  const problems = [
+  return [
     ...(await check('apply', updated)),
     ...(await check('create', recreate.map(renamed))),
     ...(await check('create', apply.flatMap(samplePod))).filter((line) => POD_REJECTED.test(line)),
   ];
+}
+
+function refuse(steps: Steps, problems: readonly string[]): void {
   if (problems.length === 0) return;
   steps.context.printer.note(problems.map((line) => `${line}\n`).join(''));
   throw new CliError('CLI_DEPLOYMENT_REJECTED', { fields: { found: problems[0] ?? '' } });
 }
 
-async function applyPrerequisites(
-  steps: Steps,
-  objects: readonly KubeObject[],
-  namespace: readonly string[],
-): Promise<void> {
-  const ordered = PREREQUISITES.flatMap((kind) => objects.filter((one) => isKind(one, kind)));
-  if (ordered.length > 0) await steps.kubectl(['apply', ...namespace, '--filename=-'], ordered);
-  const definitions = ordered.filter((one) => isKind(one, 'CustomResourceDefinition'));
-  if (definitions.length === 0) return;
-  const names = definitions.map(({ metadata }) => `customresourcedefinition/${metadata.name}`);
-  await steps.kubectl(['wait', '--for=condition=Established', ...names]);
-}
-
 /** The old object still has the name during the dry run. */
-function renamed(object: KubeObject): object {
+function renamed(object: KubeObject): KubeObject {
   const { name, ...metadata } = object.metadata;
-  return { ...object, metadata: { ...metadata, generateName: `${name}-` } };
+  const generated = { ...metadata, name: '', generateName: `${name}-` };
+  return { ...object, metadata: generated };
 }
 
 /**
  * A pod as a controller would create it. The API server accepts a controller whose pods it will
  * reject, for example under Pod Security admission.
  */
-function samplePod(object: KubeObject): readonly object[] {
+function samplePod(object: KubeObject): readonly KubeObject[] {
   const template = podOf(object);
   if (template === undefined || template === object || object.spec?.replicas === 0) return [];
   const claims = listIn(object.spec?.volumeClaimTemplates).map((claim) => {
-    const name = claim?.metadata?.name;
+    const name = claim?.metadata?.name ?? '';
     return { name, persistentVolumeClaim: { claimName: name } };
   });
   const { name, namespace } = object.metadata;
-  const volumes = [...listIn(template?.spec?.volumes), ...claims];
+  const volumes = [...listIn(template?.spec?.volumes).flatMap((one) => one ?? []), ...claims];
   const metadata = { ...template?.metadata, name: `${name}-dry-run`, namespace };
   return [{ apiVersion: 'v1', kind: 'Pod', metadata, spec: { ...template?.spec, volumes } }];
 }

@@ -6,7 +6,13 @@ import { kubectlFailed, tryKubectl, type KubectlResult } from '../kubernetes/kub
 import type { KubeObject } from './objects.ts';
 
 /** Runs a `witan` command. @returns the exit code */
-export type RunWitan = (argv: readonly string[], stdout: (text: string) => void) => Promise<number>;
+export type RunWitan = (
+  argv: readonly string[],
+  output: {
+    readonly stdout: (text: string) => void;
+    readonly stderr?: (text: string) => void;
+  },
+) => Promise<number>;
 
 /** Lets kubectl report its own timeout first. */
 const GRACE_MS = 30_000;
@@ -29,13 +35,31 @@ export class Steps {
   async witan(argv: readonly string[], json = true): Promise<string> {
     this.show('witan', argv);
     let output = '';
-    const exitCode = await this.#runWitan(json ? [...argv, '--json'] : argv, (text) => {
-      output += text;
+    const exitCode = await this.#runWitan(json ? [...argv, '--json'] : argv, {
+      stdout: (text) => {
+        output += text;
+      },
     });
     if (exitCode === 0) return output;
     if (!json) this.context.printer.note(output);
     const fields = { command: `witan ${argv[0]}`, exitCode };
     throw new CliError('CLI_STEP_FAILED', { fields });
+  }
+
+  /** Like `witan`, but prints the command's messages only if it fails. @returns its output */
+  async witanQuietly(argv: readonly string[]): Promise<string> {
+    const output = { stdout: '', stderr: '' };
+    const exitCode = await this.#runWitan(argv, {
+      stdout: (text) => {
+        output.stdout += text;
+      },
+      stderr: (text) => {
+        output.stderr += text;
+      },
+    });
+    if (exitCode === 0) return output.stdout;
+    this.context.printer.note(output.stderr);
+    throw new CliError('CLI_STEP_FAILED', { fields: { command: `witan ${argv[0]}`, exitCode } });
   }
 
   /**

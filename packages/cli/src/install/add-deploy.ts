@@ -24,7 +24,10 @@ export function addDeploy(program: Command, run: RunCommand, runWitan: RunWitan)
     )
     .option('--owner-key <file>', 'private key of another owner who approves (repeatable)', list)
     .option('--keep <manifest>', 'active manifest, if it was not deployed from this directory')
-    .option('--dry-run', 'show the manifest changes without writing or applying anything')
+    .option(
+      '--dry-run',
+      'show the manifest changes and run the server-side checks; write and apply nothing',
+    )
     .option(
       '--reference-values <file>',
       'reference values file from witan install',

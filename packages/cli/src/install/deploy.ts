@@ -6,9 +6,9 @@ import { copyFile, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, readManifest, timeoutMsOf, type CommandContext } from '../context.ts';
-import { readObjects, titleOf, type KubeObject } from '../deploy/objects.ts';
+import { objectsIn, readObjects, titleOf, type KubeObject } from '../deploy/objects.ts';
 import { planChanges, type Plan } from '../deploy/plan.ts';
-import { dryRunOnServer, refuseOldPods } from '../deploy/preflight.ts';
+import { dryRunOnServer, previewOnServer, refuseOldPods } from '../deploy/preflight.ts';
 import { Steps, type RunWitan } from '../deploy/steps.ts';
 import { waitForPods } from '../deploy/wait.ts';
 import { CliError } from '../errors.ts';
@@ -103,7 +103,7 @@ export async function deploy(
   const namespace = options.namespace ?? (await currentNamespace(env, { signal }));
   const target = ['--namespace', namespace, ...(await versionFlag(steps, options))];
   if (options.dryRun === true) {
-    await dryRun(context, steps, options, { asked, target });
+    await dryRun(context, steps, options, { asked, target, namespace });
     return;
   }
   const owners = await ownersOf(steps, options, options.out);
@@ -237,13 +237,18 @@ function namespaceOf({ object }: { readonly object: string }): string {
 }
 
 /**
- * Runs only `generate --dry-run`. A new key and the active manifest go to a temporary directory.
+ * Runs only `generate --dry-run` and the server-side checks. A new key and the active manifest go
+ * to a temporary directory.
  */
 async function dryRun(
   context: CommandContext,
   steps: Steps,
   options: DeployOptions,
-  { asked, target }: Readonly<Record<'asked' | 'target', readonly string[]>>,
+  {
+    asked,
+    target,
+    namespace,
+  }: { asked: readonly string[]; target: readonly string[]; namespace: string },
 ): Promise<void> {
   const scratch = await mkdtemp(join(tmpdir(), 'witan-dry-run-'));
   try {
@@ -257,7 +262,12 @@ async function dryRun(
     const { kind: _kind, ...result } = JSON.parse(isText ? '{}' : said) as Output['Generate'] & {
       readonly kind?: string;
     };
-    context.printer.result<'Deploy'>({ ...result, folder: options.out }, said);
+    const printed = ['--dry-run', '--out', '-', '--manifest-dir', join(options.out, 'made')];
+    const text = await steps.witanQuietly([...argv, ...printed, '--output', 'text']);
+    const objects = objectsIn([{ name: 'the generated deployment', text }], namespace);
+    const how = { namespace: namespaceFlag(options), mayRecreate: options.recreate === true };
+    const serverChecked = await previewOnServer(steps, objects, how);
+    context.printer.result<'Deploy'>({ ...result, folder: options.out, serverChecked }, said);
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }
