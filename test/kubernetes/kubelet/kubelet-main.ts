@@ -71,7 +71,7 @@ async function recordBatch(cluster: Kubernetes, directory: string, seeds: readon
   for (const line of stderr.split('\n')) if (line && !line.startsWith('Warning')) console.log(line);
   const pods = await readyPods(cluster, `seed in (${seeds.join(',')})`, texts.length);
   savePods(directory, pods);
-  const kinds = 'deployments,statefulsets,daemonsets,replicasets,jobs,pods';
+  const kinds = 'deployments,statefulsets,daemonsets,replicasets,rc,cronjobs,jobs,pods';
   await cluster.kubectl('delete', kinds, '--all', '--wait=false');
   return texts.length - pods.length;
 }

@@ -25,6 +25,12 @@ export const IMAGES: ImageConfigs = {
     User: '1000',
     Volumes: { '/data': {}, '/var/lib/app/': {} },
   },
+  'localhost/kubelet-test/root-group:1': {
+    Entrypoint: ['/app', '', 'a b'],
+    Env: ['PATH=', 'a.b=$$', 'X_A=é'],
+    User: '1001:0',
+    Volumes: { '/tmp': {}, '/mnt/a': {} },
+  },
   'localhost/kubelet-test/empty-entrypoint:1': {
     Entrypoint: [''],
     Cmd: ['/app'],

@@ -19,6 +19,8 @@ export const SHARED_OBJECTS: readonly object[] = [
     binaryData: { BINARY: 'gIGCgw==' },
   }),
   object('Secret', 'login', { data: { C: btoa('secret'), D: btoa('sealed.abc'), NONE: '' } }),
+  object('Secret', 'mixed', { data: { C: btoa('old'), E: btoa('é') }, stringData: { C: '$(A)' } }),
+  object('Service', 'headless', { spec: { clusterIP: 'None', ports: [{ port: 80 }] } }),
   object('Secret', 'witan-simulated', {}),
   object('ServiceAccount', 'robot', {}),
   object('ServiceAccount', 'no-token', { automountServiceAccountToken: false }),
@@ -33,7 +35,11 @@ export const SHARED_OBJECTS: readonly object[] = [
   }),
 ];
 
-const NAMES = words('A B C D E PATH HOSTNAME TERM HOME CACHE_PORT DB_SERVICE_HOST a.b X_A 1st');
+const NAMES = [
+  ...words('A B C D E PATH HOSTNAME TERM HOME CACHE_PORT DB_SERVICE_HOST a.b X_A 1st a-b'),
+  'a b',
+  '$(A)',
+];
 const REFERENCES = words('CACHE_SERVICE_HOST KUBERNETES_SERVICE_PORT JOB_COMPLETION_INDEX BINARY');
 const PIECES = ['x', ' ', '=', '$', '$$', '$(', ')', '$()', '${A}', 'é', '"', '\\', '\n', "'''"];
 const FIELD_PATHS = [
@@ -52,7 +58,39 @@ const VOLUMES = {
   fields: { downwardAPI: { items: [{ path: 'l', fieldRef: { fieldPath: 'metadata.labels' } }] } },
   token: { projected: { sources: [{ serviceAccountToken: { path: 'token' } }] } },
   absent: { configMap: { name: 'absent', optional: true } },
+  items: { configMap: { name: 'settings', items: [{ key: 'A', path: 'dir/a', mode: 0o400 }] } },
+  mixed: {
+    projected: {
+      sources: [
+        { secret: { name: 'mixed' } },
+        {
+          downwardAPI: {
+            items: [{ path: 'dir/n', fieldRef: { fieldPath: 'metadata.namespace' } }],
+          },
+        },
+      ],
+    },
+  },
+  sized: { emptyDir: { medium: 'Memory', sizeLimit: '1Mi' } },
+  // Kubernetes treats a volume without a source as an emptyDir.
+  bare: {},
+  node: { hostPath: { path: '/usr/share/doc' } },
 };
+/** The parts of volumes that a mount can select. */
+const PARTS: Readonly<Record<string, readonly object[]>> = {
+  memory: [{ subPath: 'one' }, { subPath: 'two/' }, { subPath: '' }],
+  disk: [{ subPath: 'one' }, { subPath: './a/b' }, { subPathExpr: 'logs' }],
+  items: [{ subPath: 'dir' }],
+  mixed: [{ subPath: 'dir' }],
+};
+const FILE_MOUNTS = [
+  { name: 'map', mountPath: '/etc/app.conf', subPath: 'A' },
+  { name: 'secret', mountPath: '/opt/keys/c', subPath: 'C', readOnly: true },
+  { name: 'memory', mountPath: '/dev/shm' },
+];
+const RESOURCES = words(
+  'limits.cpu limits.memory limits.ephemeral-storage requests.cpu requests.memory',
+);
 const MOUNT_PATHS = [
   ...words('/data /mnt/a/ /mnt/b relative /tmp /var/lib/app /run/x.y /srv/sub'),
   '/var/run/secrets/kubernetes.io/serviceaccount',
@@ -102,23 +140,29 @@ class Generator {
     const valueFrom = this.one([
       { fieldRef: { fieldPath: this.one(FIELD_PATHS) } },
       { fieldRef: { fieldPath: this.one(FIELD_PATHS) } },
-      { resourceFieldRef: { resource: this.one(['limits.cpu', 'requests.memory']) } },
+      {
+        resourceFieldRef: {
+          resource: this.one(RESOURCES),
+          ...this.some(2, { divisor: '1', containerName: 'app' }),
+        },
+      },
       { configMapKeyRef: { name: 'settings', key: this.one(words('A B BOM EMPTY 1st')) } },
       { configMapKeyRef: optional(this.one(['settings', 'absent']), this.one(['Z', 'BINARY'])) },
       { secretKeyRef: { name: 'login', key: this.one(words('C D NONE')) } },
+      { secretKeyRef: { name: 'mixed', key: this.one(words('C E')) } },
       { secretKeyRef: optional(this.one(['login', 'absent']), 'Z') },
     ]);
-    const value = this.one([{ value: this.text() }, { value: this.text() }, { valueFrom }, {}]);
+    const value = this.one([{ value: this.text() }, { value: this.text() }, { value: null }, {}]);
     return { name: this.one(NAMES), ...(this.flag() ? { valueFrom } : value) };
   }
 
   variableSource(): object {
     const source = this.one([
       { configMapRef: { name: 'settings' } },
-      { secretRef: { name: 'login' } },
+      { secretRef: { name: this.one(['login', 'mixed']) } },
       { [this.one(['configMapRef', 'secretRef'])]: { name: 'absent', optional: true } },
     ]);
-    return { ...source, ...this.some(3, { prefix: 'X_' }) };
+    return { ...source, ...this.some(3, { prefix: this.one(['X_', 'a.', '']) }) };
   }
 
   users(): Record<string, unknown> {
@@ -137,21 +181,23 @@ class Generator {
       capabilities: { add: names(), drop: names() },
       readOnlyRootFilesystem: this.flag(),
       procMount: 'Default',
+      seccompProfile: { type: this.one(['RuntimeDefault', 'Unconfined']) },
     });
     return { ...this.users(), ...privileges, ...more };
   }
 
   mounts(): readonly object[] {
     const paths = new Set(this.list(3, () => this.one(MOUNT_PATHS)));
-    const mounts = [...paths].map((mountPath) => ({
-      name: this.one(Object.keys(VOLUMES)),
-      mountPath,
-      ...this.some(4, {
+    const mounts = [...paths].map((mountPath) => {
+      const name = this.one(Object.keys(VOLUMES));
+      const options = this.some(4, {
         readOnly: this.flag(),
         mountPropagation: this.one(['None', 'HostToContainer']),
-      }),
-    }));
-    return [...mounts, ...this.one([[], [], [], [{ name: 'memory', mountPath: '/dev/shm' }]])];
+        recursiveReadOnly: 'Disabled',
+      });
+      return { name, mountPath, ...options, ...this.one([{}, ...(PARTS[name] ?? [])]) };
+    });
+    return [...mounts, ...FILE_MOUNTS.filter(() => this.one([true, false, false, false]))];
   }
 
   container(name: string, role: 'init' | 'sidecar' | 'main'): object {
@@ -165,6 +211,15 @@ class Generator {
       ...(role === 'sidecar' && { restartPolicy: 'Always' }),
       ...(role !== 'init' &&
         this.some(3, { startupProbe: probe, lifecycle: { postStart: exec() } })),
+      ...(role !== 'init' &&
+        this.some(6, { readinessProbe: { ...probe, ...exec(), periodSeconds: 30 } })),
+      // As a template leaves them.
+      ...this.some(6, {
+        args: this.one([null, []]),
+        securityContext: null,
+        volumeMounts: null,
+        envFrom: null,
+      }),
       ...this.some(2, {
         command: this.command('/app'),
         args: this.command('/app'),
@@ -176,6 +231,8 @@ class Generator {
         workingDir: this.one(['/srv', '/work/', '/a/../b', '']),
         tty: true,
         stdin: true,
+        stdinOnce: true,
+        ports: [{ containerPort: 8000 + name.length }],
         terminationMessagePath: this.one(['/var/log/end', '/dev/termination-log', '']),
         terminationMessagePolicy: 'FallbackToLogsOnError',
         resources: { limits: { memory: '64Mi' }, requests: { memory: '1Mi' } },
@@ -195,7 +252,9 @@ class Generator {
         // containerd 1.6 cannot start a sandbox that has a group but no user.
         ...(users['runAsUser'] !== undefined && users),
         ...this.some(5, {
-          fsGroup: 4000,
+          fsGroup: this.one([4000, 0]),
+          fsGroupChangePolicy: 'OnRootMismatch',
+          seccompProfile: { type: 'RuntimeDefault' },
           supplementalGroups: [5, 6],
           sysctls: [{ name: sysctl, value: '1' }],
         }),
@@ -203,7 +262,9 @@ class Generator {
       ...this.some(5, {
         enableServiceLinks: this.flag(),
         automountServiceAccountToken: this.flag(),
-        serviceAccountName: this.one(['robot', 'no-token']),
+        [this.one(['serviceAccountName', 'serviceAccount'])]: this.one(['robot', 'no-token', '']),
+        dnsConfig: { options: [{ name: 'ndots', value: '1' }] },
+        os: { name: 'linux' },
         shareProcessNamespace: this.flag(),
         hostname: 'own-name',
         subdomain: 'sub',
@@ -214,17 +275,37 @@ class Generator {
   }
 }
 
-const KINDS = words('Pod Pod Deployment Deployment StatefulSet DaemonSet ReplicaSet Job Job');
+const KINDS = [
+  ...words('Pod Pod Deployment Deployment StatefulSet StatefulSet DaemonSet ReplicaSet Job Job'),
+  ...words('CronJob ReplicationController'),
+];
+const NAME_LENGTHS: Readonly<Record<string, readonly number[]>> = {
+  StatefulSet: [0, 52],
+  Job: [0, 50, 57, 61],
+  CronJob: [0, 44, 52],
+};
+/** The kinds of a pod's init containers, in order. */
+const INIT_ROLES = [
+  [],
+  [],
+  [],
+  [],
+  ['init'],
+  ['sidecar'],
+  ['init', 'sidecar'],
+  ['sidecar', 'init'],
+] as const;
 
 /** One workload with a single pod, which has the label `seed`. */
 export function workloadOf(seed: number): object {
   const random = new Generator(seed);
   const kind = random.one(KINDS);
-  const lengths = { StatefulSet: [0, 52], Job: [0, 50, 57, 61] }[kind] ?? [0, 47, 53, 58, 64, 100];
+  const lengths = NAME_LENGTHS[kind] ?? [0, 47, 53, 58, 64, 100];
   const length = random.flag() ? 0 : random.one(lengths);
-  const dot = kind === 'StatefulSet' || kind === 'Job' ? '' : random.one(['', '', '.v1']);
+  const dot = kind in NAME_LENGTHS ? '' : random.one(['', '', '.v1']);
   const name = `w${seed}${dot}`.padEnd(length, 'x');
-  const roles = Object.keys(random.some(3, { init: 0, sidecar: 0 })) as ('init' | 'sidecar')[];
+  const roles = random.one(INIT_ROLES);
+  const isJob = kind.endsWith('Job');
   const labels = { seed: String(seed), tier: 'web' };
   const annotations = {
     note: '$(A)\n',
@@ -237,17 +318,26 @@ export function workloadOf(seed: number): object {
   const spec = {
     ...random.podSpec(),
     initContainers: roles.map((role) => random.container(role, role)),
-    ...(kind === 'Job' && { restartPolicy: 'Never' }),
+    ...(isJob && { restartPolicy: random.one(['Never', 'OnFailure']) }),
     ...(length === 0 && random.some(4, { setHostnameAsFQDN: true })),
   };
-  const metadata = { name, ...random.some(2, { namespace: NAMESPACE }) };
+  const isGenerated = ['Pod', 'Job'].includes(kind) && length === 0 && random.flag();
+  const metadata = {
+    ...(isGenerated ? { generateName: `${name}-` } : { name }),
+    ...random.some(2, { namespace: NAMESPACE }),
+  };
   if (kind === 'Pod') {
     return { apiVersion: 'v1', kind, metadata: { ...metadata, labels, annotations }, spec };
   }
   const template = { metadata: { labels, annotations }, spec };
-  if (kind === 'Job') {
+  if (isJob) {
     const mode = random.flag() && { completionMode: 'Indexed', completions: 1 };
-    return { apiVersion: 'batch/v1', kind, metadata, spec: { ...mode, template } };
+    const job = { ...mode, template };
+    const cron = { schedule: '* * * * *', concurrencyPolicy: 'Forbid', jobTemplate: { spec: job } };
+    return { apiVersion: 'batch/v1', kind, metadata, spec: kind === 'Job' ? job : cron };
+  }
+  if (kind === 'ReplicationController') {
+    return { apiVersion: 'v1', kind, metadata, spec: { selector: labels, template } };
   }
   const ofSet = kind === 'StatefulSet' && {
     serviceName: 's',
