@@ -1,11 +1,11 @@
-/** `npm run test:tutorial`: runs the shell blocks of the tutorial as they are printed. */
-import assert from 'node:assert/strict';
+/** Runs the shell blocks of the tutorial as they are printed. */
 import { execFile } from 'node:child_process';
 import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { commandsInScript, parseProblem, shellBlocks } from './command-lines.ts';
+import { expect, it } from 'vitest';
+import { commandsInScript, parseProblem, shellBlocks } from '../repository/command-lines.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 /** In a checkout, `npx witan` runs this program. Calling it directly cannot reach a registry. */
@@ -39,16 +39,18 @@ async function runBlocks(blocks: readonly string[]): Promise<string> {
   }
 }
 
-const page = await readFile(join(ROOT, 'docs/getting-started.md'), 'utf8');
-const blocks = page
-  .split(/^## /m)
-  .filter((section) => !ELSEWHERE.some((title) => section.startsWith(title)))
-  .flatMap(shellBlocks);
-const output = await runBlocks(blocks);
-const verdict = /^Verified.*/m;
-assert.equal(verdict.exec(output)?.[0], verdict.exec(page)?.[0]);
-assert.match(output, /^witan-1 +\w+ +no /m);
-const hints = (output.match(/^Next: .*/gm) ?? []).flatMap(commandsInScript);
-assert.ok(hints.length > 1, 'the commands print hints');
-for (const argv of hints) assert.equal(await parseProblem(argv), '', argv.join(' '));
-process.stdout.write(`${blocks.length} blocks and ${hints.length} hints passed\n`);
+it('runs the tutorial, and parses the hints that it prints', { timeout: 600_000 }, async () => {
+  const page = await readFile(join(ROOT, 'docs/getting-started.md'), 'utf8');
+  const blocks = page
+    .split(/^## /m)
+    .filter((section) => !ELSEWHERE.some((title) => section.startsWith(title)))
+    .flatMap(shellBlocks);
+  const output = await runBlocks(blocks);
+  const verdict = /^Verified.*/m;
+  expect(output).toMatch(verdict);
+  expect(verdict.exec(output)?.[0]).toBe(verdict.exec(page)?.[0]);
+  expect(output).toMatch(/^witan-1 +\w+ +no /m);
+  const hints = (output.match(/^Next: .*/gm) ?? []).flatMap(commandsInScript);
+  expect(hints.length).toBeGreaterThan(1);
+  for (const argv of hints) expect(await parseProblem(argv), argv.join(' ')).toBe('');
+});
