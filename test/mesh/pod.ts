@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DevCluster } from '@witan/devcluster';
-import { MESH_GROUP, MESH_PORTS } from '@witan/manifest';
+import { MESH_GROUP, MESH_NODE_OPTIONS, MESH_PORTS } from '@witan/manifest';
 import type { GuestExit, GuestStatus } from '@witan/tee-sim';
 import { HOST_IPV4, HOST_IPV6 } from './host.ts';
 import { Program, shell, until, type Result } from './machine.ts';
@@ -91,8 +91,10 @@ export class Pod {
 
   /** Starts the sidecar and waits for its startup probe. */
   async startSidecar(): Promise<void> {
-    this.sidecar = await this.#launch(['--renew-only'], '', []);
-    if (!this.#options.isMeshed) return;
+    const { isMeshed } = this.#options;
+    const wrapper = isMeshed ? ['env', `NODE_OPTIONS=${MESH_NODE_OPTIONS}`] : [];
+    this.sidecar = await this.#launch(['--renew-only'], '', wrapper);
+    if (!isMeshed) return;
     await until(
       () => `the sidecar of ${this.name}:\n${this.log}`,
       async () => (await this.get(MESH_PORTS.status, '/ready'))?.status === 200,

@@ -1,4 +1,5 @@
 /** Copies bytes between applications and peers, within fixed limits on memory (I10). */
+import type { Duplex } from 'node:stream';
 import { countBuffer } from './buffer-collector.ts';
 import type { Channel, Reader } from './channel.ts';
 import { OUTSIDE, type Denial, type Edge, type EdgeCounters, type Telemetry } from './telemetry.ts';
@@ -13,6 +14,9 @@ export interface RelayLimits {
 
 export const RELAY_LIMITS: RelayLimits = { connections: 16_384, bufferedBytes: 128 * 1024 * 1024 };
 const SWEEP_INTERVAL_MS = 100;
+const BULK_BYTES = 8 * 1024;
+/** A sender is paused when this much waits for its receiver. */
+const BACKLOG_BYTES = 256 * 1024;
 
 /** A connection to relay. */
 export interface Connection {
@@ -110,9 +114,7 @@ export class Relays {
         counters[counter] += chunk.length;
         countBuffer(chunk.length);
         this.#sweep ??= setTimeout(() => this.#limitMemory(), SWEEP_INTERVAL_MS).unref();
-        // A chunk can be a small view of a large buffer. Copy it if it has to wait.
-        const isView = sink.writableLength > 0 && chunk.length < chunk.buffer.byteLength;
-        return sink.write(isView ? Buffer.from(chunk) : chunk);
+        return write(sink, chunk);
       },
       end: () => {
         hasEnded = true;
@@ -154,6 +156,18 @@ export class Relays {
     this.#telemetry.deny(denial, 'cut');
     abort(connection);
   }
+}
+
+/** Returns false if the sender has to wait for `drain`. */
+function write(sink: Duplex, chunk: Buffer): boolean {
+  // Bulk data arrives one TLS record at a time. Send several with one system call.
+  if (chunk.length >= BULK_BYTES && sink.writableCorked === 0) {
+    sink.cork();
+    setImmediate(() => sink.uncork());
+  }
+  // A chunk can be a small view of a large buffer. Copy it if it has to wait.
+  const isView = sink.writableLength > 0 && chunk.length * 2 < chunk.buffer.byteLength;
+  return sink.write(isView ? Buffer.from(chunk) : chunk) || sink.writableLength < BACKLOG_BYTES;
 }
 
 function abort({ application, peer }: Connection): void {

@@ -7,7 +7,8 @@ import { BlockList, isIP } from 'node:net';
 import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { isObject } from '@witan/core';
-import { MESH_GROUP, MESH_LIST_MAX, MESH_PORTS, type MeshSettings } from '@witan/manifest';
+import { MESH_GROUP, MESH_LIST_MAX, MESH_NODE_OPTIONS, MESH_PORTS } from '@witan/manifest';
+import type { MeshSettings } from '@witan/manifest';
 import { asFields, asText, field, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import { earlierSettings } from '../guest-texts.ts';
@@ -143,6 +144,7 @@ function equipOwnContainers({ own }: PodDraft): void {
     addVariables(container, { RES_OPTIONS: 'use-vc' });
     if (name === INITIALIZER_NAME) context.capabilities = { drop: ['ALL'], add: ['NET_ADMIN'] };
     if (name !== RENEWER_NAME) continue;
+    addVariables(container, { NODE_OPTIONS: MESH_NODE_OPTIONS });
     // The proxy is ready after the Workload API, for which the hook would wait.
     delete container.lifecycle;
     const httpGet = { port: MESH_PORTS.status, path: '/ready' };

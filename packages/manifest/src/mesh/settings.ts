@@ -5,6 +5,9 @@ import type { MeshFirewall } from '../document/mesh-types.ts';
 /** The primary group of Witan's own containers. The firewall lets only this group leave the pod. */
 export const MESH_GROUP: number = 15006;
 
+/** `NODE_OPTIONS` of the sidecar. By default, a burst of connections adds 20 MiB of young heap. */
+export const MESH_NODE_OPTIONS: string = '--max-semi-space-size=2';
+
 /** Ports in a meshed pod that applications cannot use. */
 export const MESH_PORTS = {
   /** Receives the connections that applications open. */
