@@ -74,6 +74,13 @@ it('shows a removed call, and lists firewall exceptions until their pods are gon
   expect(done.withId('mesh-exception')).toEqual([]);
 });
 
+it('says whether the host can redirect localhost outside the mesh', async () => {
+  const textOf = async (annotations: object) =>
+    (await generate(deployment('web', {}, { pod: { annotations } }))).withId('mesh')[0]?.text;
+  expect(await textOf({})).toContain('except localhost');
+  expect(await textOf({ 'witan.dev/check-hosts': 'false' })).toContain('including localhost');
+});
+
 it('reports a missing protection while pods from before the mesh are accepted', async () => {
   const plain = await generate(shop());
   expect(plain.withId('mesh')).toMatchObject([{ level: 'host' }]);

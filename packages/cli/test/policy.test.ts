@@ -49,7 +49,7 @@ describe('witan policy', () => {
     for (const file of ['pod.yaml', 'initdata/web.toml']) {
       const { code, stdout } = await desk.witan(['policy', 'show', desk.path('made', file)]);
       expect(code).toBe(0);
-      expect(stdout).toContain('runs /start (output discarded');
+      expect(stdout).toContain('runs /start (/etc/hosts checked and output discarded');
       expect(stdout).toContain('the host may run in it /ready');
     }
   });
@@ -118,9 +118,9 @@ describe('policies behind a manifest', () => {
     ]);
     expect(describePolicyChanges(before, after, documents)).toBe(
       'Changes to what guests allow:\n' +
-        '  web - containers.app.arguments ["/witan/.discard-output","--from-image","/start"]\n' +
+        '  web - containers.app.arguments ["/witan/.check-hosts-discard-output","--from-image","/start"]\n' +
         '  web + containers.app.arguments ' +
-        '["/witan/.discard-output","--from-image","/start","--unsafe"]\n',
+        '["/witan/.check-hosts-discard-output","--from-image","/start","--unsafe"]\n',
     );
     expect(describePolicyChanges(after, after, documents)).toBe('');
   });

@@ -23,7 +23,7 @@ import { InitializerError } from './errors.ts';
 import { writeOutput } from './files.ts';
 import { openGate, waitForGate } from './gate.ts';
 import { parseWorkloadInitdata, readUnmeasured } from './initdata.ts';
-import { launcherFile } from './launcher.ts';
+import { launcherFiles } from './launcher.ts';
 import { podOrdinal } from './ordinal.ts';
 import type { Sidecar } from './mesh/sidecar.ts';
 import { OwnCluster } from './own-cluster.ts';
@@ -248,7 +248,7 @@ async function retry(
 
 /** The last steps of a successful initialization. Application containers can start afterwards. */
 async function finish(settings: Settings): Promise<void> {
-  if (settings.launcher) await writeOutput(placeOf(settings), [launcherFile()]);
+  if (settings.launcher) await writeOutput(placeOf(settings), launcherFiles());
   await openGate(settings.outputDirectory);
 }
 

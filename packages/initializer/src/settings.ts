@@ -64,8 +64,8 @@ Attests this pod to the Coordinators, then writes its certificate, key, trust an
                         or older one (WITAN_FLOOR; default: .cluster in the output directory)
   --timeout SECONDS     give up after this many seconds (WITAN_TIMEOUT; default: never)
   --once                try once instead of waiting until the cluster accepts this pod
-  --launcher            also write .discard-output, which runs a program with its output
-                        redirected to /dev/null (WITAN_LAUNCHER=true)
+  --launcher            also write the launchers, which check /etc/hosts or discard output
+                        before they run a program (WITAN_LAUNCHER=true)
   --renew               keep running and renew the files (WITAN_RENEW=true)
   --renew-only          wait until another initializer has succeeded, then keep running and
                         renew its files (WITAN_RENEW=only)

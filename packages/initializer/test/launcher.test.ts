@@ -1,18 +1,19 @@
 /** Runs the launcher, and compares its machine code with the assembler's output. */
 import { execFileSync, spawnSync, type SpawnSyncReturns } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { skipUnless } from '@witan/testkit/needs';
-import { LAUNCHER_LISTING, launcherFile } from '../src/launcher.ts';
+import { LAUNCHER_LISTINGS, launcherFiles } from '../src/launcher.ts';
 
 const isNative = process.platform === 'linux' && process.arch === 'x64';
 const hasAssembler = isNative && spawnSync('as', ['--version']).status === 0;
 const directory = mkdtempSync(join(tmpdir(), 'witan-launcher-'));
-const { content, mode } = launcherFile();
-const launcher = join(directory, 'launcher');
-writeFileSync(launcher, content, { mode });
+const launcher = join(directory, '.discard-output');
+for (const { name, content, mode } of launcherFiles()) {
+  writeFileSync(join(directory, name), content, { mode });
+}
 
 afterAll(() => {
   rmSync(directory, { recursive: true });
@@ -34,14 +35,19 @@ const needsX86 = skipUnless(isNative, 'this is not Linux on x86-64');
 const needsBinutils = skipUnless(hasAssembler, 'binutils is not installed');
 
 describe('the launcher', needsX86, () => {
-  it('is the machine code of its listing', needsBinutils, () => {
-    const [object, text] = [join(directory, 'object'), join(directory, 'text')];
-    const input = LAUNCHER_LISTING.replaceAll(/^.*\| /gm, '');
-    execFileSync('as', ['-msyntax=intel', '-mnaked-reg', '-o', object], { input });
-    execFileSync('objcopy', ['-O', 'binary', '-j', '.text', object, text]);
-    const entry = Buffer.from(content).readUInt16LE(24);
-    expect(Buffer.from(content).subarray(entry)).toEqual(readFileSync(text));
-  });
+  it.for([...LAUNCHER_LISTINGS])(
+    '%s is the code of its listing',
+    needsBinutils,
+    ([name, listing]) => {
+      const content = readFileSync(join(directory, name));
+      const [object, text] = [join(directory, 'object'), join(directory, 'text')];
+      const input = listing.replaceAll(/^.*\| /gm, '');
+      execFileSync('as', ['-msyntax=intel', '-mnaked-reg', '-o', object], { input });
+      execFileSync('objcopy', ['-O', 'binary', '-j', '.text', object, text]);
+      const entry = content.readUInt16LE(24);
+      expect(content.subarray(entry)).toEqual(readFileSync(text));
+    },
+  );
 
   it('discards 100 MB on each stream, also through /dev/stdout', () => {
     const write = 'head -c 100000000 /dev/zero';
@@ -80,5 +86,46 @@ describe('the launcher', needsX86, () => {
     ['the longest name and PATH', ['--', 'a'.repeat(131_071)], { PATH: 'b'.repeat(131_066) }],
   ])('exits with code 127 given %s', (_what, words, env) => {
     expect(launch(words, env).status).toBe(127);
+  });
+});
+
+const hasNamespaces = isNative && spawnSync('unshare', ['-rm', 'true']).status === 0;
+
+describe('the check of /etc/hosts', skipUnless(hasNamespaces, 'no mount namespaces'), () => {
+  const KUBELET =
+    '# Kubernetes-managed hosts file.\n127.0.0.1\tlocalhost\n' +
+    '::1\tlocalhost ip6-localhost ip6-loopback\nfe00::0\tip6-localnet\n10.0.0.7\tweb-0\n';
+
+  function start(text: string, name = '.check-hosts', mode = 0o644): SpawnSyncReturns<string> {
+    const file = join(directory, 'hosts');
+    rmSync(file, { force: true });
+    writeFileSync(file, text);
+    chmodSync(file, mode);
+    const program = `sh -c '[ ! -e /proc/$$/fd/3 ] && echo "$0"' started`;
+    const script = `mount --bind ${file} /etc/hosts && exec ./${name} -- ${program}`;
+    return spawnSync('unshare', ['-rm', 'sh', '-c', script], { cwd: directory, encoding: 'utf8' });
+  }
+
+  it("accepts the kubelet's file, up to 64 KiB", () => {
+    expect(start(KUBELET)).toMatchObject({ status: 0, stdout: 'started\n' });
+    expect(start(KUBELET.padEnd(65_536, '#')).status).toBe(0);
+    expect(start(KUBELET, '.check-hosts-discard-output')).toMatchObject({ status: 0, stdout: '' });
+  });
+
+  it.each<[string, string, number?]>([
+    ['an empty file', ''],
+    ['another address', KUBELET.replace('127.0.0.1', '10.99.0.1')],
+    ['another IPv6 address', KUBELET.replace('::1', '::2')],
+    ['a truncated file', KUBELET.slice(0, 60)],
+    ['an earlier line', `10.0.0.1 localhost\n${KUBELET}`],
+    ['a second address', `${KUBELET}10.0.0.1 other LocalHost`],
+    ['a name that only folds to it', `${KUBELET}10.0.0.1 localhoſt\n`],
+    ['a line past the limit', `${KUBELET.padEnd(65_536, '\n')}10.0.0.1 localhost\n`],
+    ['a file that other users cannot read', KUBELET, 0o640],
+  ])('refuses %s', (_what, text, mode) => {
+    for (const name of ['.check-hosts', '.check-hosts-discard-output']) {
+      const stderr = 'witan: untrusted /etc/hosts\n';
+      expect(start(text, name, mode)).toMatchObject({ status: 78, stdout: '', stderr });
+    }
   });
 });

@@ -36,6 +36,8 @@ export const ANNOTATIONS: typeof MESH_ANNOTATIONS & {
   readonly changing: string;
   /** `true` lets the pod start on a TDX kernel that cannot verify the initdata. */
   readonly allowOldTdxKernel: string;
+  /** `false` starts containers without checking their /etc/hosts. */
+  readonly checkHosts: string;
   /** `true` or `false`: whether a long-running pod gets the renewer container. */
   readonly renewer: string;
   /** CPU and memory of the initializer, such as `cpu=500m,memory=384Mi`. */
@@ -54,6 +56,7 @@ export const ANNOTATIONS: typeof MESH_ANNOTATIONS & {
   logs: 'witan.dev/logs',
   changing: 'witan.dev/changing',
   allowOldTdxKernel: 'witan.dev/allow-old-tdx-kernel',
+  checkHosts: 'witan.dev/check-hosts',
   renewer: 'witan.dev/renewer',
   initializerResources: 'witan.dev/initializer-resources',
   renewerResources: 'witan.dev/renewer-resources',
@@ -81,6 +84,7 @@ export interface WorkloadWishes {
   readonly changing: ReadonlySet<string>;
   readonly encryptedVolumes: readonly string[];
   readonly allowOldTdxKernel: boolean;
+  readonly checksHosts: boolean;
   /** Whether to add the renewer. Undefined: unless the pod runs its own. */
   readonly renewer: boolean | undefined;
   readonly resources: OwnResources;
@@ -109,6 +113,7 @@ export function readWishes(given: ConfidentialPod, isMeshDefault: boolean = fals
   const secrets = field(annotations, ANNOTATIONS.secrets);
   const lifetime = field(annotations, ANNOTATIONS.certificateLifetime);
   const renewer = field(annotations, ANNOTATIONS.renewer);
+  const checkHosts = field(annotations, ANNOTATIONS.checkHosts);
   const oldKernel = field(annotations, ANNOTATIONS.allowOldTdxKernel);
   return {
     name: name === undefined ? nameOfObject(pod) : readLabel(name),
@@ -125,6 +130,7 @@ export function readWishes(given: ConfidentialPod, isMeshDefault: boolean = fals
       volumes: readAmounts(field(annotations, ANNOTATIONS.volumesResources)),
     },
     allowOldTdxKernel: oldKernel !== undefined && asSwitch(oldKernel),
+    checksHosts: checkHosts === undefined || asSwitch(checkHosts),
     mesh: readMeshWishes(pod, isMeshDefault),
     renewer: renewer === undefined ? undefined : readBoolean(renewer),
   };

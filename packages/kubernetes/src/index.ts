@@ -2,6 +2,7 @@
 export { ANNOTATIONS } from './annotations.ts';
 export { KubernetesError, type KubernetesErrorCode, type KubernetesErrorFields } from './errors.ts';
 export { INITDATA_ANNOTATION, hostDataOf, type CoordinatorSettings } from './initdata.ts';
+export { isLocalhostFixed } from './inject/hosts-check.ts';
 export { isOwnContainer } from './inject/index.ts';
 export { helmChart } from './install/helm.ts';
 export { installation, type Installation } from './install/installation.ts';

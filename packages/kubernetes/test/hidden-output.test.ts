@@ -6,7 +6,8 @@ import { IMAGE, pod, transform } from './support/deployments.ts';
 import { guestsOf } from './support/guest.ts';
 
 const LAUNCHER = '/witan/.discard-output';
-const SHOWN = '  annotations: {witan.dev/logs: app}\n';
+const MAIN = '/witan/.check-hosts-discard-output';
+const SHOWN = "  annotations: {witan.dev/logs: app, witan.dev/check-hosts: 'false'}\n";
 const PROBES = `    command: [serve]
     livenessProbe: {exec: {command: [check, live]}}
     readinessProbe: {tcpSocket: {port: 80}}
@@ -52,14 +53,14 @@ describe('a container with hidden output', () => {
       return guest?.policy.containers['app']?.arguments ?? [];
     };
     const [launcher, , ...rest] = await argumentsOf('');
-    expect(launcher).toBe(LAUNCHER);
+    expect(launcher).toBe(MAIN);
     expect(rest).toEqual(await argumentsOf(SHOWN));
   });
 
   it('runs exec probes and hooks through the launcher too, once', () => {
     const yaml = generate(pod(PROBES));
     expect(appIn(yaml)).toMatchObject({
-      command: [LAUNCHER, '--', 'serve'],
+      command: [MAIN, '--', 'serve'],
       livenessProbe: { exec: { command: [LAUNCHER, '--', 'check', 'live'] } },
       lifecycle: { postStart: { exec: { command: [LAUNCHER, '--', 'migrate'] } } },
     });
@@ -72,16 +73,19 @@ describe('a container with hidden output', () => {
   });
 
   it("follows the image's entrypoint when earlier output is generated again", () => {
-    const command = [LAUNCHER, '--from-image', '/new'];
+    const command = [MAIN, '--from-image', '/new'];
     expect(appIn(generate(generate(pod()), ['/new']))).toMatchObject({ command });
   });
 
   it('loses the launcher when its output is shown, or the pod has no policy', () => {
     const shown = (yaml: string): string =>
-      yaml.replace(/^( +)io\.katacontainers/m, '$1witan.dev/logs: app\n$&');
+      yaml.replace(
+        /^( +)io\.katacontainers/m,
+        '$1witan.dev/logs: app\n$1witan.dev/check-hosts: "false"\n$&',
+      );
     expect(appIn(generate(shown(generate(pod()))))).toMatchObject({ command: [] });
-    expect(generate(shown(generate(pod(PROBES))))).not.toContain(LAUNCHER);
-    expect(transform(generate(pod(PROBES))).yaml).not.toContain(LAUNCHER);
+    expect(generate(shown(generate(pod(PROBES))))).not.toContain('discard-output');
+    expect(transform(generate(pod(PROBES))).yaml).not.toContain('discard-output');
   });
 
   it('is refused if neither pod nor image has a command', () => {

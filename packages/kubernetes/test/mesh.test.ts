@@ -134,12 +134,6 @@ describe('the mesh section', () => {
     expect(transform(plain, { formerMesh: made.mesh }).meshWarnings).toHaveLength(2);
   });
 
-  it('warns that the host can redirect localhost in a pod outside the mesh (I13)', () => {
-    const local = pod('    args: [--url=redis://localhost:6379]\n');
-    expect(transform(local).meshWarnings).toEqual([expect.stringContaining('use 127.0.0.1')]);
-    expect(transform(local, MESH).meshWarnings).toEqual([]);
-  });
-
   it.each([
     ['db:5432', 'nobody:1', 'a Service in the files'],
     ['db:5432', 'cache:7', 'a TCP port of the Service cache.default: 6379'],

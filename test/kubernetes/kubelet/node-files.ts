@@ -43,11 +43,13 @@ const WAIT = "trap 'exit 0' TERM; /bin/busybox sleep 3600 & wait\n";
 const PROGRAMS = {
   app: `[ -z "$EXIT" ] || exit 0\n${WAIT}`,
   probe: '',
-  'discard-output': 'shift; exec "$@"\n',
+  launcher: 'shift; exec "$@"\n',
   // Stands in for the renewer's hook, the initializer and the renewer.
   'usr/local/bin/node':
     '[ "$1" != -e ] || exit 0\n' +
-    '[ -n "$WITAN_RENEW" ] || { /bin/busybox cp /discard-output /witan/.discard-output; ' +
+    '[ -n "$WITAN_RENEW" ] || { ' +
+    'for name in discard-output check-hosts check-hosts-discard-output; ' +
+    'do /bin/busybox cp /launcher /witan/.$name; done; ' +
     `exec /bin/busybox mkdir /witan/.started; }\n${WAIT}`,
 };
 

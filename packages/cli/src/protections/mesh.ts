@@ -1,5 +1,6 @@
 /** The service mesh as signers and verifiers see it: every call, and every exception. */
 import { isObject } from '@witan/core';
+import { isLocalhostFixed, isOwnContainer, SANDBOX, type Rules } from '@witan/kubernetes';
 import { endpointText, targetsOfCall, type Mesh, type MeshWorkload } from '@witan/manifest';
 import type { GraphEdge } from '@witan/telemetry';
 import { fieldsOf, type Initdata } from './documents.ts';
@@ -83,10 +84,9 @@ export function membershipOf(
   { settings, rules }: Initdata,
 ): readonly Statement[] {
   if (!isObject(settings['mesh'])) {
-    const hosts = 'not in the mesh: the host writes /etc/hosts, and can redirect even localhost';
     return isListed
       ? [['missing', 'pods without the mesh hold this identity, and accept and send plaintext']]
-      : when(rules !== undefined, 'host', hosts);
+      : namesOutside(rules);
   }
   if (!isListed)
     return [['missing', 'the manifest has no mesh rules for these pods to start with']];
@@ -98,6 +98,18 @@ export function membershipOf(
       : ['missing', 'in the mesh, but no current guest policy keeps the host from bypassing it'],
     ...when(probes.length > 0, 'host', `anyone can trigger ${[...new Set(probes)].join(', ')}`),
   ];
+}
+
+function namesOutside(rules: Rules | undefined): readonly Statement[] {
+  if (rules === undefined) return [];
+  const pod = rules.state === 'current' ? rules.pod : undefined;
+  const isFixed =
+    pod !== undefined &&
+    Object.keys(pod.containers).every(
+      (name) => name === SANDBOX || isOwnContainer({ name }) || isLocalhostFixed(pod, name),
+    );
+  const extent = isFixed ? 'except localhost' : 'including localhost';
+  return [['host', `not in the mesh: the host can redirect every name, ${extent}`]];
 }
 
 function probeText(probe: unknown): string {

@@ -1,16 +1,20 @@
 /**
- * Keeps containers with hidden output from blocking. Kata's agent answers a refused read with no
- * bytes, both runtimes treat that as the end of the stream, and the container's pipe fills up. So
- * its command, exec probes and exec hooks run through a launcher that the initializer writes. The
- * launcher redirects the output to /dev/null and replaces itself with the program.
+ * Runs commands through a launcher that the initializer writes. A launcher takes one or both of
+ * these steps, and then replaces itself with the program:
+ *
+ * - It checks the container's /etc/hosts; see hosts-check.ts.
+ * - It redirects hidden output to /dev/null, also that of exec probes and hooks. Kata's agent
+ *   answers a refused read with no bytes, both runtimes treat that as the end of the stream, and
+ *   the container's pipe would fill up.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { asText, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import { entrypointOf } from '../images/configuration.ts';
-import { LAUNCHER_PATH } from '../names.ts';
+import { LAUNCHERS, type LauncherSteps } from '../names.ts';
 import { mapIn } from '../pods.ts';
 import type { PolicySource } from '../policy/subject.ts';
+import { checksHostsOf } from './hosts-check.ts';
 import type { Injector, PodDraft } from './injector.ts';
 
 /**
@@ -29,33 +33,45 @@ const EXEC_PATHS: readonly (readonly string[])[] = [
   ['lifecycle', 'preStop', 'exec'],
 ];
 
-/** Adds the launcher to containers with hidden output, and removes it from all others. */
+/** Adds the launcher that each command needs, and removes any other. */
 export const launcher: Injector = { inject };
 
-function inject({ applications, source, isEnforced }: PodDraft): void {
+function inject(pod: PodDraft): void {
+  const { applications, source, isEnforced } = pod;
   for (const container of applications) {
-    const isHidden = isEnforced && !source.logs.has(container.value.name);
+    const discardsOutput = isEnforced && !source.logs.has(container.value.name);
     for (const keys of [[], ...EXEC_PATHS]) {
+      const isMain = keys.length === 0;
+      // Only at the start: afterwards the file is the application's to change.
+      const path = pathOf({ checksHosts: isMain && checksHostsOf(pod, container), discardsOutput });
       const owner = keys.reduce<Located<Fields>>((parent, key) => mapIn(parent, key), container);
       const before = optionalList(owner, 'command').map((item) => asText(item));
       // Kubernetes treats an empty `command` like a missing one.
-      const isFromImage = before[0] === LAUNCHER_PATH && before[1] === FROM_IMAGE;
+      const isFromImage = LAUNCHERS.has(before[0]) && before[1] === FROM_IMAGE;
       let command = isFromImage ? [] : withoutLauncher(before);
-      if (isHidden && command.length > 0) command = [LAUNCHER_PATH, FROM_OWNER, ...command];
-      else if (isHidden && keys.length === 0) command = imageCommand(container, source.imageOf);
+      if (path !== undefined && command.length > 0) command = [path, FROM_OWNER, ...command];
+      else if (path !== undefined && isMain) {
+        command = [path, FROM_IMAGE, ...imageCommand(container, source.imageOf)];
+      }
       if (!isDeepStrictEqual(command, before)) Object.assign(owner.value, { command });
     }
   }
 }
 
-/** Whether the container's command starts with the launcher. */
+/** Whether the container's command starts with a launcher. */
 export function usesLauncher(container: Located<Fields>): boolean {
-  return optionalList(container, 'command')[0]?.value === LAUNCHER_PATH;
+  return LAUNCHERS.has(optionalList(container, 'command')[0]?.value);
 }
 
 /** The command that the launcher runs. */
 export function withoutLauncher<Word>(command: readonly Word[]): readonly Word[] {
-  return command[0] === LAUNCHER_PATH ? command.slice(2) : command;
+  return LAUNCHERS.has(command[0]) ? command.slice(2) : command;
+}
+
+/** Undefined if there is no step to take. */
+function pathOf(steps: LauncherSteps): string | undefined {
+  const found = [...LAUNCHERS].find(([, one]) => isDeepStrictEqual(one, steps));
+  return found && String(found[0]);
 }
 
 /** Kubernetes ignores the image's ENTRYPOINT and CMD once a container has a `command`. */
@@ -70,6 +86,5 @@ function imageCommand(
     throw invalid(container, 'a command, as the image names none');
   }
   // The kubelet expands $(NAME) and $$ in a pod's command, but not in an image's.
-  const escaped = words.map((word) => word.replaceAll('$', () => '$$'));
-  return [LAUNCHER_PATH, FROM_IMAGE, ...escaped];
+  return words.map((word) => word.replaceAll('$', () => '$$'));
 }

@@ -10,7 +10,7 @@ import { attempt, type Report } from '../report.ts';
 import type { SourceDocument } from '../yaml-source.ts';
 import { addressAllocator, type AddressOf } from './addresses.ts';
 import { checkPort, type MeshWishes } from './annotations.ts';
-import { namesLocalhost, proposeCalls, serviceOf, type Services } from './proposals.ts';
+import { proposeCalls, serviceOf, type Services } from './proposals.ts';
 import { isBehind, planService, readService, twinOf } from './services.ts';
 import type { FoundService, NamedPod, PlannedService } from './services.ts';
 
@@ -45,7 +45,9 @@ type Member = Candidate & { readonly wishes: MeshWishes };
 export function planMesh(candidates: readonly Candidate[], inputs: MeshInputs): MeshPlan {
   const { former, report } = inputs;
   const members = candidates.filter((one): one is Member => one.wishes !== undefined);
-  const warnings = candidates.flatMap((one) => (one.wishes ? [] : warnOutside(one, inputs)));
+  const warnings = candidates
+    .filter(({ name, wishes }) => wishes === undefined && former?.workloads.has(name) === true)
+    .map(({ name }) => `workload ${name} leaves the mesh; its running pods lose all connections`);
   if (members.length === 0) return { mesh: undefined, twins: [], warnings };
   const { services, twins } = planServices(candidates, members, inputs, warnings);
   const addressOf = addressAllocator(former);
@@ -59,19 +61,6 @@ export function planMesh(candidates: readonly Candidate[], inputs: MeshInputs): 
     };
   });
   return { mesh, twins, warnings };
-}
-
-function warnOutside({ name, pod }: Candidate, { former, contentsIn }: MeshInputs): string[] {
-  const isLeaving = former?.workloads.has(name) === true;
-  // A malformed field is no reason to refuse a pod that is not in the mesh.
-  const ignore: Report = () => undefined;
-  const isExposed = attempt(ignore, () => namesLocalhost(pod, contentsIn(pod.namespace))) === true;
-  return [
-    isLeaving && `workload ${name} leaves the mesh; its running pods lose all connections`,
-    isExposed &&
-      `workload ${name} uses the name localhost, which the host can redirect through /etc/hosts; ` +
-        'use 127.0.0.1, or put the pod in the mesh',
-  ].filter((text) => text !== false);
 }
 
 function planServices(

@@ -10,7 +10,6 @@ export type Services = ReadonlyMap<string, PlannedService>;
 
 /** A host name with an optional port, and what precedes it in a URL or an option. */
 const ADDRESS = /(\/\/|@|=|^|(?<![\w./-]))([a-z0-9][a-z0-9.-]{0,252})(?::([0-9]{1,5}))?(?![\w.-])/g;
-const LOCALHOST = /(?:^|\/\/|[@=\s])localhost(?:$|[:/\s])/;
 const SERVICE_VARIABLE = /\b([A-Z][A-Z0-9_]{0,62})_SERVICE_HOST\b/g;
 
 /** The Service that a name means in a namespace, with or without `.svc` and the cluster domain. */
@@ -57,11 +56,6 @@ export function proposeCalls(
     }
   }
   return [...found.values()];
-}
-
-/** Whether an argument or environment variable has an address with the name `localhost`. */
-export function namesLocalhost({ spec }: ConfidentialPod, contents: FindContents): boolean {
-  return textsOf(spec, contents).some((text) => LOCALHOST.test(text));
 }
 
 function textsOf(spec: Located<Fields>, contents: FindContents): readonly string[] {

@@ -1,6 +1,6 @@
 /** Human-readable descriptions and diffs of pod policies. */
 import { isObject } from '@witan/core';
-import { LAUNCHER_PATH } from '../names.ts';
+import { LAUNCHERS } from '../names.ts';
 import { SANDBOX, type ContainerPolicy, type MountPolicy, type PodPolicy } from './document.ts';
 import type { PolicyText } from './document.ts';
 
@@ -51,8 +51,13 @@ function describeContainer(one: ContainerPolicy): readonly string[] {
 
 function describeCommand(command: readonly PolicyText[]): string {
   const words = command.map((part) => quoted(textOf(part)));
-  if (command[0] !== LAUNCHER_PATH) return words.join(' ');
-  return `${words.slice(2).join(' ')} (output discarded by ${LAUNCHER_PATH})`;
+  const steps = LAUNCHERS.get(command[0]);
+  if (steps === undefined) return words.join(' ');
+  const done = [
+    steps.checksHosts && '/etc/hosts checked',
+    steps.discardsOutput && 'output discarded',
+  ];
+  return `${words.slice(2).join(' ')} (${done.filter(Boolean).join(' and ')} by ${words[0]})`;
 }
 
 function describeMount(mount: MountPolicy): string {

@@ -18,7 +18,7 @@ const POD_IP = { name: 'A', valueFrom: { fieldRef: { fieldPath: 'status.podIP' }
 function job(container: object, more: object = {}): string {
   const containers = [{ name: 'app', image: IMAGE, ...container }];
   const template = {
-    metadata: { annotations: { 'witan.dev/logs': '*' } },
+    metadata: { annotations: { 'witan.dev/logs': '*', 'witan.dev/check-hosts': 'false' } },
     spec: { runtimeClassName: 'kata-qemu-snp', restartPolicy: 'Never', containers },
   };
   const top = { apiVersion: 'batch/v1', kind: 'Job', metadata: { name: 'job' } };

@@ -1,0 +1,53 @@
+/**
+ * Keeps the host from redefining `localhost` in pods outside the mesh. The host copies /etc/hosts
+ * into each container, and the policy cannot see a file's contents. But it refuses further copies
+ * once the container is created, so a launcher can check the file before the program starts.
+ */
+import { posix } from 'node:path';
+import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
+import { LAUNCHERS } from '../names.ts';
+import { mapIn, textIn } from '../pods.ts';
+import type { PodPolicy } from '../policy/document.ts';
+import type { InputContainer, PodDraft } from './injector.ts';
+
+/** The launcher compares eight bytes. */
+const REFUSED_NAME = /localhos/i;
+
+/** Whether the container's launcher is to check the file. Warns if an honest one would fail. */
+export function checksHostsOf(pod: PodDraft, container: InputContainer): boolean {
+  const { wishes, isEnforced, warnings } = pod;
+  if (!isEnforced || wishes.mesh !== undefined || !wishes.checksHosts) return false;
+  const name = namesInFile(pod).find((one) => REFUSED_NAME.test(one));
+  if (name === undefined && !mountsFile(container)) return true;
+  const cause = name === undefined ? 'it mounts its own /etc/hosts' : `of the name ${name}`;
+  warnings.push(
+    `the host can redirect localhost in container ${container.value.name}, because ${cause}; ` +
+      'connect to 127.0.0.1 instead',
+  );
+  return false;
+}
+
+/** Whether the host cannot redefine `localhost` in a container outside the mesh. */
+export function isLocalhostFixed({ containers, changing }: PodPolicy, container: string): boolean {
+  const steps = LAUNCHERS.get(containers[container]?.arguments[0]);
+  return steps?.checksHosts === true && !changing.includes('hosts');
+}
+
+/** The names that the kubelet writes into the file. */
+function namesInFile({ object, spec, source }: PodDraft): readonly string[] {
+  const subdomain = textIn(spec, 'subdomain') || textIn(mapIn(object, 'spec'), 'serviceName');
+  const aliases = optionalList(spec, 'hostAliases').flatMap((alias) =>
+    optionalList(asFields(alias), 'hostnames').map(({ value }) => String(value)),
+  );
+  return [
+    textIn(spec, 'hostname') || source.name,
+    ...(subdomain ? [subdomain, source.namespace] : []),
+    ...aliases,
+  ].filter((name) => name !== undefined);
+}
+
+function mountsFile(container: Located<Fields>): boolean {
+  return optionalList(container, 'volumeMounts').some(
+    (mount) => posix.resolve('/', textIn(asFields(mount), 'mountPath') ?? '') === '/etc/hosts',
+  );
+}
