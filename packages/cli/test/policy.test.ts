@@ -118,7 +118,8 @@ describe('policies behind a manifest', () => {
     ]);
     expect(describePolicyChanges(before, after, documents)).toBe(
       'Changes to what guests allow:\n' +
-        '  web - containers.app.arguments ["/witan/.check-hosts-discard-output","--from-image","/start"]\n' +
+        '  web - containers.app.arguments ' +
+        '["/witan/.check-hosts-discard-output","--from-image","/start"]\n' +
         '  web + containers.app.arguments ' +
         '["/witan/.check-hosts-discard-output","--from-image","/start","--unsafe"]\n',
     );
