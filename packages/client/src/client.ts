@@ -69,6 +69,7 @@ import {
   type RotationsAnswer,
 } from './rotations.ts';
 import { followSeeds, mayBeLaterKey } from './seed-links.ts';
+import { ConnectorPair, type HedgedRequest } from './standby.ts';
 import { fetchStatus, type ReplicaStatus } from './status.ts';
 import { fetchTrust, type Trust, type TrustRequest } from './trust.ts';
 import { partToKeep } from './verify/kept-part.ts';
@@ -176,7 +177,8 @@ export function createClient(options: ClientOptions): Client {
 class CoordinatorClient implements Client {
   readonly #options: ClientOptions;
   readonly #anchors: Anchors;
-  readonly #connector: Connector;
+  #connector: Connector;
+  #pair: ConnectorPair | undefined;
   #recalled: Promise<void> | undefined;
   #changed: Client['changed'] = 'nothing';
   #isOwnersCluster = false;
@@ -351,10 +353,13 @@ class CoordinatorClient implements Client {
 
   async getTrust(request: TrustRequest = {}): Promise<Trust> {
     const endsAtMs = performance.now() + (request.waitMs ?? 0);
-    const { result, answer } = await this.#runAsWorkload((attempt) => {
-      const rest = { ...request, waitMs: endsAtMs - performance.now() };
+    const ask = (attempt: Attempt, signal = request.signal): ReturnType<typeof fetchTrust> => {
+      const rest = { ...request, ...(signal && { signal }), waitMs: endsAtMs - performance.now() };
       return fetchTrust(attempt, rest, this.#anchors, this.#connector.settings);
-    });
+    };
+    const { result, answer } = await (request.isHedged === true
+      ? this.#hedge(ask, request.signal)
+      : this.#runAsWorkload(ask));
     // The next process must not accept an older revocation list than this one has seen (I6).
     const stored = await this.#options.store?.load(answer.clusterId);
     if (stored === undefined) this.#anchors.accept(answer, answer.mark.mark);
@@ -412,6 +417,7 @@ class CoordinatorClient implements Client {
 
   close(): void {
     this.#connector.close();
+    this.#pair?.close();
   }
 
   /** Runs an operation once at each endpoint, in parallel. */
@@ -460,6 +466,22 @@ class CoordinatorClient implements Client {
       await this.#checkOwners(attempt, askAsWorkload);
       return await operation(attempt);
     });
+  }
+
+  /** Asks two replicas. The one that responds first gets the following requests. */
+  async #hedge<Value>(request: HedgedRequest<Value>, signal?: AbortSignal): Promise<Value> {
+    // The checks of the first contact run once, on one connection.
+    if (this.#pair === undefined) await this.#runAsWorkload(() => Promise.resolve());
+    this.#pair ??= new ConnectorPair(
+      this.#connector,
+      new Connector(this.#options, () => this.#anchors.known.clusterId),
+    );
+    const { value, connector } = await this.#pair.race(
+      (attempt, ended) => this.#following(attempt, () => request(attempt, ended)),
+      signal,
+    );
+    this.#connector = connector;
+    return value;
   }
 
   async #checkOwners(attempt: Attempt, ask: AskHistory): Promise<void> {

@@ -37,6 +37,8 @@ export interface TrustRequest {
   readonly changedFrom?: string;
   /** Maximum wait in milliseconds, after which the unchanged bundle is returned. Default: 0. */
   readonly waitMs?: number;
+  /** Ask two replicas and take the first response. Keeps a second connection open. */
+  readonly isHedged?: boolean;
   /** Cancels the request with CLIENT_ABORTED, and keeps the connection. */
   readonly signal?: AbortSignal;
 }

@@ -88,7 +88,8 @@ export class Session {
       signal,
       stderr,
       renew: () => this.#issue(),
-      trust: (request) => this.#trust(request),
+      // A proxy has two seconds to cut a connection, even if its replica is frozen.
+      trust: (request) => this.#trust({ ...request, isHedged: initdata.mesh !== undefined }),
       writeTrust: async (trust) => {
         const files = [...trustFiles(trust), ...meshFiles(initdata, trust.mesh)];
         if (await isWritten(settings.outputDirectory, files)) return;

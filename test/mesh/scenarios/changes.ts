@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { allServe, waitForStatuses } from '@witan/devcluster';
 import { MARKER } from '../host.ts';
-import { until, type Program } from '../machine.ts';
+import { shell, until, type Program } from '../machine.ts';
 import type { Pod } from '../pod.ts';
 import {
   call,
@@ -174,10 +174,56 @@ async function cuts(stage: Stage): Promise<string> {
   return figures;
 }
 
+async function frozen(stage: Stage): Promise<string> {
+  const { cluster } = stage.deployment;
+  const plan = (calls: readonly string[]): Plan => ({
+    workloads: { client: { calls }, echo: {} },
+    services: { echo: { ports: { 7000: 'echo:7000' } } },
+  });
+  await stage.set(plan(['echo:7000']));
+  const [client, echo] = await Promise.all([stage.pod('client'), stage.pod('echo')]);
+  await startEcho(echo, 7000);
+  const rulesOf = ({ output }: Pod): string => readFileSync(join(output, 'mesh.json'), 'utf8');
+  const allowed = (): readonly boolean[] =>
+    [client, echo].map((pod) => rulesOf(pod).includes('"calls"'));
+  const times: number[] = [];
+  // In turn, so that each pod's replica is frozen once, and so is the leader.
+  for (const { slot } of cluster.slots) {
+    await waitForStatuses(cluster, 'serving replicas', (all) => allServe(cluster, all), WAIT_MS);
+    await until('the edge', () => allowed().every(Boolean));
+    await until('two replicas for each pod', () =>
+      [client, echo].every((pod) => replicasOf(pod) === 2),
+    );
+    const connection = client.start(download('echo:7000'));
+    await until('the connection', () => connection.output === 'echo\n');
+    await cluster.signalSlot(slot, 'SIGSTOP');
+    try {
+      await stage.set(plan([]));
+      const startMs = performance.now();
+      // Either end would cut the connection, but each has to manage alone.
+      await until('the new rules', () => !allowed().some(Boolean));
+      assert.match((await connection.finish()).output, /Connection reset by peer/);
+      times.push(Math.round(performance.now() - startMs));
+    } finally {
+      await cluster.signalSlot(slot, 'SIGCONT');
+    }
+    await stage.set(plan(['echo:7000']));
+  }
+  const figures = `with each replica frozen, both ends had cut after ${times.join(', ')} ms`;
+  assert.ok(Math.max(...times) <= CUT_MS_MAX, figures);
+  return figures;
+}
+
+/** The number of replicas that a pod is connected to. */
+function replicasOf({ name }: Pod): number {
+  return new Set(shell(`ss -N ${name} -Htn state established`).match(/:707\d\b/g)).size;
+}
+
 const programs = ['initdb', 'nginx'];
 
 export const CHANGES: Readonly<Record<string, Scenario>> = {
   cuts: { summary: 'a removed edge and a revoked build are cut within 2 seconds', run: cuts },
+  frozen: { summary: 'so is an edge while one replica is frozen', run: frozen },
   changes: {
     summary: 'five manifests, two CA rotations and a rolling update',
     programs,
