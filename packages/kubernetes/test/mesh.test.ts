@@ -106,11 +106,25 @@ describe('the mesh section', () => {
     expect(made.workloads[1]?.ordinals).toMatchObject({ start: 0, count: 2 });
   });
 
+  it('lists no members whose certificates would lack an ordinal', () => {
+    const custom = SHOP.replace('apps/v1\nkind: StatefulSet', 'a.example/v1\nkind: StatefulSet');
+    expect(transform(custom, MESH).mesh?.services.get('db.default')?.members).toEqual([]);
+  });
+
   it('proposes calls from arguments, and allows them with "auto"', () => {
     expect(made.meshWarnings).toEqual([expect.stringContaining('add "cache:6379" to')]);
     expect(sectionOf(SHOP.replace('db:5432', 'auto'))).toMatchObject({
       workloads: { web: { calls: ['cache.default:6379'] } },
     });
+  });
+
+  it('warns of a Service variable that the pod will not get', () => {
+    const using = SHOP.replace('--cache=redis://cache:6379/0', '$(CACHE_SERVICE_HOST)');
+    const warningsWith = (calls: string) => transform(using.replace('db:5432', calls), MESH);
+    expect(warningsWith('auto').meshWarnings).toEqual([
+      expect.stringContaining('uses CACHE_SERVICE_HOST'),
+    ]);
+    expect(warningsWith('cache:6379').meshWarnings).toEqual([]);
   });
 
   it('takes calls from the object without changing the pod', () => {
@@ -142,6 +156,7 @@ describe('the mesh section', () => {
     ['8080/open', '8080/open, 8080/tls', 'one mode'],
     ['ingress: 8080/open', 'udp-out: "53"', 'answers DNS'],
     ['ingress: 8080/open', 'egress: 10.0.0.1:443', 'a host name'],
+    ['ingress: 8080/open', 'egress: "*.cluster.local:6379"', 'witan.dev/calls'],
     ['ingress: 8080/open', 'calls-pods: other:1', 'a workload in the mesh'],
     ['ingress: 8080/open', 'mesh: "false"', 'no mesh settings'],
     ['ingress: 8080/open', 'renewer: "false"', 'the renewer runs the proxy'],

@@ -20,6 +20,7 @@ export { versionsOf } from './document/secrets.ts';
 export * from './document/types.ts';
 export { withdrawnWorkloads } from './document/withdrawn.ts';
 
+export { coveredServices } from './document/mesh-names.ts';
 export * from './document/mesh-types.ts';
 export { DEFAULT_CLUSTER_DOMAIN, endpointText, parseEndpoint, readMesh } from './document/mesh.ts';
 export * from './mesh/settings.ts';

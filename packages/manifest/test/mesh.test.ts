@@ -59,6 +59,11 @@ describe('the mesh section', () => {
     expect(meshJson(MESH)).toEqual(SECTION);
   });
 
+  it('allows egress to names and ports that no Service of the mesh has', () => {
+    const egress = ['*.svc.cluster.local:443', 'cache:80', 'other.shop:5432'];
+    expect(() => read(changed(['workloads', 'batch', 'egress'], egress))).not.toThrow();
+  });
+
   const db = ['services', 'db.shop'];
   it.each([
     [['workloads', 'web', 'calls'], ['db.shop:5433'], 'BAD_VALUE'],
@@ -70,6 +75,10 @@ describe('the mesh section', () => {
     [['workloads', 'web', 'egress'], ['*.com:443'], 'BAD_VALUE'],
     [['workloads', 'web', 'egress'], ['10.0.0.0/8:443'], 'BAD_VALUE'],
     [['workloads', 'web', 'egress'], ['example.com:65536'], 'BAD_VALUE'],
+    [['workloads', 'batch', 'egress'], ['*.svc.cluster.local:5432'], 'BAD_VALUE'],
+    [['workloads', 'batch', 'egress'], ['*.db.shop:5432'], 'BAD_VALUE'],
+    [['workloads', 'batch', 'egress'], ['db-1.db:8008'], 'BAD_VALUE'],
+    [['workloads', 'batch', 'egress'], ['cache.infra.svc:80'], 'BAD_VALUE'],
     [['workloads', 'web', 'ingress'], [{ port: 1, mode: 'any' }], 'BAD_VALUE'],
     [['workloads', 'web', 'udpIn'], Array.from({ length: 257 }, (_, at) => at + 1), 'TOO_MANY'],
     [['workloads', 'web', 'address'], 11, 'BAD_VALUE'],

@@ -120,7 +120,7 @@ function checkGroups({ spec, source, isEnforced }: PodDraft, container: InputCon
 function addServiceVariables(pod: PodDraft, container: InputContainer, wishes: MeshWishes): void {
   const services = [
     ...wishes.templateCalls.filter(({ name }) => !name.includes('.')),
-    ...wishes.egress.filter(({ name }) => API_SERVER.test(name)),
+    ...wishes.egress.map(({ value }) => value).filter(({ name }) => API_SERVER.test(name)),
   ];
   const taken = new Set(variableNames(container, pod.source.contents));
   const added = services.flatMap(({ name: host, port }) => {

@@ -46,7 +46,7 @@ export interface MeshWishes {
   readonly allowsProposals: boolean;
   readonly callsPods: readonly Located<MeshEndpoint>[];
   readonly ingress: readonly MeshIngress[];
-  readonly egress: readonly MeshEndpoint[];
+  readonly egress: readonly Located<MeshEndpoint>[];
   readonly firewall: MeshFirewall;
 }
 
@@ -124,11 +124,11 @@ function readEndpoint(item: Located<string>, form: string): Located<MeshEndpoint
   return { value, path: item.path };
 }
 
-function readEgress(item: Located<string>): MeshEndpoint {
-  const { value } = readEndpoint(item, 'NAME:PORT');
+function readEgress(item: Located<string>): Located<MeshEndpoint> {
+  const { value, path } = readEndpoint(item, 'NAME:PORT');
   if (!isDnsName(value.name)) throw invalid(item, 'a host name, or a wildcard like *.example.com');
   if (value.port === DNS_PORT) throw invalid(item, 'another port; the pod answers DNS itself');
-  return value;
+  return { value, path };
 }
 
 function readIngress(items: readonly Located<string>[]): readonly MeshIngress[] {

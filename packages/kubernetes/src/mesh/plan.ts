@@ -1,5 +1,5 @@
 /** Derives the manifest's `mesh` section from a deployment's Services and annotations. */
-import { DEFAULT_CLUSTER_DOMAIN, endpointText } from '@witan/manifest';
+import { coveredServices, DEFAULT_CLUSTER_DOMAIN, endpointText } from '@witan/manifest';
 import type { Mesh, MeshEndpoint, MeshService, MeshWorkload } from '@witan/manifest';
 import { objectDraftOf, type Drafts } from '../drafts.ts';
 import { invalid, type Fields, type Located } from '../fields.ts';
@@ -10,7 +10,7 @@ import { attempt, type Report } from '../report.ts';
 import type { SourceDocument } from '../yaml-source.ts';
 import { addressAllocator, type AddressOf } from './addresses.ts';
 import { checkPort, type MeshWishes } from './annotations.ts';
-import { proposeCalls, serviceOf, type Services } from './proposals.ts';
+import { proposeCalls, serviceOf, serviceVariables, type Services } from './proposals.ts';
 import { isBehind, planService, readService, twinOf } from './services.ts';
 import type { FoundService, NamedPod, PlannedService } from './services.ts';
 
@@ -53,12 +53,14 @@ export function planMesh(candidates: readonly Candidate[], inputs: MeshInputs): 
   const addressOf = addressAllocator(former);
   const names = new Set(members.map(({ name }) => name));
   const mesh = attempt(report, (): Mesh => {
-    const context = { ...inputs, services, names, addressOf, warnings };
-    return {
+    const known = {
       clusterDomain: former?.clusterDomain ?? DEFAULT_CLUSTER_DOMAIN,
-      workloads: new Map(members.map((one) => [one.name, workloadOf(one, context)])),
       services: new Map([...services].map(([name, one]) => [name, withAddresses(one, addressOf)])),
     };
+    const findCovered = coveredServices(known);
+    const context = { ...inputs, services, names, addressOf, findCovered, warnings };
+    const workloads = new Map(members.map((one) => [one.name, workloadOf(one, context)]));
+    return { ...known, workloads };
   });
   return { mesh, twins, warnings };
 }
@@ -112,6 +114,7 @@ interface Context extends MeshInputs {
   readonly services: Services;
   readonly names: ReadonlySet<string>;
   readonly addressOf: AddressOf;
+  readonly findCovered: ReturnType<typeof coveredServices>;
   readonly warnings: string[];
 }
 
@@ -137,9 +140,36 @@ function workloadOf(member: Member, context: Context): MeshWorkload {
   const callsPods = wishes.callsPods.flatMap(
     (call) => attempt(report, () => resolvePodCall(call, wishes, names)) ?? [],
   );
-  const { ingress, egress, firewall } = wishes;
+  const egress = wishes.egress.flatMap(
+    (entry) => attempt(report, () => checkEgress(entry, namespace, context)) ?? [],
+  );
+  context.warnings.push(...missingVariables(member, context));
+  const { ingress, firewall } = wishes;
   const rules = { calls: [...calls.values()], callsPods, ingress, egress, ...firewall };
   return { name, namespace, address: context.addressOf(name), ...rules };
+}
+
+function checkEgress(
+  { value, path }: Located<MeshEndpoint>,
+  namespace: string,
+  { findCovered }: Context,
+): MeshEndpoint {
+  const covered = findCovered(value, namespace);
+  if (covered === undefined) return value;
+  const expected = `a destination outside the mesh; the Service ${covered} needs witan.dev/calls`;
+  throw invalid({ path, value: endpointText(value) }, expected);
+}
+
+/** The mesh turns service links off, and sets their variables only for the template's calls. */
+function missingVariables({ name, pod, wishes }: Member, context: Context): readonly string[] {
+  return [...serviceVariables(pod, context.contentsIn(pod.namespace))]
+    .filter(([, host]) => context.services.has(`${host}.${pod.namespace}`))
+    .filter(([, host]) => !wishes.templateCalls.some((call) => call.name === host))
+    .map(
+      ([variable, host]) =>
+        `workload ${name} uses ${variable}, which the mesh sets only if witan.dev/calls on the ` +
+        `pod template lists ${host}:PORT`,
+    );
 }
 
 function resolveCall(

@@ -51,11 +51,18 @@ export function proposeCalls(
       const isValue = (index === 0 || before === '=') && index + whole.length === text.length;
       if (isAddress || isValue || host.includes('.')) propose(host, digits, isAddress);
     }
-    for (const [, prefix = ''] of text.matchAll(SERVICE_VARIABLE)) {
-      propose(prefix.toLowerCase().replaceAll('_', '-'), undefined, true);
-    }
   }
+  for (const host of serviceVariables(pod, contents).values()) propose(host, undefined, true);
   return [...found.values()];
+}
+
+/** The `NAME_SERVICE_HOST` variables that the pod refers to, each with its Service's name. */
+export function serviceVariables(
+  { spec }: ConfidentialPod,
+  contents: FindContents,
+): ReadonlyMap<string, string> {
+  const found = textsOf(spec, contents).flatMap((text) => [...text.matchAll(SERVICE_VARIABLE)]);
+  return new Map(found.map(([all, name = '']) => [all, name.toLowerCase().replaceAll('_', '-')]));
 }
 
 function textsOf(spec: Located<Fields>, contents: FindContents): readonly string[] {

@@ -7,7 +7,7 @@ import { asFields, asText, field, invalid, optionalList, requiredField } from '.
 import type { Fields, Located } from '../fields.ts';
 import { TWIN_LABEL } from '../names.ts';
 import type { KubernetesObject } from '../objects.ts';
-import { mapIn, textIn, type ConfidentialPod } from '../pods.ts';
+import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from '../pods.ts';
 import { numberIn } from '../policy/security.ts';
 import { ordinalsOf, selects } from '../services.ts';
 import { checkPort } from './annotations.ts';
@@ -166,7 +166,9 @@ function containersOf({ spec }: ConfidentialPod): readonly Located<Fields>[] {
 
 function membersOf({ name, pod }: NamedPod, service: string): PlannedService['members'] {
   const spec = mapIn(pod.object.top, 'spec');
-  if (pod.object.kind !== 'StatefulSet' || textIn(spec, 'serviceName') !== service) return [];
+  // Only the built-in kind gets certificates with ordinals.
+  const isStatefulSet = pod.object.kind === 'StatefulSet' && isBuiltIn(pod.object.apiVersion);
+  if (!isStatefulSet || textIn(spec, 'serviceName') !== service) return [];
   const { start, count } = ordinalsOf(pod);
   if (count > MESH_LIST_MAX) {
     throw invalid(requiredField(spec, 'replicas'), `at most ${MESH_LIST_MAX} replicas in the mesh`);

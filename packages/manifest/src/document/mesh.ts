@@ -1,6 +1,7 @@
 /** Parses and validates a `mesh` section: a manifest's, or the excerpt that a pod receives. */
 import { itemPath, utf8, type JsonField, type JsonFields } from '@witan/core';
 import { checkUnique, readDocument } from './field.ts';
+import { coveredServices, type FindCovered } from './mesh-names.ts';
 import { isDnsName, isLabel, isWildcard, readLabel } from './names.ts';
 import { ManifestError } from '../errors.ts';
 import * as limits from '../limits.ts';
@@ -62,12 +63,12 @@ export function parseMesh(field: JsonField, isWorkload: (name: string) => boolea
   const scope: Scope = { workloads: new Set(entries.map(([name]) => name)), addresses: new Set() };
   const listed = section.field('services', {}).object().entries(limits.WORKLOADS_MAX);
   const services = new Map(listed.map(([name, entry]) => [name, parseService(name, entry, scope)]));
+  const clusterDomain = readDomain(section.field('clusterDomain', DEFAULT_CLUSTER_DOMAIN));
+  const known = { ...scope, services, findCovered: coveredServices({ services, clusterDomain }) };
   return {
-    clusterDomain: readDomain(section.field('clusterDomain', DEFAULT_CLUSTER_DOMAIN)),
+    clusterDomain,
     services,
-    workloads: new Map(
-      entries.map(([name, entry]) => [name, parseWorkload(name, entry, services, scope)]),
-    ),
+    workloads: new Map(entries.map(([name, entry]) => [name, parseWorkload(name, entry, known)])),
   };
 }
 
@@ -157,19 +158,25 @@ function parseMember(field: JsonField, behind: ReadonlySet<string>, scope: Scope
 function parseWorkload(
   name: string,
   field: JsonField,
-  services: Mesh['services'],
-  scope: Scope,
+  scope: Scope & { readonly services: Mesh['services']; readonly findCovered: FindCovered },
 ): MeshWorkload {
+  const { services, findCovered } = scope;
   const workload = field.object(WORKLOAD_FIELDS);
+  const namespace = readLabel(workload.required('namespace'));
   const readCall = (item: JsonField): MeshEndpoint =>
     readEndpoint(item, 'NAME.NAMESPACE:PORT of a Service in the mesh', (call) =>
       (services.get(call.name)?.ports ?? []).some(({ port }) => port === call.port),
     );
-  const readEgress = (item: JsonField): MeshEndpoint =>
-    readEndpoint(item, 'NAME:PORT with a host name or a wildcard', (to) => isDnsName(to.name));
+  const readEgress = (item: JsonField): MeshEndpoint => {
+    const expected = 'NAME:PORT with a host name or a wildcard';
+    const egress = readEndpoint(item, expected, ({ name }) => isDnsName(name));
+    const covered = findCovered(egress, namespace);
+    if (covered === undefined) return egress;
+    throw item.invalid(`a destination outside the mesh; this covers the Service ${covered}`);
+  };
   return {
     name,
-    namespace: readLabel(workload.required('namespace')),
+    namespace,
     address: readAddress(workload, scope),
     calls: listOf(workload, 'calls', readCall, endpointText),
     callsPods: listOf(workload, 'callsPods', (item) => readWorkloadPort(item, scope), portOf),

@@ -1,6 +1,7 @@
 /** Derives what one workload's pods need from the mesh. */
 import { utf8 } from '@witan/core';
 import { DEFAULT_CLUSTER_DOMAIN, endpointText } from '../document/mesh.ts';
+import { qualifiedNames } from '../document/mesh-names.ts';
 import type {
   Mesh,
   MeshCaller,
@@ -101,7 +102,7 @@ function destinationsOf(
   const [short, namespace] = name.split('.');
   const suffix = `${namespace}.svc.${clusterDomain}`;
   const namesOf = (prefix: string): readonly string[] => [
-    ...[suffix, `${namespace}.svc`, namespace].map((end) => `${prefix}${short}.${end}`),
+    ...qualifiedNames(name, clusterDomain).map((one) => prefix + one),
     ...(namespace === caller.namespace ? [`${prefix}${short}`] : []),
   ];
   const ports = service.ports.map((one) => ({
