@@ -63,6 +63,8 @@ const ERRORS = {
     'the cluster is not in the configuration directory; check the ID, or add the cluster with witan verify',
   CLI_CONTEXT_UNKNOWN:
     'the context does not exist; list contexts with witan context, or create one: witan context set NAME --endpoint HOST:PORT',
+  CLI_SECRET_DIFFERS:
+    'your value or salt file differs from the proposal, and nothing was signed; compare them with the proposer, or use a new salt file to propose another value',
   CLI_SECRET_UNKNOWN: 'no workload uses this secret; check the name against the active manifest',
   CLI_SEED_COMMITMENT_DIFFERS:
     "the cluster's next seed does not match the given commitment; compare the commitment in witan rotate status with the other owners",

@@ -1,7 +1,7 @@
 /** Leaves of the audit log in words, for `verify`, `receipt` and `audit`. */
 import type { FetchedLeaves, NumberedLeaf } from '@witan/client';
 import { toHex } from '@witan/core';
-import { LEAF_KINDS, type LogLeaf, type TreeHead } from '@witan/manifest';
+import { LEAF_KINDS, type LogLeaf, type SecretVersion, type TreeHead } from '@witan/manifest';
 import type { Output } from './printer.ts';
 
 /** How many leaves there are of each kind. */
@@ -39,10 +39,8 @@ export function describeLeaf(leaf: LogLeaf): string {
       return `generation ${leaf.generation}, manifest ${short(leaf.manifestDigest)}`;
     case 'issuance':
       return `certificate ${leaf.serial} for ${leaf.workload}, through ${leaf.servedBy}`;
-    case 'release': {
-      const secrets = leaf.secrets.map(({ name, version }) => `${name} v${version}`);
-      return `${secrets.join(', ')} to ${leaf.workload}, certificate ${leaf.serial}`;
-    }
+    case 'release':
+      return `${describeVersions(leaf.secrets)} to ${leaf.workload}, certificate ${leaf.serial}`;
     case 'membership': {
       const came = leaf.added.map(({ slot }) => `+${slot}`);
       const left = leaf.removed.map(({ slot }) => `-${slot}`);
@@ -60,9 +58,15 @@ export function describeLeaf(leaf: LogLeaf): string {
       return `proposal ${short(leaf.proposal)} by ${short(leaf.owner)}`;
     case 'volume':
       return `${leaf.action} ${leaf.volume}, id ${leaf.id || 'none'}, counter ${leaf.counter}`;
+    case 'secret':
+      return `${leaf.action} ${describeVersions(leaf.secrets)}`;
     default:
       return leaf satisfies never;
   }
+}
+
+export function describeVersions(secrets: readonly SecretVersion[]): string {
+  return secrets.map(({ name, version }) => `${name} v${version}`).join(', ');
 }
 
 export function headToJson({ size, root }: TreeHead): Output['LogHead'] {

@@ -12,6 +12,7 @@ import { addBackup } from './backup/add-backup.ts';
 import { addFloor } from './commands/floor-group.ts';
 import { addRotate } from './commands/rotate-group.ts';
 import { addShare } from './commands/share-group.ts';
+import { addSecret } from './commands/secret-group.ts';
 import { addVolume } from './commands/volume-group.ts';
 import { addEvidence } from './evidence/add-evidence.ts';
 import type { ProviderOf } from './evidence/collect.ts';
@@ -80,6 +81,7 @@ export async function run(options: RunOptions): Promise<number> {
   addFloor(program, runCommand);
   addRotate(program, runCommand);
   addShare(program, runCommand);
+  addSecret(program, runCommand);
   addVolume(program, runCommand);
   addRecover(program, runCommand);
   addBackup(program, runCommand);

@@ -2,9 +2,12 @@
 import { fromHex, toHex, type ClusterId, type Sha256Hex } from '@witan/core';
 import {
   isTransitionSignatureValid,
+  secretChangeOfText,
   VOLUME_CHANGE_CHARS_MAX,
   type Approval,
   type RotationStep,
+  type SecretChange,
+  type SecretContent,
   type ValidatedManifest,
   type VolumeChange,
 } from '@witan/manifest';
@@ -37,7 +40,13 @@ export type ApprovedAction =
   | { readonly kind: 'manifest'; readonly manifest: ValidatedManifest }
   | { readonly kind: 'slots'; readonly number: number; readonly slots: readonly string[] }
   | { readonly kind: 'rotation'; readonly number: number; readonly step: RotationStep }
-  | { readonly kind: 'volume'; readonly number: number; readonly change: VolumeChange };
+  | { readonly kind: 'volume'; readonly number: number; readonly change: VolumeChange }
+  /** Every approval of a change that sets secrets carries the values. */
+  | {
+      readonly kind: 'secrets';
+      readonly change: SecretChange;
+      readonly content?: SecretContent | undefined;
+    };
 
 /** One owner's approval. */
 export interface ApproveRequest {
@@ -78,7 +87,8 @@ export interface PendingChange {
     /** A rotation step, described in words. */
     | { readonly kind: 'rotation'; readonly number: number; readonly step: string }
     /** A change of an encrypted volume, as text. */
-    | { readonly kind: 'volume'; readonly number: number; readonly change: string };
+    | { readonly kind: 'volume'; readonly number: number; readonly change: string }
+    | { readonly kind: 'secrets'; readonly change: SecretChange };
   /** Includes expired approvals. */
   readonly approvals: readonly { readonly owner: Sha256Hex; readonly expiresMs: number }[];
   readonly withdrawnBy: readonly Sha256Hex[];
@@ -221,6 +231,16 @@ export async function fetchPending(
 
 function actionFromWire(wire: WireProposal): PendingChange['action'] {
   const { slots, rotation, volume, manifest } = wire;
+  if (wire.secrets !== '') {
+    const change = secretChangeOfText(wire.secrets);
+    if (change !== undefined) return { kind: 'secrets', change };
+    const fields = {
+      part: 'proposal',
+      expected: 'a change of secrets',
+      found: plain(wire.secrets),
+    };
+    throw new ClientError('CLIENT_ANSWER_MALFORMED', fields);
+  }
   if (volume !== undefined) {
     const change = plainText(volume.change, VOLUME_CHANGE_CHARS_MAX);
     return { kind: 'volume', number: Number(volume.number), change };

@@ -57,6 +57,13 @@ import {
   type ShareSubmission,
   type SubmittedShare,
 } from './recovery.ts';
+import {
+  checkRecipient,
+  fetchSecrets,
+  sendSecretChange,
+  type ChangeSecretsRequest,
+  type SecretList,
+} from './secrets.ts';
 import { sendManifest, type SetManifestRequest, type SetManifestResult } from './set-manifest.ts';
 import { whileResponsive } from './stalls.ts';
 import {
@@ -155,6 +162,10 @@ export interface Client extends VolumeCalls {
   listVolumes(workload?: string): Promise<VolumeList>;
   /** Accepts a disk, or resets or erases a volume. Retries with the same request key. */
   changeVolume(request: ChangeVolumeRequest): Promise<void>;
+  /** Lists the names and versions of imported secrets. No call returns a value to an owner. */
+  listSecrets(): Promise<SecretList>;
+  /** Sets or deletes imported secrets. Values are sent only to the cluster that is pinned. */
+  changeSecrets(request: ChangeSecretsRequest): Promise<void>;
   /** Asks every endpoint for its own status, in parallel. */
   getStatus(): Promise<readonly EndpointStatus[]>;
   /** Attests every endpoint and checks the whole deployment. Stores the result if it passes. */
@@ -250,9 +261,13 @@ class CoordinatorClient implements Client {
 
   approve(request: ApproveRequest): Promise<ApproveResult> {
     const requestKey = this.#requestKey();
-    return this.#change((attempt) =>
-      sendApproval(attempt, request, requestKey, this.#anchors, this.#connector.settings),
-    );
+    const { settings } = this.#connector;
+    return this.#change(async (attempt) => {
+      if (request.action.kind === 'secrets') {
+        await checkRecipient(attempt, request.clusterId, this.#anchors, settings);
+      }
+      return await sendApproval(attempt, request, requestKey, this.#anchors, settings);
+    });
   }
 
   withdraw(request: WithdrawRequest): Promise<boolean> {
@@ -392,6 +407,18 @@ class CoordinatorClient implements Client {
   changeVolume(request: ChangeVolumeRequest): Promise<void> {
     const requestKey = this.#requestKey();
     return this.#change((attempt) => sendVolumeChange(attempt, request, requestKey, this.#anchors));
+  }
+
+  listSecrets(): Promise<SecretList> {
+    return this.#run((attempt) => fetchSecrets(attempt, this.#anchors));
+  }
+
+  changeSecrets(request: ChangeSecretsRequest): Promise<void> {
+    const requestKey = this.#requestKey();
+    return this.#change(async (attempt) => {
+      await checkRecipient(attempt, request.clusterId, this.#anchors, this.#connector.settings);
+      await sendSecretChange(attempt, request, requestKey, this.#anchors);
+    });
   }
 
   async getStatus(): Promise<readonly EndpointStatus[]> {

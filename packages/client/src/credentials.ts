@@ -14,6 +14,7 @@ import {
 import { isSimulatedCertificate, signP256, spkiOf, spkiOfCertificate } from '@witan/keys';
 import {
   dnsNamesOf,
+  isImportedName,
   type HighWaterMark,
   type ValidatedManifest,
   type Workload,
@@ -33,7 +34,7 @@ import { isSimulated, readManifest } from './deployment.ts';
 import { ClientError } from './errors.ts';
 import { rootLinksFromWire } from './root-links.ts';
 import { trustFromWire, type Trust } from './trust.ts';
-import { clusterIdFromWire, generationFromWire, markFromWire } from './wire.ts';
+import { clusterIdFromWire, generationFromWire, markFromWire, plainText } from './wire.ts';
 
 /** Label signed with the channel binding to prove possession of a key (proto/witan/workload). */
 const POSSESSION_LABEL = 'witan/v1/possession';
@@ -50,6 +51,8 @@ export interface CredentialsRequest {
   readonly ordinal?: number | undefined;
   /** The token under which the pod holds the encrypted volumes of its ordinal. */
   readonly volumeToken?: Uint8Array | undefined;
+  /** Fails instead of issuing a certificate while an imported secret has no value. */
+  readonly needsAllSecrets?: boolean;
 }
 
 /** A secret in one version. */
@@ -71,6 +74,8 @@ export interface Credentials {
   readonly secrets: ReadonlyMap<string, Secret>;
   /** All versions that were given, by name, the current one first. */
   readonly secretVersions: ReadonlyMap<string, readonly VersionedSecret[]>;
+  /** All imported secrets that the manifest grants; undefined for one that has no value. */
+  readonly importedSecrets: ReadonlyMap<string, VersionedSecret | undefined>;
   readonly trust: Trust;
   readonly clusterId: ClusterId;
   readonly generation: Generation;
@@ -111,6 +116,7 @@ export async function fetchCredentials(
       workload: request.workload ?? '',
       ...(request.ordinal !== undefined && { ordinal: request.ordinal }),
       volumeToken: request.volumeToken ?? new Uint8Array(),
+      needsAllSecrets: request.needsAllSecrets ?? false,
     },
     { timeoutMs },
   );
@@ -146,6 +152,7 @@ export async function fetchCredentials(
       rootCertificate: wire.rootCertificate,
       secrets: new Map([...secretVersions].map(([name, all]) => [name, currentOf(all)])),
       secretVersions,
+      importedSecrets: importedSecretsOf(wire),
       trust: trustFromWire(wire.trust, wire.rootCertificate, wire.meshCaCertificate),
       clusterId: answer.clusterId,
       generation,
@@ -238,5 +245,20 @@ function secretsOf(
     value.fill(0);
   }
   if (secrets.size !== workload.secrets.length) throw refused([...secrets.keys()].join(', '));
+  return secrets;
+}
+
+/** The names become file names, so they are validated. */
+function importedSecretsOf(wire: IssueCredentialsResponse): Credentials['importedSecrets'] {
+  const secrets = new Map<string, VersionedSecret | undefined>();
+  for (const { name, value, version } of wire.importedSecrets) {
+    const isTaken = secrets.has(name) || wire.secrets.some((one) => one.name === name);
+    if (!isImportedName(name) || isTaken) {
+      const fields = { part: 'secrets', expected: 'unique names', found: plainText(name, 80) };
+      throw new ClientError('CLIENT_ANSWER_INCONSISTENT', fields);
+    }
+    secrets.set(name, version === 0 ? undefined : { version, secret: new Secret(value) });
+    value.fill(0);
+  }
   return secrets;
 }

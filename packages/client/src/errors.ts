@@ -16,6 +16,7 @@ const ERRORS = {
   CLIENT_CONFLICT:
     'another update was applied first; review it with witan history, then set the manifest again',
   CLIENT_REQUEST_REFUSED: 'the Coordinator rejected the request',
+  CLIENT_NOT_PINNED: 'secrets are sent only to a verified cluster; run witan verify first',
   CLIENT_NO_MANIFEST: 'the cluster has no manifest yet; set the first manifest with witan set',
   CLIENT_NOT_SERVED:
     'the Coordinator cannot serve this client yet; check witan status, and if all replicas were lost, have the owners run witan recover',

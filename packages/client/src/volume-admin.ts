@@ -14,7 +14,7 @@ import {
   type Volume as WireVolume,
 } from '@witan/protocol';
 import { approvalMessage } from '@witan/transport';
-import type { Anchors } from './anchors.ts';
+import type { Anchors, AnswerAnchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import { ClientError } from './errors.ts';
 import { clusterIdFromWire, markFromWire, plainText } from './wire.ts';
@@ -108,7 +108,8 @@ export async function sendVolumeChange(
   anchors.check(anchorsOf(wire), floor);
 }
 
-function anchorsOf(wire: Omit<ChangeVolumeResponse, '$typeName'>) {
+/** The fields of a response that identify its cluster and state. */
+export function anchorsOf(wire: Omit<ChangeVolumeResponse, '$typeName'>): AnswerAnchors {
   const { clusterId, historyPublicKey, highWaterMark } = wire;
   const mark = markFromWire(highWaterMark);
   return { clusterId: clusterIdFromWire(clusterId), historyPublicKey, mark };

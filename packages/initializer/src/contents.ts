@@ -8,7 +8,7 @@ import { chmod, chown, mkdir, readFile, rename, rm, stat, writeFile } from 'node
 import { dirname, join } from 'node:path';
 import { InitializerError } from './errors.ts';
 
-/** Digests by path, by volume. */
+/** By volume and path: a digest, or `imported:NAME` for a file that a Coordinator supplies. */
 export type ExpectedContents = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
 /** Permissions of the copies. */
@@ -36,7 +36,7 @@ export const CONTENT_PLACES: ContentPlaces = {
 /** The maximum size of a Kubernetes ConfigMap or Secret. */
 const FILE_BYTES_MAX = 1024 * 1024;
 /** For initdata from before modes were measured. */
-const FILE_MODE = 0o555;
+export const FILE_MODE = 0o555;
 const SET_GROUP_ID = 0o2000;
 /** To chown(2): leave the owner as it is. */
 const SAME_USER = -1;
@@ -54,12 +54,18 @@ export async function copyChecked(
 ): Promise<void> {
   for (const [volume, files] of expected) {
     for (const [path, digest] of files) {
+      if (importedIn(digest) !== undefined) continue;
       const content = await readContent(join(places.host, volume, path), { volume, key: path });
       requireDigest(content, digest, { volume, key: path });
       const mode = modes?.get(volume)?.get(path) ?? FILE_MODE;
-      await write(join(places.checked, volume, path), content, mode, group);
+      await writeContent(join(places.checked, volume, path), content, mode, group);
     }
   }
+}
+
+/** The imported secret that an entry of `ExpectedContents` names, if any. */
+export function importedIn(expected: string): string | undefined {
+  return /^imported:(.+)$/.exec(expected)?.[1];
 }
 
 interface Place {
@@ -90,7 +96,7 @@ function requireDigest(content: Uint8Array, expected: string, place: Place): voi
 }
 
 /** Writes atomically, so that a reader never sees a partial file. */
-async function write(
+export async function writeContent(
   file: string,
   content: Uint8Array,
   mode: number,

@@ -60,7 +60,10 @@ export async function writeOutput(
 }
 
 /** Whether the directory already has these files with these contents. */
-export async function isWritten(directory: string, files: readonly OutputFile[]): Promise<boolean> {
+export async function isWritten(
+  directory: string,
+  files: readonly Omit<OutputFile, 'mode'>[],
+): Promise<boolean> {
   for (const { name, content } of files) {
     const found = await readFile(join(directory, name)).catch(() => undefined);
     if (found?.equals(Buffer.from(content)) !== true) return false;
@@ -89,6 +92,16 @@ export async function removeOldVersions(
     const message = 'an old version of a secret cannot be removed; check the output directory';
     const options = { fields: { directory }, cause };
     throw new InitializerError('INITIALIZER_OUTPUT_FAILED', message, options);
+  }
+}
+
+/** Removes the file of a deleted secret. @throws InitializerError INITIALIZER_OUTPUT_FAILED */
+export async function removeFile(file: string): Promise<void> {
+  try {
+    await rm(file, { force: true });
+  } catch (cause) {
+    const message = 'a deleted secret cannot be removed; check its volume';
+    throw new InitializerError('INITIALIZER_OUTPUT_FAILED', message, { fields: { file }, cause });
   }
 }
 

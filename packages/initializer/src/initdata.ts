@@ -9,6 +9,7 @@ import { clip, CodedError, JsonField, type JsonFields, type JsonProblem } from '
 import { nodeCrypto } from '@witan/keys';
 import {
   INITDATA_BYTES_MAX,
+  isHeldName,
   measuredBytesOf,
   readClusterBinding,
   readInitdata,
@@ -17,7 +18,7 @@ import {
   type ClusterBinding,
   type MeshSettings,
 } from '@witan/manifest';
-import type { ContentAccess, ExpectedContents } from './contents.ts';
+import { importedIn, type ContentAccess, type ExpectedContents } from './contents.ts';
 import { InitializerError } from './errors.ts';
 import { readPodVolumes, type PodVolumes } from './volumes/claims.ts';
 
@@ -129,7 +130,12 @@ function modeOf(_path: string, mode: JsonField): number {
 function digestOf(key: string, digest: JsonField): string {
   const { value } = digest;
   const isInside = key.split('/').every((part) => !['', '.', '..'].includes(part));
-  if (isInside && typeof value === 'string' && DIGEST.test(value)) return value;
+  if (
+    isInside &&
+    typeof value === 'string' &&
+    (DIGEST.test(value) || isHeldName(importedIn(value) ?? ''))
+  )
+    return value;
   throw digest.invalid('a path in the volume with its digest');
 }
 

@@ -13,7 +13,9 @@ import {
 import { explainError } from '@witan/core';
 import type { EvidenceProvider, ProgramEndorsements } from '@witan/evidence';
 import type { Announcer } from './announcer.ts';
+import type { ContentPlaces } from './contents.ts';
 import { isWritten, removeOldVersions, writeOutput, type OutputPlace } from './files.ts';
+import { missingSecrets, writeImported } from './imported.ts';
 import type { WorkloadInitdata } from './initdata.ts';
 import { WrittenCredentials, type LiveCredentials } from './live-credentials.ts';
 import { meshFiles, meshMismatch } from './mesh-rules.ts';
@@ -39,6 +41,7 @@ export interface Task {
   readonly profile: 'production' | 'development';
   readonly stderr: (text: string) => void;
   readonly signal: AbortSignal;
+  readonly contentPlaces?: ContentPlaces;
 }
 
 /** Fetches and writes the pod's files, over a connection that stays open between requests. */
@@ -73,7 +76,7 @@ export class Session {
     if (written !== undefined) return { ...written, trust: await this.#trust({}) };
     const { initdata } = this.#task;
     const mismatch = initdata.mesh && meshMismatch(initdata, (await this.#trust({})).mesh);
-    if (mismatch === undefined) return await this.#issue();
+    if (mismatch === undefined) return await this.#issueFirst();
     this.disconnect();
     return mismatch;
   }
@@ -87,7 +90,7 @@ export class Session {
       checkMs: settings.checkMs,
       signal,
       stderr,
-      renew: () => this.#issue(),
+      renew: async () => await this.#write(await this.#issue(false)),
       // A proxy has two seconds to cut a connection, even if its replica is frozen.
       trust: (request) => this.#trust({ ...request, isHedged: initdata.mesh !== undefined }),
       writeTrust: async (trust) => {
@@ -115,15 +118,29 @@ export class Session {
     return this.#ask((client) => client.getTrust({ ...request, workload }));
   }
 
-  async #issue(): Promise<Held> {
-    const { settings, initdata, stderr } = this.#task;
+  /** An application must not start without one of its secrets. */
+  async #issueFirst(): Promise<Held | string> {
+    const credentials = await this.#issue(true);
+    const missing = missingSecrets(credentials.importedSecrets, this.#task.initdata);
+    if (missing.length === 0) return await this.#write(credentials);
+    this.disconnect();
+    return `the workload does not receive the imported secrets ${missing.join(', ')}`;
+  }
+
+  async #issue(needsAllSecrets: boolean): Promise<Credentials> {
+    const { settings, initdata } = this.#task;
     const { workload, volumes, hasOrdinal } = initdata;
     const isRenewer = settings.renew === 'only';
     const member = hasOrdinal && { ordinal: podOrdinal(this.#task.env) };
     const holder = volumes && (await holderProof(volumes, isRenewer));
     const request = { privateKey: this.#privateKey, workload, ...member, ...holder };
-    const credentials = await this.#ask((client) => client.issueCredentials(request));
+    return await this.#ask((client) => client.issueCredentials({ ...request, needsAllSecrets }));
+  }
+
+  async #write(credentials: Credentials): Promise<Held> {
+    const { settings, initdata, stderr, contentPlaces } = this.#task;
     const { certificate, notAfter, trust } = credentials;
+    await writeImported(credentials.importedSecrets, initdata, placeOf(settings), contentPlaces);
     const files = outputFiles(credentials, this.#privateKey);
     await writeOutput(placeOf(settings), [...meshFiles(initdata, trust.mesh), ...files]);
     await removeOldVersions(settings.outputDirectory, secretFiles(credentials));
@@ -190,11 +207,12 @@ export async function clientFor(task: Task, timeoutMs: number): Promise<Client> 
 
 function describeDone(credentials: Credentials, directory: string): string {
   const { workload, generation, notAfter, secrets, simulated } = credentials;
+  const imported = [...credentials.importedSecrets.values()].filter(Boolean).length;
   const until = new Date(notAfter).toISOString();
   const warning = simulated ? 'SIMULATED TEE: no hardware protects this cluster\n' : '';
   return (
     `witan-initializer: ${workload}: certificate of generation ${generation} until ${until}, ` +
-    `${secrets.size} secrets, written to ${directory}\n${warning}`
+    `${secrets.size + imported} secrets, written to ${directory}\n${warning}`
   );
 }
 

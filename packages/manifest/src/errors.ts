@@ -83,6 +83,8 @@ const ERRORS = {
   CHANGE_OUT_OF_ORDER: 'recorded changes are out of order; do not trust the replica that sent them',
   RECOVERY_SIGNATURE_INVALID:
     'recovery has an invalid signature; do not trust the replica that sent it',
+  SECRET_TOO_LARGE:
+    'secret exceeds the size limit; store large data elsewhere, encrypted with an imported key',
   SEED_LINKS_TOO_MANY: 'too many seed rotations; do not trust the replica that sent it',
   SEED_LINK_BROKEN:
     'seed link does not follow the previous one; do not trust the replica that sent it',

@@ -16,7 +16,7 @@ export { isDnsName, isWildcard } from './document/names.ts';
 export { dnsNamesOf, hasOrdinal, SINGLE_ORDINAL } from './document/instances.ts';
 export { manifestFor } from './document/excerpt.ts';
 export * from './document/remember.ts';
-export { versionsOf } from './document/secrets.ts';
+export { heldName, isHeldName, isImportedName, versionsOf } from './document/secrets.ts';
 export * from './document/types.ts';
 export { withdrawnWorkloads } from './document/withdrawn.ts';
 
@@ -30,6 +30,7 @@ export * from './mesh/write.ts';
 export * from './approvals/approvals.ts';
 export * from './approvals/jws.ts';
 export * from './approvals/rotation.ts';
+export * from './approvals/secret-change.ts';
 export * from './approvals/slot-change.ts';
 export * from './approvals/volume-change.ts';
 

@@ -28,6 +28,22 @@ export const SECRET_VERSION_MAX: number = 1_000_000;
 export const SECRET_KEEP_MAX: number = 16;
 /** Default number of previous versions of a secret that are delivered. */
 export const SECRET_KEEP_DEFAULT: number = 1;
+/** Length of an imported secret's name. */
+export const IMPORTED_NAME_CHARS_MAX: number = 253;
+/** Size of an imported secret's value. */
+export const IMPORTED_VALUE_BYTES_MAX: number = 1024 * 1024;
+/** Imported secrets of one workload. */
+export const IMPORTED_PER_WORKLOAD_MAX: number = 256;
+/** Total size of one workload's imported secrets. */
+export const IMPORTED_BYTES_PER_WORKLOAD_MAX: number = 4 * 1024 * 1024;
+/** Total size of a cluster's imported secrets. */
+export const IMPORTED_BYTES_MAX: number = 32 * 1024 * 1024;
+/** Names of imported secrets in the lifetime of a cluster, including deleted ones. */
+export const IMPORTED_NAMES_MAX: number = 32_768;
+/** Secrets that one change sets or deletes. */
+export const SECRETS_PER_CHANGE_MAX: number = 100;
+/** Total size of the values in one change. With its approvals, it fits into one request. */
+export const SECRET_CHANGE_BYTES_MAX: number = 3 * 1024 * 1024;
 /** The `mesh` section as JSON without whitespace, in bytes. */
 export const MESH_BYTES_MAX: number = 1024 * 1024;
 /** Items of one list in the `mesh` section, such as a workload's calls or a Service's members. */

@@ -5,6 +5,7 @@ import {
   checkApprovalsOf,
   manifestDigest,
   rotationBytes,
+  secretChangeBytes,
   slotChangeBytes,
   volumeChangeBytes,
   type Approval,
@@ -25,6 +26,9 @@ export function contentOf(
     const digest = manifestDigest(action.manifest, crypto);
     return approvalBytes({ clusterId, previousTransition, manifestDigest: digest });
   }
+  if (action.kind === 'secrets') {
+    return secretChangeBytes({ clusterId, epoch, previousTransition, change: action.change });
+  }
   const place = { clusterId, epoch, previousTransition, number: action.number };
   if (action.kind === 'rotation') return rotationBytes({ ...place, step: action.step });
   if (action.kind === 'volume') return volumeChangeBytes({ ...place, change: action.change });
@@ -42,6 +46,7 @@ export const ROLE_OF: Readonly<Record<ProposedAction['kind'], 'update' | 'member
   slots: 'membership',
   rotation: 'update',
   volume: 'update',
+  secrets: 'update',
 };
 
 /** Returns a refusal if an owner has withdrawn one of these approvals. */

@@ -12,10 +12,12 @@ import {
   isRaw,
   manifestDigest,
   rotationText,
+  secretChangeSummary,
   volumeChangeText,
   type Approval,
 } from '@witan/manifest';
 import { contentOf, proposalId, refuseWithdrawn, ROLE_OF } from './approval-content.ts';
+import { CHANGE_SECRETS, refuseSecretChange } from './change-secrets.ts';
 import type { CommandType, DecideContext, Effect } from './command-type.ts';
 import * as field from './fields.ts';
 import * as limits from './limits.ts';
@@ -65,6 +67,7 @@ export const APPROVE: CommandType<ApproveCommand, ApprovalRecorded> = {
   // A replica that stores a proposal must also support the proposed change.
   since: ({ action, ...rest }) => {
     if (action?.kind === 'volume') return CHANGE_VOLUME.since({});
+    if (action?.kind === 'secrets') return CHANGE_SECRETS.since({});
     return Math.max(
       1,
       action?.kind === 'rotation' ? ROTATE.since(action) : SET_MANIFEST.since(rest),
@@ -101,6 +104,7 @@ function refuseAction(view: StateView, action: ProposedAction): Refused | undefi
   }
   if (action.kind === 'rotation') return refuseStep(view, action);
   if (action.kind === 'volume') return refuseVolumeChange(view, action);
+  if (action.kind === 'secrets') return refuseSecretChange(view, action.change);
   return action.kind === 'slots' ? refuseSlots(view, action) : undefined;
 }
 
@@ -165,6 +169,7 @@ function describe(action: ProposedAction, crypto: Crypto): string {
   if (action.kind === 'manifest') return `manifest ${manifestDigest(action.manifest, crypto)}`;
   if (action.kind === 'slots') return `slots ${action.number + 1}`;
   if (action.kind === 'volume') return `volume ${volumeChangeText(action.change)}`;
+  if (action.kind === 'secrets') return `secret ${secretChangeSummary(action.change)}`;
   return `rotation ${action.number + 1}: ${rotationText(action.step)}`;
 }
 

@@ -45,6 +45,12 @@ import {
   type ChangeVolumeCommand,
   type VolumeChanged,
 } from './change-volume.ts';
+import {
+  CHANGE_SECRETS,
+  type ChangeSecretsCode,
+  type ChangeSecretsCommand,
+  type SecretsChanged,
+} from './change-secrets.ts';
 import type { VolumeCode } from './volume-record.ts';
 import { USE_VOLUME, type UseVolumeCommand, type VolumeUsed } from './use-volume.ts';
 import {
@@ -99,7 +105,8 @@ export type Command =
   | UseVersionCommand
   | SeedCandidateCommand
   | UseVolumeCommand
-  | ChangeVolumeCommand;
+  | ChangeVolumeCommand
+  | ChangeSecretsCommand;
 
 /** The result of an accepted command. */
 export type Success =
@@ -113,7 +120,8 @@ export type Success =
   | VersionInUse
   | CandidateRecorded
   | VolumeUsed
-  | VolumeChanged;
+  | VolumeChanged
+  | SecretsChanged;
 
 /** Refusal codes that are specific to one command. */
 export type CommandCode =
@@ -124,7 +132,8 @@ export type CommandCode =
   | WithdrawCode
   | SeedCandidateCode
   | VolumeCode
-  | ChangeVolumeCode;
+  | ChangeVolumeCode
+  | ChangeSecretsCode;
 
 const COMMANDS: { readonly [One in Command as One['kind']]: TypeOf<One> } = {
   noop: NOOP,
@@ -138,9 +147,16 @@ const COMMANDS: { readonly [One in Command as One['kind']]: TypeOf<One> } = {
   'seed-candidate': SEED_CANDIDATE,
   'use-volume': USE_VOLUME,
   'change-volume': CHANGE_VOLUME,
+  'change-secrets': CHANGE_SECRETS,
 };
 
-const PLAIN_KINDS = ['change-slots', 'withdraw', 'use-volume', 'change-volume'] as const;
+const PLAIN_KINDS = [
+  'change-slots',
+  'withdraw',
+  'use-volume',
+  'change-volume',
+  'change-secrets',
+] as const;
 
 /** A command to which the leader adds only `timeMs`. It needs no code in the leader. */
 export type PlainCommand = Extract<Command, { kind: (typeof PLAIN_KINDS)[number] }>;

@@ -18,8 +18,17 @@ import {
   type SlotName,
   type UnixMillis,
 } from '@witan/core';
-import { APPROVALS_MAX, readApproval, writeApproval, type Approval } from '@witan/manifest';
-import { readHex, writeHex } from './codec.ts';
+import {
+  APPROVALS_MAX,
+  readApproval,
+  SECRET_CHANGE_CHARS_MAX,
+  secretChangeOfText,
+  secretChangeText,
+  writeApproval,
+  type Approval,
+  type SecretChange,
+} from '@witan/manifest';
+import { badValue, readHex, writeHex } from './codec.ts';
 import { StateMachineError } from './errors.ts';
 import { REQUEST_KEY_BYTES, SLOTS_MAX } from './limits.ts';
 
@@ -167,3 +176,12 @@ export const slot: Codec<SlotName> = checked(text(63), slotName);
 export const slots: Codec<readonly SlotName[]> = list(SLOTS_MAX, slot);
 export const approval: Codec<Approval> = { write: writeApproval, read: readApproval };
 export const approvals: Codec<readonly Approval[]> = list(APPROVALS_MAX, approval);
+
+export const secretChange: Codec<SecretChange> = {
+  write: (writer, change) => writer.text(secretChangeText(change)),
+  read(reader) {
+    const change = secretChangeOfText(reader.text(SECRET_CHANGE_CHARS_MAX));
+    if (change === undefined) throw badValue('a malformed change of secrets');
+    return change;
+  },
+};

@@ -36,3 +36,4 @@ export * from './view.ts';
 export { isHeldBy, mayCreate, refuseDisk, type VolumeRecord } from './volume-record.ts';
 export type { PodInstance, VolumesView } from './volume-table.ts';
 export { refuseInstance, refuseUnlisted, type VolumeStep, type VolumeUsed } from './use-volume.ts';
+export type { SecretRecord, SecretsView } from './secret-table.ts';

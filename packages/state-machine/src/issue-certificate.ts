@@ -130,11 +130,16 @@ export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued
 
 /** The certificate and the release of its secrets are logged before either is sent (I3). */
 function eventsOf(
-  { manifest, rotations }: StateView,
+  { manifest, rotations, secrets: table }: StateView,
   command: IssueCertificateCommand,
 ): readonly LeafEvent[] {
   const { serial, workload, spkiSha256, evidenceSha256, notBeforeMs, notAfterMs } = command;
-  const secrets = (manifest?.workloads.get(workload)?.secrets ?? []).flatMap((grant) => {
+  const entry = manifest?.workloads.get(workload);
+  const imported = (entry?.importedSecrets ?? []).flatMap((name) => {
+    const { version, value } = table.get(name);
+    return value === undefined ? [] : [{ name, version }];
+  });
+  const derived = (entry?.secrets ?? []).flatMap((grant) => {
     const { name } = grant;
     const least = rotations.seeds.leastVersion(name);
     const versions = versionsOf(grant, rotations.secretVersion(name), least);
@@ -151,6 +156,9 @@ function eventsOf(
     notAfterMs,
     servedBy: command.servedBy,
   };
-  const release: LeafEvent = { kind: 'release', serial, workload, secrets };
-  return secrets.length === 0 ? [issuance] : [issuance, release];
+  // Separate leaves, because readers limit the number of secrets in one.
+  const releases = [derived, imported]
+    .filter((secrets) => secrets.length > 0)
+    .map((secrets): LeafEvent => ({ kind: 'release', serial, workload, secrets }));
+  return [issuance, ...releases];
 }

@@ -24,12 +24,15 @@ import { Membership } from './membership.ts';
 import type { SnapshotOptions } from './options.ts';
 import { ProposalTable } from './proposals.ts';
 import { RequestTable } from './request-table.ts';
+import { SecretTable } from './secret-table.ts';
 import { Sections } from './sections.ts';
 import { Seeds } from './seeds.ts';
 import { Versions } from './versions.ts';
 import type { StateView } from './view.ts';
 import { VolumeTable } from './volume-table.ts';
 
+/** The snapshot format with imported secrets, and a flag for the volume table. */
+const SNAPSHOT_VERSION_SECRETS = 10;
 /** The snapshot format with the volume table. A cluster writes it once that has an entry. */
 const SNAPSHOT_VERSION_VOLUMES = 9;
 /** The snapshot format that includes seed rotations and the active state version. */
@@ -51,6 +54,7 @@ export interface Parts {
   readonly proposals: ProposalTable;
   readonly versions: Versions;
   readonly volumes: VolumeTable;
+  readonly secrets: SecretTable;
   readonly sections: Sections;
 }
 
@@ -78,7 +82,9 @@ function* readParts(
     log: yield* AuditLog.read(reader, options.crypto),
     proposals: yield* ProposalTable.read(reader, ledger.head),
   };
-  const hasVolumes = options.version === SNAPSHOT_VERSION_VOLUMES;
+  const hasSecrets = options.version === SNAPSHOT_VERSION_SECRETS;
+  const secrets = hasSecrets ? yield* SecretTable.read(reader) : new SecretTable();
+  const hasVolumes = hasSecrets ? reader.bool() : options.version === SNAPSHOT_VERSION_VOLUMES;
   const volumes = hasVolumes ? yield* VolumeTable.read(reader) : new VolumeTable();
   const isAnnounced = options.version >= SNAPSHOT_VERSION;
   if (isAnnounced) seeds.restore(reader);
@@ -93,7 +99,7 @@ function* readParts(
     throw new StateMachineError('STATE_VERSION_UNKNOWN', fields);
   }
   const known = COMMAND_TYPES.flatMap(({ section }) => section ?? []);
-  return { ...parts, versions, volumes, sections: Sections.read(reader, known) };
+  return { ...parts, versions, volumes, secrets, sections: Sections.read(reader, known) };
 }
 
 /**
@@ -111,9 +117,10 @@ function checkSnapshotHead(bytes: Uint8Array, bytesMax: number = SNAPSHOT_BYTES_
     SNAPSHOT_VERSION_UNANNOUNCED,
     SNAPSHOT_VERSION,
     SNAPSHOT_VERSION_VOLUMES,
+    SNAPSHOT_VERSION_SECRETS,
   ];
   if (known.includes(version)) return bytesMax;
-  const fields = { expected: SNAPSHOT_VERSION_VOLUMES, found: Number(version) };
+  const fields = { expected: SNAPSHOT_VERSION_SECRETS, found: Number(version) };
   throw new StateMachineError('SNAPSHOT_VERSION_UNKNOWN', fields);
 }
 
@@ -158,9 +165,13 @@ export function historyKeysFor(
 export function writeSnapshot(parts: Parts): Slices<readonly Uint8Array[]> {
   const { seeds } = parts.lifecycle.rotations;
   const hasVolumes = !parts.volumes.isEmpty;
-  const isAnnounced = parts.versions.inUse > 0 || !seeds.isUntouched || hasVolumes;
-  const version = isAnnounced ? SNAPSHOT_VERSION : SNAPSHOT_VERSION_UNANNOUNCED;
-  const writer = new CanonicalWriter().u8(hasVolumes ? SNAPSHOT_VERSION_VOLUMES : version);
+  const hasSecrets = parts.secrets.size > 0;
+  const isAnnounced = parts.versions.inUse > 0 || !seeds.isUntouched || hasVolumes || hasSecrets;
+  let version = isAnnounced ? SNAPSHOT_VERSION : SNAPSHOT_VERSION_UNANNOUNCED;
+  if (hasVolumes) version = SNAPSHOT_VERSION_VOLUMES;
+  if (hasSecrets) version = SNAPSHOT_VERSION_SECRETS;
+  const writer = new CanonicalWriter().u8(version);
+  const volumesFlag = new CanonicalWriter(1).bool(hasVolumes).finish();
   writeHex(writer, parts.clusterId);
   writer.u64(parts.epoch).u64(parts.appliedIndex);
   const { membership, ledger, issued, requests, lifecycle, log, proposals, versions } = parts;
@@ -180,6 +191,7 @@ export function writeSnapshot(parts: Parts): Slices<readonly Uint8Array[]> {
     writeBytes(writer, keys.finish()),
     log.write(writer),
     proposals.write(writer),
+    ...(hasSecrets ? [parts.secrets.write(writer), writeBytes(writer, volumesFlag)] : []),
     ...(hasVolumes ? [parts.volumes.write(writer)] : []),
     writeBytes(writer, tail.finish()),
   ]);

@@ -29,9 +29,11 @@ import {
   type Approval,
   volumeNameText,
   type RotationStep,
+  type SecretChange,
   type VolumeChange,
 } from '@witan/manifest';
 import { badValue, readHex, writeHex } from './codec.ts';
+import { secretChange } from './fields.ts';
 import * as limits from './limits.ts';
 import { readStep } from './rotations.ts';
 import { volumeChange } from './volume-record.ts';
@@ -41,7 +43,9 @@ export type ProposedAction =
   | { readonly kind: 'manifest'; readonly manifest: Uint8Array }
   | { readonly kind: 'slots'; readonly number: number; readonly slots: readonly SlotName[] }
   | { readonly kind: 'rotation'; readonly number: number; readonly step: RotationStep }
-  | { readonly kind: 'volume'; readonly number: number; readonly change: VolumeChange };
+  | { readonly kind: 'volume'; readonly number: number; readonly change: VolumeChange }
+  /** A proposal stores no values. The approval that completes it supplies them. */
+  | { readonly kind: 'secrets'; readonly change: SecretChange };
 
 /** A change that does not have enough approvals yet. */
 export interface Proposal {
@@ -211,6 +215,15 @@ export class ProposalTable {
     }
   }
 
+  /** Called when secrets are changed, which makes the other proposals for them stale. */
+  dropSecrets(names: ReadonlySet<string>): void {
+    for (const [id, { action }] of this.#proposals) {
+      if (action.kind === 'secrets' && action.change.secrets.some(({ name }) => names.has(name))) {
+        this.#proposals.delete(id);
+      }
+    }
+  }
+
   /** Writes the table as it is at the time of the call. */
   write(writer: CanonicalWriter): Slices {
     return inOrder([
@@ -243,7 +256,13 @@ export class ProposalTable {
   }
 }
 
-const ACTIONS: readonly ProposedAction['kind'][] = ['manifest', 'slots', 'rotation', 'volume'];
+const ACTIONS: readonly ProposedAction['kind'][] = [
+  'manifest',
+  'slots',
+  'rotation',
+  'volume',
+  'secrets',
+];
 
 /** Appends an action. */
 export function writeAction(writer: CanonicalWriter, action: ProposedAction): void {
@@ -251,6 +270,7 @@ export function writeAction(writer: CanonicalWriter, action: ProposedAction): vo
   if (action.kind === 'manifest') writer.bytes(action.manifest);
   else if (action.kind === 'rotation') writer.u64(action.number).text(rotationText(action.step));
   else if (action.kind === 'volume') volumeChange.write(writer.u64(action.number), action.change);
+  else if (action.kind === 'secrets') secretChange.write(writer, action.change);
   else writer.u64(action.number).list(action.slots, (to, slot) => to.text(slot));
 }
 
@@ -261,6 +281,7 @@ export function readAction(reader: CanonicalReader): ProposedAction {
   if (kind === undefined) throw badValue('another kind of action');
   if (kind === 'rotation') return { kind, number: reader.u64(), step: readStep(reader) };
   if (kind === 'volume') return { kind, number: reader.u64(), change: volumeChange.read(reader) };
+  if (kind === 'secrets') return { kind, change: secretChange.read(reader) };
   return {
     kind,
     number: reader.u64(),

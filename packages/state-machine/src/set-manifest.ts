@@ -19,6 +19,7 @@ import {
   type Transition,
 } from '@witan/manifest';
 import { contentOf, refuseWithdrawn } from './approval-content.ts';
+import { refuseLargeWorkload } from './change-secrets.ts';
 import type { DecideContext, KeyedCommandType } from './command-type.ts';
 import * as field from './fields.ts';
 import type { BootstrapKeys, NewGeneration } from './ledger.ts';
@@ -161,6 +162,8 @@ function nextGeneration(
     timeMs: command.timeMs,
     crypto,
   });
+  const tooLarge = refuseLargeWorkload(view.secrets, manifest.workloads.values());
+  if (tooLarge !== undefined) return tooLarge;
   const transition = transitionFor(view, {
     manifestDigest: manifest.digest,
     approvals,

@@ -4,7 +4,7 @@
  *
  * Input is assumed to be committed, but not to be valid: a malformed or forbidden command produces
  * a result, so no proposer can crash a replica (I10). Callers must check that a view is current
- * (I5). The state contains the keys of encrypted volumes, so it leaves memory only when sealed.
+ * (I5). The state contains volume keys and imported secrets, so it leaves memory only when sealed.
  */
 import {
   assert,
@@ -53,6 +53,7 @@ import { RequestTable } from './request-table.ts';
 import { isRemembered, type CommandResult, type IssuedIdentity } from './results.ts';
 import type { Revocation } from './revocations.ts';
 import type { RotationsView } from './rotations.ts';
+import { SecretTable } from './secret-table.ts';
 import { Sections } from './sections.ts';
 import type { SlotChange } from './slot-changes.ts';
 import { Versions, type VersionsView } from './versions.ts';
@@ -111,6 +112,7 @@ export class StateMachine implements StateView {
       proposals: new ProposalTable(),
       versions: new Versions(),
       volumes: new VolumeTable(),
+      secrets: new SecretTable(),
       sections: new Sections(),
     };
     return new StateMachine(parts, options);
@@ -251,6 +253,10 @@ export class StateMachine implements StateView {
 
   get volumes(): StateView['volumes'] {
     return this.#parts.volumes;
+  }
+
+  get secrets(): StateView['secrets'] {
+    return this.#parts.secrets;
   }
 
   get sections(): StateView['sections'] {

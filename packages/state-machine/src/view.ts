@@ -22,6 +22,7 @@ import type { SlotChange } from './slot-changes.ts';
 import type { Revocation } from './revocations.ts';
 import type { RotationsView } from './rotations.ts';
 import type { CommandResult, IssuedIdentity } from './results.ts';
+import type { SecretsView } from './secret-table.ts';
 import type { Sections } from './sections.ts';
 import type { VersionsView } from './versions.ts';
 import type { VolumesView } from './volume-table.ts';
@@ -99,6 +100,8 @@ export interface StateView {
   readonly withdrawals: readonly Withdrawal[];
   /** The records of encrypted volumes. They contain keys. */
   readonly volumes: VolumesView;
+  /** The imported secrets, with their values. */
+  readonly secrets: SecretsView;
   /** State that belongs to individual commands. */
   readonly sections: Pick<Sections, 'get'>;
   /** Number of stored certificate records. */

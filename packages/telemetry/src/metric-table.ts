@@ -144,6 +144,10 @@ export const METRICS = {
   term: { kind: 'gauge', help: 'Raft term of this replica.' },
   volume_bytes: { kind: 'gauge', help: 'Size of the volume that holds the journal, in bytes.' },
   volume_free_bytes: { kind: 'gauge', help: 'Free space on the journal volume, in bytes.' },
+  imported_secret_changes: {
+    kind: 'counter',
+    help: "Owners' changes of imported secrets submitted through this replica.",
+  },
   encrypted_volumes: {
     kind: 'gauge',
     help: 'Records of encrypted volumes, including erased ones.',

@@ -7,24 +7,35 @@ import type { MessageInitShape } from '@bufbuild/protobuf';
 import { fromHex, type Sha256Hex } from '@witan/core';
 import {
   rotationText,
+  secretChangeText,
   volumeChangeText,
   type Approval,
   type RotationStep,
+  type SecretChange,
+  type SecretContent,
   type VolumeChange,
 } from '@witan/manifest';
 import type {
   ApprovalSchema,
   ApproveRequestSchema,
   ProposedActionSchema,
+  SecretUpdateSchema,
   WithdrawRequestSchema,
 } from '@witan/protocol';
+
+/** A change of imported secrets, with the values if it sets them. */
+export interface SecretsToSend {
+  readonly change: SecretChange;
+  readonly content?: SecretContent | undefined;
+}
 
 /** A change that owners approve. */
 export type ActionToSend =
   | { readonly kind: 'manifest'; readonly manifest: Uint8Array }
   | { readonly kind: 'slots'; readonly number: number; readonly slots: readonly string[] }
   | { readonly kind: 'rotation'; readonly number: number; readonly step: RotationStep }
-  | { readonly kind: 'volume'; readonly number: number; readonly change: VolumeChange };
+  | { readonly kind: 'volume'; readonly number: number; readonly change: VolumeChange }
+  | ({ readonly kind: 'secrets' } & SecretsToSend);
 
 /** One owner's approval of a change. */
 export interface ApprovalToSend {
@@ -67,6 +78,15 @@ export function approvalMessage({
   return { ownerFingerprint: fromHex(ownerFingerprint), signature };
 }
 
+/** Encodes a change of imported secrets. */
+export function secretUpdateMessage({
+  change,
+  content,
+}: SecretsToSend): MessageInitShape<typeof SecretUpdateSchema> {
+  const confidential = content && { salt: content.salt, values: [...content.values] };
+  return { change: secretChangeText(change), ...confidential };
+}
+
 type ActionMessage = NonNullable<MessageInitShape<typeof ProposedActionSchema>['action']>;
 
 function actionMessage(action: ActionToSend): ActionMessage {
@@ -85,6 +105,8 @@ function actionMessage(action: ActionToSend): ActionMessage {
       const value = { number: BigInt(action.number), change: volumeChangeText(action.change) };
       return { case: 'volume', value };
     }
+    case 'secrets':
+      return { case: 'secrets', value: secretUpdateMessage(action) };
     default:
       return action satisfies never;
   }

@@ -213,7 +213,7 @@ function channelOptions(limits: ClientLimits): Record<string, number | string> {
     'grpc.initial_reconnect_backoff_ms': NEVER_MS,
     'grpc.max_reconnect_backoff_ms': NEVER_MS,
     'grpc.client_idle_timeout_ms': NEVER_MS,
-    'grpc.max_receive_message_length': limits.messageBytesMax,
+    'grpc.max_receive_message_length': limits.responseBytesMax ?? limits.messageBytesMax,
     'grpc.max_send_message_length': limits.messageBytesMax,
   };
   if (limits.keepaliveIdleMs > 0) {

@@ -1,6 +1,7 @@
 /** Attested TLS and gRPC over it. See README.md for the exchange. */
 export {
   approvalMessage,
+  secretUpdateMessage,
   approveMessage,
   withdrawMessage,
   type ActionToSend,

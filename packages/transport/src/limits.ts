@@ -7,6 +7,8 @@ const MIB = 1024 * 1024;
 export interface ConnectionLimits {
   /** Maximum message size in either direction. A stream buffers up to 16 messages. */
   readonly messageBytesMax: number;
+  /** Replaces `messageBytesMax` for responses. */
+  readonly responseBytesMax?: number;
   /** Maximum concurrent calls per connection; enforced by the server. */
   readonly concurrentCallsMax: number;
   /** Keepalive ping interval; 0 disables pings. */
@@ -68,6 +70,9 @@ const OTHER_CONNECTION: ConnectionLimits = {
   keepaliveTimeoutMs: 10_000,
 };
 
+/** Credentials include up to 4 MiB of imported secrets. */
+const INITIALIZER_CONNECTION: ConnectionLimits = { ...OTHER_CONNECTION, responseBytesMax: 8 * MIB };
+
 const EXCHANGE = { helloBytesMax: 64 * 1024, evidenceBytesMax: MIB } as const;
 
 /** Defaults of a server. */
@@ -82,12 +87,13 @@ export const SERVER_LIMITS: ServerLimits = {
   handshakesInFlightMax: 512,
   perRole: {
     replica: REPLICA_CONNECTION,
-    initializer: OTHER_CONNECTION,
+    initializer: INITIALIZER_CONNECTION,
     client: { ...OTHER_CONNECTION, concurrentCallsMax: 4 },
   },
 };
 
 /** Defaults of an outgoing connection, by the role of this end. */
 export function clientLimits(role: Role): ClientLimits {
+  if (role === 'initializer') return { ...EXCHANGE, ...INITIALIZER_CONNECTION };
   return { ...EXCHANGE, ...(role === 'replica' ? REPLICA_CONNECTION : OTHER_CONNECTION) };
 }

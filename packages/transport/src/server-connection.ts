@@ -114,7 +114,7 @@ function serverOptions(limits: ConnectionLimits): Record<string, number> {
   const options: Record<string, number> = {
     'grpc.enable_channelz': 0,
     'grpc.max_receive_message_length': limits.messageBytesMax,
-    'grpc.max_send_message_length': limits.messageBytesMax,
+    'grpc.max_send_message_length': limits.responseBytesMax ?? limits.messageBytesMax,
     'grpc.max_concurrent_streams': limits.concurrentCallsMax,
   };
   if (limits.keepaliveIdleMs > 0) {

@@ -1,5 +1,5 @@
 /** Changes that owners approve: the exact bytes to sign and a human-readable summary. */
-import type { ApprovedAction } from '@witan/client';
+import type { ApprovedAction, SettledDeployment } from '@witan/client';
 import { toHex, type ClusterId, type Epoch, type Sha256Hex, type SlotName } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import {
@@ -7,15 +7,21 @@ import {
   diffManifests,
   rotationBytes,
   rotationText,
+  secretChangeBytes,
+  secretChangeText,
   slotChangeBytes,
   volumeChangeBytes,
   volumeChangeText,
   volumeNameText,
   type RotationStep,
+  type SecretChange,
+  type SecretContent,
   type ValidatedManifest,
   type VolumeChange,
 } from '@witan/manifest';
+import { describeVersions } from '../leaves.ts';
 import type { Json } from '../printer.ts';
+import { usersOf } from '../secrets/users.ts';
 import { describeDiff } from './changes.ts';
 
 /** The position in a cluster's history at which a change applies. */
@@ -47,6 +53,8 @@ export interface Change extends Place {
   readonly json: { readonly [name: string]: Json };
   /** Message printed when the change has taken effect. */
   readonly done: string;
+  /** What other owners must add to `witan approve --proposal ID`. */
+  readonly approveWith?: string;
 }
 
 type Manifest = ValidatedManifest;
@@ -140,6 +148,33 @@ export function volumeChange(place: NumberedPlace, change: VolumeChange): Change
   });
 }
 
+/** @param content the values and salt, unless the change is a deletion */
+export function secretsChange(
+  { clusterId, epoch, transitionHash: previousTransition, manifest }: SettledDeployment,
+  change: SecretChange,
+  content?: SecretContent,
+): Change & { readonly action: { readonly kind: 'secrets' } } {
+  const place = { clusterId, epoch, previousTransition };
+  const users = usersOf(manifest);
+  const isSet = change.action === 'set';
+  const rows = change.secrets.map(({ name, version }) => {
+    const workloads = users.get(name)?.join(', ') ?? 'no workload';
+    return `  ${change.action.padEnd(12)}${name} v${version}, used by ${workloads}\n`;
+  });
+  const effect =
+    '  effect      Running pods lose the files, and new pods do not start without them.\n';
+  const lines = rows.join('') + (isSet ? '' : effect);
+  const action = { kind: 'secrets', change, content } as const;
+  const common = changeOf(place, 'update', secretChangeBytes({ ...place, change }), {
+    action,
+    summary: `Approval of a change of imported secrets.\n${numberedText(place)}${lines}`,
+    note: lines,
+    json: { change: secretChangeText(change), secrets: change.secrets.map((one) => ({ ...one })) },
+    done: `${isSet ? 'Stored' : 'Deleted'} ${describeVersions(change.secrets)}`,
+  });
+  return { ...common, action, ...(isSet && { approveWith: ' with the value and --salt-file' }) };
+}
+
 function changeOf(
   { clusterId, previousTransition }: Place,
   role: Change['role'],
@@ -154,6 +189,6 @@ function placeText({ clusterId, previousTransition }: Place): string {
   return `  cluster     ${clusterId}\n  builds on   ${previousTransition}\n`;
 }
 
-function numberedText(place: NumberedPlace): string {
+function numberedText(place: Omit<NumberedPlace, 'number'>): string {
   return `${placeText(place)}  epoch       ${place.epoch}\n`;
 }

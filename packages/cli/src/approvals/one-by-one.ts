@@ -116,7 +116,7 @@ export function reportGiven(
   const text = inEffect
     ? `${change.done}. Approved by ${count} owners.\n`
     : `Approved by ${count} of ${needed} owners; the others can run the same command, or ` +
-      `witan approve --proposal ${proposal}.\n`;
+      `witan approve --proposal ${proposal}${change.approveWith ?? ''}.\n`;
   const owner = names.join(', ');
   const { clusterId } = change;
   const json = { ok: true, clusterId, owner, proposal, ...change.json, inEffect, count, needed };

@@ -1,10 +1,11 @@
 /** `witan approvals`: lists pending changes, their approvals, missing owners and expiry times. */
 import type { PendingChange } from '@witan/client';
 import { sha256Hex } from '@witan/core';
-import { approvalRule, type ValidatedManifest } from '@witan/manifest';
+import { approvalRule, secretChangeText, type ValidatedManifest } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { writeOutput } from '../files.ts';
+import { describeVersions } from '../leaves.ts';
 import type { Output } from '../printer.ts';
 import { unknownName } from '../unknown-name.ts';
 import { withClient } from './cluster.ts';
@@ -139,6 +140,11 @@ function describeAction(action: PendingChange['action']): {
     case 'volume': {
       const { change, number } = action;
       return { what: `volume ${change}`, json: { change, number } };
+    }
+    case 'secrets': {
+      const { change } = action;
+      const what = `secret ${change.action} ${describeVersions(change.secrets)}`;
+      return { what, json: { change: secretChangeText(change) } };
     }
     default:
       return action satisfies never;

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { finish, INITDATA, type JsonOption, type RunCommand, withCluster } from '../options.ts';
 import type { ApprovalsOptions } from './approvals.ts';
 import type { ApproveOptions } from './approve.ts';
+import { withValues } from './secret-group.ts';
 
 const ELSEWHERE = `
 To sign with another program, such as OpenSSL or a hardware module:
@@ -17,24 +18,29 @@ To approve the first manifest of a cluster one by one:
 /** Adds both commands. */
 export function addApprovals(program: Command, run: RunCommand): void {
   const approving = withCluster(
-    program
-      .command('approve')
-      .description('approve a change as one owner; it takes effect once enough owners approve')
-      .option('--manifest <file>', 'new manifest to approve')
-      .option('--proposal <id>', 'pending change to approve, by its id in witan approvals')
-      .option('--key <file>', 'private key of the owner, as PEM or JWK')
-      .option('--owner <name>', 'owner who signs with another program; use with --prepare')
-      .option('--prepare <file>', 'write the bytes to sign to this file, and a summary to FILE.txt')
-      .option('--attach <file>', 'signature of the prepared bytes, as DER, r || s or base64')
-      .option('--expires-in <time>', 'lifetime of the approval, such as 90m or 12h (default: 7d)')
-      .option('--revoke', 'withdraw an approval given earlier')
-      .option(
-        '--out <file>',
-        'write the approval to this file as a detached JWS instead of sending it',
-      )
-      .option(...INITDATA)
-      .option('--previous <hash>', 'fail unless the latest transition has this hash')
-      .option('--allow-no-updates', 'approve a manifest that can never be updated'),
+    withValues(
+      program
+        .command('approve')
+        .description('approve a change as one owner; it takes effect once enough owners approve')
+        .option('--manifest <file>', 'new manifest to approve')
+        .option('--proposal <id>', 'pending change to approve, by its id in witan approvals')
+        .option('--key <file>', 'private key of the owner, as PEM or JWK')
+        .option('--owner <name>', 'owner who signs with another program; use with --prepare')
+        .option(
+          '--prepare <file>',
+          'write the bytes to sign to this file, and a summary to FILE.txt',
+        )
+        .option('--attach <file>', 'signature of the prepared bytes, as DER, r || s or base64')
+        .option('--expires-in <time>', 'lifetime of the approval, such as 90m or 12h (default: 7d)')
+        .option('--revoke', 'withdraw an approval given earlier')
+        .option(
+          '--out <file>',
+          'write the approval to this file as a detached JWS instead of sending it',
+        )
+        .option(...INITDATA)
+        .option('--previous <hash>', 'fail unless the latest transition has this hash')
+        .option('--allow-no-updates', 'approve a manifest that can never be updated'),
+    ),
   ).addHelpText('after', ELSEWHERE);
   const example = 'witan approve --manifest next.json --key bob.key.pem --endpoint witan-1:7070';
   finish(approving, example).action((options: ApproveOptions & JsonOption) =>

@@ -13,6 +13,7 @@ import { refuseLockout } from '../approvals/changes.ts';
 import {
   manifestChange,
   rotationChange,
+  secretsChange,
   slotChange,
   volumeChange,
   type Change,
@@ -35,10 +36,12 @@ import { refuseExisting, writeOutput } from '../files.ts';
 import { inCluster } from '../protections/cluster-items.ts';
 import { readDocuments } from '../protections/documents.ts';
 import { describeReview, reviewOfUpdate, showReview } from '../protections/review.ts';
+import { contentOfProposal } from '../secrets/proposal.ts';
+import type { ValueOptions } from '../secrets/values.ts';
 import { nearestNames, unknownName } from '../unknown-name.ts';
 import { withClient } from './cluster.ts';
 
-export interface ApproveOptions extends ClusterOptions, SigningOptions {
+export interface ApproveOptions extends ClusterOptions, SigningOptions, ValueOptions {
   readonly manifest?: string;
   readonly proposal?: string;
   readonly revoke?: boolean;
@@ -94,7 +97,7 @@ async function give(
   const { clusterId, transitionHash: previousTransition, manifest: inForce } = deployment;
   const change =
     manifest === undefined
-      ? await pendingChange(client, deployment, sha256Hex(options.proposal ?? ''))
+      ? await pendingChange(context, options, client, deployment)
       : manifestChange({ clusterId, previousTransition }, manifest, inForce);
   if (change.action.kind === 'manifest') {
     const { digest } = change.action.manifest;
@@ -117,10 +120,12 @@ function reportAlreadyActive({ printer }: CommandContext, clusterId: string, dig
 
 /** Fetches a pending change by id. The bytes to sign are rebuilt and checked locally. */
 async function pendingChange(
+  context: CommandContext,
+  options: ApproveOptions,
   client: Client,
   deployment: SettledDeployment,
-  wanted: Sha256Hex,
 ): Promise<Change> {
+  const wanted = sha256Hex(options.proposal ?? '');
   const { clusterId, epoch, transitionHash: previousTransition } = deployment;
   const { changes } = await client.getPending(wanted);
   const pending = changes.find(({ id }) => id === wanted);
@@ -135,6 +140,10 @@ async function pendingChange(
     if (action.kind === 'manifest') {
       if (action.manifest === undefined) return undefined;
       return manifestChange(place, parseStored(action.manifest), deployment.manifest);
+    }
+    if (action.kind === 'secrets') {
+      const content = await contentOfProposal(context, options, action.change);
+      return secretsChange(deployment, action.change, content);
     }
     const numbered = { ...place, epoch, number: action.number };
     if (action.kind === 'rotation') {

@@ -10,6 +10,7 @@ import { HOLDER_HEAD, rowOfHolders, sortHolders, type Holders } from '../holders
 import { describeReach, reachToJson, timeOf } from '../leaves.ts';
 import { SIMULATED_WARNING, table, type Output } from '../printer.ts';
 import { describeRecoveries, recoveriesToJson } from '../recoveries.ts';
+import { usersOf } from '../secrets/users.ts';
 import { unknownName } from '../unknown-name.ts';
 import { numberOf } from './receipt.ts';
 import { secretsOf } from './rotate.ts';
@@ -177,7 +178,10 @@ async function refuseUnknownSecret(
   name: string,
 ): Promise<void> {
   const deployment = await client.getDeployment();
-  const listed = deployment.kind === 'settled' ? secretsOf(deployment.manifest) : [];
+  const listed =
+    deployment.kind === 'settled'
+      ? [...secretsOf(deployment.manifest), ...usersOf(deployment.manifest).keys()]
+      : [];
   const releasedIn = (log: FetchedLeaves): readonly string[] =>
     leavesOf(log, 'release').flatMap(({ secrets }) => secrets.map((secret) => secret.name));
   if ([...listed, ...releasedIn(fetched)].includes(name)) return;

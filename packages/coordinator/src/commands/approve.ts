@@ -4,7 +4,7 @@
  * leader prepares the command again.
  */
 import type { Clock, Crypto, Sha256Hex } from '@witan/core';
-import type { Approval } from '@witan/manifest';
+import type { Approval, SecretContent } from '@witan/manifest';
 import {
   contentOf,
   liveApprovals,
@@ -22,7 +22,8 @@ export interface ApproveOperation {
   /** Request key of the change, where this approval completes it. */
   readonly requestKey: RequestKey;
   readonly previousTransition: Sha256Hex;
-  readonly action: ProposedAction;
+  /** The values of secrets are not part of the encoded `approve` command. */
+  readonly action: ProposedAction & { readonly content?: SecretContent | undefined };
   readonly approval: Approval;
 }
 
@@ -52,6 +53,8 @@ export function completedBy(
       return { kind: 'rotate', number: action.number, step: action.step, ...change };
     case 'volume':
       return { kind: 'change-volume', number: action.number, change: action.change, ...change };
+    case 'secrets':
+      return { kind: 'change-secrets', change: action.change, content: action.content, ...change };
     default:
       return action satisfies never;
   }

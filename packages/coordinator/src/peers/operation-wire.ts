@@ -3,26 +3,42 @@
  * their protobuf messages, which older leaders expect. Any other travels as a canonical command.
  */
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
-import { fromHex, generation, sha256Hex, slotName, toHex, unixMillis } from '@witan/core';
+import {
+  byteLengthOf,
+  fromHex,
+  generation,
+  sha256Hex,
+  slotName,
+  toHex,
+  unixMillis,
+} from '@witan/core';
 import {
   APPROVAL_BYTES_MAX,
+  IMPORTED_VALUE_BYTES_MAX,
   ManifestError,
   rotationOfText,
   rotationText,
+  SECRET_CHANGE_BYTES_MAX,
+  SECRET_SALT_BYTES,
+  secretChangeOfText,
   volumeChangeOfText,
   type Approval,
+  type SecretChange,
+  type SecretContent,
   type VolumeChange,
 } from '@witan/manifest';
 import {
   ExecuteRequestSchema,
   type Approval as WireApproval,
   type ApproveRequest,
+  type ChangeSecretsRequest,
   type ChangeSlotsRequest,
   type ChangeVolumeRequest,
   type ExecuteRequest,
   type IssueOperation,
   type ProposedAction as WireAction,
   type RotateRequest,
+  type SecretUpdate,
   type WithdrawRequest,
 } from '@witan/protocol';
 import {
@@ -32,7 +48,6 @@ import {
   requestKey,
   SLOTS_MAX,
   type PodInstance,
-  type ProposedAction,
   type SetManifestCommand,
 } from '@witan/state-machine';
 import { approveMessage, withdrawMessage } from '@witan/transport';
@@ -185,6 +200,37 @@ export function changeVolumeFromWire(wire: ChangeVolumeRequest): Operation {
   };
 }
 
+/** @throws CodedError of the field that is not acceptable */
+export function changeSecretsFromWire(wire: ChangeSecretsRequest): Operation {
+  return {
+    kind: 'change-secrets',
+    requestKey: requestKey(wire.requestKey),
+    previousTransition: sha256Hex(toHex(wire.previousTransition)),
+    ...secretUpdateFromWire(wire.update),
+    approvals: wire.approvals.slice(0, 64).map(oneApproval),
+  };
+}
+
+function secretUpdateFromWire(wire: SecretUpdate | undefined): {
+  readonly change: SecretChange;
+  readonly content: SecretContent | undefined;
+} {
+  const change = wire && secretChangeOfText(wire.change);
+  if (wire === undefined || change === undefined) throw malformed('change');
+  const { salt, values } = wire;
+  const isSet = change.action === 'set';
+  if (salt.byteLength !== (isSet ? SECRET_SALT_BYTES : 0)) throw malformed('salt');
+  if (values.length !== (isSet ? change.secrets.length : 0)) throw malformed('values');
+  const limit = (path: string, expected: number, found: number): void => {
+    if (found > expected) throw new ManifestError('SECRET_TOO_LARGE', { path, expected, found });
+  };
+  for (const [at, { name }] of change.secrets.entries()) {
+    limit(name, IMPORTED_VALUE_BYTES_MAX, values[at]?.byteLength ?? 0);
+  }
+  limit('values', SECRET_CHANGE_BYTES_MAX, byteLengthOf(values));
+  return { change, content: isSet ? { salt, values } : undefined };
+}
+
 function volumeActionFromWire(wire: Pick<ChangeVolumeRequest, 'number' | 'change'>): {
   readonly number: number;
   readonly change: VolumeChange;
@@ -230,7 +276,7 @@ export function withdrawFromWire(wire: WithdrawRequest): WithdrawOperation {
   };
 }
 
-function actionFromWire(wire: WireAction | undefined): ProposedAction {
+function actionFromWire(wire: WireAction | undefined): ApproveOperation['action'] {
   switch (wire?.action.case) {
     case 'manifest':
       return { kind: 'manifest', manifest: wire.action.value };
@@ -247,6 +293,8 @@ function actionFromWire(wire: WireAction | undefined): ProposedAction {
     }
     case 'volume':
       return { kind: 'volume', ...volumeActionFromWire(wire.action.value) };
+    case 'secrets':
+      return { kind: 'secrets', ...secretUpdateFromWire(wire.action.value) };
     default:
       throw malformed('action');
   }

@@ -1,6 +1,12 @@
 /** The approval service: owners approve one by one, at any replica. */
 import { fromHex, toHex, type Sha256Hex } from '@witan/core';
-import { expiryOf, manifestDigest, rotationText, volumeChangeText } from '@witan/manifest';
+import {
+  expiryOf,
+  manifestDigest,
+  rotationText,
+  secretChangeText,
+  volumeChangeText,
+} from '@witan/manifest';
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import {
   ApprovalService,
@@ -98,6 +104,7 @@ async function approve(
   if (result.kind === 'slots-changed') context.counters.count('slots_changed');
   if (result.kind === 'rotated') context.counters.count('rotation_steps');
   if (result.kind === 'volume-changed') context.counters.count('encrypted_volume_changes');
+  if (result.kind === 'secrets-changed') context.counters.count('imported_secret_changes');
   const highWaterMark = context.signing.mark(cluster);
   return { ...common, inEffect: true, ...effect, highWaterMark };
 }
@@ -129,6 +136,10 @@ function effectOf(
   view: View,
   { action, previousTransition, requestKey }: ApproveOperation,
 ) {
+  if (action.kind === 'secrets') {
+    const result = view.resultOf(requestKey);
+    return result?.kind === 'secrets-changed' ? { count: result.count } : undefined;
+  }
   if (action.kind === 'volume') {
     const result = view.resultOf(requestKey);
     const isIt = result?.kind === 'volume-changed' && result.number === action.number + 1;
@@ -189,5 +200,6 @@ function proposalToWire(
     const volume = { number: BigInt(action.number), change: volumeChangeText(action.change) };
     return { ...common, volume };
   }
+  if (action.kind === 'secrets') return { ...common, secrets: secretChangeText(action.change) };
   return { ...common, manifestDigest: fromHex(manifestDigest(action.manifest, crypto)) };
 }

@@ -10,6 +10,7 @@ import { leadService } from './lead.ts';
 import { clockService, peerService, stopService } from './peer.ts';
 import { recoveryService } from './recovery.ts';
 import { rotationService } from './rotation.ts';
+import { secretService } from './secret-admin.ts';
 import { userService } from './user.ts';
 import { volumeAdminService } from './volume-admin.ts';
 import { volumeService } from './volumes.ts';
@@ -36,6 +37,7 @@ export function servicesByRole(
       rotationService(context),
       approvalService(context),
       volumeAdminService(context),
+      secretService(context),
     ],
   };
 }

@@ -42,8 +42,10 @@ const ENTRY_BYTES = 37;
 const LIST_BYTES = 400;
 
 /** A version that changes whenever workloads should renew their credentials. */
-export function trustVersion(view: Pick<StateView, 'generation' | 'rotations'>): number {
-  return view.generation + view.rotations.records.length;
+export function trustVersion(
+  view: Pick<StateView, 'generation' | 'rotations' | 'secrets'>,
+): number {
+  return view.generation + view.rotations.records.length + view.secrets.revision;
 }
 
 /** A revoked certificate. */

@@ -1,14 +1,16 @@
 /** Derives the secrets that the active manifest grants to an attested workload. */
-import type { ClusterId, Sha256Hex } from '@witan/core';
+import { toHex, utf8, type ClusterId, type Sha256Hex } from '@witan/core';
 import { deriveSecret, type SecretOwner, type Seed } from '@witan/keys';
 import { versionsOf, type Workload } from '@witan/manifest';
 import type { RotationsView } from '@witan/state-machine';
+
+const ALPHABET = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
+const PASSWORD_CHARS = 32;
 
 /** A secret in one version. */
 export interface ReleasedSecret {
   readonly name: string;
   readonly version: number;
-  /** 32 bytes. */
   readonly value: Uint8Array;
 }
 
@@ -41,7 +43,16 @@ export function releasedSecrets(
       const seed = seedOf(seeds.ofSecret(name, version));
       if (seed === undefined) return [];
       const value = deriveSecret(seed, clusterId, owner, name, version).expose();
-      return [{ name, version, value }];
+      return [{ name, version, value: grant.format === 'text' ? passwordOf(value) : value }];
     });
   });
+}
+
+/** The lowest 32 base-62 digits of a 256-bit number: 190 bits that need no quoting anywhere. */
+function passwordOf(bytes: Uint8Array): Uint8Array {
+  const base = BigInt(ALPHABET.length);
+  let rest = BigInt(`0x${toHex(bytes)}`);
+  let text = '';
+  for (; text.length < PASSWORD_CHARS; rest /= base) text += ALPHABET.charAt(Number(rest % base));
+  return utf8(text);
 }

@@ -14,7 +14,10 @@ const WAIT_MS_MAX = 60_000;
 /** Rate at which CRLs are sent to released requests: 50 MB/s. */
 const BYTES_PER_MS = 50_000;
 
-type Watched = Pick<StateView, 'head' | 'generation' | 'rotations' | 'revocationNumber'>;
+type Watched = Pick<
+  StateView,
+  'head' | 'generation' | 'rotations' | 'secrets' | 'revocationNumber'
+>;
 
 /** Identifies the contents of the trust bundle. It is the same on every replica. */
 export function trustTag(view: Watched): string {

@@ -46,7 +46,12 @@ export function volumeAdminService(context: ServiceContext): ServiceRegistration
   });
 }
 
-function anchorsOf(context: ServiceContext) {
+/** The fields with which a client checks that a response is from its cluster. */
+export function anchorsOf(context: ServiceContext): {
+  readonly clusterId: Uint8Array;
+  readonly historyPublicKey: Uint8Array;
+  readonly highWaterMark: ReturnType<ServiceContext['signing']['mark']>;
+} {
   const cluster = clusterOf(context);
   const { historyPublicKey } = cluster.state.machine;
   if (historyPublicKey === undefined) {

@@ -45,6 +45,7 @@ import {
   type ServiceContext,
 } from './context.ts';
 import { historyOf } from './whole-history.ts';
+import { awaitSecrets, importedSecretsOf } from './imported-secrets.ts';
 import { releasedSecrets } from './secrets.ts';
 import { trustTag } from './trust-watch.ts';
 import { trustOf } from './trust.ts';
@@ -119,12 +120,13 @@ async function issueCredentials(
     const cluster = clusterOf(context);
     const claims = await appraiseNow(context, peer);
     const name = chooseWorkload(claims, request.workload);
+    await awaitSecrets(context, name, request.needsAllSecrets);
     const instance = instanceOf(cluster.state.machine.manifest?.workloads.get(name), request);
     const operation: Operation = {
       kind: 'issue',
       requestKey: keyOf(context, request.requestKey, spkiSha256, name, [
         claims.generation,
-        cluster.state.machine.rotations.records.length,
+        cluster.state.machine.rotations.records.length + cluster.state.machine.secrets.revision,
       ]),
       workload: name,
       spkiSha256,
@@ -166,14 +168,14 @@ function instanceOf(
 }
 
 /**
- * Whether no rotation step has happened since the record, so that the mesh CA and the secret
+ * Whether nothing was rotated or imported since the record, so that the mesh CA and the secret
  * versions are still the ones that it covers.
  */
 function isUnrotatedSince(
-  { rotations }: Cluster['state']['machine'],
+  { rotations, secrets }: Cluster['state']['machine'],
   { index }: IssuedIdentity,
 ): boolean {
-  return index > (rotations.records.at(-1)?.index ?? 0);
+  return index > Math.max(rotations.records.at(-1)?.index ?? 0, secrets.revision);
 }
 
 /**
@@ -219,6 +221,7 @@ export function handOut(
         seedOf: (number) => seedOf(cluster, number),
       }),
     ],
+    importedSecrets: importedSecretsOf(cluster.state.machine, workload.name),
     clusterId: clusterIdBytes(cluster),
     generation: BigInt(record.generation),
     historyPublicKey: historyPublicKey ?? new Uint8Array(0),

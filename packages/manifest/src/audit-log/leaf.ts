@@ -21,6 +21,7 @@ import {
   type SlotName,
   type UnixMillis,
 } from '@witan/core';
+import type { SecretVersion } from '../approvals/secret-change.ts';
 import { VOLUME_ID_BYTES } from '../approvals/volume-change.ts';
 import { ManifestError } from '../errors.ts';
 import { LOG_LEAF_BYTES_MAX } from '../limits.ts';
@@ -81,7 +82,7 @@ export type LeafEvent =
       readonly serial: string;
       readonly workload: string;
       /** A name may appear with several versions. */
-      readonly secrets: readonly { readonly name: string; readonly version: number }[];
+      readonly secrets: readonly SecretVersion[];
     }
   | {
       readonly kind: 'membership';
@@ -126,6 +127,12 @@ export type LeafEvent =
       /** The volume ID as hex; empty if there is none. */
       readonly id: string;
       readonly counter: number;
+    }
+  /** Owners changed imported secrets. `action` is `set` or `delete`. */
+  | {
+      readonly kind: 'secret';
+      readonly action: string;
+      readonly secrets: readonly SecretVersion[];
     };
 
 /** One leaf of the audit log. */
@@ -146,6 +153,7 @@ export const LEAF_KINDS: readonly LeafKind[] = [
   'revocation',
   'withdrawal',
   'volume',
+  'secret',
 ];
 
 /** The canonical encoding, which is hashed. */
@@ -191,7 +199,7 @@ function writeEvent(writer: CanonicalWriter, event: LeafEvent): void {
       return;
     case 'release':
       writer.fixed(fromHex(event.serial)).text(event.workload);
-      writer.list(event.secrets, (to, { name, version }) => to.text(name).u64(version));
+      writer.list(event.secrets, writeSecret);
       return;
     case 'membership':
       writer.list(event.added, writeMember).list(event.removed, writeMember);
@@ -218,11 +226,15 @@ function writeEvent(writer: CanonicalWriter, event: LeafEvent): void {
     case 'volume':
       writer.text(event.action).text(event.volume).bytes(fromHex(event.id)).u64(event.counter);
       return;
+    case 'secret':
+      writer.text(event.action).list(event.secrets, writeSecret);
+      return;
     default:
       return unreachable(event);
   }
 }
 
+/** In one piece: one case for each kind, in the order of `writeEvent`. */
 function readEvent(reader: CanonicalReader, kind: LeafKind): LeafEvent {
   switch (kind) {
     case 'approval':
@@ -246,10 +258,7 @@ function readEvent(reader: CanonicalReader, kind: LeafKind): LeafEvent {
         kind,
         serial: toHex(reader.fixed(SERIAL_BYTES)),
         workload: reader.text(NAME_BYTES_MAX),
-        secrets: reader.list(ITEMS_MAX, (from) => ({
-          name: from.text(TEXT_BYTES_MAX),
-          version: from.u64(),
-        })),
+        secrets: reader.list(ITEMS_MAX, readSecret),
       };
     case 'membership':
       return {
@@ -288,9 +297,23 @@ function readEvent(reader: CanonicalReader, kind: LeafKind): LeafEvent {
         id: toHex(reader.bytes(VOLUME_ID_BYTES)),
         counter: reader.u64(),
       };
+    case 'secret':
+      return {
+        kind,
+        action: reader.text(NAME_BYTES_MAX),
+        secrets: reader.list(ITEMS_MAX, readSecret),
+      };
     default:
       return unreachable(kind);
   }
+}
+
+function writeSecret(writer: CanonicalWriter, { name, version }: SecretVersion): void {
+  writer.text(name).u64(version);
+}
+
+function readSecret(reader: CanonicalReader): SecretVersion {
+  return { name: reader.text(TEXT_BYTES_MAX), version: reader.u64() };
 }
 
 function writeMember(writer: CanonicalWriter, { slot, incarnation }: LeafMember): void {

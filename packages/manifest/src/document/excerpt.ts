@@ -1,6 +1,7 @@
 /** The part of the active manifest that is sent to a pod. */
 import { utf8 } from '@witan/core';
-import type { ManifestContent } from './types.ts';
+import { hasLaterSecrets } from './secrets.ts';
+import type { ManifestContent, Workload } from './types.ts';
 
 /**
  * The manifest for the pods of one workload. Initializers of the first release reject a manifest
@@ -16,7 +17,8 @@ export function manifestFor(
   hasOrdinal: boolean = true,
 ): Uint8Array {
   if (stateVersion === 0) return bytes;
-  const full = workloads.get(workload)?.text;
+  const entry = workloads.get(workload);
+  const full = entry && hasLaterSecrets(entry) ? withoutLaterSecrets(entry) : entry?.text;
   const own = hasOrdinal || full === undefined ? full : withoutOrdinals(full);
   const texts = own === undefined ? '' : `${JSON.stringify(workload)}:${own}`;
   return utf8(`${textBeside.slice(0, -1)},"workloads":{${texts}}}`);
@@ -24,4 +26,10 @@ export function manifestFor(
 
 function withoutOrdinals(entry: string): string {
   return JSON.stringify({ ...(JSON.parse(entry) as object), ordinals: undefined });
+}
+
+/** Older pods reject these fields. Newer ones do not need them: the response names each secret. */
+function withoutLaterSecrets({ text, secrets: grants }: Workload): string {
+  const secrets = grants.map((grant) => ({ ...grant, format: undefined }));
+  return JSON.stringify({ ...(JSON.parse(text) as object), secrets, importedSecrets: undefined });
 }

@@ -21,7 +21,13 @@ export function* readDocumentSlices(bytes: Uint8Array): Slices<JsonField> {
  * Fields added after the last release. Errors do not list them, because replicas of all versions
  * must store the same refusal for the same manifest.
  */
-const LATER_FIELDS: readonly string[] = ['mesh', 'encryptedVolumes', 'ordinals'];
+const LATER_FIELDS: readonly string[] = [
+  'mesh',
+  'encryptedVolumes',
+  'ordinals',
+  'importedSecrets',
+  'format',
+];
 
 function refuse(problem: JsonProblem): ManifestError {
   const { path: place, expected, found } = problem;

@@ -39,7 +39,7 @@ import {
   readLabel,
 } from './names.ts';
 import { decodeOwnerKey, unfitKey } from './public-key.ts';
-import { parseSecrets } from './secrets.ts';
+import { hasLaterSecrets, parseImportedSecrets, parseSecrets } from './secrets.ts';
 import type {
   ManifestContent,
   Owner,
@@ -75,6 +75,7 @@ const WORKLOAD_FIELDS = [
   'certificateLifetimeSeconds',
   'encryptedVolumes',
   'ordinals',
+  'importedSecrets',
 ];
 const OWNER_FIELDS = ['name', 'publicKey', 'roles'];
 const OWNER_ROLES: readonly OwnerRole[] = ['update', 'recovery', 'membership', 'auditor'];
@@ -136,7 +137,7 @@ export function* parseManifestSlices(
 function stateVersionOf(bytes: Uint8Array, workloads: readonly Workload[]): number {
   const needsThird = ({ encryptedVolumes, ordinals }: Workload): boolean =>
     encryptedVolumes.length > 0 || ordinals !== SINGLE_ORDINAL;
-  if (workloads.some(needsThird)) return 3;
+  if (workloads.some(needsThird) || workloads.some(hasLaterSecrets)) return 3;
   const needsSecond =
     bytes.byteLength > limits.FIRST_FORM_BYTES_MAX ||
     workloads.length > limits.FIRST_FORM_WORKLOADS_MAX ||
@@ -200,7 +201,7 @@ function parseWorkload(name: string, field: JsonField, parse: ParseReferenceValu
   const object = field.object(WORKLOAD_FIELDS);
   const references = object.required('referenceValues');
   const dnsNames = parseNames(object, 'dnsNames', readDnsName);
-  return {
+  const entry = {
     name,
     referenceValues: parseReferences(references, parse),
     text: JSON.stringify(field.value),
@@ -214,6 +215,7 @@ function parseWorkload(name: string, field: JsonField, parse: ParseReferenceValu
     encryptedVolumes: parseEncryptedVolumes(object),
     ordinals: parseOrdinals(object, dnsNames.length),
   };
+  return { ...entry, importedSecrets: parseImportedSecrets(object, entry.secrets) };
 }
 
 function parseNames(

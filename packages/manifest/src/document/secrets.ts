@@ -1,15 +1,60 @@
 /**
  * Secrets in a manifest: either a name, or an object with the secret's scope, its minimum version,
- * and the number of older versions that stay readable.
+ * and the number of older versions that stay readable. Imported secrets are listed by name.
  */
 import { itemPath, type JsonField, type JsonFields } from '@witan/core';
 import { checkUnique } from './field.ts';
 import * as limits from '../limits.ts';
-import { readLabel } from './names.ts';
-import type { SecretGrant, SecretKind } from './types.ts';
+import { isLabel, readLabel } from './names.ts';
+import type { SecretGrant, SecretKind, Workload } from './types.ts';
 
-const FIELDS = ['name', 'kind', 'version', 'keep'];
+const FIELDS = ['name', 'kind', 'version', 'keep', 'format'];
 const KINDS: readonly SecretKind[] = ['shared', 'workload', 'pod'];
+
+const SECRET_NAME = /^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$/;
+const SECRET_KEY = /^(?!\.\.|\.$)[\w.-]+$/;
+
+/** The name of the imported secret for one key of a Kubernetes Secret. */
+export function heldName(namespace: string, secret: string, key: string): string {
+  return `${namespace}/${secret}/${key}`;
+}
+
+/** Whether `text` is `NAMESPACE/SECRET/KEY`, with parts that Kubernetes allows. */
+export function isHeldName(text: string): boolean {
+  if (text.length > limits.IMPORTED_NAME_CHARS_MAX) return false;
+  const [namespace = '', secret = '', key = '', extra] = text.split('/', 4);
+  const isObject = isLabel(namespace) && SECRET_NAME.test(secret);
+  return isObject && SECRET_KEY.test(key) && extra === undefined;
+}
+
+/** Whether `text` can name an imported secret. */
+export function isImportedName(text: string): boolean {
+  return isLabel(text) || isHeldName(text);
+}
+
+/**
+ * Reads the field `importedSecrets` of a workload.
+ *
+ * @param derived its derived secrets, whose files are in the same directory
+ * @throws ManifestError
+ */
+export function parseImportedSecrets(
+  workload: JsonFields,
+  derived: readonly SecretGrant[],
+): readonly string[] {
+  const list = workload.optional('importedSecrets');
+  if (list === undefined) return [];
+  const names = list.list(1, limits.IMPORTED_PER_WORKLOAD_MAX).map((item) => {
+    const name = item.string();
+    if (derived.some((grant) => grant.name === name)) {
+      throw item.invalid('a name that is not also in secrets');
+    }
+    if (isImportedName(name)) return name;
+    throw item.invalid('a DNS label, or NAMESPACE/SECRET/KEY with at most 253 characters');
+  });
+  checkUnique(names, String, (index) => itemPath(list.path, index));
+  return names;
+}
 
 /** Reads the field `secrets` of a workload. @throws ManifestError */
 export function parseSecrets(workload: JsonFields): readonly SecretGrant[] {
@@ -24,6 +69,11 @@ export function parseSecrets(workload: JsonFields): readonly SecretGrant[] {
   return grants;
 }
 
+/** Whether a workload has imported or text secrets, which need state version 3. */
+export function hasLaterSecrets({ importedSecrets, secrets }: Workload): boolean {
+  return importedSecrets.length > 0 || secrets.some(({ format }) => format !== undefined);
+}
+
 function parseGrant(item: JsonField): SecretGrant {
   const keep = limits.SECRET_KEEP_DEFAULT;
   if (typeof item.value === 'string') {
@@ -31,11 +81,14 @@ function parseGrant(item: JsonField): SecretGrant {
   }
   const object = item.object(FIELDS);
   const kind = object.optional('kind');
+  const format = object.optional('format');
+  if (format !== undefined && format.string() !== 'text') throw format.invalid('text');
   return {
     name: readLabel(object.required('name')),
     kind: kind === undefined ? 'workload' : readKind(kind),
     version: integer(object, 'version', 1, limits.SECRET_VERSION_MAX, 1),
     keep: integer(object, 'keep', 0, limits.SECRET_KEEP_MAX, keep),
+    ...(format && { format: 'text' as const }),
   };
 }
 

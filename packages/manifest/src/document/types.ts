@@ -50,6 +50,8 @@ export interface SecretGrant {
   readonly version: number;
   /** Number of previous versions that are also delivered. */
   readonly keep: number;
+  /** `text`: 32 letters and digits instead of 32 random bytes. */
+  readonly format?: 'text';
 }
 
 /** The ordinals that the pods of a workload may have, as in a StatefulSet. */
@@ -74,8 +76,10 @@ export interface Workload {
   readonly dnsNames: readonly string[];
   /** IPv4 or IPv6 SANs, as written in the manifest. */
   readonly ipAddresses: readonly string[];
-  /** Secrets that this workload receives. */
+  /** Derived secrets that this workload receives. */
   readonly secrets: readonly SecretGrant[];
+  /** Names of the imported secrets that it receives. They need not have a value yet. */
+  readonly importedSecrets: readonly string[];
   readonly certificateLifetimeSeconds: number;
   /** Names of the encrypted volumes. Each ordinal has its own volume under each name. */
   readonly encryptedVolumes: readonly string[];

@@ -6,6 +6,7 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
+import type { SecretUpdate } from "./secrets_pb.js";
 import type { Approval, SignedHighWaterMark, SignedTransition } from "../../common/v1/common_pb.js";
 
 /**
@@ -56,6 +57,14 @@ export declare type ProposedAction = Message<"witan.user.v1.ProposedAction"> & {
      */
     value: ProposedAction_Volume;
     case: "volume";
+  } | {
+    /**
+     * A change of imported secrets. The values are stored only if this approval completes it.
+     *
+     * @generated from field: witan.user.v1.SecretUpdate secrets = 5;
+     */
+    value: SecretUpdate;
+    case: "secrets";
   } | { case: undefined; value?: undefined };
 };
 
@@ -453,6 +462,13 @@ export declare type Proposal = Message<"witan.user.v1.Proposal"> & {
    * @generated from field: witan.user.v1.ProposedAction.Volume volume = 9;
    */
   volume?: ProposedAction_Volume | undefined;
+
+  /**
+   * The change of imported secrets as text; empty for other changes.
+   *
+   * @generated from field: string secrets = 10;
+   */
+  secrets: string;
 };
 
 /**

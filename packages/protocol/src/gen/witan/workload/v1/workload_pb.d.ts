@@ -62,6 +62,13 @@ export declare type IssueCredentialsRequest = Message<"witan.workload.v1.IssueCr
    * @generated from field: bytes volume_token = 6;
    */
   volumeToken: Uint8Array;
+
+  /**
+   * Refuses the request while an imported secret of the workload has no value.
+   *
+   * @generated from field: bool needs_all_secrets = 20;
+   */
+  needsAllSecrets: boolean;
 };
 
 /**
@@ -160,6 +167,13 @@ export declare type IssueCredentialsResponse = Message<"witan.workload.v1.IssueC
    * @generated from field: witan.workload.v1.Trust trust = 12;
    */
   trust?: Trust | undefined;
+
+  /**
+   * All imported secrets that the manifest grants. One without a value has version 0.
+   *
+   * @generated from field: repeated witan.workload.v1.IssueCredentialsResponse.WorkloadSecret imported_secrets = 20;
+   */
+  importedSecrets: IssueCredentialsResponse_WorkloadSecret[];
 };
 
 /**
@@ -182,7 +196,7 @@ export declare type IssueCredentialsResponse_WorkloadSecret = Message<"witan.wor
   name: string;
 
   /**
-   * 32 bytes.
+   * 32 bytes if the secret is derived.
    *
    * @generated from field: bytes value = 2;
    */

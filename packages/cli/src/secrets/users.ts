@@ -1,0 +1,15 @@
+/** The workloads that receive each imported secret. */
+import type { ValidatedManifest } from '@witan/manifest';
+
+/** Workload names by secret name, including secrets that have no value. */
+export function usersOf({ workloads }: ValidatedManifest): ReadonlyMap<string, readonly string[]> {
+  const users = new Map<string, string[]>();
+  for (const { name: workload, importedSecrets } of workloads.values()) {
+    for (const name of importedSecrets) {
+      const known = users.get(name) ?? [];
+      known.push(workload);
+      users.set(name, known);
+    }
+  }
+  return users;
+}

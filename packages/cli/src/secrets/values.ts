@@ -1,0 +1,109 @@
+/** Reads the values of secrets from files, standard input or a prompt, and the salt file. */
+import { byteLengthOf, fromHex, toHex, utf8 } from '@witan/core';
+import { nodeRandom } from '@witan/keys';
+import {
+  IMPORTED_VALUE_BYTES_MAX,
+  isImportedName,
+  ManifestError,
+  SECRET_CHANGE_BYTES_MAX,
+  SECRET_SALT_BYTES,
+  SECRETS_PER_CHANGE_MAX,
+} from '@witan/manifest';
+import type { CommandContext } from '../context.ts';
+import { CliError, missingOption, wrongOption } from '../errors.ts';
+import { exists, readInput, readStream, readText, writeOutput } from '../files.ts';
+
+/** Where the values come from. */
+export interface ValueOptions {
+  /** A file with one value; `-` is standard input. */
+  readonly fromFile?: string;
+  /** The salt that owners who approve separately share. */
+  readonly saltFile?: string;
+}
+
+/** Values by the names of their secrets. */
+export type Values = ReadonlyMap<string, Uint8Array>;
+
+const SALT = new RegExp(`^[0-9a-f]{${2 * SECRET_SALT_BYTES}}$`);
+const WHAT = 'secret value';
+
+/** The error never quotes the text, which may be a value by mistake. @throws CliError CLI_USAGE */
+export function checkName(name: string): void {
+  if (isImportedName(name)) return;
+  const expected = 'a DNS label or NAMESPACE/SECRET/KEY; a value is never an argument';
+  throw wrongOption({ option: 'NAME', expected, found: 'other text' });
+}
+
+/** @throws CliError CLI_USAGE, CLI_FILE_UNREADABLE; ManifestError SECRET_TOO_LARGE */
+export async function readValues(
+  context: CommandContext,
+  name: string | undefined,
+  options: ValueOptions,
+): Promise<Values> {
+  if (name === undefined) throw missingOption({ option: 'NAME', expected: 'a name' });
+  checkName(name);
+  const values = new Map([[name, await readValue(context, name, options.fromFile)]]);
+  checkLimits(values);
+  return values;
+}
+
+async function readValue(
+  { askSecret, printer }: CommandContext,
+  name: string,
+  path: string | undefined,
+): Promise<Uint8Array> {
+  let value: Uint8Array;
+  if (path !== undefined && path !== '-') {
+    value = await readInput(path, WHAT, IMPORTED_VALUE_BYTES_MAX);
+  } else if (askSecret === undefined) {
+    value = await readStream(process.stdin, 'standard input', WHAT, IMPORTED_VALUE_BYTES_MAX);
+  } else {
+    const typed = await askSecret(`Value of ${name}: `);
+    if (typed !== (await askSecret('Repeat the value: '))) {
+      throw new CliError('CLI_USAGE', 'the two values differ; nothing was sent');
+    }
+    value = utf8(typed);
+  }
+  // An empty pipe usually means that the command before it has failed.
+  if (value.byteLength === 0) {
+    throw new CliError('CLI_USAGE', 'the value is empty; nothing was sent', { fields: { name } });
+  }
+  if (value.indexOf(0x0a) === value.byteLength - 1) {
+    printer.note('The value ends with a newline, which is stored as part of it.\n');
+  }
+  return value;
+}
+
+function checkLimits(values: Values): void {
+  checkCount(values.size);
+  const limit = (path: string, expected: number, found: number): void => {
+    if (found > expected) throw new ManifestError('SECRET_TOO_LARGE', { path, expected, found });
+  };
+  for (const [name, value] of values) limit(name, IMPORTED_VALUE_BYTES_MAX, value.byteLength);
+  limit('all values of one change', SECRET_CHANGE_BYTES_MAX, byteLengthOf([...values.values()]));
+}
+
+/** @throws CliError CLI_USAGE if one change cannot have this many secrets */
+export function checkCount(found: number): void {
+  if (found <= SECRETS_PER_CHANGE_MAX) return;
+  const fields = { expected: `at most ${SECRETS_PER_CHANGE_MAX}`, found };
+  throw new CliError('CLI_USAGE', 'too many secrets for one change; split it', { fields });
+}
+
+/** The salt in a file, or a random one. A file that does not exist is created. */
+export async function saltFor({ printer }: CommandContext, path?: string): Promise<Uint8Array> {
+  if (path !== undefined && (await exists(path))) return await readSalt(path);
+  const salt = nodeRandom.bytes(SECRET_SALT_BYTES);
+  if (path === undefined) return salt;
+  await writeOutput({ path, content: `${toHex(salt)}\n`, mode: 0o600 });
+  printer.note(`Created ${path}. Give it to the other owners as privately as the value.\n`);
+  return salt;
+}
+
+/** @throws CliError CLI_USAGE, CLI_FILE_UNREADABLE */
+export async function readSalt(path: string): Promise<Uint8Array> {
+  const text = (await readText(path, 'salt file')).trim();
+  if (SALT.test(text)) return fromHex(text);
+  const expected = 'the file that witan secret set created';
+  throw wrongOption({ option: '--salt-file', expected, found: 'other content' });
+}

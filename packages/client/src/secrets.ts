@@ -1,0 +1,120 @@
+/** Lists imported secrets, and submits the owners' changes to them. */
+import { fromHex, type ClusterId, type Sha256Hex } from '@witan/core';
+import {
+  isImportedName,
+  type Approval,
+  type HighWaterMark,
+  type SecretChange,
+  type SecretContent,
+  type SecretVersion,
+} from '@witan/manifest';
+import { SecretService } from '@witan/protocol';
+import { approvalMessage, secretUpdateMessage } from '@witan/transport';
+import type { Anchors } from './anchors.ts';
+import type { Attempt } from './connector.ts';
+import type { AppraisalSettings } from './coordinator-verifier.ts';
+import { fetchDeployment } from './deployment.ts';
+import { ClientError } from './errors.ts';
+import { anchorsOf } from './volume-admin.ts';
+import { plainText } from './wire.ts';
+
+/** More pages than a cluster's secrets can fill. */
+const PAGES_MAX = 100;
+
+/** The public fields of an imported secret. */
+export interface SecretStatus extends SecretVersion {
+  /** True if the latest version was deleted. The next version still follows it. */
+  readonly deleted: boolean;
+  /** Time of the latest change in Unix milliseconds, by the leader's clock. */
+  readonly changedAtMs: number;
+}
+
+/** The secrets that were ever set, and the state in which the last of them was read. */
+export interface SecretList {
+  /** Sorted by name. */
+  readonly secrets: readonly SecretStatus[];
+  readonly mark: HighWaterMark;
+}
+
+/** A change with all its approvals. Owners sign its `secretChangeBytes`. */
+export interface ChangeSecretsRequest {
+  readonly clusterId: ClusterId;
+  /** Hash of the latest transition. */
+  readonly previousTransition: Sha256Hex;
+  readonly change: SecretChange;
+  /** The values and salt from which the change's `secretCommitment` was computed. */
+  readonly content?: SecretContent | undefined;
+  readonly approvals: readonly Approval[];
+}
+
+/** @throws ClientError; RemoteError, TransportError */
+export async function fetchSecrets(
+  { connection, timeoutMs }: Attempt,
+  anchors: Anchors,
+): Promise<SecretList> {
+  const { floor } = anchors.known;
+  const secrets: SecretStatus[] = [];
+  for (let page = 0; page < PAGES_MAX; page += 1) {
+    const request = { skip: secrets.length };
+    const wire = await connection.unary(SecretService.method.listSecrets, request, { timeoutMs });
+    const mark = anchors.check(anchorsOf(wire), floor);
+    for (const { name, version, deleted, timeMs } of wire.secrets) {
+      if (!isImportedName(name)) throw malformed('a secret name', plainText(name, 160));
+      secrets.push({ name, version: Number(version), deleted, changedAtMs: Number(timeMs) });
+    }
+    if (!wire.hasMore) return { secrets: secrets.sort((a, b) => (a.name < b.name ? -1 : 1)), mark };
+  }
+  throw malformed(`at most ${PAGES_MAX} pages`, 'more');
+}
+
+/**
+ * Checks, on the connection that will carry the values, that the replica belongs to the pinned
+ * cluster and runs a build that the active manifest lists. Attestation is not enough: a genuine
+ * replica of another cluster would forward the request to a leader of that cluster's choice (I12).
+ *
+ * @throws ClientError CLIENT_NOT_PINNED, and as `fetchDeployment`
+ */
+export async function checkRecipient(
+  attempt: Attempt,
+  cluster: ClusterId,
+  anchors: Anchors,
+  settings: AppraisalSettings,
+): Promise<void> {
+  anchors.bind(cluster);
+  if (anchors.known.historyPublicKey === undefined) {
+    throw new ClientError('CLIENT_NOT_PINNED', { cluster });
+  }
+  const { kind } = await fetchDeployment(attempt, anchors, settings);
+  if (kind !== 'settled') throw new ClientError('CLIENT_NO_MANIFEST');
+}
+
+/**
+ * Call `checkRecipient` first.
+ *
+ * @param requestKey 16 bytes, the same for every attempt
+ * @throws ClientError; RemoteError, TransportError
+ */
+export async function sendSecretChange(
+  { connection, timeoutMs }: Attempt,
+  request: ChangeSecretsRequest,
+  requestKey: Uint8Array,
+  anchors: Anchors,
+): Promise<void> {
+  const { floor } = anchors.known;
+  anchors.checkCluster(request.clusterId);
+  const wire = await connection.unary(
+    SecretService.method.changeSecrets,
+    {
+      requestKey,
+      previousTransition: fromHex(request.previousTransition),
+      update: secretUpdateMessage(request),
+      approvals: request.approvals.map(approvalMessage),
+    },
+    { timeoutMs },
+  );
+  anchors.check(anchorsOf(wire), floor);
+}
+
+function malformed(expected: string, found: string): ClientError {
+  return new ClientError('CLIENT_ANSWER_MALFORMED', { part: 'secrets', expected, found });
+}
