@@ -25,7 +25,10 @@ let printed = '';
 const path = (...parts: readonly string[]): string => join(test.directory, ...parts);
 const keyOf = (name: string): string => join(dirname(test.current.ownerKeyFile), `${name}.key.pem`);
 const as = (...names: readonly string[]): string[] =>
-  names.flatMap((name) => ['--owner-key', name === 'bob' ? keyOf(name) : test.current.ownerKeyFile]);
+  names.flatMap((name) => [
+    '--owner-key',
+    name === 'bob' ? keyOf(name) : test.current.ownerKeyFile,
+  ]);
 const shares = (): string[] => ['--key', test.current.ownerKeyFile, '--key', keyOf('bob')];
 
 async function witan(...argv: readonly string[]): ReturnType<typeof runWitan> {
@@ -71,7 +74,11 @@ async function restartAll(phase: string): Promise<void> {
     if (phase === 'founded') await rm(path('cluster', 'slots', slot, 'data'), { recursive: true });
     await cluster.startSlot(slot);
   }
-  await waitForStatuses(cluster, phase, (all) => all.filter((one) => one.phase === phase).length === 3);
+  await waitForStatuses(
+    cluster,
+    phase,
+    (all) => all.filter((one) => one.phase === phase).length === 3,
+  );
 }
 
 async function serving(): Promise<void> {
@@ -98,7 +105,10 @@ beforeAll(async () => {
 describe('imported secrets', () => {
   it('keep a pod from starting, without a certificate, until they are set', async () => {
     const { exit, log } = await pod('early');
-    expect([exit.exitCode, await readdir(path('early'))]).toEqual([3, expect.not.arrayContaining(['cert.pem'])]);
+    expect([exit.exitCode, await readdir(path('early'))]).toEqual([
+      3,
+      expect.not.arrayContaining(['cert.pem']),
+    ]);
     expect(log).toMatch(/SECRET_NOT_SET[^]*witan secret set api-key/);
     expect((await witan('secret', 'list')).stdout).toMatch(/api-key +missing +- +- +orders/);
   });
@@ -113,7 +123,9 @@ describe('imported secrets', () => {
     expect((await witan('approvals')).stdout).toContain('secret set api-key v1');
     const approve = ['approve', '--proposal', String(proposal), '--key', keyOf('bob'), ...salt];
     for (const argv of [approve, [...set, ...salt, ...as('bob')]]) {
-      expect((await witan(...argv, ...(await from(SECOND)))).stderr).toContain('CLI_SECRET_DIFFERS');
+      expect((await witan(...argv, ...(await from(SECOND)))).stderr).toContain(
+        'CLI_SECRET_DIFFERS',
+      );
     }
     await must('approvals');
     expect(await must(...approve, ...(await from(FIRST)))).toMatchObject({ inEffect: true });
@@ -137,10 +149,15 @@ describe('imported secrets', () => {
       content: { salt: new Uint8Array(32), values: [new Uint8Array(MIB + 1)] },
       approvals: [],
     };
-    await expect(unpinned.changeSecrets(request)).rejects.toMatchObject({ code: 'CLIENT_NOT_PINNED' });
+    await expect(unpinned.changeSecrets(request)).rejects.toMatchObject({
+      code: 'CLIENT_NOT_PINNED',
+    });
     await client.getDeployment();
     const malformed = { ...request, content: { salt: new Uint8Array(3), values: [] } };
-    for (const [bad, remoteCode] of [[request, 'SECRET_TOO_LARGE'], [malformed, 'REQUEST_INVALID']] as const) {
+    for (const [bad, remoteCode] of [
+      [request, 'SECRET_TOO_LARGE'],
+      [malformed, 'REQUEST_INVALID'],
+    ] as const) {
       await expect(client.changeSecrets(bad)).rejects.toMatchObject({ fields: { remoteCode } });
     }
     expect((await client.listSecrets()).secrets).toMatchObject([{ name: 'api-key', version: 1 }]);
@@ -174,15 +191,23 @@ describe('imported secrets', () => {
     await vi.waitFor(async () => expect(await read('api-key')).toBeUndefined(), WAIT);
     await set('api-key', SECOND);
     await vi.waitFor(async () => expect(await read('api-key')).toBe(SECOND), WAIT);
-    await cluster.tee.kill(guest.guestId);
+    await cluster.tee.signal(guest.guestId, 'SIGTERM');
     expect(JSON.stringify(await must('audit', 'secret', 'api-key'))).toContain('"versions":[2]');
   });
 
   it('survive a seed rotation with retirement, and then a full recovery (I8)', LONG, async () => {
-    const rotate = (...words: readonly string[]) => must('rotate', ...words, ...as('alice', 'bob'));
-    await rotate('seed', 'prepare');
-    await vi.waitFor(() => rotate('seed', 'activate'), WAIT);
-    await rotate('seed', 'retire', '--force');
+    const rotate = (...words: readonly string[]) =>
+      vi.waitFor(() => must('rotate', ...words, ...as('alice', 'bob')), WAIT);
+    for (const step of ['prepare', 'activate']) await rotate('seed', step);
+    for (const ca of ['mesh-ca', 'root']) {
+      await rotate(ca, 'prepare');
+      for (const step of ['activate', 'retire']) await rotate(ca, step, '--force');
+    }
+    const { seed } = await must('rotate', 'status');
+    const { neededBy } = seed as { neededBy: string[] };
+    expect(neededBy.join()).not.toContain('api-key');
+    for (const words of neededBy) await rotate(...words.split(' '));
+    await rotate('seed', 'retire');
     await restartAll('sealed');
     await must('recover', ...shares());
     await serving();
@@ -206,7 +231,8 @@ describe('imported secrets', () => {
 
 /** Searches disks, logs, the backup, the client's files and all output for values and hashes. */
 async function expectNoLeak(): Promise<void> {
-  for (const argv of [['history'], ['status'], ['secret', 'list'], ['audit', 'approvals']]) await must(...argv);
+  for (const argv of [['history'], ['status'], ['secret', 'list'], ['audit', 'approvals']])
+    await must(...argv);
   const plain = VALUES.map((value) => Buffer.from(value));
   const hashes = plain.map((value) => createHash('sha256').update(value).digest());
   const needles = [...plain, ...hashes, ...LARGE.map((value) => value.subarray(0, 24))].flatMap(

@@ -177,7 +177,7 @@ describe('a snapshot', () => {
   });
 
   it('of another version or size is refused with its own code', () => {
-    for (const version of [0, 6, 10]) {
+    for (const version of [0, 6, 11]) {
       expect(codeOf(() => decode(bytes.with(0, version)))).toBe('SNAPSHOT_VERSION_UNKNOWN');
     }
     const small = { ...snapshotOptions, bytesMax: bytes.length - 1 };

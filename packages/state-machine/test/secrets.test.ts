@@ -4,18 +4,19 @@ import {
   decodeLeaf,
   IMPORTED_BYTES_MAX,
   IMPORTED_VALUE_BYTES_MAX,
+  ManifestError,
   manifestFor,
   secretChangeOfText,
   secretChangeText,
 } from '@witan/manifest';
-import { testKey, type Edits } from '@witan/manifest/testing';
+import { parse, testKey, type Edits } from '@witan/manifest/testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeCommand, encodeCommand, versionNeeded, type Command } from '../src/index.ts';
 import { CLOCK_MS, useVersion } from '../testing/approvals.ts';
 import { deleteSecret, setSecrets } from '../testing/secrets.ts';
 import * as support from '../testing/support.ts';
-import { applyNext, manifestBytes, owner, parse, type State } from '../testing/support.ts';
+import { applyNext, manifestBytes, owner, type State } from '../testing/support.ts';
 
 const GRANT = { 'workloads/web/importedSecrets': ['api-key', 'shop/db/password'] };
 const LARGEST = new Uint8Array(IMPORTED_VALUE_BYTES_MAX).fill(7);
@@ -120,7 +121,9 @@ describe('imported secrets', () => {
     });
     const state = stateWith(grant('one-more'));
     for (const name of names.slice(0, 4)) run(state, setSecrets(state, { [name]: LARGEST }));
-    expect(run(state, setSecrets(state, { 'one-more': 'x' }))).toBe('SECRETS_OF_WORKLOAD_TOO_LARGE');
+    expect(run(state, setSecrets(state, { 'one-more': 'x' }))).toBe(
+      'SECRETS_OF_WORKLOAD_TOO_LARGE',
+    );
     for (const name of names.slice(4)) run(state, setSecrets(state, { [name]: LARGEST }));
     expect(update(state, grant('s4'))).toBe('SECRETS_OF_WORKLOAD_TOO_LARGE');
     expect(run(state, setSecrets(state, { other: 'x' }))).toBe('SECRETS_FULL');
@@ -152,7 +155,7 @@ describe('imported secrets', () => {
     const command = setSecrets(stateWith(), { 'api-key': 'one', 'shop/db/.key': 'two' });
     expect(decodeCommand(encodeCommand(command))).toEqual(command);
     const words = fc.constantFrom(
-      ...['set', 'delete', 'a'.repeat(64), 'a@1', 'b@2', 'a@01', 'a@0', 'n/s/..@1', 'n/s/K@3', ''],
+      ...`set delete ${'a'.repeat(64)} a@1 b@2 a@01 a@0 n/s/..@1 n/s/K@3`.split(' '),
     );
     fc.assert(
       fc.property(fc.array(fc.oneof(words, words, fc.string()), { maxLength: 4 }), (parts) => {
@@ -181,7 +184,7 @@ describe('the manifest', () => {
     'rejects the imported names %j',
     (names) => {
       const edits = { ...TEXT, 'workloads/web/importedSecrets': names };
-      expect(() => parse(manifestBytes(edits))).toThrow(/./);
+      expect(() => parse(manifestBytes(edits))).toThrow(ManifestError);
     },
   );
 });

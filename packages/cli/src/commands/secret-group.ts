@@ -28,12 +28,14 @@ export function withValues(command: Command): Command {
 export function addSecret(program: Command, run: RunCommand): void {
   const group = program.command('secret').description('set, list and delete imported secrets');
   const setting = group.command('set [name]').description('import a secret, or replace its value');
+  // Commander's own error would quote a value that was given as an argument.
+  setting.allowExcessArguments();
   finish(
     withCluster(withOwners(withValues(setting))).addHelpText('after', SET_HELP),
     'witan secret set api-key --from-file api-key.txt --owner-key alice.key.pem',
-  ).action((name: string | undefined, options: SecretChangeOptions & JsonOption) =>
+  ).action((_name: unknown, options: SecretChangeOptions & JsonOption) =>
     run(options, async (context) =>
-      (await import('./secret.ts')).secretSet(context, name, options),
+      (await import('./secret.ts')).secretSet(context, setting.args, options),
     ),
   );
   const listing = group

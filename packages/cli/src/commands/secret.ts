@@ -58,9 +58,11 @@ export async function secretList(context: CommandContext, options: TrustOptions)
 /** @throws CliError, ManifestError before anything is sent; ClientError */
 export async function secretSet(
   context: CommandContext,
-  name: string | undefined,
+  words: readonly string[],
   options: SecretChangeOptions,
 ): Promise<void> {
+  const name = words.length === 0 ? undefined : words.join(' ');
+  if (name !== undefined) checkName(name);
   const isSeparate = options.propose === true || options.prepare !== undefined;
   if (isSeparate && options.saltFile === undefined) {
     const expected = 'a file that the first owner creates with this option, and the others reuse';

@@ -41,7 +41,6 @@ export async function readValues(
   options: ValueOptions,
 ): Promise<Values> {
   if (name === undefined) throw missingOption({ option: 'NAME', expected: 'a name' });
-  checkName(name);
   const values = new Map([[name, await readValue(context, name, options.fromFile)]]);
   checkLimits(values);
   return values;

@@ -34,8 +34,8 @@ export interface SecretVersion {
 }
 
 /**
- * Sets or deletes several secrets atomically. `secrets` is sorted by name, and has the versions that
- * the change creates or deletes. Versions are never reused, so an approval is valid once.
+ * Sets or deletes several secrets atomically. `secrets` is sorted by name, and has the versions
+ * that the change creates or deletes. Versions are never reused, so no approval works twice.
  */
 export type SecretChange = { readonly secrets: readonly SecretVersion[] } & (
   { readonly action: 'set'; readonly commitment: Sha256Hex } | { readonly action: 'delete' }
