@@ -57,3 +57,12 @@ it('sends large CRLs to one workload after the other (I10)', async () => {
   await setImmediate();
   expect(sent).toEqual([0]);
 });
+
+it('spreads many responses over event loop iterations, so that heartbeats get through', async () => {
+  const watch = new TrustWatch();
+  let sent = 0;
+  const all = Array.from({ length: 100 }, () => watch.pace(0).then(() => (sent += 1)));
+  await setImmediate();
+  expect(sent).toBeLessThan(20);
+  await Promise.all(all);
+});

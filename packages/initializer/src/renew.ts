@@ -43,7 +43,6 @@ const SETTLE_MS = 1_000;
 const SETTLE_MS_MAX = 10_000;
 /** Minimum interval and timeout of the checks that `checkNow` requests. */
 const CHECK_NOW = { intervalMs: 1_000, timeoutMs: 5_000 };
-
 /** The renewal loop of one pod. All times are on the monotonic clock. */
 export class Renewal {
   readonly #options: RenewalOptions;
@@ -123,7 +122,7 @@ export class Renewal {
   /** Waits for one change, poll interval or renewal time, and updates the files. */
   async #step(): Promise<void> {
     const { checkMs, signal } = this.#options;
-    const { tag, isWatched } = this.#held.trust;
+    const { isWatched } = this.#held.trust;
     const early = checkMs * (1 - (JITTER * randomInt(1000)) / 1000);
     const untilDueMs = Math.min(this.#dueMs, this.#settledMs) - performance.now();
     const waitMs = Math.max(0, Math.min(early, untilDueMs));
@@ -131,12 +130,32 @@ export class Renewal {
     if (!isWatched && !this.#isRequestDue && waitMs > 0) await this.#sleep(waitMs);
     if (signal.aborted) return;
     const requested = this.#isRequestDue ? this.#requested : undefined;
-    const watch = { changedFrom: tag, waitMs, signal: this.#interrupt.signal };
-    const request = isWatched && !this.#isRequestDue ? watch : {};
+    const isWatching = isWatched && !this.#isRequestDue && waitMs > 0;
     this.#isRequestDue = false;
-    await this.#accept(await this.#options.trust(request));
-    if (performance.now() >= Math.min(this.#dueMs, this.#settledMs)) await this.#renew();
+    const trust = await (isWatching ? this.#watch(early, untilDueMs) : this.#options.trust({}));
+    if (trust !== undefined) await this.#accept(trust);
+    const isDue = performance.now() >= Math.min(this.#dueMs, this.#settledMs);
+    if (trust === undefined || isDue) await this.#renew();
     requested?.resolve();
+  }
+
+  /**
+   * Waits for a change. When the renewal is due, it cancels the request and returns undefined:
+   * the certificate comes with the bundle, and a response would cost the cluster a quorum read.
+   */
+  async #watch(waitMs: number, untilDueMs: number): Promise<Trust | undefined> {
+    const [interrupted, due] = [this.#interrupt.signal, new AbortController()];
+    const signal = AbortSignal.any([interrupted, due.signal]);
+    const timer = untilDueMs < waitMs ? setTimeout(() => due.abort(), untilDueMs) : undefined;
+    try {
+      return await this.#options.trust({ changedFrom: this.#held.trust.tag, waitMs, signal });
+    } catch (error) {
+      const isCancelled = error instanceof ClientError && error.code === 'CLIENT_ABORTED';
+      if (isCancelled && due.signal.aborted && !interrupted.aborted) return undefined;
+      throw error;
+    } finally {
+      clearTimeout(timer);
+    }
   }
 
   async #accept(trust: Trust): Promise<void> {

@@ -25,6 +25,7 @@ function trustOf(version: number, revocationLists: readonly Uint8Array[] = []): 
 function start() {
   const events: string[] = [];
   let [current, answer] = [trustOf(1), (): void => undefined];
+  let responses = 0;
   const held = () => ({ certificate, notAfter: Date.now() + DAY_MS, trust: current });
   const trust = ({ changedFrom, waitMs = 0, signal }: TrustRequest): Promise<Trust> =>
     new Promise((resolve, reject) => {
@@ -37,7 +38,7 @@ function start() {
     checkMs: 60_000,
     signal: stop.signal,
     stderr: (text) => events.push(text),
-    trust,
+    trust: (request) => trust(request).then((found) => ((responses += 1), found)),
     renew: () => Promise.resolve(events.push(`certificate ${current.version}`)).then(held),
     writeTrust: ({ version }) => Promise.resolve(void events.push(`lists ${version}`)),
     disconnect: () => events.push('disconnect'),
@@ -47,7 +48,7 @@ function start() {
     current = next;
     answer();
   };
-  return { renewal, events, change };
+  return { renewal, events, change, responses: () => responses };
 }
 
 let stop: AbortController;
@@ -114,4 +115,12 @@ it('checks on request at most once per second, on the same connection (I10)', as
     await vi.advanceTimersByTimeAsync(10);
   }
   expect(events).toEqual(['check', 'check', 'check']);
+});
+
+it('cancels its wait to renew, without a response or a new connection', async () => {
+  const { events, change, responses } = start();
+  change(trustOf(2));
+  await vi.advanceTimersByTimeAsync(5_000);
+  expect(events).toEqual(['lists 2', 'certificate 2']);
+  expect(responses()).toBe(1);
 });

@@ -2,7 +2,7 @@
  * Holds workloads' trust requests until there is something new to tell them, so that a change
  * reaches every pod at once without polling.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import type { StateView } from '@witan/state-machine';
 import { trustVersion } from './revocations.ts';
 
@@ -10,7 +10,10 @@ import { trustVersion } from './revocations.ts';
 const WAITING_MAX = 1024;
 /** Longest wait, after which the workload is sent the unchanged bundle. */
 const WAIT_MS_MAX = 60_000;
-
+/** Long waits end together at this interval, so that their responses share a ReadIndex round. */
+const EXPIRY_INTERVAL_MS = 1_000;
+/** Responses per event loop iteration. Thousands at once would delay Raft's heartbeats. */
+const RESPONSES_PER_TURN = 8;
 /** Rate at which CRLs are sent to released requests: 50 MB/s. */
 const BYTES_PER_MS = 50_000;
 
@@ -31,6 +34,8 @@ export class TrustWatch {
   #isStopped = false;
   /** When the responses that have had their turn are sent, on the monotonic clock. */
   #sentAtMs = 0;
+  #turn: Promise<void> = Promise.resolve();
+  #paced = 0;
 
   constructor(waitingMax: number = WAITING_MAX) {
     this.#waitingMax = waitingMax;
@@ -62,7 +67,7 @@ export class TrustWatch {
         this.#waiting.delete(release);
         resolve();
       };
-      const timer = setTimeout(release, Math.min(timeoutMs, WAIT_MS_MAX));
+      const timer = setTimeout(release, aligned(Math.min(timeoutMs, WAIT_MS_MAX)));
       signal.addEventListener('abort', release);
       this.#waiting.add(release);
     });
@@ -76,6 +81,9 @@ export class TrustWatch {
     const delayMs = this.#sentAtMs - performance.now();
     this.#sentAtMs = performance.now() + Math.max(0, delayMs) + bytes / BYTES_PER_MS;
     if (delayMs >= 1) await sleep(delayMs, undefined, { ref: false });
+    this.#paced = (this.#paced + 1) % RESPONSES_PER_TURN;
+    if (this.#paced === 0) this.#turn = this.#turn.then(() => setImmediate());
+    await this.#turn;
   }
 
   /** Releases all requests and holds no more. */
@@ -87,4 +95,9 @@ export class TrustWatch {
   #release(): void {
     for (const release of this.#waiting) release();
   }
+}
+
+function aligned(waitMs: number): number {
+  if (waitMs < 10 * EXPIRY_INTERVAL_MS) return waitMs;
+  return waitMs - ((performance.now() + waitMs) % EXPIRY_INTERVAL_MS);
 }

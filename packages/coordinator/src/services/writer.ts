@@ -17,6 +17,7 @@ import type { Forwarded, Operation, Written } from '../commands/operations.ts';
 import type { Prepared } from '../commands/prepare.ts';
 import { notYetKept, type FloorKeeping } from '../floor/keeping.ts';
 import type { PeerNetwork } from '../peers/network.ts';
+import { BatchWindow } from './batch-window.ts';
 import { delayOrNextLeader } from './next-leader.ts';
 
 /** Dependencies of `Writer`. */
@@ -45,9 +46,11 @@ const TOLD: readonly ReplicaErrorCode[] = ['REPLICA_STOPPED', 'REPLICA_NOT_KEPT'
 /** The only path into the log for requests from users and workloads. */
 export class Writer {
   readonly #options: WriterOptions;
+  readonly #certificates: BatchWindow;
 
   constructor(options: WriterOptions) {
     this.#options = options;
+    this.#certificates = new BatchWindow(options.scheduler);
   }
 
   /**
@@ -144,11 +147,13 @@ export class Writer {
     // Its refusal has to arrive before the replica that forwarded the write gives up.
     const refuseAtMs = scheduler.monotonicMs() + Math.max(timeoutMs / 2, timeoutMs - REFUSAL_MS);
     const approvesFirst = operation.kind === 'approve' && cluster.generation === 0;
-    const prepared = await commands.prepare(cluster, operation);
-    const written =
-      prepared.kind === 'answer'
+    const write = async (): Promise<Written | undefined> => {
+      const prepared = await commands.prepare(cluster, operation);
+      return prepared.kind === 'answer'
         ? { index: prepared.index, result: prepared.result }
         : await this.#order(cluster, prepared, timeoutMs);
+    };
+    const written = await (operation.kind === 'issue' ? this.#certificates.run(write) : write());
     if (written === undefined) return undefined;
     // The first manifest has no earlier state to be rolled back to, and etcd is only told to trust
     // a cluster that has one.
