@@ -20,6 +20,11 @@ export function backoffMs(round: number, limits: BackoffLimits, random: Random):
   return Math.ceil(((high * 256 + low + 1) / 65_536) * ceiling);
 }
 
+/** Lengthens a delay that a replica asked for by up to a half. */
+export function withJitter(delayMs: number, random: Random): number {
+  return delayMs + backoffMs(1, { minMs: delayMs / 2, maxMs: delayMs / 2 }, random);
+}
+
 /** Resolves after the delay, or at once when aborted. */
 export async function pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
   try {

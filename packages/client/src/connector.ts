@@ -12,7 +12,7 @@ import {
   type ChannelIdentity,
   type ConnectOptions,
 } from '@witan/transport';
-import { backoffMs, pause, shuffled } from './backoff.ts';
+import { backoffMs, pause, shuffled, withJitter } from './backoff.ts';
 import {
   coordinatorVerifier,
   type AppraisalSettings,
@@ -144,6 +144,12 @@ export class Connector {
         if (outcome.kind === 'elsewhere') {
           allRefused = false;
           if (outcome.hint !== undefined) hints.push(outcome.hint);
+        } else if (outcome.kind === 'deferred') {
+          allRefused = false;
+          const delayMs = withJitter(outcome.retryAfterMs, this.random);
+          if (!(await this.#pause(delayMs, endsAtMs))) throw giveUp();
+          // Retrying on the open connection saves the cluster an attestation.
+          if (this.#current !== undefined) break;
         }
       }
       if (allRefused) throw giveUp();
@@ -203,7 +209,8 @@ export class Connector {
       }
       const failure = failureOf(caught, endpoint);
       // Do not start with a failed replica next time.
-      if (failure.kind !== 'final' && this.#current?.endpoint === endpoint) this.close();
+      const isUsable = failure.kind === 'final' || failure.kind === 'deferred';
+      if (!isUsable && this.#current?.endpoint === endpoint) this.close();
       this.#options.onEvent?.({ kind: 'attempt-failed', endpoint, error: failure.error });
       return failure;
     }
@@ -215,6 +222,7 @@ export class Connector {
     const options: ConnectOptions<CoordinatorClaims> = {
       ...(await this.#connectOptions(first, times)),
       ...(prover === undefined ? {} : { role: 'initializer', prover, limits: WORKLOAD_KEEPALIVE }),
+      asksAdmission: prover !== undefined,
     };
     // Locating a second endpoint can be expensive, such as starting a port forward.
     const { endpoint, connection } =
@@ -284,9 +292,12 @@ export class Connector {
   }
 
   /** @returns false if too little time is left */
-  async #wait(round: number, endsAtMs: number): Promise<boolean> {
+  #wait(round: number, endsAtMs: number): Promise<boolean> {
     const limits = { minMs: BACKOFF_MS_MIN, maxMs: BACKOFF_MS_MAX };
-    const delayMs = backoffMs(round, limits, this.random);
+    return this.#pause(backoffMs(round, limits, this.random), endsAtMs);
+  }
+
+  async #pause(delayMs: number, endsAtMs: number): Promise<boolean> {
     if (performance.now() + delayMs >= endsAtMs) return false;
     const { onEvent, signal } = this.#options;
     onEvent?.({ kind: 'waiting', delayMs });

@@ -117,6 +117,7 @@ export async function fetchCredentials(
       ...(request.ordinal !== undefined && { ordinal: request.ordinal }),
       volumeToken: request.volumeToken ?? new Uint8Array(),
       needsAllSecrets: request.needsAllSecrets ?? false,
+      deferrable: true,
     },
     { timeoutMs },
   );

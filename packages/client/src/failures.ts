@@ -2,13 +2,15 @@
  * Classifies a failed attempt: retry elsewhere, or give up. Retries reuse the idempotency key, so
  * they are always safe.
  */
-import { RemoteError, TransportError } from '@witan/transport';
+import { RemoteError, RETRY_AFTER_MS_MAX, TransportError } from '@witan/transport';
 import { ClientError } from './errors.ts';
 
 /** The classification of a failed attempt. */
 export type Failure =
   /** Transient: another replica, or this one later, may succeed. */
   | { readonly kind: 'elsewhere'; readonly error: ClientError; readonly hint?: string }
+  /** The replica is overloaded, and has said when to retry. */
+  | { readonly kind: 'deferred'; readonly error: ClientError; readonly retryAfterMs: number }
   /** This endpoint will answer the same again; others may not. */
   | { readonly kind: 'refused'; readonly error: ClientError }
   /** No replica will answer anything else. */
@@ -56,6 +58,8 @@ export function failureOf(error: unknown, endpoint: string): Failure {
       const fields = { endpoint, ...error.fields };
       return { kind: 'refused', error: new ClientError('CLIENT_EVIDENCE_REFUSED', fields, error) };
     }
+    case 'PEER_OVERLOADED':
+      return deferred(endpoint, error.fields['retryAfterMs'], error);
     case 'CONNECT_ABORTED':
     case 'CALL_CANCELLED':
       return { kind: 'final', error: new ClientError('CLIENT_ABORTED', {}, error) };
@@ -96,6 +100,7 @@ function remoteFailure(error: RemoteError, endpoint: string): Failure {
   if (code === 'NO_MANIFEST') {
     return { kind: 'final', error: new ClientError('CLIENT_NO_MANIFEST', { endpoint }, error) };
   }
+  if (code === 'OVERLOADED') return deferred(endpoint, detail?.fields['retryAfterMs'], error);
   if (TRANSIENT.has(status)) {
     const fields = { endpoint, reason: code === '' ? status : code, ...remoteFields(detail) };
     const unreachable = new ClientError('CLIENT_UNREACHABLE', fields, error);
@@ -106,6 +111,13 @@ function remoteFailure(error: RemoteError, endpoint: string): Failure {
   }
   const fields = { endpoint, status, remoteCode: code, ...remoteFields(detail) };
   return { kind: 'final', error: new ClientError('CLIENT_REQUEST_REFUSED', fields, error) };
+}
+
+function deferred(endpoint: string, asked: unknown, cause: Error): Failure {
+  const retryAfterMs = Math.min(Math.max(Number(asked) || 0, 1), RETRY_AFTER_MS_MAX);
+  const fields = { endpoint, reason: 'OVERLOADED', retryAfterMs };
+  const error = new ClientError('CLIENT_UNREACHABLE', fields, cause);
+  return { kind: 'deferred', error, retryAfterMs };
 }
 
 function remoteFields(detail: RemoteError['detail']): Readonly<Record<string, string>> {

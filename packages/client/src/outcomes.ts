@@ -40,5 +40,6 @@ export class Outcomes {
 /** Ranks failures: a refusal, then a temporarily unavailable replica, then no response. */
 function weightOf({ kind, error }: Failure): number {
   if (kind === 'refused') return 2;
+  if (kind === 'deferred') return 1;
   return error.code === 'CLIENT_NOT_SERVED' || error.cause instanceof RemoteError ? 1 : 0;
 }

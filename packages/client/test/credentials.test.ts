@@ -31,7 +31,7 @@ describe('credentials', () => {
     };
     const client = stage.scene.client({ prover, crypto: { ...nodeCrypto, verify } });
     await client.issueCredentials({ privateKey: key() });
-    // `npm run bench -- mesh` counts on these: report; root, intermediate, key and list; mark.
+    // Report; root, intermediate, key and list; mark.
     const first = { 'ecdsa-p384-sha384': 1, 'rsa-pss-sha384': 4, 'ecdsa-p256-sha256': 1 };
     expect(counted).toEqual(first);
     // The same channel again: nothing but the mark is new.

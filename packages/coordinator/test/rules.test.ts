@@ -232,7 +232,7 @@ describe('what judging a workload takes', () => {
       claims: { workloads: ['web', 'db', 'cache'] },
     });
     expect(counted).toEqual({ 'ecdsa-p384-sha384': 1, 'rsa-pss-sha384': 4 });
-    // `npm run bench -- mesh` counts on this: the chain of a chip is remembered, a report never.
+    // The chain of a chip is remembered, a report never.
     await judge(rules, pod, 'workload');
     expect(counted).toEqual({ 'ecdsa-p384-sha384': 2, 'rsa-pss-sha384': 4 });
     // Of another chip, its key's certificate alone is new.

@@ -34,7 +34,12 @@ function service() {
     ({ method }) => method === WorkloadService.method.issueCredentials,
   );
   if (issue?.kind !== 'unary') throw new Error('certificates are asked for one by one');
-  const ask = (name: string, host: string, signal = new AbortController().signal) => {
+  const ask = (
+    name: string,
+    host: string,
+    signal = new AbortController().signal,
+    deferrable = false,
+  ) => {
     const claims = {
       kind: 'workload',
       generation: 1,
@@ -48,6 +53,7 @@ function service() {
       proofOfPossession: new Uint8Array(),
       requestKey: new Uint8Array(16),
       workload: '',
+      deferrable,
     };
     const answer = issue.handle(request as never, call);
     answer.catch(() => undefined);
@@ -78,4 +84,18 @@ it('lets no host that asks often keep others waiting', async () => {
   fail();
   await Promise.allSettled([modest]);
   expect(steps.indexOf('modest')).toBe(33);
+});
+
+it('tells a request when to retry if the queue is full, unless it is from a release (I10)', async () => {
+  const { ask, fail } = service();
+  const [signal, deferrable] = [new AbortController().signal, true];
+  for (let at = 0; at < 32 + 64; at += 1) void ask('greedy', '10.0.0.1', signal, deferrable);
+  await expect(ask('', '10.0.0.1', signal, deferrable)).rejects.toMatchObject({
+    status: 'RESOURCE_EXHAUSTED',
+    code: 'OVERLOADED',
+    fields: { retryAfterMs: 250 },
+  });
+  const queued = [ask('', '10.0.0.1'), ask('', '10.0.0.2', signal, deferrable)];
+  fail();
+  for (const answer of queued) await expect(answer).rejects.toMatchObject(REFUSED);
 });

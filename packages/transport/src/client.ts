@@ -67,6 +67,8 @@ export interface ConnectOptions<Claims> {
   readonly reachTimeoutMs?: number;
   /** Called when the peer's HELLO has arrived. */
   readonly onGreeted?: () => void;
+  /** Lets an overloaded server defer this connection with PEER_OVERLOADED. For workloads. */
+  readonly asksAdmission?: boolean;
   readonly signal?: AbortSignal;
   readonly limits?: Partial<ClientLimits>;
   readonly onEvent?: OnTransportEvent;
@@ -159,8 +161,15 @@ async function dialAny<Claims>(
   const party = { ...partyOf(options), onGreeted };
   if (addresses.length === 0)
     throw new TransportError('ADDRESS_UNRESOLVED', 'host name has no IP address');
-  const { reachTimeoutMs: reachMs = Infinity } = options;
-  return await raceDials(addresses, { reachMs, signal }, (one) => dial({ ...one, party, limits }));
+  const { reachTimeoutMs: reachMs = Infinity, asksAdmission = false } = options;
+  return await raceDials(addresses, { reachMs, signal }, async (one) => {
+    try {
+      return await dial({ ...one, party, limits, asksAdmission });
+    } catch (error) {
+      if (!(error instanceof TransportError) || error.code !== 'ADMISSION_UNSUPPORTED') throw error;
+      return await dial({ ...one, party, limits, asksAdmission: false });
+    }
+  });
 }
 
 function partyOf<Claims>(options: ConnectOptions<Claims>): ExchangeParty<Claims> {

@@ -7,6 +7,7 @@ import type { Socket } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { Client, connectivityState as State } from '@grpc/grpc-js';
 import { untilAborted } from './abortable.ts';
+import { askAdmission } from './admission.ts';
 import { AttestingCredentials } from './client-credentials.ts';
 import { clientTlsOptions, tlsFailure } from './danger-tls.ts';
 import { TransportError } from './errors.ts';
@@ -31,6 +32,7 @@ export interface DialOptions<Claims> {
   readonly limits: ClientLimits;
   /** Cancels the attempt; the abort reason is a TransportError. */
   readonly signal: AbortSignal;
+  readonly asksAdmission: boolean;
   /** Called when TCP is connected. */
   readonly onReached: () => void;
 }
@@ -56,6 +58,13 @@ export async function dial<Claims>(options: DialOptions<Claims>): Promise<Dialle
     // Without keepalive, a queued client would not notice that the server is gone.
     tcp.setKeepAlive(true, PROBE_MS);
     const remoteAddress = `${tcp.remoteAddress}:${tcp.remotePort}`;
+    if (options.asksAdmission) {
+      await untilAdmitted(tcp, options).catch((error: unknown) => {
+        failed.reject(error);
+        tcp.destroy();
+        throw error;
+      });
+    }
     const socket = connectTls(clientTlsOptions(options.party.identity, tcp));
     // grpc-js removes its own listener, and an error event must always have one.
     socket.on('error', () => undefined);
@@ -130,6 +139,15 @@ class PendingConnect {
     clearTimeout(this.#timer);
     if (!this.#isDone) this.#abort.abort();
   }
+}
+
+async function untilAdmitted<Claims>(
+  tcp: Socket,
+  { party, signal }: DialOptions<Claims>,
+): Promise<void> {
+  await untilAborted(askAdmission(tcp), signal, () => reasonOf(signal));
+  // Like HELLO, the answer shows that the server is alive, and a queue may follow.
+  party.onGreeted?.();
 }
 
 async function runExchange<Claims>(

@@ -15,6 +15,7 @@ const ERRORS = {
   ADDRESS_MALFORMED: 'address is not host:port; write IPv6 addresses in brackets',
   ADDRESS_UNRESOLVED:
     'the host name does not resolve to an IP address; check the name and DNS, then retry',
+  ADMISSION_UNSUPPORTED: 'the server did not answer the admission request; connect without one',
   APPLICATION_DATA_EARLY: 'peer did not wait for the verdict; treat it as hostile or broken',
   CALL_CANCELLED: 'the caller cancelled the call',
   CALL_DEADLINE_EXCEEDED:
@@ -44,6 +45,7 @@ const ERRORS = {
     "the peer's certificate is too large, unreadable or not for a P-256 key",
   PEER_CLOSED: 'the connection closed before the attestation exchange finished; retry',
   PEER_IS_SELF: 'peer uses the local key',
+  PEER_OVERLOADED: 'the server is overloaded; retry after the given time',
   PEER_REFUSED: 'the peer rejected the connection',
   RESPONSE_MALFORMED: "the server's response is malformed",
   ROLE_REFUSED:

@@ -13,6 +13,8 @@ export type TransportEvent =
       readonly remoteAddress: string;
       readonly error: TransportError;
     }
+  /** A workload was told to retry later, because the server is overloaded. */
+  | { readonly kind: 'connection-deferred'; readonly remoteAddress: string }
   /** TLS or the attestation exchange failed; details are for the local log only. */
   | {
       readonly kind: 'handshake-failed';

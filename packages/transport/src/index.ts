@@ -64,3 +64,4 @@ export {
 export { isPacked, packManifest, unpackManifest } from './manifest-wire.ts';
 export { callerOf, chooseEvicted, networkOf, type Caller } from './fair-share.ts';
 export { ConcurrencyLimiter } from './turns.ts';
+export { RETRY_AFTER_MS_MAX, RetrySchedule } from './retry-schedule.ts';

@@ -28,6 +28,8 @@ export interface ServerLimits {
   readonly turnTimeoutMs: number;
   /** Maximum handshakes per role that generate and verify evidence concurrently. */
   readonly turnsAtOnceMax: number;
+  /** A workload that asks for admission is deferred if this many handshakes are ahead of it. */
+  readonly queuedMax: number;
   /** Maximum open TCP connections, established or not. */
   readonly connectionsMax: number;
   /**
@@ -81,6 +83,7 @@ export const SERVER_LIMITS: ServerLimits = {
   handshakeTimeoutMs: 10_000,
   turnTimeoutMs: 60_000,
   turnsAtOnceMax: 16,
+  queuedMax: 32,
   connectionsMax: 4_096,
   clientConnectionsMax: 64,
   clientIdleMs: 60_000,

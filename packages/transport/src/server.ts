@@ -4,6 +4,7 @@
  * every connection is counted from its first packet and has a deadline. When a limit is reached,
  * the caller with the most connections loses one to the new connection.
  */
+import { setImmediate } from 'node:timers/promises';
 import { createServer as createTcpServer, type Server as TcpServer, type Socket } from 'node:net';
 import {
   createServer as createTlsServer,
@@ -11,6 +12,8 @@ import {
   type TLSSocket,
 } from 'node:tls';
 import { assert, unreachable, type Clock } from '@witan/core';
+import { CALL_OVER } from './abortable.ts';
+import { AdmissionControl } from './admission.ts';
 import { addressKey, Attempt } from './attempt.ts';
 import type {
   AttestedPeer,
@@ -21,7 +24,7 @@ import type {
   Role,
 } from './channel.ts';
 import { serverTlsOptions, tlsFailure } from './danger-tls.ts';
-import { TransportError } from './errors.ts';
+import { TransportError, throwIfBroken } from './errors.ts';
 import type { OnTransportEvent, TransportEvent } from './events.ts';
 import {
   asTransportError,
@@ -93,7 +96,8 @@ export interface AttestedServer<Claims> {
 }
 
 const GRACE_MS = 1_000;
-const LISTEN_BACKLOG = 511;
+const LISTEN_BACKLOG = 4_096;
+const REVERIFIED_PER_TURN = 16;
 
 /**
  * Makes a server; it listens once `listen` is called.
@@ -117,6 +121,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
   readonly #connections = new Set<EstablishedConnection<Claims>>();
   /** One limiter per role, so that replicas and owners do not queue behind a thousand pods. */
   readonly #turns: Readonly<Record<Role, ConcurrencyLimiter>>;
+  readonly #admission: AdmissionControl;
   /** The attempts that are not established yet, oldest first. */
   readonly #handshakes = new Set<Attempt>();
   /** Connections of unattested peers. */
@@ -131,6 +136,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
     this.#limits = { ...SERVER_LIMITS, ...options.limits };
     const turns = (): ConcurrencyLimiter => new ConcurrencyLimiter(this.#limits.turnsAtOnceMax);
     this.#turns = { replica: turns(), initializer: turns(), client: turns() };
+    this.#admission = new AdmissionControl(this.#turns.initializer, this.#limits.queuedMax);
     this.#verifiableTypes = canonicalEvidenceTypes(
       Object.values(options.verifiers).flatMap((verifier) => verifier.evidenceTypes ?? []),
     );
@@ -179,7 +185,17 @@ class Listener<Claims> implements AttestedServer<Claims> {
 
   async reverifyConnections(): Promise<number> {
     this.#reverifications += 1;
-    const all = [...this.#connections].map((connection) => connection.reverify());
+    const all: Promise<boolean>[] = [];
+    const workloads: EstablishedConnection<Claims>[] = [];
+    for (const connection of this.#connections) {
+      if (connection.view.peer.role === 'initializer') workloads.push(connection);
+      else all.push(connection.reverify());
+    }
+    // Thousands of workloads at once would block the event loop past an election timeout.
+    for (const [at, connection] of workloads.entries()) {
+      if (at > 0 && at % REVERIFIED_PER_TURN === 0) await setImmediate();
+      if (this.#connections.has(connection)) all.push(connection.reverify());
+    }
     const stillGood = await Promise.all(all);
     return stillGood.filter((good) => !good).length;
   }
@@ -217,12 +233,25 @@ class Listener<Claims> implements AttestedServer<Claims> {
     this.#enforceLimits();
     if (raw.destroyed) return;
     attempt.limit(this.#limits.handshakeTimeoutMs);
+    const closed = new AbortController();
     raw.once('close', () => {
+      closed.abort(CALL_OVER);
       this.#forget(attempt);
       attempt.over();
       this.#report(attempt, new TransportError('PEER_CLOSED', 'peer closed the connection'));
     });
-    this.#tls.emit('connection', raw);
+    this.#startTls(attempt, closed.signal).catch(throwIfBroken);
+  }
+
+  async #startTls(attempt: Attempt, closed: AbortSignal): Promise<void> {
+    const { raw, remoteAddress } = attempt;
+    const outcome = await this.#admission.admit(raw, networkOf(raw.remoteAddress), closed);
+    if (outcome === 'deferred') {
+      attempt.state = 'failed';
+      this.#emit({ kind: 'connection-deferred', remoteAddress });
+    }
+    if (outcome === 'admitted' && !raw.destroyed) this.#tls.emit('connection', raw);
+    else raw.destroy();
   }
 
   #forget(attempt: Attempt): void {

@@ -60,6 +60,14 @@ export class ConcurrencyLimiter {
     }
   }
 
+  /** The number of queued callers that would start before a new one from this source. */
+  aheadOf(source: string): number {
+    const own = this.#sources.get(source)?.length ?? 0;
+    let ahead = 0;
+    for (const { length } of this.#sources.values()) ahead += Math.min(length, own + 1);
+    return ahead;
+  }
+
   #wait(source: string, signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const leave = (): void => {

@@ -69,7 +69,7 @@ const WORKLOADS_TRIED = 4;
 /** Number of chips whose certificate chains are cached. Many workloads share a chip. */
 const SNP_CHAINS_MAX = 32;
 /** Evidence is appraised against each candidate entry, and again for each new manifest. */
-const SIGNATURES_MAX = 4_096;
+const SIGNATURES_MAX = 16_384;
 
 /** Replicas whose evidence is kept. Each new verdict on a connection refreshes its entry. */
 const REPLICAS_MAX = 256;

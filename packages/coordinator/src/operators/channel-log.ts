@@ -37,6 +37,9 @@ export function channelLog({
         counters.count('refusals', 1, ['connection', event.error.code]);
         refusals.refused(event);
         return;
+      case 'connection-deferred':
+        counters.count('refusals', 1, ['connection', 'OVERLOADED']);
+        return;
       case 'call-failed':
         log.warn('call failed', { method: event.method, error: describeError(event.error) });
         return;

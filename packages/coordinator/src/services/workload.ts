@@ -22,12 +22,15 @@ import {
   requestKey,
   type IssuedIdentity,
   type PodInstance,
+  type StateView,
 } from '@witan/state-machine';
 import {
   PublicError,
+  RetrySchedule,
   serviceRegistration,
   ConcurrencyLimiter,
   type AttestedPeer,
+  type CallContext,
   type ServiceRegistration,
 } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
@@ -59,12 +62,27 @@ const ATTEMPTS_MAX = 4;
 
 /** Maximum concurrent requests. They wait for the log, which commits them in batches. */
 const AT_ONCE_MAX = 32;
+/** A request is deferred if this many are ahead of it in the queue. */
+const QUEUED_MAX = 64;
+/** Deferred requests return at 500 per second, about what the batches can take. */
+const RETRY_SPACING_MS = 2;
 
 export function workloadService(context: ServiceContext): ServiceRegistration<PeerClaims> {
   const turns = new ConcurrencyLimiter(AT_ONCE_MAX);
+  const retries = new RetrySchedule(RETRY_SPACING_MS);
+  /** Connections that got a confirmed response here, which shows that this replica keeps up. */
+  const answered = new WeakSet<AttestedPeer<PeerClaims>>();
   return serviceRegistration<typeof WorkloadService, PeerClaims>(WorkloadService, {
-    issueCredentials: (request, { peer, signal }) =>
-      turns.run(hostOf(peer), signal, () => issueCredentials(context, request, peer)),
+    issueCredentials: async (request, { peer, signal }) => {
+      if (request.deferrable && turns.aheadOf(hostOf(peer)) >= QUEUED_MAX) {
+        const fields = { retryAfterMs: retries.next() };
+        throw new PublicError('RESOURCE_EXHAUSTED', 'OVERLOADED', 'too many requests', fields);
+      }
+      const issue = () => issueCredentials(context, request, peer);
+      const response = await turns.run(hostOf(peer), signal, issue);
+      answered.add(peer);
+      return response;
+    },
 
     followHistory: async (request, { peer }) => {
       // The same response as for owners, but only for pods that the active manifest still lists.
@@ -73,19 +91,30 @@ export function workloadService(context: ServiceContext): ServiceRegistration<Pe
       return { history: await historyOf(context, request.asked) };
     },
 
-    getTrust: (request, { peer, signal }) => getTrust(context, request, peer, signal),
+    getTrust: async (request, call) => {
+      const response = await getTrust(context, request, call, answered.has(call.peer));
+      answered.add(call.peer);
+      return response;
+    },
   });
 }
 
 async function getTrust(
   context: ServiceContext,
   request: GetTrustRequest,
-  peer: AttestedPeer<PeerClaims>,
-  signal: AbortSignal,
+  { peer, signal }: CallContext<PeerClaims>,
+  isInStep: boolean,
 ): Promise<MessageInitShape<typeof GetTrustResponseSchema>> {
-  const before = await currentView(context);
-  if (request.waitMs > 0 && request.changedFrom === trustTag(before)) {
+  const isUnchanged = (view: StateView): boolean =>
+    request.waitMs > 0 && request.changedFrom === trustTag(view);
+  // Only a response needs confirmation (I5). A replica without a leader would miss changes.
+  const known = clusterOf(context);
+  const isHeld =
+    (isInStep && known.leader() !== undefined && isUnchanged(known.state.machine)) ||
+    isUnchanged(await currentView(context));
+  if (isHeld) {
     await context.trustWatch.wait(request.waitMs, signal);
+    signal.throwIfAborted();
     await currentView(context);
     const revocations = context.revocationsOf(clusterOf(context));
     await revocations.prepare();

@@ -69,6 +69,14 @@ export declare type IssueCredentialsRequest = Message<"witan.workload.v1.IssueCr
    * @generated from field: bool needs_all_secrets = 20;
    */
   needsAllSecrets: boolean;
+
+  /**
+   * Whether an overloaded replica may answer OVERLOADED, with the field `retryAfterMs`. Otherwise
+   * it queues the request.
+   *
+   * @generated from field: bool deferrable = 15;
+   */
+  deferrable: boolean;
 };
 
 /**

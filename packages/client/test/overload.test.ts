@@ -1,0 +1,48 @@
+import { generateKeyPairSync } from 'node:crypto';
+import { WORKLOAD } from '@witan/client/testing';
+import { PublicError } from '@witan/transport';
+import { expect, it } from 'vitest';
+import { withJitter } from '../src/backoff.ts';
+import type { ClientEvent } from '../src/index.ts';
+import { Stage } from './support/stage.ts';
+
+const stage = new Stage();
+const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+
+/** A client of three replicas, of which the first that it asks defers it once. */
+async function deferredOnce(retryAfterMs: number, timeoutMs: number) {
+  await stage.settled(3);
+  let calls = 0;
+  for (const { faults } of stage.scene.replicas) {
+    faults.before = (method) => {
+      if (method !== 'issueCredentials' || (calls += 1) > 1) return;
+      throw new PublicError('RESOURCE_EXHAUSTED', 'OVERLOADED', 'busy', { retryAfterMs });
+    };
+  }
+  const events: ClientEvent[] = [];
+  const prover = stage.hardware.prover(WORKLOAD);
+  const client = stage.scene.client({ prover, timeoutMs, onEvent: (one) => events.push(one) });
+  return { events, answer: client.issueCredentials({ privateKey }) };
+}
+
+it('waits as long as an overloaded replica asks, and retries on the same connection', async () => {
+  const { events, answer } = await deferredOnce(200, 60_000);
+  await answer;
+  const [delayMs] = events.flatMap((event) => (event.kind === 'waiting' ? [event.delayMs] : []));
+  expect(delayMs).toBeGreaterThan(200);
+  const later = events.slice(events.findIndex(({ kind }) => kind === 'waiting'));
+  expect(later.filter(({ kind }) => kind === 'connected')).toEqual([]);
+});
+
+it('fails at once, with the retry time, if that is after its deadline', async () => {
+  const { answer } = await deferredOnce(1e9, 15_000);
+  await expect(answer).rejects.toMatchObject({
+    code: 'CLIENT_UNREACHABLE',
+    fields: { reason: 'OVERLOADED', retryAfterMs: 15_000 },
+  });
+});
+
+it('adds up to a half to the delay', () => {
+  const all = (byte: number) => ({ bytes: (length: number) => new Uint8Array(length).fill(byte) });
+  expect([withJitter(1_000, all(0)), withJitter(1_000, all(255))]).toEqual([1_001, 1_500]);
+});
