@@ -36,7 +36,7 @@ export interface HerdLine {
   readonly part: 'loop' | 'herd';
   readonly served: boolean;
   readonly atMs: number;
-  /** Connections and calls that were begun, over all replicas. */
+  /** Connections and calls that were begun, over all replicas, except deferred ones. */
   readonly attempts: number;
   /** What failed last, where something did. */
   readonly error: string;
@@ -79,7 +79,7 @@ async function pod(part: HerdLine['part'], untilMs: number): Promise<void> {
       timeoutMs: Math.max(1, Math.min(OPERATION_MS, untilMs - Date.now())),
       onEvent: (event) => {
         if (event.kind !== 'attempt-failed') return;
-        attempts += 1;
+        if (event.error.fields['retryAfterMs'] === undefined) attempts += 1;
         error = named(event.error);
       },
     });

@@ -2,16 +2,15 @@
  * `npm run bench -- mesh --herd N`: what becomes of N clients that begin at the same moment, as
  * when a node pool comes back, beside the rate that the same processes reached just before.
  */
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ProgramSpec } from '@witan/tee-sim';
-import type { DevCluster } from '../../../packages/devcluster/src/cluster.ts';
-import { startDeployment, type Deployment } from '../../../packages/devcluster/src/deployment.ts';
+import type { Deployment } from '../../../packages/devcluster/src/deployment.ts';
 import { DevClusterError } from '../../../packages/devcluster/src/errors.ts';
 import { LOAD_PROGRAM, readReferenceValues } from '../../../packages/devcluster/src/harness.ts';
 import { figure, type Figure } from './measure.ts';
 import type { HerdLine, HerdSettings } from './mesh-herd-guest.ts';
+import { withBuiltCluster } from './mesh-pods.ts';
 
 /** One process would be the bottleneck on more than one core. */
 const PROCESSES = 2;
@@ -44,10 +43,8 @@ export interface HerdPlan {
 }
 
 /** Starts a cluster, lets the herd come, and stops the cluster. */
-export async function herdFigures(plan: HerdPlan): Promise<readonly Figure[]> {
-  const directory = await mkdtemp(join(tmpdir(), 'witan-herd-'));
-  const deployment = await startDeployment(directory, { prepare: acceptHerd });
-  try {
+export function herdFigures(plan: HerdPlan): Promise<readonly Figure[]> {
+  return withBuiltCluster(async (deployment) => {
     const { cluster } = deployment;
     const rateFromMs = Date.now() + START_MS + plan.warmUpMs;
     const rateUntilMs = rateFromMs + plan.durationMs;
@@ -68,21 +65,7 @@ export async function herdFigures(plan: HerdPlan): Promise<readonly Figure[]> {
       plan.progress(`  ${count} clients saw last: ${error}\n`);
     }
     return describeHerd(found);
-  } finally {
-    await deployment.cluster.shutdown();
-    await rm(directory, { recursive: true, force: true });
-  }
-}
-
-/** Adds the program to the workloads that a manifest will list. */
-async function acceptHerd(cluster: DevCluster): Promise<void> {
-  const values = await readReferenceValues(cluster);
-  const measurement = await cluster.tee.measure(HERD_PROGRAM);
-  const workload = values.workload.map((entry) => ({
-    ...entry,
-    measurement: [...(entry['measurement'] as readonly string[]), measurement],
-  }));
-  await writeFile(cluster.layout.referenceValues, JSON.stringify({ ...values, workload }));
+  }, HERD_PROGRAM);
 }
 
 async function runGuests(

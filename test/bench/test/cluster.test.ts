@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { isSwapOf, parsed } from '../cluster/logged.ts';
-import { summarised } from '../cluster/mesh-load.ts';
-import { partsPerCertificate } from '../cluster/mesh-parts.ts';
+import { costOf, describeCosts, timesOf } from '../cluster/mesh-cost.ts';
+import { summariseOverload } from '../cluster/mesh-overload.ts';
+import type { PodLine } from '../cluster/mesh-pods-guest.ts';
 import { cpuMsOf, residentBytesOf } from '../cluster/process-figures.ts';
 
 it('tells when a slot’s newcomer was swapped in, and no other line', () => {
@@ -16,33 +17,35 @@ it('tells when a slot’s newcomer was swapped in, and no other line', () => {
   expect(isIt('witan-coordinator: COORDINATOR_USAGE', 'witan-1')).toBe(false);
 });
 
-it('counts what was acknowledged in a span, and latency from when a request was due', () => {
-  const acknowledged = (sentMs: number, acknowledgedMs: number) =>
-    ({ kind: 'acknowledged', serial: 'ab', sentMs, acknowledgedMs }) as const;
-  const failed = (sentMs: number) =>
-    ({ kind: 'failed', error: 'CLIENT_UNREACHABLE', sentMs, atMs: sentMs + 1 }) as const;
+it('counts the certificates of a span, and pods without an answer as failed', () => {
+  const line = (kind: PodLine['kind'], sentMs: number, atMs: number): PodLine => ({
+    kind,
+    sentMs,
+    atMs,
+    detail: '',
+  });
   const lines = [
-    { kind: 'ready' } as const,
-    acknowledged(900, 1_100),
-    acknowledged(1_200, 1_250),
-    acknowledged(1_300, 1_310),
-    acknowledged(1_900, 4_900),
-    acknowledged(2_000, 2_010),
-    failed(1_500),
-    failed(2_500),
+    line('issued', 900, 1_100),
+    line('issued', 1_200, 1_250),
+    line('issued', 1_900, 4_900),
+    line('deferred', 1_300, 1_310),
+    line('failed', 1_500, 1_501),
+    line('failed', 2_500, 2_501),
   ];
-  const span = { fromMs: 1_000, untilMs: 2_000 };
-  const cpu = { replicas: 30, load: 60, simulatedTee: 6 };
-  const found = summarised(lines, span, (part) => cpu[part]);
-  // Who was answered in the span, and who was due in it: the late and the failed count as well.
-  expect(found).toMatchObject({ count: 3, rate: 3, failed: 1 });
-  expect(found.latenciesMs).toEqual([50, 10, 3_000, 20_000]);
-  expect(found.cpuMs).toEqual({ replicas: 10, load: 20, simulatedTee: 2 });
+  const span = { fromMs: 1_000, untilMs: 2_000, cpuMs: 30 };
+  expect(costOf(span, timesOf(lines, 'issued'))).toEqual({ rate: 2, cpuMs: 15 });
+  const found = { rate: 2, failed: 1, deferralMs: 10, certificateMs: 3_000 };
+  expect(summariseOverload(lines, span, 4)).toEqual(found);
+  expect(summariseOverload(lines, span, 12).failed).toBe(7);
 });
 
-it('adds up what attestation of both ends demands', () => {
-  const parts = { verifyP384: 1, signP384: 2, verifyRsa4096: 0.25, handshake: 3 };
-  expect(partsPerCertificate(parts)).toBe(2 * 1 + 2 * 2 + 4 * 0.25 + 3);
+it('holds each run against Vault, and reports a missed ratio', () => {
+  const cost = (cpuMs: number) => ({ cpuMs, rate: 1 });
+  const run = { vault: cost(8), vaultKept: cost(1), first: cost(10), renewal: cost(4.4) };
+  expect(describeCosts([run]).filter(({ target }) => target !== undefined)).toMatchObject([
+    { median: 1.25, met: true },
+    { median: 0.55, met: false },
+  ]);
 });
 
 it('reads CPU time and memory of a process whose name has brackets and blanks', async () => {

@@ -1,0 +1,167 @@
+/**
+ * The pods of `npm run bench -- mesh`, many in one measured program. They make the same requests as
+ * initializers and run the renewers' own loop, but write no files.
+ *
+ * Argument: the path of a JSON file with the settings below. Exits on SIGTERM.
+ */
+import { generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { encodeEvidence, rememberingSignatures } from '@witan/attestation';
+import { ClientError, createClient, type Client, type ClientOptions } from '@witan/client';
+import { createIncarnationIdentity, nodeCrypto } from '@witan/keys';
+import { simulatedProgramProvider } from '@witan/tee-sim';
+import { ConcurrencyLimiter } from '@witan/transport';
+import { parseWorkloadInitdata } from '../../../packages/initializer/src/initdata.ts';
+import { Renewal, type Held } from '../../../packages/initializer/src/renew.ts';
+
+/** What the pods do. */
+export type PodLoad =
+  /** Each loop starts a pod when the previous one has its first certificate. */
+  | { readonly kind: 'loops'; readonly count: number }
+  /** Pods start at a fixed rate. Each makes one attempt. */
+  | { readonly kind: 'arrivals'; readonly count: number }
+  /** Sidecars stay connected. By default, they renew only when they have to. */
+  | { readonly kind: 'sidecars'; readonly count: number; readonly renewMs?: number };
+
+/** Settings of the program. */
+export interface PodSettings {
+  readonly endpoints: readonly string[];
+  readonly initdataFile: string;
+  readonly load: PodLoad;
+}
+
+/** One line of output. Times are Unix milliseconds. */
+export interface PodLine {
+  readonly kind: 'issued' | 'renewed' | 'deferred' | 'failed' | 'connected' | 'lost';
+  readonly sentMs: number;
+  readonly atMs: number;
+  /** The endpoint, or the error. */
+  readonly detail: string;
+}
+
+/** As in the initializer. */
+const OPERATION_MS = 120_000;
+const CHECK_MS = 60_000;
+/** Sidecars that start concurrently. */
+const STARTING_MAX = 16;
+
+const { endpoints, initdataFile, load } = JSON.parse(
+  readFileSync(process.argv[2] ?? '', 'utf8'),
+) as PodSettings;
+const { coordinators, firstOwners, workload } = parseWorkloadInitdata(readFileSync(initdataFile));
+const provider = simulatedProgramProvider('pods');
+/** The simulated CPU accepts 64 concurrent requests. */
+const hardware = new ConcurrencyLimiter(48);
+// Sharing these leaves more CPU time for the Coordinators, and saves them no work.
+const { tlsKeyPem, tlsCertificatePem, spkiDer } = createIncarnationIdentity();
+const identity = { privateKeyPem: tlsKeyPem, certificatePem: tlsCertificatePem, spkiDer };
+const crypto = rememberingSignatures(nodeCrypto, 1_024);
+
+function print(kind: PodLine['kind'], sentMs: number, detail = ''): void {
+  const line: PodLine = { kind, sentMs, atMs: Date.now(), detail };
+  process.stdout.write(`${JSON.stringify(line)}\n`);
+}
+
+function connect(options: Partial<ClientOptions> = {}): Client {
+  return createClient({
+    endpoints,
+    coordinators,
+    identity,
+    crypto,
+    prover: {
+      evidenceTypes: ['snp', 'tdx'],
+      prove: (reportData, signal) =>
+        hardware.run('', signal, async () =>
+          encodeEvidence(await provider.collect(reportData, { signal })),
+        ),
+    },
+    timeoutMs: OPERATION_MS,
+    ...(firstOwners && { firstOwners }),
+    ...options,
+  });
+}
+
+function newKey(): KeyObject {
+  return generateKeyPairSync('ec', { namedCurve: 'prime256v1' }).privateKey;
+}
+
+async function firstCertificate(sentMs: number, isRetried: boolean): Promise<void> {
+  const ended = new AbortController();
+  const client = connect({
+    signal: ended.signal,
+    onEvent: (event) => {
+      if (isRetried || ended.signal.aborted || event.kind !== 'attempt-failed') return;
+      const { retryAfterMs, reason = event.error.code } = event.error.fields;
+      if (retryAfterMs === undefined) print('failed', sentMs, String(reason));
+      else print('deferred', sentMs);
+      ended.abort();
+    },
+  });
+  try {
+    await client.issueCredentials({ privateKey: newKey(), workload });
+    print('issued', sentMs);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    if (!ended.signal.aborted) print('failed', sentMs, error.code);
+  }
+  client.close();
+}
+
+async function loop(): Promise<never> {
+  for (;;) await firstCertificate(Date.now(), true);
+}
+
+/** Latency counts from the scheduled time, so a late start does not hide any. */
+async function arrivals(perSecond: number): Promise<never> {
+  for (let dueMs = Date.now(); ; dueMs += 1000 / perSecond) {
+    if (dueMs > Date.now()) await sleep(dueMs - Date.now());
+    void firstCertificate(dueMs, false);
+  }
+}
+
+/** Resolves when the sidecar has its first certificate. */
+async function startSidecar(renewMs: number | undefined): Promise<void> {
+  const privateKey = newKey();
+  let endpoint: string | undefined;
+  const client = connect({
+    onEvent: (event) => {
+      if (event.kind === 'connected') {
+        endpoint = event.endpoint;
+        print('connected', Date.now(), endpoint);
+      } else if (event.kind === 'attempt-failed' && event.endpoint === endpoint) {
+        if (event.error.fields['retryAfterMs'] !== undefined) return;
+        print('lost', Date.now(), endpoint);
+        endpoint = undefined;
+      }
+    },
+  });
+  const issue = async (kind: PodLine['kind']): Promise<Held> => {
+    const sentMs = Date.now();
+    const held = await client.issueCredentials({ privateKey, workload });
+    print(kind, sentMs);
+    // A certificate is renewed after two thirds of its lifetime.
+    return renewMs === undefined ? held : { ...held, notAfter: Date.now() + renewMs * 1.5 };
+  };
+  void new Renewal(await issue('issued'), {
+    checkMs: CHECK_MS,
+    signal: new AbortController().signal,
+    stderr: (text) => print('failed', Date.now(), text),
+    renew: () => issue('renewed'),
+    trust: (request) => client.getTrust({ ...request, workload }),
+    writeTrust: () => Promise.resolve(),
+    disconnect: () => client.close(),
+  }).run();
+}
+
+process.on('SIGTERM', () => process.exit(0));
+if (load.kind === 'arrivals') await arrivals(load.count);
+else if (load.kind === 'loops') await Promise.all(Array.from({ length: load.count }, loop));
+else {
+  let left = load.count;
+  for (let lane = 0; lane < STARTING_MAX; lane += 1) {
+    void (async () => {
+      while (left-- > 0) await startSidecar(load.renewMs);
+    })();
+  }
+}
