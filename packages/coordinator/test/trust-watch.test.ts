@@ -58,7 +58,7 @@ it('sends large CRLs to one workload after the other (I10)', async () => {
   expect(sent).toEqual([0]);
 });
 
-it('spreads many responses over event loop iterations, so that heartbeats get through', async () => {
+it('spreads many responses over event loop iterations', async () => {
   const watch = new TrustWatch();
   let sent = 0;
   const all = Array.from({ length: 100 }, () => watch.pace(0).then(() => (sent += 1)));

@@ -86,7 +86,7 @@ it('lets no host that asks often keep others waiting', async () => {
   expect(steps.indexOf('modest')).toBe(33);
 });
 
-it('tells a request when to retry if the queue is full, unless it is from a release (I10)', async () => {
+it('defers requests when the queue is full, but not those of a release (I10)', async () => {
   const { ask, fail } = service();
   const [signal, deferrable] = [new AbortController().signal, true];
   for (let at = 0; at < 32 + 64; at += 1) void ask('greedy', '10.0.0.1', signal, deferrable);

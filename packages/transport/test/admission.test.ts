@@ -12,7 +12,7 @@ afterEach(closeAll);
 const PATIENT = { timeoutMs: 60_000 };
 const ASKING = { ...PATIENT, asksAdmission: true };
 
-it('defers a workload when the queue is full, and admits one again when it has drained', async () => {
+it('defers a workload when the queue is full, and admits it later', async () => {
   const [honest, hardware] = [prover(), Promise.withResolvers<void>()];
   const fixture = await serve({
     limits: { turnsAtOnceMax: 1, queuedMax: 1 },
@@ -49,7 +49,7 @@ it.each([
   ['closes the connection', []],
   ['sends a TLS alert', [21, 3, 3, 0, 2, 2, 70]],
   ['asks for too long a delay', [0, 1, 0, 0]],
-])('connects without asking if the server %s', async (_name, answer) => {
+])('reconnects after ADMISSION_UNSUPPORTED: the server %s', async (_name, answer) => {
   const fixture = await serve();
   const firstBytes: number[] = [];
   const front = createServer((socket) => {
@@ -83,7 +83,7 @@ it('spaces the retry times, up to a limit', () => {
   expect(delays).toEqual([250, 10_250, RETRY_AFTER_MS_MAX, 250]);
 });
 
-it('reverifies replicas at once, and many workloads over several event loop iterations', async () => {
+it('reverifies replicas at once, and many workloads in slices', async () => {
   const fixture = await serve();
   for (let count = 0; count < 17; count += 1) await fixture.connect('initializer');
   await fixture.connect('replica');

@@ -151,5 +151,9 @@ export async function costFigures(plan: MeshPlan): Promise<readonly Figure[]> {
     }
     return describeCosts(runs);
   };
-  return await withBuiltCluster(measure).finally(() => vault.stop());
+  try {
+    return await withBuiltCluster(measure);
+  } finally {
+    await vault.stop();
+  }
 }
