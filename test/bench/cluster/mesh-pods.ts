@@ -33,7 +33,7 @@ export async function withBuiltCluster<Value>(
   use: (deployment: Deployment) => Promise<Value>,
   program: ProgramSpec = PODS_PROGRAM,
 ): Promise<Value> {
-  const directory = await mkdtemp(join(tmpdir(), 'witan-mesh-'));
+  const directory = await mkdtemp(join(tmpdir(), 'witan-pods-'));
   let deployment: Deployment | undefined;
   try {
     deployment = await startDeployment(directory, {
