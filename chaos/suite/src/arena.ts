@@ -21,6 +21,8 @@ export interface ArenaParts extends Pick<Arena, 'stage' | 'work' | 'random'> {
   readonly startedMs: number;
   readonly onEvent: OnEvent;
   readonly signal: AbortSignal;
+  /** A claim whose failure ends the scenario. */
+  readonly stopAt?: string | undefined;
 }
 
 export class LiveArena implements Arena {
@@ -94,6 +96,7 @@ export class LiveArena implements Arena {
 
   claim(claim: string, holds: boolean, found: string): void {
     this.claims.push({ check: 'scenario', claim, holds, found, history: [] });
+    if (!holds && claim === this.#parts.stopAt) throw new Error('stopped at the failed claim');
   }
 
   /** Notes who leads until the signal ends it. */

@@ -4,7 +4,9 @@ import { access, constants, mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { CodedError, describeError, printable } from '@witan/core';
 import { SuiteError } from './errors.ts';
+import { comparisonMinutes } from './etcd/compare.ts';
 import { explainRefusal, parseOptions, SEEDS, USAGE, type Options } from './options.ts';
+import { planRun } from './plan.ts';
 import { comparedInWords } from './report/comparison.ts';
 import type { OnEvent, RunSettings } from './report/events.ts';
 import { verdictOf } from './report/figures.ts';
@@ -96,11 +98,14 @@ async function reportDirectory(out: string): Promise<string> {
 async function played(
   settings: RunSettings,
   { plays }: Pick<Options, 'plays'>,
-  { play, compare }: Playable,
+  { scenarios, play, compare }: Playable,
   { stderr, env, signal }: Surroundings,
 ): Promise<RunReport> {
   const { seed, minutes } = settings;
-  stderr.write(`Seed ${seed}, for about ${minutes} min\n`);
+  if (plays.scenarios) stderr.write(`${planRun(scenarios, settings).announcement}\n`);
+  if (plays.besideEtcd) {
+    stderr.write(`Seed ${seed}, beside etcd for about ${comparisonMinutes(minutes)} min\n`);
+  }
   const network = hasNamespaces() ? 'namespaces' : 'loopback';
   const place = { stage: 'processes', network };
   const nothing: RunReport = { ...runFacts(seed), ok: true, ...place, scenarios: [] };

@@ -9,7 +9,8 @@ export const USAGE = `Injects faults into a cluster under load, and checks the r
 Usage: npm run chaos -- [options]
 
   --scenario NAME,...   run only these scenarios (see --list)
-  --minutes M           for all scenarios together (60; with --short 5, with --etcd alone 10)
+  --minutes M           for all scenarios together (60; with --short 5, with --etcd alone 10);
+                        if that is too short for all of them, a random sample runs
   --seed S              random seed, an integer (default: chosen at random and printed)
   --on WHERE            processes (default), or kubernetes: the cluster of KUBECONFIG
   --network HOW         namespaces (default where they can be made) or proxies; for processes

@@ -27,6 +27,8 @@ export interface PlaySettings {
   readonly of: number;
   /** What follows `npm run chaos --` to play the same again. */
   readonly replay: string;
+  /** A claim whose failure ends the scenario at once, without the final checks. */
+  readonly stopAt?: string;
 }
 
 /** What goes wrong in a scenario is part of the verdict. Rejects only for an interruption. */
@@ -86,8 +88,8 @@ async function playOn(
   const work = await startWork();
   const startedMs = clockMs();
   const random = new SimRandom(settings.seed, 0);
-  const { signal, lastsMs } = settings;
-  const arena = new LiveArena({ stage, work, random, startedMs, onEvent, signal });
+  const { signal, lastsMs, stopAt } = settings;
+  const arena = new LiveArena({ stage, work, random, startedMs, onEvent, signal, stopAt });
   const over = new AbortController();
   const watched = [
     arena.watchLeaders(over.signal),
@@ -110,8 +112,9 @@ async function playOn(
     operations = await work.stop();
   }
   checks.push(...arena.claims);
+  const isStopped = checks.some(({ claim, holds }) => claim === stopAt && holds === false);
   try {
-    checks.push(...(await checkAll(await gather(operations))));
+    if (!isStopped) checks.push(...(await checkAll(await gather(operations))));
   } catch (error) {
     signal.throwIfAborted();
     checks.push(broken('Every replica responds at the end.', error));

@@ -5,7 +5,8 @@ import { clockMs } from './operation.ts';
 import { openPods } from './open-pods.ts';
 import { openProcesses, type OpenStage } from './open-stage.ts';
 import { DRILLS, playDrill, type Drill } from './play-drill.ts';
-import { playScenario } from './play-scenario.ts';
+import { planRun, SCENARIO_MS } from './plan.ts';
+import { blank, playScenario } from './play-scenario.ts';
 import type { OnEvent, RunSettings } from './report/events.ts';
 import { runFacts } from './report/run-facts.ts';
 import type { RunReport, ScenarioReport } from './report/run-report.ts';
@@ -23,7 +24,7 @@ export const PLAYABLE: readonly (Scenario | Drill)[] = [...DRILLS, ...SCENARIOS]
 /** A run that is interrupted has the scenarios that had ended. */
 export async function runSuite(settings: RunSettings, onEvent: OnEvent): Promise<RunReport> {
   const { seed, signal, directory } = settings;
-  const chosen = chosenOf(settings);
+  const { order: chosen, isSample } = planRun(PLAYABLE, settings);
   const openStage = stageOf(settings);
   const facts = runFacts(seed);
   const untilMs = clockMs() + settings.minutes * MINUTE_MS;
@@ -33,6 +34,11 @@ export async function runSuite(settings: RunSettings, onEvent: OnEvent): Promise
     const shareMs = (untilMs - clockMs()) / (chosen.length - index);
     const lastsMs = Math.max(0, shareMs - AROUND_MS);
     const replay = `--scenario ${scenario.name} --seed ${seed}`;
+    if (isSample && index > 0 && untilMs - clockMs() < SCENARIO_MS.processes / 2) {
+      const skipped = 'no time was left; increase --minutes';
+      scenarios.push({ ...blank(scenario, { seed, replay }), verdict: 'skipped', skipped });
+      continue;
+    }
     const place = { number: index + 1, of: chosen.length, replay };
     const play = { seed, lastsMs, directory, openStage, signal, ...place };
     try {
@@ -51,13 +57,6 @@ export async function runSuite(settings: RunSettings, onEvent: OnEvent): Promise
   const own = hasNamespaces() ? 'namespaces' : 'proxies';
   const network = stage === 'kubernetes' ? 'of the cluster' : own;
   return { ...facts, ok, stage, network, scenarios };
-}
-
-/** Drills play on processes of this machine alone. */
-function chosenOf({ scenarios, isShort, on }: RunSettings): readonly (Scenario | Drill)[] {
-  const playable = on === 'kubernetes' ? SCENARIOS : PLAYABLE;
-  if (scenarios.length === 0) return playable.filter((one) => !isShort || one.isShort);
-  return scenarios.flatMap((name) => playable.filter((one) => one.name === name));
 }
 
 function stageOf({ on, network, pods }: RunSettings): OpenStage {

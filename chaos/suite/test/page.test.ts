@@ -40,7 +40,7 @@ it('says every verdict, and is well-formed', () => {
   const html = page(report);
   expectWellFormed(html);
   expect(html).toContain('<h1 class="broken">1 of 3 scenarios broke</h1>');
-  expect(html).toContain('Broken: rolled-back-disk. Skipped on this target: clock-jumps.');
+  expect(html).toContain('Broken: rolled-back-disk. Skipped: clock-jumps.');
   for (const { scenario, verdict, replay } of report.scenarios) {
     const section = html.split('<section').find((one) => one.includes(`<h2>${scenario} `)) ?? '';
     expect(section).toContain(`class="badge ${verdict}"`);

@@ -37,21 +37,28 @@ export interface GatherSettings {
  */
 export async function gather(settings: GatherSettings): Promise<Aftermath> {
   const { places, coordinators, operations, usage } = settings;
+  // In parallel, so that the timeouts of silent replicas do not add up.
+  const replicas = places.map(({ slot, address }) => {
+    const client = createClient({ endpoints: [address], coordinators, timeoutMs: ANSWER_MS });
+    return { slot, client, answers: lastAnswers(slot, client, operations) };
+  });
+  await Promise.allSettled(replicas.map(({ answers }) => answers));
   const last: LastAnswers[] = [];
   const silent: string[] = [];
   let found: Search | undefined;
-  for (const { slot, address } of places) {
-    const client = createClient({ endpoints: [address], coordinators, timeoutMs: ANSWER_MS });
-    try {
-      last.push(await lastAnswers(slot, client, operations));
-      found ??= await searchHost(client, settings);
-    } catch (error) {
-      const isLast = silent.length + 1 === places.length;
-      if (!(error instanceof ClientError) || isLast) throw error;
-      silent.push(`${slot}: ${describeError(error)}`);
-    } finally {
-      client.close();
+  try {
+    for (const { slot, client, answers } of replicas) {
+      try {
+        last.push(await answers);
+        found ??= await searchHost(client, settings);
+      } catch (error) {
+        const isLast = silent.length + 1 === places.length;
+        if (!(error instanceof ClientError) || isLast) throw error;
+        silent.push(`${slot}: ${describeError(error)}`);
+      }
     }
+  } finally {
+    for (const { client } of replicas) client.close();
   }
   return {
     operations,

@@ -68,6 +68,11 @@ function roundsOf({ minutes }: Settings, schedules: number): number {
   return Math.max(ROUNDS_MIN, Math.round((minutes * 60_000) / schedules / 2 / ROUND_MS));
 }
 
+/** How long a comparison takes, given that each schedule has a minimum number of rounds. */
+export function comparisonMinutes(minutes: number): number {
+  return Math.max(minutes, Math.ceil((2 * SCHEDULES.length * ROUNDS_MIN * ROUND_MS) / 60_000));
+}
+
 interface Played {
   /** As far as it came, in the order of the schedules. */
   readonly absences: readonly Absence[];

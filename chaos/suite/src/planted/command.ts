@@ -23,6 +23,8 @@ Exit codes: 0 all bugs were caught, 1 one was missed, 2 invalid options.
 Example: npm run chaos -- --planted stale-read
 `;
 const SEED = 7;
+/** Average time to catch one bug. */
+const BUG_MINUTES = 1;
 const FOUND_CHARACTERS = 200;
 
 /** What a user typed, checked; a text says what is wrong with it. */
@@ -42,13 +44,16 @@ export async function plantedCommand(
     return 2;
   }
   const directory = await mkdtemp(join(tmpdir(), 'witan-planted-'));
+  stderr.write(`Seed ${asked.seed}, for about ${asked.bugs.length * BUG_MINUTES} min\n`);
   const view = createView(stderr, env);
   try {
-    const verdicts = await runPlanted({ ...asked, directory, signal }, view.onEvent);
-    stdout(printable(verdicts.map(told).join(''), '\n'));
-    const missed = verdicts.filter(({ isCaught }) => !isCaught);
-    stdout(`${verdicts.length - missed.length} of ${asked.bugs.length} caught\n`);
-    return verdicts.length === asked.bugs.length && missed.length === 0 ? 0 : 1;
+    let caught = 0;
+    for await (const verdict of runPlanted({ ...asked, directory, signal }, view.onEvent)) {
+      stdout(printable(told(verdict), '\n'));
+      if (verdict.isCaught) caught += 1;
+    }
+    stdout(`${caught} of ${asked.bugs.length} caught\n`);
+    return caught === asked.bugs.length ? 0 : 1;
   } finally {
     view.close();
     await rm(directory, { recursive: true, force: true });

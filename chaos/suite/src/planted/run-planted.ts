@@ -29,12 +29,11 @@ export interface PlantedVerdict {
   readonly durationMs: number;
 }
 
-/** Plays them one after the other. An interrupted run has those that had ended. */
-export async function runPlanted(
+/** Plays them one after the other, and yields each verdict. */
+export async function* runPlanted(
   { bugs, seed, directory, signal }: PlantedSettings,
   onEvent: OnEvent,
-): Promise<readonly PlantedVerdict[]> {
-  const verdicts: PlantedVerdict[] = [];
+): AsyncGenerator<PlantedVerdict> {
   for (const [index, bug] of bugs.entries()) {
     if (signal.aborted) break;
     const scenario = SCENARIOS.find(({ name }) => name === bug.scenario);
@@ -45,6 +44,7 @@ export async function runPlanted(
       directory: join(directory, bug.name),
       openStage: openProcesses({ coordinator: plantedCoordinator(bug.name) }),
       signal,
+      stopAt: bug.check,
       number: index + 1,
       of: bugs.length,
       replay: `--planted ${bug.name} --seed ${seed}`,
@@ -52,9 +52,8 @@ export async function runPlanted(
     const startedMs = performance.now();
     const report = await playScenario(scenario, settings, onEvent);
     const durationMs = Math.round(performance.now() - startedMs);
-    verdicts.push({ bug, ...judged(bug, report), durationMs });
+    yield { bug, ...judged(bug, report), durationMs };
   }
-  return verdicts;
 }
 
 /** Whether the check that has to notice the bug did. */

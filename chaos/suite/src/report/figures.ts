@@ -82,7 +82,7 @@ export function verdictOf({
   const played = held.length + broken.length;
   const details = [
     broken.length === 0 ? '' : `Broken: ${broken.join(', ')}.`,
-    skipped.length === 0 ? '' : `Skipped on this target: ${skipped.join(', ')}.`,
+    skipped.length === 0 ? '' : `Skipped: ${skipped.join(', ')}.`,
   ].filter((sentence) => sentence !== '');
   const all = played === 1 ? 'The scenario' : `All ${played} scenarios`;
   // An interrupted run has broken nothing, and proved less than it was to.
