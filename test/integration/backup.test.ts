@@ -2,25 +2,15 @@
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, sign } from 'node:crypto';
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { allServe, clientOf, runInitializer, waitForStatuses } from '@witan/devcluster';
+import { allServe, clientOf, waitForStatuses } from '@witan/devcluster';
 import { nodeCrypto } from '@witan/keys';
 import { backupPrefix, readBackup } from '@witan/manifest';
 import { runWitan, useDeployment } from '../support/deployment.ts';
+import { recoverySteps } from '../support/recovery.ts';
 
 const test = useDeployment({ recoveryOwners: { bob: 'p384', carol: 'p256' } });
-const path = (...parts: readonly string[]): string => join(test.directory, ...parts);
-const key = (owner: string): string[] => [
-  '--key',
-  join(dirname(test.current.ownerKeyFile), `${owner}.key.pem`),
-];
-
-/** Runs a command against all replicas. @param config the configuration directory */
-function witan(config: string, ...argv: readonly string[]): ReturnType<typeof runWitan> {
-  const endpoints = test.current.cluster.endpoints.join(',');
-  return runWitan(...argv, '--endpoint', endpoints, '--config-dir', path(config));
-}
+const { path, key, witan, pod, setManifestAgain, phase } = recoverySteps(test);
 
 function restore(config: string, ...argv: readonly string[]): ReturnType<typeof runWitan> {
   return witan(config, 'backup', 'restore', path('shop.backup'), '--accept-loss', ...argv);
@@ -28,25 +18,6 @@ function restore(config: string, ...argv: readonly string[]): ReturnType<typeof 
 
 function verifyFile(name: string, ...argv: readonly string[]): ReturnType<typeof runWitan> {
   return runWitan('backup', 'verify', path(name), '--config-dir', path('config'), ...argv);
-}
-
-/** Starts a container of one long-lived pod, whose floor is in its output directory. */
-async function pod(name: string): Promise<{ code: number | null; files: string[] }> {
-  const { cluster } = test.current;
-  const output = path('pod');
-  const initdata = await test.current.initdata('orders');
-  const options = { name, initdata, endpoints: cluster.endpoints, output, args: ['--once'] };
-  const { exit } = await runInitializer(cluster, options);
-  const secrets = (await readdir(join(output, 'secrets'))).map((one) => join('secrets', one));
-  const files = ['ca.pem', ...secrets].map((file) => readFile(join(output, file), 'hex'));
-  return { code: exit.exitCode, files: await Promise.all(files) };
-}
-
-async function setManifestAgain(): Promise<void> {
-  const { manifestFile, ownerKeyFile } = test.current;
-  await writeFile(manifestFile, `${await readFile(manifestFile, 'utf8')}\n`);
-  const set = await witan('config', 'set', '--manifest', manifestFile, '--owner-key', ownerKeyFile);
-  expect(set.code, set.stderr).toBe(0);
 }
 
 /** Replaces the cluster with a new installation on empty disks. */
@@ -59,14 +30,6 @@ async function reinstall(): Promise<void> {
     await cluster.startSlot(slot);
   }
   await phase('founded');
-}
-
-async function phase(name: string): Promise<void> {
-  await waitForStatuses(
-    test.current.cluster,
-    `all are ${name}`,
-    (all) => all.length === 3 && all.every((status) => status.phase === name),
-  );
 }
 
 let backup: Buffer;
