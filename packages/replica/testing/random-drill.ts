@@ -11,6 +11,7 @@
 import { sha256Hex, toHex, type SlotName } from '@witan/core';
 import { transitionHash, type Floor } from '@witan/manifest';
 import { nodeCrypto } from '@witan/state-machine/testing';
+import { recoverWithLoss } from './accepted-loss.ts';
 import { playGivenUp } from './given-up.ts';
 import { RecoveryWorld, THREE } from './recovery-world.ts';
 import type { Node } from './world.ts';
@@ -31,6 +32,7 @@ export const ACTS = [
   'lost-disk',
   'survivor',
   'given-up',
+  'accepted-loss',
 ] as const;
 
 /** One of them. */
@@ -151,6 +153,8 @@ class Drill {
         return await this.#cut(slot);
       case 'given-up':
         return await this.#giveUp(slot);
+      case 'accepted-loss':
+        return await this.#returnToOldDisks(slot);
       default:
         return await this.#lose(act, slot);
     }
@@ -220,6 +224,18 @@ class Drill {
       afterMs: this.#int(SILENT_MS),
       onOpened: this.#acceptLoss.bind(this),
     });
+  }
+
+  /** Each slot gets an old disk of any age, or none. At least one slot has a disk. */
+  async #returnToOldDisks(slot: string): Promise<void> {
+    if (!this.#copies.has(slot)) this.#keep(slot);
+    for (let count = this.#int(4); count > 0; count -= 1) await this.#update();
+    this.#world.killAll();
+    for (const name of THREE) this.#putBack(name);
+    if (this.#floor === undefined) throw new Error('the owners have seen nothing');
+    await recoverWithLoss(this.#world, this.#floor);
+    this.#recoveries += 1;
+    this.#acceptLoss();
   }
 
   /** Owners have opened what there was: what lay behind it is gone with their consent. */
