@@ -24,7 +24,7 @@ Example: npm run chaos -- --planted stale-read
 `;
 const SEED = 7;
 /** Average time to catch one bug. */
-const BUG_MINUTES = 1;
+const BUG_MINUTES = 1.5;
 const FOUND_CHARACTERS = 200;
 
 /** What a user typed, checked; a text says what is wrong with it. */

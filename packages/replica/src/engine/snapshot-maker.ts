@@ -1,6 +1,6 @@
 /**
  * Takes snapshots in slices, yielding to the event loop in between: a 50 MiB state takes a second,
- * and followers start an election after half a second. A snapshot reflects the state at its first
+ * and followers start an election after 600 ms. A snapshot reflects the state at its first
  * slice, regardless of entries applied later.
  */
 import { assert, joinPieces, type Slices } from '@witan/core';
