@@ -315,3 +315,21 @@ it.each([
   const more = ['-f', file, '--no-policy', '--namespace', 'shop', '--out', scene.desk.path('made')];
   expect((await scene.desk.witan(['generate', ...scene.options, ...more])).stdout).toContain(hint);
 });
+
+it.each([
+  ['no reference value is for tdx', deployment('web', { runtimeClassName: 'kata-qemu-tdx' })],
+  [
+    'changes its launch measurement',
+    deployment(
+      'web',
+      {},
+      { pod: { annotations: { 'io.katacontainers.config.hypervisor.kernel_params': 'quiet' } } },
+    ),
+  ],
+  [
+    "Helm's download messages",
+    `Pulled: registry.invalid/web:1\nDigest: sha256:0\n${deployment('web')}`,
+  ],
+])('says: %s', async (text, input) => {
+  expect((await scene.generate(input)).stderr).toContain(text);
+});

@@ -3,6 +3,7 @@
  * class. All other pods are listed, so none is silently skipped.
  */
 import { RUNTIME_CLASS_PREFIX, findTemplates } from './custom-kinds.ts';
+import { KubernetesError } from './errors.ts';
 import {
   asFields,
   asText,
@@ -85,6 +86,15 @@ export function findPods(
 /** @throws KubernetesError for a pod template of the wrong form */
 export function templatesOf(object: KubernetesObject): readonly FoundTemplate[] {
   const { top, apiVersion } = object;
+  if (object.kind === '' && 'Pulled' in top.value) {
+    const expected =
+      'Kubernetes objects; remove the lines Pulled: and Digest:, or run helm pull first';
+    throw new KubernetesError('KUBERNETES_FIELD_MISSING', {
+      path: top.path,
+      expected,
+      found: "Helm's download messages",
+    });
+  }
   const kind = object.kind === '' ? asText(requiredField(top, 'kind')) : object.kind;
   if (!isBuiltIn(apiVersion)) return findTemplates(object);
   const path = TEMPLATE_PATHS.get(kind);

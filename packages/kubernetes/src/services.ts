@@ -31,13 +31,24 @@ export function serviceNames(
     const [label] = Object.entries(selector);
     return label === undefined ? '' : labelKey(namespace, label);
   });
+  const selecting = (labels: Fields, namespace: string): readonly Service[] =>
+    Object.entries(labels)
+      .flatMap((label) => byLabel.get(labelKey(namespace, label)) ?? [])
+      .filter(({ selector }) => selects(selector, labels));
   return (pod, hasOrdinals = false) => {
-    const names = Object.entries(pod.labels)
-      .flatMap((label) => byLabel.get(labelKey(pod.namespace, label)) ?? [])
-      .filter(({ selector }) => selects(selector, pod.labels))
-      .toSorted((left, right) => left.order - right.order)
-      .flatMap(({ name }) => scoped(name, pod.namespace));
-    return [...new Set([...names, ...(hasOrdinals ? [] : namesOfMembers(pod))])].slice(
+    const ofMembers = (hasOrdinals ? [] : membersOf(pod)).map((member) => ({
+      ...pod.labels,
+      'statefulset.kubernetes.io/pod-name': `${pod.name}-${member}`,
+      'apps.kubernetes.io/pod-index': String(member),
+    }));
+    const shared = selecting(pod.labels, pod.namespace);
+    const single = ofMembers.flatMap((labels) => selecting(labels, pod.namespace));
+    const namesOf = (some: readonly Service[]): readonly string[] =>
+      some
+        .toSorted((left, right) => left.order - right.order)
+        .flatMap(({ name }) => scoped(name, pod.namespace));
+    const names = [...namesOf(shared), ...(hasOrdinals ? [] : namesOfMembers(pod))];
+    return [...new Set([...names, ...namesOf(single), ...ownNames(pod, names)])].slice(
       0,
       NAMES_MAX,
     );
@@ -70,20 +81,33 @@ export function selects(selector: Fields, labels: Fields): boolean {
   return Object.entries(selector).every(([name, value]) => labels[name] === value);
 }
 
-/** `orders-0.orders` and so on, which a StatefulSet's governing Service gives to each pod. */
-function namesOfMembers({ object, name, namespace }: ConfidentialPod): readonly string[] {
+/** The ordinals of a StatefulSet's pods; none for other kinds. */
+function membersOf({ object }: ConfidentialPod): readonly number[] {
   if (object.kind !== 'StatefulSet' || !isBuiltIn(object.apiVersion)) return [];
   const spec = mapIn(object.top, 'spec');
-  const service = textIn(spec, 'serviceName');
-  if (service === undefined || service === '') return [];
   const { replicas = 1 } = spec.value;
   const start = mapIn(spec, 'ordinals').value['start'] ?? 0;
   if (typeof replicas !== 'number' || typeof start !== 'number') return [];
-  const members = Array.from(
-    { length: Math.min(replicas, NAMES_MAX) },
-    (_, index) => start + index,
-  );
-  return members.flatMap((member) => scoped(`${name}-${member}.${service}`, namespace));
+  return Array.from({ length: Math.min(replicas, NAMES_MAX) }, (_, index) => start + index);
+}
+
+/** `orders-0.orders` and so on, which a StatefulSet's governing Service gives to each pod. */
+function namesOfMembers(pod: ConfidentialPod): readonly string[] {
+  return membersOf(pod).flatMap((member) => {
+    const service = textIn(mapIn(pod.object.top, 'spec'), 'serviceName');
+    return service ? scoped(`${pod.name}-${member}.${service}`, pod.namespace) : [];
+  });
+}
+
+/** The record of a pod with `hostname` and `subdomain`, if a Service of that name selects it. */
+function ownNames(
+  { spec, object, namespace }: ConfidentialPod,
+  names: readonly string[],
+): readonly string[] {
+  const [hostname, subdomain = ''] = [textIn(spec, 'hostname'), textIn(spec, 'subdomain')];
+  // The StatefulSet controller replaces both fields.
+  const hasRecord = hostname && object.kind !== 'StatefulSet' && names.includes(subdomain);
+  return hasRecord ? scoped(`${hostname}.${subdomain}`, namespace) : [];
 }
 
 /**

@@ -52,7 +52,13 @@ export function withMachines(
       alternative,
       applicationVcpus: machineSizes(sizing, needs.applicationDemand)[0].vcpus,
       values: fields ? [{ tee: fields['tee'] === 'tdx' ? 'tdx' : 'snp', fields }] : file.workloads,
-      warnings: file.simulated === undefined ? memoryWarnings(workload, memoryMiB, images) : [],
+      warnings:
+        file.simulated === undefined
+          ? [
+              ...memoryWarnings(workload, memoryMiB, images),
+              ...(guest ? [] : launchWarnings(workload, file.workloads)),
+            ]
+          : [],
     };
   };
   return workloads.flatMap((workload) => {
@@ -64,6 +70,23 @@ export function withMachines(
       return [];
     }
   });
+}
+
+/** Reference values without measured guests do not say which launch they belong to. */
+function launchWarnings(
+  { object, runtimeClass, needs }: DeployedWorkload,
+  values: readonly WorkloadValues[],
+): readonly string[] {
+  const tee = /-(snp|tdx)(?:-|$)/.exec(runtimeClass)?.[1];
+  if (tee !== undefined && !values.some((one) => one.tee === tee)) {
+    return [
+      `${object} runs on ${runtimeClass}, but no reference value is for ${tee}, so it cannot attest`,
+    ];
+  }
+  return needs.kernelAnnotations.map(
+    (key) =>
+      `${object} sets ${key}, which changes its launch measurement; check that the reference values include it`,
+  );
 }
 
 /**

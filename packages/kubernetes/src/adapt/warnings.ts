@@ -12,6 +12,11 @@ import { helmHooksOf, isFromHelm, isHelmTest, isPostRendered } from '../helm.ts'
 import { withoutEmptyFields } from '../empty-fields.ts';
 import { unsupportedDevices } from './devices.ts';
 import { misplacedAnnotations } from './misplaced.ts';
+import { autoscaledMembers, blockedEgress, defaultLimits, relatedIn } from './related.ts';
+import { injectionRequests } from './webhooks.ts';
+import { attempt } from '../report.ts';
+
+const POD_CHECKS = [injectionRequests, blockedEgress, defaultLimits, autoscaledMembers];
 
 /** A warning about a field. */
 export interface Warning {
@@ -37,11 +42,15 @@ export function inspectDeployment(
   const pods = findPods(objects, namespace, ignore).confidential;
   const confidential = new Set(pods.map(({ object }) => object));
   const open = pods.filter(({ object }) => !field(mapIn(object.top, 'metadata'), 'namespace'));
+  const related = relatedIn(objects, namespace);
   return {
     warnings: [
       ...misplacedAnnotations(objects, pods),
       ...objects.flatMap((object) => hookWarning(object, confidential.has(object))),
       ...pods.flatMap(unsupportedDevices),
+      ...pods.flatMap((pod) =>
+        POD_CHECKS.flatMap((check) => attempt(ignore, () => check(pod, related)) ?? []),
+      ),
       ...renderedSecrets(objects, namespace, workloads),
     ],
     withoutNamespace: open.map(namespaceWarning),

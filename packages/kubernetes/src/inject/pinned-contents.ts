@@ -5,6 +5,7 @@
  * match the expected digests.
  */
 import { scryptSync, createHash } from 'node:crypto';
+import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { isObject } from '@witan/core';
 import {
@@ -16,6 +17,7 @@ import {
   type Fields,
   type Located,
 } from '../fields.ts';
+import { ANNOTATIONS } from '../annotations.ts';
 import { copyModes } from './file-modes.ts';
 import type { Injector, PodDraft } from './injector.ts';
 import type { Volume } from './types.ts';
@@ -76,6 +78,12 @@ function inject(pod: PodDraft): void {
       wanted.push(original.value);
       continue;
     }
+    if ([...found.values()].every(({ content }) => content.length === 0)) {
+      pod.warnings.push(
+        `volume ${name} is measured as empty; if a controller or a Job fills its ConfigMap or ` +
+          `Secret later, list the volume in ${ANNOTATIONS.changing}`,
+      );
+    }
     contents[name] = digestsOf(name, found);
     measured.modes = { ...measured.modes, [name]: copyModes(pod, original, found) };
     wanted.push({ name, emptyDir: { medium: 'Memory' } });
@@ -124,7 +132,7 @@ function filesOf(
   for (const part of parts) {
     const found = filesOfPart(asFields(part), source);
     if (typeof found === 'string') return found;
-    for (const [path, file] of found) files.set(path, file);
+    for (const [path, file] of found) files.set(posix.normalize(path), file);
   }
   return files;
 }
@@ -168,7 +176,9 @@ function filesOfObject(
   if (items.length === 0) {
     return new Map([...contents].map(([key, content]) => [key, { content, isSecret }]));
   }
-  return chosen(items, contents, isSecret);
+  const isOptional = reference.value['optional'] === true;
+  const present = items.filter((item) => !isOptional || contents.has(textIn(item, 'key') ?? ''));
+  return chosen(present, contents, isSecret);
 }
 
 function chosen(

@@ -31,6 +31,8 @@ export function contentsOf(
   const found = new Map<string, ContentsByUse>();
   for (const { kind, apiVersion, top } of objects) {
     if (!(kind === 'ConfigMap' || kind === 'Secret') || !isBuiltIn(apiVersion)) continue;
+    // The cluster fills in the data of such a Secret.
+    if (top.value['type'] === 'kubernetes.io/service-account-token') continue;
     const metadata = mapIn(top, 'metadata');
     const namespace = textIn(metadata, 'namespace') ?? defaultNamespace;
     const name = textIn(metadata, 'name') ?? '';
