@@ -35,8 +35,12 @@ export function isObject(value: unknown): value is Readonly<Record<string, unkno
 /** Replacer for `JSON.stringify` that sorts keys, so that equal values give equal strings. */
 export function inKeyOrder(_key: string, value: unknown): unknown {
   if (!isObject(value)) return value;
-  const entries = Object.entries(value).toSorted(([left], [right]) => (left < right ? -1 : 1));
-  return Object.fromEntries(entries);
+  const keys = Object.keys(value).toSorted();
+  // Assignment is much faster than `fromEntries`, but cannot create the key `__proto__`.
+  if (keys.includes('__proto__')) return Object.fromEntries(keys.map((key) => [key, value[key]]));
+  const sorted: Record<string, unknown> = {};
+  for (const key of keys) sorted[key] = value[key];
+  return sorted;
 }
 
 /** The expected JSON type. */

@@ -8,7 +8,7 @@ const ERRORS = {
   KUBERNETES_TOO_LARGE: 'the deployment is too large; generate from fewer files at once',
   KUBERNETES_TOO_MANY_DOCUMENTS:
     'the deployment has too many documents; generate from fewer files at once',
-  KUBERNETES_YAML_INVALID: 'the deployment is not valid YAML',
+  KUBERNETES_YAML_INVALID: 'the file is not valid YAML',
   KUBERNETES_YAML_AMBIGUOUS:
     'kubectl would parse this YAML differently from other programs; rewrite it as shown in expected',
   KUBERNETES_YAML_ALIAS:

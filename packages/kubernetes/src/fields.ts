@@ -81,7 +81,9 @@ export function optionalList(parent: Located<Fields>, key: string): readonly Loc
 /** An error that shows the value found at a path. */
 export function invalid(located: Located, expected: string): KubernetesError {
   const { path, value } = located;
-  const found = typeof value === 'string' ? clip(value) : describe(value);
+  // A string that looks like a number, or is blank, is described as text.
+  const isPlain = typeof value === 'string' && !/^[\d\s]*$/.test(value);
+  const found = isPlain ? clip(value) : describe(value);
   return new KubernetesError('KUBERNETES_FIELD_INVALID', { path, expected, found });
 }
 

@@ -130,7 +130,9 @@ function checked(
   if (problem !== undefined) {
     const line = chunk.line + (problem.linePos?.[0].line ?? 1) - 1;
     const found = `${problem.code} at line ${line}`;
-    throw error('KUBERNETES_YAML_INVALID', place, expectedIn(chunk, 'YAML'), found, problem);
+    // The rest of the parser's message quotes the text, and counts lines within the document.
+    const reason = new Error(problem.message.replace(/ at line \d+, column \d+:\n[^]*/, ''));
+    throw error('KUBERNETES_YAML_INVALID', place, expectedIn(chunk, 'YAML'), found, reason);
   }
   if (tree === undefined || second !== undefined) {
     // kubectl would silently ignore the rest.
@@ -143,8 +145,9 @@ function checked(
   return tree;
 }
 
-/** Users often pass Helm templates instead of their rendered output. */
+/** Users often pass Helm templates instead of their rendered output, or text from a web page. */
 function expectedIn({ text }: Chunk, expected: string): string {
+  if (/(?:^ *|:)\u00A0/m.test(text)) return `${expected}; replace the no-break spaces (U+00A0)`;
   return text.includes('{{') ? `${expected}; pipe what helm template prints to -f -` : expected;
 }
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { KubernetesError, type KubernetesErrorCode } from '../src/index.ts';
+import { KubernetesError, readSources, type KubernetesErrorCode } from '../src/index.ts';
 import { IMAGE, pod, transform } from './support/deployments.ts';
 
 interface Case {
@@ -320,4 +320,16 @@ describe('any text', () => {
       { numRuns: 300 },
     );
   });
+});
+
+it('names no-break spaces, and does not quote the lines around a syntax error', () => {
+  const read = (): unknown => readSources([{ name: 'a.yaml', text: 'kind:\u00A0Pod\nspec: {}\n' }]);
+  expect(read).toThrow(
+    expect.objectContaining({
+      fields: expect.objectContaining({
+        expected: expect.stringContaining('U+00A0') as string,
+      }) as object,
+      cause: new Error('Implicit keys need to be on a single line'),
+    }) as Error,
+  );
 });

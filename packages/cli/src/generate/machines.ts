@@ -79,13 +79,11 @@ function launchWarnings(
 ): readonly string[] {
   const tee = /-(snp|tdx)(?:-|$)/.exec(runtimeClass)?.[1];
   if (tee !== undefined && !values.some((one) => one.tee === tee)) {
-    return [
-      `${object} runs on ${runtimeClass}, but no reference value is for ${tee}, so it cannot attest`,
-    ];
+    return [`${object} cannot attest on ${runtimeClass}: no reference value is for ${tee}`];
   }
   return needs.kernelAnnotations.map(
     (key) =>
-      `${object} sets ${key}, which changes its launch measurement; check that the reference values include it`,
+      `${object} sets ${key}, which changes its launch measurement; check its reference values`,
   );
 }
 

@@ -1,4 +1,4 @@
-/** Warnings about other objects of the deployment that would keep a confidential pod from working. */
+/** Warnings about other objects that would keep a confidential pod from working. */
 import { asFields, field, keyPath, optionalList, type Fields, type Located } from '../fields.ts';
 import { GRPC_PORT } from '../install/settings.ts';
 import type { KubernetesObject } from '../objects.ts';
@@ -101,8 +101,8 @@ export function defaultLimits(pod: ConfidentialPod, related: Related): readonly 
       .flatMap((item) => ['default', 'max'].flatMap((key) => Object.keys(mapIn(item, key).value)));
     const added = ['cpu', 'memory'].filter((name) => defaults.includes(name) && isUnlimited(name));
     const text =
-      `this LimitRange adds ${added.join(' and ')} limits to ${pod.object.kind} ${pod.name}, which ` +
-      'changes its virtual machine and can fail its attestation; write the limits into the pod';
+      `this LimitRange adds ${added.join(' and ')} limits to ${pod.object.kind} ${pod.name}, ` +
+      'which changes its VM and can fail its attestation; write the limits into the pod';
     return added.length === 0 ? [] : [{ path: range.path, text }];
   });
 }

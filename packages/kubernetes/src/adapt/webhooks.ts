@@ -38,7 +38,7 @@ export function injectionRequests(pod: ConfidentialPod, related: Related): reado
     .map(({ key, path }) => ({
       path,
       text:
-        `${key} makes an admission webhook change the pods of ${pod.object.kind} ${pod.name}, and ` +
+        `${key} makes an admission webhook change ${pod.object.kind} ${pod.name}, and ` +
         'the guest policy refuses added containers, mounts and environment variables; turn the ' +
         'injection off, and write its additions into the pod',
     }));

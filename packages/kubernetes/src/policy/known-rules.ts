@@ -19,11 +19,16 @@ const OUTDATED: readonly string[] = [
   'a6e07872c44a933cbdcae4d57902251fc3a27a7d5fcb9df71e83068f7b8aa0ee',
 ];
 
+/** The pods of a deployment share their rules, which are hashed only once. */
+let last: { readonly rules: string; readonly digest: string } | undefined;
+
 /** @param text a `policy.rego` */
 export function rulesOf(text: string): Rules {
   const at = text.lastIndexOf(HEAD);
   const rules = at === -1 ? text : text.slice(0, at);
-  const digest = createHash('sha256').update(rules).digest('hex');
+  if (last?.rules !== rules)
+    last = { rules, digest: createHash('sha256').update(rules).digest('hex') };
+  const { digest } = last;
   const pod = readPolicyRego(text)?.pod;
   if (pod === undefined) return { state: 'unknown', digest, pod };
   if (isGenerated(text, pod)) return { state: 'current', digest, pod };
