@@ -10,6 +10,7 @@ import { addEndorsements } from './commands/endorsements-group.ts';
 import { addPolicy } from './commands/policy-group.ts';
 import { addBackup } from './backup/add-backup.ts';
 import { addFloor } from './commands/floor-group.ts';
+import { addJwks } from './commands/jwks-command.ts';
 import { addRotate } from './commands/rotate-group.ts';
 import { addShare } from './commands/share-group.ts';
 import { addSecret } from './commands/secret-group.ts';
@@ -80,6 +81,7 @@ export async function run(options: RunOptions): Promise<number> {
   addPolicy(program, runCommand);
   addFloor(program, runCommand);
   addRotate(program, runCommand);
+  addJwks(program, runCommand);
   addShare(program, runCommand);
   addSecret(program, runCommand);
   addVolume(program, runCommand);

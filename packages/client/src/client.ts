@@ -78,6 +78,7 @@ import {
 import { followSeeds, mayBeLaterKey } from './seed-links.ts';
 import { ConnectorPair, type HedgedRequest } from './standby.ts';
 import { fetchStatus, type ReplicaStatus } from './status.ts';
+import { fetchToken, fetchTokenKeys, type TokenRequest } from './tokens.ts';
 import { fetchTrust, type Trust, type TrustRequest } from './trust.ts';
 import { partToKeep } from './verify/kept-part.ts';
 import type { VerifyReport } from './verify/report.ts';
@@ -123,6 +124,10 @@ export interface Client extends VolumeCalls {
   getPending(withManifestOf?: Sha256Hex): Promise<PendingChanges>;
   /** For initializers: needs a prover. */
   issueCredentials(request: CredentialsRequest): Promise<Credentials>;
+  /** For initializers: a JWT-SVID, which the caller validates with its trust bundle. */
+  issueToken(request: TokenRequest): Promise<string>;
+  /** The keys that validate JWT-SVIDs, as DER SubjectPublicKeyInfo, the signing key first. */
+  getTokenKeys(): Promise<readonly Uint8Array[]>;
   /** Looks up certificates by serial number (32 hex digits each, any number of them). */
   getIdentities(serials: readonly string[]): Promise<readonly RecordedIdentity[]>;
   /** A leaf of the audit log with its proof, verified. */
@@ -287,6 +292,19 @@ class CoordinatorClient implements Client {
       ),
     );
     await this.#keep(answer, result.mark, result.manifest.bytes);
+    return result;
+  }
+
+  issueToken(request: TokenRequest): Promise<string> {
+    return this.#runAsWorkload((attempt) => fetchToken(attempt, request, this.#anchors));
+  }
+
+  async getTokenKeys(): Promise<readonly Uint8Array[]> {
+    const historyPublicKey = await this.#historyPublicKey();
+    const { result, answer } = await this.#run((attempt) =>
+      fetchTokenKeys(attempt, this.#anchors, this.#knownKey(historyPublicKey)),
+    );
+    this.#anchors.accept(answer, answer.mark.mark);
     return result;
   }
 

@@ -7,6 +7,7 @@ import type { Attempt } from './connector.ts';
 import type { AppraisalSettings } from './coordinator-verifier.ts';
 import { ClientError } from './errors.ts';
 import { rootLinksFromWire } from './root-links.ts';
+import { tokenKeysFromWire } from './tokens.ts';
 import { clusterIdFromWire, markFromWire } from './wire.ts';
 
 /** CA certificates and CRLs in DER, the active ones first. */
@@ -19,6 +20,8 @@ export interface Trust {
   readonly chain: readonly Uint8Array[];
   /** One CRL for each CA whose certificates may still be in use. */
   readonly revocationLists: readonly Uint8Array[];
+  /** The keys that validate JWT-SVIDs, as SubjectPublicKeyInfo. None from older Coordinators. */
+  readonly tokenKeys: readonly Uint8Array[];
   /** Increases whenever credentials should be renewed. */
   readonly version: number;
   /** Identifies this state of the bundle, for `TrustRequest.changedFrom`. */
@@ -94,6 +97,7 @@ export function trustFromWire(
     meshCas: [meshCa, ...(otherMeshCas ?? [])],
     chain: chain ?? [],
     revocationLists: wire?.revocationLists ?? [],
+    tokenKeys: tokenKeysFromWire(wire?.tokenKeys ?? []),
     version: Number(wire?.version ?? 0n),
     tag: wire?.tag ?? '',
     isWatched: wire?.watched ?? false,

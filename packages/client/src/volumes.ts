@@ -198,7 +198,10 @@ async function update(
 }
 
 /** Another cluster must not get the token, and its refusal must not stop a mounted volume. */
-function checkPeerCluster({ connection, anchors }: VolumeAttempt): void {
+export function checkPeerCluster({
+  connection,
+  anchors,
+}: Pick<VolumeAttempt, 'connection' | 'anchors'>): void {
   const { clusterId } = connection.peer;
   if (clusterId !== undefined) anchors.checkCluster(clusterIdFromWire(clusterId));
 }

@@ -6,22 +6,26 @@ import { listenPrivately, type CloseSocket } from './private-socket.ts';
 import { ReadyFile } from './ready-file.ts';
 import { reload } from './reload.ts';
 import type { Settings } from './settings.ts';
+import type { TokenSource } from './tokens/source.ts';
 import { WorkloadApi } from './workload-api.ts';
 
 /** Sends the notifications for updated files until it is closed. */
 export interface Announcer {
   /** Call after the files in the output directory were updated. */
   readonly written: () => Promise<void>;
+  /** Call when the Coordinators have refused this pod. */
+  readonly refused: () => void;
   readonly close: () => Promise<void>;
 }
 
 /** @throws InitializerError INITIALIZER_SOCKET_FAILED, INITIALIZER_OUTPUT_FAILED */
 export async function openAnnouncer(
   settings: Settings,
+  tokens: Pick<TokenSource, 'issue' | 'close'>,
   stderr: (text: string) => void,
 ): Promise<Announcer> {
   const { workloadApi, outputDirectory, outputGroup, readyFile } = settings;
-  const api = new WorkloadApi();
+  const api = new WorkloadApi((audiences) => tokens.issue(audiences));
   const ready = readyFile === '' ? undefined : new ReadyFile(readyFile);
   const tell = async (): Promise<boolean> => {
     const identity = await readIdentity(outputDirectory);
@@ -47,9 +51,11 @@ export async function openAnnouncer(
         stderr(`witan-initializer: ${explainError(error)}\n`);
       });
     },
+    refused: () => api.discardTokens(),
     close: async () => {
       await closeSocket?.();
       api.close();
+      tokens.close();
       ready?.close();
     },
   };

@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { toPem } from '@witan/attestation';
 import type { Credentials, Trust } from '@witan/client';
-import { certificatePem } from '@witan/keys';
+import { certificatePem, tokenKeySet } from '@witan/keys';
 import type { OutputFile } from './files.ts';
 
 /** All files, in the order in which they must appear. */
@@ -44,12 +44,14 @@ export async function writtenOutput(directory: string): Promise<WrittenOutput | 
   }
 }
 
-/** The roots and CRLs. They are updated ahead of the certificate, unlike `mesh-ca.pem`. */
-export function trustFiles({ roots, revocationLists }: Trust): readonly OutputFile[] {
+/** The roots, CRLs and token keys. They are updated ahead of the certificate, unlike `mesh-ca.pem`. */
+export function trustFiles({ roots, revocationLists, tokenKeys }: Trust): readonly OutputFile[] {
   const lists = revocationLists.map((der) => toPem('X509 CRL', der)).join('');
+  const jwks = `${JSON.stringify(tokenKeySet(tokenKeys, 'jwt-svid'))}\n`;
   return [
     { name: 'ca.pem', content: roots.map(certificatePem).join(''), mode: 0o444 },
     ...(lists === '' ? [] : [{ name: 'crl.pem', content: lists, mode: 0o444 } as const]),
+    ...(tokenKeys.length === 0 ? [] : [{ name: 'jwks.json', content: jwks, mode: 0o444 } as const]),
   ];
 }
 

@@ -30,6 +30,8 @@ import { OwnCluster } from './own-cluster.ts';
 import type { Held } from './renew.ts';
 import { ATTEMPT_MS, clientFor, placeOf, Session, type Task } from './session.ts';
 import { INITIALIZER_USAGE, parseSettings, type Settings } from './settings.ts';
+import { isRefused } from './tokens/cache.ts';
+import { TokenSource } from './tokens/source.ts';
 import { VOLUME_PLACES } from './volumes/claims.ts';
 import { requireDeviceMapper } from './volumes/device-mapper.ts';
 import { runSidecar } from './volumes/sidecar.ts';
@@ -108,10 +110,11 @@ export async function run(options: RunOptions): Promise<number> {
       },
     });
     try {
-      const announcer = await openAnnouncer(settings, stderr);
-      const own = { settings, initdata, endorsements, announcer, stderr, signal: shutdown.signal };
+      const own = { settings, initdata, endorsements, stderr, signal: shutdown.signal };
+      const pod = { ...options, ...own, cluster: new OwnCluster(initdata, settings) };
+      const announcer = await openAnnouncer(settings, new TokenSource(pod), stderr);
       try {
-        const task = { ...options, ...own, cluster: new OwnCluster(initdata, settings) };
+        const task = { ...pod, announcer };
         return await (settings.volumes ? keepVolumes(task) : obtain(task, shutdown));
       } finally {
         await announcer.close();
@@ -259,6 +262,5 @@ function describeEndorsement(event: EndorsementEvent): string {
 
 /** Whether a retry under the same manifest would fail again. */
 function isRefusal(error: ClientError): boolean {
-  const codes: readonly string[] = ['CLIENT_EVIDENCE_REFUSED', 'CLIENT_REQUEST_REFUSED'];
-  return isTrustFailure(error.code) || codes.includes(error.code);
+  return isTrustFailure(error.code) || isRefused(error);
 }

@@ -7,6 +7,7 @@ import {
   type Client,
   type ClientEvent,
   type Credentials,
+  type CredentialsRequest,
   type Trust,
   type TrustRequest,
 } from '@witan/client';
@@ -24,6 +25,7 @@ import { outputFiles, secretFiles, trustFiles, type WrittenOutput } from './outp
 import type { OwnCluster } from './own-cluster.ts';
 import { Renewal, type Held, type RenewalOptions } from './renew.ts';
 import type { Settings } from './settings.ts';
+import { isRefused } from './tokens/cache.ts';
 import { holderProof } from './volumes/gate.ts';
 
 /** Timeout of one operation. It is long because a restarting node pool queues up requests. */
@@ -43,6 +45,9 @@ export interface Task {
   readonly signal: AbortSignal;
   readonly contentPlaces?: ContentPlaces;
 }
+
+/** What a request to the Coordinators needs. */
+export type Pod = Omit<Task, 'announcer'>;
 
 /** Fetches and writes the pod's files, over a connection that stays open between requests. */
 export class Session {
@@ -92,7 +97,7 @@ export class Session {
       stderr,
       renew: async () => await this.#write(await this.#issue(false)),
       // A proxy has two seconds to cut a connection, even if its replica is frozen.
-      trust: (request) => this.#trust({ ...request, isHedged: initdata.mesh !== undefined }),
+      trust: (request) => this.#watch({ ...request, isHedged: initdata.mesh !== undefined }),
       writeTrust: async (trust) => {
         const files = [...trustFiles(trust), ...meshFiles(initdata, trust.mesh)];
         if (await isWritten(settings.outputDirectory, files)) return;
@@ -118,6 +123,15 @@ export class Session {
     return this.#ask((client) => client.getTrust({ ...request, workload }));
   }
 
+  async #watch(request: TrustRequest): Promise<Trust> {
+    try {
+      return await this.#trust(request);
+    } catch (error) {
+      if (isRefused(error)) this.#task.announcer.refused();
+      throw error;
+    }
+  }
+
   /** An application must not start without one of its secrets. */
   async #issueFirst(): Promise<Held | string> {
     const credentials = await this.#issue(true);
@@ -128,12 +142,7 @@ export class Session {
   }
 
   async #issue(needsAllSecrets: boolean): Promise<Credentials> {
-    const { settings, initdata } = this.#task;
-    const { workload, volumes, hasOrdinal } = initdata;
-    const isRenewer = settings.renew === 'only';
-    const member = hasOrdinal && { ordinal: podOrdinal(this.#task.env) };
-    const holder = volumes && (await holderProof(volumes, isRenewer));
-    const request = { privateKey: this.#privateKey, workload, ...member, ...holder };
+    const request = { privateKey: this.#privateKey, ...(await podInstance(this.#task)) };
     return await this.#ask((client) => client.issueCredentials({ ...request, needsAllSecrets }));
   }
 
@@ -177,13 +186,25 @@ export class Session {
   }
 }
 
+/** The pod's workload and ordinal, and the proof that it holds its encrypted volumes. */
+export async function podInstance({
+  settings,
+  initdata,
+  env,
+}: Pod): Promise<Omit<CredentialsRequest, 'privateKey'>> {
+  const { workload, volumes, hasOrdinal } = initdata;
+  const member = hasOrdinal && { ordinal: podOrdinal(env) };
+  const holder = volumes && (await holderProof(volumes, settings.renew === 'only'));
+  return { workload, ...member, ...holder };
+}
+
 /** The output directory and its group. */
 export function placeOf({ outputDirectory, outputGroup }: Settings): OutputPlace {
   return { directory: outputDirectory, group: outputGroup };
 }
 
 /** A client that attests this pod, and accepts only the pod's own cluster. */
-export async function clientFor(task: Task, timeoutMs: number): Promise<Client> {
+export async function clientFor(task: Pod, timeoutMs: number): Promise<Client> {
   const { settings, initdata, endorsements, profile, stderr, signal } = task;
   const evidenceProvider = endorsements.provider(task.evidenceProvider);
   return createClient({

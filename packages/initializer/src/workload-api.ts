@@ -1,17 +1,18 @@
 /**
  * The SPIFFE Workload API: streams the pod's certificate, key and trust bundle over a socket, with
- * an update after each change. As with the files, access is controlled by file permissions alone.
+ * an update after each change, and serves JWT-SVIDs. As with the files, access is controlled by
+ * file permissions alone.
  */
 import type { Socket } from 'node:net';
 import {
   Server,
   ServerCredentials,
   status as Status,
+  type handleUnaryCall,
   type Metadata,
   type ServerWritableStream,
   type ServiceDefinition,
-  type ServiceError,
-  type UntypedServiceImplementation,
+  type UntypedHandleCall,
 } from '@grpc/grpc-js';
 import {
   create,
@@ -21,33 +22,44 @@ import {
   type MessageInitShape,
 } from '@bufbuild/protobuf';
 import {
+  JWTBundlesResponseSchema,
   SpiffeWorkloadAPI,
   X509BundlesResponseSchema,
   X509SVIDResponseSchema,
 } from '@witan/protocol';
 import type { Identity } from './identity.ts';
+import { JwtProfile, type AskCoordinator, type Refusal } from './tokens/profile.ts';
 
 /** Required metadata key. It guards against server-side request forgery. */
 const CALLER_KEY = 'workload.spiffe.io';
+/** Larger requests fail with RESOURCE_EXHAUSTED. */
+const REQUEST_BYTES_MAX = 65_536;
 
 type Stream = ServerWritableStream<Buffer, Buffer>;
 type Encode = (identity: Identity) => Buffer;
-type Refusal = Pick<ServiceError, 'code' | 'details'>;
+type Profile = 'x509' | 'jwt';
 
 /** Answers calls on the connections that it is given. */
 export class WorkloadApi {
-  readonly #server = new Server({ 'grpc.enable_channelz': 0 });
+  readonly #server = new Server({
+    'grpc.enable_channelz': 0,
+    'grpc.max_receive_message_length': REQUEST_BYTES_MAX,
+  });
   readonly #injector: ReturnType<Server['createConnectionInjector']>;
   readonly #subscribers = new Set<() => void>();
+  readonly #tokens: JwtProfile;
   #identity: Identity | undefined;
 
-  constructor() {
-    const { fetchX509SVID, fetchX509Bundles, ...tokens } = SpiffeWorkloadAPI.method;
-    const implementation: UntypedServiceImplementation = {
-      [fetchX509SVID.localName]: (call: Stream) => this.#serve(call, svidResponse),
-      [fetchX509Bundles.localName]: (call: Stream) => this.#serve(call, bundlesResponse),
+  constructor(askCoordinator: AskCoordinator) {
+    const tokens = new JwtProfile(askCoordinator, () => this.#identity);
+    this.#tokens = tokens;
+    const implementation: Record<keyof typeof SpiffeWorkloadAPI.method, UntypedHandleCall> = {
+      fetchX509SVID: (call: Stream) => this.#serve(call, 'x509', svidResponse),
+      fetchX509Bundles: (call: Stream) => this.#serve(call, 'x509', bundlesResponse),
+      fetchJWTBundles: (call: Stream) => this.#serve(call, 'jwt', tokenBundlesResponse),
+      fetchJWTSVID: this.#unary((request, identity) => tokens.fetch(request, identity)),
+      validateJWTSVID: this.#unary((request) => tokens.validate(request)),
     };
-    for (const method of Object.values(tokens)) implementation[method.localName] = refuseToken;
     const methods = SpiffeWorkloadAPI.methods.map((method) => [method.localName, wireOf(method)]);
     this.#server.addService(Object.fromEntries(methods) as ServiceDefinition, implementation);
     this.#injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
@@ -61,17 +73,23 @@ export class WorkloadApi {
   /** Sends an identity to all current and future subscribers. */
   publish(identity: Identity): void {
     this.#identity = identity;
+    this.discardTokens();
     for (const send of this.#subscribers) send();
+  }
+
+  /** Empties the token cache, so that a Coordinator decides on the next request. */
+  discardTokens(): void {
+    this.#tokens.cache.clear();
   }
 
   close(): void {
     this.#server.forceShutdown();
   }
 
-  #serve(call: Stream, encode: Encode): void {
-    const refusal = refusalOf(call.metadata) ?? this.#unavailable();
-    if (refusal !== undefined) {
-      call.emit('error', refusal);
+  #serve(call: Stream, profile: Profile, encode: Encode): void {
+    const admitted = this.#admit(call.metadata, profile);
+    if ('code' in admitted) {
+      call.emit('error', admitted);
       return;
     }
     // A slow reader gets only the newest state, not every update that it missed.
@@ -93,10 +111,28 @@ export class WorkloadApi {
     send();
   }
 
-  #unavailable(): Refusal | undefined {
-    if (this.#identity !== undefined && this.#identity.notAfter > Date.now()) return undefined;
-    const details = 'this pod has no valid certificate yet, or no longer; try again';
-    return { code: Status.UNAVAILABLE, details };
+  #unary(
+    handle: (request: Buffer, identity: Identity) => Promise<Uint8Array | Refusal>,
+  ): handleUnaryCall<Buffer, Buffer> {
+    return (call, answer) => {
+      const admitted = this.#admit(call.metadata, 'jwt');
+      if ('code' in admitted) return answer(admitted);
+      void handle(call.request, admitted).then((outcome) =>
+        outcome instanceof Uint8Array ? answer(null, Buffer.from(outcome)) : answer(outcome),
+      );
+    };
+  }
+
+  #admit(metadata: Metadata, profile: Profile): Identity | Refusal {
+    const refusal = refusalOf(metadata);
+    if (refusal !== undefined) return refusal;
+    const identity = this.#identity;
+    if (identity === undefined || identity.notAfter <= Date.now()) {
+      return { code: Status.UNAVAILABLE, details: 'this pod has no valid certificate; try again' };
+    }
+    if (profile === 'x509' || identity.tokenKeys !== undefined) return identity;
+    const details = 'the Coordinators issue no JWT-SVIDs; upgrade them to 0.2.0 or later';
+    return { code: Status.PERMISSION_DENIED, details };
   }
 }
 
@@ -112,7 +148,7 @@ function wireOf(method: DescMethod): ServiceDefinition[string] {
   };
 }
 
-/** The supported requests have no fields, so they are not parsed. */
+/** Handlers parse their own requests, so that a malformed one fails with INVALID_ARGUMENT. */
 function asIs(bytes: Buffer): Buffer {
   return bytes;
 }
@@ -124,27 +160,20 @@ function refusalOf(metadata: Metadata): Refusal | undefined {
   return { code: Status.INVALID_ARGUMENT, details };
 }
 
-/** The standard's answer to a caller that is entitled to no token. */
-function refuseToken(
-  call: { readonly metadata: Metadata; emit(event: 'error', error: Refusal): unknown },
-  answer?: (error: Refusal) => void,
-): void {
-  const details = 'Witan issues X.509 identities and no tokens; call FetchX509SVID';
-  const refusal = refusalOf(call.metadata) ?? { code: Status.PERMISSION_DENIED, details };
-  if (answer === undefined) call.emit('error', refusal);
-  else answer(refusal);
-}
-
 function svidResponse({ spiffeId, chain, privateKey, ...trust }: Identity): Buffer {
   const { roots, revocationLists } = trust;
   const svid = { spiffeId, x509Svid: chain, x509SvidKey: privateKey, bundle: roots };
   return encoded(X509SVIDResponseSchema, { svids: [svid], crl: [...revocationLists] });
 }
 
-function bundlesResponse({ spiffeId, roots, revocationLists }: Identity): Buffer {
-  const trustDomain = `spiffe://${new URL(spiffeId).host}`;
-  const bundles = { [trustDomain]: roots };
+function bundlesResponse({ trustDomain, roots, revocationLists }: Identity): Buffer {
+  const bundles = { [`spiffe://${trustDomain}`]: roots };
   return encoded(X509BundlesResponseSchema, { crl: [...revocationLists], bundles });
+}
+
+function tokenBundlesResponse({ trustDomain, tokenKeys = { keys: [] } }: Identity): Buffer {
+  const bundles = { [`spiffe://${trustDomain}`]: Buffer.from(JSON.stringify(tokenKeys)) };
+  return encoded(JWTBundlesResponseSchema, { bundles });
 }
 
 function encoded<Schema extends DescMessage>(

@@ -56,6 +56,7 @@ export interface DerivationContexts {
   readonly 'ca/root-rotated': readonly [number: number];
   readonly 'ca/mesh-rotated': readonly [Generation, Sha256Hex, number: number];
   readonly 'ca/floor-keeper': readonly [number: number];
+  readonly 'token/signing': readonly [number: number];
   readonly 'volume/escrow': readonly [volumeId: string];
   readonly 'volume/data': readonly [volumeId: string];
   readonly 'volume/label': readonly [volumeId: string];
@@ -135,6 +136,11 @@ export const DERIVATIONS: Readonly<Record<DerivationLabel, Derivation>> = {
     parts: ['number'],
     byteLength: P256_SEED_BYTES,
     purpose: 'P-256 key of the CA of clients of the floor keeper, by the number of the root',
+  },
+  'token/signing': {
+    parts: ['number'],
+    byteLength: P256_SEED_BYTES,
+    purpose: 'P-256 key that signs JWT-SVIDs, by the number of the root',
   },
   'volume/escrow': {
     parts: ['text'],
@@ -300,6 +306,19 @@ export function deriveFloorKeeperCaKey(
   rotation: number,
 ): KeyObject {
   return p256KeyFromUniformBytes(derive(seed, clusterId, 'ca/floor-keeper', [rotation]));
+}
+
+/**
+ * The private key that signs JWT-SVIDs.
+ *
+ * @param rotation number of root rotations so far; 0 at bootstrap
+ */
+export function deriveTokenSigningKey(
+  seed: Seed,
+  clusterId: ClusterId,
+  rotation: number,
+): KeyObject {
+  return p256KeyFromUniformBytes(derive(seed, clusterId, 'token/signing', [rotation]));
 }
 
 /** The private key that signs transitions and high-water marks. */

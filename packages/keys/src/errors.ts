@@ -17,6 +17,10 @@ const ERRORS = {
     'the key cannot sign approvals; use EC P-256 or P-384, RSA of at least 3072 bits, or Ed25519',
   KEYS_SIGNATURE_UNREADABLE:
     'file is not a signature for this key type; pass DER or r || s for EC keys and raw bytes for others, optionally in base64',
+  KEYS_TOKEN_AUDIENCE_INVALID:
+    'the audience of a JWT-SVID is missing or invalid; name the service that receives the token',
+  KEYS_TOKEN_INVALID:
+    'the JWT-SVID is not valid; check its audience, its expiry and the cluster that issued it',
   KEYS_SEAL_MALFORMED: 'bytes are not a sealed value',
   KEYS_SEAL_VERSION_UNKNOWN:
     'sealed value has an unknown version; use the version of Witan that wrote it, or a newer one',

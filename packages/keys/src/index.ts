@@ -17,6 +17,7 @@ export {
   deriveMeshCaKey,
   deriveRootCaKey,
   deriveSecret,
+  deriveTokenSigningKey,
   type SealUse,
   type SecretOwner,
 } from './derivations.ts';
@@ -112,6 +113,7 @@ export {
   readShareEnvelopeUnverified,
   type ShareEnvelope,
 } from './recovery/share-file.ts';
+export * from './jwt-svid.ts';
 export * from './marker-names.ts';
 export { isSimulatedCertificate } from './simulated-marker.ts';
 export {

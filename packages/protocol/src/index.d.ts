@@ -12,5 +12,6 @@ export * from './gen/witan/user/v1/rotation_pb.js';
 export * from './gen/witan/user/v1/secrets_pb.js';
 export * from './gen/witan/user/v1/user_pb.js';
 export * from './gen/witan/user/v1/volumes_pb.js';
+export * from './gen/witan/workload/v1/tokens_pb.js';
 export * from './gen/witan/workload/v1/volumes_pb.js';
 export * from './gen/witan/workload/v1/workload_pb.js';

@@ -92,6 +92,7 @@ export function addGenerate(program: Command, run: RunCommand): void {
       '--no-policy',
       'generate no guest policy: the host can then run any program in the pods',
     )
+    .option('--token-issuer <url>', 'issuer of JWT-SVIDs, or "" for none (default: that of --keep)')
     .option('--mesh', 'put all confidential pods in the service mesh (needs Kubernetes 1.29)')
     .option('--strict', 'refuse images and volumes that the host could replace');
   const example =

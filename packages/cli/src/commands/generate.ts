@@ -68,6 +68,8 @@ export interface GenerateOptions
     FindingOptions {
   readonly file: readonly string[];
   readonly recursive?: boolean;
+  /** Issuer of JWT-SVIDs; empty for none. Default: that of the active manifest. */
+  readonly tokenIssuer?: string;
   /** Default: `witan-reference-values.json`, if it exists. */
   readonly referenceValues?: string;
   /** Writes nothing. */
@@ -118,7 +120,8 @@ export async function generate(context: CommandContext, options: GenerateOptions
   const ownership = await readOwnership(options, former);
   const prepared = await prepare(context, options, { files, values, ownership, former, out });
   const { deployment, workloads } = prepared;
-  const update = { former, isDone: options.upgradeDone, mesh: deployment.mesh };
+  const issuer = options.tokenIssuer ?? former?.tokenIssuer;
+  const update = { former, isDone: options.upgradeDone, mesh: deployment.mesh, issuer };
   const manifest = manifestText(values, workloads, ownership, update);
   // Validate the manifest as `set` does before writing anything.
   const checked = parseStored(utf8(manifest));
@@ -422,7 +425,9 @@ function manifestText(
     former,
     isDone,
     mesh,
+    issuer,
   }: {
+    readonly issuer: string | undefined;
     readonly mesh: Mesh | undefined;
     readonly former: FormerManifest | undefined;
     readonly isDone: boolean | undefined;
@@ -453,6 +458,7 @@ function manifestText(
     coordinators: withFormer(values.coordinators, former?.coordinators, isDone),
     workloads: Object.fromEntries(entries) as Readonly<Record<string, unknown>>,
     ...(mesh && { mesh: meshSection(mesh, former?.mesh, (name) => rollingOut.has(name)) }),
+    ...(issuer !== '' && { tokenIssuer: issuer }),
     owners,
     ...thresholds,
   };

@@ -16,6 +16,7 @@ export interface FormerManifest {
   /** The whole document. Its file may be a pipe, which cannot be read twice. */
   readonly text: string;
   readonly mesh: Mesh | undefined;
+  readonly tokenIssuer?: string;
   readonly coordinators: readonly unknown[];
   readonly workloads: Readonly<Record<string, FormerWorkload>>;
   readonly owners: readonly FormerOwner[];

@@ -11,6 +11,7 @@ import { clockService, peerService, stopService } from './peer.ts';
 import { recoveryService } from './recovery.ts';
 import { rotationService } from './rotation.ts';
 import { secretService } from './secret-admin.ts';
+import { tokenService } from './tokens.ts';
 import { userService } from './user.ts';
 import { volumeAdminService } from './volume-admin.ts';
 import { volumeService } from './volumes.ts';
@@ -27,7 +28,7 @@ export function servicesByRole(
       stopService(context),
       clockService(context),
     ],
-    initializer: [workloadService(context), volumeService(context)],
+    initializer: [workloadService(context), volumeService(context), tokenService(context)],
     client: [
       userService(context),
       auditService(context),

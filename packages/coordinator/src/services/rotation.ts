@@ -4,6 +4,7 @@ import type { MessageInitShape } from '@bufbuild/protobuf';
 import {
   RotationService,
   type CaStatusSchema,
+  type GetTokenKeysResponseSchema,
   type RotationRecordSchema,
   type SeedStatusSchema,
 } from '@witan/protocol';
@@ -15,7 +16,7 @@ import {
   type RotationRecord,
   type StateView,
 } from '@witan/state-machine';
-import { serviceRegistration, type ServiceRegistration } from '@witan/transport';
+import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
 import { rotateFromWire } from '../peers/operation-wire.ts';
 import {
@@ -28,6 +29,7 @@ import {
   type ServiceContext,
 } from './context.ts';
 import { acceptable, refusalOf } from './refusals.ts';
+import { tokenKeysOf } from './token-keys.ts';
 
 /** Maximum number of listed items that still derive from a previous seed. */
 const NEEDED_SHOWN = 64;
@@ -69,6 +71,8 @@ export function rotationService(context: ServiceContext): ServiceRegistration<Pe
       return { record: recordToWire(record), clusterId: clusterIdBytes(cluster) };
     },
 
+    getTokenKeys: () => getTokenKeys(context),
+
     getRevocations: async () => {
       const view = await currentView(context);
       const cluster = clusterOf(context);
@@ -94,6 +98,21 @@ export function rotationService(context: ServiceContext): ServiceRegistration<Pe
       };
     },
   });
+}
+
+async function getTokenKeys(
+  context: ServiceContext,
+): Promise<MessageInitShape<typeof GetTokenKeysResponseSchema>> {
+  const view = await currentView(context);
+  if (view.manifest === undefined) {
+    throw new PublicError('FAILED_PRECONDITION', 'NO_MANIFEST', 'no manifest is set');
+  }
+  const cluster = clusterOf(context);
+  return {
+    clusterId: clusterIdBytes(cluster),
+    publicKeys: [...tokenKeysOf(cluster).publicKeys],
+    highWaterMark: context.signing.mark(cluster),
+  };
 }
 
 function caToWire(

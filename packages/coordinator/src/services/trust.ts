@@ -9,6 +9,7 @@ import type { Cluster } from '@witan/replica';
 import type { StateView } from '@witan/state-machine';
 import type { ServiceContext } from './context.ts';
 import { trustVersion } from './revocations.ts';
+import { tokenKeysOf } from './token-keys.ts';
 import { trustTag } from './trust-watch.ts';
 
 /** The links from the first root to the one in use. */
@@ -41,6 +42,7 @@ export function trustOf(
     version: BigInt(trustVersion(view)),
     tag: trustTag(view),
     watched: context.trustWatch.hasRoom,
+    tokenKeys: [...tokenKeysOf(cluster).publicKeys],
     mesh: meshExcerpt(view.manifest?.mesh, workload),
   };
 }

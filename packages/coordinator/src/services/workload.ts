@@ -184,9 +184,9 @@ async function issueCredentials(
 }
 
 /** The ordinal and token of a request, if the workload has any use for them. */
-function instanceOf(
+export function instanceOf(
   workload: Workload | undefined,
-  { ordinal, volumeToken }: IssueCredentialsRequest,
+  { ordinal, volumeToken }: Pick<IssueCredentialsRequest, 'ordinal' | 'volumeToken'>,
 ): PodInstance | undefined {
   if (workload === undefined || ordinal === undefined) return undefined;
   if (workload.encryptedVolumes.length === 0) {

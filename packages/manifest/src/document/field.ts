@@ -23,6 +23,7 @@ export function* readDocumentSlices(bytes: Uint8Array): Slices<JsonField> {
  */
 const LATER_FIELDS: readonly string[] = [
   'mesh',
+  'tokenIssuer',
   'encryptedVolumes',
   'ordinals',
   'importedSecrets',

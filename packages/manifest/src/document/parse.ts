@@ -40,6 +40,7 @@ import {
 } from './names.ts';
 import { decodeOwnerKey, unfitKey } from './public-key.ts';
 import { hasLaterSecrets, parseImportedSecrets, parseSecrets } from './secrets.ts';
+import { parseTokenIssuer } from './tokens.ts';
 import type {
   ManifestContent,
   Owner,
@@ -66,6 +67,7 @@ const TOP_FIELDS = [
   'recoveryThreshold',
   'membershipThreshold',
   'mesh',
+  'tokenIssuer',
 ];
 const WORKLOAD_FIELDS = [
   'referenceValues',
@@ -116,6 +118,7 @@ export function* parseManifestSlices(
   const workloads = yield* parseWorkloads(top.required('workloads'), parseReferenceValues);
   const section = top.optional('mesh');
   const mesh = section && parseMesh(section, (name) => workloads.has(name));
+  const tokenIssuer = parseTokenIssuer(top);
   yield;
   const content: ManifestContent = {
     bytes: copy,
@@ -124,8 +127,15 @@ export function* parseManifestSlices(
     coordinators: parseReferences(top.required('coordinators'), parseReferenceValues),
     workloads,
     mesh,
-    stateVersion: mesh === undefined ? stateVersionOf(copy, [...workloads.values()]) : 3,
-    textBeside: JSON.stringify({ ...top.value, workloads: undefined, mesh: undefined }),
+    tokenIssuer,
+    stateVersion:
+      (mesh ?? tokenIssuer) === undefined ? stateVersionOf(copy, [...workloads.values()]) : 3,
+    textBeside: JSON.stringify({
+      ...top.value,
+      workloads: undefined,
+      mesh: undefined,
+      tokenIssuer: undefined,
+    }),
     owners,
     ...parseUpdateRules(top, owners),
     recoveryThreshold: parseThreshold(top, 'recoveryThreshold', 'recovery', owners),

@@ -99,9 +99,11 @@ export interface ManifestContent {
   readonly workloads: ReadonlyMap<string, Workload>;
   /** Undefined if the manifest has no service mesh. */
   readonly mesh: Mesh | undefined;
+  /** The `iss` claim of JWT-SVIDs; undefined for none. */
+  readonly tokenIssuer: string | undefined;
   /** The state version that every replica needs to accept it. 0 if the first release does. */
   readonly stateVersion: number;
-  /** The document without its workloads and mesh, as JSON. */
+  /** The document without its workloads, mesh and token issuer, as JSON. */
   readonly textBeside: string;
   readonly owners: readonly Owner[];
   /**

@@ -299,7 +299,7 @@ export declare const SpiffeWorkloadAPI: GenService<{
     output: typeof X509BundlesResponseSchema;
   },
   /**
-   * Witan issues no tokens: refused.
+   * The caller's token for the given audiences.
    *
    * @generated from rpc SpiffeWorkloadAPI.FetchJWTSVID
    */
@@ -309,7 +309,7 @@ export declare const SpiffeWorkloadAPI: GenService<{
     output: typeof JWTSVIDResponseSchema;
   },
   /**
-   * Refused, like FetchJWTSVID.
+   * The keys that validate tokens, again after each change.
    *
    * @generated from rpc SpiffeWorkloadAPI.FetchJWTBundles
    */
@@ -319,7 +319,7 @@ export declare const SpiffeWorkloadAPI: GenService<{
     output: typeof JWTBundlesResponseSchema;
   },
   /**
-   * Refused, like FetchJWTSVID.
+   * Validates another workload's token, and returns its claims.
    *
    * @generated from rpc SpiffeWorkloadAPI.ValidateJWTSVID
    */

@@ -457,6 +457,54 @@ export declare type GetRevocationsResponse_Revoked = Message<"witan.user.v1.GetR
 export declare const GetRevocationsResponse_RevokedSchema: GenMessage<GetRevocationsResponse_Revoked>;
 
 /**
+ * Has no parameters.
+ *
+ * @generated from message witan.user.v1.GetTokenKeysRequest
+ */
+export declare type GetTokenKeysRequest = Message<"witan.user.v1.GetTokenKeysRequest"> & {
+};
+
+/**
+ * Describes the message witan.user.v1.GetTokenKeysRequest.
+ * Use `create(GetTokenKeysRequestSchema)` to create a new message.
+ */
+export declare const GetTokenKeysRequestSchema: GenMessage<GetTokenKeysRequest>;
+
+/**
+ * The keys of one state.
+ *
+ * @generated from message witan.user.v1.GetTokenKeysResponse
+ */
+export declare type GetTokenKeysResponse = Message<"witan.user.v1.GetTokenKeysResponse"> & {
+  /**
+   * Cluster ID, 32 bytes.
+   *
+   * @generated from field: bytes cluster_id = 1;
+   */
+  clusterId: Uint8Array;
+
+  /**
+   * DER SubjectPublicKeyInfo: the signing key, then the next or previous one during a rotation.
+   *
+   * @generated from field: repeated bytes public_keys = 2;
+   */
+  publicKeys: Uint8Array[];
+
+  /**
+   * The state that this response describes.
+   *
+   * @generated from field: witan.common.v1.SignedHighWaterMark high_water_mark = 3;
+   */
+  highWaterMark?: SignedHighWaterMark | undefined;
+};
+
+/**
+ * Describes the message witan.user.v1.GetTokenKeysResponse.
+ * Use `create(GetTokenKeysResponseSchema)` to create a new message.
+ */
+export declare const GetTokenKeysResponseSchema: GenMessage<GetTokenKeysResponse>;
+
+/**
  * For owners and operators, over a channel on which the Coordinator has proved itself.
  *
  * @generated from service witan.user.v1.RotationService
@@ -491,6 +539,16 @@ export declare const RotationService: GenService<{
     methodKind: "unary";
     input: typeof GetRevocationsRequestSchema;
     output: typeof GetRevocationsResponseSchema;
+  },
+  /**
+   * Returns the keys that validate JWT-SVIDs.
+   *
+   * @generated from rpc witan.user.v1.RotationService.GetTokenKeys
+   */
+  getTokenKeys: {
+    methodKind: "unary";
+    input: typeof GetTokenKeysRequestSchema;
+    output: typeof GetTokenKeysResponseSchema;
   },
 }>;
 

@@ -295,6 +295,13 @@ export declare type Trust = Message<"witan.workload.v1.Trust"> & {
    * @generated from field: bytes mesh = 9;
    */
   mesh: Uint8Array;
+
+  /**
+   * The keys that validate JWT-SVIDs, DER SubjectPublicKeyInfo. None from older Coordinators.
+   *
+   * @generated from field: repeated bytes token_keys = 15;
+   */
+  tokenKeys: Uint8Array[];
 };
 
 /**

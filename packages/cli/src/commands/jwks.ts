@@ -1,0 +1,54 @@
+/** `witan jwks`: exports the keys that validate JWT-SVIDs, as files for a static web server. */
+import { join } from 'node:path';
+import { ClientError } from '@witan/client';
+import { SIMULATED_CLAIM, tokenKeySet } from '@witan/keys';
+import type { CommandContext } from '../context.ts';
+import { writeOutput } from '../files.ts';
+import { withClient } from './cluster.ts';
+import type { TrustOptions } from './trust.ts';
+
+export interface JwksOptions extends TrustOptions {
+  readonly out: string;
+}
+
+const KEYS_FILE = 'jwks.json';
+const DISCOVERY_FILE = '.well-known/openid-configuration';
+
+/** @throws CliError CLI_FILE_NOT_WRITTEN; ClientError */
+export async function jwks(context: CommandContext, options: JwksOptions): Promise<void> {
+  const { deployment, publicKeys } = await withClient(context, options, async (client) => ({
+    deployment: await client.getDeployment(),
+    publicKeys: await client.getTokenKeys(),
+  }));
+  if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
+  const { clusterId, simulated, manifest } = deployment;
+  const issuer = manifest.tokenIssuer;
+  const keySet = tokenKeySet(publicKeys, 'sig');
+  const documents = new Map<string, object>([[join(options.out, KEYS_FILE), keySet]]);
+  if (issuer !== undefined) documents.set(join(options.out, DISCOVERY_FILE), discovery(issuer));
+  for (const [path, document] of documents) {
+    const marked = { ...document, ...(simulated && { [SIMULATED_CLAIM]: true }) };
+    await writeOutput({ path, content: `${JSON.stringify(marked, null, 2)}\n` });
+  }
+  const files = [...documents.keys()];
+  const keyIds = keySet.keys.map(({ kid = '' }) => kid);
+  const next =
+    issuer === undefined
+      ? 'The manifest has no tokenIssuer, so there is no discovery document.'
+      : `Publish the directory at ${issuer}, on a server that the cluster's host cannot change.`;
+  context.printer.result<'Jwks'>(
+    { ok: true, clusterId, simulated, issuer: issuer ?? null, keyIds, files },
+    `${files.map((file) => `Wrote ${file}\n`).join('')}${next}\n`,
+  );
+}
+
+/** The members that relying parties need from OpenID Connect Discovery 1.0, section 3. */
+function discovery(issuer: string): object {
+  return {
+    issuer,
+    jwks_uri: `${issuer}/${KEYS_FILE}`,
+    response_types_supported: ['id_token'],
+    subject_types_supported: ['public'],
+    id_token_signing_alg_values_supported: ['ES256'],
+  };
+}

@@ -1,0 +1,63 @@
+/** Requests JWT-SVIDs for a pod, and the public keys that validate them for an owner. */
+import { isP256Spki } from '@witan/keys';
+import { RotationService, TokenService } from '@witan/protocol';
+import { clusterOfAnswer, type AnswerAnchors, type Anchors } from './anchors.ts';
+import type { Attempt } from './connector.ts';
+import type { CredentialsRequest } from './credentials.ts';
+import { ClientError } from './errors.ts';
+import { checkPeerCluster } from './volumes.ts';
+import { markFromWire } from './wire.ts';
+
+/** The signing key, and one more during a rotation. */
+const KEYS_MAX = 2;
+
+/** A pod's request for a JWT-SVID. */
+export interface TokenRequest extends Pick<
+  CredentialsRequest,
+  'workload' | 'ordinal' | 'volumeToken'
+> {
+  readonly audiences: readonly string[];
+}
+
+/**
+ * @returns a token that the caller has to validate with the keys of its trust bundle
+ * @throws ClientError; errors of the channel
+ */
+export async function fetchToken(
+  attempt: Attempt,
+  { workload = '', audiences, ordinal, volumeToken = new Uint8Array() }: TokenRequest,
+  anchors: Anchors,
+): Promise<string> {
+  const { connection, timeoutMs } = attempt;
+  checkPeerCluster({ connection, anchors });
+  const { token } = await connection.unary(
+    TokenService.method.issueToken,
+    { workload, audiences: [...audiences], volumeToken, ...(ordinal !== undefined && { ordinal }) },
+    { timeoutMs },
+  );
+  return token;
+}
+
+/**
+ * @param historyPublicKey the key that must have signed the response's mark
+ * @throws ClientError; errors of the channel
+ */
+export async function fetchTokenKeys(
+  { connection, timeoutMs }: Attempt,
+  anchors: Anchors,
+  historyPublicKey: Uint8Array,
+): Promise<{ readonly result: readonly Uint8Array[]; readonly answer: AnswerAnchors }> {
+  const { floor } = anchors.known;
+  const wire = await connection.unary(RotationService.method.getTokenKeys, {}, { timeoutMs });
+  const clusterId = clusterOfAnswer(wire.clusterId, anchors);
+  const answer = { clusterId, historyPublicKey, mark: markFromWire(wire.highWaterMark) };
+  anchors.check(answer, floor);
+  return { result: tokenKeysFromWire(wire.publicKeys), answer };
+}
+
+/** @throws ClientError CLIENT_ANSWER_MALFORMED */
+export function tokenKeysFromWire(keys: readonly Uint8Array[]): readonly Uint8Array[] {
+  if (keys.length <= KEYS_MAX && keys.every(isP256Spki)) return keys;
+  const expected = `at most ${KEYS_MAX} P-256 keys`;
+  throw new ClientError('CLIENT_ANSWER_MALFORMED', { part: 'token keys', expected });
+}

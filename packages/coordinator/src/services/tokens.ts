@@ -1,0 +1,60 @@
+/**
+ * The token service: signs JWT-SVIDs for attested pods. Tokens are not recorded, but each one
+ * follows a quorum read, so no replica issues one after a removal was acknowledged (I5).
+ */
+import { checkAudiences, signJwtSvid, TOKEN_LIFETIME_SECONDS, workloadSpiffeId } from '@witan/keys';
+import { TokenService, type IssueTokenRequest } from '@witan/protocol';
+import { refuseInstance } from '@witan/state-machine';
+import {
+  ConcurrencyLimiter,
+  PublicError,
+  serviceRegistration,
+  type AttestedPeer,
+  type ServiceRegistration,
+} from '@witan/transport';
+import type { PeerClaims } from '../evidence/rules.ts';
+import { isSimulated } from '../evidence/simulated.ts';
+import { clusterOf, currentView, hostOf, type ServiceContext } from './context.ts';
+import { acceptable } from './refusals.ts';
+import { tokenKeysOf } from './token-keys.ts';
+import { volumeRefusal } from './volume-steps.ts';
+import { appraiseNow, chooseWorkload, instanceOf, trustDomain } from './workload.ts';
+
+/** Maximum concurrent requests. They share quorum reads. */
+const AT_ONCE_MAX = 32;
+
+export function tokenService(context: ServiceContext): ServiceRegistration<PeerClaims> {
+  const turns = new ConcurrencyLimiter(AT_ONCE_MAX);
+  return serviceRegistration<typeof TokenService, PeerClaims>(TokenService, {
+    issueToken: (request, { peer, signal }) =>
+      turns.run(hostOf(peer), signal, async () => ({ token: await issue(context, request, peer) })),
+  });
+}
+
+async function issue(
+  context: ServiceContext,
+  request: IssueTokenRequest,
+  peer: AttestedPeer<PeerClaims>,
+): Promise<string> {
+  acceptable(() => checkAudiences(request.audiences));
+  await currentView(context);
+  const claims = await appraiseNow(context, peer);
+  const name = chooseWorkload(claims, request.workload);
+  const cluster = clusterOf(context);
+  const view = cluster.state.machine;
+  const { manifest } = view;
+  const workload = manifest?.workloads.get(name);
+  if (manifest === undefined || workload === undefined || claims.generation !== view.generation) {
+    throw new PublicError('UNAVAILABLE', 'MANIFEST_CHANGING', 'the manifest has changed; retry');
+  }
+  const refusal = refuseInstance(view, name, instanceOf(workload, request));
+  if (refusal !== undefined) throw volumeRefusal(refusal);
+  return await signJwtSvid(tokenKeysOf(cluster).signingKey, {
+    spiffeId: workloadSpiffeId(trustDomain(cluster), name),
+    audiences: request.audiences,
+    issuer: manifest.tokenIssuer,
+    now: context.clock.now(),
+    lifetimeSeconds: Math.min(TOKEN_LIFETIME_SECONDS, workload.certificateLifetimeSeconds),
+    simulated: isSimulated(manifest),
+  });
+}
