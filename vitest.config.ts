@@ -48,6 +48,7 @@ export default defineConfig({
       project('slow', UNIT),
       project('smoke', CLUSTERS),
       project('integration', CLUSTERS),
+      project('clients', CLUSTERS),
     ],
   },
 });

@@ -4,10 +4,11 @@ import { join, matchesGlob } from 'node:path';
 
 const ROOT = join(import.meta.dirname, '..');
 
-/** The projects that `npm test` and `npm run test:e2e` run. */
+/** The projects that `npm test`, `npm run test:e2e` and `npm run test:clients` run. */
 export const SUITES = {
   fast: ['pure', 'shared', 'isolated', 'smoke'],
   e2e: ['slow', 'integration'],
+  clients: ['clients'],
 } as const;
 
 export type Project = (typeof SUITES)[keyof typeof SUITES][number];
@@ -18,6 +19,8 @@ const UNIT = [
   'test/{repository,fuzz,mutants}/**/*.test.ts',
 ];
 const INTEGRATION = ['test/{integration,images,package}/**/*.test.ts'];
+/** Tests with other projects' programs as clients. */
+const CLIENTS = ['test/clients/*.test.ts'];
 
 /** The integration tests that are part of `npm test`. */
 const SMOKE = ['test/integration/{quickstart,recover}.test.ts'];
@@ -65,6 +68,7 @@ export function projectOf(file: string, source: string): Project {
   const isIn = (globs: readonly string[]): boolean => globs.some((glob) => matchesGlob(file, glob));
   if (isIn(SMOKE)) return 'smoke';
   if (isIn(INTEGRATION)) return 'integration';
+  if (isIn(CLIENTS)) return 'clients';
   if (isIn(SLOW)) return 'slow';
   if (CHANGES_GLOBALS.some((pattern) => pattern.test(source))) return 'isolated';
   if (isIn(PURE)) return 'pure';
@@ -73,7 +77,7 @@ export function projectOf(file: string, source: string): Project {
 
 /** All test files, relative to the repository, with their projects. */
 export function testFiles(): ReadonlyMap<string, Project> {
-  const files = globSync([...UNIT, ...INTEGRATION], { cwd: ROOT });
+  const files = globSync([...UNIT, ...INTEGRATION, ...CLIENTS], { cwd: ROOT });
   return new Map(
     files.map((file) => [file, projectOf(file, readFileSync(join(ROOT, file), 'utf8'))]),
   );

@@ -7,6 +7,7 @@ import { parseArgs } from 'node:util';
 import { fuzzAll as fuzzEvidence } from './attestation/run.ts';
 import { fuzzAll } from './client/run.ts';
 import { dnsTargets } from './dns.ts';
+import { tokenTargets } from './tokens.ts';
 import { imageTargets } from './images.ts';
 import { policyTargets } from './policies.ts';
 import { kataTargets } from './kata.ts';
@@ -47,6 +48,7 @@ async function main(): Promise<number> {
     ...policyTargets(),
     ...kataTargets(),
     ...dnsTargets(),
+    ...tokenTargets(),
     ...volumeTargets(),
     ...backupTargets(),
   ];

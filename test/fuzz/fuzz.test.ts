@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { fuzzAll } from './client/run.ts';
 import { dnsTargets } from './dns.ts';
+import { tokenTargets } from './tokens.ts';
 import { imageTargets } from './images.ts';
 import { policyTargets } from './policies.ts';
 import { kataTargets } from './kata.ts';
@@ -14,6 +15,7 @@ it('refuses damaged files with typed errors that hold no secret (I10)', async ()
     ...policyTargets(),
     ...kataTargets(),
     ...dnsTargets(),
+    ...tokenTargets(),
     ...volumeTargets(),
     ...backupTargets(),
   ];

@@ -311,6 +311,16 @@ describe('--keep', () => {
     await desk.write('values.json', next);
   });
 
+  it('keeps the token issuer until it is removed, and lists transit keys', async () => {
+    const metadata = 'metadata:\n  annotations: {witan.dev/transit-keys: unseal}\n';
+    await desk.write('web.yaml', pod('web').replace('metadata:\n', metadata));
+    const tokenIssuer = 'https://id.example.com';
+    await desk.write('former.json', await update('--token-issuer', tokenIssuer));
+    const workloads = { web: { transitKeys: ['unseal'] } };
+    expect(await update()).toMatchObject({ tokenIssuer, workloads });
+    expect(await update('--token-issuer', '')).not.toHaveProperty('tokenIssuer');
+  });
+
   it('lets old and new programs run side by side, with the owners as they were', async () => {
     const former = await made('former.json');
     const manifest = await update();

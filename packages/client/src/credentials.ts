@@ -76,6 +76,8 @@ export interface Credentials {
   readonly secretVersions: ReadonlyMap<string, readonly VersionedSecret[]>;
   /** All imported secrets that the manifest grants; undefined for one that has no value. */
   readonly importedSecrets: ReadonlyMap<string, VersionedSecret | undefined>;
+  /** The keys for Vault's auto-unseal, by name. */
+  readonly transitKeys: ReadonlyMap<string, Secret>;
   readonly trust: Trust;
   readonly clusterId: ClusterId;
   readonly generation: Generation;
@@ -154,6 +156,7 @@ export async function fetchCredentials(
       secrets: new Map([...secretVersions].map(([name, all]) => [name, currentOf(all)])),
       secretVersions,
       importedSecrets: importedSecretsOf(wire),
+      transitKeys: transitKeysOf(wire, workload),
       trust: trustFromWire(wire.trust, wire.rootCertificate, wire.meshCaCertificate),
       clusterId: answer.clusterId,
       generation,
@@ -163,6 +166,19 @@ export async function fetchCredentials(
       simulated,
     },
   };
+}
+
+function transitKeysOf(
+  wire: IssueCredentialsResponse,
+  { transitKeys }: Workload,
+): ReadonlyMap<string, Secret> {
+  const entries = transitKeys.map((name) => {
+    const key = wire.transitKeys[name];
+    if (key?.byteLength === SECRET_BYTES) return [name, new Secret(key)] as const;
+    const fields = { part: 'transit keys', expected: name, found: 'no valid key' };
+    throw new ClientError('CLIENT_ANSWER_INCONSISTENT', fields);
+  });
+  return new Map(entries);
 }
 
 function currentOf([current]: readonly VersionedSecret[]): Secret {

@@ -1,4 +1,5 @@
 /** Notifies the pod's programs after each update of the credential files. */
+import type { Socket } from 'node:net';
 import { explainError } from '@witan/core';
 import { InitializerError } from './errors.ts';
 import { readIdentity } from './identity.ts';
@@ -24,7 +25,7 @@ export async function openAnnouncer(
   tokens: Pick<TokenSource, 'issue' | 'close'>,
   stderr: (text: string) => void,
 ): Promise<Announcer> {
-  const { workloadApi, outputDirectory, outputGroup, readyFile } = settings;
+  const { workloadApi, outputDirectory, outputGroup, readyFile, transitPort } = settings;
   const api = new WorkloadApi((audiences) => tokens.issue(audiences));
   const ready = readyFile === '' ? undefined : new ReadyFile(readyFile);
   const tell = async (): Promise<boolean> => {
@@ -35,11 +36,20 @@ export async function openAnnouncer(
   };
   // Load the files of an earlier process first, so that they are ready for the first caller.
   let isKnown = await tell();
+  // Before the socket: Vault starts once that accepts connections, and exits without this port.
+  const closeTransit =
+    transitPort === undefined
+      ? undefined
+      : await (await import('./transit/server.ts')).serveTransit(transitPort, outputDirectory);
   let closeSocket: CloseSocket | undefined;
   if (workloadApi !== '') {
-    closeSocket = await listenPrivately(workloadApi, outputGroup, (socket) => {
-      api.accept(socket);
-    });
+    const accept = (socket: Socket): void => api.accept(socket);
+    closeSocket = await listenPrivately(workloadApi, outputGroup, accept).catch(
+      (error: unknown) => {
+        closeTransit?.();
+        throw error;
+      },
+    );
   }
   return {
     written: async () => {
@@ -54,6 +64,7 @@ export async function openAnnouncer(
     refused: () => api.discardTokens(),
     close: async () => {
       await closeSocket?.();
+      closeTransit?.();
       api.close();
       tokens.close();
       ready?.close();

@@ -17,6 +17,8 @@ const ERRORS = {
     'the credentials cannot be written; check the output volume and its free space',
   INITIALIZER_SOCKET_FAILED:
     'cannot create the Workload API socket; use a short, unused path in a writable directory, and a group of this process',
+  INITIALIZER_TRANSIT_FAILED:
+    'cannot listen for the transit API; check that no other program in the pod uses this port',
   INITIALIZER_MESH_FAILED:
     "the mesh's firewall or proxy cannot start; deploy the pod as witan generate wrote it, on Kata 3.23 or later",
   INITIALIZER_RELOAD_FAILED:

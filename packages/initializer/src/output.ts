@@ -6,6 +6,7 @@ import { toPem } from '@witan/attestation';
 import type { Credentials, Trust } from '@witan/client';
 import { certificatePem, tokenKeySet } from '@witan/keys';
 import type { OutputFile } from './files.ts';
+import { transitFiles } from './transit/files.ts';
 
 /** All files, in the order in which they must appear. */
 export function outputFiles(
@@ -19,6 +20,7 @@ export function outputFiles(
     ...trustFiles(trust),
     { name: 'mesh-ca.pem', content: trust.meshCas.map(certificatePem).join(''), mode: 0o444 },
     ...secretFiles(credentials),
+    ...transitFiles(credentials.transitKeys, privateKey),
     { name: 'key.pem', content: key, mode: 0o400 },
     { name: 'cert.pem', content: chain.join(''), mode: 0o444 },
   ];
@@ -44,7 +46,7 @@ export async function writtenOutput(directory: string): Promise<WrittenOutput | 
   }
 }
 
-/** The roots, CRLs and token keys. They are updated ahead of the certificate, unlike `mesh-ca.pem`. */
+/** Roots, CRLs and token keys. They are written ahead of the certificate, unlike `mesh-ca.pem`. */
 export function trustFiles({ roots, revocationLists, tokenKeys }: Trust): readonly OutputFile[] {
   const lists = revocationLists.map((der) => toPem('X509 CRL', der)).join('');
   const jwks = `${JSON.stringify(tokenKeySet(tokenKeys, 'jwt-svid'))}\n`;

@@ -45,6 +45,8 @@ export interface Settings {
   readonly reload: Reload;
   /** Socket of the SPIFFE Workload API; empty for none. */
   readonly workloadApi: string;
+  /** Loopback port of the transit API; undefined for none. */
+  readonly transitPort: number | undefined;
   /** Sources of the endorsements that evidence does not include. */
   readonly endorsements: EndorsementSettings;
 }
@@ -84,6 +86,8 @@ Attests this pod to the Coordinators, then writes its certificate, key, trust an
                         (WITAN_RELOAD_COMMAND; default: none)
   --workload-api SOCKET with --renew or --renew-only: serve the SPIFFE Workload API here, to
                         whoever may read the key (WITAN_WORKLOAD_API; default: nowhere)
+  --transit-port PORT   with --renew or --renew-only: serve the transit API for Vault's
+                        auto-unseal on 127.0.0.1:PORT (WITAN_TRANSIT_PORT; default: none)
   --help                show this text
 
 ${ENDORSEMENT_USAGE}
@@ -113,6 +117,7 @@ const OPTIONS = {
   'renew-only': { type: 'boolean' },
   check: { type: 'string' },
   'workload-api': { type: 'string' },
+  'transit-port': { type: 'string' },
   'ready-file': { type: 'string' },
   'reload-pid-file': { type: 'string' },
   'reload-signal': { type: 'string' },
@@ -177,7 +182,7 @@ function readCheck(text: string): number {
   return seconds * 1000;
 }
 
-type Announcements = Pick<Settings, 'workloadApi' | 'readyFile' | 'reload'>;
+type Announcements = Pick<Settings, 'workloadApi' | 'transitPort' | 'readyFile' | 'reload'>;
 
 /** Reads the notification settings, which need a process that keeps running. */
 function readAnnouncements(
@@ -197,6 +202,7 @@ function readAnnouncements(
   };
   return {
     workloadApi: path('workload-api', 'WITAN_WORKLOAD_API'),
+    transitPort: readPort(read('transit-port', 'WITAN_TRANSIT_PORT')),
     readyFile: path('ready-file', 'WITAN_READY_FILE'),
     reload: {
       pidFile: path('reload-pid-file', 'WITAN_RELOAD_PID_FILE'),
@@ -204,6 +210,12 @@ function readAnnouncements(
       command: readCommand(read('reload-command', 'WITAN_RELOAD_COMMAND')),
     },
   };
+}
+
+function readPort(text: string): number | undefined {
+  if (text === '') return undefined;
+  if (/^[1-9][0-9]{0,4}$/.test(text) && Number(text) <= 65_535) return Number(text);
+  throw usage('--transit-port', 'a port from 1 to 65535', text);
 }
 
 function readSignal(text: string): NodeJS.Signals {

@@ -19,7 +19,14 @@ const certificate = createRootCertificate({
 
 function trustOf(version: number, revocationLists: readonly Uint8Array[] = []): Trust {
   const none = { roots: [], meshCas: [], chain: [], mesh: undefined };
-  return { ...none, revocationLists, version, tag: String(version), isWatched: true };
+  return {
+    ...none,
+    tokenKeys: [],
+    revocationLists,
+    version,
+    tag: String(version),
+    isWatched: true,
+  };
 }
 
 function start() {

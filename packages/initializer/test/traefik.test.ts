@@ -151,7 +151,8 @@ describe('Traefik with go-spiffe', needsTraefik, () => {
     const argv = ['--initdata', 'none', '--output', directory, '--renew'];
     const settings = parseSettings([...argv, '--workload-api', join(directory, 'api.sock')], {});
     if (settings === undefined) throw new Error('help was not asked for');
-    const announcer = await openAnnouncer(settings, () => undefined);
+    const tokens = { issue: () => Promise.resolve(''), close: () => undefined };
+    const announcer = await openAnnouncer(settings, tokens, () => undefined);
     ends.push(announcer.close);
     const ask = await startTraefik(await serveMutually());
     const first = await vi.waitUntil(ask, { timeout: 30_000, interval: 200 });

@@ -2,11 +2,10 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fromBinary, toBinary, create, type DescMessage } from '@bufbuild/protobuf';
+import { fromBinary, type DescMessage } from '@bufbuild/protobuf';
 import { Client, credentials, Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import {
-  JWTSVIDRequestSchema,
   X509BundlesResponseSchema,
   X509SVIDResponseSchema,
   type X509SVIDResponse,
@@ -20,6 +19,7 @@ import {
   written,
   type Result,
 } from './support/pod.ts';
+import { fetchToken } from './support/tokens.ts';
 
 const CALLER = { 'workload.spiffe.io': 'true' };
 const asIs = (bytes: Buffer): Buffer => bytes;
@@ -175,25 +175,14 @@ describe('the SPIFFE Workload API', () => {
     expect([...svids.messages, ...bundles.messages]).toEqual([]);
   });
 
-  it('has no tokens, and says so', async () => {
+  it('denies tokens if the Coordinators are too old to issue them', async () => {
     await setManifest();
     serving('--renew');
     await served();
-    const request = toBinary(
-      JWTSVIDRequestSchema,
-      create(JWTSVIDRequestSchema, { audience: ['you'] }),
-    );
-    const error = await new Promise<ServiceError | null>((resolve) => {
-      connect().makeUnaryRequest(
-        '/SpiffeWorkloadAPI/FetchJWTSVID',
-        asIs,
-        asIs,
-        Buffer.from(request),
-        metadataOf(CALLER),
-        resolve,
-      );
-    });
-    expect(error?.code).toBe(status.PERMISSION_DENIED);
+    const { messages } = listen('FetchX509SVID', X509SVIDResponseSchema);
+    await until(() => messages.length > 0);
+    const denied = { code: status.PERMISSION_DENIED };
+    await expect(fetchToken(`unix:${socketPath()}`, ['you'])).rejects.toMatchObject(denied);
     const bundles = listen('FetchJWTBundles', X509BundlesResponseSchema);
     await until(() => bundles.error !== undefined);
     expect(bundles.error?.code).toBe(status.PERMISSION_DENIED);

@@ -57,6 +57,7 @@ export interface DerivationContexts {
   readonly 'ca/mesh-rotated': readonly [Generation, Sha256Hex, number: number];
   readonly 'ca/floor-keeper': readonly [number: number];
   readonly 'token/signing': readonly [number: number];
+  readonly 'workload/transit': readonly [workload: string, keyName: string];
   readonly 'volume/escrow': readonly [volumeId: string];
   readonly 'volume/data': readonly [volumeId: string];
   readonly 'volume/label': readonly [volumeId: string];
@@ -141,6 +142,11 @@ export const DERIVATIONS: Readonly<Record<DerivationLabel, Derivation>> = {
     parts: ['number'],
     byteLength: P256_SEED_BYTES,
     purpose: 'P-256 key that signs JWT-SVIDs, by the number of the root',
+  },
+  'workload/transit': {
+    parts: ['text', 'text'],
+    byteLength: 32,
+    purpose: 'AES-256-GCM key of the transit API; stored in the state at its first use',
   },
   'volume/escrow': {
     parts: ['text'],
@@ -319,6 +325,19 @@ export function deriveTokenSigningKey(
   rotation: number,
 ): KeyObject {
   return p256KeyFromUniformBytes(derive(seed, clusterId, 'token/signing', [rotation]));
+}
+
+/**
+ * A workload's transit key. It is derived rather than random, so that a cluster restored from a
+ * backup older than the key creates the same key again.
+ */
+export function deriveTransitKey(
+  seed: Seed,
+  clusterId: ClusterId,
+  workload: string,
+  name: string,
+): Secret {
+  return derive(seed, clusterId, 'workload/transit', [workload, name]);
 }
 
 /** The private key that signs transitions and high-water marks. */

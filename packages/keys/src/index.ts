@@ -18,6 +18,7 @@ export {
   deriveRootCaKey,
   deriveSecret,
   deriveTokenSigningKey,
+  deriveTransitKey,
   type SealUse,
   type SecretOwner,
 } from './derivations.ts';

@@ -20,6 +20,8 @@ import {
   deriveMeshCaKey,
   deriveRootCaKey,
   deriveSecret,
+  deriveTokenSigningKey,
+  deriveTransitKey,
   deriveVolumeDataKey,
   seedFromBytes,
   signP256,
@@ -222,6 +224,18 @@ const KNOWN: readonly (readonly [string, string, string, string])[] = [
       hkdf(SEED_BYTES, infoOf('ca/mesh-rotated', number(3), digest(TRANSITION), number(2)), 48),
     ),
     '67091ccc42aa20a6706d21ce97a5cd1d240ea75d475837764e2623bff7261fb1',
+  ],
+  [
+    'token/signing',
+    scalarIn(deriveTokenSigningKey(SEED, CLUSTER, 2)),
+    scalarOf(hkdf(SEED_BYTES, infoOf('token/signing', number(2)), 48)),
+    '6b39a3f8d1a8720a4270844d599ad580dc1789fd561be4421cd0e96b0d4af1d6',
+  ],
+  [
+    'workload/transit',
+    hexOf(deriveTransitKey(SEED, CLUSTER, 'vault', 'unseal')),
+    hkdf(SEED_BYTES, infoOf('workload/transit', name('vault'), name('unseal')), 32),
+    'ddbefc9888cb114841d16bc7cffece74671879bd5e4364f413177d3eda895fbd',
   ],
   [
     'ca/floor-keeper',

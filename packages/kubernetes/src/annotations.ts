@@ -2,7 +2,11 @@
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import { textList } from '@witan/core';
-import { isDnsName, VOLUMES_PER_WORKLOAD_MAX } from '@witan/manifest';
+import {
+  isDnsName,
+  TRANSIT_KEYS_PER_WORKLOAD_MAX,
+  VOLUMES_PER_WORKLOAD_MAX,
+} from '@witan/manifest';
 import { KubernetesError } from './errors.ts';
 import {
   asFields,
@@ -40,6 +44,8 @@ export const ANNOTATIONS: typeof MESH_ANNOTATIONS & {
   readonly checkHosts: string;
   /** `true` or `false`: whether a long-running pod gets the renewer container. */
   readonly renewer: string;
+  /** Names of the keys for Vault's auto-unseal, comma separated. */
+  readonly transitKeys: string;
   /** CPU and memory of the initializer, such as `cpu=500m,memory=384Mi`. */
   readonly initializerResources: string;
   /** The same for the renewer. */
@@ -58,6 +64,7 @@ export const ANNOTATIONS: typeof MESH_ANNOTATIONS & {
   allowOldTdxKernel: 'witan.dev/allow-old-tdx-kernel',
   checkHosts: 'witan.dev/check-hosts',
   renewer: 'witan.dev/renewer',
+  transitKeys: 'witan.dev/transit-keys',
   initializerResources: 'witan.dev/initializer-resources',
   renewerResources: 'witan.dev/renewer-resources',
   encryptedVolumes: 'witan.dev/encrypted-volumes',
@@ -83,6 +90,7 @@ export interface WorkloadWishes {
   /** Volumes whose contents the host decides, also while the pod runs. */
   readonly changing: ReadonlySet<string>;
   readonly encryptedVolumes: readonly string[];
+  readonly transitKeys: readonly string[];
   readonly allowOldTdxKernel: boolean;
   readonly checksHosts: boolean;
   /** Whether to add the renewer. Undefined: unless the pod runs its own. */
@@ -123,7 +131,16 @@ export function readWishes(given: ConfidentialPod, isMeshDefault: boolean = fals
     certificateLifetimeSeconds: lifetime === undefined ? undefined : readLifetime(lifetime),
     logs: readParts(pod, ANNOTATIONS.logs, ['initContainers', 'containers']),
     changing: readParts(pod, ANNOTATIONS.changing, ['volumes']),
-    encryptedVolumes: readEncryptedVolumes(field(annotations, ANNOTATIONS.encryptedVolumes)),
+    encryptedVolumes: readLabels(
+      field(annotations, ANNOTATIONS.encryptedVolumes),
+      'volume',
+      VOLUMES_PER_WORKLOAD_MAX,
+    ),
+    transitKeys: readLabels(
+      field(annotations, ANNOTATIONS.transitKeys),
+      'key',
+      TRANSIT_KEYS_PER_WORKLOAD_MAX,
+    ),
     resources: {
       initializer: readAmounts(field(annotations, ANNOTATIONS.initializerResources)),
       renewer: readAmounts(field(annotations, ANNOTATIONS.renewerResources)),
@@ -136,11 +153,11 @@ export function readWishes(given: ConfidentialPod, isMeshDefault: boolean = fals
   };
 }
 
-function readEncryptedVolumes(located: Located | undefined): readonly string[] {
+function readLabels(located: Located | undefined, what: string, most: number): readonly string[] {
   if (located === undefined) return [];
-  const names = readNames(located, isLabel, 'volume names');
-  if (names.length <= VOLUMES_PER_WORKLOAD_MAX) return names;
-  throw invalid(located, `at most ${VOLUMES_PER_WORKLOAD_MAX} volumes`);
+  const names = readNames(located, isLabel, `${what} names`);
+  if (names.length <= most) return names;
+  throw invalid(located, `at most ${most} ${what}s`);
 }
 
 /** Kubernetes allows dots and up to 253 characters in most names; a workload name is a label. */

@@ -79,6 +79,7 @@ export interface DeployedWorkload {
   /** Volumes whose contents the host decides. */
   readonly hostVolumes: readonly string[];
   readonly encryptedVolumes: readonly string[];
+  readonly transitKeys: readonly string[];
   /** Undefined unless the pods' ordinals are part of their identity. */
   readonly ordinals: Ordinals | undefined;
   /** What the owner has to know about the changes to this pod. */
@@ -228,6 +229,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
       isEnforced,
       hostVolumes: injected.hostVolumes.map(({ volume }) => volume),
       encryptedVolumes: wishes.encryptedVolumes,
+      transitKeys: wishes.transitKeys,
       warnings: [...injected.warnings, ...lostWritesOf(spec).map(describeLostWrites)],
       initdata,
       hostData: hostDataOf(initdata),

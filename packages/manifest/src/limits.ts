@@ -86,3 +86,6 @@ export const RECEIPT_BYTES_MAX: number = 512 * 1024;
 export const SEEDS_MAX: number = 1024;
 /** An encoded link between two seeds: 64 approvals, and the rest. */
 export const SEED_LINK_BYTES_MAX: number = 136 * 1024;
+
+/** Maximum number of transit keys of one workload. */
+export const TRANSIT_KEYS_PER_WORKLOAD_MAX = 8;

@@ -57,6 +57,7 @@ describe('a valid manifest', () => {
       secrets: [{ name: 'database', kind: 'workload', version: 1, keep: 1 }],
       certificateLifetimeSeconds: 3600,
       encryptedVolumes: [],
+      transitKeys: [],
       importedSecrets: [],
       ordinals: { start: 0, count: 1, dnsNames: [] },
     });

@@ -38,6 +38,12 @@ import {
   type ChangeSlotsCommand,
   type SlotsChanged,
 } from './slot-changes.ts';
+import {
+  CREATE_TRANSIT_KEY,
+  type CreateTransitKeyCommand,
+  type TransitKeyCode,
+  type TransitKeyStored,
+} from './transit-keys.ts';
 import { USE_VERSION, type UseVersionCommand, type VersionInUse } from './versions.ts';
 import {
   CHANGE_VOLUME,
@@ -103,6 +109,7 @@ export type Command =
   | ApproveCommand
   | WithdrawCommand
   | UseVersionCommand
+  | CreateTransitKeyCommand
   | SeedCandidateCommand
   | UseVolumeCommand
   | ChangeVolumeCommand
@@ -118,6 +125,7 @@ export type Success =
   | ApprovalRecorded
   | ApprovalWithdrawn
   | VersionInUse
+  | TransitKeyStored
   | CandidateRecorded
   | VolumeUsed
   | VolumeChanged
@@ -130,6 +138,7 @@ export type CommandCode =
   | RotateCode
   | ApproveCode
   | WithdrawCode
+  | TransitKeyCode
   | SeedCandidateCode
   | VolumeCode
   | ChangeVolumeCode
@@ -144,6 +153,7 @@ const COMMANDS: { readonly [One in Command as One['kind']]: TypeOf<One> } = {
   approve: APPROVE,
   withdraw: WITHDRAW,
   'use-version': USE_VERSION,
+  'create-transit-key': CREATE_TRANSIT_KEY,
   'seed-candidate': SEED_CANDIDATE,
   'use-volume': USE_VOLUME,
   'change-volume': CHANGE_VOLUME,
@@ -153,6 +163,7 @@ const COMMANDS: { readonly [One in Command as One['kind']]: TypeOf<One> } = {
 const PLAIN_KINDS = [
   'change-slots',
   'withdraw',
+  'create-transit-key',
   'use-volume',
   'change-volume',
   'change-secrets',

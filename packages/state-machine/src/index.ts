@@ -37,3 +37,4 @@ export { isHeldBy, mayCreate, refuseDisk, type VolumeRecord } from './volume-rec
 export type { PodInstance, VolumesView } from './volume-table.ts';
 export { refuseInstance, refuseUnlisted, type VolumeStep, type VolumeUsed } from './use-volume.ts';
 export type { SecretRecord, SecretsView } from './secret-table.ts';
+export { transitKeyOf } from './transit-keys.ts';

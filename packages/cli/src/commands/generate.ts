@@ -435,7 +435,7 @@ function manifestText(
 ): string {
   const rollingOut = new Set<string>();
   const entries = workloads.map((workload) => {
-    const { encryptedVolumes, ordinals } = workload;
+    const { encryptedVolumes, ordinals, transitKeys } = workload;
     const before = former?.workloads[workload.name];
     const referenceValues = workload.machine.values.map(({ tee, fields }) => ({
       ...fields,
@@ -449,6 +449,7 @@ function manifestText(
       certificateLifetimeSeconds: workload.certificateLifetimeSeconds ?? DEFAULT_LIFETIME_SECONDS,
       ...(encryptedVolumes.length > 0 && { encryptedVolumes }),
       ...(ordinals && { ordinals }),
+      ...(transitKeys.length > 0 && { transitKeys }),
     };
     if (fields.referenceValues.length > referenceValues.length) rollingOut.add(workload.name);
     return [workload.name, fields];

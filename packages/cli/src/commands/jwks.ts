@@ -1,11 +1,9 @@
 /** `witan jwks`: exports the keys that validate JWT-SVIDs, as files for a static web server. */
 import { join } from 'node:path';
-import { ClientError } from '@witan/client';
 import { SIMULATED_CLAIM, tokenKeySet } from '@witan/keys';
 import type { CommandContext } from '../context.ts';
 import { writeOutput } from '../files.ts';
-import { withClient } from './cluster.ts';
-import type { TrustOptions } from './trust.ts';
+import { withVerified, type TrustOptions } from './trust.ts';
 
 export interface JwksOptions extends TrustOptions {
   readonly out: string;
@@ -16,11 +14,14 @@ const DISCOVERY_FILE = '.well-known/openid-configuration';
 
 /** @throws CliError CLI_FILE_NOT_WRITTEN; ClientError */
 export async function jwks(context: CommandContext, options: JwksOptions): Promise<void> {
-  const { deployment, publicKeys } = await withClient(context, options, async (client) => ({
-    deployment: await client.getDeployment(),
-    publicKeys: await client.getTokenKeys(),
-  }));
-  if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
+  const { deployment, publicKeys } = await withVerified(
+    context,
+    options,
+    async (client, found) => ({
+      deployment: found,
+      publicKeys: await client.getTokenKeys(),
+    }),
+  );
   const { clusterId, simulated, manifest } = deployment;
   const issuer = manifest.tokenIssuer;
   const keySet = tokenKeySet(publicKeys, 'sig');

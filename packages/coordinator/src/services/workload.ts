@@ -50,6 +50,7 @@ import {
 import { historyOf } from './whole-history.ts';
 import { awaitSecrets, importedSecretsOf } from './imported-secrets.ts';
 import { releasedSecrets } from './secrets.ts';
+import { createTransitKeys, releasedTransitKeys } from './transit-keys.ts';
 import { trustTag } from './trust-watch.ts';
 import { trustOf } from './trust.ts';
 import { tokenDigest, volumeRefusal } from './volume-steps.ts';
@@ -151,6 +152,7 @@ async function issueCredentials(
     const name = chooseWorkload(claims, request.workload);
     await awaitSecrets(context, name, request.needsAllSecrets);
     const instance = instanceOf(cluster.state.machine.manifest?.workloads.get(name), request);
+    await createTransitKeys(context, name);
     const operation: Operation = {
       kind: 'issue',
       requestKey: keyOf(context, request.requestKey, spkiSha256, name, [
@@ -257,6 +259,7 @@ export function handOut(
     highWaterMark: context.signing.mark(cluster),
     manifest: manifestFor(manifest, workload.name, ordinal !== undefined),
     notAfterMs: BigInt(notAfterMs),
+    transitKeys: releasedTransitKeys(cluster.state.machine, workload),
     trust: trustOf(context, cluster, workload.name),
   };
 }

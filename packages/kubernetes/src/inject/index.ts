@@ -12,6 +12,7 @@ import { optionalObjects } from './optional-objects.ts';
 import { renewer } from './renewer.ts';
 import { startGate } from './start-gate.ts';
 import { subPaths } from './sub-paths.ts';
+import { transit } from './transit.ts';
 import type { Container, PodSpec } from './types.ts';
 
 /** All injectors, in the order in which they run. */
@@ -24,6 +25,7 @@ export const INJECTORS: readonly Injector[] = [
   startGate,
   initializer,
   renewer,
+  transit,
   encryptedVolumes,
   mesh,
 ];

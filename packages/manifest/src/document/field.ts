@@ -24,6 +24,7 @@ export function* readDocumentSlices(bytes: Uint8Array): Slices<JsonField> {
 const LATER_FIELDS: readonly string[] = [
   'mesh',
   'tokenIssuer',
+  'transitKeys',
   'encryptedVolumes',
   'ordinals',
   'importedSecrets',

@@ -21,6 +21,13 @@ export function parseEncryptedVolumes(workload: JsonFields): readonly string[] {
   return unique(list, list.list(1, limits.VOLUMES_PER_WORKLOAD_MAX).map(readLabel));
 }
 
+/** Reads the field `transitKeys` of a workload. @throws ManifestError */
+export function parseTransitKeys(workload: JsonFields): readonly string[] {
+  const list = workload.optional('transitKeys');
+  if (list === undefined) return [];
+  return unique(list, list.list(1, limits.TRANSIT_KEYS_PER_WORKLOAD_MAX).map(readLabel));
+}
+
 /**
  * Reads the field `ordinals` of a workload.
  *

@@ -25,6 +25,7 @@ import {
   checkVolumeCount,
   parseEncryptedVolumes,
   parseOrdinals,
+  parseTransitKeys,
   SINGLE_ORDINAL,
 } from './instances.ts';
 import { ROOT_PATH, type JsonValue } from './json.ts';
@@ -75,6 +76,7 @@ const WORKLOAD_FIELDS = [
   'ipAddresses',
   'secrets',
   'certificateLifetimeSeconds',
+  'transitKeys',
   'encryptedVolumes',
   'ordinals',
   'importedSecrets',
@@ -148,6 +150,7 @@ function stateVersionOf(bytes: Uint8Array, workloads: readonly Workload[]): numb
   const needsThird = ({ encryptedVolumes, ordinals }: Workload): boolean =>
     encryptedVolumes.length > 0 || ordinals !== SINGLE_ORDINAL;
   if (workloads.some(needsThird) || workloads.some(hasLaterSecrets)) return 3;
+  if (workloads.some(({ transitKeys }) => transitKeys.length > 0)) return 3;
   const needsSecond =
     bytes.byteLength > limits.FIRST_FORM_BYTES_MAX ||
     workloads.length > limits.FIRST_FORM_WORKLOADS_MAX ||
@@ -222,6 +225,7 @@ function parseWorkload(name: string, field: JsonField, parse: ParseReferenceValu
     certificateLifetimeSeconds: object
       .field('certificateLifetimeSeconds', limits.CERTIFICATE_LIFETIME_SECONDS_DEFAULT)
       .integer(limits.CERTIFICATE_LIFETIME_SECONDS_MIN, limits.CERTIFICATE_LIFETIME_SECONDS_MAX),
+    transitKeys: parseTransitKeys(object),
     encryptedVolumes: parseEncryptedVolumes(object),
     ordinals: parseOrdinals(object, dnsNames.length),
   };

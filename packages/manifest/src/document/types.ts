@@ -84,6 +84,8 @@ export interface Workload {
   /** Names of the encrypted volumes. Each ordinal has its own volume under each name. */
   readonly encryptedVolumes: readonly string[];
   readonly ordinals: Ordinals;
+  /** Names of the keys for Vault's auto-unseal. All pods of the workload share them. */
+  readonly transitKeys: readonly string[];
 }
 
 /** The parsed tree, with the exact bytes that it came from. No caller may change either. */

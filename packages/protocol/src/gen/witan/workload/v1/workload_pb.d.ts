@@ -182,6 +182,13 @@ export declare type IssueCredentialsResponse = Message<"witan.workload.v1.IssueC
    * @generated from field: repeated witan.workload.v1.IssueCredentialsResponse.WorkloadSecret imported_secrets = 20;
    */
   importedSecrets: IssueCredentialsResponse_WorkloadSecret[];
+
+  /**
+   * The transit keys that the manifest lists for the workload, by name, 32 bytes each.
+   *
+   * @generated from field: map<string, bytes> transit_keys = 25;
+   */
+  transitKeys: { [key: string]: Uint8Array };
 };
 
 /**
