@@ -32,7 +32,7 @@ export const SLOW: readonly string[] = [
   'packages/attestation/test/{azure,snp,tdx}-robustness.test.ts',
   'packages/cli/test/{completion-shells,deploy,evidence-vtpm,generate-binding}.test.ts',
   'packages/cli/test/{kubernetes,process-ends,recover,signers,softhsm}.test.ts',
-  'packages/client/test/verify-again.test.ts',
+  'packages/client/test/{approved-builds,verify-again}.test.ts',
   'packages/coordinator/test/{ending,large-state,real-vault,seed-rotation}.test.ts',
   'packages/devcluster/test/**',
   'packages/floor-keeper/test/etcd.test.ts',

@@ -3,7 +3,7 @@
  * clusters here have one replica, the same build and, unless a test says so, the same initdata.
  */
 import { createHash } from 'node:crypto';
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { EXAMPLE, freePorts, runInitializer } from '@witan/devcluster';
@@ -129,7 +129,10 @@ describe('a generated pod', () => {
     const host = await launch('stranger');
     const nothing = { ...refused('CLIENT_FIRST_OWNERS_DIFFER'), files: [] };
     await mustSet(await withOwners(manifestFile, 'mallory', 'alice'), 'mallory', host.options);
-    expect(await start('listed', 'deployment', host.endpoint)).toMatchObject(nothing);
+    expect(await start('listed', 'deployment', host.endpoint)).toMatchObject({
+      ...refused('CLIENT_HISTORY_UNAPPROVED'),
+      files: [],
+    });
 
     await mustSet(manifestFile, 'mallory', host.options);
     // The owner's command line has not seen any cluster, and finds her very manifest in force.
@@ -210,6 +213,74 @@ describe('a generated pod', () => {
     const own = await launch('released', undefined, program);
     await mustSet(manifest, 'alice', own.options);
     expect(await start('on-release', 'for-release', own.endpoint)).toMatchObject(STARTED);
+    await own.kill();
+  });
+});
+
+describe('a generated pod, when its owners replace the Coordinator build', () => {
+  const share = (): readonly string[] => [
+    '--share',
+    path('upgraded', 'alice.share.jwe'),
+    '--key',
+    key('alice', 'key'),
+  ];
+  let manifest = '';
+  let initdata = '';
+  let own: Awaited<ReturnType<typeof launch>>;
+
+  it('starts on the new build without being generated again', async () => {
+    const { cluster, manifestFile } = test.current;
+    const old = await launch('upgraded');
+    await mustSet(manifestFile, 'alice', old.options);
+    expect(await start('running', 'deployment', old.endpoint)).toMatchObject(STARTED);
+    initdata = `${await readFile(cluster.layout.initdata, 'utf8')}\n`;
+    const hostData = createHash('sha256').update(initdata).digest('hex');
+    const values = await valuesWith('next.json', { hostData });
+    const both = await generate('both', values, '--keep', manifestFile);
+    manifest = await generate('next', values, '--keep', both, '--upgrade-done');
+    expect((await read(manifest))['workloads']).toEqual((await read(manifestFile))['workloads']);
+    await mustSet(both, 'alice', old.options);
+    await must('share', 'get', '--owner', 'alice', '--out', path('upgraded'), ...old.options);
+    await old.kill();
+    await cp(path('upgraded'), path('retired'), { recursive: true });
+
+    own = await launch('upgraded', initdata);
+    await must('recover', ...share(), ...own.options);
+    expect(await start('running', 'deployment', own.endpoint)).toMatchObject(STARTED);
+    await mustSet(manifest, 'alice', own.options);
+    expect(await start('running', 'deployment', own.endpoint)).toMatchObject(STARTED);
+  });
+
+  it('refuses the retired build if it is running, or generated with --refuse-retired', async () => {
+    const config = ['--config-dir', path('upgraded-config')];
+    await generate('strict', path('next.json'), '--keep', manifest, '--refuse-retired', ...config);
+    // The retired build's cluster lists the new pods too, so only their checkpoint can refuse it.
+    const host = await launch('retired');
+    const both = path('both', 'manifest.json');
+    await must('recover', ...share(), '--no-floor', '--manifest', both, ...host.options);
+    const { coordinators } = await read(both);
+    const strict = path('strict', 'manifest.json');
+    await writeFile(path('fork.json'), JSON.stringify({ ...(await read(strict)), coordinators }));
+    await mustSet(path('fork.json'), 'alice', host.options);
+    const unapproved = refused('CLIENT_HISTORY_UNAPPROVED');
+    expect(await start('running', 'deployment', host.endpoint)).toMatchObject(unapproved);
+    expect(await start('strict', 'strict', host.endpoint)).toMatchObject(unapproved);
+    expect(await start('unaware', 'deployment', host.endpoint)).toMatchObject(STARTED);
+    await host.kill();
+    await mustSet(strict, 'alice', own.options);
+    expect(await start('strict', 'strict', own.endpoint)).toMatchObject(STARTED);
+  });
+
+  it('follows a change of owners that lies before the latest 64 manifests', async () => {
+    const ofBob = await withOwners(path('strict', 'manifest.json'), 'bob');
+    await mustSet(ofBob, 'alice', own.options);
+    const document = JSON.stringify(await read(ofBob));
+    for (let count = 1; count <= 65; count += 1) {
+      await writeFile(ofBob, document + ' '.repeat(count));
+      await mustSet(ofBob, 'bob', own.options);
+    }
+    expect(await start('late', 'deployment', own.endpoint)).toMatchObject(STARTED);
+    expect(await start('late-strict', 'strict', own.endpoint)).toMatchObject(STARTED);
     await own.kill();
   });
 });

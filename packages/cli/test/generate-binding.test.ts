@@ -108,6 +108,36 @@ describe('an update', () => {
     expect(later.initdata).toBe(pinned.initdata);
   });
 
+  it('measures no Coordinator build, unless nobody can approve one', async () => {
+    expect(initdata).not.toContain(COORDINATOR.measurement);
+    const unbound = await generate('any', ...owners('alice'), '--any-cluster');
+    expect(unbound.initdata).toContain(COORDINATOR.measurement);
+  });
+
+  it('keeps former owners as approvers, and says so, until --refuse-retired', async () => {
+    await setFirst();
+    const next = await generate('next', ...keep(), ...owners('bob'));
+    expect(next.approvers).toEqual(next.firstOwners);
+    expect(next.stderr).toContain('former owners can approve a Coordinator build');
+    const again = ['--keep', test.desk.path('next', 'manifest.json'), '--refuse-retired'];
+    expect(await run('early', ...again)).toMatchObject({ code: 2 });
+    expect(await run('early', ...owners('bob'), '--refuse-retired')).toMatchObject({ code: 2 });
+    await test.set('next/manifest.json');
+    const strict = await generate('strict', ...again);
+    const transitionHash = test.scene.cluster.head;
+    expect(strict.checkpoint).toEqual({ generation: 2, transitionHash });
+    expect(strict.approvers).not.toEqual(strict.firstOwners);
+    const later = await generate('later', '--keep', test.desk.path('strict', 'manifest.json'));
+    expect(later.initdata).toBe(strict.initdata);
+  });
+
+  it('gives a checkpoint to pods that had measured builds, or warns (I13)', async () => {
+    await generate('first', ...owners('alice'), '--any-cluster');
+    expect((await generate('offline', ...keep())).stderr).toContain('earlier manifests listed');
+    await setFirst();
+    expect(await generate('next', ...keep())).toMatchObject({ checkpoint: { generation: 1 } });
+  });
+
   it('reads --keep from a pipe', async () => {
     const pipe = test.desk.path('pipe');
     execFileSync('mkfifo', [pipe]);

@@ -205,6 +205,7 @@ class CoordinatorClient implements Client {
       call({ ...attempt, anchors: this.#anchors, settings }),
     );
     await this.#keep(answer, answer.mark.mark, manifest.bytes);
+    this.#learnBuilds(answer.mark.mark, manifest);
     return result;
   };
   readonly #volumes: VolumeCalls = volumeCalls(this.#runVolumeCall);
@@ -292,6 +293,7 @@ class CoordinatorClient implements Client {
       ),
     );
     await this.#keep(answer, result.mark, result.manifest.bytes);
+    this.#learnBuilds(result.mark, result.manifest);
     return result;
   }
 
@@ -508,6 +510,8 @@ class CoordinatorClient implements Client {
   /** A cluster that the first owners did not approve is not asked for anything else. */
   #runAsWorkload<Value>(operation: (attempt: Attempt) => Promise<Value>): Promise<Value> {
     return this.#run(async (attempt) => {
+      const approvedFor = this.#options.approvedBuilds?.clusterId;
+      if (approvedFor !== undefined) this.#anchors.bind(approvedFor);
       await this.#checkOwners(attempt, askAsWorkload);
       return await operation(attempt);
     });
@@ -527,6 +531,10 @@ class CoordinatorClient implements Client {
     );
     this.#connector = connector;
     return value;
+  }
+
+  #learnBuilds(mark: HighWaterMark, { bytes }: ValidatedManifest): void {
+    this.#options.approvedBuilds?.learn(mark, bytes, this.#anchors.known.lossEpoch !== undefined);
   }
 
   async #checkOwners(attempt: Attempt, ask: AskHistory): Promise<void> {

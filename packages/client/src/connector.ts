@@ -12,6 +12,7 @@ import {
   type ChannelIdentity,
   type ConnectOptions,
 } from '@witan/transport';
+import { UNVERIFIED, type Dial } from './approved-builds.ts';
 import { backoffMs, pause, shuffled, withJitter } from './backoff.ts';
 import {
   coordinatorVerifier,
@@ -218,17 +219,20 @@ export class Connector {
 
   async #connect(first: string, times: Times): Promise<Connected<CoordinatorClaims>> {
     if (this.#current?.endpoint === first) return this.#current;
-    const { prover, onEvent, locate } = this.#options;
+    const { prover, onEvent, locate, approvedBuilds } = this.#options;
     const options: ConnectOptions<CoordinatorClaims> = {
       ...(await this.#connectOptions(first, times)),
       ...(prover === undefined ? {} : { role: 'initializer', prover, limits: WORKLOAD_KEEPALIVE }),
       asksAdmission: prover !== undefined,
     };
     // Locating a second endpoint can be expensive, such as starting a port forward.
-    const { endpoint, connection } =
+    const dial: Dial = async (own) =>
       times.rival === undefined || locate !== undefined
-        ? { endpoint: first, connection: await connectAttested(options) }
-        : await raceConnections(options, times.rival);
+        ? { endpoint: first, connection: await connectAttested(own) }
+        : await raceConnections(own, times.rival);
+    const { endpoint, connection } = await (approvedBuilds === undefined
+      ? dial(options)
+      : approvedBuilds.connect(dial, options, this.settings, times.leftMs));
     this.close();
     this.#current = { endpoint, connection };
     void connection.closed.then(() => {
@@ -267,7 +271,12 @@ export class Connector {
   async #whyNotServed(refused: ClientError, leftMs: number): Promise<ClientError> {
     const endpoint = String(refused.fields['endpoint']);
     const options = this.#connectOptions(endpoint, { leftMs: Math.max(1, leftMs) });
-    const reason = await whyNotServed(refused, options);
+    // A replica that serves no history cannot prove its build. Its status is only logged.
+    const unverified = this.#options.approvedBuilds && { verifier: UNVERIFIED };
+    const reason = await whyNotServed(
+      refused,
+      options.then((own) => ({ ...own, ...unverified })),
+    );
     this.#options.onEvent?.({ kind: 'attempt-failed', endpoint, error: reason });
     return reason;
   }

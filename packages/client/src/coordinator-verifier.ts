@@ -30,8 +30,11 @@ export interface AppraisalSettings {
   readonly snpChainCache: SnpChainCache;
 }
 
+/** Undefined while a peer is not verified, which only `ApprovedBuilds` allows. */
+export type CoordinatorClaims = VerifiedClaims | undefined;
+
 /** The claims in a Coordinator's evidence, and the entry that they match. */
-export interface CoordinatorClaims {
+interface VerifiedClaims {
   readonly claims: Claims;
   /** Position in the list of reference values. */
   readonly entryIndex: number;

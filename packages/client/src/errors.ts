@@ -47,6 +47,8 @@ const ERRORS = {
     'the recorded transition differs from the requested change; do not trust the response, and try another replica',
   CLIENT_HISTORY_INVALID:
     'the history is not an unbroken chain signed by the cluster; do not trust the response, and try another replica',
+  CLIENT_HISTORY_UNAPPROVED:
+    "the Coordinator's history does not prove that this pod's owners approved its manifest; check that the pod connects to your cluster, and after a restore generate it again with --refuse-retired",
   CLIENT_CERTIFICATE_INVALID:
     'the certificate is malformed, expired, or for another key or name; do not use it, and try another replica',
   CLIENT_STORE_FAILED:
@@ -80,6 +82,7 @@ const REFUSALS: ReadonlySet<ClientErrorCode> = new Set<ClientErrorCode>([
   'CLIENT_COORDINATOR_UNLISTED',
   'CLIENT_TRANSITION_INVALID',
   'CLIENT_HISTORY_INVALID',
+  'CLIENT_HISTORY_UNAPPROVED',
   'CLIENT_CERTIFICATE_INVALID',
 ]);
 

@@ -35,6 +35,7 @@ const ENDPOINT_CHARS_MAX = 300;
  */
 export function failureOf(error: unknown, endpoint: string): Failure {
   if (error instanceof ClientError) {
+    if (error.code === 'CLIENT_HISTORY_UNAPPROVED') return { kind: 'refused', error };
     return { kind: error.code === 'CLIENT_NOT_SERVED' ? 'elsewhere' : 'final', error };
   }
   if (error instanceof RemoteError) return remoteFailure(error, endpoint);

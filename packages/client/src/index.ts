@@ -83,3 +83,4 @@ export {
   type VolumeRefusal,
 } from './volumes.ts';
 export type { Trust, TrustRequest } from './trust.ts';
+export { ApprovedBuilds } from './approved-builds.ts';

@@ -4,6 +4,7 @@ import type { EndorsementSource } from '@witan/evidence';
 import type { Clock, ClusterId, Crypto, Random } from '@witan/core';
 import type { FirstOwners, Floor, SeenRecovery, TreeHead } from '@witan/manifest';
 import type { ChannelIdentity, ChannelProver } from '@witan/transport';
+import type { ApprovedBuilds } from './approved-builds.ts';
 import type { ClientError } from './errors.ts';
 import type { FloorStore } from './store/store.ts';
 import type { VerifiedPart } from './store/verified-part.ts';
@@ -35,6 +36,8 @@ export interface ClientOptions {
   readonly endpoints: readonly string[];
   /** A Coordinator must match one of these before any request is sent to it. */
   readonly coordinators: readonly ReferenceValues[];
+  /** For initializers: accepts the builds that owners approve, instead of `coordinators`. */
+  readonly approvedBuilds?: ApprovedBuilds;
   readonly expected?: Expectations;
   /**
    * Owners who must have approved the cluster's first manifest (I12). Checked before credentials or

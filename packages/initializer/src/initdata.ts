@@ -6,6 +6,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { gunzipSync } from 'node:zlib';
 import { parseReferenceValues, type ReferenceValues } from '@witan/attestation';
 import { clip, CodedError, JsonField, type JsonFields, type JsonProblem } from '@witan/core';
+import { developmentRootsOf } from '@witan/evidence';
 import { nodeCrypto } from '@witan/keys';
 import {
   INITDATA_BYTES_MAX,
@@ -32,7 +33,10 @@ const DIGEST = /^(sha256|scrypt):[0-9a-f]{64}$/;
 export interface WorkloadInitdata extends ClusterBinding {
   readonly workload: string;
   readonly endpoints: readonly string[];
+  /** Empty if `approvers` decide which builds the pod accepts. */
   readonly coordinators: readonly ReferenceValues[];
+  /** Roots of simulated hardware whose endorsements may be fetched (I11). */
+  readonly developmentRoots: readonly string[];
   /** Undefined for a pod outside the service mesh. */
   readonly mesh: MeshSettings | undefined;
   /** Whether the pod is a StatefulSet member whose certificate records its ordinal. */
@@ -77,13 +81,18 @@ export function parseWorkloadInitdata(bytes: Uint8Array): WorkloadInitdata {
   const mesh = settings.optional('mesh');
   const endpoints = coordinator.field('endpoints').list(0, ENDPOINTS_MAX);
   const binding = readClusterBinding(coordinator, nodeCrypto);
+  const coordinators = binding.approvers
+    ? []
+    : referenceValuesOf(coordinator.field('referenceValues'));
+  const roots = coordinator.field('developmentRoots', []).list(0, REFERENCE_VALUES_MAX);
   const volumes = settings.optional('volumes');
   return {
     workload,
     mesh: mesh && readMeshSettings(mesh),
     hasOrdinal: settings.field('ordinals', false).boolean(),
     endpoints: endpoints.map(({ value }) => String(value)),
-    coordinators: referenceValuesOf(coordinator.field('referenceValues')),
+    coordinators,
+    developmentRoots: [...developmentRootsOf(coordinators), ...roots.map((root) => root.string())],
     ...binding,
     ...(volumes && { volumes: readPodVolumes(volumes, binding) }),
     contents: byFile(settings.field('contents', {}), digestOf),

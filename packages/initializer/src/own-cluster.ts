@@ -7,11 +7,13 @@ import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
+  ApprovedBuilds,
   ClientError,
   fileFloorStore,
   type ClientOptions,
   type Expectations,
   type FloorStore,
+  type PinnedDeployment,
 } from '@witan/client';
 import type { ClusterId } from '@witan/core';
 import type { ClusterBinding } from '@witan/manifest';
@@ -21,12 +23,13 @@ import type { Settings } from './settings.ts';
 /** Below the output directory, which is guest memory and read-only for the application. */
 const FLOOR_DIRECTORY = '.cluster';
 
-type Trusted = Pick<ClientOptions, 'expected' | 'firstOwners' | 'store'>;
+type Trusted = Pick<ClientOptions, 'expected' | 'firstOwners' | 'store' | 'approvedBuilds'>;
 
 /** One process's expectations of the pod's cluster. */
 export class OwnCluster {
   readonly #binding: ClusterBinding;
   readonly #settings: Pick<Settings, 'floorDirectory' | 'outputDirectory'>;
+  readonly #builds: ApprovedBuilds | undefined;
   /** Verified by this process. It does not depend on any file. */
   #verified: Expectations | undefined;
 
@@ -36,22 +39,26 @@ export class OwnCluster {
   ) {
     this.#binding = binding;
     this.#settings = settings;
+    this.#builds = binding.approvers && new ApprovedBuilds(binding);
   }
 
   /** Options for the next client. @throws ClientError CLIENT_STORE_FAILED, CLIENT_STORE_DAMAGED */
   async clientOptions(): Promise<Trusted> {
     const { floorDirectory, outputDirectory } = this.#settings;
     const store = floorDirectory === '' ? storeIn(outputDirectory) : fileFloorStore(floorDirectory);
-    if (this.#verified !== undefined) return { store, expected: this.#verified };
+    const always = { store, ...(this.#builds && { approvedBuilds: this.#builds }) };
+    if (this.#verified !== undefined) return { ...always, expected: this.#verified };
     // A directory named by --floor may be the host's: it adds conditions and never replaces one.
     const { clusterId, firstOwners, rootCertificatePem } = this.#binding;
     const root = rootCertificatePem ?? (await writtenRoots(outputDirectory));
+    const record = await recorded(store, clusterId);
+    if (record && floorDirectory === '') this.#builds?.learn(record.floor, record.manifest);
     const expected = {
-      ...(await recorded(store, clusterId)),
+      ...(record && expectationsOf(record)),
       ...(clusterId && { clusterId }),
       ...(root !== undefined && { rootCertificate: new Uint8Array(new X509Certificate(root).raw) }),
     };
-    return { store, expected, ...(firstOwners && { firstOwners }) };
+    return { ...always, expected, ...(firstOwners && { firstOwners }) };
   }
 
   /** @param known of a client that was made with `clientOptions` and got a verified answer */
@@ -66,10 +73,16 @@ async function writtenRoots(directory: string): Promise<string | undefined> {
 }
 
 /** The record of the pinned cluster, or without a pin the only record. */
-async function recorded(store: FloorStore, pinned: ClusterId | undefined): Promise<Expectations> {
+async function recorded(
+  store: FloorStore,
+  pinned: ClusterId | undefined,
+): Promise<PinnedDeployment | undefined> {
   const records = await store.list();
   const [record, ...others] = records.filter((one) => one.clusterId === (pinned ?? one.clusterId));
-  if (record === undefined || others.length > 0) return {};
+  return others.length > 0 ? undefined : record;
+}
+
+function expectationsOf(record: PinnedDeployment): Expectations {
   const { clusterId, rootCertificate, historyPublicKey, formerHistoryKeys = [], floor } = record;
   return { clusterId, rootCertificate, historyPublicKey, formerHistoryKeys, floor };
 }

@@ -12,7 +12,6 @@ import { nodeRandom, systemClock } from '@witan/keys';
 import { standaloneReportData } from '@witan/transport';
 import {
   allowsOldTdxKernel,
-  developmentRootsOf,
   openEndorsements,
   requireLocalConfigId,
   type EndorsementEvent,
@@ -103,7 +102,7 @@ export async function run(options: RunOptions): Promise<number> {
     const endorsements = openEndorsements({
       settings: settings.endorsements,
       profile: options.profile,
-      developmentRoots: developmentRootsOf(initdata.coordinators),
+      developmentRoots: initdata.developmentRoots,
       clock: systemClock,
       onEvent: (event) => {
         stderr(describeEndorsement(event));

@@ -10,6 +10,7 @@ import {
   POLICY_ENTRY,
   SETTINGS_ENTRY,
   writeInitdata,
+  type Checkpoint,
   type FirstOwnersJson,
 } from '@witan/manifest';
 import { canonicalJson } from './canonical-json.ts';
@@ -24,8 +25,14 @@ export { INITDATA_ANNOTATION } from '@witan/manifest';
 export interface CoordinatorSettings {
   /** `host:port` of Services or replicas. Addresses carry no trust. */
   readonly endpoints: readonly string[];
-  /** Reference values of the Coordinators, as in the manifest. */
-  readonly referenceValues: readonly unknown[];
+  /** Reference values of the Coordinators, as in the manifest. Absent if there are `approvers`. */
+  readonly referenceValues?: readonly unknown[];
+  /** Owners whose signatures, or whose successors' signatures, approve Coordinator builds. */
+  readonly approvers?: FirstOwnersJson;
+  /** Only this manifest and its successors approve builds. */
+  readonly checkpoint?: Checkpoint;
+  /** With `approvers`: the roots of simulated hardware whose endorsements may be fetched. */
+  readonly developmentRoots?: readonly string[];
   /** Owners who must have approved the cluster's first manifest (I12). */
   readonly firstOwners?: FirstOwnersJson;
   /** The only cluster to accept, in hex. */

@@ -16,6 +16,7 @@ export {
   type MemberRecord,
   type MembershipChange,
 } from './members.ts';
+export { changesOwners, OWNER_CHANGES_SINCE, retainedManifest } from './owner-changes.ts';
 export { liveApprovals, type Proposal, type ProposedAction, type Withdrawal } from './proposals.ts';
 export type { GivenShares } from './recovery-shares.ts';
 export type { PreparationCode, RefusalCode, Refused, StateRefusalCode } from './refusals.ts';

@@ -9,6 +9,10 @@ export const REQUESTS_MAX: number = 65_536;
 export const MANIFESTS_KEPT_MAX: number = 64;
 /** Total size of stored manifests. Holds `MANIFESTS_KEPT_MAX` of the first release's largest. */
 export const MANIFESTS_KEPT_BYTES_MAX: number = 128 * 1024 * 1024;
+/** Number of manifests that are also stored because they changed who may approve updates. */
+export const OWNER_CHANGES_MAX: number = 256;
+/** Total size of those manifests. */
+export const OWNER_CHANGES_BYTES_MAX: number = 32 * 1024 * 1024;
 /** Number of records of issued certificates. */
 export const ISSUED_MAX: number = 262_144;
 /** Retention of a record after its certificate expires, by the timestamps of later commands. */

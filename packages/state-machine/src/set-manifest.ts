@@ -25,6 +25,7 @@ import * as field from './fields.ts';
 import type { BootstrapKeys, NewGeneration } from './ledger.ts';
 import { CERTIFICATE_BYTES_MAX, PUBLIC_KEY_BYTES_MAX } from './limits.ts';
 import { approvedBy } from './log-leaves.ts';
+import { OWNER_CHANGES, ownerChangesAfter } from './owner-changes.ts';
 import { nextShares } from './recovery-shares.ts';
 import { conflictOf, refused, type Refused } from './refusals.ts';
 import type { StateView } from './view.ts';
@@ -68,6 +69,7 @@ const REVOKED_MAX = 1000;
 
 export const SET_MANIFEST: KeyedCommandType<SetManifestCommand, ManifestSet> = {
   tag: 1,
+  section: OWNER_CHANGES,
   since: ({ manifestVersion = 0 }) => manifestVersion,
   codec: field.variant<SetManifestCommand>('set-manifest', {
     requestKey: field.key,
@@ -99,10 +101,12 @@ export const SET_MANIFEST: KeyedCommandType<SetManifestCommand, ManifestSet> = {
     const next = conflictOf(context.view, command) ?? nextGeneration(command, context);
     if ('kind' in next) return next;
     const { generation, timeMs } = next.signed.transition;
+    const ownerChanges = ownerChangesAfter(context.view, generation, next.manifest);
     return {
       result: { kind: 'manifest-set', generation, transitionHash: next.head },
-      apply({ ledger, lifecycle, issued, held, proposals }) {
+      apply({ ledger, lifecycle, issued, held, proposals, sections }) {
         ledger.append(next);
+        if (ownerChanges !== undefined) sections.set(OWNER_CHANGES, ownerChanges);
         lifecycle.manifestSet(next, context.index, issued.values());
         held.forget();
         proposals.clear();

@@ -8,7 +8,13 @@ import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeEvidence, rememberingSignatures } from '@witan/attestation';
-import { ClientError, createClient, type Client, type ClientOptions } from '@witan/client';
+import {
+  ApprovedBuilds,
+  ClientError,
+  createClient,
+  type Client,
+  type ClientOptions,
+} from '@witan/client';
 import { createIncarnationIdentity, nodeCrypto } from '@witan/keys';
 import { simulatedProgramProvider } from '@witan/tee-sim';
 import { ConcurrencyLimiter } from '@witan/transport';
@@ -49,7 +55,8 @@ const STARTING_MAX = 16;
 const { endpoints, initdataFile, load } = JSON.parse(
   readFileSync(process.argv[2] ?? '', 'utf8'),
 ) as PodSettings;
-const { coordinators, firstOwners, workload } = parseWorkloadInitdata(readFileSync(initdataFile));
+const initdata = parseWorkloadInitdata(readFileSync(initdataFile));
+const { coordinators, firstOwners, workload } = initdata;
 const provider = simulatedProgramProvider('pods');
 /** The simulated CPU accepts 64 concurrent requests. */
 const hardware = new ConcurrencyLimiter(48);
@@ -78,6 +85,7 @@ function connect(options: Partial<ClientOptions> = {}): Client {
     },
     timeoutMs: OPERATION_MS,
     ...(firstOwners && { firstOwners }),
+    ...(initdata.approvers && { approvedBuilds: new ApprovedBuilds(initdata) }),
     ...options,
   });
 }

@@ -78,6 +78,10 @@ export function addGenerate(program: Command, run: RunCommand): void {
       'make the pods accept only this cluster, whose first manifest is being generated',
     )
     .option('--any-cluster', 'let the pods accept any genuine cluster, even one of the host’s')
+    .option(
+      '--refuse-retired',
+      'with --keep: make new pods refuse the Coordinator builds and owners that it no longer lists',
+    )
     .option(...CONFIG_DIR)
     .option('--initializer-image <image>', 'initializer image (default: the one of this build)')
     .option(

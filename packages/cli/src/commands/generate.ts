@@ -7,6 +7,7 @@ import {
   locatorOf,
   readSources,
   transformDeployment,
+  type CoordinatorSettings,
   type DeployedWorkload,
   type DeploymentFile,
   type TransformedDeployment,
@@ -227,7 +228,7 @@ async function prepare(
     kubernetesMinor: options.kubernetes === undefined ? undefined : minorOf(options.kubernetes),
     coordinator: {
       endpoints: endpointsIn(options) ?? values.coordinatorEndpoints,
-      referenceValues: values.coordinators,
+      ...(binding.approvers ? simulatedRoots(values) : { referenceValues: values.coordinators }),
       ...binding,
     },
     initializerImage: initializerImage ?? UNKNOWN_IMAGE,
@@ -332,6 +333,13 @@ async function initializerImageOf(
   if (initializerImage !== undefined) return initializerImage;
   const images = await readImages(env, registry);
   return images?.get(simulated === undefined ? 'initializer' : 'simulated-initializer')?.reference;
+}
+
+function simulatedRoots({
+  coordinatorValues,
+}: ReferenceValuesFile): Pick<CoordinatorSettings, 'developmentRoots'> {
+  const roots = new Set(coordinatorValues.flatMap(({ developmentRoots = [] }) => developmentRoots));
+  return roots.size === 0 ? {} : { developmentRoots: [...roots].toSorted() };
 }
 
 function hardwareSettings({

@@ -8,9 +8,19 @@ import { list } from '../options.ts';
 import { Problems } from '../problems.ts';
 
 /** Options that describe one run rather than the deployment. */
-const OF_ONE_RUN: ReadonlySet<string> = new Set(
-  'file recursive out config dry-run check resolve-tags upgrade-done output json'.split(' '),
-);
+const OF_ONE_RUN: ReadonlySet<string> = new Set([
+  'file',
+  'recursive',
+  'out',
+  'config',
+  'dry-run',
+  'check',
+  'resolve-tags',
+  'upgrade-done',
+  'refuse-retired',
+  'output',
+  'json',
+]);
 /** Giving one option of a group on the command line overrides the whole group. */
 const EXCLUSIVE: readonly (readonly string[])[] = [
   ['all', 'selector'],

@@ -52,6 +52,12 @@ const GUEST_ITEMS: Items<Initdata> = {
     if (binding === undefined) return [['missing', 'the initdata has no valid Witan settings']];
     return [[binding.kind === 'none' ? 'missing' : 'ok', describeBinding(binding)]];
   },
+  builds: ({ bytes }) => {
+    const { approvers, checkpoint } = bindingIn(bytes) ?? {};
+    const since = `in generation ${checkpoint?.generation ?? 1} or later`;
+    const text = `a new pod accepts every Coordinator build that its owners approved ${since}`;
+    return when(approvers !== undefined, 'host', text);
+  },
   'tdx-kernel': ({ rules }) =>
     when(
       containersOf(rules).some(([, { environment }]) => environment.includes(OLD_TDX_KERNEL)),

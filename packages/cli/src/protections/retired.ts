@@ -5,7 +5,7 @@ import type { Guests } from './subjects.ts';
 const ADVICE =
   'This update retires a Coordinator build, configuration or firmware level. Replicas that ' +
   'ran it have seen the seed. If it may have been compromised, run witan rotate seed once ' +
-  'the update is active.';
+  'the update is active, and generate the pods again with --refuse-retired.';
 
 /** @returns advice for the signer, or nothing */
 export function adviceOn(before: Guests | undefined, after: Guests): readonly string[] {

@@ -14,7 +14,9 @@ import {
 import type { Lagging } from '@witan/replica';
 import {
   encodeCommand,
+  changesOwners,
   isAccepted,
+  OWNER_CHANGES_SINCE,
   versionNeeded,
   type CommandResult,
   type SetManifestCommand,
@@ -134,7 +136,7 @@ async function prepareManifest(
     ({ command, result } = await manifestCommand(operation, options));
     if (!isAccepted(result)) return answered(options, result);
   }
-  const lagging = await options.require(neededFor(operation, options));
+  const lagging = await activateVersion(operation, options);
   return lagging === undefined ? ordered(command, true) : answered(options, tooOld(lagging));
 }
 
@@ -195,8 +197,21 @@ async function preparePlain(
     if (!isAccepted(result)) return answered(options, result);
   }
   // Only for a request that would be accepted: only owners may activate a version.
-  const lagging = await options.require(neededFor(operation, options));
+  const lagging = await activateVersion(operation, options);
   return lagging === undefined ? ordered(first, false) : answered(options, tooOld(lagging));
+}
+
+/** @returns a member that is too old for the operation */
+async function activateVersion(
+  operation: Operation,
+  options: PreparerOptions,
+): ReturnType<PreparerOptions['require']> {
+  const manifest = manifestIn(operation);
+  if (manifest && changesOwners(options.view.manifest, options.parseManifest(manifest))) {
+    // Only if possible: owners must be able to replace a key in the middle of an upgrade.
+    await options.require(OWNER_CHANGES_SINCE);
+  }
+  return await options.require(neededFor(operation, options));
 }
 
 function neededFor(operation: Operation, { parseManifest }: PreparerOptions): number {

@@ -11,7 +11,7 @@ import type {
   GetHistoryResponse_RecordSchema,
   GetHistoryResponseSchema,
 } from '@witan/protocol';
-import type { StateView } from '@witan/state-machine';
+import { retainedManifest, type StateView } from '@witan/state-machine';
 import { packManifest, PublicError } from '@witan/transport';
 import { toNumber } from '../peers/wire.ts';
 import { clusterOf, currentView, type ServiceContext } from './context.ts';
@@ -62,7 +62,7 @@ type HistoryRange = Pick<GetHistoryRequest, 'fromGeneration' | 'toGeneration' | 
  * @param bytesMax may be exceeded by one record
  */
 export function historyPage(
-  view: Pick<StateView, 'transitions' | 'manifestBytes'>,
+  view: Pick<StateView, 'transitions' | 'manifestBytes' | 'sections'>,
   request: HistoryRange,
   bytesMax: number,
 ): readonly MessageInitShape<typeof GetHistoryResponse_RecordSchema>[] {
@@ -77,7 +77,7 @@ export function historyPage(
     const signed = view.transitions[number - 1];
     if (signed === undefined) break;
     const transition = transitionToWire(signed);
-    const manifest = request.withManifests ? view.manifestBytes(generation(number)) : undefined;
+    const manifest = request.withManifests ? retainedManifest(view, generation(number)) : undefined;
     records.push({ transition, ...(request.withManifests && { manifest: manifest ?? NOTHING }) });
     bytes += transition.transition.byteLength + (manifest?.byteLength ?? 0);
   }

@@ -57,12 +57,22 @@ function ownerOf(key: JsonField, crypto: Pick<Crypto, 'hash'>): Owner {
  * by other keys are ignored. Expiry is not checked: it limits when an approval can be submitted.
  */
 export function countFirstApprovals(
-  { owners }: FirstOwners,
+  owners: FirstOwners,
   clusterId: ClusterId,
-  { manifestDigest, approvals }: Pick<Transition, 'manifestDigest' | 'approvals'>,
+  first: Pick<Transition, 'manifestDigest' | 'approvals'>,
   crypto: Crypto,
 ): number {
-  const content = approvalBytes({ clusterId, previousTransition: NO_TRANSITION, manifestDigest });
+  return countApprovals(owners, { ...first, clusterId, previous: NO_TRANSITION }, crypto);
+}
+
+/** Counts the given owners who approved a transition, in the same way. */
+export function countApprovals(
+  { owners }: FirstOwners,
+  transition: Pick<Transition, 'clusterId' | 'previous' | 'manifestDigest' | 'approvals'>,
+  crypto: Crypto,
+): number {
+  const { clusterId, previous, manifestDigest, approvals } = transition;
+  const content = approvalBytes({ clusterId, previousTransition: previous, manifestDigest });
   return owners.filter((owner) => {
     const approval = approvals.find((one) => one.ownerFingerprint === owner.fingerprint);
     return approval !== undefined && isValid(approval, owner, content, crypto);
