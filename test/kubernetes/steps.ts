@@ -11,6 +11,7 @@ import { checkPostRenderer } from './post-render.ts';
 import { checkMesh } from './mesh-checks.ts';
 import { startServices, trustReplicas } from './services.ts';
 import type { Stage } from './stage.ts';
+import { checkTokens } from './tokens.ts';
 import { openUnattended } from './unattended.ts';
 import { deploy, prepare, type BuiltPlan } from './workloads.ts';
 
@@ -83,6 +84,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   deploy: plain(checkDeploy),
   mesh: plain(checkMesh),
   backup: plain(checkBackup),
+  tokens: plain(checkTokens),
   leaders: plain(async (stage, { leaders }) => {
     await deleteLeaders(stage, leaders);
   }),

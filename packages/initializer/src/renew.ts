@@ -167,7 +167,8 @@ export class Renewal {
     const isRetired =
       trust.roots.length < before.roots.length || trust.meshCas.length < before.meshCas.length;
     if (isRetired) await pause(SETTLE_MS, this.#options.signal);
-    const lists = (one: Trust): readonly Uint8Array[] => one.revocationLists;
+    // Token keys first arrive when the Coordinators are upgraded, which changes no version.
+    const lists = (one: Trust): readonly Uint8Array[] => [...one.revocationLists, ...one.tokenKeys];
     if (isNew || !isSame(lists(trust), lists(before))) await this.#options.writeTrust(trust);
     this.#held = { ...this.#held, trust };
     if (isNew) this.#scheduleRenewal();

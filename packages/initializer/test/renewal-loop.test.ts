@@ -131,3 +131,10 @@ it('cancels its wait to renew, without a response or a new connection', async ()
   expect(events).toEqual(['lists 2', 'certificate 2']);
   expect(responses()).toBe(1);
 });
+
+it('writes the token keys that upgraded Coordinators send under the same version', async () => {
+  const { events, change } = start();
+  change({ ...trustOf(1), tokenKeys: [Uint8Array.of(1)] });
+  await vi.advanceTimersByTimeAsync(2_000);
+  expect(events).toEqual(['lists 1']);
+});

@@ -142,6 +142,7 @@ export const METRICS = {
   slots_changed: { kind: 'counter', help: 'Slot changes submitted through this replica.' },
   snapshot_bytes_received: { kind: 'counter', help: 'Snapshot bytes received from a leader.' },
   term: { kind: 'gauge', help: 'Raft term of this replica.' },
+  tokens_issued: { kind: 'counter', help: 'JWT-SVIDs issued by this replica.' },
   volume_bytes: { kind: 'gauge', help: 'Size of the volume that holds the journal, in bytes.' },
   volume_free_bytes: { kind: 'gauge', help: 'Free space on the journal volume, in bytes.' },
   imported_secret_changes: {

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { SIMULATED_CLAIM, tokenKeySet } from '@witan/keys';
 import type { CommandContext } from '../context.ts';
 import { writeOutput } from '../files.ts';
+import { SIMULATED_WARNING } from '../printer.ts';
 import { withVerified, type TrustOptions } from './trust.ts';
 
 export interface JwksOptions extends TrustOptions {
@@ -23,6 +24,7 @@ export async function jwks(context: CommandContext, options: JwksOptions): Promi
     }),
   );
   const { clusterId, simulated, manifest } = deployment;
+  if (simulated) context.printer.note(SIMULATED_WARNING);
   const issuer = manifest.tokenIssuer;
   const keySet = tokenKeySet(publicKeys, 'sig');
   const documents = new Map<string, object>([[join(options.out, KEYS_FILE), keySet]]);

@@ -49,6 +49,7 @@ async function issue(
   }
   const refusal = refuseInstance(view, name, instanceOf(workload, request));
   if (refusal !== undefined) throw volumeRefusal(refusal);
+  context.counters.count('tokens_issued');
   return await signJwtSvid(tokenKeysOf(cluster).signingKey, {
     spiffeId: workloadSpiffeId(trustDomain(cluster), name),
     audiences: request.audiences,

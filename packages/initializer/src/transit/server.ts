@@ -7,7 +7,6 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import { buffer } from 'node:stream/consumers';
 import { InitializerError } from '../errors.ts';
 import { keyFile, TOKEN_FILE } from './files.ts';
 import { decrypt, encrypt, failure, type Answer } from './operations.ts';
@@ -45,6 +44,7 @@ export async function serveTransit(port: number, directory: string): Promise<() 
 async function answer(request: IncomingMessage, directory: string): Promise<Answer> {
   const read = (name: string): Promise<Buffer | undefined> =>
     readFile(join(directory, name)).catch(() => undefined);
+  const body = await readBody(request);
   const token = await read(TOKEN_FILE);
   if (token === undefined) {
     return failure(503, 'this pod has no transit keys; list them in the manifest as transitKeys');
@@ -58,14 +58,23 @@ async function answer(request: IncomingMessage, directory: string): Promise<Answ
     return failure(404, 'only /v1/transit/encrypt/KEY and /v1/transit/decrypt/KEY are supported');
   }
   if (request.method !== 'PUT' && request.method !== 'POST') return failure(405, 'use PUT or POST');
-  const length = request.headers['content-length'];
-  if (length === undefined) return failure(411, 'the request needs a Content-Length');
-  if (Number(length) > BODY_BYTES_MAX) {
+  if (body === undefined) {
     return failure(413, `the request is larger than ${BODY_BYTES_MAX} bytes`);
   }
   const key = await read(keyFile(name));
   if (key === undefined) {
     return failure(404, `the workload has no transit key ${name}; check key_name`);
   }
-  return (operation === 'encrypt' ? encrypt : decrypt)(key, await buffer(request));
+  return (operation === 'encrypt' ? encrypt : decrypt)(key, body);
+}
+
+/** Discards the rest of a body that is too large, so that its sender receives the error. */
+async function readBody(request: AsyncIterable<Buffer>): Promise<Buffer | undefined> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of request) {
+    bytes += chunk.length;
+    if (bytes <= BODY_BYTES_MAX) chunks.push(chunk);
+  }
+  return bytes <= BODY_BYTES_MAX ? Buffer.concat(chunks) : undefined;
 }
