@@ -20,8 +20,8 @@ const SMALL = { requests: { cpu: '100m', memory: '128Mi' }, limits: { cpu: '1', 
 
 /** Prints when its process started. */
 const REPORT_START = 'console.log(performance.timeOrigin); setInterval(() => {}, 1e6)';
-/** Fails unless its first attempt to connect succeeds. */
-const CONNECT = "net.connect('/witan/workload-api.sock', () => ";
+/** Fails unless the renewer has the certificate, and the first attempt to connect succeeds. */
+const CONNECT = "fs.statSync('/witan/ready'); net.connect('/witan/workload-api.sock', () => ";
 const REPORT_KEY = `${CONNECT}{
   const { mode, gid } = fs.statSync('/tls/key');
   console.log((mode & 0o777).toString(8), gid, fs.readFileSync('/tls/key', 'utf8'));

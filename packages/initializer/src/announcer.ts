@@ -12,6 +12,8 @@ import { WorkloadApi } from './workload-api.ts';
 
 /** Sends the notifications for updated files until it is closed. */
 export interface Announcer {
+  /** Serves the files that another process has written, and reloads no program. */
+  readonly load: () => Promise<void>;
   /** Call after the files in the output directory were updated. */
   readonly written: () => Promise<void>;
   /** Call when the Coordinators have refused this pod. */
@@ -52,6 +54,9 @@ export async function openAnnouncer(
     );
   }
   return {
+    load: async () => {
+      isKnown = await tell();
+    },
     written: async () => {
       const isChange = isKnown;
       isKnown = await tell();

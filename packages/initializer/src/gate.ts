@@ -13,7 +13,7 @@ import type { Settings } from './settings.ts';
 
 /** Name of the mount point in the output directory; `witan generate` uses the same name. */
 const GATE_DIRECTORY = '.started';
-const POLL_INTERVAL_MS = 250;
+const POLL_INTERVAL_MS = 50;
 
 /**
  * Opens the gate. Must be the last step of initialization.
@@ -32,7 +32,7 @@ export async function openGate(directory: string): Promise<void> {
 
 /**
  * Waits until another initializer has succeeded. The renewer needs write access to the volume, so
- * no mount can hold it back, and the host can start it after killing the initializer.
+ * no mount can hold it back. It may start before the initializer, or after the host has killed it.
  *
  * @returns undefined after the timeout or a signal, and immediately with `--once`
  */
@@ -49,11 +49,33 @@ export async function waitForGate(
     if (attempt === 0) {
       stderr(
         `witan-initializer: nothing to renew until an initializer has succeeded: expected ${gate}` +
-          ", a key and a certificate; see the init container's log\n",
+          ', a key and a certificate; if this lasts, see the log of witan-initializer\n',
       );
     }
     if (once || performance.now() >= deadlineMs) break;
     await pause(POLL_INTERVAL_MS, signal).catch(() => undefined);
   }
   return undefined;
+}
+
+/**
+ * Keeps the initializer running, and so the application waiting, until the files of `--wait-for`
+ * exist.
+ *
+ * @returns false after the timeout or a signal
+ */
+export async function waitForFiles(
+  { waitFor, timeoutMs }: Settings,
+  signal: AbortSignal,
+  stderr: (text: string) => void,
+): Promise<boolean> {
+  const deadlineMs = performance.now() + timeoutMs;
+  for (const file of waitFor) {
+    if (!existsSync(file)) stderr(`witan-initializer: waiting for ${file}\n`);
+    while (!existsSync(file)) {
+      if (signal.aborted || performance.now() >= deadlineMs) return false;
+      await pause(POLL_INTERVAL_MS, signal).catch(() => undefined);
+    }
+  }
+  return true;
 }

@@ -20,7 +20,7 @@ import { openAnnouncer } from './announcer.ts';
 import { copyChecked, type ContentPlaces } from './contents.ts';
 import { InitializerError } from './errors.ts';
 import { writeOutput } from './files.ts';
-import { openGate, waitForGate } from './gate.ts';
+import { openGate, waitForFiles, waitForGate } from './gate.ts';
 import { parseWorkloadInitdata, readUnmeasured } from './initdata.ts';
 import { launcherFiles } from './launcher.ts';
 import { podOrdinal } from './ordinal.ts';
@@ -196,6 +196,7 @@ async function obtain(task: Task, shutdown: Shutdown): Promise<number> {
   const isRenewer = settings.renew === 'only';
   const written = isRenewer ? await waitForGate(settings, signal, stderr) : undefined;
   if (isRenewer && written === undefined) return EXIT_GAVE_UP;
+  if (isRenewer) await task.announcer.load();
   const privateKey =
     written?.privateKey ?? generateKeyPairSync('ec', { namedCurve: 'prime256v1' }).privateKey;
   const session = new Session(task, privateKey);
@@ -212,6 +213,7 @@ async function obtain(task: Task, shutdown: Shutdown): Promise<number> {
     const first = await retry(task, (timeoutMs) => session.start(written, timeoutMs));
     if (typeof first === 'number') return isRenewer && signal.aborted ? EXIT_OK : first;
     if (!isRenewer) await finish(settings);
+    if (!(await waitForFiles(settings, signal, stderr))) return EXIT_GAVE_UP;
     if (settings.renew !== 'no') await session.keepRenewed(first, isRenewer);
     return EXIT_OK;
   } finally {

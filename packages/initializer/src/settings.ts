@@ -42,6 +42,8 @@ export interface Settings {
   readonly checkMs: number;
   /** File that exists while the written certificate is valid; empty for none. */
   readonly readyFile: string;
+  /** Files of another process that must exist before the initializer exits. */
+  readonly waitFor: readonly string[];
   readonly reload: Reload;
   /** Socket of the SPIFFE Workload API; empty for none. */
   readonly workloadApi: string;
@@ -77,6 +79,8 @@ Attests this pod to the Coordinators, then writes its certificate, key, trust an
                         push changes, 1 to 86400 seconds (WITAN_CHECK; default: 60)
   --ready-file FILE     with --renew or --renew-only: keep this file while the certificate is
                         valid, and only then (WITAN_READY_FILE; default: none)
+  --wait-for FILE       after writing the files, wait until this one exists, such as the
+                        renewer's socket; repeatable (WITAN_WAIT_FOR; default: none)
   --reload-pid-file FILE, --reload-signal NAME
                         with --renew or --renew-only: after each change of the files send a signal
                         to the process whose number this file holds (WITAN_RELOAD_PID_FILE,
@@ -119,6 +123,7 @@ const OPTIONS = {
   'workload-api': { type: 'string' },
   'transit-port': { type: 'string' },
   'ready-file': { type: 'string' },
+  'wait-for': { type: 'string', multiple: true },
   'reload-pid-file': { type: 'string' },
   'reload-signal': { type: 'string' },
   'reload-command': { type: 'string' },
@@ -150,6 +155,7 @@ export function parseSettings(
     once: values.once ?? false,
     launcher: values.launcher ?? env['WITAN_LAUNCHER'] === 'true',
     volumes: values.volumes ?? env['WITAN_VOLUMES'] === 'true',
+    waitFor: values['wait-for'] ?? textList(env['WITAN_WAIT_FOR'] ?? ''),
     renew,
     checkMs: readCheck(values.check ?? env['WITAN_CHECK'] ?? '60'),
     ...readAnnouncements(values, env, renew),

@@ -1,4 +1,5 @@
 /** The start gate opens after a successful initialization, and at no other time. */
+import { existsSync } from 'node:fs';
 import { mkdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
@@ -76,6 +77,31 @@ describe('the renewer', () => {
     expect(await initialize(['--renew-only', '--once'])).toMatchObject({ code: 1 });
     expect(callCount()).toBe(1);
     expect(await written()).not.toContain(name);
+  });
+
+  it('that started first serves the certificate before the initializer exits', async () => {
+    await setManifest();
+    const stop = new AbortController();
+    const [socket, ready] = [join(directory, 'api.sock'), join(directory, 'ready')];
+    const serving = ['--renew-only', '--workload-api', socket, '--ready-file', ready];
+    const renewer = initialize(serving, { signal: stop.signal });
+    await vi.waitUntil(() => existsSync(socket), { timeout: 20_000 });
+    expect(await initialize(['--wait-for', socket, '--wait-for', ready])).toMatchObject({
+      code: 0,
+    });
+    expect(existsSync(ready)).toBe(true);
+    stop.abort();
+    await renewer;
+  });
+
+  it('keeps the initializer from succeeding while it is absent', async () => {
+    await setManifest();
+    const env = { WITAN_WAIT_FOR: join(directory, 'ready') };
+    const stop = new AbortController();
+    const initializer = initialize([], { env, signal: stop.signal });
+    await vi.waitUntil(() => existsSync(join(directory, 'witan/.started')), { timeout: 20_000 });
+    stop.abort();
+    expect(await initializer).toMatchObject({ code: 1 });
   });
 
   it('takes over once an initializer that started later has succeeded', async () => {

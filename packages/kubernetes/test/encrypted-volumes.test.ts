@@ -75,7 +75,7 @@ describe('a StatefulSet', () => {
       mountPath: '/data',
       mountPropagation: 'HostToContainer',
     });
-    expect(spec.initContainers?.[2]).toMatchObject({
+    expect(spec.initContainers?.[1]).toMatchObject({
       name: 'witan-renewer',
       volumeDevices: [{ name: 'data' }],
     });

@@ -1,12 +1,6 @@
 /** The renewer as a native sidecar, the resources of Witan's containers, and modes of copies. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { readInitdata } from '@witan/manifest';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import type { Container, PodSpec } from '../src/inject/types.ts';
 import { IMAGE, pod, transform } from './support/deployments.ts';
@@ -15,6 +9,7 @@ import { guestsOf, refusalsOf } from './support/guest.ts';
 const SIDECAR = `  initContainers: [{name: proxy, image: '${IMAGE}', restartPolicy: Always}]\n`;
 const JOB = '  restartPolicy: Never\n';
 const OWN = ['witan-initializer', 'witan-renewer'];
+const NATIVE = OWN.toReversed();
 
 const specOf = (text: string, kubernetesMinor?: number): PodSpec =>
   (parse(transform(text, { kubernetesMinor }).yaml) as { spec: PodSpec }).spec;
@@ -22,8 +17,8 @@ const names = (list: readonly Container[] = []): readonly string[] => list.map((
 
 describe('the renewer', () => {
   it.each([
-    ['1.29', pod(), 29, OWN, ['app']],
-    ['1.29 in a Job', pod(JOB), 29, OWN, ['app']],
+    ['1.29', pod(), 29, NATIVE, ['app']],
+    ['1.29 in a Job', pod(JOB), 29, NATIVE, ['app']],
     ['1.28', pod(), 28, [OWN[0]], ['app', OWN[1]]],
     ['1.28 in a Job', pod(JOB), 28, [OWN[0]], ['app']],
     ['an unknown version', pod(), undefined, [OWN[0]], ['app', OWN[1]]],
@@ -31,7 +26,7 @@ describe('the renewer', () => {
       'an unknown version, before a native sidecar',
       pod(SIDECAR),
       undefined,
-      [...OWN, 'proxy'],
+      [...NATIVE, 'proxy'],
       ['app'],
     ],
   ])('has its place on %s', (_what, text, kubernetesMinor, first, main) => {
@@ -60,26 +55,11 @@ describe('the renewer', () => {
     expect([renewer?.neededBy, proxy?.neededBy]).toEqual([[], ['app']]);
   });
 
-  it('has a hook that ends once the socket accepts connections', async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'witan-hook-'));
-    const socket = join(directory, 's');
-    const server = createServer((connection) => connection.destroy());
-    onTestFinished(() => {
-      server.close();
-      rmSync(directory, { recursive: true });
+  it('is awaited by the initializer, which starts after it', () => {
+    expect(specOf(pod(), 34).initContainers?.[1]?.env).toContainEqual({
+      name: 'WITAN_WAIT_FOR',
+      value: '/witan/workload-api.sock,/witan/ready',
     });
-    const [, ...words] =
-      specOf(pod(), 34).initContainers?.[1]?.lifecycle?.postStart?.exec?.command ?? [];
-    const script = words.map((word) => word.replace('/witan/workload-api.sock', socket));
-    // NODE_DEBUG makes the first failed attempt visible.
-    const hook = spawn(process.execPath, script, { env: { NODE_DEBUG: 'net' } });
-    const exited = once(hook, 'exit');
-    await new Promise<void>((resolve) => {
-      hook.stderr.on('data', (chunk) => String(chunk).includes('destroy') && resolve());
-    });
-    server.listen(socket);
-    await once(server, 'connection');
-    expect(await exited).toEqual([0, null]);
   });
 });
 
@@ -87,7 +67,7 @@ describe('resources', () => {
   const own = (resources: string, minor: number): unknown => {
     const spec = specOf(pod(`    resources: ${resources}\n`), minor);
     const all = [...(spec.initContainers ?? []), ...spec.containers];
-    return all.filter(({ name }) => OWN.includes(name)).map((one) => one.resources);
+    return OWN.map((wanted) => all.find(({ name }) => name === wanted)?.resources);
   };
 
   it('are requested as used, and limited so that the containers start quickly', () => {

@@ -8,7 +8,7 @@ const KEYS = 'witan.dev/transit-keys: unseal';
 
 it('starts the transit API before the application, and warns about plain storage', () => {
   const { yaml, workloads } = transform(vault(KEYS));
-  expect((parse(yaml) as { spec: PodSpec }).spec.initContainers?.at(-1)).toMatchObject({
+  expect((parse(yaml) as { spec: PodSpec }).spec.initContainers?.[0]).toMatchObject({
     name: 'witan-renewer',
     restartPolicy: 'Always',
     env: expect.arrayContaining([{ name: 'WITAN_TRANSIT_PORT', value: '8209' }]) as unknown,

@@ -44,7 +44,7 @@ const PROGRAMS = {
   app: `[ -z "$EXIT" ] || exit 0\n${WAIT}`,
   probe: '',
   launcher: 'shift; exec "$@"\n',
-  // Stands in for the renewer's hook, the initializer and the renewer.
+  // Stands in for the directory copier, the initializer and the renewer.
   'usr/local/bin/node':
     '[ "$1" != -e ] || exit 0\n' +
     '[ -n "$WITAN_RENEW" ] || { ' +

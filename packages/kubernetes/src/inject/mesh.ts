@@ -145,8 +145,6 @@ function equipOwnContainers({ own }: PodDraft): void {
     if (name === INITIALIZER_NAME) context.capabilities = { drop: ['ALL'], add: ['NET_ADMIN'] };
     if (name !== RENEWER_NAME) continue;
     addVariables(container, { NODE_OPTIONS: MESH_NODE_OPTIONS });
-    // The proxy is ready after the Workload API, for which the hook would wait.
-    delete container.lifecycle;
     const httpGet = { port: MESH_PORTS.status, path: '/ready' };
     container.startupProbe = { httpGet, periodSeconds: 1, failureThreshold: STARTUP_ATTEMPTS };
   }

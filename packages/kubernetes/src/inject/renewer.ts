@@ -3,21 +3,18 @@
  * socket in the shared volume.
  */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
-import { OUTPUT_PATH, RENEWER_NAME } from '../names.ts';
+import { INITIALIZER_NAME, OUTPUT_PATH, RENEWER_NAME } from '../names.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { FindContents } from '../policy/contents.ts';
-import { ownImage } from '../policy/own-images.ts';
 import { initializerContainer } from './initializer.ts';
 import { addContainer, addVariables, type Injector, type PodDraft } from './injector.ts';
 import { hasNativeSidecars } from './native-sidecars.ts';
+import type { Container } from './types.ts';
 
 const SOCKET = `${OUTPUT_PATH}/workload-api.sock`;
+const READY_FILE = `${OUTPUT_PATH}/ready`;
 /** The environment variable that the SPIFFE standard defines for clients. */
 const SOCKET_VARIABLE = 'SPIFFE_ENDPOINT_SOCKET';
-/** Exits once the socket accepts a connection, or with code 1 after a minute. */
-const WAIT_FOR_SOCKET =
-  `const poll = () => net.connect('${SOCKET}', () => process.exit(0))` +
-  ".on('error', () => process.uptime() < 60 ? setTimeout(poll, 25) : process.exit(1)); poll()";
 
 /** Adds the renewer, and points the containers that run beside it to its socket. */
 export const renewer: Injector = { containers: { [RENEWER_NAME]: 'initializer' }, inject };
@@ -29,20 +26,27 @@ function inject(pod: PodDraft): void {
   addVariables(container, {
     WITAN_RENEW: 'only',
     WITAN_WORKLOAD_API: SOCKET,
-    WITAN_READY_FILE: `${OUTPUT_PATH}/ready`,
+    WITAN_READY_FILE: READY_FILE,
   });
-  if (isNative) {
-    container.restartPolicy = 'Always';
-    // The kubelet starts the next container when the hook ends. A startup probe would have the same
-    // effect, but runs only once a second.
-    const command = [...ownImage('initializer').entrypoint.slice(0, 1), '-e', WAIT_FOR_SOCKET];
-    container.lifecycle = { postStart: { exec: { command } } };
-  }
-  addContainer(pod, container, isNative ? 'init' : 'last');
+  if (isNative) addNative(pod, container);
+  else addContainer(pod, container, 'last');
   for (const application of pod.applications.filter(({ keepsRunning }) => keepsRunning)) {
     if (variableNames(application, pod.source.contents).includes(SOCKET_VARIABLE)) continue;
     addVariables(application.value, { [SOCKET_VARIABLE]: `unix://${SOCKET}` });
   }
+}
+
+/**
+ * The kubelet starts one init container per poll, once a second. If the renewer comes first, it
+ * loads while the kubelet waits anyway, and the initializer holds back the application until the
+ * socket serves a certificate. In the mesh, the initializer has to load the firewall first.
+ */
+function addNative(pod: PodDraft, container: Container): void {
+  const initializer = pod.own.get(INITIALIZER_NAME);
+  const isFirst = initializer !== undefined && pod.wishes.mesh === undefined;
+  container.restartPolicy = 'Always';
+  if (isFirst) addVariables(initializer, { WITAN_WAIT_FOR: `${SOCKET},${READY_FILE}` });
+  addContainer(pod, container, isFirst ? 'first' : 'init');
 }
 
 /**
