@@ -115,7 +115,7 @@ describe('go-spiffe', skipUnless(hasGo, 'go is not installed'), () => {
       sub: clientId,
       iss: ISSUER,
       aud: ['receipts'],
-      'witan.dev/simulated': true,
+      'dev.witan.simulated': true,
     });
     expect(await accepts(token)).toEqual([true, true]);
     expect(await accepts(token, 'payments')).toEqual([false, false]);

@@ -72,7 +72,7 @@ it('takes issuer and lifetime from the manifest, and marks the simulation (I11)'
   await setManifest(test, { orders, receipts: null }, { tokenIssuer: ISSUER });
   const [token = ''] = await tokens();
   const claims = (await claimsOf(token)) as { iat: number };
-  const marked = { 'witan.dev/simulated': true };
+  const marked = { 'dev.witan.simulated': true };
   expect(claims).toMatchObject({ iss: ISSUER, exp: claims.iat + 60, ...marked });
   expect(await jsonIn(path('public', '.well-known/openid-configuration'))).toMatchObject({
     issuer: ISSUER,

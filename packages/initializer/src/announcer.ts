@@ -7,7 +7,7 @@ import { listenPrivately, type CloseSocket } from './private-socket.ts';
 import { ReadyFile } from './ready-file.ts';
 import { reload } from './reload.ts';
 import type { Settings } from './settings.ts';
-import type { TokenSource } from './tokens/source.ts';
+import type { AskCoordinator } from './tokens/profile.ts';
 import { WorkloadApi } from './workload-api.ts';
 
 /** Sends the notifications for updated files until it is closed. */
@@ -24,7 +24,7 @@ export interface Announcer {
 /** @throws InitializerError INITIALIZER_SOCKET_FAILED, INITIALIZER_OUTPUT_FAILED */
 export async function openAnnouncer(
   settings: Settings,
-  tokens: Pick<TokenSource, 'issue' | 'close'>,
+  tokens: { readonly issue: AskCoordinator; close(): void },
   stderr: (text: string) => void,
 ): Promise<Announcer> {
   const { workloadApi, outputDirectory, outputGroup, readyFile, transitPort } = settings;

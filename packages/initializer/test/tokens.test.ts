@@ -79,7 +79,7 @@ describe('the Workload API', () => {
     const token = await fetchToken(address, ['db', 'queue']);
     const claims = { sub: ID, aud: ['db', 'queue'] };
     expect(await validate(token, 'queue')).toMatchObject({ spiffeId: ID, claims });
-    expect(await validate(token)).not.toHaveProperty(['claims', 'witan.dev/simulated']);
+    expect(await validate(token)).not.toHaveProperty(['claims', 'dev.witan.simulated']);
     expect(await fetchToken(address, ['db', 'queue'], ID)).toBe(token);
     api.publish(IDENTITY);
     expect(await fetchToken(address, ['db', 'queue'])).not.toBe(token);

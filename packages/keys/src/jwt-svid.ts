@@ -6,7 +6,7 @@ import { spkiFingerprint, spkiOf } from './p256.ts';
 /** The lifetime of a token, unless the workload's certificates have a shorter one. */
 export const TOKEN_LIFETIME_SECONDS = 300;
 /** The claim, and the member of exported documents, that marks a simulated cluster (I11). */
-export const SIMULATED_CLAIM = 'witan.dev/simulated';
+export const SIMULATED_CLAIM = 'dev.witan.simulated';
 
 const ALGORITHM = 'ES256';
 const AUDIENCES_MAX = 16;
