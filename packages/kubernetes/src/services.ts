@@ -7,7 +7,7 @@ import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from './pods.ts';
 import { numberIn } from './policy/security.ts';
 
 /** Maximum number of names per workload, as in the manifest. */
-const NAMES_MAX = 64;
+export const NAMES_MAX = 64;
 
 /** The cluster DNS names of a pod; with `hasOrdinals`, without those of single pods. */
 export type NamesOf = (pod: ConfidentialPod, hasOrdinals?: boolean) => readonly string[];
@@ -48,10 +48,7 @@ export function serviceNames(
         .toSorted((left, right) => left.order - right.order)
         .flatMap(({ name }) => scoped(name, pod.namespace));
     const names = [...namesOf(shared), ...(hasOrdinals ? [] : namesOfMembers(pod))];
-    return [...new Set([...names, ...namesOf(single), ...ownNames(pod, names)])].slice(
-      0,
-      NAMES_MAX,
-    );
+    return [...new Set([...names, ...namesOf(single), ...ownNames(pod, names)])];
   };
 }
 

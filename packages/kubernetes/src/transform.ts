@@ -28,7 +28,7 @@ import { atInputPaths, diagnose, withPlaceholder } from './problems/diagnose.ts'
 import { attempt, stopAtFirst, type Report } from './report.ts';
 import { rewrite } from './rewrite.ts';
 import { checkRuntimeClass } from './runtime-classes.ts';
-import { ordinalsOf, serviceNames, type NamesOf } from './services.ts';
+import { NAMES_MAX, ordinalsOf, serviceNames, type NamesOf } from './services.ts';
 import { checkStrict } from './strict.ts';
 import { toYaml } from './to-yaml.ts';
 import type { DeploymentFile, Source, SourceDocument } from './yaml-source.ts';
@@ -242,7 +242,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
 /** The DNS names in the certificates of a workload's pods. */
 function identityOf(
   pod: ConfidentialPod,
-  { wishes, measured }: PodDraft,
+  { wishes, measured, warnings }: PodDraft,
   known: Known,
 ): Pick<DeployedWorkload, 'dnsNames' | 'ordinals'> {
   const hasOrdinals = measured.ordinals ?? measured.volumes?.ordinals ?? false;
@@ -251,7 +251,13 @@ function identityOf(
   if (dnsNames !== undefined)
     return { dnsNames, ordinals: ordinals && { ...ordinals, dnsNames: [] } };
   const names = known.namesOf(pod, ordinals !== undefined);
-  return { dnsNames: names.length > 0 ? names : [wishes.name], ordinals };
+  if (names.length > NAMES_MAX) {
+    warnings.push(
+      `a certificate has at most ${NAMES_MAX} DNS names, so it lacks ${names[NAMES_MAX]} and all ` +
+        'later ones; list the names that clients use, or a wildcard, in witan.dev/dns-names',
+    );
+  }
+  return { dnsNames: names.length > 0 ? names.slice(0, NAMES_MAX) : [wishes.name], ordinals };
 }
 
 /** Tokens and cluster-assigned fields also change while a pod runs. */

@@ -1,7 +1,8 @@
 /** What a deployment's other objects mean for a confidential pod. */
 import { describe, expect, it } from 'vitest';
 import { inspectDeployment, readSources } from '../src/index.ts';
-import { IMAGE, transform } from './support/deployments.ts';
+import { advising, IMAGE, transform } from './support/deployments.ts';
+import { guestsOf } from './support/guest.ts';
 
 function object(kind: string, name: string, more: object, metadata: object = {}): object {
   return { apiVersion: 'v1', kind, metadata: { name, ...metadata }, ...more };
@@ -14,6 +15,13 @@ function web(spec: object = {}, metadata: object = {}, kind = 'StatefulSet'): ob
     spec: { runtimeClassName: 'kata-qemu-snp', containers, ...spec },
   };
   return object(kind, 'web', { spec: { replicas: 2, template } });
+}
+
+function withVolume(source: object): object {
+  const containers = [
+    { name: 'app', image: IMAGE, volumeMounts: [{ name: 'v', mountPath: '/v' }] },
+  ];
+  return web({ containers, volumes: [{ name: 'v', ...source }] });
 }
 
 const textOf = (objects: readonly object[]): string =>
@@ -47,6 +55,9 @@ it.each([
   ['', [web(), limits('Pod')]],
   ['scale to 5 pods', [web(), scaler(5)]],
   ['', [web(), scaler(2)]],
+  ["guest's memory", [withVolume({ ephemeral: {} })]],
+  ["guest's memory", [withVolume({ persistentVolumeClaim: { claimName: 'a', readOnly: true } })]],
+  ['', [withVolume({ emptyDir: {} })]],
 ])('warns of %j in case %#', (text, objects) => {
   const sources = readSources([{ name: 'a.yaml', text: textOf(objects) }]);
   const found = inspectDeployment(sources, 'default', []).warnings.map((one) => one.text);
@@ -78,11 +89,7 @@ describe('a certificate has the name', () => {
 
 describe('a volume', () => {
   const mounting = (source: object, ...others: readonly object[]) => {
-    const containers = [
-      { name: 'app', image: IMAGE, volumeMounts: [{ name: 'v', mountPath: '/v' }] },
-    ];
-    const pod = web({ containers, volumes: [{ name: 'v', ...source }] });
-    const [workload] = transform(textOf([pod, ...others])).workloads;
+    const [workload] = transform(textOf([withVolume(source), ...others])).workloads;
     return { ...workload, initdata: Buffer.from(workload?.initdata ?? []).toString() };
   };
   const SECRET = { secret: { secretName: 's' } };
@@ -110,5 +117,49 @@ describe('a volume', () => {
     expect(mounting(SECRET, object('Secret', 's', { data })).warnings).toEqual([
       expect.stringContaining('volume v is measured as empty'),
     ]);
+  });
+});
+
+it('names the first DNS name that does not fit', () => {
+  const services = Array.from({ length: 17 }, (_, index) =>
+    object('Service', `s${index}`, { spec: { selector: { app: 'web' } } }),
+  );
+  const [workload] = transform(textOf([web(), ...services])).workloads;
+  expect(workload?.dnsNames).toHaveLength(64);
+  expect(workload?.warnings).toEqual([expect.stringContaining('lacks s16 and')]);
+});
+
+describe('envFrom with a Secret that a controller creates', () => {
+  const external = (spec: object): object =>
+    object('ExternalSecret', 's', { apiVersion: 'external-secrets.io/v1', spec });
+  const sealed = object('SealedSecret', 's', {
+    apiVersion: 'bitnami.com/v1alpha1',
+    spec: { encryptedData: { A: 'AgB' } },
+  });
+  const data = [{ secretKey: 'A' }];
+  const namesWith = async (source: object): Promise<unknown> => {
+    const containers = [{ name: 'app', image: IMAGE, envFrom: [{ secretRef: { name: 's' } }] }];
+    const pod = object('Pod', 'web', { spec: { runtimeClassName: 'kata-qemu-snp', containers } });
+    const [guest] = await guestsOf(textOf([pod, source]), { [IMAGE]: { Entrypoint: ['/app'] } });
+    return guest?.policy.containers['app']?.fromHost.map(({ name }) => name);
+  };
+
+  it.each([
+    [['A'], sealed],
+    [['A'], external({ data })],
+    [['B'], external({ dataFrom: [{}], target: { template: { data: { B: '' } } } })],
+    [
+      ['A', 'B'],
+      external({ data, target: { template: { mergePolicy: 'Merge', data: { B: '' } } } }),
+    ],
+  ])('allows %j in case %#', async (names, source) => {
+    expect(await namesWith(source)).toEqual(names);
+  });
+
+  it.each([
+    { data, dataFrom: [{}] },
+    { data, target: { name: 'other' } },
+  ])('is refused for %j', async (spec) => {
+    await expect(namesWith(external(spec))).rejects.toThrow(advising('secretKeyRef'));
   });
 });

@@ -1,7 +1,7 @@
-/** Finds requests for devices that a guest policy does not allow, such as `nvidia.com/gpu`. */
+/** Finds requests for devices and disks that a guest does not get, such as `nvidia.com/gpu`. */
 import { isObject } from '@witan/core';
 import { clip } from '../errors.ts';
-import { keyPath } from '../fields.ts';
+import { asFields, field, keyPath, optionalList } from '../fields.ts';
 import type { ConfidentialPod } from '../pods.ts';
 import { GPU_RESOURCE } from '../policy/gpus.ts';
 import type { Warning } from './warnings.ts';
@@ -26,6 +26,28 @@ export function unsupportedDevices({ spec }: ConfidentialPod): readonly Warning[
       return hasClaims ? [...extended, warning(`${path}.claims`, 'a resource claim')] : extended;
     });
   });
+}
+
+/** Claims whose data is not lost, because it is temporary or read-only, but which cost memory. */
+export function copiedClaims({ spec }: ConfidentialPod): readonly Warning[] {
+  const mounts = ['initContainers', 'containers']
+    .flatMap((list) => optionalList(spec, list))
+    .flatMap((container) => optionalList(asFields(container), 'volumeMounts'))
+    .map((mount) => asFields(mount).value);
+  return optionalList(spec, 'volumes')
+    .map(asFields)
+    .flatMap((volume) => {
+      const { name, persistentVolumeClaim: claim } = volume.value;
+      const own = mounts.filter((mount) => mount['name'] === name);
+      const isReadOnly =
+        isObject(claim) &&
+        (claim['readOnly'] === true || own.every((one) => one['readOnly'] === true));
+      if (own.length === 0 || !(isReadOnly || field(volume, 'ephemeral'))) return [];
+      const text =
+        `Kata copies volume ${clip(String(name))} into the guest's memory, once for each ` +
+        'container; the pod needs that much memory, and no container sees changes by others';
+      return [{ path: volume.path, text }];
+    });
 }
 
 function warning(path: string, what: string): Warning {

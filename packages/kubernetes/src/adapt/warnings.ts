@@ -10,13 +10,19 @@ import type { DeployedWorkload } from '../transform.ts';
 import type { Source } from '../yaml-source.ts';
 import { helmHooksOf, isFromHelm, isHelmTest, isPostRendered } from '../helm.ts';
 import { withoutEmptyFields } from '../empty-fields.ts';
-import { unsupportedDevices } from './devices.ts';
+import { copiedClaims, unsupportedDevices } from './devices.ts';
 import { misplacedAnnotations } from './misplaced.ts';
 import { autoscaledMembers, blockedEgress, defaultLimits, relatedIn } from './related.ts';
 import { injectionRequests } from './webhooks.ts';
 import { attempt } from '../report.ts';
 
-const POD_CHECKS = [injectionRequests, blockedEgress, defaultLimits, autoscaledMembers];
+const POD_CHECKS = [
+  injectionRequests,
+  blockedEgress,
+  defaultLimits,
+  autoscaledMembers,
+  copiedClaims,
+];
 
 /** A warning about a field. */
 export interface Warning {

@@ -24,7 +24,7 @@ function absentObjects(container: Located<Fields>, contents: FindContents): read
   const absent = (kind: ContentKind, reference: Located<Fields>): readonly string[] => {
     if (reference.value['optional'] !== true) return [];
     const name = textIn(reference, 'name') ?? '';
-    return contents(kind, name) === undefined ? [`${kind} ${clip(name)}`] : [];
+    return contents(kind, name, 'envFrom') === undefined ? [`${kind} ${clip(name)}`] : [];
   };
   const entries = (key: string) => optionalList(container, key).map(asFields);
   return [

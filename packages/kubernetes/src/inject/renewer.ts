@@ -87,7 +87,7 @@ export function variableNames(
     const prefix = textIn(entry, 'prefix') ?? '';
     return (['ConfigMap', 'Secret'] as const).flatMap((kind) => {
       const reference = mapIn(entry, kind === 'ConfigMap' ? 'configMapRef' : 'secretRef');
-      const found = contents(kind, textIn(reference, 'name') ?? '', 'environment');
+      const found = contents(kind, textIn(reference, 'name') ?? '', 'envFrom');
       return [...(found?.keys() ?? [])].map((key) => prefix + key);
     });
   });

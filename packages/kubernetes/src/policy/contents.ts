@@ -3,11 +3,13 @@ import { Buffer } from 'node:buffer';
 import { asText, field, type Fields, type Located } from '../fields.ts';
 import type { KubernetesObject } from '../objects.ts';
 import { isBuiltIn, mapIn, textIn } from '../pods.ts';
+import { announcedSecret } from './announced-secrets.ts';
 
 /** An object's data by key. */
 export type Contents = ReadonlyMap<string, Uint8Array>;
 
-type ContentsByUse = Readonly<Record<'volume' | 'environment', Contents>>;
+type Use = 'volume' | 'environment' | 'envFrom';
+type ContentsByUse = Readonly<Partial<Record<Use, Contents>>>;
 
 /** Kinds of objects that a pod can mount or take variables from. */
 export type ContentKind = 'ConfigMap' | 'Secret';
@@ -15,13 +17,10 @@ export type ContentKind = 'ConfigMap' | 'Secret';
 /**
  * Finds an object by kind and name in the pod's namespace.
  *
- * @param use `environment` leaves out a ConfigMap's `binaryData`, which only volumes get
+ * @param use `environment` leaves out a ConfigMap's `binaryData`, which only volumes get.
+ *   `envFrom` also finds a Secret of which only the keys are known; its values are empty.
  */
-export type FindContents = (
-  kind: ContentKind,
-  name: string,
-  use?: 'volume' | 'environment',
-) => Contents | undefined;
+export type FindContents = (kind: ContentKind, name: string, use?: Use) => Contents | undefined;
 
 /** @returns a function that gives the lookup for a namespace */
 export function contentsOf(
@@ -29,6 +28,13 @@ export function contentsOf(
   defaultNamespace: string,
 ): (namespace: string) => FindContents {
   const found = new Map<string, ContentsByUse>();
+  for (const object of objects) {
+    const secret = announcedSecret(object);
+    if (secret === undefined) continue;
+    const namespace = textIn(mapIn(object.top, 'metadata'), 'namespace') ?? defaultNamespace;
+    const envFrom = new Map(secret.keys.map((key) => [key, new Uint8Array()]));
+    found.set(keyOf('Secret', namespace, secret.name), { envFrom });
+  }
   for (const { kind, apiVersion, top } of objects) {
     if (!(kind === 'ConfigMap' || kind === 'Secret') || !isBuiltIn(apiVersion)) continue;
     // The cluster fills in the data of such a Secret.
@@ -62,5 +68,6 @@ function read(kind: ContentKind, top: Located<Fields>): ContentsByUse {
   const texts = textsOf(plain).map(([key, text]) => [key, Buffer.from(text, 'utf8')] as const);
   // Where both have a key, stringData replaces data; a ConfigMap cannot have it in both.
   const volume = new Map([...decoded, ...texts]);
-  return { volume, environment: kind === 'ConfigMap' ? new Map(texts) : volume };
+  const environment = kind === 'ConfigMap' ? new Map(texts) : volume;
+  return { volume, environment, envFrom: environment };
 }

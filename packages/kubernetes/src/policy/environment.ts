@@ -15,7 +15,7 @@ import {
 } from '../fields.ts';
 import type { ImageConfiguration } from '../images/configuration.ts';
 import { textIn } from '../pods.ts';
-import type { Contents, ContentKind } from './contents.ts';
+import type { ContentKind } from './contents.ts';
 import type { HostVariable, PolicyText } from './document.ts';
 import { expand, joined, type LookUp, type StaticLookUp } from './expansion.ts';
 import { fieldValue } from './field-references.ts';
@@ -157,7 +157,7 @@ function valueIn(
   reference: Located<Fields>,
   source: PolicySource,
 ): Variable | undefined {
-  const contents = contentsIn(kind, reference, source);
+  const contents = source.contents(kind, textIn(reference, 'name') ?? '', 'environment');
   const key = asText(requiredField(reference, 'key'));
   const isOptional = field(reference, 'optional')?.value === true;
   const value = contents?.get(key);
@@ -183,19 +183,12 @@ function variablesFrom(
     const found = field(entry, kind === 'ConfigMap' ? 'configMapRef' : 'secretRef');
     if (found === undefined) return [];
     const reference = asFields(found);
-    const contents = contentsIn(kind, reference, source);
+    const contents = source.contents(kind, textIn(reference, 'name') ?? '', 'envFrom');
     if (contents === undefined) {
       if (field(reference, 'optional')?.value === true) return [];
-      throw invalid(reference, `a ${kind} in the files, so that its keys are known`);
+      const other = kind === 'Secret' ? '; or list them in env with secretKeyRef' : '';
+      throw invalid(reference, `a ${kind} in the files, so that its keys are known${other}`);
     }
     return [...contents].map(([key, value]) => [prefix + key, valueOf(kind, value)] as const);
   });
-}
-
-function contentsIn(
-  kind: ContentKind,
-  reference: Located<Fields>,
-  { contents }: PolicySource,
-): Contents | undefined {
-  return contents(kind, textIn(reference, 'name') ?? '', 'environment');
 }
