@@ -3,6 +3,7 @@
  * of a held Kubernetes Secret goes only into the volumes that mount it, so that other containers
  * cannot read it.
  */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Credentials } from '@witan/client';
 import { isHeldName } from '@witan/manifest';
@@ -32,6 +33,7 @@ export async function writeImported(
   imported: Imported,
   { contents, modes }: Volumes,
   output: OutputPlace,
+  isRenewal: boolean,
   places: ContentPlaces = CONTENT_PLACES,
 ): Promise<void> {
   for (const [name, current] of imported) {
@@ -45,6 +47,8 @@ export async function writeImported(
     // During a rollout, the manifest may no longer grant what this pod was generated with.
     if (!imported.has(name)) continue;
     const directory = join(places.checked, volume);
+    // Only Witan's own containers mount it; a renewer that the owner runs does not.
+    if (isRenewal && !existsSync(directory)) continue;
     const content = imported.get(name)?.secret.expose();
     const mode = modes?.get(volume)?.get(path) ?? FILE_MODE;
     if (content === undefined) await removeFile(join(directory, path));

@@ -149,7 +149,8 @@ export class Session {
   async #write(credentials: Credentials): Promise<Held> {
     const { settings, initdata, stderr, contentPlaces } = this.#task;
     const { certificate, notAfter, trust } = credentials;
-    await writeImported(credentials.importedSecrets, initdata, placeOf(settings), contentPlaces);
+    const [{ importedSecrets }, isRenewer] = [credentials, settings.renew === 'only'];
+    await writeImported(importedSecrets, initdata, placeOf(settings), isRenewer, contentPlaces);
     const files = outputFiles(credentials, this.#privateKey);
     await writeOutput(placeOf(settings), [...meshFiles(initdata, trust.mesh), ...files]);
     await removeOldVersions(settings.outputDirectory, secretFiles(credentials));

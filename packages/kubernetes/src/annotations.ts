@@ -16,6 +16,7 @@ import {
   invalid,
   keyPath,
   optionalList,
+  type Fields,
   type Located,
 } from './fields.ts';
 import { MESH_ANNOTATIONS, readMeshWishes, type MeshWishes } from './mesh/annotations.ts';
@@ -30,8 +31,10 @@ export const ANNOTATIONS: typeof MESH_ANNOTATIONS & {
   readonly workload: string;
   /** Comma-separated SANs for the certificate, used instead of the Services' names. */
   readonly dnsNames: string;
-  /** Names of secrets, comma separated. */
+  /** Names of derived secrets, comma separated. `NAME:text` is a password. */
   readonly secrets: string;
+  /** Names of imported secrets, comma separated. */
+  readonly importedSecrets: string;
   /** Lifetime of the certificate: a number with the unit s, m, h or d. */
   readonly certificateLifetime: string;
   /** Containers whose output the host may read, comma separated; `*` for all. */
@@ -58,6 +61,7 @@ export const ANNOTATIONS: typeof MESH_ANNOTATIONS & {
   workload: 'witan.dev/workload',
   dnsNames: 'witan.dev/dns-names',
   secrets: 'witan.dev/secrets',
+  importedSecrets: 'witan.dev/imported-secrets',
   certificateLifetime: 'witan.dev/certificate-lifetime',
   logs: 'witan.dev/logs',
   changing: 'witan.dev/changing',
@@ -83,6 +87,9 @@ export interface WorkloadWishes {
   /** In canonical form (RFC 5952). */
   readonly ipAddresses: readonly string[];
   readonly secrets: readonly string[];
+  /** The derived secrets that are passwords. */
+  readonly textSecrets: readonly string[];
+  readonly importedSecrets: readonly string[];
   /** Undefined: the manifest's default. */
   readonly certificateLifetimeSeconds: number | undefined;
   /** Containers whose output the host may read. */
@@ -118,7 +125,6 @@ export function readWishes(given: ConfidentialPod, isMeshDefault: boolean = fals
   const name = field(annotations, ANNOTATIONS.workload);
   const listed = field(annotations, ANNOTATIONS.dnsNames);
   const names = listed && readCertificateNames(listed);
-  const secrets = field(annotations, ANNOTATIONS.secrets);
   const lifetime = field(annotations, ANNOTATIONS.certificateLifetime);
   const renewer = field(annotations, ANNOTATIONS.renewer);
   const checkHosts = field(annotations, ANNOTATIONS.checkHosts);
@@ -127,7 +133,7 @@ export function readWishes(given: ConfidentialPod, isMeshDefault: boolean = fals
     name: name === undefined ? nameOfObject(pod) : readLabel(name),
     dnsNames: names?.filter((one) => isIP(one) === 0),
     ipAddresses: names?.filter((one) => isIP(one) !== 0) ?? [],
-    secrets: secrets === undefined ? [] : readNames(secrets, isLabel, 'names (DNS labels)'),
+    ...readSecrets(annotations),
     certificateLifetimeSeconds: lifetime === undefined ? undefined : readLifetime(lifetime),
     logs: readParts(pod, ANNOTATIONS.logs, ['initContainers', 'containers']),
     changing: readParts(pod, ANNOTATIONS.changing, ['volumes']),
@@ -150,6 +156,24 @@ export function readWishes(given: ConfidentialPod, isMeshDefault: boolean = fals
     checksHosts: checkHosts === undefined || asSwitch(checkHosts),
     mesh: readMeshWishes(pod, isMeshDefault),
     renewer: renewer === undefined ? undefined : readBoolean(renewer),
+  };
+}
+
+function readSecrets(
+  annotations: Located<Fields>,
+): Pick<WorkloadWishes, 'secrets' | 'textSecrets' | 'importedSecrets'> {
+  const derived = field(annotations, ANNOTATIONS.secrets);
+  const imported = field(annotations, ANNOTATIONS.importedSecrets);
+  const nameOf = (item: string): string => item.replace(/:text$/, '');
+  const items = derived ? readNames(derived, (one) => isLabel(nameOf(one)), 'names (DNS labels)') : [];
+  const secrets = items.map(nameOf);
+  if (derived && new Set(secrets).size < items.length) throw invalid(derived, 'different names');
+  const isFree = (name: string): boolean => isLabel(name) && !secrets.includes(name);
+  const what = `names (DNS labels) that are not in ${ANNOTATIONS.secrets}`;
+  return {
+    secrets,
+    textSecrets: secrets.filter((name) => !items.includes(name)),
+    importedSecrets: imported ? readNames(imported, isFree, what) : [],
   };
 }
 

@@ -11,6 +11,8 @@ const ERRORS = {
   KUBERNETES_YAML_INVALID: 'the file is not valid YAML',
   KUBERNETES_YAML_AMBIGUOUS:
     'kubectl would parse this YAML differently from other programs; rewrite it as shown in expected',
+  KUBERNETES_SECRET_NOT_HELD:
+    'Witan cannot hold a Secret that is used this way; change the use, or do not mark this key as held',
   KUBERNETES_YAML_ALIAS:
     'the document is too large once its aliases are expanded; write the pod without aliases',
   KUBERNETES_KIND_UNSUPPORTED:

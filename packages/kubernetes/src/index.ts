@@ -63,6 +63,8 @@ export {
 } from './transform.ts';
 export * from './images/index.ts';
 export { readConfig, type WorkloadRule } from './adapt/config.ts';
+export { markHeld, type SecretRule } from './held/secrets.ts';
+export { secretKeysIn, type SecretKey } from './held/values.ts';
 export { imagesOfDeployment, imageUses, withImages } from './adapt/image-uses.ts';
 export { selectPods } from './adapt/select.ts';
 export { parseSelector } from './adapt/selector.ts';

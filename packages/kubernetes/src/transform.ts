@@ -12,13 +12,15 @@ import { draftOf, type Drafts } from './drafts.ts';
 import { KubernetesError, clip } from './errors.ts';
 import { field } from './fields.ts';
 import { guestTexts, unpackAnnotation } from './guest-texts.ts';
+import { leftoverWarnings, withoutHeldValues } from './held/remove-values.ts';
+import { heldIn, type FindHeld } from './held/secrets.ts';
 import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from './initdata.ts';
 import { inject } from './inject/index.ts';
 import type { InjectionSettings, PodDraft } from './inject/injector.ts';
 import { describeLostWrites, lostWritesOf } from './lost-writes.ts';
 import { planMesh, type Candidate, type MeshPlan } from './mesh/plan.ts';
 import { objectsOf, type KubernetesObject } from './objects.ts';
-import type { HostVolume } from './inject/pinned-contents.ts';
+import { importedFiles, type HostVolume } from './inject/pinned-contents.ts';
 import { podMachine, type PodMachine } from './pod-machine.ts';
 import { findPods, type ConfidentialPod } from './pods.ts';
 import { contentsOf, type FindContents } from './policy/contents.ts';
@@ -68,6 +70,10 @@ export interface DeployedWorkload {
   readonly dnsNames: readonly string[];
   readonly ipAddresses: readonly string[];
   readonly secrets: readonly string[];
+  /** The derived secrets that are passwords. */
+  readonly textSecrets: readonly string[];
+  /** From the annotation, and the keys of the held Secrets that it mounts. */
+  readonly importedSecrets: readonly string[];
   /** Undefined: the manifest's default. */
   readonly certificateLifetimeSeconds: number | undefined;
   /** The inputs that determine the size and contents of its VM. */
@@ -101,6 +107,9 @@ export interface TransformedDeployment {
   /** The manifest's `mesh` section; undefined if no pod is in the mesh. */
   readonly mesh: Mesh | undefined;
   readonly meshWarnings: readonly string[];
+  readonly secretWarnings: readonly string[];
+  /** Names of the files from which held values were removed. */
+  readonly emptiedFiles: readonly string[];
 }
 
 /**
@@ -121,7 +130,8 @@ export function transformDeployment(
     const fields = { path: 'initializer image', expected, found: clip(initializerImage) };
     report(new KubernetesError('KUBERNETES_IMAGE_NOT_PINNED', fields));
   }
-  const sources = withoutEmptyFields(given);
+  const cleaned = withoutHeldValues(withoutEmptyFields(given), namespace, report);
+  const { sources } = cleaned;
   const objects = objectsOf(sources, report);
   const { confidential, outside } = findPods(objects, namespace, report);
   if (confidential.length === 0) {
@@ -133,10 +143,12 @@ export function transformDeployment(
     attempt(report, () => checkRuntimeClass(pod));
   }
   const drafts: Drafts = new Map();
+  const findHeldIn = heldIn(cleaned.held);
   const knownFrom = (some: readonly KubernetesObject[]): Known => ({
     claimsIn: claimsOf(some, namespace, drafts),
     namesOf: serviceNames(some, namespace),
     contentsIn: contentsOf(some, namespace),
+    findHeldIn,
   });
   const known = knownFrom(objects.filter((one) => attempt(report, () => knownFrom([one]))));
   const prepared = confidential.flatMap((pod) => {
@@ -154,8 +166,11 @@ export function transformDeployment(
   const { contentsIn } = known;
   const inputs = { objects, namespace, contentsIn, former: settings.formerMesh, drafts, report };
   const plan = planMesh(candidates, inputs);
+  const files = sources.map((one) => rewriteFile(one, prepared, { drafts, ...plan }, report));
   return {
-    files: sources.map((source) => rewriteFile(source, prepared, { drafts, ...plan }, report)),
+    files,
+    secretWarnings: [...cleaned.warnings, ...leftoverWarnings(cleaned.held, files)],
+    emptiedFiles: cleaned.emptiedFiles,
     mesh: plan.mesh,
     meshWarnings: plan.warnings,
     workloads: prepared.map(({ workload }) => workload),
@@ -168,6 +183,7 @@ interface Known {
   readonly namesOf: NamesOf;
   readonly claimsIn: (namespace: string) => FindClaim;
   readonly contentsIn: (namespace: string) => FindContents;
+  readonly findHeldIn: (namespace: string) => FindHeld;
 }
 
 interface Prepared extends Candidate {
@@ -187,7 +203,8 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
   const source = sourceOf(pod, wishes, known.contentsIn(namespace), settings.images);
   const isEnforced = settings.images !== undefined;
   const inputs = { settings, wishes, source, isEnforced, findClaim: known.claimsIn(namespace) };
-  const injected = inject({ object: object.top, template: pod.template, ...inputs });
+  const findHeld = known.findHeldIn(namespace);
+  const injected = inject({ object: object.top, template: pod.template, findHeld, ...inputs });
   const spec = injected.spec.value;
   spec.runtimeClassName = settings.runtimeClassName ?? pod.runtimeClass;
   const policy = policyDocument({ workload: wishes.name, namespace, kind, name }, spec);
@@ -222,7 +239,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
       images,
       ...identityOf(pod, injected, known),
       ipAddresses: wishes.ipAddresses,
-      secrets: wishes.secrets,
+      ...secretsOf(injected),
       certificateLifetimeSeconds: wishes.certificateLifetimeSeconds,
       needs: atInputPaths(injected, () => podMachine(pod)),
       policy,
@@ -237,6 +254,12 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
     annotation,
     standIn,
   };
+}
+
+function secretsOf({ wishes, measured }: PodDraft): Pick<DeployedWorkload, 'secrets' | 'textSecrets' | 'importedSecrets'> {
+  const { secrets, textSecrets, importedSecrets } = wishes;
+  const held = new Set([...importedFiles(measured.contents).values()].flat().toSorted());
+  return { secrets, textSecrets, importedSecrets: [...importedSecrets, ...held] };
 }
 
 /** The DNS names in the certificates of a workload's pods. */

@@ -30,14 +30,15 @@ import {
   readDeployment,
 } from '../generate/deployment-files.ts';
 import {
-  formerSecret,
   readFormer,
+  secretFields,
   withFormer,
   type FormerManifest,
   type FormerOptions,
 } from '../generate/former-manifest.ts';
 import { checkOutputs } from '../generate/check.ts';
 import { findingsOf, type FindingOptions } from '../generate/findings.ts';
+import { importNotes, refuseLosingValues } from '../generate/held-secrets.ts';
 import { pinImages, type ImageSourceOptions } from '../generate/image-source.ts';
 import { streamOf, writeOutputs, type Outputs } from '../generate/outputs.ts';
 import { selectWorkloads, type SelectionOptions } from '../generate/selection.ts';
@@ -153,6 +154,7 @@ export async function generate(context: CommandContext, options: GenerateOptions
   };
   const writes = options.check !== true && options.dryRun !== true;
   if (writes) {
+    await refuseLosingValues(files, paths, deployment.emptiedFiles);
     warnings.push(...(await writeOutputs(outputs)));
     await writeOtherInitdata(made, documents);
     await writeOutput({ path: written.manifest, content: manifest });
@@ -352,7 +354,7 @@ function hardwareSettings({
 
 /** Warnings for users who look only at whether the command succeeded. */
 function warningsOf(
-  { workloads, outside, meshWarnings }: TransformedDeployment,
+  { workloads, outside, meshWarnings, secretWarnings }: TransformedDeployment,
   { simulated }: ReferenceValuesFile,
   initializerImage: string | undefined,
   former: FormerManifest | undefined,
@@ -376,6 +378,8 @@ function warningsOf(
     ),
     ...workloads.flatMap(({ object, warnings }) => warnings.map((line) => `${object}: ${line}`)),
     ...meshWarnings,
+    ...secretWarnings,
+    ...importNotes(workloads),
     ...dropped.map((name) => `workload ${name} of the former manifest is not in the new one`),
     ...(initializerImage === undefined
       ? [
@@ -453,7 +457,7 @@ function manifestText(
       referenceValues: withFormer(referenceValues, before?.referenceValues, isDone),
       dnsNames: workload.dnsNames,
       ipAddresses: addressesOf(workload, before),
-      secrets: workload.secrets.map((name) => formerSecret(before, name) ?? name),
+      ...secretFields(workload, before),
       certificateLifetimeSeconds: workload.certificateLifetimeSeconds ?? DEFAULT_LIFETIME_SECONDS,
       ...(encryptedVolumes.length > 0 && { encryptedVolumes }),
       ...(ordinals && { ordinals }),

@@ -1,6 +1,6 @@
 /** The commands `witan secret …` and their options, for commander. */
 import type { Command } from 'commander';
-import { finish, MANIFEST, withCluster, withOwners } from '../options.ts';
+import { finish, list, MANIFEST, withCluster, withOwners } from '../options.ts';
 import type { JsonOption, RunCommand } from '../options.ts';
 import type { SecretChangeOptions } from './secret.ts';
 import type { TrustOptions } from './trust.ts';
@@ -9,6 +9,9 @@ const SET_HELP = `
   NAME is a DNS label, or NAMESPACE/SECRET/KEY for a key of a held Kubernetes Secret. Without
   --from-file, the value is read from a prompt or from standard input. It is stored byte for byte,
   up to 1 MiB, and running pods receive it within seconds.
+
+  With --file, all keys of the held Secrets in the files are imported in one change. NAME then
+  selects one Kubernetes Secret, which need not be marked.
 
   To approve separately, each owner runs the same command with --propose, their own copy of the
   value, and the --salt-file that the first of them created.`;
@@ -21,6 +24,9 @@ const DELETE_HELP = `
 export function withValues(command: Command): Command {
   return command
     .option('--from-file <file>', "file with the secret's value; - for standard input")
+    .option('-f, --file <path>', 'Kubernetes file or directory with Secrets, or - (repeatable)', list)
+    .option('--config <file>', 'configuration file of witan generate that marks Secrets as held')
+    .option('--namespace <name>', 'namespace of Secrets that name none (default: default)')
     .option('--salt-file <file>', 'private file shared by owners who approve a secret separately');
 }
 

@@ -62,7 +62,8 @@ export async function secretSet(
   options: SecretChangeOptions,
 ): Promise<void> {
   const name = words.length === 0 ? undefined : words.join(' ');
-  if (name !== undefined) checkName(name);
+  // With --file, it is the name of a Kubernetes Secret, which may have dots.
+  if (name !== undefined) checkName(options.file ? `default/${name}/key` : name);
   const isSeparate = options.propose === true || options.prepare !== undefined;
   if (isSeparate && options.saltFile === undefined) {
     const expected = 'a file that the first owner creates with this option, and the others reuse';

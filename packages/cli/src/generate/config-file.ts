@@ -42,7 +42,7 @@ export async function withConfigFile(
   if (name === undefined) return given;
   const problems = new Problems();
   const text = await readText(name, 'configuration file');
-  const { options, rules, locate } = readConfig({ name, text }, problems.report);
+  const { options, rules, secrets, locate } = readConfig({ name, text }, problems.report);
   const known = command.options.filter((option) => !OF_ONE_RUN.has(option.name()));
   const values: Record<string, unknown> = {};
   for (const [key, value] of Object.entries(options.value)) {
@@ -61,7 +61,7 @@ export async function withConfigFile(
       values[attribute] = parsed;
   }
   problems.throwIfAny(locate);
-  return { ...given, ...values, rules };
+  return { ...given, ...values, rules, secretRules: secrets };
 }
 
 /** @returns undefined for a value of the wrong type */

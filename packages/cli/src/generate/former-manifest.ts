@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { readFile, rename } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { bytesEqual, utf8 } from '@witan/core';
+import type { DeployedWorkload } from '@witan/kubernetes';
 import type { Mesh } from '@witan/manifest';
 import { parseStored } from '../context.ts';
 import { missingOption } from '../errors.ts';
@@ -78,9 +79,17 @@ export function withFormer(
   ];
 }
 
-/** A secret as the former manifest has it, with a version or a kind that owners gave it there. */
-export function formerSecret(workload: FormerWorkload | undefined, name: string): unknown {
-  return workload?.secrets?.find((one) => typeof one !== 'string' && one.name === name);
+/** A workload's secrets in the manifest, with the versions and kinds of the former manifest. */
+export function secretFields(
+  { secrets, textSecrets, importedSecrets }: DeployedWorkload,
+  before: FormerWorkload | undefined,
+): Readonly<Record<string, unknown>> {
+  const grants = secrets.map((name) => {
+    const former = before?.secrets?.find((one) => typeof one !== 'string' && one.name === name);
+    if (!textSecrets.includes(name)) return former ?? name;
+    return { name, ...(typeof former === 'object' && former), format: 'text' };
+  });
+  return { secrets: grants, ...(importedSecrets.length > 0 && { importedSecrets }) };
 }
 
 /** Keeps the previous initdata under its digest, so that owners can see what an update changes. */

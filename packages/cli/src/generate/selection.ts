@@ -1,8 +1,10 @@
 /** The options of `witan generate` that choose the confidential pods and their settings. */
 import {
   KubernetesError,
+  markHeld,
   parseSelector,
   selectPods,
+  type SecretRule,
   type Source,
   type WorkloadRule,
 } from '@witan/kubernetes';
@@ -21,16 +23,18 @@ export interface SelectionOptions {
   readonly all?: boolean;
   /** From the configuration file. */
   readonly rules?: readonly WorkloadRule[];
+  readonly secretRules?: readonly SecretRule[];
 }
 
 /** @throws CliError CLI_USAGE */
 export function selectWorkloads(
-  sources: readonly Source[],
+  given: readonly Source[],
   options: SelectionOptions & { readonly namespace: string },
   { simulated }: ReferenceValuesFile,
   problems: Problems,
 ): readonly Source[] {
   const { runtimeClass, namespace } = options;
+  const sources = markHeld(given, options.secretRules ?? [], namespace, problems.report);
   const ofOptions = rulesOfOptions(options);
   const rules = [...ofOptions, ...(options.rules ?? [])];
   // With a selection, the same options work for real and for simulated hardware.

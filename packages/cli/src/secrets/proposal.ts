@@ -36,8 +36,8 @@ export async function contentOfProposal(
     throw missingOption({ option: '--salt-file', expected });
   }
   const salt = await readSalt(options.saltFile);
-  const [first, second] = change.secrets;
-  const values = await readValues(context, second === undefined ? first?.name : undefined, options);
+  const names = change.secrets.map(({ name }) => name);
+  const values = await readValues(context, names, options);
   const content = { salt, values: inOrder(change, values) };
   const commitment = secretCommitment(change.secrets, content, nodeCrypto);
   if (setsNames(change, values) && commitment === change.commitment) return content;

@@ -17,6 +17,11 @@ import { exists, readInput, readStream, readText, writeOutput } from '../files.t
 export interface ValueOptions {
   /** A file with one value; `-` is standard input. */
   readonly fromFile?: string;
+  /** Kubernetes files with Secrets. */
+  readonly file?: readonly string[];
+  /** The configuration file of `witan generate`, which marks Secrets as held. */
+  readonly config?: string;
+  readonly namespace?: string;
   /** The salt that owners who approve separately share. */
   readonly saltFile?: string;
 }
@@ -34,14 +39,28 @@ export function checkName(name: string): void {
   throw wrongOption({ option: 'NAME', expected, found: 'other text' });
 }
 
-/** @throws CliError CLI_USAGE, CLI_FILE_UNREADABLE; ManifestError SECRET_TOO_LARGE */
+/**
+ * @param wanted the NAME argument, or the names in a pending change
+ * @throws CliError CLI_USAGE, CLI_FILE_UNREADABLE; ManifestError SECRET_TOO_LARGE
+ */
 export async function readValues(
   context: CommandContext,
-  name: string | undefined,
+  wanted: string | readonly string[] | undefined,
   options: ValueOptions,
 ): Promise<Values> {
-  if (name === undefined) throw missingOption({ option: 'NAME', expected: 'a name' });
-  const values = new Map([[name, await readValue(context, name, options.fromFile)]]);
+  const { file, fromFile } = options;
+  if (file === undefined) {
+    const [name, second] = [wanted ?? []].flat();
+    if (name === undefined || second !== undefined) {
+      throw missingOption({ option: '--file', expected: 'Kubernetes files, or one secret NAME' });
+    }
+    return new Map([[name, await readValue(context, name, fromFile)]]);
+  }
+  if (fromFile !== undefined) {
+    throw wrongOption({ option: '--file', expected: 'no --from-file', found: 'both' });
+  }
+  const { readKubernetesValues } = await import('./kubernetes-values.ts');
+  const values = await readKubernetesValues(file, options, wanted);
   checkLimits(values);
   return values;
 }
@@ -75,6 +94,7 @@ async function readValue(
 
 function checkLimits(values: Values): void {
   checkCount(values.size);
+  for (const name of values.keys()) checkName(name);
   const limit = (path: string, expected: number, found: number): void => {
     if (found > expected) throw new ManifestError('SECRET_TOO_LARGE', { path, expected, found });
   };

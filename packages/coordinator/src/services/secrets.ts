@@ -42,8 +42,9 @@ export function releasedSecrets(
     return versions.flatMap((version) => {
       const seed = seedOf(seeds.ofSecret(name, version));
       if (seed === undefined) return [];
-      const value = deriveSecret(seed, clusterId, owner, name, version).expose();
-      return [{ name, version, value: grant.format === 'text' ? passwordOf(value) : value }];
+      const bytes = deriveSecret(seed, clusterId, owner, name, version).expose();
+      const value = grant.format === 'text' ? passwordOf(bytes) : bytes;
+      return [{ name, version, value }];
     });
   });
 }

@@ -2,8 +2,9 @@
 import { isObject } from '@witan/core';
 import { ANNOTATIONS } from '../annotations.ts';
 import { RUNTIME_CLASS_PREFIX } from '../custom-kinds.ts';
-import { asFields, asText, field, invalid, membersOf, optionalList } from '../fields.ts';
+import { asFields, asText, field, invalid, membersOf, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
+import type { SecretRule } from '../held/secrets.ts';
 import { mapIn } from '../pods.ts';
 import { locatorOf, type Locate } from '../problems/locate.ts';
 import { attempt, type Position, type Report } from '../report.ts';
@@ -35,6 +36,7 @@ export interface GenerateConfig {
   /** Values by the long name of an option; the command validates them. */
   readonly options: Located<Fields>;
   readonly rules: readonly WorkloadRule[];
+  readonly secrets: readonly SecretRule[];
   /** Finds the lines of this file. */
   readonly locate: Locate;
 }
@@ -50,13 +52,15 @@ export function readConfig(file: DeploymentFile, report: Report): GenerateConfig
   if (second !== undefined)
     here(invalid({ value: 'a second', path: second.place }, 'one document'));
   const top = { value: document?.fields ?? {}, path: `${document?.place ?? file.name}:` };
-  checkKeys(top, ['options', 'workloads'], here);
-  const rules = (attempt(here, () => optionalList(top, 'workloads')) ?? []).flatMap((item) => {
-    const rule = attempt(here, () => readRule(asFields(item), here));
-    return rule === undefined ? [] : [{ ...rule, position: locate(item.path) }];
-  });
+  checkKeys(top, ['options', 'workloads', 'secrets'], here);
+  const listOf = <Rule>(key: string, read: (item: Located<Fields>, report: Report) => Rule) =>
+    (attempt(here, () => optionalList(top, key)) ?? []).flatMap((item) => {
+      const rule = attempt(here, () => read(asFields(item), here));
+      return rule === undefined ? [] : [{ ...rule, position: locate(item.path) }];
+    });
+  const [rules, secrets] = [listOf('workloads', readRule), listOf('secrets', readSecretRule)];
   const options = attempt(here, () => mapIn(top, 'options')) ?? { ...top, value: {} };
-  return { options, rules, locate };
+  return { options, rules, secrets, locate };
 }
 
 function readRule(rule: Located<Fields>, report: Report): Omit<WorkloadRule, 'position'> {
@@ -82,6 +86,17 @@ function readRule(rule: Located<Fields>, report: Report): Omit<WorkloadRule, 'po
     confidential: runtimeClass === undefined ? isSelected : true,
     runtimeClass: runtimeClass && asText(runtimeClass),
     annotations: Object.fromEntries(annotations),
+  };
+}
+
+function readSecretRule(rule: Located<Fields>, report: Report): Omit<SecretRule, 'position'> {
+  checkKeys(rule, ['name', 'namespace', 'keys'], report);
+  const [name, namespace] = [asText(requiredField(rule, 'name')), field(rule, 'namespace')];
+  const namespaces = (namespace === undefined ? '*' : asText(namespace)).split('*');
+  return {
+    path: rule.path,
+    matches: (secret) => fits(secret.name, name.split('*')) && fits(secret.namespace, namespaces),
+    held: optionalList(rule, 'keys').map(asText).join(',') || 'true',
   };
 }
 

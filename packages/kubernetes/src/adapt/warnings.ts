@@ -1,7 +1,7 @@
 /** Warnings about a deployment's files that do not stop `generate`. */
-import { isObject } from '@witan/core';
 import { ANNOTATIONS } from '../annotations.ts';
 import { field, keyPath } from '../fields.ts';
+import { secretsIn, type FoundSecret } from '../held/secrets.ts';
 import type { PodSpec } from '../inject/types.ts';
 import { HOST_PREFIX } from '../names.ts';
 import { objectsOf, type KubernetesObject } from '../objects.ts';
@@ -91,13 +91,13 @@ function renderedSecrets(
   defaultNamespace: string,
   workloads: readonly DeployedWorkload[],
 ): readonly Warning[] {
-  const secrets = objects.filter((one) => one.kind === 'Secret' && isFromHelm(one));
+  const isHeld = ({ held, contents }: FoundSecret): boolean => held.size === contents.size;
+  const secrets = secretsIn(objects, defaultNamespace, () => undefined).filter(
+    (one) => isFromHelm(one.object) && !isHeld(one),
+  );
   const measured = new Set(secrets.length === 0 ? [] : workloads.flatMap(measuredSecrets));
-  return secrets.flatMap((object) => {
-    const { metadata } = object.top.value;
-    if (!isObject(metadata)) return [];
-    const { name, namespace = defaultNamespace } = metadata;
-    const title = `${String(namespace)}/${String(name)}`;
+  return secrets.flatMap(({ object, namespace, name }) => {
+    const title = `${namespace}/${name}`;
     if (!measured.has(title)) return [];
     const text =
       `the contents of Secret ${title} are measured; if the chart generates them (randAlphaNum, ` +

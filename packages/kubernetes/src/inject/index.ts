@@ -10,6 +10,7 @@ import { launcher } from './launcher.ts';
 import { mesh } from './mesh.ts';
 import { optionalObjects } from './optional-objects.ts';
 import { renewer } from './renewer.ts';
+import { hostVariables } from './secret-variables.ts';
 import { startGate } from './start-gate.ts';
 import { subPaths } from './sub-paths.ts';
 import { transit } from './transit.ts';
@@ -18,6 +19,7 @@ import type { Container, PodSpec } from './types.ts';
 /** All injectors, in the order in which they run. */
 export const INJECTORS: readonly Injector[] = [
   optionalObjects,
+  hostVariables,
   imageSettings,
   launcher,
   subPaths,
@@ -43,7 +45,7 @@ export function isOwnContainer({ name }: Fields): boolean {
 /** The inputs of the injectors. `object` contains `source.spec` and is changed in place. */
 export type Injection = Pick<
   PodDraft,
-  'object' | 'template' | 'settings' | 'wishes' | 'source' | 'isEnforced' | 'findClaim'
+  'object' | 'template' | 'settings' | 'wishes' | 'source' | 'isEnforced' | 'findClaim' | 'findHeld'
 >;
 
 /** @throws KubernetesError KUBERNETES_NAME_RESERVED, and errors for fields of the wrong form */

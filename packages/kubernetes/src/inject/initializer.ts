@@ -15,7 +15,7 @@ const INITDATA_DIRECTORY = '/run/witan-initdata';
 const INITDATA_FILE = 'initdata';
 /** Directories where the initializer reads host-provided volumes and writes the verified copies. */
 const HOST_DIRECTORY = '/run/witan-host';
-const CONTENTS_DIRECTORY = '/run/witan-contents';
+export const CONTENTS_DIRECTORY = '/run/witan-contents';
 const SIMULATED_VOLUME = 'witan-simulated';
 const SIMULATED_DIRECTORY = '/run/witan-simulated';
 

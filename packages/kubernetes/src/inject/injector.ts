@@ -5,6 +5,7 @@ import type { WorkloadWishes } from '../annotations.ts';
 import type { FindClaim } from '../claims.ts';
 import { KubernetesError } from '../errors.ts';
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
+import type { FindHeld } from '../held/secrets.ts';
 import type { CoordinatorSettings } from '../initdata.ts';
 import type { VolumeSettings } from './encrypted-volumes.ts';
 import type { HostVolume, PinnedContents, PinnedModes } from './pinned-contents.ts';
@@ -61,6 +62,7 @@ export interface PodDraft {
   readonly wishes: WorkloadWishes;
   readonly source: PolicySource;
   readonly findClaim: FindClaim;
+  readonly findHeld: FindHeld;
   /** Whether the pod gets a guest policy. Without one, image configurations are unknown. */
   readonly isEnforced: boolean;
   /** Additions to the initializer's settings in the initdata. */

@@ -2,7 +2,7 @@
  * The host controls the contents of ConfigMap, Secret and downward API volumes. If the deployment
  * files determine the contents, only the initializer mounts the host's volume. The other containers
  * get an in-memory volume under the original name, into which the initializer copies the files that
- * match the expected digests.
+ * match the expected digests. The files of a held Secret come from a Coordinator instead.
  */
 import { scryptSync, createHash } from 'node:crypto';
 import { posix } from 'node:path';
@@ -18,18 +18,29 @@ import {
   type Located,
 } from '../fields.ts';
 import { ANNOTATIONS } from '../annotations.ts';
+import { KubernetesError } from '../errors.ts';
+import type { FindHeld } from '../held/secrets.ts';
+import { heldInVolume } from '../held/uses.ts';
 import { copyModes } from './file-modes.ts';
 import type { Injector, PodDraft } from './injector.ts';
 import type { Volume } from './types.ts';
 import { HOST_PREFIX } from '../names.ts';
 import { textIn } from '../pods.ts';
-import type { Contents, ContentKind } from '../policy/contents.ts';
+import type { ContentKind } from '../policy/contents.ts';
 import { fieldValue } from '../policy/field-references.ts';
 import type { PolicySource } from '../policy/subject.ts';
 
 const NAME_CHARACTERS_MAX = 63;
+const IMPORTED = 'imported:';
+/** What a volume with a held Secret needs, by the reason why it cannot be replaced. */
+const REMEDIES: Readonly<Record<HostVolume['reason'], string>> = {
+  changing: 'a volume that is not in witan.dev/changing',
+  missing: 'all objects and keys of the volume in the files',
+  unknowable: 'a volume without tokens or runtime fields, with a name of up to 52 characters',
+  'sub-path': 'a mounted directory, because Kata copies a subPath file from the host',
+};
 
-/** Digests by path, by volume. */
+/** By volume and path: a digest, or `imported:NAME` for a key of a held Secret. */
 export type PinnedContents = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
 /** File modes by path, by volume. */
@@ -43,11 +54,13 @@ export interface HostVolume {
   readonly place: Located;
 }
 
-type Source = Omit<PolicySource, 'imageOf' | 'logs'>;
+type Source = Omit<PolicySource, 'imageOf' | 'logs'> & { readonly findHeld: FindHeld; readonly hasSubPaths: boolean };
 
 interface File {
   readonly content: Uint8Array;
   readonly isSecret: boolean;
+  /** The name of the imported secret that replaces the content. */
+  readonly imported?: string | undefined;
   /** The mode of its entry in `items`. */
   readonly mode?: Located | undefined;
 }
@@ -59,7 +72,10 @@ type Files = ReadonlyMap<string, File>;
 export const pinnedContents: Injector = { inject };
 
 function inject(pod: PodDraft): void {
-  const { spec, source, measured, hostVolumes } = pod;
+  const { spec, measured, hostVolumes, findHeld } = pod;
+  // Simulated pods run as ordinary containers, where subPath works.
+  const hasSubPaths = pod.settings.simulated !== undefined && !pod.isEnforced;
+  const source = { ...pod.source, findHeld, hasSubPaths };
   const volumes = optionalList(spec, 'volumes').map(asFields);
   const nameOf = ({ value }: Located<Fields>): string => String(value['name']);
   const byName = new Map(volumes.map((volume) => [nameOf(volume), volume]));
@@ -73,6 +89,7 @@ function inject(pod: PodDraft): void {
     const moved = byName.get(HOST_PREFIX + name);
     const original = moved === undefined ? volume : { ...moved, value: { ...moved.value, name } };
     const found = isMounted(spec, name) ? filesOf(original, name, source) : undefined;
+    if (typeof found === 'string') refuseHeld(original, found, findHeld);
     if (found === undefined || typeof found === 'string') {
       if (found !== undefined) hostVolumes.push({ volume: name, reason: found, place: original });
       wanted.push(original.value);
@@ -93,6 +110,24 @@ function inject(pod: PodDraft): void {
   const before = volumes.map(({ value }) => value);
   if (!sameItems(before, after)) spec.value.volumes = after as Volume[];
   if (added.length > 0) measured.contents = contents;
+}
+
+/** The application would read the host's empty files, or files of the host's choice. */
+function refuseHeld(volume: Located<Fields>, reason: HostVolume['reason'], find: FindHeld): void {
+  const [name] = heldInVolume(volume, find);
+  if (name === undefined) return;
+  const found = `${name} in a volume that the host fills`;
+  const fields = { path: volume.path, expected: REMEDIES[reason], found };
+  throw new KubernetesError('KUBERNETES_SECRET_NOT_HELD', fields);
+}
+
+/** The imported secrets in a pod's volumes, by volume. */
+export function importedFiles(contents: PinnedContents = {}): ReadonlyMap<string, string[]> {
+  const entries = Object.entries(contents).map(([volume, files]): [string, string[]] => {
+    const held = Object.values(files).filter((one) => one.startsWith(IMPORTED));
+    return [volume, held.map((one) => one.slice(IMPORTED.length))];
+  });
+  return new Map(entries.filter(([, names]) => names.length > 0));
 }
 
 /** Compares volumes regardless of order, because others may have been added between them. */
@@ -124,7 +159,9 @@ function filesOf(
   if (!kinds.some((kind) => field(volume, kind) !== undefined)) return undefined;
   if (source.changing.has(name)) return 'changing';
   const mounts = mountsOf(source.spec, name);
-  if (mounts.some((mount) => mount['subPath'] || mount['subPathExpr'])) return 'sub-path';
+  const keepsSubPath = source.hasSubPaths && heldInVolume(volume, source.findHeld).length > 0;
+  const hasSubPath = mounts.some((mount) => mount['subPath'] || mount['subPathExpr']);
+  if (hasSubPath && !keepsSubPath) return 'sub-path';
   if (name.length + HOST_PREFIX.length > NAME_CHARACTERS_MAX) return 'unknowable';
   const projected = field(volume, 'projected');
   const parts = projected === undefined ? [volume] : optionalList(asFields(projected), 'sources');
@@ -173,26 +210,26 @@ function filesOfObject(
   if (contents === undefined) return 'missing';
   const items = optionalList(reference, 'items').map(asFields);
   const isSecret = kind === 'Secret';
-  if (items.length === 0) {
-    return new Map([...contents].map(([key, content]) => [key, { content, isSecret }]));
-  }
+  const held = isSecret ? source.findHeld(name) : undefined;
+  const all = new Map(
+    [...contents].map(([key, content]) => [key, { content, isSecret, imported: held?.get(key) }]),
+  );
+  if (items.length === 0) return all;
   const isOptional = reference.value['optional'] === true;
   const present = items.filter((item) => !isOptional || contents.has(textIn(item, 'key') ?? ''));
-  return chosen(present, contents, isSecret);
+  return chosen(present, all);
 }
 
 function chosen(
   items: readonly Located<Fields>[],
-  contents: Contents,
-  isSecret: boolean,
+  byKey: Files,
 ): Files | HostVolume['reason'] {
   const files = new Map<string, File>();
   for (const item of items) {
-    const content = contents.get(asText(requiredField(item, 'key')));
-    if (content === undefined) return 'missing';
+    const file = byKey.get(asText(requiredField(item, 'key')));
+    if (file === undefined) return 'missing';
     files.set(asText(requiredField(item, 'path')), {
-      content,
-      isSecret,
+      ...file,
       mode: field(item, 'mode'),
     });
   }
@@ -204,7 +241,8 @@ function chosen(
  * digest, so Secrets use a memory-hard hash that costs 16 MiB per guess.
  */
 function digestsOf(volume: string, files: Files): Readonly<Record<string, string>> {
-  const entries = [...files].map(([path, { content, isSecret }]) => {
+  const entries = [...files].map(([path, { content, isSecret, imported }]) => {
+    if (imported !== undefined) return [path, IMPORTED + imported] as const;
     const digest = isSecret
       ? scryptSync(content, `${volume}/${path}`, 32)
       : createHash('sha256').update(content).digest();

@@ -6,9 +6,10 @@ import { asFields, optionalList, type Fields, type Located } from '../fields.ts'
 import { INITIALIZER_NAME, OUTPUT_PATH, RENEWER_NAME } from '../names.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { FindContents } from '../policy/contents.ts';
-import { initializerContainer } from './initializer.ts';
-import { addContainer, addVariables, type Injector, type PodDraft } from './injector.ts';
+import { CONTENTS_DIRECTORY, initializerContainer } from './initializer.ts';
+import { addContainer, addMounts, addVariables, type Injector, type PodDraft } from './injector.ts';
 import { hasNativeSidecars } from './native-sidecars.ts';
+import { importedFiles } from './pinned-contents.ts';
 import type { Container } from './types.ts';
 
 const SOCKET = `${OUTPUT_PATH}/workload-api.sock`;
@@ -28,6 +29,9 @@ function inject(pod: PodDraft): void {
     WITAN_WORKLOAD_API: SOCKET,
     WITAN_READY_FILE: READY_FILE,
   });
+  for (const name of importedFiles(pod.measured.contents).keys()) {
+    addMounts(container, { name, mountPath: `${CONTENTS_DIRECTORY}/${name}` });
+  }
   if (isNative) addNative(pod, container);
   else addContainer(pod, container, 'last');
   for (const application of pod.applications.filter(({ keepsRunning }) => keepsRunning)) {

@@ -42,7 +42,7 @@ export function contentsOf(
     const metadata = mapIn(top, 'metadata');
     const namespace = textIn(metadata, 'namespace') ?? defaultNamespace;
     const name = textIn(metadata, 'name') ?? '';
-    found.set(keyOf(kind, namespace, name), read(kind, top));
+    found.set(keyOf(kind, namespace, name), readContents(kind, top));
   }
   return (namespace) =>
     (kind, name, use = 'volume') =>
@@ -53,7 +53,8 @@ function keyOf(kind: string, namespace: string, name: string): string {
   return JSON.stringify([kind, namespace, name]);
 }
 
-function read(kind: ContentKind, top: Located<Fields>): ContentsByUse {
+/** The data of one ConfigMap or Secret. */
+export function readContents(kind: ContentKind, top: Located<Fields>): ContentsByUse {
   const [plain, encoded] = kind === 'ConfigMap' ? ['data', 'binaryData'] : ['stringData', 'data'];
   const textsOf = (key: string): readonly (readonly [string, string])[] => {
     const fields = mapIn(top, key);

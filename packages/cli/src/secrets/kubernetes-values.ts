@@ -1,0 +1,61 @@
+/** Reads the values to import from the Secrets in Kubernetes files. */
+import { locatorOf, markHeld, readConfig, readSources, secretKeysIn, type SecretKey } from '@witan/kubernetes';
+import { CliError } from '../errors.ts';
+import { readText } from '../files.ts';
+import { readDeployment } from '../generate/deployment-files.ts';
+import { Problems } from '../problems.ts';
+import { unknownName } from '../unknown-name.ts';
+import type { ValueOptions, Values } from './values.ts';
+
+/**
+ * @param wanted the name of one Secret, or names of imported secrets; default: all held keys
+ * @throws CliError CLI_USAGE, CLI_SECRET_UNKNOWN, CLI_FILE_UNREADABLE; ProblemsError
+ */
+export async function readKubernetesValues(
+  file: readonly string[],
+  options: ValueOptions,
+  wanted: string | readonly string[] | undefined,
+): Promise<Values> {
+  const keys = chosen(await readKeys(file, options), wanted);
+  for (const [secret, own] of Map.groupBy(keys, (key) => key.secret)) {
+    if (own.some(({ value }) => value.byteLength > 0)) continue;
+    const message = 'the Secret has only empty values; use the input of witan generate';
+    throw new CliError('CLI_USAGE', message, { fields: { secret } });
+  }
+  return new Map(keys.map(({ name, value }) => [name, value]));
+}
+
+async function readKeys(
+  file: readonly string[],
+  { config: name, namespace: given }: ValueOptions,
+): Promise<readonly SecretKey[]> {
+  const problems = new Problems();
+  const text = name === undefined ? undefined : await readText(name, 'configuration file');
+  const config = text === undefined ? undefined : readConfig({ name: name ?? '', text }, problems.report);
+  const configured = config?.options.value['namespace'];
+  const namespace = given ?? (typeof configured === 'string' ? configured : 'default');
+  const files = await readDeployment({ file, own: name === undefined ? [] : [name] });
+  const read = readSources(files, problems.report);
+  const sources = markHeld(read, config?.secrets ?? [], namespace, problems.report);
+  const keys = secretKeysIn(sources, namespace, problems.report);
+  problems.throwIfAny(locatorOf(sources));
+  return keys;
+}
+
+function chosen(
+  keys: readonly SecretKey[],
+  wanted: string | readonly string[] | undefined,
+): readonly SecretKey[] {
+  if (typeof wanted === 'object') return keys.filter(({ name }) => wanted.includes(name));
+  const named = keys.filter(({ secret }) => wanted === undefined || secret === wanted);
+  const held = named.filter(({ isHeld }) => isHeld);
+  if (held.length > 0) return held;
+  if (wanted === undefined) {
+    const expected = 'the annotation witan.dev/held, secrets in --config, or the NAME of a Secret';
+    throw new CliError('CLI_USAGE', 'the files have no held Secret', { fields: { expected } });
+  }
+  if (named.length > 0) return named;
+  const known = [...new Set(keys.map(({ secret }) => secret))];
+  const message = 'the files have no Secret with this name';
+  throw unknownName('CLI_SECRET_UNKNOWN', message, { found: wanted, known });
+}

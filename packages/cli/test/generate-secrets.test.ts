@@ -1,0 +1,53 @@
+/** Held, imported and text secrets in `witan generate`, and the values of `witan secret set -f`. */
+import { readFile } from 'node:fs/promises';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { readKubernetesValues } from '../src/secrets/kubernetes-values.ts';
+import { deployment, GenerateScene, IMAGE } from './support/generate-scene.ts';
+
+const secret = (name: string): string =>
+  `---\napiVersion: v1\nkind: Secret\nmetadata: { name: ${name} }\nstringData: { key: ${name}-value }\n`;
+const annotations = { 'witan.dev/secrets': 'raw,admin:text', 'witan.dev/imported-secrets': 'api' };
+const spec = {
+  containers: [{ name: 'app', image: IMAGE, volumeMounts: [{ name: 'db', mountPath: '/db' }] }],
+  volumes: [{ name: 'db', secret: { secretName: 'db' } }],
+};
+const TEXT = deployment('web', spec, { pod: { annotations } }) + secret('db') + secret('other');
+let scene: GenerateScene;
+let config: string;
+
+beforeAll(async () => {
+  scene = await GenerateScene.open();
+  config = await scene.write('c.yaml', 'options: { namespace: shop }\nsecrets: [{ name: d* }]\n');
+});
+afterAll(() => scene.desk.close());
+
+it('holds the Secrets of the configuration file, under the names that are imported', async () => {
+  const { warnings, stderr } = await scene.generate(TEXT, '--config', config);
+  expect(warnings.join(), stderr).toContain('witan secret set: api, shop/db/key');
+  const made = (name: string): Promise<string> => readFile(scene.desk.path(`made/${name}`), 'utf8');
+  expect(await made('in.yaml')).not.toContain('db-value');
+  expect(JSON.parse(await made('manifest.json'))).toMatchObject({
+    workloads: {
+      web: {
+        secrets: ['raw', { name: 'admin', format: 'text' }],
+        importedSecrets: ['api', 'shop/db/key'],
+      },
+    },
+  });
+  const [input, output] = [[scene.desk.path('in.yaml')], [scene.desk.path('made/in.yaml')]];
+  const values = await readKubernetesValues(input, { config }, undefined);
+  expect([...values].map(([name, value]) => `${name}=${Buffer.from(value).toString()}`)).toEqual([
+    'shop/db/key=db-value',
+  ]);
+  expect([...(await readKubernetesValues(input, {}, 'other')).keys()]).toEqual(['default/other/key']);
+  await expect(readKubernetesValues(input, {}, undefined)).rejects.toThrow('no held Secret');
+  await expect(readKubernetesValues(output, {}, undefined)).rejects.toThrow('only empty values');
+});
+
+it('refuses a rule without a Secret, and an output that replaces the only copy', async () => {
+  const wrong = await scene.write('wrong.yaml', 'secrets: [{ name: bd }]\n');
+  expect((await scene.generate(TEXT, '--config', wrong)).error?.description).toContain('no match');
+  const inPlace = await scene.generate(TEXT, '--config', config, '--out', scene.desk.directory);
+  expect(inPlace.error?.code).toBe('CLI_FILE_EXISTS');
+  expect(await readFile(scene.desk.path('in.yaml'), 'utf8')).toBe(TEXT);
+});

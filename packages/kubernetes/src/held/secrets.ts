@@ -1,0 +1,134 @@
+/**
+ * Kubernetes Secrets that Witan holds. An annotation marks them. Their values are imported into the
+ * cluster, and the generated Secret keeps only the keys.
+ */
+import { textList } from '@witan/core';
+import { heldName, isHeldName } from '@witan/manifest';
+import { ANNOTATIONS } from '../annotations.ts';
+import { KubernetesError } from '../errors.ts';
+import { asText, field, invalid, keyPath, type Fields, type Located } from '../fields.ts';
+import { objectsOf, type KubernetesObject } from '../objects.ts';
+import { isBuiltIn, mapIn, textIn } from '../pods.ts';
+import { readContents, type Contents } from '../policy/contents.ts';
+import { attempt, type Position, type Report } from '../report.ts';
+import { withChanges, type Change } from '../source-changes.ts';
+import type { Source } from '../yaml-source.ts';
+
+/** On a Secret: `true`, or the keys to hold, separated by commas. */
+export const HELD_ANNOTATION = 'witan.dev/held';
+
+/** The node or the control plane reads these, so they cannot be empty. */
+const NODE_TYPES = /^(kubernetes\.io\/(docker|service-account-token)|bootstrap\.kubernetes\.io\/)/;
+/** The suffix that kustomize computes from the values. */
+const HASH_SUFFIX = /-[24-9bcdfghkmt]{10}$/;
+
+/** A Secret in a deployment's files. */
+export interface FoundSecret {
+  readonly object: KubernetesObject;
+  readonly namespace: string;
+  readonly name: string;
+  readonly contents: Contents;
+  /** The names of the imported secrets, by held key. Empty unless the Secret is marked. */
+  readonly held: ReadonlyMap<string, string>;
+}
+
+/** Finds the held keys of a Secret in a pod's namespace. */
+export type FindHeld = (secret: string) => FoundSecret['held'] | undefined;
+
+/** One item of `secrets` in the configuration file. */
+export interface SecretRule {
+  readonly path: string;
+  readonly position: Position | undefined;
+  readonly matches: (secret: Pick<FoundSecret, 'namespace' | 'name'>) => boolean;
+  /** The value of the annotation. */
+  readonly held: string;
+}
+
+/** @param report receives the errors of malformed Secrets, which are left out */
+export function secretsIn(
+  objects: readonly KubernetesObject[],
+  defaultNamespace: string,
+  report: Report,
+): readonly FoundSecret[] {
+  return objects
+    .filter(({ kind, apiVersion }) => kind === 'Secret' && isBuiltIn(apiVersion))
+    .flatMap((object) => attempt(report, () => readSecret(object, defaultNamespace)) ?? []);
+}
+
+function readSecret(object: KubernetesObject, defaultNamespace: string): FoundSecret {
+  const { top } = object;
+  const metadata = mapIn(top, 'metadata');
+  const namespace = textIn(metadata, 'namespace') ?? defaultNamespace;
+  const name = textIn(metadata, 'name') ?? '';
+  const contents = readContents('Secret', top).volume;
+  const keys = heldKeys(mapIn(metadata, 'annotations'), contents);
+  const held = new Map(keys.map((key) => [key, heldName(namespace, name, key)]));
+  const refuse = (key: string, expected: string, found: string): KubernetesError =>
+    new KubernetesError('KUBERNETES_SECRET_NOT_HELD', {
+      path: keyPath(top.path, key),
+      expected,
+      found,
+    });
+  const type = textIn(top, 'type') ?? '';
+  if (held.size > 0 && NODE_TYPES.test(type)) {
+    throw refuse('type', 'a Secret that only pods read', type);
+  }
+  if (held.size > 0 && HASH_SUFFIX.test(name)) {
+    const expected = "a name without kustomize's hash of the values; set disableNameSuffixHash";
+    throw refuse('metadata', expected, 'a name with a hash suffix');
+  }
+  const unfit = [...held.values()].find((one) => !isHeldName(one));
+  if (unfit !== undefined) {
+    throw refuse('metadata', 'NAMESPACE/NAME/KEY with at most 253 characters', unfit.slice(0, 80));
+  }
+  return { object, namespace, name, contents, held };
+}
+
+/** A misspelt annotation or key is an error, because it would leave a value in the output. */
+function heldKeys(annotations: Located<Fields>, contents: Contents): readonly string[] {
+  // Charts copy common annotations to every object.
+  const known: readonly string[] = [HELD_ANNOTATION, ...Object.values(ANNOTATIONS)];
+  const wrong = Object.keys(annotations.value).find(
+    (key) => /^witan\b/i.test(key) && !known.includes(key),
+  );
+  if (wrong !== undefined) {
+    throw invalid({ path: keyPath(annotations.path, wrong), value: wrong }, HELD_ANNOTATION);
+  }
+  const marked = field(annotations, HELD_ANNOTATION);
+  const text = marked === undefined ? '' : asText(marked);
+  if (marked === undefined || text === '' || text === 'false') return [];
+  const keys = text === 'true' ? [...contents.keys()] : textList(text);
+  if (keys.length > 0 && keys.every((key) => contents.has(key))) return keys;
+  const listed = [...contents.keys()].join(', ') || 'none; list them with empty values';
+  throw invalid(marked, `"true", or some keys of the Secret (${listed})`);
+}
+
+/** @returns a function that gives the lookup for a namespace */
+export function heldIn(secrets: readonly FoundSecret[]): (namespace: string) => FindHeld {
+  const byName = new Map(secrets.map((one) => [`${one.namespace}/${one.name}`, one.held]));
+  return (namespace) => (secret) => byName.get(`${namespace}/${secret}`);
+}
+
+/** Annotates the Secrets that the rules match, and reports a rule that matches none. */
+export function markHeld(
+  sources: readonly Source[],
+  rules: readonly SecretRule[],
+  namespace: string,
+  report: Report,
+): readonly Source[] {
+  if (rules.length === 0) return sources;
+  const secrets = secretsIn(objectsOf(sources, report), namespace, report);
+  const changes = rules.flatMap(({ path, position, matches, held }): readonly Change[] => {
+    const matching = secrets.filter(matches);
+    if (matching.length === 0) {
+      const fields = { path, expected: 'a match for at least one Secret', found: 'no match' };
+      report(new KubernetesError('KUBERNETES_FIELD_INVALID', fields), position);
+    }
+    return matching.map(({ object: { document, at } }) => ({
+      document,
+      path: [...at, 'metadata', 'annotations', HELD_ANNOTATION],
+      value: held,
+    }));
+  });
+  return withChanges(sources, changes);
+}

@@ -1,0 +1,64 @@
+/** Finds where a pod uses Secrets: in volumes and in environment variables. */
+import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
+import { mapIn, textIn } from '../pods.ts';
+import type { FindContents } from '../policy/contents.ts';
+import type { FindHeld } from './secrets.ts';
+
+/** An environment variable whose value comes from a Secret. */
+export interface SecretVariable {
+  readonly path: string;
+  /** `PREFIX*` for an `envFrom` whose keys are unknown. */
+  readonly name: string;
+  readonly secret: string;
+  readonly key: string;
+}
+
+/** The variables of a container that come from `envFrom` or `secretKeyRef`. */
+export function secretVariables(
+  container: Located<Fields>,
+  contents: FindContents,
+): readonly SecretVariable[] {
+  const entries = (list: string) => optionalList(container, list).map(asFields);
+  const whole = entries('envFrom').flatMap((entry) => {
+    const secret = textIn(mapIn(entry, 'secretRef'), 'name');
+    if (secret === undefined) return [];
+    const keys = [...(contents('Secret', secret)?.keys() ?? ['*'])];
+    const prefix = textIn(entry, 'prefix') ?? '';
+    return keys.map((key) => ({ path: entry.path, name: prefix + key, secret, key }));
+  });
+  const single = entries('env').flatMap((entry) => {
+    const reference = mapIn(mapIn(entry, 'valueFrom'), 'secretKeyRef');
+    const [secret, key = ''] = [textIn(reference, 'name'), textIn(reference, 'key')];
+    const name = textIn(entry, 'name') ?? '';
+    return secret === undefined ? [] : [{ path: entry.path, name, secret, key }];
+  });
+  return [...whole, ...single];
+}
+
+/** The imported secrets that a volume contains. */
+export function heldInVolume(volume: Located<Fields>, findHeld: FindHeld): readonly string[] {
+  const parts = [volume, ...optionalList(mapIn(volume, 'projected'), 'sources').map(asFields)];
+  return parts.flatMap((part) => {
+    const reference = mapIn(part, 'secret');
+    const held = findHeld(textIn(reference, 'name') ?? textIn(reference, 'secretName') ?? '');
+    const keys = optionalList(reference, 'items').map((item) => textIn(asFields(item), 'key'));
+    const chosen = [...(held ?? [])].filter(([key]) => keys.length === 0 || keys.includes(key));
+    return chosen.map(([, name]) => name);
+  });
+}
+
+/** The imported secrets that a pod specification refers to in any way. */
+export function heldInPod(
+  spec: Located<Fields>,
+  contents: FindContents,
+  findHeld: FindHeld,
+): readonly string[] {
+  const items = (list: string) => optionalList(spec, list).map(asFields);
+  const variables = [...items('initContainers'), ...items('containers')].flatMap((container) =>
+    secretVariables(container, contents),
+  );
+  return [
+    ...items('volumes').flatMap((volume) => heldInVolume(volume, findHeld)),
+    ...variables.flatMap(({ secret, key }) => findHeld(secret)?.get(key) ?? []),
+  ];
+}

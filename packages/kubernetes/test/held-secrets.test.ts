@@ -1,0 +1,128 @@
+/** Secrets that Witan holds: the output has the same files, and neither values nor their hashes. */
+import { createHash } from 'node:crypto';
+import { readInitdata } from '@witan/manifest';
+import { describe, expect, it } from 'vitest';
+import { parseAllDocuments, stringify } from 'yaml';
+import type { PodSpec } from '../src/inject/types.ts';
+import { advising, IMAGE, transform } from './support/deployments.ts';
+import { guestsOf, refusalsOf } from './support/guest.ts';
+
+const PASSWORD = 'correct-horse-battery';
+const WHOLE = { secret: { secretName: 'db' } };
+const MOUNT = { name: 'login', mountPath: '/login' };
+
+interface Parts {
+  readonly volume?: object;
+  readonly container?: object;
+  readonly annotations?: object;
+  readonly secret?: object;
+  readonly held?: string;
+  readonly password?: string;
+}
+
+function deployment(parts: Parts = {}): string {
+  const { volume = WHOLE, container, annotations = {}, held = 'true', password = PASSWORD } = parts;
+  const spec = {
+    runtimeClassName: 'kata-qemu-snp',
+    containers: [{ name: 'app', image: IMAGE, volumeMounts: [MOUNT], ...container }],
+    volumes: [{ name: 'login', ...volume }],
+  };
+  const secret = {
+    kind: 'Secret',
+    metadata: { name: 'db', annotations: { 'witan.dev/held': held } },
+    data: { password: Buffer.from(password).toString('base64') },
+    stringData: { user: 'administrator' },
+    ...parts.secret,
+  };
+  const pod = { kind: 'Pod', metadata: { name: 'web', annotations }, spec };
+  const map = { kind: 'ConfigMap', metadata: { name: 'conf' }, data: { 'app.conf': 'a=1' } };
+  return [pod, secret, map].map((one) => stringify({ apiVersion: 'v1', ...one })).join('---\n');
+}
+
+function settingsOf(text: string): { contents: object; modes: object } {
+  const initdata = transform(text).workloads[0]?.initdata ?? new Uint8Array();
+  return JSON.parse(readInitdata(initdata).get('witan.json') ?? '') as ReturnType<typeof settingsOf>;
+}
+
+describe('a held Secret', () => {
+  it('leaves an output that does not depend on its values, and is stable', () => {
+    const outputOf = (password: string): string => {
+      const checksum = createHash('sha256').update(password).digest('hex');
+      const annotations = { 'checksum/secret': checksum, commit: 'c'.repeat(40) };
+      return transform(deployment({ password, annotations })).yaml;
+    };
+    const yaml = outputOf(PASSWORD);
+    expect(outputOf('another-password')).toBe(yaml);
+    expect(transform(yaml).yaml).toBe(yaml);
+    const [pod, secret] = parseAllDocuments(yaml).map((one) => one.toJS() as object);
+    expect(secret).toMatchObject({ data: { password: '' }, stringData: { user: '' } });
+    expect(pod).toMatchObject({ metadata: { annotations: { commit: 'c'.repeat(40) } } });
+    expect(transform(deployment({ held: 'false' })).yaml).toContain('administrator');
+  });
+
+  it('keeps paths and modes in a projected volume, and grants only the mounted keys', () => {
+    const items = [{ key: 'password', path: 'db/pass', mode: 0o400 }];
+    const sources = [{ secret: { name: 'db', items } }, { configMap: { name: 'conf' } }];
+    const text = deployment({ volume: { projected: { defaultMode: 0o444, sources } } });
+    expect(settingsOf(text)).toMatchObject({
+      contents: { login: { 'db/pass': 'imported:default/db/password', 'app.conf': /^sha256:/ } },
+      modes: { login: { 'db/pass': 0o400, 'app.conf': 0o444 } },
+    });
+    expect(transform(text).workloads[0]?.importedSecrets).toEqual(['default/db/password']);
+  });
+
+  it('can be mounted by directory with subPath, and runs under its policy', async () => {
+    const items = [{ key: 'password', path: 'db/pass' }];
+    const volumeMounts = [{ ...MOUNT, subPath: 'db' }];
+    const volume = { secret: { secretName: 'db', items } };
+    const text = deployment({ volume, container: { volumeMounts } });
+    expect(settingsOf(text).contents).toEqual({ 'login-db': { pass: 'imported:default/db/password' } });
+    const [guest] = await guestsOf(text, { [IMAGE]: { Cmd: ['/app'] } });
+    expect(guest && refusalsOf(guest)).toEqual([]);
+    const { containers, initContainers = [] } = guest?.hosted.spec as PodSpec;
+    const renewer = [...containers, ...initContainers].find(({ name }) => name === 'witan-renewer');
+    expect(renewer?.volumeMounts).toContainEqual({
+      name: 'login-db',
+      mountPath: '/run/witan-contents/login-db',
+    });
+  });
+
+  const variable = (key: string): object => ({
+    env: [{ name: 'VAR', valueFrom: { secretKeyRef: { name: 'db', key } } }],
+  });
+  const token = { serviceAccountToken: { path: 'token' } };
+  const named = (name: string, key = 'witan.dev/held'): object => ({
+    metadata: { name, annotations: { [key]: 'true' } },
+  });
+
+  it.each<readonly [string, Parts]>([
+    ['a file instead of the variable', { container: variable('password') }],
+    ['a file instead of the variable', { container: { envFrom: [{ secretRef: { name: 'db' } }] } }],
+    ['a mounted directory', { container: { volumeMounts: [{ ...MOUNT, subPath: 'password' }] } }],
+    ['not in witan.dev/changing', { annotations: { 'witan.dev/changing': '*' } }],
+    ['without tokens', { volume: { projected: { sources: [{ secret: { name: 'db' } }, token] } } }],
+    ['only pods read', { secret: { type: 'kubernetes.io/dockerconfigjson' } }],
+    ['disableNameSuffixHash', { secret: named('db-5c7fm2k9t4') }],
+  ])('is refused with KUBERNETES_SECRET_NOT_HELD and the advice "%s"', (advice, parts) => {
+    expect(() => transform(deployment(parts))).toThrow(advising(advice));
+    const code = 'KUBERNETES_SECRET_NOT_HELD';
+    expect(() => transform(deployment(parts))).toThrow(expect.objectContaining({ code }) as Error);
+  });
+
+  it('is not left in the output because of a typo', () => {
+    expect(() => transform(deployment({ held: 'pasword' }))).toThrow(advising('password, user'));
+    const secret = named('db', 'witan.dev/hold');
+    expect(() => transform(deployment({ secret }))).toThrow(advising('witan.dev/held'));
+  });
+
+  it('has warnings for everything that the host still sees', () => {
+    const container = { ...variable('user'), args: [`--password=${PASSWORD}`] };
+    const outside = deployment().split('---')[0]?.replace('kata-qemu-snp', 'runc') ?? '';
+    const result = transform(`${deployment({ held: 'password', container })}---\n${outside}`);
+    expect(result.workloads[0]?.warnings.join()).toContain('variables VAR (Secret db)');
+    expect(result.secretWarnings).toEqual([
+      'Pod default/web is not confidential, so it gets empty values for default/db/password',
+      'a.yaml has another copy of default/db/password or its hash, which the host sees',
+    ]);
+  });
+});
