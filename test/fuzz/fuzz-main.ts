@@ -12,6 +12,7 @@ import { imageTargets } from './images.ts';
 import { policyTargets } from './policies.ts';
 import { kataTargets } from './kata.ts';
 import { backupTargets } from './backups.ts';
+import { secretTargets } from './secrets.ts';
 import { volumeTargets } from './volumes.ts';
 
 const USAGE = `Usage: npm run fuzz -- [--runs N] [--only TARGET]… [--seed N] [--json]
@@ -50,6 +51,7 @@ async function main(): Promise<number> {
     ...dnsTargets(),
     ...tokenTargets(),
     ...volumeTargets(),
+    ...secretTargets(),
     ...backupTargets(),
   ];
   const results = [...fuzzEvidence(runs, seed, only), ...(await fuzzAll(runs, seed, only, more))];

@@ -7,6 +7,7 @@ import { imageTargets } from './images.ts';
 import { policyTargets } from './policies.ts';
 import { kataTargets } from './kata.ts';
 import { backupTargets } from './backups.ts';
+import { secretTargets } from './secrets.ts';
 import { volumeTargets } from './volumes.ts';
 
 it('refuses damaged files with typed errors that hold no secret (I10)', async () => {
@@ -17,6 +18,7 @@ it('refuses damaged files with typed errors that hold no secret (I10)', async ()
     ...dnsTargets(),
     ...tokenTargets(),
     ...volumeTargets(),
+    ...secretTargets(),
     ...backupTargets(),
   ];
   const names = targets.map(({ name }) => name);

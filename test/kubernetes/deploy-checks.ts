@@ -10,7 +10,8 @@ const IDLE = "process.on('SIGTERM', () => process.exit()); setInterval(() => {},
 const SHOP = new URL('../../deploy/examples/shop.yaml', import.meta.url);
 const UPGRADE = ['--upgrade-from', 'witan-reference-values.json'];
 
-function podSpec(script: string, more: object = {}): object {
+/** A confidential pod that runs a Node script, and meets the Pod Security Standard `restricted`. */
+export function podSpec(script: string, more: object = {}): object {
   const container = {
     name: 'app',
     image: 'localhost/witan/cli:0.2.0',

@@ -5,6 +5,7 @@ import { checkBackup } from './backup.ts';
 import { buildOf, nextBuild } from './builds.ts';
 import { checkDeploy } from './deploy-checks.ts';
 import { askThroughForwarder } from './forwarder.ts';
+import { checkHeldSecrets } from './held-secrets.ts';
 import { checkChart, checkReapply } from './install-checks.ts';
 import { change, deleteLeaders, deleteTwo, drainNode, loseEverything, loseNode } from './life.ts';
 import { checkPostRenderer } from './post-render.ts';
@@ -82,6 +83,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   chart: { run: checkChart },
   'post-render': { run: checkPostRenderer },
   deploy: plain(checkDeploy),
+  secrets: plain(checkHeldSecrets),
   mesh: plain(checkMesh),
   backup: plain(checkBackup),
   tokens: plain(checkTokens),

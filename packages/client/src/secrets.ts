@@ -1,8 +1,13 @@
 /** Lists imported secrets, and submits the owners' changes to them. */
 import { fromHex, type ClusterId, type Sha256Hex } from '@witan/core';
+import { nodeCrypto, nodeRandom } from '@witan/keys';
 import {
   isImportedName,
+  SECRET_SALT_BYTES,
+  secretChangeBytes,
+  secretCommitment,
   type Approval,
+  type Floor,
   type HighWaterMark,
   type SecretChange,
   type SecretContent,
@@ -45,6 +50,34 @@ export interface ChangeSecretsRequest {
   /** The values and salt from which the change's `secretCommitment` was computed. */
   readonly content?: SecretContent | undefined;
   readonly approvals: readonly Approval[];
+}
+
+/** A request that lacks only the approvals. */
+export interface PreparedSecrets extends Omit<ChangeSecretsRequest, 'approvals'> {
+  /** The bytes that owners sign. */
+  readonly signedBytes: Uint8Array;
+}
+
+/**
+ * Prepares a change that stores the next version of each secret.
+ *
+ * @param list the cluster's current secrets
+ * @param salt 32 random bytes, to be kept as secret as the values
+ */
+export function prepareSecrets(
+  list: { readonly secrets: readonly SecretVersion[]; readonly mark: Floor },
+  values: ReadonlyMap<string, Uint8Array>,
+  salt: Uint8Array = nodeRandom.bytes(SECRET_SALT_BYTES),
+): PreparedSecrets {
+  const versions = new Map(list.secrets.map(({ name, version }) => [name, version]));
+  const sorted = [...values].toSorted(([left], [right]) => (left < right ? -1 : 1));
+  const secrets = sorted.map(([name]) => ({ name, version: (versions.get(name) ?? 0) + 1 }));
+  const content = { salt, values: sorted.map(([, value]) => value) };
+  const commitment = secretCommitment(secrets, content, nodeCrypto);
+  const { clusterId, epoch, transitionHash: previousTransition } = list.mark;
+  const change = { action: 'set', secrets, commitment } as const;
+  const request = { clusterId, previousTransition, change, content };
+  return { ...request, signedBytes: secretChangeBytes({ ...request, epoch }) };
 }
 
 /** @throws ClientError; RemoteError, TransportError */

@@ -1,7 +1,7 @@
 /**
- * The checker of invariant I12: who holds which seed and which share. It knows each secret by its
- * bytes, from the moment it is drawn or an owner opens it. It looks for those bytes in every
- * message and in every `Secret` that a process makes, and never asks the product for its opinion.
+ * The checker of invariant I12: who holds which seed, share and imported value. It knows each
+ * secret by its bytes, from the moment it is drawn or an owner opens it. It looks for those bytes
+ * in every message and in every `Secret` that a process makes, and never asks the product.
  */
 import { createHash } from 'node:crypto';
 
@@ -66,6 +66,11 @@ export class Holders {
     if (this.holdersOf(value) === undefined) this.#track(value, name, cluster);
   }
 
+  /** An owner is about to import a value. Unlike a seed or share, it opens no other secret. */
+  imported(cluster: string, value: Uint8Array): void {
+    this.#track(value, 'an imported value', cluster, -1);
+  }
+
   /** @returns undefined if these bytes are not tracked */
   holdersOf(secret: Uint8Array): ReadonlySet<Holder> | undefined {
     return this.#secrets.find(({ bytes }) => bytes.equals(secret))?.holders;
@@ -96,8 +101,7 @@ export class Holders {
     this.#bind(by, cluster, 'writes a journal');
   }
 
-  #track(bytes: Uint8Array, name: string, cluster: string): Tracked {
-    const rank = this.#secrets.length;
+  #track(bytes: Uint8Array, name: string, cluster: string, rank = this.#secrets.length): Tracked {
     const secret = { bytes: Buffer.from(bytes), name, cluster, rank, holders: new Set<Holder>() };
     this.#secrets.push(secret);
     return secret;

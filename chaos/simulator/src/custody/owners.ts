@@ -2,11 +2,12 @@
  * The three owners of one cluster, who use the real client. Two of them present their newest floor.
  * The third has not looked at the cluster since its first manifest.
  */
-import { createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { createHash, createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { parseReferenceValues } from '@witan/attestation';
 import {
   ClientError,
   createClient,
+  prepareSecrets,
   type Client,
   type Expectations,
   type SettledDeployment,
@@ -70,6 +71,7 @@ export class Owners implements Actor {
   #firstFloor: Floor | undefined;
   #shares: readonly Secret[] = [];
   #resharing = 0;
+  #imports = 0;
 
   constructor(world: World, name: 'the owners' | 'the stranger') {
     this.#world = world;
@@ -164,6 +166,25 @@ export class Owners implements Actor {
     };
     const outcome = await refusalOf(this.#use(at, SHARE_MS, (one) => one.submitShare(submission)));
     this.#world.say(this.name, `share ${owner + 1} at ${namesOf(at)}: ${outcome ?? 'accepted'}`);
+  }
+
+  /**
+   * Imports a new secret at whatever process the host leads the connection to.
+   *
+   * @returns the value, if the cluster has stored it
+   */
+  async importSecret(at: Guest): Promise<Uint8Array | undefined> {
+    const { floor: mark } = this.#known;
+    if (mark === undefined) throw new Error('there is no cluster to import into');
+    this.#imports += 1;
+    const name = `secret-${this.#imports}`;
+    const [value, salt] = [createHash('sha256').update(name).digest(), new Uint8Array(32)];
+    this.#world.holders.imported(mark.clusterId, value);
+    const request = prepareSecrets({ secrets: [], mark }, new Map([[name, value]]), salt);
+    const approved = { ...request, approvals: this.#approve(request.signedBytes) };
+    const outcome = await refusalOf(this.#use([at], SHARE_MS, (one) => one.changeSecrets(approved)));
+    this.#world.say(this.name, `import at ${at.name}: ${outcome ?? 'accepted'}`);
+    return outcome === undefined ? value : undefined;
   }
 
   /** Enough owners hand in their shares at one process. */

@@ -73,10 +73,17 @@ async function story(
   world.keeper.isCut = random.chance(0.5);
   await ATTACKS[attack](scene);
   await world.time.sleep(AFTERMATH_MS);
+  const alive = world.guests.filter(({ isAlive }) => isAlive);
+  await Promise.all(alive.map((guest) => scene.owners.importSecret(guest)));
   world.say('host', 'ends the attack');
   const ending = await playEnding(scene);
   steps.push(...ending.steps);
   failures.push(...unseen(scene, ending.members));
+  for (const member of ending.members.slice(0, 1)) {
+    const value = await scene.owners.importSecret(member);
+    if (value === undefined || world.holders.holdersOf(value)?.has(member) === true) continue;
+    failures.push(`CHECKER_BLIND ${member.name} took an imported value, and was not seen to`);
+  }
 }
 
 /** Checks the checker: it must have seen the seed that the shares open in every member. */

@@ -58,6 +58,14 @@ export const PLANTED_IN_CUSTODY: readonly PlantedInCustody[] = [
     changes: [['anchors.checkCluster(clusterIdFromWire(joined));', 'void joined;']],
   },
   {
+    name: 'import-at-any-replica',
+    breaks: 'the client sends an imported value to a genuine replica of another cluster',
+    attack: 'relay-through-stranger',
+    from: 1,
+    file: 'packages/client/src/secrets.ts',
+    changes: [['await fetchDeployment(attempt, anchors, settings);', "{ kind: 'settled' };"]],
+  },
+  {
     name: 'shares-for-every-peer',
     breaks: 'a retired build gets the shares that owners hand in',
     attack: 'retired-in-recovery',

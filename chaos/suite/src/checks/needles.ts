@@ -1,8 +1,8 @@
 /**
- * What no host may ever see: the cluster's seed, the keys and secrets that derive from it, and the
- * owner's share. The suite plays the owner, whose share opens the seed, so it can search for them.
+ * What no host may ever see: the cluster's seed, the keys and secrets that derive from it, imported
+ * secrets, and the owner's share. The suite plays the owner, so it can search for them.
  */
-import type { KeyObject } from 'node:crypto';
+import { createHash, type KeyObject } from 'node:crypto';
 import type { Client, SettledDeployment } from '@witan/client';
 import { generation, toBase64, toHex } from '@witan/core';
 import {
@@ -15,6 +15,7 @@ import {
   ShareCollector,
   type Seed,
 } from '@witan/keys';
+import { IMPORTED_NAME, importedValue } from '../work/imported.ts';
 import { fingerprintOf } from '../work/owners.ts';
 
 /** Bytes that must not be found, in every form in which they might be written. */
@@ -43,6 +44,18 @@ export async function secretsOf(
   return [
     needleOf("the owner's share", share.value.expose()),
     ...derivedFrom(collector.open(), deployment),
+    ...(await importedBy(client, owner)),
+  ];
+}
+
+/** A plain hash counts as a leak, because the host could test guesses against it. */
+async function importedBy(client: Client, owner: KeyObject): Promise<readonly Needle[]> {
+  const { secrets } = await client.listSecrets();
+  if (!secrets.some(({ name }) => name === IMPORTED_NAME)) return [];
+  const value = importedValue(owner);
+  return [
+    needleOf('the imported secret', value),
+    needleOf("the imported secret's hash", createHash('sha256').update(value).digest()),
   ];
 }
 

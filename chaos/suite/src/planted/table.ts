@@ -153,6 +153,24 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     ],
   },
   {
+    name: 'imported-secret-in-log',
+    breaks: 'no imported value leaves the memory of attested machines (I1, I10)',
+    scenario: 'leader-kills',
+    check: 'secrets',
+    files: [
+      {
+        file: 'packages/coordinator/src/services/imported-secrets.ts',
+        changes: [
+          [
+            'const { version, value } = secrets.get(name);',
+            'const { version, value } = secrets.get(name);' +
+              "console.debug('imported', name, Buffer.from(value ?? []).toString('base64'));",
+          ],
+        ],
+      },
+    ],
+  },
+  {
     name: 'lost-approval',
     breaks: 'an approval that was recorded counts until it expires or is withdrawn (I3)',
     scenario: 'approvals',

@@ -35,10 +35,14 @@ function answerOf(credentials: Credentials): Answers['issue'] {
       ({ version, secret }) => [`${name}.v${version}`, sha256(secret.expose())] as const,
     ),
   );
+  // A missing value counts as another value.
+  const imported = [...credentials.importedSecrets].map(
+    ([name, current]) => [name, current ? sha256(current.secret.expose()) : 'none'] as const,
+  );
   return {
     serial: new X509Certificate(certificate).serialNumber.toLowerCase().padStart(32, '0'),
     root: sha256(rootCertificate),
-    secrets: Object.fromEntries(secrets),
+    secrets: Object.fromEntries([...secrets, ...imported]),
     generation,
   };
 }

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { DevClusterError, type Deployment } from '@witan/devcluster';
 import { publicKeyPemOf } from '@witan/keys';
 import type { Caller } from './caller.ts';
+import { IMPORTED_NAME, importSecret } from './imported.ts';
 import {
   approve,
   Author,
@@ -64,6 +65,7 @@ export class OwnersAtWork {
       if (before.kind !== 'settled') throw new Error('the example deployment has a manifest');
       const known = new Set<string>(before.manifest.owners.map(({ fingerprint }) => fingerprint));
       const inForce = [...keys.values()].filter((key) => known.has(fingerprintOf(key)));
+      await importSecret(caller.client, inForce);
       const author = new Author(before.clusterId, sharedDraft(draft, keys, measurement));
       const done = await update(caller, author.next(before.transitionHash), inForce);
       if (done !== undefined) return new OwnersAtWork(settings, author);
@@ -115,7 +117,7 @@ export class OwnersAtWork {
   }
 }
 
-/** The example's manifest, with both owners and the program that the clients run. */
+/** The example's manifest, with both owners, the clients' program and an imported secret. */
 function sharedDraft(draft: Draft, keys: OwnerKeys, measurement: string): Draft {
   const listed = Object.entries(draft.workloads).map(([name, workload]) => {
     const { referenceValues = [] } = workload as { referenceValues?: readonly Listed[] };
@@ -124,7 +126,7 @@ function sharedDraft(draft: Draft, keys: OwnerKeys, measurement: string): Draft 
         ? { ...one, measurement: [...new Set([...one.measurement, measurement])] }
         : one,
     );
-    return [name, { ...workload, referenceValues: values }] as const;
+    return [name, { ...workload, referenceValues: values, importedSecrets: [IMPORTED_NAME] }] as const;
   });
   const others = [...keys].slice(1).map(([name, key]) => {
     const publicKey = publicKeyPemOf(createPublicKey(key));

@@ -1,7 +1,5 @@
 /** `witan secret set`, `list` and `delete`. */
-import type { Client, SecretList, SettledDeployment } from '@witan/client';
-import { nodeCrypto } from '@witan/keys';
-import { secretCommitment } from '@witan/manifest';
+import { prepareSecrets, type Client, type SecretList, type SettledDeployment } from '@witan/client';
 import { secretsChange, type Change } from '../approvals/change.ts';
 import { collect, reportGiven, sendEach, type CollectOptions } from '../approvals/one-by-one.ts';
 import { noteClocks } from '../checks/clocks.ts';
@@ -9,7 +7,7 @@ import { pinnedDeployment, type ClusterOptions, type CommandContext } from '../c
 import { CliError, missingOption } from '../errors.ts';
 import { exists } from '../files.ts';
 import { table } from '../printer.ts';
-import { inOrder, setsNames } from '../secrets/proposal.ts';
+import { setsNames } from '../secrets/proposal.ts';
 import { usersOf } from '../secrets/users.ts';
 import { checkCount, checkName, readValues, saltFor } from '../secrets/values.ts';
 import type { ValueOptions, Values } from '../secrets/values.ts';
@@ -73,15 +71,10 @@ export async function secretSet(
   const values = await readValues(context, name, options);
   await withClient(context, options, async (client) => {
     const found = await find(client);
-    const versions = new Map(found.secrets.map((one) => [one.name, one.version]));
-    const secrets = [...values.keys()]
-      .toSorted()
-      .map((one) => ({ name: one, version: (versions.get(one) ?? 0) + 1 }));
     const isJoining = options.saltFile !== undefined && (await exists(options.saltFile));
     const salt = await saltFor(context, options.saltFile);
-    const content = { salt, values: inOrder({ secrets }, values) };
-    const commitment = secretCommitment(secrets, content, nodeCrypto);
-    const change = secretsChange(found.deployment, { action: 'set', secrets, commitment }, content);
+    const prepared = prepareSecrets(found, values, salt);
+    const change = secretsChange(found.deployment, prepared.change, prepared.content);
     if (isSeparate && isJoining) await refuseOtherValue(client, change, values);
     await submit(context, options, found, change);
   });

@@ -9,6 +9,7 @@ import { connect, readManifest, timeoutMsOf, type CommandContext } from '../cont
 import { objectsIn, readObjects, titleOf, type KubeObject } from '../deploy/objects.ts';
 import { planChanges, type Plan } from '../deploy/plan.ts';
 import { dryRunOnServer, previewOnServer, refuseOldPods } from '../deploy/preflight.ts';
+import { requireSecrets } from '../deploy/secrets.ts';
 import { Steps, type RunWitan } from '../deploy/steps.ts';
 import { waitForPods } from '../deploy/wait.ts';
 import { CliError } from '../errors.ts';
@@ -129,10 +130,11 @@ export async function deploy(
   for (const { owner, file } of (JSON.parse(set) as SetResult).recovery?.shares ?? []) {
     printer.note(`Recovery share of ${owner}: ${file}\n`);
   }
+  const trust = ['--manifest', manifest, ...endpoint, ...config];
+  await requireSecrets(steps, manifest, trust);
   await apply(steps, options, { generated, plan, installed }, objects.length);
   const digests = new Map(generated.workloads.map((one) => [one.hostData, namespaceOf(one)]));
   await waitForPods(steps, { objects: plan.apply, digests });
-  const trust = ['--manifest', manifest, ...endpoint, ...config];
   const isText = isForPeople(context);
   const report = await steps.witan(['verify', ...trust], !isText);
   const { protections } = JSON.parse(isText ? '{}' : report) as Output['Verify'];

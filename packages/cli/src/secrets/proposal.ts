@@ -11,14 +11,6 @@ export function setsNames({ action, secrets }: SecretChange, values: Values): bo
   return action === 'set' && isSame;
 }
 
-/** The values in the order of a change's secrets. */
-export function inOrder(
-  { secrets }: Pick<SecretChange, 'secrets'>,
-  values: Values,
-): readonly Uint8Array[] {
-  return secrets.flatMap(({ name }) => values.get(name) ?? []);
-}
-
 /**
  * Reads the values and the salt of a pending change.
  *
@@ -38,7 +30,7 @@ export async function contentOfProposal(
   const salt = await readSalt(options.saltFile);
   const names = change.secrets.map(({ name }) => name);
   const values = await readValues(context, names, options);
-  const content = { salt, values: inOrder(change, values) };
+  const content = { salt, values: names.flatMap((name) => values.get(name) ?? []) };
   const commitment = secretCommitment(change.secrets, content, nodeCrypto);
   if (setsNames(change, values) && commitment === change.commitment) return content;
   throw new CliError('CLI_SECRET_DIFFERS');

@@ -1,0 +1,39 @@
+/** The parsers of changes of imported secrets, for `npm run fuzz`. */
+import { bytesEqual, utf8 } from '@witan/core';
+import { secretChangeOfText, secretChangeText } from '@witan/manifest';
+import { decodeCommand, encodeCommand } from '../../packages/state-machine/src/index.ts';
+import { deleteSecret, setSecrets } from '../../packages/state-machine/testing/secrets.ts';
+import { foundedState } from '../../packages/state-machine/testing/support.ts';
+import type { Target } from './client/targets.ts';
+
+const VALUE = 'a-value-that-no-error-may-quote';
+
+/** Each accepted input must be the only encoding of its result. */
+export function secretTargets(): readonly Target[] {
+  const state = foundedState();
+  const commands = [
+    setSecrets(state, { 'api-key': VALUE, 'shop/db/tls.key': VALUE }),
+    deleteSecret(state, 'api-key'),
+  ];
+  const text: Target = {
+    name: 'secretChangeOfText',
+    seeds: commands.map(({ change }) => utf8(secretChangeText(change))),
+    errors: [],
+    run(bytes) {
+      const change = secretChangeOfText(Buffer.from(bytes).toString('latin1'));
+      if (change === undefined) return 'refused';
+      const parts = change.secrets.flatMap(({ name }) => name.split('/'));
+      if (parts.some((part) => /^\.{0,2}$/.test(part))) return 'accepted a name that is a path';
+      return bytesEqual(utf8(secretChangeText(change)), bytes) ? undefined : 'a second encoding';
+    },
+  };
+  const command: Target = {
+    name: 'change-secrets command',
+    seeds: commands.map((one) => encodeCommand(one)),
+    errors: ['StateMachineError'],
+    secrets: [VALUE],
+    run: (bytes) =>
+      bytesEqual(encodeCommand(decodeCommand(bytes)), bytes) ? undefined : 'a second encoding',
+  };
+  return [text, command];
+}
