@@ -209,7 +209,9 @@ describe('imported secrets', () => {
     for (const words of neededBy) await rotate(...words.split(' '));
     await rotate('seed', 'retire');
     await restartAll('sealed');
-    await must('recover', ...shares());
+    const [cluster = ''] = await readdir(path('config', 'shares'));
+    const files = ['alice', 'bob'].map((one) => path('config', 'shares', cluster, `${one}.share.jwe`));
+    await must('recover', ...files.flatMap((file) => ['--share', file]), ...shares());
     await serving();
     await expectDelivered('recovered');
   });

@@ -1,5 +1,6 @@
 /** Clients at work on a real cluster, whose leader dies meanwhile; every check looks at it. */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { createPrivateKey } from 'node:crypto';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -10,6 +11,7 @@ import { checkAll } from '../src/checks/check-all.ts';
 import { gather } from '../src/checks/gather.ts';
 import { ProcessWatch } from '../src/checks/processes.ts';
 import type { ActionName } from '../src/operation.ts';
+import { importedValue } from '../src/work/imported.ts';
 import { startWork } from '../src/work/start.ts';
 
 /** For machines that do much else. */
@@ -81,4 +83,19 @@ it('goes on while a leader dies, and every claim holds', { timeout: START_MS }, 
   expect(results.filter(({ holds }) => holds === false)).toEqual([]);
   const looked = results.flatMap(({ check, holds }) => (holds === true ? [check] : []));
   expect(looked).toEqual(expect.arrayContaining(['history', 'nothing-lost', 'mesh', 'secrets']));
+});
+
+it('finds an imported value that has leaked into a log (I1)', async () => {
+  const { cluster, ownerKeyFile } = deployment;
+  const value = Buffer.from(importedValue(createPrivateKey(await readFile(ownerKeyFile))));
+  const log = join(directory, 'leaking.log');
+  await writeFile(log, `released ${value.toString('base64')}\n`);
+  const { found } = await gather({
+    places: cluster.slots,
+    coordinators: await coordinatorValues(cluster),
+    operations: [],
+    hostFiles: [log],
+    ownerKeyFile,
+  });
+  expect(found?.leaks).toEqual([`the imported secret in ${log}`]);
 });
