@@ -75,7 +75,11 @@ describe('PostgreSQL', skipUnless(INITDB !== undefined, 'PostgreSQL is not insta
 
     await withoutLeader(test, () => importPassword(second));
     await eventually(async () => expect(await secret(db, 'db-password')).toBe(second));
-    await query('postgres', first, `alter role postgres password '${await secret(db, 'db-password')}'`);
+    await query(
+      'postgres',
+      first,
+      `alter role postgres password '${await secret(db, 'db-password')}'`,
+    );
     expect(await query('postgres', second, 'select 2')).toBe('2');
     for (const pod of [db, web]) await pod.stop();
   });

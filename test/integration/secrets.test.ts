@@ -210,7 +210,9 @@ describe('imported secrets', () => {
     await rotate('seed', 'retire');
     await restartAll('sealed');
     const [cluster = ''] = await readdir(path('config', 'shares'));
-    const files = ['alice', 'bob'].map((one) => path('config', 'shares', cluster, `${one}.share.jwe`));
+    const files = ['alice', 'bob'].map((one) =>
+      path('config', 'shares', cluster, `${one}.share.jwe`),
+    );
     await must('recover', ...files.flatMap((file) => ['--share', file]), ...shares());
     await serving();
     await expectDelivered('recovered');

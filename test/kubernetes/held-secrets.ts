@@ -32,7 +32,10 @@ function write(owner: Owner, password: string): string {
   const metadata = { name: 'db', annotations: { 'witan.dev/held': 'true' } };
   const secret = { kind: 'Secret', metadata, stringData: { password } };
   const objects = [pod, secret].map((one) => ({ apiVersion: 'v1', ...one }));
-  return owner.write('app.json', JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects }));
+  return owner.write(
+    'app.json',
+    JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects }),
+  );
 }
 
 /** @throws Error if the pod misses a value, or Kubernetes has one */

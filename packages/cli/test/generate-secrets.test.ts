@@ -5,7 +5,8 @@ import { readKubernetesValues } from '../src/secrets/kubernetes-values.ts';
 import { deployment, GenerateScene, IMAGE } from './support/generate-scene.ts';
 
 const secret = (name: string): string =>
-  `---\napiVersion: v1\nkind: Secret\nmetadata: { name: ${name} }\nstringData: { key: ${name}-value }\n`;
+  `---\napiVersion: v1\nkind: Secret\nmetadata: { name: ${name} }\n` +
+  `stringData: { key: ${name}-value }\n`;
 const annotations = { 'witan.dev/secrets': 'raw,admin:text', 'witan.dev/imported-secrets': 'api' };
 const spec = {
   containers: [{ name: 'app', image: IMAGE, volumeMounts: [{ name: 'db', mountPath: '/db' }] }],
@@ -39,7 +40,9 @@ it('holds the Secrets of the configuration file, under the names that are import
   expect([...values].map(([name, value]) => `${name}=${Buffer.from(value).toString()}`)).toEqual([
     'shop/db/key=db-value',
   ]);
-  expect([...(await readKubernetesValues(input, {}, 'other')).keys()]).toEqual(['default/other/key']);
+  expect([...(await readKubernetesValues(input, {}, 'other')).keys()]).toEqual([
+    'default/other/key',
+  ]);
   await expect(readKubernetesValues(input, {}, undefined)).rejects.toThrow('no held Secret');
   await expect(readKubernetesValues(output, {}, undefined)).rejects.toThrow('only empty values');
 });

@@ -70,7 +70,13 @@ export type {
   RotateRequest,
   RotationsAnswer,
 } from './rotations.ts';
-export { prepareSecrets, type ChangeSecretsRequest, type PreparedSecrets, type SecretList, type SecretStatus } from './secrets.ts';
+export {
+  prepareSecrets,
+  type ChangeSecretsRequest,
+  type PreparedSecrets,
+  type SecretList,
+  type SecretStatus,
+} from './secrets.ts';
 export type { SavedBackup } from './backup.ts';
 export type { ChangeVolumeRequest, VolumeList, VolumeStatus } from './volume-admin.ts';
 export {

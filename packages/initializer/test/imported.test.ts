@@ -16,7 +16,9 @@ const VOLUMES = {
 function secrets(values: Readonly<Record<string, string | undefined>>) {
   const versioned = (text: string) => ({ version: 1, secret: new Secret(utf8(text)) });
   const entries = Object.entries(values);
-  return new Map(entries.map(([name, text]) => [name, text === undefined ? text : versioned(text)]));
+  return new Map(
+    entries.map(([name, text]) => [name, text === undefined ? text : versioned(text)]),
+  );
 }
 
 it('writes a held key only into its volume, and follows changes and deletions', async () => {
@@ -27,7 +29,9 @@ it('writes a held key only into its volume, and follows changes and deletions', 
   const filesAfter = async (values: Parameters<typeof secrets>[0], isRenewal: boolean) => {
     await writeImported(secrets(values), VOLUMES, output, isRenewal, places);
     const entries = await readdir(top, { recursive: true, withFileTypes: true });
-    const paths = entries.filter((one) => one.isFile()).map((one) => join(one.parentPath, one.name));
+    const paths = entries
+      .filter((one) => one.isFile())
+      .map((one) => join(one.parentPath, one.name));
     const lines = paths.toSorted().map(async (path) => {
       const mode = ((await stat(path)).mode & 0o777).toString(8);
       return `${relative(top, path)} ${mode} ${await readFile(path, 'utf8')}`;

@@ -165,7 +165,9 @@ function readSecrets(
   const derived = field(annotations, ANNOTATIONS.secrets);
   const imported = field(annotations, ANNOTATIONS.importedSecrets);
   const nameOf = (item: string): string => item.replace(/:text$/, '');
-  const items = derived ? readNames(derived, (one) => isLabel(nameOf(one)), 'names (DNS labels)') : [];
+  const items = derived
+    ? readNames(derived, (one) => isLabel(nameOf(one)), 'names (DNS labels)')
+    : [];
   const secrets = items.map(nameOf);
   if (derived && new Set(secrets).size < items.length) throw invalid(derived, 'different names');
   const isFree = (name: string): boolean => isLabel(name) && !secrets.includes(name);

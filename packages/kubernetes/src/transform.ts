@@ -256,7 +256,10 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
   };
 }
 
-function secretsOf({ wishes, measured }: PodDraft): Pick<DeployedWorkload, 'secrets' | 'textSecrets' | 'importedSecrets'> {
+function secretsOf({
+  wishes,
+  measured,
+}: PodDraft): Pick<DeployedWorkload, 'secrets' | 'textSecrets' | 'importedSecrets'> {
   const { secrets, textSecrets, importedSecrets } = wishes;
   const held = new Set([...importedFiles(measured.contents).values()].flat().toSorted());
   return { secrets, textSecrets, importedSecrets: [...importedSecrets, ...held] };

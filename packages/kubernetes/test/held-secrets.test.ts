@@ -41,7 +41,9 @@ function deployment(parts: Parts = {}): string {
 
 function settingsOf(text: string): { contents: object; modes: object } {
   const initdata = transform(text).workloads[0]?.initdata ?? new Uint8Array();
-  return JSON.parse(readInitdata(initdata).get('witan.json') ?? '') as ReturnType<typeof settingsOf>;
+  return JSON.parse(readInitdata(initdata).get('witan.json') ?? '') as ReturnType<
+    typeof settingsOf
+  >;
 }
 
 describe('a held Secret', () => {
@@ -76,10 +78,12 @@ describe('a held Secret', () => {
     const volumeMounts = [{ ...MOUNT, subPath: 'db' }];
     const volume = { secret: { secretName: 'db', items } };
     const text = deployment({ volume, container: { volumeMounts } });
-    expect(settingsOf(text).contents).toEqual({ 'login-db': { pass: 'imported:default/db/password' } });
+    expect(settingsOf(text).contents).toEqual({
+      'login-db': { pass: 'imported:default/db/password' },
+    });
     const [guest] = await guestsOf(text, { [IMAGE]: { Cmd: ['/app'] } });
     expect(guest && refusalsOf(guest)).toEqual([]);
-    const { containers, initContainers = [] } = guest?.hosted.spec as PodSpec;
+    const { containers, initContainers = [] } = (guest?.hosted.spec ?? {}) as PodSpec;
     const renewer = [...containers, ...initContainers].find(({ name }) => name === 'witan-renewer');
     expect(renewer?.volumeMounts).toContainEqual({
       name: 'login-db',

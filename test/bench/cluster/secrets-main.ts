@@ -121,7 +121,9 @@ const { values } = parseArgs({
     help: { type: 'boolean' },
   },
 });
-const [count = 0, bytes = 0, seconds = 0] = [values.count, values.bytes, values.seconds].map(Number);
+const [count = 0, bytes = 0, seconds = 0] = [values.count, values.bytes, values.seconds].map(
+  Number,
+);
 if (values.help === true) process.stdout.write(USAGE);
 else if ([count, bytes, seconds].every((one) => Number.isInteger(one) && one > 0)) {
   process.exitCode = tellFigures(await measure(count, bytes, seconds), values.json);

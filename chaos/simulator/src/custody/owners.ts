@@ -182,7 +182,9 @@ export class Owners implements Actor {
     this.#world.holders.imported(mark.clusterId, value);
     const request = prepareSecrets({ secrets: [], mark }, new Map([[name, value]]), salt);
     const approved = { ...request, approvals: this.#approve(request.signedBytes) };
-    const outcome = await refusalOf(this.#use([at], SHARE_MS, (one) => one.changeSecrets(approved)));
+    const outcome = await refusalOf(
+      this.#use([at], SHARE_MS, (one) => one.changeSecrets(approved)),
+    );
     this.#world.say(this.name, `import at ${at.name}: ${outcome ?? 'accepted'}`);
     return outcome === undefined ? value : undefined;
   }

@@ -126,7 +126,10 @@ function sharedDraft(draft: Draft, keys: OwnerKeys, measurement: string): Draft 
         ? { ...one, measurement: [...new Set([...one.measurement, measurement])] }
         : one,
     );
-    return [name, { ...workload, referenceValues: values, importedSecrets: [IMPORTED_NAME] }] as const;
+    return [
+      name,
+      { ...workload, referenceValues: values, importedSecrets: [IMPORTED_NAME] },
+    ] as const;
   });
   const others = [...keys].slice(1).map(([name, key]) => {
     const publicKey = publicKeyPemOf(createPublicKey(key));

@@ -24,7 +24,11 @@ const DELETE_HELP = `
 export function withValues(command: Command): Command {
   return command
     .option('--from-file <file>', "file with the secret's value; - for standard input")
-    .option('-f, --file <path>', 'Kubernetes file or directory with Secrets, or - (repeatable)', list)
+    .option(
+      '-f, --file <path>',
+      'Kubernetes file or directory with Secrets, or - (repeatable)',
+      list,
+    )
     .option('--config <file>', 'configuration file of witan generate that marks Secrets as held')
     .option('--namespace <name>', 'namespace of Secrets that name none (default: default)')
     .option('--salt-file <file>', 'private file shared by owners who approve a secret separately');

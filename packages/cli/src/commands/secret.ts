@@ -1,5 +1,10 @@
 /** `witan secret set`, `list` and `delete`. */
-import { prepareSecrets, type Client, type SecretList, type SettledDeployment } from '@witan/client';
+import {
+  prepareSecrets,
+  type Client,
+  type SecretList,
+  type SettledDeployment,
+} from '@witan/client';
 import { secretsChange, type Change } from '../approvals/change.ts';
 import { collect, reportGiven, sendEach, type CollectOptions } from '../approvals/one-by-one.ts';
 import { noteClocks } from '../checks/clocks.ts';

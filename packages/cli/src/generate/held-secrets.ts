@@ -8,7 +8,9 @@ import type { InputFile } from './deployment-files.ts';
 export function importNotes(workloads: readonly DeployedWorkload[]): readonly string[] {
   const names = new Set(workloads.flatMap(({ importedSecrets }) => importedSecrets));
   if (names.size === 0) return [];
-  return [`pods wait until these secrets are imported with witan secret set: ${[...names].join(', ')}`];
+  return [
+    `pods wait until these secrets are imported with witan secret set: ${[...names].join(', ')}`,
+  ];
 }
 
 /**

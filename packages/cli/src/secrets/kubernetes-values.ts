@@ -1,5 +1,12 @@
 /** Reads the values to import from the Secrets in Kubernetes files. */
-import { locatorOf, markHeld, readConfig, readSources, secretKeysIn, type SecretKey } from '@witan/kubernetes';
+import {
+  locatorOf,
+  markHeld,
+  readConfig,
+  readSources,
+  secretKeysIn,
+  type SecretKey,
+} from '@witan/kubernetes';
 import { CliError } from '../errors.ts';
 import { readText } from '../files.ts';
 import { readDeployment } from '../generate/deployment-files.ts';
@@ -31,7 +38,8 @@ async function readKeys(
 ): Promise<readonly SecretKey[]> {
   const problems = new Problems();
   const text = name === undefined ? undefined : await readText(name, 'configuration file');
-  const config = text === undefined ? undefined : readConfig({ name: name ?? '', text }, problems.report);
+  const config =
+    text === undefined ? undefined : readConfig({ name: name ?? '', text }, problems.report);
   const configured = config?.options.value['namespace'];
   const namespace = given ?? (typeof configured === 'string' ? configured : 'default');
   const files = await readDeployment({ file, own: name === undefined ? [] : [name] });

@@ -2,7 +2,15 @@
 import { isObject } from '@witan/core';
 import { ANNOTATIONS } from '../annotations.ts';
 import { RUNTIME_CLASS_PREFIX } from '../custom-kinds.ts';
-import { asFields, asText, field, invalid, membersOf, optionalList, requiredField } from '../fields.ts';
+import {
+  asFields,
+  asText,
+  field,
+  invalid,
+  membersOf,
+  optionalList,
+  requiredField,
+} from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import type { SecretRule } from '../held/secrets.ts';
 import { mapIn } from '../pods.ts';

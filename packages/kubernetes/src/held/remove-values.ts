@@ -1,4 +1,4 @@
-/** Removes the values of held Secrets from a deployment, and the hashes that charts make of them. */
+/** Removes the values of held Secrets from a deployment, and the charts' hashes of them. */
 import { createHash } from 'node:crypto';
 import { RUNTIME_CLASS_PREFIX } from '../custom-kinds.ts';
 import type { Fields, Located } from '../fields.ts';
@@ -45,7 +45,13 @@ export function withoutHeldValues(
   const objects = objectsOf(sources, ignore);
   const held = secretsIn(objects, namespace, report).filter((one) => one.held.size > 0);
   if (held.length === 0) return { sources, held, warnings: [], emptiedFiles: [] };
-  const [contentsIn, findHeld] = [contentsOf(held.map(({ object }) => object), namespace), heldIn(held)];
+  const [contentsIn, findHeld] = [
+    contentsOf(
+      held.map(({ object }) => object),
+      namespace,
+    ),
+    heldIn(held),
+  ];
   const lookups: Lookups = (name) => [contentsIn(name), findHeld(name)];
   const warnings: string[] = [];
   const changes = [

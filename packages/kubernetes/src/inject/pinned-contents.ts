@@ -54,7 +54,10 @@ export interface HostVolume {
   readonly place: Located;
 }
 
-type Source = Omit<PolicySource, 'imageOf' | 'logs'> & { readonly findHeld: FindHeld; readonly hasSubPaths: boolean };
+type Source = Omit<PolicySource, 'imageOf' | 'logs'> & {
+  readonly findHeld: FindHeld;
+  readonly hasSubPaths: boolean;
+};
 
 interface File {
   readonly content: Uint8Array;
@@ -220,10 +223,7 @@ function filesOfObject(
   return chosen(present, all);
 }
 
-function chosen(
-  items: readonly Located<Fields>[],
-  byKey: Files,
-): Files | HostVolume['reason'] {
+function chosen(items: readonly Located<Fields>[], byKey: Files): Files | HostVolume['reason'] {
   const files = new Map<string, File>();
   for (const item of items) {
     const file = byKey.get(asText(requiredField(item, 'key')));

@@ -14,7 +14,7 @@ function inject({ applications, source, findHeld, warnings }: PodDraft): void {
       if (findHeld(secret)?.has(key) === true) {
         throw new KubernetesError('KUBERNETES_SECRET_NOT_HELD', {
           path,
-          expected: `a file instead of the variable, or ${HELD_ANNOTATION} with only the other keys`,
+          expected: `a file instead of the variable, or ${HELD_ANNOTATION} without this key`,
           found: `environment variable ${clip(name)}, which would be empty`,
         });
       }
