@@ -55,7 +55,7 @@ describe('a held Secret', () => {
     };
     const yaml = outputOf(PASSWORD);
     expect(outputOf('another-password')).toBe(yaml);
-    expect(transform(yaml).yaml).toBe(yaml);
+    expect(transform(yaml)).toMatchObject({ yaml, workloads: [{ warnings: [] }] });
     const [pod, secret] = parseAllDocuments(yaml).map((one) => one.toJS() as object);
     expect(secret).toMatchObject({ data: { password: '' }, stringData: { user: '' } });
     expect(pod).toMatchObject({ metadata: { annotations: { commit: 'c'.repeat(40) } } });

@@ -19,11 +19,11 @@ export function describeResult(
   workloads: readonly SizedWorkload[],
   ownership: Ownership,
 ): string {
-  const rows = workloads.map(({ name, object, dnsNames, ipAddresses, secrets, hostData }) => [
+  const rows = workloads.map(({ name, object, dnsNames, ipAddresses, hostData, ...rest }) => [
     `  ${name}`,
     object,
     `${dnsNames.length + ipAddresses.length} names`,
-    secrets.length === 0 ? 'no secrets' : `secrets: ${secrets.join(', ')}`,
+    describeSecrets([...rest.secrets, ...rest.importedSecrets]),
     `${hostData.slice(0, 16)}…`,
   ]);
   const machines = workloads.map(({ name, machine }) => [`  ${name}`, describeMachine(machine)]);
@@ -65,4 +65,8 @@ function describeOwners({ owners, thresholds }: Ownership): string {
       ? '            each of them alone may change everything; see --threshold\n'
       : '';
   return `updates     ${updates}\n${alone}recovery    ${recovery}\n`;
+}
+
+function describeSecrets(names: readonly string[]): string {
+  return names.length === 0 ? 'no secrets' : `secrets: ${names.join(', ')}`;
 }

@@ -98,7 +98,7 @@ function inject(pod: PodDraft): void {
       wanted.push(original.value);
       continue;
     }
-    if ([...found.values()].every(({ content }) => content.length === 0)) {
+    if ([...found.values()].every((file) => file.content.length === 0 && !file.imported)) {
       pod.warnings.push(
         `volume ${name} is measured as empty; if a controller or a Job fills its ConfigMap or ` +
           `Secret later, list the volume in ${ANNOTATIONS.changing}`,
