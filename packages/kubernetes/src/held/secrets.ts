@@ -60,7 +60,7 @@ function readSecret(object: KubernetesObject, defaultNamespace: string): FoundSe
   const metadata = mapIn(top, 'metadata');
   const namespace = textIn(metadata, 'namespace') ?? defaultNamespace;
   const name = textIn(metadata, 'name') ?? '';
-  const contents = readContents('Secret', top).volume;
+  const contents: Contents = readContents('Secret', top).volume ?? new Map();
   const keys = heldKeys(mapIn(metadata, 'annotations'), contents);
   const held = new Map(keys.map((key) => [key, heldName(namespace, name, key)]));
   const refuse = (key: string, expected: string, found: string): KubernetesError =>

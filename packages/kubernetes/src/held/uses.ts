@@ -22,7 +22,7 @@ export function secretVariables(
   const whole = entries('envFrom').flatMap((entry) => {
     const secret = textIn(mapIn(entry, 'secretRef'), 'name');
     if (secret === undefined) return [];
-    const keys = [...(contents('Secret', secret)?.keys() ?? ['*'])];
+    const keys = [...(contents('Secret', secret, 'envFrom')?.keys() ?? ['*'])];
     const prefix = textIn(entry, 'prefix') ?? '';
     return keys.map((key) => ({ path: entry.path, name: prefix + key, secret, key }));
   });
