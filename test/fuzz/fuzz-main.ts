@@ -8,6 +8,7 @@ import { fuzzAll as fuzzEvidence } from './attestation/run.ts';
 import { fuzzAll } from './client/run.ts';
 import { dnsTargets } from './dns.ts';
 import { tokenTargets } from './tokens.ts';
+import { keyBrokerTargets } from './key-broker.ts';
 import { imageTargets } from './images.ts';
 import { policyTargets } from './policies.ts';
 import { kataTargets } from './kata.ts';
@@ -50,6 +51,7 @@ async function main(): Promise<number> {
     ...kataTargets(),
     ...dnsTargets(),
     ...tokenTargets(),
+    ...keyBrokerTargets(),
     ...volumeTargets(),
     ...secretTargets(),
     ...backupTargets(),

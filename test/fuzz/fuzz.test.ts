@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { fuzzAll } from './client/run.ts';
 import { dnsTargets } from './dns.ts';
 import { tokenTargets } from './tokens.ts';
+import { keyBrokerTargets } from './key-broker.ts';
 import { imageTargets } from './images.ts';
 import { policyTargets } from './policies.ts';
 import { kataTargets } from './kata.ts';
@@ -17,6 +18,7 @@ it('refuses damaged files with typed errors that hold no secret (I10)', async ()
     ...kataTargets(),
     ...dnsTargets(),
     ...tokenTargets(),
+    ...keyBrokerTargets(),
     ...volumeTargets(),
     ...secretTargets(),
     ...backupTargets(),

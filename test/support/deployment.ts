@@ -38,6 +38,7 @@ export function useDeployment(
     readonly slotCount?: number;
     readonly relays?: boolean;
     readonly operators?: boolean;
+    readonly keyBroker?: boolean;
     readonly tee?: TeeChoice;
     readonly allowOverrides?: boolean;
     readonly recoveryOwners?: Readonly<Record<string, OwnerKeyType>>;

@@ -6,6 +6,7 @@ import { nodeCrypto } from '@witan/keys';
 import { readFirstOwners, type FirstOwnersJson } from '@witan/manifest';
 import { CliError } from './errors.ts';
 import { readText } from './files.ts';
+import { isKeyBrokerEndpoint } from './generate/key-broker.ts';
 import { parseGuests, valuesOfAnySize, type MeasuredGuest } from './guests.ts';
 import { checked, checkedTemplate, configurationFields, invalidValues } from './values-template.ts';
 
@@ -21,6 +22,8 @@ export interface ReferenceValuesFile {
   /** Where present, each pod takes the values of its runtime class and size from here. */
   readonly guests?: readonly MeasuredGuest[];
   readonly coordinatorEndpoints: readonly string[];
+  /** From `witan install --key-broker`. */
+  readonly keyBrokerEndpoint?: string;
   /** Where workloads run on a simulated TEE in Kubernetes. */
   readonly simulated?: SimulatedWorkloads;
   /** From `witan install --owner`; the newest Coordinators have them in their initdata. */
@@ -45,6 +48,7 @@ const FIELDS = [
   'coordinators',
   'workload',
   'coordinatorEndpoints',
+  'keyBrokerEndpoint',
   'simulated',
   'settings',
   'firstOwners',
@@ -94,6 +98,7 @@ export async function readReferenceValues(path: string): Promise<ReferenceValues
     ...workloadValuesIn(workload, document['guests']),
     coordinatorEndpoints,
     ...(simulated === undefined ? {} : { simulated: simulatedIn(simulated) }),
+    ...keyBrokerIn(document['keyBrokerEndpoint']),
     ...firstOwnersIn(document['firstOwners']),
   };
 }
@@ -107,6 +112,12 @@ function workloadValuesIn(
     throw invalidValues('workload', 'either this field or guests', 'both');
   const guests = parseGuests(measured);
   return { workloads: workloadsIn(guests.map(valuesOfAnySize)), guests };
+}
+
+function keyBrokerIn(value: unknown): Pick<ReferenceValuesFile, 'keyBrokerEndpoint'> {
+  if (value === undefined) return {};
+  if (isText(value) && isKeyBrokerEndpoint(value)) return { keyBrokerEndpoint: value };
+  throw invalidValues('keyBrokerEndpoint', 'a DNS name and a port', kindOf(value));
 }
 
 function firstOwnersIn(value: unknown): Pick<ReferenceValuesFile, 'firstOwners'> {

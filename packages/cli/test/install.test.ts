@@ -96,6 +96,22 @@ describe('install --simulated', () => {
     expect((await stat(desk.path('witan-simulated-tee.json'))).mode & 0o777).toBe(0o600);
   });
 
+  it('serves the key broker only on request, and keeps it in upgrades', async () => {
+    const isServed = async (...more: readonly string[]): Promise<boolean> => {
+      const { stdout } = await install('--simulated', ...more);
+      const address = (await desk.read('values.json')).includes(
+        'witan-key-broker.default.svc:7072',
+      );
+      expect(stdout.includes('name: WITAN_KEY_BROKER')).toBe(address);
+      expect(stdout.includes('name: witan-key-broker')).toBe(address);
+      return address;
+    };
+    expect(await isServed()).toBe(false);
+    expect(await isServed('--upgrade-from', values, '--key-broker')).toBe(true);
+    expect(await isServed('--upgrade-from', values, '--replicas', '5')).toBe(true);
+    expect(await isServed('--upgrade-from', values, '--no-key-broker')).toBe(false);
+  });
+
   it('says the same when it is run again, with the keys that are there', async () => {
     const first = await install('--simulated');
     const second = await install('--simulated');

@@ -23,6 +23,8 @@ export interface CoordinatorConfig {
   readonly listen: { readonly host: string; readonly port: number };
   /** Plain HTTP listen address for health probes and metrics; absent if disabled. */
   readonly operators?: { readonly host: string; readonly port: number };
+  /** HTTPS listen address of the key broker; absent if disabled. */
+  readonly keyBroker?: { readonly host: string; readonly port: number };
   /** host:port of every slot, this one included; empty where there is a pattern. */
   readonly peers: ReadonlyMap<SlotName, string>;
   /** host:port with `{slot}` for the name: the address of every measured slot. */
@@ -55,6 +57,7 @@ Runs one Coordinator replica. Settings may also come from the environment.
   --data DIR             directory for the sealed journal        (WITAN_DATA)
   --initdata FILE        measured configuration                  (WITAN_INITDATA)
   --operators HOST:PORT  answer probes and monitoring over HTTP  (WITAN_OPERATORS, default nowhere)
+  --key-broker HOST:PORT serve the key broker (KBS) protocol     (WITAN_KEY_BROKER, default off)
   --stop-wait SECONDS    wait before a stop until it is safe     (WITAN_STOP_WAIT, default 0)
   --log-level LEVEL      debug, info, warn or error              (WITAN_LOG_LEVEL, default info)
   --help                 show this text
@@ -80,6 +83,7 @@ const OPTIONS = {
   'log-level': { type: 'string' },
   'stop-wait': { type: 'string' },
   operators: { type: 'string' },
+  'key-broker': { type: 'string' },
   ...ENDORSEMENT_OPTIONS,
   help: { type: 'boolean' },
 } as const;
@@ -112,10 +116,12 @@ export function parseConfig(
   const logLevel = values['log-level'] ?? env['WITAN_LOG_LEVEL'] ?? 'info';
   if (!LOG_LEVELS.includes(logLevel)) throw usage('--log-level', LOG_LEVELS.join(', '), logLevel);
   const operators = values.operators ?? env['WITAN_OPERATORS'] ?? '';
+  const keyBroker = values['key-broker'] ?? env['WITAN_KEY_BROKER'] ?? '';
   return {
     slot,
     listen: readAddress('--listen', given('listen', 'WITAN_LISTEN')),
     ...(operators === '' ? {} : { operators: readAddress('--operators', operators) }),
+    ...(keyBroker === '' ? {} : { keyBroker: readAddress('--key-broker', keyBroker) }),
     ...addresses,
     dataDirectory: given('data', 'WITAN_DATA'),
     initdataFile: given('initdata', 'WITAN_INITDATA'),

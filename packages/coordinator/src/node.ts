@@ -28,6 +28,7 @@ import { KeeperAccess } from './floor/access.ts';
 import { floorGauges, FloorKeeping } from './floor/keeping.ts';
 import { watchFirstManifest } from './first-owners.ts';
 import { checkSlots, parseInitdata, readUnmeasured, type CoordinatorInitdata } from './initdata.ts';
+import { openKeyBroker } from './key-broker/listener.ts';
 import { nodeScheduler } from './scheduler.ts';
 import { VERSION } from './version.ts';
 import { LeaderCommands } from './commands/leader-commands.ts';
@@ -47,6 +48,7 @@ import { RefusedAttestations } from './evidence/refused.ts';
 import { channelLog } from './operators/channel-log.ts';
 import { eventLog } from './operators/event-log.ts';
 import { replicaGauges } from './operators/gauges.ts';
+import type { OperatorsPort } from './operators/http-server.ts';
 import { viewOf, type ReplicaView } from './operators/view.ts';
 import { attestedPeers } from './peers/attested-peers.ts';
 import { PeerNetwork } from './peers/network.ts';
@@ -163,6 +165,7 @@ class Wiring {
   /** Generation and digest of the manifest against which peers were last appraised. */
   #verifiedAgainst = '0 ';
   #phase: Phase = 'discovering';
+  #keyBroker: OperatorsPort | undefined;
 
   constructor(
     options: NodeOptions,
@@ -236,8 +239,16 @@ class Wiring {
   }
 
   async start(): Promise<CoordinatorNode> {
-    const { port } = await this.#server.listen(this.#options.config.listen);
-    this.#options.log.info('listening', {
+    const { config, log } = this.#options;
+    const { port } = await this.#server.listen(config.listen);
+    try {
+      this.#keyBroker =
+        config.keyBroker && (await openKeyBroker(this.#services, config.keyBroker, log));
+    } catch (error) {
+      await this.#server.close();
+      throw error;
+    }
+    log.info('listening', {
       port,
       incarnation: this.#peer.incarnation,
       sealedStateFound: this.#directory.holdsSealedState,
@@ -416,6 +427,7 @@ class Wiring {
     this.#reverification.stop();
     this.#clocks.stop();
     await handOver(this.#replica.cluster);
+    this.#keyBroker?.close();
     await this.#replica.stop();
     this.#trustWatch.stop();
     this.#network.close();

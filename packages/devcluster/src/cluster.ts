@@ -54,6 +54,8 @@ export interface UpOptions {
   readonly places?: readonly Place[];
   /** Opens a port for health probes and metrics on every slot. */
   readonly operators?: boolean;
+  /** Loopback ports of the slots' key brokers, in order. Default: disabled. */
+  readonly keyBrokerPorts?: readonly number[] | undefined;
   /** Programs that workloads may run in addition to the initializer. */
   readonly extraPrograms?: readonly ProgramSpec[];
   /** The program that runs in the slots. Default: the Coordinator. */
@@ -97,7 +99,7 @@ export async function upCluster(options: UpOptions): Promise<DevCluster> {
       teeSimPid,
       tee: choice,
       ...(coordinator === undefined ? {} : { coordinator }),
-      slots: slotsAt(places, choice),
+      slots: slotsAt(places, choice, options.keyBrokerPorts),
     });
     for (const { slot, address, listen } of options.relays === true ? cluster.slots : []) {
       cluster.relays.set(slot, await Relay.listen(portOf(address), portOf(listen)));
@@ -110,7 +112,7 @@ export async function upCluster(options: UpOptions): Promise<DevCluster> {
 /** Options for monitoring and aborting a start. */
 export type StartOptions = Pick<
   UpOptions,
-  'allowOverrides' | 'exitWithParent' | 'onProgress' | 'signal'
+  'allowOverrides' | 'exitWithParent' | 'keyBrokerPorts' | 'onProgress' | 'signal'
 >;
 
 /** Starts the simulated hardware, and stops it and its guests if the cluster fails to start. */
@@ -137,11 +139,16 @@ export async function withHardware(
 }
 
 /** The initial slot states, in order and without processes. */
-export function slotsAt(places: readonly Place[], choice: TeeChoice): readonly SlotState[] {
+export function slotsAt(
+  places: readonly Place[],
+  choice: TeeChoice,
+  keyBrokerPorts: readonly number[] = [],
+): readonly SlotState[] {
   const tee = bootstrapTee(choice);
   return places.map((place, index) => ({
     slot: `witan-${index}`,
     ...place,
+    ...(index in keyBrokerPorts && { keyBroker: `127.0.0.1:${keyBrokerPorts[index] ?? 0}` }),
     tee,
     guestId: '',
     pid: 0,
@@ -286,6 +293,7 @@ export class DevCluster {
         WITAN_PEERS: known.peers ?? addresses,
         WITAN_DATA: change.dataDirectory ?? this.layout.data(slot),
         ...(known.operators === undefined ? {} : { WITAN_OPERATORS: known.operators }),
+        ...(known.keyBroker === undefined ? {} : { WITAN_KEY_BROKER: known.keyBroker }),
       },
       stdoutPath: log,
       stderrPath: log,

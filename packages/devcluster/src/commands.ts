@@ -80,6 +80,10 @@ function addUpAndDown(
       .option(
         '--tee <kind>',
         'simulated TEE: snp, tdx or mixed (default: snp, or the stopped cluster’s)',
+      )
+      .option(
+        '--key-broker <port>',
+        'serve the key broker on this port at witan-0, and on the next ports at the other slots',
       ),
     'witan dev up --directory .witan/dev',
   ).action((options: UpCommandOptions) =>

@@ -6,6 +6,7 @@ import { REPOSITORY_ROOT, type ProgramSpec } from '@witan/tee-sim';
 import { upCluster, type DevCluster } from './cluster.ts';
 import { LOAD_PROGRAM, waitForStatuses } from './harness.ts';
 import type { Place } from './layout.ts';
+import { freePorts } from './processes.ts';
 import type { TeeChoice } from './reference-values.ts';
 import { witanRunner, type RunCli } from './quickstart/witan.ts';
 
@@ -29,6 +30,8 @@ export interface DeploymentSettings {
   readonly slotCount?: number;
   readonly relays?: boolean;
   readonly operators?: boolean;
+  /** Opens the key broker of every slot on a free port. */
+  readonly keyBroker?: boolean;
   readonly tee?: TeeChoice;
   readonly allowOverrides?: boolean;
   readonly coordinator?: ProgramSpec;
@@ -57,6 +60,7 @@ export async function startDeployment(
     exitWithParent: true,
     relays: settings.relays ?? false,
     operators: settings.operators ?? false,
+    keyBrokerPorts: settings.keyBroker === true ? await freePorts(slotCount) : undefined,
     tee: settings.tee ?? 'snp',
     allowOverrides: settings.allowOverrides ?? false,
     extraPrograms: [LOAD_PROGRAM],

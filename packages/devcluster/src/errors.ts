@@ -8,6 +8,8 @@ const ERRORS = {
   DEVCLUSTER_FILES_INCOMPLETE:
     "the stopped cluster's files are incomplete; restore them, or remove the cluster with witan dev down",
   DEVCLUSTER_INTERRUPTED: 'interrupted, and all started processes were stopped',
+  DEVCLUSTER_KEY_BROKER_PORT:
+    'a port for the key broker is invalid or in use; pass another port to --key-broker',
   DEVCLUSTER_KEPT_DIFFERS:
     'the stopped cluster in this directory has different options; omit the option to resume it, remove it with witan dev down, or choose another --directory',
   DEVCLUSTER_NOT_RUNNING:

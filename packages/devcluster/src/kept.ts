@@ -103,7 +103,7 @@ export async function resumeCluster(
   let isOtherBuild = false;
   const cluster = await withHardware(layout, options, async (client, teeSimPid) => {
     const { tee } = kept;
-    const slots = slotsAt(places, tee);
+    const slots = slotsAt(places, tee, options.keyBrokerPorts);
     const resumed = new DevCluster(layout, client, { teeSimPid, tee, slots });
     isOtherBuild = await listBuild(resumed);
     await startAll(resumed, options);

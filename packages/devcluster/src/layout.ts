@@ -42,6 +42,8 @@ export interface Place {
   readonly listen: string;
   /** Listen address for health probes and metrics. Default: disabled. */
   readonly operators?: string;
+  /** Listen address of the key broker. Default: disabled. */
+  readonly keyBroker?: string;
   /** Peer addresses as `NAME=HOST:PORT,…`. Default: the slots' addresses. */
   readonly peers?: string;
   /** Wrapper command for its process; needs `allowOverrides`. */

@@ -9,7 +9,9 @@ import { DevClusterError } from './errors.ts';
 import { waitForStatuses } from './harness.ts';
 import { readKept, removeKept, resumeCluster, type KeptCluster } from './kept.ts';
 import { layoutOf, readClusterFile, type SlotState } from './layout.ts';
+import { isFree } from './processes.ts';
 
+const PORT_MAX = 65_535;
 const SLOT_COUNTS = ['1', '3', '5', '7'];
 const START_TIMEOUT_MS = 30_000;
 const SIMULATED = 'SIMULATED TEE: for development only.\n';
@@ -23,6 +25,7 @@ export interface UpCommandOptions {
   readonly directory: string;
   readonly slots?: string;
   readonly tee?: string;
+  readonly keyBroker?: string;
   readonly json?: boolean;
 }
 
@@ -41,6 +44,7 @@ export async function up(context: CommandContext, options: UpCommandOptions): Pr
   const kept = await readKept(layout);
   const start = {
     exitWithParent: false,
+    keyBrokerPorts: await keyBrokerPorts(options.keyBroker, kept?.endpoints.length ?? slotCount),
     signal: context.signal,
     onProgress: (text: string) => {
       context.printer.note(`${text}\n`);
@@ -59,6 +63,18 @@ export async function up(context: CommandContext, options: UpCommandOptions): Pr
     return await sealedText(context, running, statuses, isOtherBuild);
   };
   await finishUp(context, options, cluster, describe, kept.emptySlots);
+}
+
+/** @throws DevClusterError DEVCLUSTER_KEY_BROKER_PORT */
+async function keyBrokerPorts(first: string | undefined, count: number): Promise<number[]> {
+  if (first === undefined) return [];
+  const ports = Array.from({ length: count }, (_, index) => Number(first) + index);
+  for (const port of ports) {
+    if (/^[1-9]\d*$/.test(first) && port <= PORT_MAX && (await isFree(port))) continue;
+    const fields = { expected: `the first of ${count} free ports`, found: first.slice(0, 32) };
+    throw new DevClusterError('DEVCLUSTER_KEY_BROKER_PORT', { fields });
+  }
+  return ports;
 }
 
 type Describe = (
@@ -146,9 +162,11 @@ function openText(cluster: DevCluster): string {
   return `Resumed a cluster of ${count}. ${SIMULATED}${places(cluster)}`;
 }
 
-function places({ endpoints, layout }: DevCluster): string {
+function places({ endpoints, layout, slots }: DevCluster): string {
+  const keyBroker = slots[0]?.keyBroker?.replace('127.0.0.1', 'localhost');
   return (
     `  endpoints         ${endpoints.join(',')}\n` +
+    (keyBroker === undefined ? '' : `  key broker        ${keyBroker}\n`) +
     `  reference values  ${layout.referenceValues}\n`
   );
 }

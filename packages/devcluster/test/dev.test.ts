@@ -124,6 +124,12 @@ describe('witan dev', () => {
     expect(stderr).toContain('snp, tdx, mixed');
   });
 
+  it.each(['0', '65535', '70 72'])('refuses %j as the first key broker port', async (port) => {
+    const where = ['--directory', join(home, 'no-port')];
+    const { stderr } = await witan('dev', 'up', '--key-broker', port, ...where);
+    expect(stderr).toContain('DEVCLUSTER_KEY_BROKER_PORT');
+  });
+
   it('says what to do about a damaged description', async () => {
     const directory = join(home, 'damaged');
     await mkdir(directory);

@@ -14,7 +14,8 @@ import {
   type GuestEvidenceSource,
 } from '../src/index.ts';
 import { fakeTsm, type Knobs } from './support/fake-tsm.ts';
-import { serveGuestComponents, snpJson } from './support/fake-guest-components.ts';
+import { snpJson } from '../testing/snp-json.ts';
+import { serveGuestComponents } from './support/fake-guest-components.ts';
 import type { Agent, FakeGuestComponents, ServiceKnobs } from './support/fake-guest-components.ts';
 
 /** Bytes that are no UTF-8 text and need every letter of base64url. */

@@ -135,12 +135,12 @@ export function crlNumber(number: number): Der {
 
 /** The subject alternative name (SAN) extension of a workload (RFC 5280 section 4.2.1.6). */
 export function alternativeNames(
-  uri: string,
+  uri: string | undefined,
   dnsNames: readonly string[],
   ipAddresses: readonly string[],
 ): Der {
   const names = [
-    tlv(TAGS.plain + 6, utf8(uri)),
+    ...(uri === undefined ? [] : [tlv(TAGS.plain + 6, utf8(uri))]),
     ...dnsNames.map((name) => tlv(TAGS.plain + 2, utf8(name))),
     ...ipAddresses.map((address) => encode(new GeneralName({ iPAddress: plainAddress(address) }))),
   ];

@@ -25,6 +25,7 @@ import {
   checkUri,
   checkValidity,
   dateOf,
+  randomSerial,
   type Validity,
 } from './certificate-fields.ts';
 import { KeysError } from './errors.ts';
@@ -234,6 +235,35 @@ export function issueFloorKeeperClient(
     subject: subjectName(commonName, request.simulated || ca.simulated),
     spki: subjectSpki,
     extensions: [...TLS_EXTENSIONS, ...keyIdentifiers(keyIdOf(subjectSpki), ca.signer.keyId)],
+  });
+}
+
+/**
+ * Issues a replica's server certificate for the key broker. It has no SPIFFE ID, so no workload
+ * accepts it as a peer. Its key ends with the process, so it is valid for as long as the root.
+ *
+ * @returns DER
+ * @throws KeysError KEYS_CERTIFICATE_FIELD_INVALID, KEYS_KEY_NOT_P256
+ */
+export function issueKeyBrokerCertificate(
+  root: CertificateAuthority,
+  request: Pick<LeafCertificateRequest, 'subjectSpki' | 'simulated'> & { readonly dnsName: string },
+): Der {
+  const { subjectSpki, dnsName } = request;
+  checkDnsNames([dnsName]);
+  checkSubjectKey(subjectSpki);
+  const simulated = request.simulated || root.simulated;
+  return sign(root.signer, root.validity, {
+    ...root.validity,
+    serial: randomSerial(),
+    simulated,
+    subject: subjectName('Witan key broker', simulated),
+    spki: subjectSpki,
+    extensions: [
+      ...TLS_EXTENSIONS,
+      ...keyIdentifiers(keyIdOf(subjectSpki), root.signer.keyId),
+      alternativeNames(undefined, [dnsName], []),
+    ],
   });
 }
 

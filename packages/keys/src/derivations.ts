@@ -44,6 +44,7 @@ export interface DerivationContexts {
   readonly 'seal/generation': readonly [generation: number];
   readonly 'ca/root': readonly [];
   readonly 'ca/mesh': readonly [Generation, Sha256Hex];
+  readonly 'key-broker/session': readonly [Epoch, transition: Sha256Hex, rotationSteps: number];
   readonly 'history/signing': readonly [];
   readonly 'workload/secret': readonly [workload: string, secretName: string, version: number];
   readonly 'shared/secret': readonly [secretName: string, version: number];
@@ -102,6 +103,11 @@ export const DERIVATIONS: Readonly<Record<DerivationLabel, Derivation>> = {
     parts: ['number', 'digest'],
     byteLength: P256_SEED_BYTES,
     purpose: 'P-256 key of the mesh CA of one manifest generation and transition (I8)',
+  },
+  'key-broker/session': {
+    parts: ['number', 'digest', 'number'],
+    byteLength: 32,
+    purpose: "HMAC key of the key broker's tickets, until a recovery, manifest or rotation step",
   },
   'history/signing': {
     parts: [],
@@ -338,6 +344,15 @@ export function deriveTransitKey(
   name: string,
 ): Secret {
   return derive(seed, clusterId, 'workload/transit', [workload, name]);
+}
+
+/** The key that authenticates the key broker's nonces and tokens in one state. */
+export function deriveKeyBrokerKey(
+  seed: Seed,
+  clusterId: ClusterId,
+  state: DerivationContexts['key-broker/session'],
+): Secret {
+  return derive(seed, clusterId, 'key-broker/session', state);
 }
 
 /** The private key that signs transitions and high-water marks. */

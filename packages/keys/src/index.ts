@@ -14,6 +14,7 @@ export * from './seed.ts';
 export {
   deriveFloorKeeperCaKey,
   deriveHistorySigningKey,
+  deriveKeyBrokerKey,
   deriveMeshCaKey,
   deriveRootCaKey,
   deriveSecret,
@@ -73,6 +74,7 @@ export {
   createMeshCaCertificate,
   createRootCertificate,
   issueFloorKeeperClient,
+  issueKeyBrokerCertificate,
   issueLeafCertificate,
   loadCertificateAuthority,
   meshCaSigner,
@@ -115,6 +117,7 @@ export {
   type ShareEnvelope,
 } from './recovery/share-file.ts';
 export * from './jwt-svid.ts';
+export * from './key-broker.ts';
 export * from './marker-names.ts';
 export { isSimulatedCertificate } from './simulated-marker.ts';
 export {

@@ -17,6 +17,7 @@ import {
   createSeed,
   deriveFloorKeeperCaKey,
   deriveHistorySigningKey,
+  deriveKeyBrokerKey,
   deriveMeshCaKey,
   deriveRootCaKey,
   deriveSecret,
@@ -130,6 +131,12 @@ const KNOWN: readonly (readonly [string, string, string, string])[] = [
     hexOf(deriveSealingKey(SEED, CLUSTER, 'snapshot', epoch(5), INCARNATION)),
     hkdf(SEED_BYTES, infoOf('seal/snapshot', ...EPOCH_AND_INCARNATION), 32),
     '5b8b1e48eeddf728561f0e7947ab4be0fe3945be864ca283592cd831b2f92cc0',
+  ],
+  [
+    'key-broker/session',
+    hexOf(deriveKeyBrokerKey(SEED, CLUSTER, [epoch(5), TRANSITION, 3])),
+    hkdf(SEED_BYTES, infoOf('key-broker/session', number(5), digest(TRANSITION), number(3)), 32),
+    '863095a41465ea5b1f628d106ef1c18291bd779919f004c0ef7626be89c98a71',
   ],
   [
     'seal/keyring',

@@ -19,14 +19,17 @@ import {
   type Fields,
   type Located,
 } from './fields.ts';
+import { KEY_BROKER_ANNOTATIONS } from './key-broker.ts';
 import { MESH_ANNOTATIONS, readMeshWishes, type MeshWishes } from './mesh/annotations.ts';
 import { readAmounts, type OwnResources } from './own-resources.ts';
 import type { ConfidentialPod } from './pods.ts';
 
 const PREFIX = 'witan.dev/';
 
+type FeatureAnnotations = typeof MESH_ANNOTATIONS & typeof KEY_BROKER_ANNOTATIONS;
+
 /** Supported annotations. Any other under `witan.dev/` is rejected as a typo. */
-export const ANNOTATIONS: typeof MESH_ANNOTATIONS & {
+export const ANNOTATIONS: FeatureAnnotations & {
   /** Name of the workload in the manifest. Default: the object's name. */
   readonly workload: string;
   /** Comma-separated SANs for the certificate, used instead of the Services' names. */
@@ -74,6 +77,7 @@ export const ANNOTATIONS: typeof MESH_ANNOTATIONS & {
   encryptedVolumes: 'witan.dev/encrypted-volumes',
   volumesResources: 'witan.dev/volumes-resources',
   ...MESH_ANNOTATIONS,
+  ...KEY_BROKER_ANNOTATIONS,
 };
 
 const LABEL = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;

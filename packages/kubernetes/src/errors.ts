@@ -15,6 +15,8 @@ const ERRORS = {
     'Witan cannot hold a Secret that is used this way; change the use, or do not mark this key as held',
   KUBERNETES_YAML_ALIAS:
     'the document is too large once its aliases are expanded; write the pod without aliases',
+  KUBERNETES_KEY_BROKER_MISSING:
+    'the pod needs the key broker, whose address is unknown; install the Coordinators with --key-broker, or pass --key-broker NAME:PORT to generate',
   KUBERNETES_KIND_UNSUPPORTED:
     'this kind requests confidential pods without a standard pod template; use a kind with a pod template, or remove the object',
   KUBERNETES_FIELD_MISSING: 'a required field is missing',

@@ -72,3 +72,4 @@ export { inspectDeployment } from './adapt/warnings.ts';
 export { PLACEHOLDER_IMAGE, withPlaceholder } from './problems/diagnose.ts';
 export { locatorOf, type Locate } from './problems/locate.ts';
 export type { Position, Report } from './report.ts';
+export { keyBrokerEndpointOf } from './install/key-broker.ts';

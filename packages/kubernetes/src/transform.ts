@@ -11,12 +11,13 @@ import { claimsOf, type FindClaim } from './claims.ts';
 import { draftOf, type Drafts } from './drafts.ts';
 import { KubernetesError, clip } from './errors.ts';
 import { field } from './fields.ts';
-import { guestTexts, unpackAnnotation } from './guest-texts.ts';
+import { unpackAnnotation } from './guest-texts.ts';
 import { leftoverWarnings, withoutHeldValues } from './held/remove-values.ts';
 import { heldIn, type FindHeld } from './held/secrets.ts';
 import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from './initdata.ts';
 import { inject } from './inject/index.ts';
 import type { InjectionSettings, PodDraft } from './inject/injector.ts';
+import { guestComponentsOf } from './key-broker.ts';
 import { describeLostWrites, lostWritesOf } from './lost-writes.ts';
 import { planMesh, type Candidate, type MeshPlan } from './mesh/plan.ts';
 import { objectsOf, type KubernetesObject } from './objects.ts';
@@ -43,6 +44,8 @@ const STAND_IN = /H4sI[\da-f]{32}/g;
 export interface TransformSettings extends InjectionSettings {
   /** Namespace of objects that name none. */
   readonly namespace: string;
+  /** `name:port` of the key broker; undefined if the Coordinators have none. */
+  readonly keyBroker?: string | undefined;
   /** Takes the place of every confidential runtime class. */
   readonly runtimeClassName?: string;
   /** The configuration of every image; a missing one is an error. Undefined: no guest policies. */
@@ -69,6 +72,8 @@ export interface DeployedWorkload {
   readonly images: readonly string[];
   readonly dnsNames: readonly string[];
   readonly ipAddresses: readonly string[];
+  /** Imported secrets that its guest components get from the key broker. */
+  readonly brokerSecrets: readonly string[];
   readonly secrets: readonly string[];
   /** The derived secrets that are passwords. */
   readonly textSecrets: readonly string[];
@@ -214,8 +219,9 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
     if (settings.strict === true) checkStrict(injected, rego, changing);
     return rego;
   });
+  const guest = guestComponentsOf(pod, settings);
   const initdata = podInitdata(
-    { policy, agentPolicy, others: guestTexts(pod) },
+    { policy, agentPolicy, others: guest.texts },
     {
       kind: 'Workload',
       workload: wishes.name,
@@ -240,6 +246,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
       ...identityOf(pod, injected, known),
       ipAddresses: wishes.ipAddresses,
       ...secretsOf(injected),
+      brokerSecrets: guest.brokerSecrets,
       certificateLifetimeSeconds: wishes.certificateLifetimeSeconds,
       needs: atInputPaths(injected, () => podMachine(pod)),
       policy,
@@ -247,7 +254,11 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
       hostVolumes: injected.hostVolumes.map(({ volume }) => volume),
       encryptedVolumes: wishes.encryptedVolumes,
       transitKeys: wishes.transitKeys,
-      warnings: [...injected.warnings, ...lostWritesOf(spec).map(describeLostWrites)],
+      warnings: [
+        ...injected.warnings,
+        ...guest.warnings,
+        ...lostWritesOf(spec).map(describeLostWrites),
+      ],
       initdata,
       hostData: hostDataOf(initdata),
     },

@@ -118,6 +118,7 @@ const CASES: readonly (readonly [string, InstallSettings])[] = [
   ['tdx', { ...SETTINGS, ...REAL, tee: 'tdx', storageClass: undefined }],
   ['simulated', { ...SETTINGS, credentialFile: SERVICE_ACCOUNT_TOKEN }],
   ['snp', { ...SETTINGS, ...REAL, tee: 'snp', credentialFile: '/run/witan/token' }],
+  ['snp', { ...SETTINGS, ...REAL, tee: 'snp', keyBroker: true }],
   ['tdx', { ...SETTINGS, ...REAL, tee: 'tdx', allowOldTdxKernel: true, placement: PLACEMENT }],
 ];
 
@@ -164,6 +165,7 @@ describe.each(CASES)('an installation on %s', (tee, settings) => {
     ]);
     expect(Object.fromEntries(unready)).toEqual({
       witan: false,
+      ...(settings.keyBroker === true && { 'witan-key-broker': false }),
       'witan-peers': true,
       'witan-all': true,
     });

@@ -165,6 +165,14 @@ export const METRICS = {
     kind: 'counter',
     help: 'Requests to open an encrypted volume that this replica refused.',
   },
+  key_broker_requests_refused: {
+    kind: 'counter',
+    help: 'Key broker requests that this replica answered with an error.',
+  },
+  key_broker_secrets_released: {
+    kind: 'counter',
+    help: 'Secrets that this replica released through the key broker.',
+  },
   workloads_refused: {
     kind: 'counter',
     help: 'Workload requests whose evidence matches no policy in the manifest.',

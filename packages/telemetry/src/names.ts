@@ -44,6 +44,7 @@ export const FIELDS = {
   reason: 'a constant string that gives the cause',
   remoteAddress: 'host and port of the other end of a connection',
   sealedStateFound: 'whether an earlier incarnation left sealed state on disk',
+  secret: 'name and version of an imported secret, as NAME@VERSION',
   simulated: 'whether the hardware is simulated and protects nothing',
   slot: 'name of a slot',
   slots: 'names of slots, separated by commas',

@@ -69,6 +69,10 @@ export function addGenerate(program: Command, run: RunCommand): void {
       list,
     )
     .option(
+      '--key-broker <name:port>',
+      'key broker for private and encrypted images (default: from the reference values)',
+    )
+    .option(
       '--pin-cluster <id>',
       'make the pods accept only this verified cluster (default: any whose first manifest ' +
         'the owners approved)',

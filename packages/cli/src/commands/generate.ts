@@ -40,6 +40,12 @@ import { checkOutputs } from '../generate/check.ts';
 import { findingsOf, type FindingOptions } from '../generate/findings.ts';
 import { importNotes, refuseLosingValues } from '../generate/held-secrets.ts';
 import { pinImages, type ImageSourceOptions } from '../generate/image-source.ts';
+import {
+  keyBrokerEndpoint,
+  keyBrokerSection,
+  keyBrokerWarnings,
+  type KeyBrokerOptions,
+} from '../generate/key-broker.ts';
 import { streamOf, writeOutputs, type Outputs } from '../generate/outputs.ts';
 import { selectWorkloads, type SelectionOptions } from '../generate/selection.ts';
 import { machineToJson, withMachines, type SizedWorkload } from '../generate/machines.ts';
@@ -66,6 +72,7 @@ export interface GenerateOptions
     FormerOptions,
     ImageSourceOptions,
     BindingOptions,
+    KeyBrokerOptions,
     SelectionOptions,
     FindingOptions {
   readonly file: readonly string[];
@@ -123,7 +130,8 @@ export async function generate(context: CommandContext, options: GenerateOptions
   const prepared = await prepare(context, options, { files, values, ownership, former, out });
   const { deployment, workloads } = prepared;
   const issuer = options.tokenIssuer ?? former?.tokenIssuer;
-  const update = { former, isDone: options.upgradeDone, mesh: deployment.mesh, issuer };
+  const keyBroker = keyBrokerSection(keyBrokerEndpoint(options, values), workloads);
+  const update = { former, isDone: options.upgradeDone, mesh: deployment.mesh, issuer, keyBroker };
   const manifest = manifestText(values, workloads, ownership, update);
   // Validate the manifest as `set` does before writing anything.
   const checked = parseStored(utf8(manifest));
@@ -139,7 +147,11 @@ export async function generate(context: CommandContext, options: GenerateOptions
   const shown = isPrinted ? withResultAsNote(context) : context;
   // With JSON output, the list appears only in the result.
   const show = context.printer.format === 'json' ? withReview : showReview;
-  const warnings = [...prepared.warnings, ...formerPrograms(checked, values)];
+  const warnings = [
+    ...prepared.warnings,
+    ...formerPrograms(checked, values),
+    ...keyBrokerWarnings(keyBroker),
+  ];
   const outputs: Outputs = {
     out,
     initdata: workloads.map((one) => ({ path: initdataFile(out, one.name), bytes: one.initdata })),
@@ -224,6 +236,7 @@ async function prepare(
   const { sources, images, initializerImage } = pinned;
   const settingsWith = (binding: BindingSettings): TransformSettings => ({
     images,
+    keyBroker: keyBrokerEndpoint(options, values),
     strict: options.strict === true,
     mesh: options.mesh === true,
     formerMesh: former?.mesh,
@@ -438,8 +451,10 @@ function manifestText(
     isDone,
     mesh,
     issuer,
+    keyBroker,
   }: {
     readonly issuer: string | undefined;
+    readonly keyBroker: ValidatedManifest['keyBroker'];
     readonly mesh: Mesh | undefined;
     readonly former: FormerManifest | undefined;
     readonly isDone: boolean | undefined;
@@ -462,6 +477,7 @@ function manifestText(
       ...(encryptedVolumes.length > 0 && { encryptedVolumes }),
       ...(ordinals && { ordinals }),
       ...(transitKeys.length > 0 && { transitKeys }),
+      ...(workload.brokerSecrets.length > 0 && { brokerSecrets: workload.brokerSecrets }),
     };
     if (fields.referenceValues.length > referenceValues.length) rollingOut.add(workload.name);
     return [workload.name, fields];
@@ -472,6 +488,7 @@ function manifestText(
     workloads: Object.fromEntries(entries) as Readonly<Record<string, unknown>>,
     ...(mesh && { mesh: meshSection(mesh, former?.mesh, (name) => rollingOut.has(name)) }),
     ...(issuer !== '' && { tokenIssuer: issuer }),
+    ...(keyBroker && { keyBroker }),
     owners,
     ...thresholds,
   };

@@ -31,6 +31,8 @@ export function addInstall(
       '--settings <file>',
       'JSON file with the sealing provider, floor keeper, aa.toml and cdh.toml',
     )
+    .option('--key-broker', 'serve registry credentials and image keys to attested guests')
+    .option('--no-key-broker', 'disable the key broker in an upgrade')
     .option('--storage <size>', `volume size of each Coordinator (default: ${STORAGE})`)
     .option('--storage-class <name>', 'StorageClass of the volumes (default: the cluster’s)')
     .option(

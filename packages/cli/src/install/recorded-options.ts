@@ -22,6 +22,7 @@ export interface RecordedOptions {
   readonly toleration: readonly string[];
   readonly nodeSelector: readonly string[];
   readonly imagePullSecret: readonly string[];
+  readonly keyBroker: boolean;
 }
 
 const DEFAULTS: RecordedOptions = {
@@ -35,6 +36,7 @@ const DEFAULTS: RecordedOptions = {
   toleration: [],
   nodeSelector: [],
   imagePullSecret: [],
+  keyBroker: false,
 };
 const KEYS = Object.keys(DEFAULTS) as readonly (keyof RecordedOptions)[];
 const LIST_MAX = 100;
@@ -50,7 +52,7 @@ export function mergeOptions(
 ): RecordedOptions {
   const entries = KEYS.map((key) => {
     const value = given[key] ?? previous[key] ?? DEFAULTS[key];
-    return [key, typeof value === 'string' ? value : value.filter((item) => item !== '')];
+    return [key, typeof value === 'object' ? value.filter((item) => item !== '') : value];
   });
   return Object.fromEntries(entries) as RecordedOptions;
 }
@@ -70,6 +72,7 @@ export function readRecordedOptions(value: unknown, service = ''): Partial<Recor
     invalidValues(path, expected, typeof found),
   ).object();
   const entries = KEYS.map((key) => {
+    if (key === 'keyBroker') return [key, fields.field(key, false).boolean()];
     const field = fields.field(key);
     const isList = Array.isArray(DEFAULTS[key]);
     return [key, isList ? field.list(0, LIST_MAX).map((item) => item.string()) : field.string()];
@@ -80,7 +83,14 @@ export function readRecordedOptions(value: unknown, service = ''): Partial<Recor
 /** The settings that `RecordedOptions` determine. */
 type RecordedSettings = Pick<
   InstallSettings,
-  'name' | 'namespace' | 'replicas' | 'storage' | 'storageClass' | 'kubernetesMinor' | 'placement'
+  | 'name'
+  | 'namespace'
+  | 'replicas'
+  | 'storage'
+  | 'storageClass'
+  | 'kubernetesMinor'
+  | 'placement'
+  | 'keyBroker'
 >;
 
 /** @throws CliError CLI_USAGE */
@@ -103,6 +113,7 @@ export function settingsOfOptions(options: RecordedOptions): RecordedSettings {
     storageClass: storageClass === '' ? undefined : storageClass,
     kubernetesMinor: minorOf(kubernetes),
     placement: placementOf(options),
+    keyBroker: options.keyBroker,
   };
 }
 
@@ -112,7 +123,8 @@ export function describeChanges(
   next: RecordedOptions,
   given: Partial<RecordedOptions>,
 ): string {
-  const show = (value: string | readonly string[] = ''): string => String(value) || 'none';
+  const show = (value: RecordedOptions[keyof RecordedOptions] = ''): string =>
+    String(value) || 'none';
   const changed = KEYS.filter((key) => key in previous).filter(
     (key) => !isDeepStrictEqual(previous[key], next[key]),
   );

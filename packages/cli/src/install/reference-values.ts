@@ -2,7 +2,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { parseReferenceValues } from '@witan/attestation';
 import { fromHex, type Sha256Hex } from '@witan/core';
-import { GRPC_PORT, SIMULATED_RUNTIME, SIMULATED_SECRET } from '@witan/kubernetes';
+import {
+  GRPC_PORT,
+  keyBrokerEndpointOf,
+  SIMULATED_RUNTIME,
+  SIMULATED_SECRET,
+} from '@witan/kubernetes';
 import type { FirstOwnersJson } from '@witan/manifest';
 import { CliError } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
@@ -98,6 +103,7 @@ export function referenceValuesText(installed: InstalledValues): string {
     coordinatorEndpoints: [name, `${name}-all`].map(
       (one) => `${one}.${namespace}.svc:${GRPC_PORT}`,
     ),
+    keyBrokerEndpoint: keyBrokerEndpointOf(installed.options),
     ...(isSimulated
       ? { simulated: { secretName: SIMULATED_SECRET, runtimeClassName: SIMULATED_RUNTIME } }
       : {}),

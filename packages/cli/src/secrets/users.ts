@@ -4,8 +4,8 @@ import type { ValidatedManifest } from '@witan/manifest';
 /** Workload names by secret name, including secrets that have no value. */
 export function usersOf({ workloads }: ValidatedManifest): ReadonlyMap<string, readonly string[]> {
   const users = new Map<string, string[]>();
-  for (const { name: workload, importedSecrets } of workloads.values()) {
-    for (const name of importedSecrets) {
+  for (const { name: workload, importedSecrets, brokerSecrets } of workloads.values()) {
+    for (const name of new Set([...importedSecrets, ...brokerSecrets])) {
       const known = users.get(name) ?? [];
       known.push(workload);
       users.set(name, known);

@@ -3,9 +3,9 @@
  * host retries many times a second: the first refusal per host and cause is logged, and further
  * ones within a minute are summarized in one line. Metrics count all of them.
  */
-import { describeError } from '@witan/core';
+import { describeError, type CodedError } from '@witan/core';
 import type { EventLog, Metrics } from '@witan/telemetry';
-import type { TransportError, TransportEvent } from '@witan/transport';
+import type { TransportEvent } from '@witan/transport';
 
 /** The destinations of channel events, and the handler for fatal errors. */
 export interface ChannelLogOptions {
@@ -60,9 +60,9 @@ export function channelLog({
 
 /** A refused connection and its remote address. */
 export interface Refusal {
-  readonly kind: 'handshake-failed' | 'connection-dropped';
+  readonly kind: keyof typeof MESSAGES;
   readonly remoteAddress: string;
-  readonly error: TransportError;
+  readonly error: CodedError;
 }
 
 interface Cause {
@@ -79,6 +79,7 @@ const OTHERS = 'others';
 const MESSAGES = {
   'handshake-failed': ['channel refused', 'more channels refused'],
   'connection-dropped': ['connection dropped', 'more connections dropped'],
+  'broker-request-refused': ['key broker refused a request', 'key broker refused more requests'],
 } as const;
 
 /** The refusals of one server, by host and cause. */

@@ -56,12 +56,22 @@ export async function openOperatorsPort(options: OperatorsPortOptions): Promise<
     },
   );
   server.setTimeout(REQUEST_MS * 2);
-  limitConnections(server);
-  await listen(server, options.listen);
-  server.on('error', options.onError);
+  return openPort(server, options.listen, CONNECTIONS_MAX, options.onError);
+}
+
+/** Starts an HTTP server with a limit on connections. @throws TransportError LISTEN_FAILED */
+export async function openPort(
+  server: Server,
+  wanted: OperatorsPortOptions['listen'],
+  connectionsMax: number,
+  onError: OperatorsPortOptions['onError'],
+): Promise<OperatorsPort> {
+  limitConnections(server, connectionsMax);
+  await listen(server, wanted);
+  server.on('error', onError);
   const address = server.address();
   return {
-    port: typeof address === 'object' && address !== null ? address.port : options.listen.port,
+    port: typeof address === 'object' && address !== null ? address.port : wanted.port,
     close: () => {
       server.close();
       server.closeAllConnections();
@@ -118,13 +128,13 @@ function refused(method: string): Answer {
   return json(405, { expected: 'GET or HEAD', found: method });
 }
 
-function limitConnections(server: Server): void {
+function limitConnections(server: Server, connectionsMax: number): void {
   const held = new Set<{ readonly socket: Socket; readonly caller: Caller }>();
   server.on('connection', (socket) => {
     const added = { socket, caller: callerOf(socket.remoteAddress) };
     held.add(added);
     socket.once('close', () => held.delete(added));
-    const evicted = held.size > CONNECTIONS_MAX ? chooseEvicted([...held]) : undefined;
+    const evicted = held.size > connectionsMax ? chooseEvicted([...held]) : undefined;
     if (evicted === undefined) return;
     held.delete(evicted);
     evicted.socket.destroy();

@@ -6,6 +6,7 @@
 import { assert } from '@witan/core';
 import { toYaml } from './document.ts';
 import { documents, type Files } from './kustomize.ts';
+import { keyBrokerObjects } from './key-broker.ts';
 import { commonObjects, simulatedRuntimeClass, simulatedSecret } from './objects.ts';
 import { SIMULATED_RUNTIME, type InstallSettings, type Placement } from './settings.ts';
 import { statefulSet } from './stateful-set.ts';
@@ -44,7 +45,9 @@ export function helmChart(settings: InstallSettings, version: string): Files {
     'Chart.yaml': toYaml({ about: HEADER, object: chart }),
     'values.yaml': toYaml({ about: HEADER, object: values }),
     'values.schema.json': `${JSON.stringify(SCHEMA, null, 2)}\n`,
-    'templates/coordinators.yaml': escape(documents(commonObjects(settings))),
+    'templates/coordinators.yaml': escape(
+      documents([...commonObjects(settings), ...keyBrokerObjects(settings)]),
+    ),
     'templates/stateful-set.yaml': requireNamespace(settings) + statefulSetTemplate(settings),
     ...(settings.tee === 'simulated' && {
       'templates/runtime-class.yaml': runtimeClassTemplate(),

@@ -2,6 +2,7 @@
 import type { Sha256Hex } from '@witan/core';
 import { KubernetesError, clip } from '../errors.ts';
 import { isPinned } from '../policy.ts';
+import { keyBrokerObjects } from './key-broker.ts';
 import { commonObjects, simulatedRuntimeClass, simulatedSecret } from './objects.ts';
 import { documents, ownFiles, sharedFiles, type Files } from './kustomize.ts';
 import type { InstallSettings } from './settings.ts';
@@ -32,7 +33,12 @@ export function installation(settings: InstallSettings): Installation {
   const replicas = statefulSet(settings);
   const simulated = tee === 'simulated' ? [simulatedRuntimeClass(), simulatedSecret(settings)] : [];
   return {
-    yaml: documents([...simulated, ...commonObjects(settings), replicas]),
+    yaml: documents([
+      ...simulated,
+      ...commonObjects(settings),
+      ...keyBrokerObjects(settings),
+      replicas,
+    ]),
     files: { ...sharedFiles(settings), ...ownFiles(settings) },
     hostData: replicas.hostData,
     initdata: replicas.initdata,

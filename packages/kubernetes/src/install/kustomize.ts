@@ -5,6 +5,7 @@
  */
 import type { Fields } from '../fields.ts';
 import { toYaml, type Explained } from './document.ts';
+import { keyBrokerObjects, keyBrokerVariables } from './key-broker.ts';
 import { commonObjects, simulatedRuntimeClass, simulatedSecret } from './objects.ts';
 import { INSTALL_TEES, KUBERNETES_MINOR, STORAGE, type InstallSettings } from './settings.ts';
 import {
@@ -83,7 +84,14 @@ export function ownFiles(settings: InstallSettings): Files {
   const isSimulated = tee === 'simulated';
   const { volumes, volumeMounts } = credentials(settings);
   const isGiven = volumes.length > 0;
-  const env = riskVariables(settings);
+  const env = [...riskVariables(settings), ...keyBrokerVariables(settings)];
+  const added = {
+    ...(isSimulated && { 'secret.yaml': toYaml(simulatedSecret(settings)) }),
+    ...(settings.keyBroker === true && {
+      'key-broker.yaml': documents(keyBrokerObjects(settings)),
+    }),
+  };
+  const resources = Object.keys(added);
   const patch: Fields = {
     apiVersion: 'apps/v1',
     kind: 'StatefulSet',
@@ -113,7 +121,7 @@ export function ownFiles(settings: InstallSettings): Files {
     apiVersion: 'kustomize.config.k8s.io/v1alpha1',
     kind: 'Component',
     namespace,
-    ...(isSimulated ? { resources: ['secret.yaml'] } : {}),
+    ...(resources.length > 0 && { resources }),
     patches: [{ path: 'stateful-set.yaml' }],
   };
   const folder = `overlays/${tee}/${OWN}`;
@@ -121,7 +129,7 @@ export function ownFiles(settings: InstallSettings): Files {
   return {
     [`${folder}/kustomization.yaml`]: toYaml({ about, object: component }),
     [`${folder}/stateful-set.yaml`]: toYaml({ about, object: patch }),
-    ...(isSimulated ? { [`${folder}/secret.yaml`]: toYaml(simulatedSecret(settings)) } : {}),
+    ...Object.fromEntries(Object.entries(added).map(([file, text]) => [`${folder}/${file}`, text])),
   };
 }
 

@@ -60,6 +60,8 @@ export interface InstallSettings {
   readonly floorKeeper?: Fields | undefined;
   /** `aa.toml` and `cdh.toml` for the guest components, by name; measured with the initdata. */
   readonly guestTexts?: Readonly<Record<string, string>>;
+  /** Whether the Coordinators serve the key broker. */
+  readonly keyBroker?: boolean;
   /** Lets Coordinators start on a TDX kernel that cannot verify the initdata. */
   readonly allowOldTdxKernel?: boolean;
   /**

@@ -11,6 +11,7 @@ import { podPolicy } from '../policy/build.ts';
 import { ownImage } from '../policy/own-images.ts';
 import { policyRego } from '../policy/rego.ts';
 import type { Explained } from './document.ts';
+import { keyBrokerVariables } from './key-broker.ts';
 import { metadata } from './objects.ts';
 import {
   GRPC_PORT,
@@ -270,6 +271,7 @@ function container(settings: Described): Fields {
     imagePullPolicy: 'IfNotPresent',
     env: [
       ...riskVariables(settings),
+      ...keyBrokerVariables(settings),
       { name: 'WITAN_SLOT', valueFrom: { fieldRef: fieldRef('metadata.name') } },
       { name: 'WITAN_LISTEN', value: `0.0.0.0:${GRPC_PORT}` },
       { name: 'WITAN_OPERATORS', value: `0.0.0.0:${OPERATORS_PORT}` },

@@ -31,5 +31,10 @@ function withoutOrdinals(entry: string): string {
 /** Older pods reject these fields. Newer ones do not need them: the response names each secret. */
 function withoutLaterSecrets({ text, secrets: grants }: Workload): string {
   const secrets = grants.map((grant) => ({ ...grant, format: undefined }));
-  return JSON.stringify({ ...(JSON.parse(text) as object), secrets, importedSecrets: undefined });
+  return JSON.stringify({
+    ...(JSON.parse(text) as object),
+    secrets,
+    importedSecrets: undefined,
+    brokerSecrets: undefined,
+  });
 }

@@ -25,6 +25,8 @@ const LATER_FIELDS: readonly string[] = [
   'mesh',
   'tokenIssuer',
   'transitKeys',
+  'keyBroker',
+  'brokerSecrets',
   'encryptedVolumes',
   'ordinals',
   'importedSecrets',

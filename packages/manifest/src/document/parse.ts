@@ -29,6 +29,7 @@ import {
   SINGLE_ORDINAL,
 } from './instances.ts';
 import { ROOT_PATH, type JsonValue } from './json.ts';
+import { parseBrokerSecrets, parseKeyBroker } from './key-broker.ts';
 import * as limits from '../limits.ts';
 import { parseMesh } from './mesh.ts';
 import {
@@ -67,6 +68,7 @@ const TOP_FIELDS = [
   'allowNoUpdates',
   'recoveryThreshold',
   'membershipThreshold',
+  'keyBroker',
   'mesh',
   'tokenIssuer',
 ];
@@ -74,6 +76,7 @@ const WORKLOAD_FIELDS = [
   'referenceValues',
   'dnsNames',
   'ipAddresses',
+  'brokerSecrets',
   'secrets',
   'certificateLifetimeSeconds',
   'transitKeys',
@@ -121,6 +124,7 @@ export function* parseManifestSlices(
   const section = top.optional('mesh');
   const mesh = section && parseMesh(section, (name) => workloads.has(name));
   const tokenIssuer = parseTokenIssuer(top);
+  const keyBroker = parseKeyBroker(top, [...workloads.values()]);
   yield;
   const content: ManifestContent = {
     bytes: copy,
@@ -130,13 +134,17 @@ export function* parseManifestSlices(
     workloads,
     mesh,
     tokenIssuer,
+    keyBroker,
     stateVersion:
-      (mesh ?? tokenIssuer) === undefined ? stateVersionOf(copy, [...workloads.values()]) : 3,
+      (mesh ?? tokenIssuer ?? keyBroker) === undefined
+        ? stateVersionOf(copy, [...workloads.values()])
+        : 3,
     textBeside: JSON.stringify({
       ...top.value,
       workloads: undefined,
       mesh: undefined,
       tokenIssuer: undefined,
+      keyBroker: undefined,
     }),
     owners,
     ...parseUpdateRules(top, owners),
@@ -221,6 +229,7 @@ function parseWorkload(name: string, field: JsonField, parse: ParseReferenceValu
     referenceTexts: (references.value as readonly JsonValue[]).map(identityOf),
     dnsNames,
     ipAddresses: parseNames(object, 'ipAddresses', readIpAddress, ipAddressKey),
+    brokerSecrets: parseBrokerSecrets(object),
     secrets: parseSecrets(object),
     certificateLifetimeSeconds: object
       .field('certificateLifetimeSeconds', limits.CERTIFICATE_LIFETIME_SECONDS_DEFAULT)

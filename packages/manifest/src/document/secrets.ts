@@ -70,8 +70,11 @@ export function parseSecrets(workload: JsonFields): readonly SecretGrant[] {
 }
 
 /** Whether a workload has imported or text secrets, which need state version 3. */
-export function hasLaterSecrets({ importedSecrets, secrets }: Workload): boolean {
-  return importedSecrets.length > 0 || secrets.some(({ format }) => format !== undefined);
+export function hasLaterSecrets({ importedSecrets, brokerSecrets, secrets }: Workload): boolean {
+  return (
+    importedSecrets.length + brokerSecrets.length > 0 ||
+    secrets.some(({ format }) => format !== undefined)
+  );
 }
 
 function parseGrant(item: JsonField): SecretGrant {

@@ -76,6 +76,8 @@ export interface Workload {
   readonly dnsNames: readonly string[];
   /** IPv4 or IPv6 SANs, as written in the manifest. */
   readonly ipAddresses: readonly string[];
+  /** Imported secrets that the key broker releases to the guest components of its pods. */
+  readonly brokerSecrets: readonly string[];
   /** Derived secrets that this workload receives. */
   readonly secrets: readonly SecretGrant[];
   /** Names of the imported secrets that it receives. They need not have a value yet. */
@@ -86,6 +88,12 @@ export interface Workload {
   readonly ordinals: Ordinals;
   /** Names of the keys for Vault's auto-unseal. All pods of the workload share them. */
   readonly transitKeys: readonly string[];
+}
+
+/** The Coordinators' key broker (KBS) endpoint. */
+export interface KeyBroker {
+  /** The name in its TLS certificate. */
+  readonly dnsName: string;
 }
 
 /** The parsed tree, with the exact bytes that it came from. No caller may change either. */
@@ -103,9 +111,11 @@ export interface ManifestContent {
   readonly mesh: Mesh | undefined;
   /** The `iss` claim of JWT-SVIDs; undefined for none. */
   readonly tokenIssuer: string | undefined;
+  /** Undefined if the key broker is disabled. */
+  readonly keyBroker: KeyBroker | undefined;
   /** The state version that every replica needs to accept it. 0 if the first release does. */
   readonly stateVersion: number;
-  /** The document without its workloads, mesh and token issuer, as JSON. */
+  /** The document without its workloads, mesh, token issuer and key broker, as JSON. */
   readonly textBeside: string;
   readonly owners: readonly Owner[];
   /**

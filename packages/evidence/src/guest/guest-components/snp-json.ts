@@ -101,7 +101,9 @@ function endorsementsOf(chain: unknown, bytesOf: JsonByteReader): SnpEndorsement
     return bytesOf(entry?.['data'], CERTIFICATE_BYTES_MAX);
   };
   const [vek, intermediate, root] = [derOf('VCEK', 'VLEK'), derOf('ASK'), derOf('ARK')];
+  const crl = derOf('CRL');
   return {
+    ...(crl === undefined ? {} : { crl }),
     ...(vek === undefined ? {} : { vek }),
     ...(intermediate === undefined ? {} : { intermediate }),
     ...(root === undefined ? {} : { root }),

@@ -1,0 +1,120 @@
+/** The key broker's steps against a scripted state and clock, with real TDX appraisal. */
+import { createHash, generateKeyPairSync } from 'node:crypto';
+import { expect, it } from 'vitest';
+import type { Evidence } from '@witan/attestation';
+import { clusterId, inKeyOrder, Secret, toBase64, toHex, utf8 } from '@witan/core';
+import type { ValidatedManifest } from '@witan/manifest';
+import { configIdOf } from '@witan/tee-sim';
+import { attest, challenge, release, TICKET_MS } from '../src/key-broker/broker.ts';
+import type { ServiceContext } from '../src/services/context.ts';
+import {
+  digestOf,
+  initdataWith,
+  manifestWith,
+  rulesOf,
+  selfOf,
+  tdx,
+  tdxValues,
+  useHardware,
+} from './support/rules.ts';
+
+useHardware();
+
+const NAME = 'default/registry/login';
+const SESSION_INVALID = { code: 'KEY_BROKER_SESSION_INVALID' };
+const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+const KEY = { ...publicKey.export({ format: 'jwk' }), alg: 'ECDH-ES+A256KW' };
+
+/** A replica whose manifest grants `NAME` to these workloads, which all match one guest. */
+async function brokerOf(...names: readonly string[]) {
+  const initdata = initdataWith();
+  const guest = tdx(initdata);
+  const values = [{ ...tdxValues(), mrConfigId: toHex(configIdOf(digestOf(initdata))) }];
+  const plain = manifestWith(values, Object.fromEntries(names.map((n) => [n, values])));
+  const workloads = new Map(
+    [...plain.workloads].map(([name, entry]) => [name, { ...entry, brokerSecrets: [NAME] }]),
+  );
+  const manifest: ValidatedManifest = { ...plain, workloads, keyBroker: { dnsName: 'a.svc' } };
+  const rules = rulesOf(await selfOf(guest, initdata), initdata, manifest);
+  const machine = {
+    manifest,
+    epoch: 1,
+    head: '1'.repeat(64),
+    rotations: { records: [] as unknown[], seeds: { number: 1 } },
+    secrets: { get: () => ({ version: 1, value: utf8('value') }) },
+  };
+  const host = { nowMs: Date.now(), onRead: (): unknown => undefined };
+  const cluster = {
+    clusterId: clusterId('c'.repeat(64)),
+    seeds: { of: () => new Secret(new Uint8Array(32).fill(1)) },
+    state: { machine },
+    engine: { readBarrier: () => Promise.resolve(host.onRead()) },
+  };
+  // Guests send no collateral, so the replica fetches it.
+  const { endorsements } = await guest.collect(new Uint8Array(64));
+  const context = {
+    clock: { now: () => host.nowMs },
+    replica: { cluster },
+    signing: { confirmed: () => undefined },
+    rules: {
+      complete: (evidence: Evidence) => Promise.resolve({ ...evidence, endorsements }),
+      appraiseWorkload: rules.appraiseWorkload.bind(rules),
+    },
+  } as unknown as ServiceContext;
+  /** @param meanwhile runs while the attest request's body arrives */
+  const begin = async (): Promise<(meanwhile?: () => unknown) => Promise<string>> => {
+    const { nonce, ticket } = await challenge(context, utf8('{"version":"0.4.0","tee":"tdx"}'));
+    const data = { nonce, 'tee-pubkey': KEY };
+    const bound = JSON.stringify({ ...data, 'additional-evidence': 'gpu' }, inKeyOrder);
+    const digest = createHash('sha384').update(bound).digest();
+    const evidence = await guest.collect(Uint8Array.of(...digest, ...new Uint8Array(16)));
+    const quote = evidence.kind === 'tdx' ? toBase64(evidence.quote) : '';
+    const all = { primary_evidence: { quote }, additional_evidence: 'gpu' };
+    const body = utf8(JSON.stringify({ 'runtime-data': data, 'tee-evidence': all }));
+    return (meanwhile) =>
+      attest(context, ticket, () => Promise.resolve(meanwhile?.()).then(() => body));
+  };
+  return { machine, cluster, host, begin, get: (token: string) => release(context, token, NAME) };
+}
+
+type Broker = Awaited<ReturnType<typeof brokerOf>>;
+
+const CHANGES: readonly (readonly [string, (broker: Broker) => unknown])[] = [
+  ['a manifest update', ({ machine }) => (machine.head = '2'.repeat(64))],
+  ['a recovery', ({ machine }) => (machine.epoch = 2)],
+  ['a rotation step', ({ machine }) => machine.rotations.records.push({})],
+];
+
+it.each<(typeof CHANGES)[number]>([
+  ...CHANGES,
+  ['five minutes', ({ host }) => (host.nowMs += TICKET_MS)],
+  ['a move to another cluster', ({ cluster }) => (cluster.clusterId = clusterId('d'.repeat(64)))],
+])('ends nonces and tokens after %s, as a quorum reveals it (I5, I9)', async (_name, change) => {
+  const broker = await brokerOf('web');
+  const finish = await broker.begin();
+  const token = await finish();
+  expect(await broker.get(token)).toMatchObject({ workload: 'web', version: 1 });
+  broker.host.onRead = () => change(broker);
+  await expect(broker.get(token)).rejects.toMatchObject(SESSION_INVALID);
+  await expect(finish()).rejects.toMatchObject(SESSION_INVALID);
+});
+
+it.each(CHANGES)('issues no token if %s overtakes the request', async (_name, change) => {
+  const broker = await brokerOf('web');
+  const finish = await broker.begin();
+  await expect(finish(() => change(broker))).rejects.toMatchObject(SESSION_INVALID);
+});
+
+it('refuses evidence that matches two workloads with grants', async () => {
+  const finish = await (await brokerOf('web', 'twin')).begin();
+  await expect(finish()).rejects.toMatchObject({
+    code: 'KEY_BROKER_EVIDENCE_REFUSED',
+    cause: { message: 'it matches both web and twin' },
+  });
+});
+
+it('is disabled unless the manifest enables it', async () => {
+  const { machine, begin } = await brokerOf('web');
+  machine.manifest = { ...machine.manifest, keyBroker: undefined };
+  await expect(begin()).rejects.toMatchObject({ code: 'KEY_BROKER_DISABLED' });
+});
