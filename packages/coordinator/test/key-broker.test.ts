@@ -6,6 +6,7 @@ import { clusterId, inKeyOrder, Secret, toBase64, toHex, utf8 } from '@witan/cor
 import type { ValidatedManifest } from '@witan/manifest';
 import { configIdOf } from '@witan/tee-sim';
 import { attest, challenge, release, TICKET_MS } from '../src/key-broker/broker.ts';
+import { BrokerCertificate } from '../src/key-broker/certificate.ts';
 import type { ServiceContext } from '../src/services/context.ts';
 import {
   digestOf,
@@ -117,4 +118,15 @@ it('is disabled unless the manifest enables it', async () => {
   const { machine, begin } = await brokerOf('web');
   machine.manifest = { ...machine.manifest, keyBroker: undefined };
   await expect(begin()).rejects.toMatchObject({ code: 'KEY_BROKER_DISABLED' });
+});
+
+it.each([
+  ['has not joined yet', { isMember: () => false }],
+  ["lacks the root's seed", { isMember: () => true, seeds: { of: () => undefined } }],
+])('offers no certificate while a replica %s (I10)', async (_name, state) => {
+  const { cluster, machine } = await brokerOf('web');
+  const rotations = { root: { active: 0 }, seedOfRoot: () => 1 };
+  Object.assign(machine, { rootCertificate: new Uint8Array(1), rotations });
+  const given = { ...cluster, ...state } as never;
+  expect(new BrokerCertificate().contextFor(given, 'a.svc')).toBeUndefined();
 });

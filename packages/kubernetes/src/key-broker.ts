@@ -7,10 +7,11 @@ import { X509Certificate } from 'node:crypto';
 import { textList } from '@witan/core';
 import { isHeldName, NAMES_PER_WORKLOAD_MAX } from '@witan/manifest';
 import { KubernetesError } from './errors.ts';
-import { asText, field, invalid, optionalList, type Located } from './fields.ts';
+import { asText, field, invalid, optionalList, type Fields, type Located } from './fields.ts';
 import { guestTexts } from './guest-texts.ts';
 import type { CoordinatorSettings } from './initdata.ts';
-import type { ConfidentialPod } from './pods.ts';
+import type { KubernetesObject } from './objects.ts';
+import { mapIn, textIn, type ConfidentialPod } from './pods.ts';
 
 /** The annotations of pods that use the key broker. */
 export const KEY_BROKER_ANNOTATIONS: {
@@ -54,10 +55,27 @@ const NO_ROOT =
   "cannot pull its images yet, because the key broker's root CA is unknown; set this manifest, " +
   'then generate again with --pin-cluster ID';
 
+/** The service accounts that give their pods `imagePullSecrets`, as `namespace/name`. */
+export function pullAccountsOf(
+  objects: readonly KubernetesObject[],
+  defaultNamespace: string,
+): ReadonlySet<string> {
+  const names = objects
+    .filter(({ kind, top }) => kind === 'ServiceAccount' && hasPullSecrets(top))
+    .map(({ top }) => mapIn(top, 'metadata'))
+    .map((of) => `${textIn(of, 'namespace') ?? defaultNamespace}/${textIn(of, 'name') ?? ''}`);
+  return new Set(names);
+}
+
+function hasPullSecrets(owner: Located<Fields>): boolean {
+  return optionalList(owner, 'imagePullSecrets').length > 0;
+}
+
 /** @throws KubernetesError KUBERNETES_FIELD_INVALID, KUBERNETES_KEY_BROKER_MISSING */
 export function guestComponentsOf(
   pod: ConfidentialPod,
   { keyBroker, coordinator: { rootCertificatePem: root } }: KeyBrokerSettings,
+  pullAccounts: ReadonlySet<string>,
 ): GuestComponents {
   const own = Object.entries(guestTexts(pod)).filter(([, text]) => !text.startsWith(HEADER));
   const annotation = (key: keyof typeof KEY_BROKER_ANNOTATIONS): Located | undefined => {
@@ -69,8 +87,9 @@ export function guestComponentsOf(
   const [credentials] = readNames(login, 1);
   const names = new Set([...readNames(login, 1), ...readNames(keys, NAMES_PER_WORKLOAD_MAX - 1)]);
   const isConfigured = login !== undefined || own.some(([name]) => name === 'cdh.toml');
-  const hasPullSecrets = optionalList(pod.spec, 'imagePullSecrets').length > 0;
-  const warnings = hasPullSecrets && !isConfigured ? [PRIVATE_IMAGE] : [];
+  const account = `${pod.namespace}/${textIn(pod.spec, 'serviceAccountName') ?? 'default'}`;
+  const isPrivate = hasPullSecrets(pod.spec) || pullAccounts.has(account);
+  const warnings = isPrivate && !isConfigured ? [PRIVATE_IMAGE] : [];
   const first = login ?? keys;
   if (first === undefined) {
     if (ca === undefined) return { texts: Object.fromEntries(own), brokerSecrets: [], warnings };

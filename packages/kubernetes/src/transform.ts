@@ -17,7 +17,7 @@ import { heldIn, type FindHeld } from './held/secrets.ts';
 import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from './initdata.ts';
 import { inject } from './inject/index.ts';
 import type { InjectionSettings, PodDraft } from './inject/injector.ts';
-import { guestComponentsOf } from './key-broker.ts';
+import { guestComponentsOf, pullAccountsOf } from './key-broker.ts';
 import { describeLostWrites, lostWritesOf } from './lost-writes.ts';
 import { planMesh, type Candidate, type MeshPlan } from './mesh/plan.ts';
 import { objectsOf, type KubernetesObject } from './objects.ts';
@@ -152,6 +152,7 @@ export function transformDeployment(
   const knownFrom = (some: readonly KubernetesObject[]): Known => ({
     claimsIn: claimsOf(some, namespace, drafts),
     namesOf: serviceNames(some, namespace),
+    pullAccounts: pullAccountsOf(some, namespace),
     contentsIn: contentsOf(some, namespace),
     findHeldIn,
   });
@@ -186,6 +187,7 @@ export function transformDeployment(
 /** Information about a pod from the deployment's other objects. */
 interface Known {
   readonly namesOf: NamesOf;
+  readonly pullAccounts: ReadonlySet<string>;
   readonly claimsIn: (namespace: string) => FindClaim;
   readonly contentsIn: (namespace: string) => FindContents;
   readonly findHeldIn: (namespace: string) => FindHeld;
@@ -219,7 +221,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
     if (settings.strict === true) checkStrict(injected, rego, changing);
     return rego;
   });
-  const guest = guestComponentsOf(pod, settings);
+  const guest = guestComponentsOf(pod, settings, known.pullAccounts);
   const initdata = podInitdata(
     { policy, agentPolicy, others: guest.texts },
     {

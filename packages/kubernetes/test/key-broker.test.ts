@@ -72,6 +72,14 @@ it('warns about imagePullSecrets unless the guest has credentials', () => {
   expect(warningsOf(ownInitdata({ 'cdh.toml': '[kbc]\n' }))).toEqual([]);
 });
 
+it("warns about the imagePullSecrets of the pod's service account", () => {
+  const account =
+    '---\napiVersion: v1\nkind: ServiceAccount\nmetadata: { name: puller }\n' +
+    PULL_SECRETS.trimStart();
+  expect(generate(pod('  serviceAccountName: puller\n') + account).warnings).toHaveLength(1);
+  expect(generate(pod() + account).warnings).toEqual([]);
+});
+
 it('needs the address of the key broker', () => {
   expect(() => generate(annotated(LOGIN), {})).toThrow(
     expect.objectContaining({ code: 'KUBERNETES_KEY_BROKER_MISSING' }),

@@ -6,7 +6,7 @@ import type { InputFile } from './deployment-files.ts';
 
 /** Names the secrets without which pods do not start. */
 export function importNotes(workloads: readonly DeployedWorkload[]): readonly string[] {
-  const names = new Set(workloads.flatMap(({ importedSecrets }) => importedSecrets));
+  const names = new Set(workloads.flatMap((one) => [...one.importedSecrets, ...one.brokerSecrets]));
   if (names.size === 0) return [];
   return [
     `pods wait until these secrets are imported with witan secret set: ${[...names].join(', ')}`,

@@ -11,7 +11,6 @@ import {
   loadCertificateAuthority,
 } from '@witan/keys';
 import type { Cluster } from '@witan/replica';
-import { seedInUse } from '../commands/authorities.ts';
 import { seedOf } from '../commands/seed-parts.ts';
 import { isSimulated } from '../evidence/simulated.ts';
 
@@ -23,15 +22,17 @@ export class BrokerCertificate {
   readonly #identity = createIncarnationIdentity();
   #cached: { readonly key: string; readonly context: SecureContext } | undefined;
 
-  /** @returns undefined unless the manifest gives the key broker this name */
+  /** @returns undefined unless this replica can serve, and the manifest has this name */
   contextFor(cluster: Cluster | undefined, dnsName: string): SecureContext | undefined {
-    if (cluster === undefined) return undefined;
+    // A joining replica may hold the state of an old disk (I4).
+    if (cluster?.isMember() !== true) return undefined;
     const { manifest, rootCertificate, rotations, head } = cluster.state.machine;
     if (manifest?.keyBroker?.dnsName !== dnsName || rootCertificate === undefined) return undefined;
     const { active } = rotations.root;
     const key = `${head} ${active}`;
     if (this.#cached?.key === key) return this.#cached.context;
-    const seed = seedInUse((number) => seedOf(cluster, number), rotations.seedOfRoot(active));
+    const seed = seedOf(cluster, rotations.seedOfRoot(active));
+    if (seed === undefined) return undefined;
     const rootKey = deriveRootCaKey(seed, cluster.clusterId, active);
     const leaf = issueKeyBrokerCertificate(loadCertificateAuthority(rootKey, rootCertificate), {
       subjectSpki: this.#identity.spkiDer,
