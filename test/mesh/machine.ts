@@ -96,12 +96,13 @@ export class Program {
 export async function until(
   what: string | (() => string),
   condition: () => boolean | Promise<boolean>,
+  intervalMs = 100,
 ): Promise<void> {
   const deadlineMs = performance.now() + TIMEOUT_MS;
   while (!(await condition())) {
     if (performance.now() > deadlineMs) {
       throw new Error(`timed out waiting for ${typeof what === 'string' ? what : what()}`);
     }
-    await sleep(100);
+    await sleep(intervalMs);
   }
 }

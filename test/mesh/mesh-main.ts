@@ -1,7 +1,5 @@
 /** `npm run test:mesh`: unmodified programs in network namespaces, behind the real data plane. */
 import assert from 'node:assert/strict';
-import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect, parseArgs } from 'node:util';
 import { startCapture } from './host.ts';
@@ -36,10 +34,10 @@ async function play(stage: Stage, scenario: Scenario): Promise<string> {
     .join('; ');
 }
 
-async function main(selected: readonly (readonly [string, Scenario])[]): Promise<number> {
-  const directory = mkdtempSync(join(tmpdir(), 'witan-mesh-'));
-  chmodSync(directory, 0o755);
-  const stage = await Stage.start(directory, 3);
+async function main(
+  stage: Stage,
+  selected: readonly (readonly [string, Scenario])[],
+): Promise<number> {
   let failed = 0;
   for (const [name, scenario] of selected) {
     const startMs = performance.now();
@@ -56,8 +54,6 @@ async function main(selected: readonly (readonly [string, Scenario])[]): Promise
     }
     await stage.clear();
   }
-  await stage.deployment.cluster.shutdown();
-  rmSync(directory, { recursive: true, force: true });
   process.stdout.write(`${selected.length - failed} passed, ${failed} failed\n`);
   return failed === 0 ? 0 : 1;
 }
@@ -81,4 +77,4 @@ if (missing.length > 0) {
   process.exit(2);
 }
 enterNamespaces();
-process.exit(await main(selected));
+process.exit(await Stage.use(3, (stage) => main(stage, selected)));

@@ -11,6 +11,9 @@ import type { GuestExit, GuestStatus } from '@witan/tee-sim';
 import { HOST_IPV4, HOST_IPV6 } from './host.ts';
 import { Program, shell, until, type Result } from './machine.ts';
 
+/** Short, because the benchmark times the start of pods. */
+const READY_POLL_MS = 20;
+
 /** How to create a pod. */
 export interface PodOptions {
   readonly name: string;
@@ -89,15 +92,19 @@ export class Pod {
     assert.equal((await this.#options.cluster.tee.wait(guestId)).exitCode, 0, this.log);
   }
 
-  /** Starts the sidecar and waits for its startup probe. */
+  /** Starts the sidecar, and waits for its startup probe or, outside the mesh, its socket. */
   async startSidecar(): Promise<void> {
     const { isMeshed } = this.#options;
+    const socket = join(this.output, 'workload-api.sock');
     const wrapper = isMeshed ? ['env', `NODE_OPTIONS=${MESH_NODE_OPTIONS}`] : [];
-    this.sidecar = await this.#launch(['--renew-only'], '', wrapper);
-    if (!isMeshed) return;
+    this.sidecar = await this.#launch(['--renew-only', '--workload-api', socket], '', wrapper);
     await until(
       () => `the sidecar of ${this.name}:\n${this.log}`,
-      async () => (await this.get(MESH_PORTS.status, '/ready'))?.status === 200,
+      async () =>
+        isMeshed
+          ? (await this.get(MESH_PORTS.status, '/ready'))?.status === 200
+          : existsSync(socket),
+      READY_POLL_MS,
     );
   }
 

@@ -1,7 +1,6 @@
 /** `npm run bench -- proxy`: the mesh's two proxies beside a pair of haproxy with mutual TLS. */
 import assert from 'node:assert/strict';
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -17,7 +16,7 @@ Needs Linux, root, nft, haproxy, nginx, wrk and curl. Exits with code 1 if a tar
 
   --rounds N   measurements of each kind, of which the median counts (default: 3)
   --seconds N  duration of each measurement of requests (default: 4)
-  --only TEXT  only the measurements whose name contains this, such as GB or MiB
+  --only TEXT  only the measurements whose name contains this, such as GB, MiB or start
 `;
 const CONNECTIONS = 5000;
 const TICKS_PER_SECOND = 100;
@@ -42,7 +41,7 @@ interface Figure {
   readonly mesh: number;
   readonly other: number;
   /** The highest ratio that meets the target. */
-  readonly target: number;
+  readonly target: number | undefined;
 }
 
 function cpuSeconds({ pids }: Path): number {
@@ -106,10 +105,10 @@ async function download({ client, host }: Path): Promise<number> {
   return Number(await client.run(curl)) / 1e9;
 }
 
-async function compareCpu(
+async function* compareCpu(
   paths: readonly [Path, Path],
   { rounds, seconds, only }: Options,
-): Promise<Figure[]> {
+): AsyncGenerator<Figure> {
   const requests = (options: string, scale: number) => async (path: Path) =>
     (await wrk(path, `-d ${seconds}s ${options}`)) / scale;
   const loads = [
@@ -118,9 +117,7 @@ async function compareCpu(
     ['µs per request, 1 connection', 2.5, requests('-c 1', 1e6)],
     ['s per GB', 2, download],
   ] as const;
-  const figures: Figure[] = [];
   for (const [name, target, load] of loads.filter(([name]) => name.includes(only))) {
-    process.stderr.write(`Measuring ${name}\n`);
     const samples: [number[], number[]] = [[], []];
     for (let round = 0; round < rounds; round += 1) {
       for (const [at, path] of paths.entries()) {
@@ -129,10 +126,31 @@ async function compareCpu(
         samples[at]?.push((cpuSeconds(path) - before) / units);
       }
     }
-    const [mesh = NaN, other = NaN] = samples.map((all) => all.sort((a, b) => a - b)[rounds >> 1]);
-    figures.push({ name, mesh, other, target });
+    yield { name, ...medians(samples), target };
   }
-  return figures;
+}
+
+function medians(samples: readonly number[][]): Pick<Figure, 'mesh' | 'other'> {
+  const [mesh = NaN, other = NaN] = samples.map(
+    (all) => all.sort((a, b) => a - b)[all.length >> 1],
+  );
+  return { mesh, other };
+}
+
+/** From the start of the initializer until the sidecar is ready, without a kubelet. */
+async function compareStart(stage: Stage, { rounds }: Options): Promise<Figure> {
+  const samples: [number[], number[]] = [[], []];
+  for (let round = 0; round < rounds; round += 1) {
+    for (const [at, name] of ['client-1', 'near-1'].entries()) {
+      const pod = stage.createPod(name);
+      const startMs = performance.now();
+      await pod.initialize();
+      await pod.startSidecar();
+      samples[at]?.push(performance.now() - startMs);
+      await stage.deletePod(pod);
+    }
+  }
+  return { name: 'ms to start, beside a plain pod', ...medians(samples), target: undefined };
 }
 
 /** @param renewers the renewers of pods outside the mesh */
@@ -140,7 +158,6 @@ async function compareMemory(
   [mesh, haproxy]: readonly [Path, Path],
   renewers: readonly number[],
 ): Promise<Figure[]> {
-  process.stderr.write('Measuring memory\n');
   await sleep(IDLE_MS);
   const idle = { mesh: mebibytes(mesh.pids), other: mebibytes(renewers) };
   const busy = {
@@ -153,7 +170,7 @@ async function compareMemory(
   ];
 }
 
-async function measure(stage: Stage, options: Options): Promise<readonly Figure[]> {
+async function* measure(stage: Stage, options: Options): AsyncGenerator<Figure> {
   const plain = { isMeshed: false } as const;
   await stage.set({
     workloads: { client: { calls: ['web:80'] }, web: {}, near: plain, far: plain },
@@ -187,9 +204,14 @@ async function measure(stage: Stage, options: Options): Promise<readonly Figure[
   const mesh: Path = { client, host: 'web', pids: sidecars(client, web) };
   const haproxy: Path = { client: near, host: '127.0.0.1', pids: haproxies };
   // Memory comes first, because bulk transfers leave buffers behind.
-  const wantsMemory = 'MiB'.includes(options.only);
-  const memory = wantsMemory ? await compareMemory([mesh, haproxy], sidecars(near, far)) : [];
-  return [...(await compareCpu([mesh, haproxy], options)), ...memory];
+  if ('MiB'.includes(options.only))
+    yield* await compareMemory([mesh, haproxy], sidecars(near, far));
+  yield* compareCpu([mesh, haproxy], options);
+  if ('start'.includes(options.only)) yield await compareStart(stage, options);
+}
+
+function row(name: string, ...cells: readonly string[]): string {
+  return `${name.padEnd(34)}${cells.map((cell) => cell.padStart(9)).join('')}\n`;
 }
 
 const { values } = parseArgs({
@@ -211,22 +233,17 @@ if (
   process.exit(values.help ? 0 : 2);
 }
 enterNamespaces();
-const directory = mkdtempSync(join(tmpdir(), 'witan-mesh-'));
-chmodSync(directory, 0o755);
-const stage = await Stage.start(directory, 1);
-let figures: readonly Figure[];
-try {
-  figures = await measure(stage, { rounds, seconds, only: values.only });
-} finally {
-  await stage.clear();
-  await stage.deployment.cluster.shutdown();
-  rmSync(directory, { recursive: true, force: true });
-}
-const row = (name: string, ...cells: readonly string[]): string =>
-  `${name.padEnd(34)}${cells.map((cell) => cell.padStart(9)).join('')}\n`;
 process.stdout.write(row('', 'mesh', 'haproxy', 'ratio', 'target'));
-for (const { name, mesh, other, target } of figures) {
-  const cells = [mesh, other, mesh / other, target].map((value) => value.toFixed(2));
-  process.stdout.write(row(name, ...cells, mesh / other <= target ? 'met' : 'MISSED'));
-}
-process.exit(figures.every(({ mesh, other, target }) => mesh / other <= target) ? 0 : 1);
+const isMet = await Stage.use(1, async (stage) => {
+  let allMet = true;
+  for await (const figure of measure(stage, { rounds, seconds, only: values.only })) {
+    const { name, mesh, other, target } = figure;
+    const meets = mesh / other <= (target ?? Infinity);
+    const cells = [mesh, other, mesh / other].map((value) => value.toFixed(2));
+    const verdict = target === undefined ? [] : [target.toFixed(2), meets ? 'met' : 'MISSED'];
+    process.stdout.write(row(name, ...cells, ...verdict));
+    allMet &&= meets;
+  }
+  return allMet;
+});
+process.exit(isMet ? 0 : 1);

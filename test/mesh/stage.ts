@@ -1,13 +1,15 @@
 /** A development cluster on the host's bridge, and the manifests and pods of one scenario. */
 import { createHash } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startDeployment, type Deployment } from '@witan/devcluster';
+import { allServe, startDeployment, waitForStatuses, type Deployment } from '@witan/devcluster';
 import { readInitdata, SETTINGS_ENTRY, writeInitdata } from '@witan/manifest';
 import { Host, HOST_IPV4 } from './host.ts';
 import { Pod } from './pod.ts';
 
 const NAMESPACE = 'shop';
+const SERVING_MS = 90_000;
 const DOMAIN = `${NAMESPACE}.svc.cluster.local`;
 
 /** A workload's entry in the manifest's `mesh` section, and its measured settings. */
@@ -65,7 +67,24 @@ export class Stage {
     this.#example = JSON.parse(settings) as Record<string, unknown>;
   }
 
-  static async start(directory: string, slotCount: number): Promise<Stage> {
+  /** Runs `body` on a new stage, and removes the stage afterwards. */
+  static async use<Value>(
+    slotCount: number,
+    body: (stage: Stage) => Promise<Value>,
+  ): Promise<Value> {
+    const directory = mkdtempSync(join(tmpdir(), 'witan-mesh-'));
+    chmodSync(directory, 0o755);
+    const stage = await Stage.#start(directory, slotCount);
+    try {
+      return await body(stage);
+    } finally {
+      await stage.clear();
+      await stage.deployment.cluster.shutdown();
+      rmSync(directory, { recursive: true, force: true });
+    }
+  }
+
+  static async #start(directory: string, slotCount: number): Promise<Stage> {
     const host = await Host.start();
     const places = Array.from({ length: slotCount }, (_, at) => ({
       address: `${HOST_IPV4}:${7070 + at}`,
@@ -81,6 +100,14 @@ export class Stage {
 
   get pods(): readonly Pod[] {
     return [...this.#pods.keys()];
+  }
+
+  /** Waits until every replica serves, and returns the leader's slot. */
+  async leader(): Promise<string> {
+    const { cluster } = this.deployment;
+    const what = 'serving replicas';
+    const all = await waitForStatuses(cluster, what, (some) => allServe(cluster, some), SERVING_MS);
+    return all[0]?.leader ?? '';
   }
 
   /** Runs a CLI command as the owner. */

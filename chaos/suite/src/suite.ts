@@ -4,6 +4,7 @@ import { REPOSITORY_ROOT } from '@witan/tee-sim';
 import { clockMs } from './operation.ts';
 import { openPods } from './open-pods.ts';
 import { openProcesses, type OpenStage } from './open-stage.ts';
+import { MESH, playMesh } from './play-mesh.ts';
 import { DRILLS, playDrill, type Drill } from './play-drill.ts';
 import { planRun, SCENARIO_MS } from './plan.ts';
 import { blank, playScenario } from './play-scenario.ts';
@@ -19,7 +20,11 @@ const MINUTE_MS = 60_000;
 const AROUND_MS = 15_000;
 
 /** Everything that a run may play. Drills take the time that they take, and leave the rest. */
-export const PLAYABLE: readonly (Scenario | Drill)[] = [...DRILLS, ...SCENARIOS];
+export const PLAYABLE: readonly (Scenario | Drill | typeof MESH)[] = [
+  ...DRILLS,
+  ...SCENARIOS,
+  MESH,
+];
 
 /** A run that is interrupted has the scenarios that had ended. */
 export async function runSuite(settings: RunSettings, onEvent: OnEvent): Promise<RunReport> {
@@ -42,11 +47,9 @@ export async function runSuite(settings: RunSettings, onEvent: OnEvent): Promise
     const place = { number: index + 1, of: chosen.length, replay };
     const play = { seed, lastsMs, directory, openStage, signal, ...place };
     try {
-      const played =
-        'drill' in scenario
-          ? playDrill(scenario, play, onEvent)
-          : playScenario(scenario, play, onEvent);
-      scenarios.push(await played);
+      if (!('drill' in scenario)) scenarios.push(await playScenario(scenario, play, onEvent));
+      else if (scenario.drill === MESH.drill) scenarios.push(await playMesh(play, onEvent));
+      else scenarios.push(await playDrill(scenario, play, onEvent));
     } catch (error) {
       if (!signal.aborted) throw error;
     }

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { allServe, waitForStatuses } from '@witan/devcluster';
 import { MARKER } from '../host.ts';
 import { shell, until, type Program } from '../machine.ts';
 import type { Pod } from '../pod.ts';
@@ -18,7 +17,6 @@ import {
 import type { Plan, Scenario, Stage } from '../stage.ts';
 
 const CUT_MS_MAX = 2000;
-const WAIT_MS = 90_000;
 
 const SHOP: Plan = {
   workloads: { client: { calls: ['db:5432', 'web:80'] }, db: {}, web: {} },
@@ -70,7 +68,7 @@ async function underLoad(
 }
 
 /** Makes a change and waits until every pod has a new certificate. */
-async function renewing(stage: Stage, change: () => Promise<unknown>): Promise<void> {
+export async function renewing(stage: Stage, change: () => Promise<unknown>): Promise<void> {
   const certificates = (): string[] =>
     stage.pods.map(({ output }) => readFileSync(join(output, 'cert.pem'), 'utf8'));
   const before = certificates();
@@ -78,7 +76,8 @@ async function renewing(stage: Stage, change: () => Promise<unknown>): Promise<v
   await until('the renewals', () => certificates().every((pem) => !before.includes(pem)));
 }
 
-function withBuilds(plan: Plan, ...builds: readonly string[]): Plan {
+/** The plan with these builds for every workload. */
+export function withBuilds(plan: Plan, ...builds: readonly string[]): Plan {
   const workloads = Object.entries(plan.workloads).map(([name, one]) => [name, { ...one, builds }]);
   return { ...plan, workloads: Object.fromEntries(workloads) as Plan['workloads'] };
 }
@@ -109,17 +108,14 @@ function changes(stage: Stage): Promise<string> {
 
 function chaos(stage: Stage): Promise<string> {
   const { cluster } = stage.deployment;
-  const serving = (): ReturnType<typeof waitForStatuses> =>
-    waitForStatuses(cluster, 'three serving replicas', (all) => allServe(cluster, all), WAIT_MS);
   return underLoad(stage, SHOP, async () => {
     for (let round = 0; round < 3; round += 1) {
-      const [status] = await serving();
-      const leader = status?.leader ?? '';
+      const leader = await stage.leader();
       await cluster.killSlot(leader);
       await renewing(stage, () => stage.set(withBuilds(SHOP, 'v1', `round-${round}`)));
       await cluster.startSlot(leader);
     }
-    await serving();
+    await stage.leader();
     const spare = await stage.pod('db-1');
     // Without any Coordinator, traffic continues and a sidecar can restart.
     for (const { slot } of cluster.slots) await cluster.signalSlot(slot, 'SIGSTOP');
@@ -130,7 +126,7 @@ function chaos(stage: Stage): Promise<string> {
     } finally {
       for (const { slot } of cluster.slots) await cluster.signalSlot(slot, 'SIGCONT');
     }
-    await serving();
+    await stage.leader();
   });
 }
 
@@ -189,7 +185,7 @@ async function frozen(stage: Stage): Promise<string> {
   const times: number[] = [];
   // In turn, so that each pod's replica is frozen once, and so is the leader.
   for (const { slot } of cluster.slots) {
-    await waitForStatuses(cluster, 'serving replicas', (all) => allServe(cluster, all), WAIT_MS);
+    await stage.leader();
     await until('the edge', () => allowed().every(Boolean));
     await until('two replicas for each pod', () =>
       [client, echo].every((pod) => replicasOf(pod) === 2),
