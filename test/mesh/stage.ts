@@ -58,6 +58,7 @@ export class Stage {
   readonly #pods = new Map<Pod, string>();
   #plan: Plan = { workloads: {} };
   #podCount = 0;
+  #frozen: string | undefined;
 
   private constructor(host: Host, deployment: Deployment, directory: string, initdata: Uint8Array) {
     this.host = host;
@@ -112,8 +113,24 @@ export class Stage {
 
   /** Runs a CLI command as the owner. */
   witan(...argv: readonly string[]): Promise<Readonly<Record<string, unknown>>> {
-    const { ownerKeyFile, options, witan } = this.deployment;
-    return witan([...argv, '--owner-key', ownerKeyFile, ...options]);
+    const { ownerKeyFile, options, witan, cluster } = this.deployment;
+    const live = cluster.slots.filter(({ slot }) => slot !== this.#frozen);
+    const endpoints = live.map(({ address }) => address).join(',');
+    const own = options.with(options.indexOf('--endpoint') + 1, endpoints);
+    return witan([...argv, '--owner-key', ownerKeyFile, ...own]);
+  }
+
+  /** The owner avoids the frozen replica, so that only pods have to cope with it. */
+  async whileFrozen(slot: string, body: () => Promise<void>): Promise<void> {
+    const { cluster } = this.deployment;
+    await cluster.signalSlot(slot, 'SIGSTOP');
+    this.#frozen = slot;
+    try {
+      await body();
+    } finally {
+      this.#frozen = undefined;
+      await cluster.signalSlot(slot, 'SIGCONT');
+    }
   }
 
   /** Sets a manifest with exactly these workloads and Services. */

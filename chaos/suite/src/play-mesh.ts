@@ -1,4 +1,4 @@
-/** The scenario `mesh`: pods of the service mesh talk to each other while Coordinators are killed. */
+/** The scenario `mesh`: pods in the service mesh talk while Coordinators are killed. */
 import { execFile } from 'node:child_process';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';

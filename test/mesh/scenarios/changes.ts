@@ -192,17 +192,14 @@ async function frozen(stage: Stage): Promise<string> {
     );
     const connection = client.start(download('echo:7000'));
     await until('the connection', () => connection.output === 'echo\n');
-    await cluster.signalSlot(slot, 'SIGSTOP');
-    try {
+    await stage.whileFrozen(slot, async () => {
       await stage.set(plan([]));
       const startMs = performance.now();
       // Either end would cut the connection, but each has to manage alone.
       await until('the new rules', () => !allowed().some(Boolean));
       assert.match((await connection.finish()).output, /Connection reset by peer/);
       times.push(Math.round(performance.now() - startMs));
-    } finally {
-      await cluster.signalSlot(slot, 'SIGCONT');
-    }
+    });
     await stage.set(plan(['echo:7000']));
   }
   const figures = `with each replica frozen, both ends had cut after ${times.join(', ')} ms`;
@@ -219,7 +216,7 @@ const programs = ['initdb', 'nginx'];
 
 export const CHANGES: Readonly<Record<string, Scenario>> = {
   cuts: { summary: 'a removed edge and a revoked build are cut within 2 seconds', run: cuts },
-  frozen: { summary: 'so is an edge while one replica is frozen', run: frozen },
+  frozen: { summary: 'a frozen replica does not delay the cut of an edge', run: frozen },
   changes: {
     summary: 'five manifests, two CA rotations and a rolling update',
     programs,
