@@ -13,6 +13,8 @@ import {
   type AppraisalSettings,
   type CoordinatorClaims,
 } from './coordinator-verifier.ts';
+import { ClientError } from './errors.ts';
+import { fetchNewest } from './history-excerpt.ts';
 import { askAsWorkload } from './history.ts';
 import { followOwners, readApproved, type Approved, type AskPage } from './owner-history.ts';
 import type { Connected } from './stalls.ts';
@@ -74,7 +76,7 @@ export class ApprovedBuilds {
     isHandshake = false;
     if (connection.peer.claims === undefined) {
       try {
-        followed = await followOwners(this.#known, pagesOf(connection, endsAtMs), settings.crypto);
+        followed = await this.#follow(connection, endsAtMs, settings);
         if (!(await connection.reverify())) throw refusal;
         // Not earlier: owners do not sign the newest transition itself, so any peer can alter it.
         this.#advance(followed);
@@ -103,6 +105,22 @@ export class ApprovedBuilds {
     const approved = readApproved(manifest, nodeCrypto);
     const next = { ...approved, clusterId, checkpoint: { generation, transitionHash } };
     this.#advance(next, isAfterLoss);
+  }
+
+  async #follow(
+    connection: Connection,
+    endsAtMs: number,
+    { crypto }: AppraisalSettings,
+  ): Promise<Approved> {
+    const newest = await fetchNewest(connection, Math.max(1, endsAtMs - performance.now()));
+    const pages = pagesOf(connection, endsAtMs);
+    try {
+      return await followOwners(this.#known, pages, crypto, newest);
+    } catch (error) {
+      if (newest === undefined || !(error instanceof ClientError)) throw error;
+      // The replica may only be lagging, so ask again with a quorum read.
+      return await followOwners(this.#known, pages, crypto);
+    }
   }
 
   #advance(next: Approved, isAfterLoss = false): void {

@@ -42,13 +42,7 @@ import { fetchDeployment, type Deployment, type SettledDeployment } from './depl
 import { ClientError } from './errors.ts';
 import { waitUntilKept, type KeptState } from './floor-wait.ts';
 import { checkFirstOwners, fetchFirstTransition } from './first-manifest.ts';
-import {
-  askAsOwner,
-  askAsWorkload,
-  fetchHistory,
-  type AskHistory,
-  type FetchedHistory,
-} from './history.ts';
+import { askAsOwner, askAsWorkload, fetchHistory, type FetchedHistory } from './history.ts';
 import { fetchIdentities, IDENTITIES_MAX, type RecordedIdentity } from './identities.ts';
 import type { ClientOptions, Expectations } from './options.ts';
 import {
@@ -253,7 +247,7 @@ class CoordinatorClient implements Client {
   }
 
   getFirstTransition(): Promise<Transition> {
-    return this.#run((attempt) => fetchFirstTransition(attempt, this.#anchors, askAsOwner));
+    return this.#run((attempt) => fetchFirstTransition(attempt, this.#anchors, 'owner'));
   }
 
   async setManifest(request: SetManifestRequest): Promise<SetManifestResult> {
@@ -512,7 +506,7 @@ class CoordinatorClient implements Client {
     return this.#run(async (attempt) => {
       const approvedFor = this.#options.approvedBuilds?.clusterId;
       if (approvedFor !== undefined) this.#anchors.bind(approvedFor);
-      await this.#checkOwners(attempt, askAsWorkload);
+      await this.#checkOwners(attempt, 'workload');
       return await operation(attempt);
     });
   }
@@ -537,10 +531,10 @@ class CoordinatorClient implements Client {
     this.#options.approvedBuilds?.learn(mark, bytes, this.#anchors.known.lossEpoch !== undefined);
   }
 
-  async #checkOwners(attempt: Attempt, ask: AskHistory): Promise<void> {
+  async #checkOwners(attempt: Attempt, role: 'owner' | 'workload'): Promise<void> {
     const { firstOwners } = this.#options;
     if (firstOwners === undefined || this.#isOwnersCluster) return;
-    const first = await fetchFirstTransition(attempt, this.#anchors, ask);
+    const first = await fetchFirstTransition(attempt, this.#anchors, role);
     this.#anchors.bind(checkFirstOwners(first, firstOwners, this.#connector.settings));
     this.#isOwnersCluster = true;
   }
@@ -550,7 +544,7 @@ class CoordinatorClient implements Client {
     const { firstOwners, store } = this.#options;
     if (firstOwners === undefined || (await store?.load(cluster)) !== undefined) return;
     this.#anchors.bind(cluster);
-    await this.#run((attempt) => this.#checkOwners(attempt, askAsOwner));
+    await this.#run((attempt) => this.#checkOwners(attempt, 'owner'));
   }
 
   #change<Value>(operation: (attempt: Attempt) => Promise<Value>): Promise<Value> {

@@ -11,8 +11,9 @@ import type { Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import type { AppraisalSettings } from './coordinator-verifier.ts';
 import { ClientError } from './errors.ts';
-import type { AskHistory } from './history.ts';
-import { markFromWire, transitionFromWire } from './wire.ts';
+import { fetchFirst, type First } from './history-excerpt.ts';
+import { askAsOwner } from './history.ts';
+import { clusterIdFromWire, markFromWire, transitionFromWire } from './wire.ts';
 
 /**
  * The first transition, as the attested Coordinator reports it. Only its approvals prove anything.
@@ -22,12 +23,18 @@ import { markFromWire, transitionFromWire } from './wire.ts';
 export async function fetchFirstTransition(
   { connection, timeoutMs }: Attempt,
   anchors: Anchors,
-  ask: AskHistory,
+  role: 'owner' | 'workload',
 ): Promise<Transition> {
-  const wire = await ask(connection, { fromGeneration: 1n, toGeneration: 1n }, { timeoutMs });
-  const { clusterId } = markFromWire(wire.highWaterMark).mark;
+  const range = { fromGeneration: 1n, toGeneration: 1n };
+  const wire: Partial<First> =
+    role === 'workload'
+      ? await fetchFirst(connection, timeoutMs)
+      : { history: await askAsOwner(connection, range, { timeoutMs }) };
+  const clusterId = wire.history
+    ? markFromWire(wire.history.highWaterMark).mark.clusterId
+    : clusterIdFromWire(wire.clusterId ?? new Uint8Array());
   anchors.checkCluster(clusterId);
-  const { transition } = transitionFromWire(wire.records[0]?.transition);
+  const { transition } = transitionFromWire((wire.first ?? wire.history?.records[0])?.transition);
   if (transition.generation === 1 && transition.clusterId === clusterId) return transition;
   throw new ClientError('CLIENT_ANSWER_INCONSISTENT', {
     part: 'first transition',

@@ -50,6 +50,7 @@ interface HistoryRecord {
 /**
  * Follows the history from what is known to the newest manifest that the peer presents.
  *
+ * @param presented the peer's newest record, if it has already sent it
  * @throws ClientError CLIENT_HISTORY_UNAPPROVED, CLIENT_OTHER_CLUSTER, CLIENT_MANIFEST_INVALID,
  *   CLIENT_ANSWER_MALFORMED; whatever `ask` throws
  */
@@ -57,8 +58,11 @@ export async function followOwners(
   known: Approved,
   ask: AskPage,
   crypto: Crypto,
+  presented?: GetHistoryResponse['records'][number],
 ): Promise<Approved> {
-  const newest = await newestRecord(ask);
+  const newest = presented
+    ? { ...presented, transition: transitionFromWire(presented.transition).transition }
+    : await newestRecord(ask);
   const { clusterId, generation } = newest.transition;
   if (clusterId !== (known.clusterId ?? clusterId)) {
     throw new ClientError('CLIENT_OTHER_CLUSTER', {

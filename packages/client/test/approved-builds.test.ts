@@ -225,8 +225,8 @@ describe('a pod that follows its owners (I12)', () => {
     append(real, manifest, [alice]);
     const next = await stage.scene.start(NEXT);
     for (const [binding, requests] of [
-      [{}, 2],
-      [first, 3],
+      [{}, 1],
+      [first, 2],
     ] as const) {
       let checks = 0;
       const verify: Crypto['verify'] = (check) => {
@@ -239,5 +239,19 @@ describe('a pod that follows its owners (I12)', () => {
       expect(checks).toBe(2);
       expect(next.calls.filter((call) => call === 'followHistory')).toHaveLength(requests);
     }
+  });
+
+  it.each([
+    ['a current replica', undefined, 1],
+    ['a replica that lags behind its checkpoint', 1, 4],
+    ['a release', 'unsupported', 4],
+  ] as const)('learns the builds and the first owners from %s', async (_name, excerpt, calls) => {
+    append(real, manifestOf([COORDINATOR], [alice]), [alice]);
+    const replica = await stage.scene.start(COORDINATOR);
+    if (excerpt !== undefined) replica.faults.excerpt = excerpt;
+    const firstOwners = { owners: manifestOf([COORDINATOR], [alice]).owners, threshold: 1 };
+    const pod = newPod(excerpt === undefined ? {} : checkpoint());
+    expect(await issue(pod, replica, { firstOwners })).toBe(2);
+    expect(replica.calls.filter((call) => call === 'followHistory')).toHaveLength(calls);
   });
 });

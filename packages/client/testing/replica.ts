@@ -22,7 +22,7 @@ import {
   type GetDeploymentResponseSchema,
   GetHistoryRequestSchema,
   type GetHistoryRequest,
-  type GetHistoryResponseSchema,
+  GetHistoryResponseSchema,
   type GetLeavesResponseSchema,
   type GetStatusResponseSchema,
   type GetTrustResponseSchema,
@@ -40,6 +40,7 @@ import {
   type ChannelVerifier,
   type ServiceRegistration,
 } from '@witan/transport';
+import { markFromWire } from '../src/wire.ts';
 import { auditService } from './audit.ts';
 import type { TestCluster } from './cluster.ts';
 import { lostStatus, recoveryService } from './loss.ts';
@@ -57,6 +58,8 @@ export interface Faults {
   turn?: () => Promise<void>;
   deployment?: Change<typeof GetDeploymentResponseSchema>;
   history?: (answer: HistoryAnswer, request: GetHistoryRequest) => HistoryAnswer;
+  /** The newest generation in an excerpt, as on a lagging replica; or a release's behavior. */
+  excerpt?: number | 'unsupported';
   status?: Change<typeof GetStatusResponseSchema>;
   set?: Change<typeof SetManifestResponseSchema>;
   issue?: Change<typeof IssueCredentialsResponseSchema>;
@@ -248,9 +251,25 @@ function workloadService(
     },
     followHistory: async (request) => {
       await enter('followHistory');
-      const asked = request.asked ?? create(GetHistoryRequestSchema);
-      const answer = historyOf(cluster, asked);
-      return { history: faults.history?.(answer, asked) ?? answer };
+      const page = (asked: GetHistoryRequest = create(GetHistoryRequestSchema)) => {
+        const answer = historyOf(cluster, asked);
+        return faults.history?.(answer, asked) ?? answer;
+      };
+      const { excerpt = cluster.transitions.length } = faults;
+      if (request.excerpt === undefined || excerpt === 'unsupported') {
+        return { history: page(request.asked) };
+      }
+      const [fromGeneration, withManifests] = [BigInt(excerpt), true];
+      const last = { fromGeneration, toGeneration: fromGeneration, withManifests };
+      const history = create(GetHistoryResponseSchema, page(request.asked));
+      const [first] = history.records;
+      const newest = page(create(GetHistoryRequestSchema, last)).records?.[0];
+      const clusterId = fromHex(markFromWire(history.highWaterMark).mark.clusterId);
+      return {
+        clusterId,
+        ...(first && { first }),
+        ...(request.excerpt.withNewest && newest && { newest }),
+      };
     },
     getTrust: async () => {
       await enter('getTrust');

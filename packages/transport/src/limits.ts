@@ -84,7 +84,7 @@ export const SERVER_LIMITS: ServerLimits = {
   turnTimeoutMs: 60_000,
   turnsAtOnceMax: 16,
   queuedMax: 32,
-  connectionsMax: 4_096,
+  connectionsMax: 6_144,
   clientConnectionsMax: 64,
   clientIdleMs: 60_000,
   handshakesInFlightMax: 512,

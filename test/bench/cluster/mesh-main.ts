@@ -26,6 +26,7 @@ Options:
   --seconds N      duration of a measurement (default 8)
   --warm-up N      seconds before the first measurement (default 20)
   --concurrency N  concurrent clients (default 16)
+  --cpu-share N    cores per replica in overload; lower it on a busy machine (default 0.15)
   --sidecars N     connected sidecars, an even number (default 5000)
   --resident N     renewals over which a replica's growth is measured; 0 for none (default 5000)
   --identities N   certificates in the state, at least 20000 (default 100000)
@@ -63,6 +64,7 @@ async function main(): Promise<number> {
       seconds: { type: 'string', default: '8' },
       'warm-up': { type: 'string', default: '20' },
       concurrency: { type: 'string', default: '16' },
+      'cpu-share': { type: 'string', default: '0.15' },
       sidecars: { type: 'string', default: '5000' },
       identities: { type: 'string', default: '100000' },
       resident: { type: 'string', default: '5000' },
@@ -91,6 +93,7 @@ async function main(): Promise<number> {
     return tellFigures(await herdFigures({ ...plan, herd: number('herd', 1, 1) }), values.json);
   }
   const [sidecars, resident] = [number('sidecars', 2, 2), number('resident', 0)];
+  const cpuShare = number('cpu-share', 0.01);
   const identities = number('identities', 20_000);
   const parts = values.only.split(',');
   if (!parts.every((part) => PARTS.includes(part))) usage(`--only takes ${PARTS.join(', ')}`);
@@ -101,7 +104,7 @@ async function main(): Promise<number> {
     );
     figures.push(...(await costFigures(plan)));
   }
-  if (parts.includes('overload')) figures.push(...(await overloadFigures(plan)));
+  if (parts.includes('overload')) figures.push(...(await overloadFigures(cpuShare, plan)));
   if (parts.includes('sidecars')) figures.push(...(await sidecarFigures(sidecars, plan)));
   if (parts.includes('state')) {
     if (resident > 0) figures.push(await growthFigures(resident));

@@ -11,7 +11,6 @@ import { costOf, spanOf, timesOf, witanCost, type MeshPlan, type Span } from './
 import type { PodLine } from './mesh-pods-guest.ts';
 import { startPods, termOf, withBuiltCluster } from './mesh-pods.ts';
 
-const CPU_SHARE = 0.2;
 const OVERLOAD = 3;
 const THROUGHPUT_MIN = 0.9;
 const DEFERRAL_MS_MAX = 1_000;
@@ -78,12 +77,12 @@ async function oneRun(deployment: Deployment, plan: MeshPlan) {
 }
 
 /** Measures the capacity, and then the overload. */
-export function overloadFigures(plan: MeshPlan): Promise<readonly Figure[]> {
+export function overloadFigures(cpuShare: number, plan: MeshPlan): Promise<readonly Figure[]> {
   return withBuiltCluster(async (deployment) => {
     const loops = { kind: 'loops', count: plan.concurrency } as const;
     await witanCost(deployment, loops, { ...plan, durationMs: 0 });
     const pids = deployment.cluster.slots.map(({ pid }) => pid);
-    const lift = limitCpu(pids, CPU_SHARE);
+    const lift = limitCpu(pids, cpuShare);
     const runs: Awaited<ReturnType<typeof oneRun>>[] = [];
     try {
       while (runs.length < plan.runs) runs.push(await oneRun(deployment, plan));
@@ -94,7 +93,7 @@ export function overloadFigures(plan: MeshPlan): Promise<readonly Figure[]> {
     const total = (key: 'failed' | 'elections') => [all(key).reduce((sum, one) => sum + one)];
     const shares = runs.map(({ rate, capacity }) => rate / capacity);
     return [
-      figure(`capacity, ${CPU_SHARE} cores per replica`, '/s', 'higher', all('capacity')),
+      figure(`capacity, ${cpuShare} cores per replica`, '/s', 'higher', all('capacity')),
       figure(`throughput at ${OVERLOAD} times that load`, '', 'higher', shares, THROUGHPUT_MIN),
       figure('p99 until told when to retry', 'ms', 'lower', all('deferralMs'), DEFERRAL_MS_MAX),
       figure('p99 until an admitted pod is served', 'ms', 'lower', all('certificateMs')),

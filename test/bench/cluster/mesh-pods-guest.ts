@@ -56,7 +56,7 @@ const { endpoints, initdataFile, load } = JSON.parse(
   readFileSync(process.argv[2] ?? '', 'utf8'),
 ) as PodSettings;
 const initdata = parseWorkloadInitdata(readFileSync(initdataFile));
-const { coordinators, firstOwners, workload } = initdata;
+const { firstOwners, workload } = initdata;
 const provider = simulatedProgramProvider('pods');
 /** The simulated CPU accepts 64 concurrent requests. */
 const hardware = new ConcurrencyLimiter(48);
@@ -73,7 +73,9 @@ function print(kind: PodLine['kind'], sentMs: number, detail = ''): void {
 function connect(options: Partial<ClientOptions> = {}): Client {
   return createClient({
     endpoints,
-    coordinators,
+    // As pods generated for Kubernetes, they learn the Coordinators' builds from the history.
+    coordinators: [],
+    approvedBuilds: new ApprovedBuilds({ ...(firstOwners && { approvers: firstOwners }) }),
     identity,
     crypto,
     prover: {

@@ -4,9 +4,10 @@
  * manifest of up to 3 MiB. Clients continue after the last record that they received.
  */
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import { generation } from '@witan/core';
+import { fromHex, generation } from '@witan/core';
 import { encodeSeedLink } from '@witan/manifest';
 import type {
+  FollowHistoryResponseSchema,
   GetHistoryRequest,
   GetHistoryResponse_RecordSchema,
   GetHistoryResponseSchema,
@@ -47,6 +48,22 @@ export async function historyOf(
     manifest: await packManifest(manifest),
   }));
   return { ...answer, records: await Promise.all(packed) };
+}
+
+/** The first and, if asked for, the newest record, from this replica's state. */
+export async function excerptOf(
+  view: StateView,
+  withNewest: boolean,
+): Promise<MessageInitShape<typeof FollowHistoryResponseSchema>> {
+  const [first, newest] = [view.transitions[0], view.transitions.at(-1)];
+  if (first === undefined || newest === undefined) throw noManifest();
+  const excerpt = {
+    clusterId: fromHex(view.clusterId),
+    first: { transition: transitionToWire(first) },
+  };
+  if (!withNewest) return excerpt;
+  const manifest = await packManifest(view.manifestBytes(newest.transition.generation) ?? NOTHING);
+  return { ...excerpt, newest: { transition: transitionToWire(newest), manifest } };
 }
 
 function noManifest(): PublicError {

@@ -47,7 +47,7 @@ import {
   WRITE_MS,
   type ServiceContext,
 } from './context.ts';
-import { historyOf } from './whole-history.ts';
+import { excerptOf, historyOf } from './whole-history.ts';
 import { awaitSecrets, importedSecretsOf } from './imported-secrets.ts';
 import { releasedSecrets } from './secrets.ts';
 import { createTransitKeys, releasedTransitKeys } from './transit-keys.ts';
@@ -88,6 +88,10 @@ export function workloadService(context: ServiceContext): ServiceRegistration<Pe
     followHistory: async (request, { peer }) => {
       // The same response as for owners, but only for pods that the active manifest still lists.
       await appraiseNow(context, peer);
+      const { machine } = clusterOf(context).state;
+      if (request.excerpt !== undefined && machine.generation > 0) {
+        return await excerptOf(machine, request.excerpt.withNewest);
+      }
       if (request.asked === undefined) throw refused('NOTHING_ASKED');
       return { history: await historyOf(context, request.asked) };
     },

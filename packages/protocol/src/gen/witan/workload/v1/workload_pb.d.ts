@@ -8,7 +8,7 @@
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
 import type { RootLink, SignedHighWaterMark } from "../../common/v1/common_pb.js";
-import type { GetHistoryRequest, GetHistoryResponse } from "../../user/v1/user_pb.js";
+import type { GetHistoryRequest, GetHistoryResponse, GetHistoryResponse_Record } from "../../user/v1/user_pb.js";
 
 /**
  * Describes the file witan/workload/v1/workload.proto.
@@ -418,6 +418,13 @@ export declare type FollowHistoryRequest = Message<"witan.workload.v1.FollowHist
    * @generated from field: witan.user.v1.GetHistoryRequest asked = 1;
    */
   asked?: GetHistoryRequest | undefined;
+
+  /**
+   * Requests the first transition instead of `asked`, which only older Coordinators then read.
+   *
+   * @generated from field: witan.workload.v1.HistoryExcerpt excerpt = 2;
+   */
+  excerpt?: HistoryExcerpt | undefined;
 };
 
 /**
@@ -425,6 +432,26 @@ export declare type FollowHistoryRequest = Message<"witan.workload.v1.FollowHist
  * Use `create(FollowHistoryRequestSchema)` to create a new message.
  */
 export declare const FollowHistoryRequestSchema: GenMessage<FollowHistoryRequest>;
+
+/**
+ * Records that never change, so no quorum confirms them and no high-water mark comes with them.
+ *
+ * @generated from message witan.workload.v1.HistoryExcerpt
+ */
+export declare type HistoryExcerpt = Message<"witan.workload.v1.HistoryExcerpt"> & {
+  /**
+   * Also return the newest record that the replica has applied.
+   *
+   * @generated from field: bool with_newest = 1;
+   */
+  withNewest: boolean;
+};
+
+/**
+ * Describes the message witan.workload.v1.HistoryExcerpt.
+ * Use `create(HistoryExcerptSchema)` to create a new message.
+ */
+export declare const HistoryExcerptSchema: GenMessage<HistoryExcerpt>;
 
 /**
  * The history.
@@ -438,6 +465,27 @@ export declare type FollowHistoryResponse = Message<"witan.workload.v1.FollowHis
    * @generated from field: witan.user.v1.GetHistoryResponse history = 1;
    */
   history?: GetHistoryResponse | undefined;
+
+  /**
+   * For an excerpt: generation 1, without its manifest.
+   *
+   * @generated from field: witan.user.v1.GetHistoryResponse.Record first = 2;
+   */
+  first?: GetHistoryResponse_Record | undefined;
+
+  /**
+   * For an excerpt that asks for it: the newest applied record, with its manifest.
+   *
+   * @generated from field: witan.user.v1.GetHistoryResponse.Record newest = 3;
+   */
+  newest?: GetHistoryResponse_Record | undefined;
+
+  /**
+   * For an excerpt: the id of the replica's cluster, 32 bytes.
+   *
+   * @generated from field: bytes cluster_id = 4;
+   */
+  clusterId: Uint8Array;
 };
 
 /**
