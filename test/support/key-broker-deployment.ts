@@ -1,7 +1,7 @@
 /** Sets up private images on a development cluster, with the commands of docs/private-images.md. */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { statusesOf, type Deployment } from '@witan/devcluster';
+import { statusesOf, waitForStatuses, type Deployment } from '@witan/devcluster';
 import { readInitdata } from '@witan/manifest';
 
 /** The secret with the registry credentials. */
@@ -67,6 +67,10 @@ export async function deployPrivateImages(
   };
   const manifestFile = join(out, 'manifest.json');
   await asOwner('set', '--manifest', manifestFile);
+  // A replica has no certificate for the broker until it has applied the manifest.
+  await waitForStatuses(cluster, 'generation 2 everywhere', (all) =>
+    cluster.slots.every((_slot, at) => all[at]?.generation === 2),
+  );
   await setSecret(LOGIN, DOCKER_CONFIG);
   const initdataFile = (workload: string): string => join(out, 'initdata', `${workload}.toml`);
   const aaToml = readInitdata(await readFile(initdataFile('private'))).get('aa.toml') ?? '';
