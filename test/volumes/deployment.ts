@@ -21,20 +21,21 @@ export const FS_GROUP: number = 4242;
 
 const ROOT = join(import.meta.dirname, '../..');
 
-const STATEFUL_SET = `apiVersion: apps/v1
+/** /database is on the last claim. */
+const statefulSet = (name: string, claims: readonly string[]): string => `apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: db
+  name: ${name}
 spec:
   replicas: 16
-  serviceName: db
+  serviceName: ${name}
   selector:
-    matchLabels: { app: db }
+    matchLabels: { app: ${name} }
   template:
     metadata:
-      labels: { app: db }
+      labels: { app: ${name} }
       annotations:
-        witan.dev/encrypted-volumes: data
+        witan.dev/encrypted-volumes: ${claims.join(',')}
         witan.dev/secrets: password
     spec:
       runtimeClassName: kata-qemu-snp
@@ -44,28 +45,37 @@ spec:
           image: localhost/db@sha256:${'0'.repeat(64)}
           volumeMounts:
             - { name: data, mountPath: /data }
-            - { name: data, mountPath: /database, subPath: postgres/main }
+            - { name: ${claims.at(-1)}, mountPath: /database, subPath: postgres/main }
   volumeClaimTemplates:
-    - metadata: { name: data }
+${claims.map(claimTemplate).join('')}`;
+
+const claimTemplate = (name: string): string => `    - metadata: { name: ${name} }
       spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: { storage: 1Gi }
 `;
 
-/** A running cluster whose manifest lists the StatefulSet. */
-export interface Deployment {
+/** A StatefulSet with encrypted volumes. */
+export interface Workload {
+  readonly initdata: string;
+  readonly claims: readonly string[];
+  /** Names of the `emptyDir` volumes for the application's /data and /database. */
+  readonly mounts: readonly string[];
+}
+
+/** A running cluster, and its StatefulSet with one claim. */
+export interface Deployment extends Workload {
+  /** A second StatefulSet. */
+  readonly twoClaims: Workload;
   readonly directory: string;
   /** The root file system of the initializer's image, without Node. */
   readonly rootfs: string;
   readonly entry: string;
-  readonly initdata: string;
   readonly simulatedKeys: string;
   readonly ownerKey: string;
   readonly ports: readonly number[];
   readonly pids: readonly number[];
-  /** Names of the `emptyDir` volumes for the application's /data and /database. */
-  readonly mounts: readonly string[];
 }
 
 /** Runs the built CLI in the deployment's directory. */
@@ -89,7 +99,8 @@ export async function deploy(directory: string): Promise<Deployment> {
     await mkdir(dirname(join(rootfs, path)), { recursive: true });
     await writeFile(join(rootfs, path), content, { mode });
   }
-  await writeFile(join(directory, 'db.yaml'), STATEFUL_SET);
+  const objects = [statefulSet('db', ['data']), statefulSet('two', ['data', 'log'])];
+  await writeFile(join(directory, 'db.yaml'), objects.join('---\n'));
   const layout = layoutOf(join(directory, '.witan/dev'));
   for (const command of [
     'dev up',
@@ -101,17 +112,22 @@ export async function deploy(directory: string): Promise<Deployment> {
     await witan(directory, ...command.split(' '));
   }
   const { slots } = await readClusterFile(layout);
-  const initdata = join(directory, 'made/initdata/db.toml');
-  const [claim] = parseWorkloadInitdata(await readFile(initdata)).volumes?.claims ?? [];
   return {
+    ...(await readWorkload(directory, 'db')),
+    twoClaims: await readWorkload(directory, 'two'),
     directory,
     rootfs,
     entry,
-    initdata,
     simulatedKeys: layout.tee,
     ownerKey: join(directory, 'keys/owner.key.pem'),
     ports: slots.map(({ address }) => Number(address.split(':')[1])),
     pids: slots.map(({ pid }) => pid),
-    mounts: claim?.mounts.map(({ name }) => name) ?? [],
   };
+}
+
+async function readWorkload(directory: string, workload: string): Promise<Workload> {
+  const initdata = join(directory, `made/initdata/${workload}.toml`);
+  const claims = parseWorkloadInitdata(await readFile(initdata)).volumes?.claims ?? [];
+  const mounts = claims.flatMap((claim) => claim.mounts.map(({ name }) => name));
+  return { initdata, claims: claims.map(({ name }) => name), mounts };
 }

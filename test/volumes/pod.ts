@@ -15,8 +15,8 @@ interface Container {
   readonly uid: number;
   readonly mounts: readonly object[];
   readonly propagation: Propagation;
-  /** `MAJOR MINOR` of the volume's device. Makes the container privileged. */
-  readonly device?: string;
+  /** The devices of the claims. They make the container privileged. */
+  readonly devices?: readonly object[];
   /** A FIFO that runc reads to its end after it has made the container's mounts. */
   readonly heldBy?: string;
 }
@@ -28,7 +28,7 @@ const PRIVILEGES = 'SYS_ADMIN SYS_RESOURCE MKNOD CHOWN FOWNER FSETID DAC_OVERRID
 
 /** How a sidecar starts. */
 export interface SidecarPlan {
-  /** Index of the machine's disk. Default: 0. */
+  /** Index of the machine's disk for the first claim; the others follow in a ring. Default: 0. */
   readonly disk?: number;
   /** Default: as for `Bidirectional`. */
   readonly propagation?: Propagation;
@@ -73,10 +73,16 @@ export class Pod {
   /** Starts the sidecar, and waits until it has mounted the volume or exited. */
   async startSidecar(plan: SidecarPlan = {}): Promise<Ran> {
     const { disk = 0, propagation = 'rshared', check = 3600 } = plan;
-    const device = await this.#machine.run(`stat -Lc '%Hr %Lr' ${this.#machine.devices[disk]}`);
+    const devices: object[] = [];
+    for (const [index, claim] of this.#deployment.claims.entries()) {
+      const path = this.#machine.devices[(disk + index) % this.#machine.devices.length];
+      const numbers = await this.#machine.run(`stat -Lc '%Hr %Lr' ${path}`);
+      const [major, minor] = numbers.split(' ').map(Number);
+      devices.push({ path: `/dev/witan/${claim}`, type: 'b', major, minor });
+    }
     const env = ['WITAN_VOLUMES=true', `WITAN_CHECK=${check}`];
     await this.#machine.run(`rm -f ${this.directory}/state/ready`);
-    await this.#start({ ...this.#own('sidecar', propagation, env, 'rw'), device });
+    await this.#start({ ...this.#own('sidecar', propagation, env, 'rw'), devices });
     const files = ['state/ready', 'sidecar.code'].map((file) => `-s ${this.directory}/${file}`);
     await this.#poll('the sidecar', files.join(' -o '));
     return await this.status('sidecar');
@@ -146,11 +152,13 @@ export class Pod {
   }
 
   /** Unmounts the volumes, as the kubelet does, and waits until the tables are unloaded. */
-  async remove(disk = 0): Promise<void> {
+  async remove(...disks: readonly number[]): Promise<void> {
     const volumes = this.#deployment.mounts.map((name) => `${this.directory}/${name}`);
     await this.#machine.run(`umount ${volumes.join(' ')}`);
-    const holders = `/sys/dev/block/$(stat -Lc %Hr:%Lr ${this.#machine.devices[disk]})/holders`;
-    await this.#poll('the removal of the tables', `-z "$(ls ${holders})"`);
+    for (const disk of disks.length > 0 ? disks : [0]) {
+      const holders = `/sys/dev/block/$(stat -Lc %Hr:%Lr ${this.#machine.devices[disk]})/holders`;
+      await this.#poll('the removal of the tables', `-z "$(ls ${holders})"`);
+    }
   }
 
   get #runc(): string {
@@ -205,9 +213,8 @@ function bind(
 
 /** An OCI runtime configuration. The network namespace is the machine's. */
 function configOf(container: Container, hostname: string): object {
-  const { rootfs, args, env, uid, mounts, propagation, device, heldBy } = container;
-  const [major, minor] = device?.split(' ').map(Number) ?? [];
-  const capabilities = device === undefined ? [] : PRIVILEGES;
+  const { rootfs, args, env, uid, mounts, propagation, devices, heldBy } = container;
+  const capabilities = devices === undefined ? [] : PRIVILEGES;
   const special = (type: string, destination: string): object => ({
     type,
     source: type,
@@ -234,8 +241,8 @@ function configOf(container: Container, hostname: string): object {
     linux: {
       rootfsPropagation: propagation === 'rshared' ? 'rshared' : 'rslave',
       namespaces: ['mount', 'pid', 'ipc'].map((type) => ({ type })),
-      ...(device !== undefined && {
-        devices: [{ path: '/dev/witan/data', type: 'b', major, minor }],
+      ...(devices !== undefined && {
+        devices,
         resources: { devices: [{ allow: true, access: 'rwm' }] },
       }),
     },

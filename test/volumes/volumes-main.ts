@@ -4,9 +4,18 @@ import { fencing, gate } from './gate.ts';
 import { growth } from './growth.ts';
 import { powerCuts } from './power-cuts.ts';
 import { startSession, WRAPPER_USAGE, wrapperOf } from './session.ts';
+import { severalClaims } from './several-claims.ts';
 import { refusals, tampering } from './tampering.ts';
 
-const SCENARIOS = { refusals, tampering, gate, fencing, growth, 'power-cuts': powerCuts };
+const SCENARIOS = {
+  refusals,
+  tampering,
+  gate,
+  fencing,
+  growth,
+  'several-claims': severalClaims,
+  'power-cuts': powerCuts,
+};
 
 const USAGE = `Usage: npm run test:volumes -- [OPTION]... [SCENARIO]...
 
