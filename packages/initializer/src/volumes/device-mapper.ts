@@ -126,12 +126,14 @@ export class EncryptedDevice implements VolumeKernel {
     const extent = `0 ${sizeBytes / SECTOR_BYTES}`;
     const integrity =
       `${extent} integrity ${this.#disk} ${superblockOffset / SECTOR_BYTES} ${tagBytes} ${mode} ` +
-      `${INTEGRITY_OPTIONS.length} ${INTEGRITY_OPTIONS.join(' ')}\n`;
-    await runTool('dmsetup', ['create', this.#integrity], integrity);
+      `${INTEGRITY_OPTIONS.length} ${INTEGRITY_OPTIONS.join(' ')}`;
     const crypt =
       `${extent} crypt ${CIPHER} ${toHex(dataKey.expose())} 0 /dev/mapper/${this.#integrity} 0 ` +
-      `2 integrity:${tagBytes}:aead sector_size:${blockBytes}\n`;
-    await runTool('dmsetup', ['create', this.#crypt], crypt);
+      `2 integrity:${tagBytes}:aead sector_size:${blockBytes}`;
+    // NAME,UUID,MINOR,FLAGS,TABLE for each device, so the comma in the cipher must be escaped.
+    const escaped = crypt.replace(',', String.raw`\,`);
+    const devices = `${this.#integrity},,,,${integrity};${this.#crypt},,,,${escaped}`;
+    await runTool('dmsetup', ['create', '--concise'], devices);
   }
 }
 

@@ -23,7 +23,7 @@ export async function mountVolume(
   const device = new EncryptedDevice(volume.disk);
   const missing = await missingMounts(places, claim, volume.decrypted);
   if (missing.length === 0) return;
-  // In this container only: the state directory does not propagate mounts.
+  // This mount ends with the container, because the state directory does not propagate mounts.
   const root = join(places.state, `${claim.name}.root`);
   await mkdir(root, { recursive: true, mode: 0o700 });
   await device.mount(root);
@@ -37,7 +37,6 @@ export async function mountVolume(
     await runTool('mount', ['-n', '--bind', source, join(places.mounts, name)]);
   }
   await device.detachWhenUnused();
-  await runTool('umount', ['-n', '-i', root]);
 }
 
 /** Flushes the volume's file system with syncfs(2). */

@@ -7,7 +7,6 @@ const TOOLS = {
   mke2fs: '/sbin/mke2fs',
   resize2fs: '/sbin/resize2fs',
   mount: '/bin/mount',
-  umount: '/bin/umount',
   sync: '/bin/sync',
 } as const;
 
