@@ -33,7 +33,7 @@ function project(
   options: TestProjectInlineConfiguration['test'],
 ): TestProjectInlineConfiguration {
   const include = FILES.filter(([, owner]) => owner === name).map(([file]) => file);
-  return { test: { name, include, ...options } };
+  return { test: { name, include, setupFiles: ['scripts/test-seed.ts'], ...options } };
 }
 
 export default defineConfig({
