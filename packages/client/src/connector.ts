@@ -12,7 +12,7 @@ import {
   type ChannelIdentity,
   type ConnectOptions,
 } from '@witan/transport';
-import { UNVERIFIED, type Dial } from './approved-builds.ts';
+import { connectApproved, UNVERIFIED, type Dial } from './approved-connection.ts';
 import { backoffMs, pause, shuffled, withJitter } from './backoff.ts';
 import {
   coordinatorVerifier,
@@ -232,7 +232,7 @@ export class Connector {
         : await raceConnections(own, times.rival);
     const { endpoint, connection } = await (approvedBuilds === undefined
       ? dial(options)
-      : approvedBuilds.connect(dial, options, this.settings, times.leftMs));
+      : connectApproved(approvedBuilds, dial, options, this.settings, times.leftMs));
     this.close();
     this.#current = { endpoint, connection };
     void connection.closed.then(() => {

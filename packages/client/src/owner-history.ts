@@ -5,34 +5,20 @@
  * Only those signatures and the hash links count here. The history key counts for nothing, because
  * the peer chooses it. A manifest is parsed only after its digest was found to be approved.
  */
-import { parseReferenceValues, type ReferenceValues } from '@witan/attestation';
-import { CodedError, fromUtf8, JsonField, type ClusterId, type Crypto } from '@witan/core';
+import type { Crypto } from '@witan/core';
 import {
   countApprovals,
   manifestDigest,
-  OWNERS_MAX,
-  readFirstOwners,
-  REFERENCE_VALUES_MAX,
   transitionHash,
   TRANSITIONS_MAX,
   type Checkpoint,
-  type FirstOwners,
   type Transition,
 } from '@witan/manifest';
 import type { GetHistoryResponse } from '@witan/protocol';
 import { unpackManifest } from '@witan/transport';
+import { readApproved, type Approved } from './approved-builds.ts';
 import { ClientError } from './errors.ts';
 import { markFromWire, transitionFromWire } from './wire.ts';
-
-/** What a pod knows of its owners' decisions. */
-export interface Approved {
-  readonly coordinators: readonly ReferenceValues[];
-  /** Who may approve the next manifest. Absent if nobody may. */
-  readonly approvers?: FirstOwners | undefined;
-  /** The history has to contain this transition. */
-  readonly checkpoint?: Checkpoint | undefined;
-  readonly clusterId?: ClusterId | undefined;
-}
 
 /** Requests one page of the history. */
 export type AskPage = (
@@ -64,6 +50,9 @@ export async function followOwners(
     ? { ...presented, transition: transitionFromWire(presented.transition).transition }
     : await newestRecord(ask);
   const { clusterId, generation } = newest.transition;
+  if (generation > TRANSITIONS_MAX) {
+    throw unapproved(generation, `at most ${TRANSITIONS_MAX} generations`, 'more');
+  }
   if (clusterId !== (known.clusterId ?? clusterId)) {
     throw new ClientError('CLIENT_OTHER_CLUSTER', {
       expected: String(known.clusterId),
@@ -148,44 +137,6 @@ async function approvedIn(
   const found = manifestDigest(bytes, crypto);
   if (found === transition.manifestDigest) return readApproved(bytes, crypto);
   throw unapproved(transition.generation, `manifest ${transition.manifestDigest}`, found);
-}
-
-/**
- * Reads the Coordinators and the update rule of a trusted manifest. Other fields are ignored,
- * because the manifest may be large, and written for a later version than the pod's.
- *
- * @throws ClientError CLIENT_MANIFEST_INVALID
- */
-export function readApproved(manifest: Uint8Array, crypto: Crypto): Approved {
-  const refuse = ({ path, expected }: { path: string; expected: string }): ClientError =>
-    new ClientError('CLIENT_MANIFEST_INVALID', { path, expected });
-  try {
-    const top = new JsonField(JSON.parse(fromUtf8(manifest)), '', refuse).object();
-    const keys = top
-      .required('owners')
-      .list(0, OWNERS_MAX)
-      .flatMap((item) => {
-        const owner = item.object();
-        const roles = owner.required('roles').list(0, OWNERS_MAX);
-        return roles.some(({ value }) => value === 'update')
-          ? [owner.field('publicKey').value]
-          : [];
-      });
-    const rule = new JsonField(
-      { keys, threshold: top.field('updateThreshold').value },
-      'owners',
-      refuse,
-    );
-    const coordinators = top.required('coordinators').list(1, REFERENCE_VALUES_MAX);
-    return {
-      coordinators: coordinators.map(({ value, path }) => parseReferenceValues(value, path)),
-      approvers: keys.length === 0 ? undefined : readFirstOwners(rule, crypto),
-    };
-  } catch (cause) {
-    const isMalformed = cause instanceof CodedError || cause instanceof SyntaxError;
-    if (cause instanceof ClientError || !isMalformed) throw cause;
-    throw new ClientError('CLIENT_MANIFEST_INVALID', {}, cause);
-  }
 }
 
 function unapproved(generation: number, expected: string, found: string): ClientError {
