@@ -11,8 +11,9 @@ import { skipUnless } from '@witan/testkit/needs';
 import { afterAll, describe, expect, it } from 'vitest';
 import { findProgram } from '../mesh/machine.ts';
 import { useDeployment } from '../support/deployment.ts';
-import { asOwner, eventually, setManifest, startPod, withoutLeader } from './support.ts';
+import { eventually, setManifest, startPod, withoutLeader } from './support.ts';
 
+const WITAN = join(import.meta.dirname, '../../scripts/bin/witan.mjs');
 const INITDB = findProgram('initdb');
 /** PostgreSQL refuses to run as root. */
 const USER = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
@@ -28,10 +29,13 @@ describe('PostgreSQL', skipUnless(INITDB !== undefined, 'PostgreSQL is not insta
     if (home !== '') await rm(home, { recursive: true, force: true });
   });
 
+  /** Pipes the value into the executable. */
   async function importPassword(password: string): Promise<void> {
-    const file = join(test.directory, 'password');
-    await writeFile(file, password);
-    await asOwner(test, 'secret', 'set', 'db-password', '--from-file', file);
+    const { ownerKeyFile, options } = test.current;
+    const argv = [WITAN, 'secret', 'set', 'db-password', '--owner-key', ownerKeyFile, ...options];
+    const running = promisify(execFile)(process.execPath, argv);
+    running.child.stdin?.end(password);
+    await running;
   }
 
   async function query(user: string, password: string, sql: string): Promise<string> {

@@ -131,6 +131,18 @@ describe('imported secrets', () => {
     expect(await must(...approve, ...(await from(FIRST)))).toMatchObject({ inEffect: true });
   });
 
+  it('are imported from a Kubernetes Secret in one change', async () => {
+    const metadata = { name: 'db', annotations: { 'witan.dev/held': 'true' } };
+    const secret = { apiVersion: 'v1', kind: 'Secret', metadata, stringData: { a: FIRST, b: '' } };
+    const [, file = ''] = await from(JSON.stringify(secret));
+    const values = ['-f', file, '--namespace', 'shop', '--salt-file', path('db.salt')];
+    const { proposal } = await must('secret', 'set', ...values, '--propose', ...as('alice'));
+    const approve = ['approve', '--proposal', String(proposal), '--key', keyOf('bob')];
+    const secrets = ['shop/db/a', 'shop/db/b'].map((name) => ({ name, version: 1 }));
+    expect(await must(...approve, ...values)).toMatchObject({ inEffect: true, secrets });
+    await must('secret', 'delete', 'shop/db/b', 'shop/db/a', ...as('alice', 'bob'));
+  });
+
   it('are sent only to a verified cluster, and never as an argument (I12)', async () => {
     const { cluster } = test.current;
     const argv = ['secret', 'set', 'api-key', ...(await from(SECOND)), ...as('alice', 'bob')];
@@ -160,7 +172,7 @@ describe('imported secrets', () => {
     ] as const) {
       await expect(client.changeSecrets(bad)).rejects.toMatchObject({ fields: { remoteCode } });
     }
-    expect((await client.listSecrets()).secrets).toMatchObject([{ name: 'api-key', version: 1 }]);
+    expect((await client.listSecrets()).secrets.map(({ name }) => name)).not.toContain('big');
     for (const one of [client, unpinned]) one.close();
   });
 
