@@ -6,8 +6,9 @@ import { COORDINATORS, type Owner } from '@witan/suite';
 import { askThroughForwarder } from './forwarder.ts';
 import { inOtherNamespace, install } from './other-namespace.ts';
 import { Stage } from './stage.ts';
+import { scaleChart } from './upgrade.ts';
+import { TALK } from './workloads.ts';
 
-const TALK = new URL('../../deploy/examples/talk.yaml', import.meta.url).pathname;
 const PLACEMENT = [
   '--toleration=example.com/tee=snp:NoSchedule',
   '--node-selector=kubernetes.io/os=linux',
@@ -68,7 +69,7 @@ async function deployRenderedChart(owner: Owner): Promise<void> {
   assert.match(stderr, /Skipping Pod \S+web-test-connection.*Deployment \S+web \(ready\)/s);
 }
 
-/** Installs the chart, deploys the example, and upgrades the release. @returns why it is skipped */
+/** Installs the chart, deploys the example, and scales the release. @returns why it is skipped */
 export async function checkChart(stage: Stage): Promise<string | undefined> {
   if ((await helm('version').catch(() => '')) === '') return 'helm is not installed';
   await inOtherNamespace(stage, 'chart', async (owner) => {
@@ -90,7 +91,7 @@ export async function checkChart(stage: Stage): Promise<string | undefined> {
     await cluster.kubectl('rollout', 'status', 'statefulset/witan', '--timeout=300s');
     const pod = await cluster.kubectl('get', 'pods', '--selector', COORDINATORS, '--output=yaml');
     assert.match(pod, /key: other/);
-    assert.match(await owner.ask(['verify']), /^Verified/m);
+    await scaleChart(owner, chart, () => helm(...release, '--reuse-values'));
   });
   return undefined;
 }

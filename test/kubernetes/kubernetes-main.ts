@@ -8,7 +8,7 @@
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { describeError } from '@witan/core';
 import { Kubernetes, Owner } from '@witan/suite';
@@ -22,6 +22,8 @@ const USAGE = `Usage: npm run test:kubernetes -- [options]
                          "kind load image-archive {}"; omit it if they are already loaded
   --stop-node COMMAND    switches the node {} off, for example "docker stop {}"
   --start-node COMMAND   switches it on again; without both the step \`node\` is skipped
+  --release DIR          the dist directory of release 347d056 after npm run images; without it
+                         the step \`release\` is skipped
   --leaders N            how often the leader's pod is deleted (default 3)
   --only STEP,...        only these steps, after install: ${Object.keys(STEPS).join(', ')}
   --namespace NAME       default witan-test; must not exist
@@ -33,6 +35,7 @@ const OPTIONS = {
   'stop-node': { type: 'string' },
   'start-node': { type: 'string' },
   leaders: { type: 'string', default: '3' },
+  release: { type: 'string' },
   only: { type: 'string' },
   namespace: { type: 'string', default: 'witan-test' },
   keep: { type: 'boolean', default: false },
@@ -51,6 +54,7 @@ function settingsOf(values: Values): Settings {
   return {
     leaders,
     only,
+    ...(values.release === undefined ? {} : { release: resolve(values.release) }),
     ...(loadImages === undefined ? {} : { loadImages }),
     ...(stop === undefined || start === undefined ? {} : { power: { stop, start } }),
   };
@@ -90,7 +94,7 @@ async function main(): Promise<number> {
   }
   const cluster = new Kubernetes(values.namespace);
   const directory = mkdtempSync(join(tmpdir(), 'witan-kubernetes-'));
-  const stage = new Stage(new Owner(cluster, directory, first.build.dist));
+  const stage = new Stage(new Owner(cluster, directory, first.dist));
   await cluster.create();
   try {
     return await play(stage, settings);

@@ -12,7 +12,6 @@ import {
   type Pod,
 } from '@witan/suite';
 import type { Stage, Told } from './stage.ts';
-import { deploy, prepare, type BuiltPlan } from './workloads.ts';
 
 interface Members {
   readonly epoch: number;
@@ -121,30 +120,6 @@ export async function loseNode(stage: Stage, power: NodePower): Promise<void> {
   }
   await settle(stage, 3);
   await demandEpoch(stage, 1);
-}
-
-/** Another build, or another number of replicas, by the steps of docs/kubernetes.md. */
-export async function change(stage: Stage, name: string, plan: BuiltPlan): Promise<void> {
-  stage.owner.dist = plan.build.dist;
-  const yaml = await prepare(stage, plan);
-  await deploy(stage);
-  const { epoch, members: found } = await members(stage);
-  const slots = found.length;
-  await stage.during(name, async () => {
-    if (plan.replicas !== slots) {
-      await stage.owner.ask([
-        'cluster',
-        'scale',
-        String(plan.replicas),
-        '--owner-key',
-        stage.owner.keyFile,
-      ]);
-    }
-    await stage.cluster.apply(yaml);
-    await stage.cluster.kubectl('rollout', 'status', 'statefulset/witan', '--timeout=600s');
-    await settle(stage, plan.replicas);
-  });
-  await demandEpoch(stage, epoch);
 }
 
 /** Kills every Coordinator at once. An owner's share brings the same cluster back (I8). */

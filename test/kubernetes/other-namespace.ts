@@ -3,16 +3,17 @@ import assert from 'node:assert/strict';
 import { Kubernetes, Owner } from '@witan/suite';
 import type { Stage } from './stage.ts';
 
-/** Runs `body` in a new namespace that enforces the Pod Security Standard `restricted`. */
+/** Runs `body` in a new namespace that enforces a Pod Security Standard. */
 export async function inOtherNamespace(
   { owner }: Stage,
   suffix: string,
   body: (owner: Owner) => Promise<void>,
+  level: 'baseline' | 'restricted' = 'restricted',
 ): Promise<void> {
   const cluster = new Kubernetes(`${owner.cluster.namespace}-${suffix}`);
   await cluster.create();
   try {
-    const label = 'pod-security.kubernetes.io/enforce=restricted';
+    const label = `pod-security.kubernetes.io/enforce=${level}`;
     await cluster.kubectl('label', 'namespace', cluster.namespace, label);
     await body(new Owner(cluster, owner.path(suffix), owner.dist));
   } finally {

@@ -1,20 +1,21 @@
 /** The steps of the test, in their order. */
 import { join } from 'node:path';
-import { runTemplate, type NodePower } from '@witan/suite';
+import { prepareCoordinators, runTemplate, type NodePower } from '@witan/suite';
 import { checkBackup } from './backup.ts';
-import { buildOf, nextBuild } from './builds.ts';
+import { buildOf, nextBuild, type Build } from './builds.ts';
 import { checkDeploy } from './deploy-checks.ts';
 import { askThroughForwarder } from './forwarder.ts';
 import { checkHeldSecrets } from './held-secrets.ts';
 import { checkChart, checkReapply } from './install-checks.ts';
-import { change, deleteLeaders, deleteTwo, drainNode, loseEverything, loseNode } from './life.ts';
+import { deleteLeaders, deleteTwo, drainNode, loseEverything, loseNode } from './life.ts';
 import { checkPostRenderer } from './post-render.ts';
 import { checkMesh } from './mesh-checks.ts';
 import { startServices, trustReplicas } from './services.ts';
 import type { Stage } from './stage.ts';
 import { checkTokens } from './tokens.ts';
 import { openUnattended } from './unattended.ts';
-import { deploy, prepare, type BuiltPlan } from './workloads.ts';
+import { replaceCoordinators, upgradeFromRelease } from './upgrade.ts';
+import { deploy } from './workloads.ts';
 
 /** What the user wants of a run. */
 export interface Settings {
@@ -22,6 +23,8 @@ export interface Settings {
   readonly only: readonly string[];
   /** Puts the images of the file `{}` on all nodes. */
   readonly loadImages?: string;
+  /** The `dist` directory of an earlier release, with its images. */
+  readonly release?: string;
   readonly power?: NodePower;
 }
 
@@ -34,11 +37,7 @@ export interface Step {
 
 const root = join(import.meta.dirname, '../..');
 /** What is installed first. */
-export const first: BuiltPlan = {
-  build: buildOf(join(root, 'dist')),
-  replicas: 3,
-  isUpgrade: false,
-};
+export const first: Build = buildOf(join(root, 'dist'));
 
 async function load({ loadImages }: Settings, file: string): Promise<void> {
   if (loadImages === undefined) return;
@@ -56,8 +55,8 @@ function plain(body: (stage: Stage, settings: Settings) => Promise<void>): Step 
 }
 
 async function install(stage: Stage, settings: Settings): Promise<void> {
-  await load(settings, first.build.archive);
-  const yaml = await prepare(stage, first);
+  await load(settings, first.archive);
+  const yaml = await prepareCoordinators(stage.owner, 3, 'load');
   await stage.during('apply to verified deployment', async () => {
     await stage.cluster.apply(yaml);
     await deploy(stage);
@@ -102,19 +101,32 @@ export const STEPS: Readonly<Record<string, Step>> = {
   upgrade: plain(async (stage, settings) => {
     const build = await nextBuild(stage.owner.path('next'));
     await load(settings, build.archive);
-    await change(stage, 'rolled to the next build', { ...first, build, isUpgrade: true });
+    stage.owner.dist = build.dist;
+    const command = { args: ['upgrade'], replicas: 3, killAt: /1 of 3 replicas/ };
+    await replaceCoordinators(stage, 'rolled to the next build', command);
   }),
   scale: plain(async (stage) => {
-    await change(stage, 'scaled from 3 to 5', { ...first, replicas: 5, isUpgrade: true });
-    await change(stage, 'scaled from 5 to 3', { ...first, isUpgrade: true });
+    const up = { args: ['scale', '5'], replicas: 5, killAt: /Step 2 of/ };
+    await replaceCoordinators(stage, 'scaled from 3 to 5', up);
+    // Killed after the members have left, and before their pods are deleted.
+    const down = { args: ['scale', '3'], replicas: 3, killAt: /Step 3 of/ };
+    await replaceCoordinators(stage, 'scaled from 5 to 3', down);
   }),
+  release: {
+    run: async (stage, settings) => {
+      if (settings.release === undefined) return 'no earlier release was given (--release)';
+      await load(settings, buildOf(settings.release).archive);
+      await upgradeFromRelease(stage, settings.release);
+      return undefined;
+    },
+  },
   everything: plain(loseEverything),
   unattended: {
     run: async (stage) => {
       const services = await startServices(stage);
       if ('missing' in services) return services.missing;
-      const { settings } = services;
-      await change(stage, 'given services', { ...first, isUpgrade: true, settings });
+      const args = ['upgrade', '--settings', services.settings];
+      await replaceCoordinators(stage, 'given services', { args, replicas: 3 });
       await trustReplicas(stage);
       await openUnattended(stage);
       return undefined;

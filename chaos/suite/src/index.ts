@@ -11,12 +11,7 @@ export {
 } from './stage/processes/stage.ts';
 export { run } from './stage/pods/commands.ts';
 export { until } from './until.ts';
-export {
-  deployWorkloads,
-  installedValues,
-  prepareCoordinators,
-  type Plan,
-} from './stage/pods/install.ts';
+export { deployWorkloads, installedValues, prepareCoordinators } from './stage/pods/install.ts';
 export { COORDINATORS, Kubernetes, type Pod } from './stage/pods/kubernetes.ts';
 export { drain, runTemplate, uncordon, type NodePower } from './stage/pods/nodes.ts';
 export { Owner } from './stage/pods/owner.ts';

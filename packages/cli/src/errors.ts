@@ -110,6 +110,10 @@ const ERRORS = {
   CLI_SHARE_MISMATCH:
     'the share is not the one that was issued to its owner; fetch the latest share with witan share get, and decrypt it again',
   CLI_UNHEALTHY: 'the cluster failed a health check',
+  CLI_UPGRADE_BLOCKED:
+    'the Coordinators cannot be replaced safely now; fix the cause that the message names, and rerun the command',
+  CLI_UPGRADE_WAITING:
+    'the next step needs other owners or another tool; do what the message says, and rerun the command',
   CLI_VERIFICATION_FAILED:
     'verification failed; do not trust this deployment until the failed checks are explained',
   CLI_VOLUME_UNKNOWN: 'the cluster has no volume with this name; see witan volume list',

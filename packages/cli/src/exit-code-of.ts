@@ -46,7 +46,8 @@ export function exitCodeOf(error: unknown): number {
     if (error.code === 'CLI_TRANSITION_STALE') return EXIT_CONFLICT;
     if (error.code === 'CLI_NOT_KEPT') return EXIT_NOT_KEPT;
     if (error.code === 'CLI_STOP_UNSAFE') return EXIT_UNSAFE;
-    if (error.code === 'CLI_RECOVERY_WAITING') return EXIT_WAITING;
+    if (error.code === 'CLI_RECOVERY_WAITING' || error.code === 'CLI_UPGRADE_WAITING')
+      return EXIT_WAITING;
     const failures: readonly string[] = [
       'CLI_FILE_NOT_WRITTEN',
       'CLI_ENDORSEMENTS_INCOMPLETE',
@@ -60,6 +61,7 @@ export function exitCodeOf(error: unknown): number {
       'CLI_OUTPUT_OUTDATED',
       'CLI_SLOTS_PENDING',
       'CLI_UNHEALTHY',
+      'CLI_UPGRADE_BLOCKED',
     ];
     return failures.includes(error.code) ? EXIT_FAILED : EXIT_USAGE;
   }

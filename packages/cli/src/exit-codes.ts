@@ -12,7 +12,7 @@ export const EXIT_REFUSED = 3;
 export const EXIT_CONFLICT = 4;
 /** The slot cannot safely stop now. */
 export const EXIT_UNSAFE = 5;
-/** Shares were accepted, but the cluster is still sealed. */
+/** Shares were accepted, but the cluster is still sealed; or an upgrade waits for somebody. */
 export const EXIT_WAITING = 6;
 /** The change took effect, but the floor keeper has not confirmed it. */
 export const EXIT_NOT_KEPT = 7;
@@ -26,5 +26,5 @@ Exit codes:
   3  refused: attestation, verification or an approval failed
   4  conflict: the update is not based on the latest transition
   5  cluster can-stop: the replica must not stop now
-  6  recover: the share was accepted, but the cluster is still sealed
+  6  waiting: recover needs more shares, or upgrade or scale needs approvals or an apply
   7  the change is active, but the floor keeper has not confirmed it`;

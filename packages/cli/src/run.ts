@@ -17,11 +17,13 @@ import { addSecret } from './commands/secret-group.ts';
 import { addVolume } from './commands/volume-group.ts';
 import { addEvidence } from './evidence/add-evidence.ts';
 import type { ProviderOf } from './evidence/collect.ts';
+import type { RunWitan } from './deploy/steps.ts';
 import { addDeploy } from './install/add-deploy.ts';
 import { addInstall } from './install/add-install.ts';
 import { addRecover } from './recovery/add-recover.ts';
 import { EXIT_OK, EXIT_USAGE } from './exit-codes.ts';
 import type { Command } from 'commander';
+import { addUpgrade } from './upgrade/add-upgrade.ts';
 
 /** Makes simulated hardware for a cluster on Kubernetes; only development has it. */
 export interface SimulatedTee {
@@ -89,7 +91,9 @@ export async function run(options: RunOptions): Promise<number> {
   addBackup(program, runCommand);
   addEndorsements(program, runCommand);
   addInstall(program, runCommand, options.simulatedTee);
-  addDeploy(program, runCommand, (given, output) => run({ ...options, argv: given, ...output }));
+  const runWitan: RunWitan = (given, output) => run({ ...options, argv: given, ...output });
+  addDeploy(program, runCommand, runWitan);
+  addUpgrade(program, runCommand, runWitan, options.simulatedTee);
   addCompletion(program, runCommand);
   options.extraCommands?.(program, runCommand);
   program.hook('preAction', (_, command) => {

@@ -328,7 +328,7 @@ describe('install --upgrade-from', () => {
     const [first] = await hostDataIn('values.json');
     const before = await desk.write('before.json', await desk.read('values.json'));
     const said = await install('--simulated', '--replicas', '5', '--upgrade-from', before);
-    expect(said.stderr).toContain('witan cluster scale 5');
+    expect(said.stderr).toMatch(/Do not apply.*\nNext: witan upgrade --reference-values \S+\n$/);
     const [second, ...rest] = await hostDataIn('values.json');
     expect(rest).toEqual([first]);
     expect((await install('--upgrade-done')).stdout).toContain('only the new Coordinators');

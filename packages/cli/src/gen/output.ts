@@ -179,6 +179,8 @@ export interface Output {
 
   readonly Seed: { readonly "phase": string; readonly "number": number; readonly "commitment": string | null; readonly "slotsLeft": readonly (string)[]; readonly "neededBy": readonly (string)[] };
 
+  readonly Scale: { readonly "ok": boolean; readonly "image": string; readonly "replicas": number; readonly "hostData": string; readonly "steps": readonly ("approve" | "slots" | "apply" | "rollout" | "retire")[]; readonly "dryRun"?: boolean | undefined; readonly "manifest"?: string | undefined };
+
   readonly SecretDelete: Output['SecretSet'];
 
   readonly SecretList: { readonly "ok": boolean; readonly "clusterId": string; readonly "secrets": readonly ({ readonly "name": string; readonly "state": "set" | "deleted" | "missing"; readonly "version": number; readonly "changedAtMs"?: number | undefined; readonly "workloads": readonly (string)[] })[] };
@@ -200,6 +202,8 @@ export interface Output {
   readonly Status: { readonly "ok": boolean; readonly "replicas": readonly (Output['Replica'])[] };
 
   readonly Step: { readonly "name": string; readonly "title": string; readonly "outcome": string; readonly "durationMs": number; readonly "facts": { readonly [name: string]: Json | undefined }; readonly "error"?: string | undefined };
+
+  readonly Upgrade: { readonly "ok": boolean; readonly "image": string; readonly "replicas": number; readonly "hostData": string; readonly "steps": readonly ("approve" | "slots" | "apply" | "rollout" | "retire")[]; readonly "dryRun"?: boolean | undefined; readonly "manifest"?: string | undefined };
 
   readonly Verify: { readonly "protections"?: Output['Protections'] | undefined; readonly "ok": boolean; readonly "simulated": boolean; readonly "firstContact": boolean; readonly "clusterId": string | null; readonly "epoch": number | null; readonly "generation": number | null; readonly "transitionHash": string | null; readonly "manifestDigest": string | null; readonly "checks": readonly ({ readonly "name": string; readonly "title": string; readonly "kind": string; readonly "detail": string; readonly "code"?: string | undefined; readonly "expected"?: string | undefined; readonly "found"?: string | undefined })[]; readonly "replicas": readonly ({ readonly "endpoint": string; readonly "kind": string; readonly "detail": string; readonly "incarnation"?: string | undefined; readonly "measurement"?: string | undefined; readonly "platform"?: string | undefined; readonly "code"?: string | undefined; readonly "simulated"?: boolean | undefined })[]; readonly "recoveries": readonly (Output['FullRecovery'])[]; readonly "log": Json; readonly "workloads": readonly ({ readonly "workload": string; readonly "names": readonly (string)[]; readonly "policy": string; readonly "changing": readonly (string)[]; readonly "pinned": readonly (string)[] })[]; readonly "floorKeeper"?: Output['FloorKeeper'] | undefined };
 

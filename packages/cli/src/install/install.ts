@@ -84,12 +84,58 @@ export async function install(
     await finishUpgrade(context, options);
     return;
   }
+  const { upgradeFrom, referenceValues } = options;
+  // Reports a wrong option before a missing file.
+  teeOf(options, simulatedTee);
+  const inUse = upgradeFrom === undefined ? undefined : await readInstalled(upgradeFrom);
+  const resolved = await resolveInstallation(context, options, simulatedTee, inUse);
+  const made = installOver(inUse, resolved.hardware, resolved.settings);
+  await writeValues(options, resolved, made, ({ path, content }) =>
+    writeReferenceValues(path, content),
+  );
+  const output = await writeObjects(options, made);
+  const { name, namespace, replicas, image, tee } = resolved.settings;
+  const isUpgrade = made.replaced.length > 0;
+  const notes = [
+    resolved.notes,
+    inUse === undefined ? '' : describeChanges(inUse.options, resolved.recorded, options),
+    inherited(options, resolved.services),
+    `Image: ${image}\nReference values: ${referenceValues}\n`,
+    nextCommands({ ...options, name, namespace, replicas, isUpgrade, apply: output.apply }),
+  ];
+  context.printer.note(notes.join(''));
+  await remember(context, {}, { endpoints: [`kubernetes:${namespace}/${name}`] });
+  const { hostData } = made.installation;
+  const result = { ok: true, simulated: tee === 'simulated', referenceValues, hostData };
+  context.printer.result<'Install'>({ ...result, ...output.fields }, output.text);
+}
+
+/** Checked options, completed from the running installation and the defaults. */
+export interface ResolvedInstallation {
+  /** Without `peers`. */
+  readonly settings: InstallSettings;
+  readonly hardware: Hardware;
+  readonly recorded: RecordedOptions;
+  readonly services: Services;
+  /** Warnings for the user. */
+  readonly notes: string;
+}
+
+/**
+ * @param keptImages measurements to use instead of those that the options select
+ * @throws CliError, AttestationError
+ */
+export async function resolveInstallation(
+  context: CommandContext,
+  options: InstallOptions,
+  simulatedTee: SimulatedTee | undefined,
+  inUse: Installed | undefined,
+  keptImages?: MeasuredImages,
+): Promise<ResolvedInstallation> {
   const tee = teeOf(options, simulatedTee);
   if (options.helm !== undefined && options.kustomize !== undefined) {
     throw usage('--helm', 'either --helm or --kustomize', 'both');
   }
-  const { upgradeFrom, referenceValues } = options;
-  const inUse = upgradeFrom === undefined ? undefined : await readInstalled(upgradeFrom);
   const recorded = mergeOptions(options, inUse?.options);
   const plain = settingsOfOptions(recorded);
   const registry = recorded.registry === '' ? undefined : recorded.registry;
@@ -97,8 +143,8 @@ export async function install(
   const services = await servicesOf(options, inUse);
   const firstOwners = await firstOwnersFor(options, inUse?.firstOwners);
   const risks = checkRisks(options, tee, services) + warnWithoutOwners(firstOwners);
-  const hardware = await hardwareOf(options, tee, simulatedTee, inUse);
-  const made = installOver(inUse, hardware, {
+  const hardware = await hardwareOf(options, tee, simulatedTee, inUse, keptImages);
+  const settings = {
     ...plain,
     ...services,
     firstOwners,
@@ -109,32 +155,32 @@ export async function install(
     developmentRoots: rootsOf(hardware),
     peers: [],
     simulatedFiles: hardware.files,
-  });
+  };
   const isSimulated = tee === 'simulated';
-  const { hostData, initdata } = made.installation;
-  const { replaced } = made;
-  const values = { ...hardware, replaced, services, firstOwners, isSimulated, hostData };
-  await writeReferenceValues(
-    referenceValues,
-    referenceValuesText({ ...values, options: recorded }),
-  );
-  await writeCoordinatorInitdata(referenceValues, initdata);
-  if (isSimulated) await writeSimulatedKeys(keysFile(options), hardware.files);
-  const output = await writeObjects(options, made);
   const notes = [
     weakValues(hardware),
     risks,
     !isSimulated && recorded.imagePullSecret.length > 0 ? GUEST_PULL : '',
     isSimulated ? SIMULATED_WARNING : '',
-    inUse === undefined ? '' : describeChanges(inUse.options, recorded, options),
-    inherited(options, services),
-    `Image: ${image}\nReference values: ${referenceValues}\n`,
-    nextCommands({ ...plain, referenceValues, isUpgrade: replaced.length > 0, ...output }),
   ];
-  context.printer.note(notes.join(''));
-  await remember(context, {}, { endpoints: [`kubernetes:${plain.namespace}/${plain.name}`] });
-  const result = { ok: true, simulated: isSimulated, referenceValues, hostData };
-  context.printer.result<'Install'>({ ...result, ...output.fields }, output.text);
+  return { settings, hardware, recorded, services, notes: notes.join('') };
+}
+
+/** Writes the reference values with `write`, and the initdata and keys that go with them. */
+export async function writeValues(
+  options: InstallOptions,
+  { hardware, recorded, services, settings }: ResolvedInstallation,
+  { installation: { hostData, initdata }, replaced }: PreparedInstallation,
+  write: (file: { readonly path: string; readonly content: string }) => Promise<void>,
+): Promise<void> {
+  const { firstOwners, tee } = settings;
+  const isSimulated = tee === 'simulated';
+  const values = { ...hardware, replaced, services, firstOwners, isSimulated, hostData };
+  const content = referenceValuesText({ ...values, options: recorded });
+  // First, so that an interruption never leaves reference values without their initdata.
+  await writeCoordinatorInitdata(options.referenceValues, initdata);
+  await write({ path: options.referenceValues, content });
+  if (isSimulated) await writeSimulatedKeys(keysFile(options), hardware.files);
 }
 
 /** The generated objects in the requested form. */
@@ -146,7 +192,8 @@ interface Rendered {
   readonly text: string;
 }
 
-async function writeObjects(
+/** Writes the chart or the kustomize files, if the options ask for them. */
+export async function writeObjects(
   { helm, kustomize }: InstallOptions,
   made: PreparedInstallation,
 ): Promise<Rendered> {
@@ -191,7 +238,7 @@ async function finishUpgrade(
 }
 
 /** An installation, and the Coordinators that it takes over from. */
-interface PreparedInstallation {
+export interface PreparedInstallation {
   readonly settings: InstallSettings;
   readonly installation: Installation;
   readonly replaced: readonly unknown[];
@@ -240,10 +287,12 @@ async function hardwareOf(
   tee: InstallTee,
   simulatedTee: SimulatedTee | undefined,
   inUse: Installed | undefined,
+  kept: MeasuredImages | undefined,
 ): Promise<Hardware> {
   const runtimeClass = options.runtimeClass ?? inUse?.runtimeClass;
   if (runtimeClass !== undefined) checkRuntimeClass(runtimeClass, tee);
   if (tee !== 'simulated') {
+    if (kept !== undefined) return { tee, files: {}, ...kept };
     const path = options.referenceValuesFrom;
     const expected = 'the file that witan evidence reference-values writes';
     if (path === undefined) throw usage('--reference-values-from', expected, '');
@@ -251,7 +300,7 @@ async function hardwareOf(
   }
   const path = keysFile(options);
   const previousSecret = await readSimulatedKeys(path);
-  if (previousSecret === undefined && options.upgradeFrom !== undefined) {
+  if (previousSecret === undefined && inUse !== undefined) {
     const fields = { what: 'simulated hardware in use', path };
     throw new CliError('CLI_SIMULATED_KEYS_MISSING', {
       fields,
@@ -259,7 +308,7 @@ async function hardwareOf(
   }
   const made = await simulatedTee?.create(previousSecret === undefined ? {} : { previousSecret });
   if (made === undefined) throw usage('--simulated', DEVELOPMENT, NO_SIMULATION);
-  return { tee, ...made };
+  return { tee, ...made, ...kept };
 }
 
 function weakValues({ coordinatorValues }: MeasuredImages): string {

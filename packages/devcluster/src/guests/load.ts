@@ -10,8 +10,10 @@ import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeEvidence, parseReferenceValues } from '@witan/attestation';
-import { createClient, type Client } from '@witan/client';
-import { describeError } from '@witan/core';
+import { ApprovedBuilds, createClient, type Client } from '@witan/client';
+import { describeError, JsonField } from '@witan/core';
+import { nodeCrypto } from '@witan/keys';
+import { readClusterBinding, type FirstOwnersJson } from '@witan/manifest';
 import { simulatedProgramProvider } from '@witan/tee-sim';
 
 /** Settings of the load generator. */
@@ -19,6 +21,8 @@ export interface LoadSettings {
   readonly endpoints: readonly string[];
   /** Reference values of the Coordinators, as in the manifest. */
   readonly coordinators: readonly unknown[];
+  /** If present, the builds that these owners approve are accepted instead, as in a pod. */
+  readonly approvers?: FirstOwnersJson;
   readonly workload: string;
   /** `kept`: one channel for all requests. `fresh`: a new attested channel for each. */
   readonly channel: 'kept' | 'fresh';
@@ -55,6 +59,8 @@ const settings = JSON.parse(readFileSync(process.argv[2] ?? '', 'utf8')) as Load
 const coordinators = settings.coordinators.map((value, index) =>
   parseReferenceValues(value, `coordinators[${index}]`),
 );
+const fields = new JsonField(settings, '', ({ path }) => new TypeError(`invalid ${path}`)).object();
+const builds = settings.approvers && new ApprovedBuilds(readClusterBinding(fields, nodeCrypto));
 const provider = simulatedProgramProvider('load');
 let running = true;
 process.on('SIGTERM', () => {
@@ -78,6 +84,7 @@ function connectTo(offset: number): Client {
   return createClient({
     endpoints: [...endpoints.slice(first), ...endpoints.slice(0, first)],
     coordinators,
+    ...(builds && { approvedBuilds: builds }),
     prover: {
       evidenceTypes: ['snp', 'tdx'],
       prove: async (reportData, signal) =>

@@ -9,6 +9,8 @@ export interface CommandSettings {
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
   readonly timeoutMs?: number;
+  /** Kills the command as soon as its standard error matches. */
+  readonly killAt?: RegExp | undefined;
 }
 
 const TIMEOUT_MS = 120_000;
@@ -17,7 +19,7 @@ const TIMEOUT_MS = 120_000;
 export async function attempt(
   command: string,
   args: readonly string[],
-  { input = '', env = {}, cwd, timeoutMs = TIMEOUT_MS }: CommandSettings = {},
+  { input = '', env = {}, cwd, timeoutMs = TIMEOUT_MS, killAt }: CommandSettings = {},
 ): Promise<CommandResult> {
   return await new Promise((resolve) => {
     const child = spawn(command, args, {
@@ -29,14 +31,17 @@ export async function attempt(
     let stdout = '';
     let stderr = '';
     child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text));
-    child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
+    child.stderr.setEncoding('utf8').on('data', (text: string) => {
+      stderr += text;
+      if (killAt?.test(stderr) === true) child.kill('SIGKILL');
+    });
     const end = (code: number, more: string): void => {
       clearTimeout(timer);
       resolve({ code, stdout, stderr: stderr + more });
     };
     child.on('error', (error) => end(127, String(error)));
     child.on('close', (code, signal) => {
-      const isLate = signal === 'SIGKILL';
+      const isLate = signal === 'SIGKILL' && killAt?.test(stderr) !== true;
       end(code ?? 1, isLate ? `ended after ${timeoutMs / 1000} s without an answer\n` : '');
     });
     child.stdin.on('error', () => undefined);

@@ -14,15 +14,6 @@ export interface InstalledValues {
   readonly workload: readonly { readonly measurement: readonly string[] }[];
 }
 
-/** What differs between one installation and the next. */
-export interface Plan {
-  readonly replicas: number;
-  /** Whether Coordinators of another configuration run already. */
-  readonly isUpgrade: boolean;
-  /** File with a sealing provider and a floor keeper. */
-  readonly settings?: string;
-}
-
 export function installedValues(owner: Owner): InstalledValues {
   return JSON.parse(owner.read(REFERENCE_VALUES)) as InstalledValues;
 }
@@ -34,18 +25,13 @@ export function installedValues(owner: Owner): InstalledValues {
  */
 export async function prepareCoordinators(
   owner: Owner,
-  plan: Plan,
+  replicas: number,
   program: string,
 ): Promise<string> {
   const { namespace } = owner.cluster;
   const version = ['--kubernetes', await Kubernetes.version()];
   const args = ['install', '--simulated', '--namespace', namespace, ...version];
-  const replicas = ['--replicas', String(plan.replicas)];
-  const upgrade = plan.isUpgrade
-    ? ['--upgrade-from', owner.write('before.json', owner.read(REFERENCE_VALUES))]
-    : [];
-  const settings = plan.settings === undefined ? [] : ['--settings', plan.settings];
-  const yaml = await owner.witan([...args, ...replicas, ...upgrade, ...settings]);
+  const yaml = await owner.witan([...args, '--replicas', String(replicas)]);
   const values = installedValues(owner);
   const measured = await bundledMeasurement(program, owner.dist);
   const workload = values.workload.map((entry) => ({

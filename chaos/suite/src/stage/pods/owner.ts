@@ -5,8 +5,8 @@ import type { CommandResult } from '@witan/devcluster';
 import { attempt, run, type CommandSettings } from './commands.ts';
 import type { Kubernetes } from './kubernetes.ts';
 
-/** `recover` and `deploy` wait for pods, in milliseconds. */
-const WITAN_MS = 300_000;
+/** `recover`, `deploy` and `upgrade` wait for pods, in milliseconds. */
+const WITAN_MS = 600_000;
 
 /** See above. */
 export class Owner {
@@ -45,9 +45,9 @@ export class Owner {
     return await run(process.execPath, this.#line(args), this.#settings());
   }
 
-  /** Like `witan`, for commands that may fail. */
-  async tryWitan(args: readonly string[]): Promise<CommandResult> {
-    return await attempt(process.execPath, this.#line(args), this.#settings());
+  /** Like `witan`, for commands that may fail. @param killAt see `CommandSettings` */
+  async tryWitan(args: readonly string[], killAt?: RegExp): Promise<CommandResult> {
+    return await attempt(process.execPath, this.#line(args), { ...this.#settings(), killAt });
   }
 
   /** Runs a command that asks the cluster. */

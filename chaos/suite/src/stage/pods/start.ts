@@ -77,8 +77,7 @@ export async function startPodStage(options: PodStageOptions): Promise<StartedPo
 /** @returns what the Coordinators were installed with */
 async function install(owner: Owner, slots: readonly string[]): Promise<string> {
   const { cluster } = owner;
-  const plan = { replicas: slots.length, isUpgrade: false };
-  const yaml = await prepareCoordinators(owner, plan, PROGRAM);
+  const yaml = await prepareCoordinators(owner, slots.length, PROGRAM);
   await cluster.apply(yaml);
   const settings: GuestSettings = {
     places: slots.map((slot) => ({

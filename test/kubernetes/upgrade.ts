@@ -1,0 +1,115 @@
+/** `witan upgrade` and `witan scale`, with the checks that application pods notice nothing. */
+import assert from 'node:assert/strict';
+import { COORDINATORS, until, type Owner } from '@witan/suite';
+import { demandEpoch, members, settle } from './life.ts';
+import { inOtherNamespace, install } from './other-namespace.ts';
+import { Stage } from './stage.ts';
+import { TALK } from './workloads.ts';
+
+const WAITING = 6;
+const RENEWAL_MS = 180_000;
+
+/** One line for each application pod, which changes if a container restarts. */
+async function applicationPods({ cluster }: Owner): Promise<string> {
+  const counts = '.status.initContainerStatuses[*].restartCount';
+  const columns = `UID:.metadata.uid,INIT:${counts},MAIN:${counts.replace('initC', 'c')}`;
+  const selector = COORDINATORS.replace('=', '!=');
+  return await cluster.kubectl('get', 'pods', '-l', selector, '-o', `custom-columns=${columns}`);
+}
+
+/** Runs `witan`, and expects an exit code. @returns its standard error */
+async function expectCode(owner: Owner, code: number, args: readonly string[]): Promise<string> {
+  const result = await owner.tryWitan(args);
+  assert.equal(result.code, code, result.stderr.slice(-2_000));
+  return result.stderr;
+}
+
+/** The manifest lists only the new Coordinators, and a running pod has renewed under it. */
+async function expectFinished(owner: Owner): Promise<void> {
+  const active = JSON.parse(await owner.ask(['manifest', '--json'])) as {
+    readonly manifest: string;
+    readonly generation: number;
+  };
+  assert.equal((JSON.parse(active.manifest) as { coordinators: unknown[] }).coordinators.length, 1);
+  await until(`a certificate of generation ${active.generation}`, RENEWAL_MS, async () => {
+    const log = await owner.cluster.kubectl('logs', 'deployment/server', '-c', 'witan-renewer');
+    return log.includes(`certificate of generation ${active.generation} `) || undefined;
+  });
+}
+
+/** A command that replaces the Coordinators. */
+export interface Replacement {
+  readonly args: readonly string[];
+  readonly replicas: number;
+  /** The first run is killed when it prints this. */
+  readonly killAt?: RegExp;
+}
+
+/** Runs the command under load. No request may fail, and no application pod may restart. */
+export async function replaceCoordinators(
+  stage: Stage,
+  name: string,
+  { args, replicas, killAt }: Replacement,
+): Promise<void> {
+  const { owner } = stage;
+  const [pods, { epoch }] = [await applicationPods(owner), await members(stage)];
+  await stage.during(name, async () => {
+    if (killAt !== undefined) {
+      const killed = await owner.tryWitan(args, killAt);
+      assert.match(killed.stderr, killAt);
+      assert.notEqual(killed.code, 0);
+    }
+    await expectCode(owner, 0, args);
+    await settle(stage, replicas);
+  });
+  await demandEpoch(stage, epoch);
+  await expectFinished(owner);
+  assert.equal(await applicationPods(owner), pods);
+  const again = await owner.witan([...args, '--dry-run', '--json']);
+  assert.deepEqual((JSON.parse(again) as { steps: unknown }).steps, []);
+}
+
+/** Installs and deploys with the package of an earlier release, and upgrades to this build. */
+export async function upgradeFromRelease(stage: Stage, dist: string): Promise<void> {
+  await inOtherNamespace(
+    stage,
+    'release',
+    async (owner) => {
+      const own = new Stage(owner);
+      const deploy = ['deploy', '-f', TALK, '--namespace', owner.cluster.namespace];
+      const current = owner.dist;
+      owner.dist = dist;
+      await owner.cluster.apply((await install(owner, '--storage', '3Gi')).stdout);
+      await expectCode(owner, 0, deploy);
+      const { root, secret } = await own.told('server');
+
+      owner.dist = current;
+      assert.match(await expectCode(owner, WAITING, ['upgrade']), /accept only the builds/);
+      await expectCode(owner, 0, deploy);
+      await owner.cluster.ready(COORDINATORS.replace('=', '!='), 2);
+      await expectCode(owner, 0, [...deploy, '--upgrade-done']);
+      const pods = await applicationPods(owner);
+      await expectCode(owner, 0, ['upgrade']);
+      await demandEpoch(own, 1);
+      await expectFinished(owner);
+      assert.equal(await applicationPods(owner), pods);
+      const after = await own.told('server');
+      assert.deepEqual([after.root, after.secret], [root, secret]);
+    },
+    'baseline',
+  );
+}
+
+/** Scales an installation that Helm manages. @param helmUpgrade applies the chart */
+export async function scaleChart(
+  owner: Owner,
+  chart: string,
+  helmUpgrade: () => Promise<unknown>,
+): Promise<void> {
+  assert.match(await expectCode(owner, 2, ['scale', '5']), /--helm/);
+  const scale = ['scale', '5', '--helm', chart];
+  assert.match(await expectCode(owner, WAITING, scale), /Next: run helm upgrade/);
+  await helmUpgrade();
+  await expectCode(owner, 0, scale);
+  await expectFinished(owner);
+}
