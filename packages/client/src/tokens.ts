@@ -1,6 +1,7 @@
 /** Requests JWT-SVIDs for a pod, and the public keys that validate them for an owner. */
 import { isP256Spki } from '@witan/keys';
 import { RotationService, TokenService } from '@witan/protocol';
+import { RemoteError } from '@witan/transport';
 import { clusterOfAnswer, type AnswerAnchors, type Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import type { CredentialsRequest } from './credentials.ts';
@@ -30,12 +31,20 @@ export async function fetchToken(
 ): Promise<string> {
   const { connection, timeoutMs } = attempt;
   checkPeerCluster({ connection, anchors });
-  const { token } = await connection.unary(
-    TokenService.method.issueToken,
-    { workload, audiences: [...audiences], volumeToken, ...(ordinal !== undefined && { ordinal }) },
-    { timeoutMs },
-  );
-  return token;
+  const request = { workload, audiences: [...audiences], volumeToken };
+  try {
+    const { token } = await connection.unary(
+      TokenService.method.issueToken,
+      { ...request, ...(ordinal !== undefined && { ordinal }) },
+      { timeoutMs },
+    );
+    return token;
+  } catch (error) {
+    if (!(error instanceof RemoteError) || error.status !== 'UNIMPLEMENTED') throw error;
+    // During an upgrade, another replica may have the service.
+    const fields = { endpoint: attempt.endpoint, expected: 'version 0.2.0 or later' };
+    throw new ClientError('CLIENT_NOT_SERVED', fields, error);
+  }
 }
 
 /**

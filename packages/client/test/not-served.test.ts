@@ -71,3 +71,18 @@ it('goes on to another replica when one has not caught up', async () => {
     expect(credentials.workload).toBe('web');
   }
 });
+
+it('goes on to another replica when one is too old to issue tokens', async () => {
+  // These replicas have no token service.
+  await stage.settled(2);
+  const [tried, stop] = [new Set<string>(), new AbortController()];
+  const client = stage.scene.client({
+    prover: stage.hardware.prover(WORKLOAD),
+    signal: stop.signal,
+    onEvent: (event) => {
+      if (event.kind === 'attempt-failed' && tried.add(event.endpoint).size === 2) stop.abort();
+    },
+  });
+  const asked = client.issueToken({ audiences: ['db'] });
+  await expect(asked).rejects.toMatchObject({ code: 'CLIENT_ABORTED' });
+});

@@ -95,12 +95,12 @@ export async function removeOldVersions(
   }
 }
 
-/** Removes the file of a deleted secret. @throws InitializerError INITIALIZER_OUTPUT_FAILED */
+/** Removes an obsolete secret or key. @throws InitializerError INITIALIZER_OUTPUT_FAILED */
 export async function removeFile(file: string): Promise<void> {
   try {
     await rm(file, { force: true });
   } catch (cause) {
-    const message = 'a deleted secret cannot be removed; check its volume';
+    const message = 'an obsolete file cannot be removed; check its volume';
     throw new InitializerError('INITIALIZER_OUTPUT_FAILED', message, { fields: { file }, cause });
   }
 }

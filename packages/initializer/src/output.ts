@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { toPem } from '@witan/attestation';
 import type { Credentials, Trust } from '@witan/client';
 import { certificatePem, tokenKeySet } from '@witan/keys';
-import type { OutputFile } from './files.ts';
+import { isWritten, removeFile, type OutputFile } from './files.ts';
 import { transitFiles } from './transit/files.ts';
 
 /** All files, in the order in which they must appear. */
@@ -55,6 +55,18 @@ export function trustFiles({ roots, revocationLists, tokenKeys }: Trust): readon
     ...(lists === '' ? [] : [{ name: 'crl.pem', content: lists, mode: 0o444 } as const]),
     ...(tokenKeys.length === 0 ? [] : [{ name: 'jwks.json', content: jwks, mode: 0o444 } as const]),
   ];
+}
+
+/**
+ * Coordinators before 0.2.0 send no token keys. If one reports other roots during an upgrade or
+ * after a rollback, the written keys may include a retired one. Call before writing `trust`.
+ *
+ * @throws InitializerError INITIALIZER_OUTPUT_FAILED
+ */
+export async function removeStaleTokenKeys(directory: string, trust: Trust): Promise<void> {
+  if (trust.tokenKeys.length > 0) return;
+  const roots = trustFiles(trust).filter(({ name }) => name === 'ca.pem');
+  if (!(await isWritten(directory, roots))) await removeFile(join(directory, 'jwks.json'));
 }
 
 /** The current version is written under the secret's name, older ones with a version suffix. */

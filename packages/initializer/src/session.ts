@@ -21,7 +21,13 @@ import type { WorkloadInitdata } from './initdata.ts';
 import { WrittenCredentials, type LiveCredentials } from './live-credentials.ts';
 import { meshFiles, meshMismatch } from './mesh-rules.ts';
 import { podOrdinal } from './ordinal.ts';
-import { outputFiles, secretFiles, trustFiles, type WrittenOutput } from './output.ts';
+import {
+  outputFiles,
+  removeStaleTokenKeys,
+  secretFiles,
+  trustFiles,
+  type WrittenOutput,
+} from './output.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { Renewal, type Held, type RenewalOptions } from './renew.ts';
 import type { Settings } from './settings.ts';
@@ -101,6 +107,7 @@ export class Session {
       writeTrust: async (trust) => {
         const files = [...trustFiles(trust), ...meshFiles(initdata, trust.mesh)];
         if (await isWritten(settings.outputDirectory, files)) return;
+        await removeStaleTokenKeys(settings.outputDirectory, trust);
         await writeOutput(placeOf(settings), files);
         await this.#announce(trust);
       },
@@ -151,6 +158,7 @@ export class Session {
     const { certificate, notAfter, trust } = credentials;
     const [{ importedSecrets }, isRenewer] = [credentials, settings.renew === 'only'];
     await writeImported(importedSecrets, initdata, placeOf(settings), isRenewer, contentPlaces);
+    await removeStaleTokenKeys(settings.outputDirectory, trust);
     const files = outputFiles(credentials, this.#privateKey);
     await writeOutput(placeOf(settings), [...meshFiles(initdata, trust.mesh), ...files]);
     await removeOldVersions(settings.outputDirectory, secretFiles(credentials));

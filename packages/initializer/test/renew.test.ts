@@ -1,8 +1,9 @@
 /** Renewal, and versions of secrets, against real attested servers with simulated hardware. */
-import { X509Certificate, createPrivateKey } from 'node:crypto';
+import { X509Certificate, createPrivateKey, generateKeyPairSync } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
+import { spkiOf } from '@witan/keys';
 import { PublicError } from '@witan/transport';
 import {
   hardware,
@@ -104,6 +105,24 @@ describe('an initializer that renews', () => {
     expect(code).toBe(2);
     expect(stderr).toContain('INITIALIZER_USAGE');
   });
+});
+
+it("drops a retired root's token key, even if an older Coordinator reports it", async () => {
+  await setManifest();
+  const key = spkiOf(generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey);
+  const hasKeysAfter = async (tokenKeys: Uint8Array[], isRotating: boolean): Promise<boolean> => {
+    for (const { faults } of scene.replicas) {
+      faults.issue = (answer) => {
+        const otherRoots = isRotating ? [answer.rootCertificate ?? new Uint8Array()] : [];
+        return { ...answer, trust: { version: 1n, otherRoots, tokenKeys } };
+      };
+    }
+    expect(await initialize()).toMatchObject({ code: 0 });
+    return (await written()).includes('jwks.json');
+  };
+  expect(await hasKeysAfter([key], true)).toBe(true);
+  expect(await hasKeysAfter([], true)).toBe(true);
+  expect(await hasKeysAfter([], false)).toBe(false);
 });
 
 describe('versions of a secret', () => {

@@ -30,8 +30,8 @@ const IDENTITY: Identity = {
   notAfter: Number.POSITIVE_INFINITY,
 };
 
-function issue(audiences: readonly string[], key = KEY): Promise<string> {
-  const times = { now: Date.now(), lifetimeSeconds: 300 };
+function issue(audiences: readonly string[], key = KEY, now = Date.now()): Promise<string> {
+  const times = { now, lifetimeSeconds: 300 };
   const rest = { issuer: undefined, simulated: false };
   return signJwtSvid(key, { spiffeId: ID, audiences, ...times, ...rest });
 }
@@ -122,6 +122,16 @@ describe('the Workload API', () => {
     expect(await codeOf()).toBe(status.UNAVAILABLE);
     ask.mockResolvedValueOnce(await issue(['db'], OTHER_KEY));
     expect(await codeOf()).toBe(status.UNAVAILABLE);
+  });
+
+  it('neither serves nor accepts a token that the host has postdated (I5)', async () => {
+    const postdated = await issue(['db'], KEY, Date.now() + 86_400_000);
+    await expect(validate(postdated)).rejects.toMatchObject({ code: status.INVALID_ARGUMENT });
+    ask.mockResolvedValueOnce(postdated);
+    await expect(fetchToken(address, ['db'])).rejects.toMatchObject({ code: status.UNAVAILABLE });
+    const skewed = await issue(['db'], KEY, Date.now() + 59_000);
+    ask.mockResolvedValueOnce(skewed);
+    expect(await fetchToken(address, ['db'])).toBe(skewed);
   });
 
   it.each([undefined, 'JWT', 'JOSE'])('accepts the type %s', async (typ) => {

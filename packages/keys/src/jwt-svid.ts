@@ -9,6 +9,8 @@ export const TOKEN_LIFETIME_SECONDS = 300;
 export const SIMULATED_CLAIM = 'dev.witan.simulated';
 
 const ALGORITHM = 'ES256';
+/** `nbf` is backdated for validators whose clocks are behind. */
+const CLOCK_SKEW_SECONDS = 60;
 const AUDIENCES_MAX = 16;
 const AUDIENCE_BYTES_MAX = 512;
 /** More than a token with the largest audiences has. */
@@ -92,6 +94,8 @@ export async function signJwtSvid(key: KeyObject, request: TokenRequest): Promis
     sub: spiffeId,
     aud: [...audiences],
     iat,
+    // Otherwise a host that sets the signer's clock ahead would extend the token's life (I5).
+    nbf: iat - CLOCK_SKEW_SECONDS,
     exp: iat + lifetimeSeconds,
     jti: randomUUID(),
     ...(simulated && { [SIMULATED_CLAIM]: true }),

@@ -27,11 +27,14 @@ export function tokenService(context: ServiceContext): ServiceRegistration<PeerC
   const turns = new ConcurrencyLimiter(AT_ONCE_MAX);
   return serviceRegistration<typeof TokenService, PeerClaims>(TokenService, {
     issueToken: (request, { peer, signal }) =>
-      turns.run(hostOf(peer), signal, async () => ({ token: await issue(context, request, peer) })),
+      turns.run(hostOf(peer), signal, async () => ({
+        token: await issueToken(context, request, peer),
+      })),
   });
 }
 
-async function issue(
+/** @throws PublicError */
+export async function issueToken(
   context: ServiceContext,
   request: IssueTokenRequest,
   peer: AttestedPeer<PeerClaims>,
@@ -56,6 +59,7 @@ async function issue(
     issuer: manifest.tokenIssuer,
     now: context.clock.now(),
     lifetimeSeconds: Math.min(TOKEN_LIFETIME_SECONDS, workload.certificateLifetimeSeconds),
-    simulated: isSimulated(manifest),
+    // As for certificates: the CAs keep their mark when a manifest drops the development roots.
+    simulated: isSimulated(manifest) || context.signing.meshCa(cluster)?.simulated === true,
   });
 }
