@@ -137,8 +137,12 @@ async function checkScaleDown(owner: Owner): Promise<void> {
   const before = { job: await uidOf('job/once'), pod: await uidOf('pod/bare') };
   const { stdout: yaml, stderr } = await install(owner, '--replicas', '1', ...UPGRADE);
   assert.match(stderr, /witan deploy .*witan cluster scale 1 .*kubectl apply .*witan recover /s);
-  await deploy(owner, items, [1, /CLI_RECREATE_REQUIRED.*=Pod \S+bare\)/]);
-  await deploy(owner, items, [0, /Next: witan cluster scale 1 /], '--recreate');
+  await deploy(owner, items, [0, /Next: witan cluster scale 1 /]);
+  assert.equal(await uidOf('pod/bare'), before.pod, 'new Coordinators replace no pod');
+  // This option changes the initdata of every pod.
+  const refusing = '--refuse-retired';
+  await deploy(owner, items, [1, /CLI_RECREATE_REQUIRED.*=Pod \S+bare\)/], refusing);
+  await deploy(owner, items, [0, /Skipping Job/], refusing, '--recreate');
   assert.equal(await uidOf('job/once'), before.job);
   assert.notEqual(await uidOf('pod/bare'), before.pod);
   const values = owner.read('witan-reference-values.json');
