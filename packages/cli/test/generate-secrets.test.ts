@@ -54,3 +54,25 @@ it('refuses a rule without a Secret, and an output that replaces the only copy',
   expect(inPlace.error?.code).toBe('CLI_FILE_EXISTS');
   expect(await readFile(scene.desk.path('in.yaml'), 'utf8')).toBe(TEXT);
 });
+
+it('does not give a held value to the host because its mark is missing', async () => {
+  await scene.generate(TEXT, '--config', config);
+  const manifest = await readFile(scene.desk.path('made/manifest.json'), 'utf8');
+  const again = ['--namespace', 'shop', '--keep', await scene.write('former.json', manifest)];
+  expect((await scene.generate(TEXT, ...again)).error?.code).toBe('KUBERNETES_SECRET_NOT_HELD');
+  const released = TEXT.replace(
+    '{ name: db }',
+    '{ name: db, annotations: { witan.dev/held: "false" } }',
+  );
+  expect((await scene.generate(released, ...again)).error).toBeUndefined();
+});
+
+it('imports neither invalid base64 nor the emptied Secret of another namespace', async () => {
+  const read = async (text: string): Promise<unknown> =>
+    await readKubernetesValues([await scene.write('s.yaml', text)], {}, 'db');
+  await expect(read(secret('db').replace('stringData', 'data'))).rejects.toThrow('base64');
+  const emptied = secret('db')
+    .replace('name: db', 'name: db, namespace: b')
+    .replace('db-value', '""');
+  await expect(read(secret('db') + emptied)).rejects.toThrow('only empty values');
+});

@@ -10,6 +10,8 @@ export interface Located<Value = unknown> {
   readonly value: Value;
   /** Dotted, for error messages. */
   readonly path: string;
+  /** Errors name only the type of the value, and of the fields in it. */
+  readonly isSecret?: boolean;
 }
 
 /** The path of a child field. */
@@ -22,7 +24,7 @@ export function keyPath(path: string, key: string): string {
 export function field(parent: Located<Fields>, key: string): Located | undefined {
   const value = Object.hasOwn(parent.value, key) ? parent.value[key] : undefined;
   if (value === undefined || value === null) return undefined;
-  return { value, path: keyPath(parent.path, key) };
+  return { value, path: keyPath(parent.path, key), ...(parent.isSecret && { isSecret: true }) };
 }
 
 /** @throws KubernetesError KUBERNETES_FIELD_MISSING */
@@ -39,8 +41,8 @@ export function requiredField(parent: Located<Fields>, key: string): Located {
 
 /** @throws KubernetesError KUBERNETES_FIELD_WRONG_TYPE */
 export function asFields(located: Located): Located<Fields> {
-  const { value, path } = located;
-  if (isObject(value)) return { value, path };
+  const { value } = located;
+  if (isObject(value)) return { ...located, value };
   throw wrongType(located, 'a map');
 }
 
@@ -88,12 +90,18 @@ export function invalid(located: Located, expected: string): KubernetesError {
 }
 
 function wrongType(located: Located, expected: string): KubernetesError {
-  const found = describe(located.value);
+  const found = located.isSecret ? describeType(located.value) : describe(located.value);
   return new KubernetesError('KUBERNETES_FIELD_WRONG_TYPE', {
     path: located.path,
     expected,
     found,
   });
+}
+
+/** Describes a value that may be a secret, without quoting it. */
+export function describeType(value: unknown): string {
+  if (typeof value === 'string') return 'text';
+  return typeof value === 'number' || typeof value === 'boolean' ? typeof value : describe(value);
 }
 
 /** Describes a value for an error message. */

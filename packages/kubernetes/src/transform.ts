@@ -12,7 +12,8 @@ import { draftOf, type Drafts } from './drafts.ts';
 import { KubernetesError, clip } from './errors.ts';
 import { field } from './fields.ts';
 import { unpackAnnotation } from './guest-texts.ts';
-import { leftoverWarnings, withoutHeldValues } from './held/remove-values.ts';
+import { leftoverWarnings } from './held/leftovers.ts';
+import { withoutHeldValues } from './held/remove-values.ts';
 import { heldIn, type FindHeld } from './held/secrets.ts';
 import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from './initdata.ts';
 import { inject } from './inject/index.ts';
@@ -56,6 +57,8 @@ export interface TransformSettings extends InjectionSettings {
   readonly mesh?: boolean;
   /** The mesh of the active manifest, whose virtual addresses are kept. */
   readonly formerMesh?: Mesh | undefined;
+  /** The imported secrets that the active manifest grants. */
+  readonly formerHeld?: readonly string[];
 }
 
 /** One confidential pod of the deployment. */
@@ -129,13 +132,13 @@ export function transformDeployment(
   settings: TransformSettings,
   report: Report = stopAtFirst,
 ): TransformedDeployment {
-  const { namespace, simulated, initializerImage } = settings;
+  const { namespace, simulated, initializerImage, formerHeld = [] } = settings;
   if (simulated === undefined && !isPinned(initializerImage)) {
     const expected = 'name@sha256:<64 hex digits>';
     const fields = { path: 'initializer image', expected, found: clip(initializerImage) };
     report(new KubernetesError('KUBERNETES_IMAGE_NOT_PINNED', fields));
   }
-  const cleaned = withoutHeldValues(withoutEmptyFields(given), namespace, report);
+  const cleaned = withoutHeldValues(withoutEmptyFields(given), namespace, formerHeld, report);
   const { sources } = cleaned;
   const objects = objectsOf(sources, report);
   const { confidential, outside } = findPods(objects, namespace, report);
@@ -175,7 +178,7 @@ export function transformDeployment(
   const files = sources.map((one) => rewriteFile(one, prepared, { drafts, ...plan }, report));
   return {
     files,
-    secretWarnings: [...cleaned.warnings, ...leftoverWarnings(cleaned.held, files)],
+    secretWarnings: [...cleaned.warnings, ...leftoverWarnings(cleaned.held, sources, files)],
     emptiedFiles: cleaned.emptiedFiles,
     mesh: plan.mesh,
     meshWarnings: plan.warnings,

@@ -11,7 +11,7 @@ import {
   type Node,
 } from 'yaml';
 import { KubernetesError, clip, type KubernetesErrorCode } from './errors.ts';
-import { describe, keyPath, type Fields } from './fields.ts';
+import { describeType, keyPath, type Fields } from './fields.ts';
 import {
   ALIASES_MAX,
   DEPLOYMENT_CHARACTERS_MAX,
@@ -100,7 +100,7 @@ export function readDocument(given: Chunk, place: string): SourceDocument | unde
   const value = valueOf(tree, place);
   if (value === null) return undefined;
   if (!isObject(value)) {
-    throw error('KUBERNETES_YAML_INVALID', place, 'a map', describe(value));
+    throw error('KUBERNETES_YAML_INVALID', place, 'a map', describeType(value));
   }
   checkValues(value, place);
   return { chunk, tree, fields: value, place };
@@ -131,7 +131,7 @@ function checked(
     const line = chunk.line + (problem.linePos?.[0].line ?? 1) - 1;
     const found = `${problem.code} at line ${line}`;
     // The rest of the parser's message quotes the text, and counts lines within the document.
-    const reason = new Error(problem.message.replace(/ at line \d+, column \d+:\n[^]*/, ''));
+    const reason = reasonOf(problem.message.replace(/ at line \d+, column \d+:\n[^]*/, ''));
     throw error('KUBERNETES_YAML_INVALID', place, expectedIn(chunk, 'YAML'), found, reason);
   }
   if (tree === undefined || second !== undefined) {
@@ -228,8 +228,14 @@ function valueOf(
     return value;
   } catch (cause) {
     const expected = `known anchors, at most ${ALIASES_MAX} aliases, << with maps`;
-    throw error('KUBERNETES_YAML_INVALID', place, expected, 'something else', cause);
+    const reason = cause instanceof Error ? reasonOf(cause.message) : undefined;
+    throw error('KUBERNETES_YAML_INVALID', place, expected, 'something else', reason);
   }
+}
+
+/** After a colon, the parser quotes a token, which can be a password that starts with * or >. */
+function reasonOf(message: string): Error {
+  return new Error(message.replace(/: [^]*/, ''));
 }
 
 /** Enforces size limits and rejects values that JSON cannot represent. */

@@ -1,5 +1,6 @@
 /** Secrets that Witan holds: the output has the same files, and neither values nor their hashes. */
 import { createHash } from 'node:crypto';
+import { describeError } from '@witan/core';
 import { readInitdata } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
@@ -91,6 +92,16 @@ describe('a held Secret', () => {
     });
   });
 
+  it('is mounted read-only, unless a mount point has to be created in it', () => {
+    const mountOf = (container: object): unknown => {
+      const [pod] = parseAllDocuments(transform(deployment({ container })).yaml);
+      const fields = pod?.toJS() as { spec: PodSpec };
+      return fields.spec.containers[0]?.volumeMounts?.[0];
+    };
+    expect(mountOf({})).toEqual({ ...MOUNT, readOnly: true });
+    expect(mountOf({ volumeMounts: [MOUNT, { ...MOUNT, mountPath: '/login/b' }] })).toEqual(MOUNT);
+  });
+
   const variable = (key: string): object => ({
     env: [{ name: 'VAR', valueFrom: { secretKeyRef: { name: 'db', key } } }],
   });
@@ -106,6 +117,10 @@ describe('a held Secret', () => {
     ['not in witan.dev/changing', { annotations: { 'witan.dev/changing': '*' } }],
     ['without tokens', { volume: { projected: { sources: [{ secret: { name: 'db' } }, token] } } }],
     ['only pods read', { secret: { type: 'kubernetes.io/dockerconfigjson' } }],
+    [
+      'type Opaque',
+      { secret: { type: 'kubernetes.io/ssh-auth', data: { 'ssh-privatekey': 'YQ==' } } },
+    ],
     ['disableNameSuffixHash', { secret: named('db-5c7fm2k9t4') }],
   ])('is refused with KUBERNETES_SECRET_NOT_HELD and the advice "%s"', (advice, parts) => {
     expect(() => transform(deployment(parts))).toThrow(advising(advice));
@@ -128,5 +143,72 @@ describe('a held Secret', () => {
       'Pod default/web is not confidential, so it gets empty values for default/db/password',
       'a.yaml has another copy of default/db/password or its hash, which the host sees',
     ]);
+  });
+});
+
+describe('traces of a held value', () => {
+  const withObject = (object: object, parts: Parts = {}): string =>
+    `${deployment(parts)}---\n${stringify({ apiVersion: 'v1', ...object })}`;
+  const base64 = (text: string): string => Buffer.from(text).toString('base64');
+  const checksum = 'ab'.repeat(32);
+  const other = (metadata: object, container: object = {}): object => ({
+    kind: 'Pod',
+    metadata: { name: 'other', ...metadata },
+    spec: { containers: [{ name: 'app', image: IMAGE, ...container }] },
+  });
+  const user = { name: 'USER', valueFrom: { secretKeyRef: { name: 'db', key: 'user' } } };
+
+  it.each([
+    ['that uses another key', other({ annotations: { checksum } }, { env: [user] })],
+    ['that does not use the Secret', other({ annotations: { 'checksum/secrets': checksum } })],
+    ['if it is truncated', other({ annotations: { 'checksum/secret': checksum.slice(0, 8) } })],
+  ])('a checksum is removed from a pod %s', (_what, pod) => {
+    expect(transform(withObject(pod, { held: 'password' })).yaml).not.toContain('checksum');
+  });
+
+  it('checksums that stay are named', () => {
+    const metadata = { labels: { hash: 'ab12cd34' }, annotations: { 'checksum/env': checksum } };
+    const [warning] = transform(withObject(other(metadata))).secretWarnings;
+    expect(warning).toContain('hash (Pod other), checksum/env (Pod other)');
+  });
+
+  const pem = '-----BEGIN KEY-----\nc2VjcmV0\n-----END KEY-----\n';
+  const url = (password: string): string => base64(`postgres://shop:${password}@db/shop`);
+
+  it.each([
+    ['inside base64 data', PASSWORD, { kind: 'Secret', data: { url: url(PASSWORD) } }],
+    ['in a URL', 'p@ss/word', { kind: 'Secret', data: { url: url('p%40ss%2Fword') } }],
+    ['with several lines', pem, { kind: 'ConfigMap', data: { key: pem } }],
+    ['without its newline', `${PASSWORD}\n`, { kind: 'ConfigMap', data: { a: `${PASSWORD};` } }],
+  ])('a copy is found %s', (_what, password, object) => {
+    const text = withObject({ metadata: { name: 'copy' }, ...object }, { password });
+    expect(transform(text).secretWarnings.join()).toContain('copy of default/db/password');
+  });
+
+  it.each([
+    { labels: { 'witan.dev/held': 'true' } },
+    { annotation: { 'witan.dev/held': 'true' } },
+    { annotations: { 'wtian.dev/held': 'true' } },
+    { annotations: null, 'witan.dev/held': 'true' },
+  ])('a misplaced mark is an error: %j', (metadata) => {
+    const secret = { metadata: { name: 'db', ...metadata } };
+    expect(() => transform(deployment({ secret }))).toThrow(advising('witan.dev/held'));
+  });
+
+  it.each([
+    ['data: { pin: 90817263 }', 'KUBERNETES_FIELD_WRONG_TYPE'],
+    ['stringData: x90817263', 'KUBERNETES_FIELD_WRONG_TYPE'],
+    ['stringData: { pin: *90817263 }', 'KUBERNETES_YAML_INVALID'],
+    ['stringData:\n  pin: >x90817263', 'KUBERNETES_YAML_INVALID'],
+    ['---\nx90817263', 'KUBERNETES_YAML_INVALID'],
+  ])('the error for %j does not quote it', (lines, code) => {
+    let error: unknown;
+    try {
+      transform(`${deployment()}---\napiVersion: v1\nkind: Secret\n${lines}\n`);
+    } catch (thrown) {
+      error = thrown;
+    }
+    expect(error).toMatchObject({ code });
+    expect(describeError(error)).not.toContain('90817263');
   });
 });

@@ -240,6 +240,7 @@ async function prepare(
     strict: options.strict === true,
     mesh: options.mesh === true,
     formerMesh: former?.mesh,
+    formerHeld: Object.values(former?.workloads ?? {}).flatMap((one) => one.importedSecrets ?? []),
     kubernetesMinor: options.kubernetes === undefined ? undefined : minorOf(options.kubernetes),
     coordinator: {
       endpoints: endpointsIn(options) ?? values.coordinatorEndpoints,

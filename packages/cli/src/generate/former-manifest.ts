@@ -30,6 +30,7 @@ export interface FormerManifest {
 interface FormerWorkload {
   readonly referenceValues: readonly unknown[];
   readonly ipAddresses?: readonly unknown[];
+  readonly importedSecrets?: readonly string[];
   /** Names, or objects that say more than a deployment can. */
   readonly secrets?: readonly (string | { readonly name: string })[];
 }

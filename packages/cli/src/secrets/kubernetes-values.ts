@@ -24,7 +24,12 @@ export async function readKubernetesValues(
   wanted: string | readonly string[] | undefined,
 ): Promise<Values> {
   const keys = chosen(await readKeys(file, options), wanted);
-  for (const [secret, own] of Map.groupBy(keys, (key) => key.secret)) {
+  const malformed = keys.find(({ isValid }) => !isValid);
+  if (malformed !== undefined) {
+    const message = 'a value in data is not base64; encode it, or move it to stringData';
+    throw new CliError('CLI_USAGE', message, { fields: { secret: malformed.name } });
+  }
+  for (const [secret, own] of Map.groupBy(keys, (key) => `${key.namespace}/${key.secret}`)) {
     if (own.some(({ value }) => value.byteLength > 0)) continue;
     const message = 'the Secret has only empty values; use the input of witan generate';
     throw new CliError('CLI_USAGE', message, { fields: { secret } });

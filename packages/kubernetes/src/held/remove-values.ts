@@ -1,5 +1,4 @@
 /** Removes the values of held Secrets from a deployment, and the charts' hashes of them. */
-import { createHash } from 'node:crypto';
 import { RUNTIME_CLASS_PREFIX } from '../custom-kinds.ts';
 import type { Fields, Located } from '../fields.ts';
 import { objectsOf, type KubernetesObject } from '../objects.ts';
@@ -8,18 +7,15 @@ import { contentsOf, type FindContents } from '../policy/contents.ts';
 import { attempt, type Report } from '../report.ts';
 import { withChanges, type Change } from '../source-changes.ts';
 import type { YamlPath } from '../yaml-edit.ts';
-import type { DeploymentFile, Source } from '../yaml-source.ts';
-import { heldIn, secretsIn, type FindHeld, type FoundSecret } from './secrets.ts';
+import type { Source } from '../yaml-source.ts';
+import { isDigest } from './leftovers.ts';
+import { heldIn, refuseUnmarked, secretsIn, type FindHeld, type FoundSecret } from './secrets.ts';
 import { heldInPod } from './uses.ts';
 
 /** kubectl copies the whole object into this annotation. */
 const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
-/** The output of Helm's `sha1sum`, `sha256sum` or `sha512sum`. */
-const DIGEST = /^(sha\d+:)?([0-9a-f]{40}|[0-9a-f]{64}|[0-9a-f]{128})\s*$/;
-/** Keys of such annotations, as opposed to one with a commit ID. */
-const DIGEST_KEY = /checksum|hash|sha|secret|digest/i;
-/** Shorter values occur in any text by chance. */
-const SEARCHED_BYTES_MIN = 8;
+/** Keys of checksums that cover a Secret, even on a pod that does not use it. */
+const OF_SECRET = /secret|password|credential/i;
 
 /** A deployment without held values. */
 export interface Cleaned {
@@ -31,28 +27,39 @@ export interface Cleaned {
   readonly emptiedFiles: readonly string[];
 }
 
-/** The pod-side lookups of a namespace. */
-type Lookups = (namespace: string) => readonly [FindContents, FindHeld];
+/** The pod-side lookups, by namespace. */
+interface Lookups {
+  readonly contents: (namespace: string) => FindContents;
+  readonly held: (namespace: string) => FindHeld;
+  /** All keys of the Secrets that have a held key. */
+  readonly anyKey: (namespace: string) => FindHeld;
+}
 
-/** @param report receives the errors of malformed Secrets */
+/**
+ * @param formerHeld the imported secrets that the active manifest grants
+ * @param report receives the errors of malformed Secrets
+ */
 export function withoutHeldValues(
   sources: readonly Source[],
   namespace: string,
+  formerHeld: readonly string[],
   report: Report,
 ): Cleaned {
   // The transformation reports malformed objects.
   const ignore = (): undefined => undefined;
   const objects = objectsOf(sources, ignore);
-  const held = secretsIn(objects, namespace, report).filter((one) => one.held.size > 0);
+  const secrets = secretsIn(objects, namespace, report);
+  const former = new Set(formerHeld);
+  for (const secret of secrets) attempt(report, () => refuseUnmarked(secret, former));
+  const held = secrets.filter((one) => one.held.size > 0);
   if (held.length === 0) return { sources, held, warnings: [], emptiedFiles: [] };
-  const [contentsIn, findHeld] = [
-    contentsOf(
-      held.map(({ object }) => object),
-      namespace,
-    ),
-    heldIn(held),
-  ];
-  const lookups: Lookups = (name) => [contentsIn(name), findHeld(name)];
+  const heldObjects = held.map(({ object }) => object);
+  const allKeys = ({ contents }: FoundSecret) => new Map([...contents].map(([key]) => [key, key]));
+  const lookups: Lookups = {
+    contents: contentsOf(heldObjects, namespace),
+    held: heldIn(held),
+    anyKey: heldIn(held.map((one) => ({ ...one, held: allKeys(one) }))),
+  };
   const warnings: string[] = [];
   const changes = [
     ...held.flatMap(emptied),
@@ -93,21 +100,22 @@ function podChanges(
   const title = `${object.kind} ${namespace}/${textIn(metadata, 'name') ?? ''}`;
   return templatesOf(object).flatMap(({ path, template }) => {
     const spec = mapIn(template, 'spec');
-    const used = [...new Set(heldInPod(spec, ...lookups(namespace)))];
-    if (used.length === 0) return [];
-    if (textIn(spec, 'runtimeClassName')?.startsWith(RUNTIME_CLASS_PREFIX) !== true) {
+    const contents = lookups.contents(namespace);
+    const used = [...new Set(heldInPod(spec, contents, lookups.held(namespace)))];
+    const isConfidential = textIn(spec, 'runtimeClassName')?.startsWith(RUNTIME_CLASS_PREFIX);
+    if (used.length > 0 && isConfidential !== true) {
       warnings.push(`${title} is not confidential, so it gets empty values for ${used.join(', ')}`);
     }
-    const { keys, changes } = withoutAnnotations(object, path, template, isDigest);
+    // A chart hashes the whole Secret, whichever keys the pod uses.
+    const usesAnyKey = heldInPod(spec, contents, lookups.anyKey(namespace)).length > 0;
+    const isRemoved = (key: string, value: unknown): boolean =>
+      isDigest(key, value) && (usesAnyKey || OF_SECRET.test(key));
+    const { keys, changes } = withoutAnnotations(object, path, template, isRemoved);
     if (keys.length > 0) {
       warnings.push(`${title}: removed ${keys.join(', ')}, which may be a hash of a held Secret`);
     }
     return changes;
   });
-}
-
-function isDigest(key: string, value: unknown): boolean {
-  return DIGEST_KEY.test(key) && typeof value === 'string' && DIGEST.test(value);
 }
 
 function withoutAnnotations(
@@ -121,22 +129,4 @@ function withoutAnnotations(
   const value = Object.fromEntries(all.filter(([key]) => !keys.includes(key)));
   const change = { document, path: [...at, ...path, 'metadata', 'annotations'], value };
   return { keys, changes: keys.length === 0 ? [] : [change] };
-}
-
-/** Warns of held values that the output still contains elsewhere, such as in a database URL. */
-export function leftoverWarnings(
-  held: readonly FoundSecret[],
-  files: readonly DeploymentFile[],
-): readonly string[] {
-  return held.flatMap(({ contents, held: names }) =>
-    [...names].flatMap(([key, name]) => {
-      const value = Buffer.from(contents.get(key) ?? []);
-      if (value.length < SEARCHED_BYTES_MIN) return [];
-      const forms = [value.toString(), value.toString('base64')];
-      const needles = [...forms, createHash('sha256').update(value).digest('hex')];
-      return files
-        .filter(({ text }) => needles.some((needle) => text.includes(needle)))
-        .map((file) => `${file.name} has another copy of ${name} or its hash, which the host sees`);
-    }),
-  );
 }

@@ -2,7 +2,7 @@
  * Kubernetes Secrets that Witan holds. An annotation marks them. Their values are imported into the
  * cluster, and the generated Secret keeps only the keys.
  */
-import { textList } from '@witan/core';
+import { isObject, textList } from '@witan/core';
 import { heldName, isHeldName } from '@witan/manifest';
 import { ANNOTATIONS } from '../annotations.ts';
 import { KubernetesError } from '../errors.ts';
@@ -21,6 +21,8 @@ export const HELD_ANNOTATION = 'witan.dev/held';
 const NODE_TYPES = /^(kubernetes\.io\/(docker|service-account-token)|bootstrap\.kubernetes\.io\/)/;
 /** The suffix that kustomize computes from the values. */
 const HASH_SUFFIX = /-[24-9bcdfghkmt]{10}$/;
+/** The annotation, also with a misspelt prefix. */
+const LIKE_HELD = /^w[\w.]*[/._-]held$/i;
 
 /** A Secret in a deployment's files. */
 export interface FoundSecret {
@@ -61,6 +63,7 @@ function readSecret(object: KubernetesObject, defaultNamespace: string): FoundSe
   const namespace = textIn(metadata, 'namespace') ?? defaultNamespace;
   const name = textIn(metadata, 'name') ?? '';
   const contents: Contents = readContents('Secret', top).volume ?? new Map();
+  refuseMisplaced(metadata);
   const keys = heldKeys(mapIn(metadata, 'annotations'), contents);
   const held = new Map(keys.map((key) => [key, heldName(namespace, name, key)]));
   const refuse = (key: string, expected: string, found: string): KubernetesError =>
@@ -73,6 +76,9 @@ function readSecret(object: KubernetesObject, defaultNamespace: string): FoundSe
   if (held.size > 0 && NODE_TYPES.test(type)) {
     throw refuse('type', 'a Secret that only pods read', type);
   }
+  if (type === 'kubernetes.io/ssh-auth' && held.has('ssh-privatekey')) {
+    throw refuse('type', 'type Opaque, because Kubernetes rejects an empty ssh-privatekey', type);
+  }
   if (held.size > 0 && HASH_SUFFIX.test(name)) {
     const expected = "a name without kustomize's hash of the values; set disableNameSuffixHash";
     throw refuse('metadata', expected, 'a name with a hash suffix');
@@ -82,6 +88,40 @@ function readSecret(object: KubernetesObject, defaultNamespace: string): FoundSe
     throw refuse('metadata', 'NAMESPACE/NAME/KEY with at most 253 characters', unfit.slice(0, 80));
   }
   return { object, namespace, name, contents, held };
+}
+
+/** A mark among the labels, or with the wrong indentation, would leave the values in the output. */
+function refuseMisplaced(metadata: Located<Fields>): void {
+  const inner = Object.keys(metadata.value).filter((key) => isObject(metadata.value[key]));
+  for (const { path, value } of [metadata, ...inner.map((key) => mapIn(metadata, key))]) {
+    const isRight = (key: string): boolean =>
+      key === HELD_ANNOTATION && path === keyPath(metadata.path, 'annotations');
+    const wrong = Object.keys(value).find((key) => LIKE_HELD.test(key) && !isRight(key));
+    if (wrong === undefined) continue;
+    const expected = `${HELD_ANNOTATION} in metadata.annotations`;
+    throw invalid({ path: keyPath(path, wrong), value: wrong }, expected);
+  }
+}
+
+/**
+ * A forgotten configuration file must not give a held value to the host (I13).
+ *
+ * @param former the imported secrets that the active manifest grants
+ * @throws KubernetesError KUBERNETES_SECRET_NOT_HELD
+ */
+export function refuseUnmarked(
+  { object: { top }, namespace, name, contents }: FoundSecret,
+  former: ReadonlySet<string>,
+): void {
+  if (textIn(mapIn(mapIn(top, 'metadata'), 'annotations'), HELD_ANNOTATION)) return;
+  const names = [...contents.keys()].map((key) => heldName(namespace, name, key));
+  const lost = names.find((one) => former.has(one));
+  if (lost === undefined) return;
+  throw new KubernetesError('KUBERNETES_SECRET_NOT_HELD', {
+    path: keyPath(top.path, 'metadata'),
+    expected: `${HELD_ANNOTATION} or --config; the value "false" gives the Secret to the host`,
+    found: `no mark, although the active manifest holds ${lost}`,
+  });
 }
 
 /** A misspelt annotation or key is an error, because it would leave a value in the output. */

@@ -1,6 +1,7 @@
 /** The values that `witan secret set` imports from Kubernetes Secrets. */
 import { heldName } from '@witan/manifest';
 import { objectsOf } from '../objects.ts';
+import { mapIn, textIn } from '../pods.ts';
 import type { Report } from '../report.ts';
 import type { Source } from '../yaml-source.ts';
 import { secretsIn } from './secrets.ts';
@@ -9,9 +10,12 @@ import { secretsIn } from './secrets.ts';
 export interface SecretKey {
   /** `NAMESPACE/SECRET/KEY`. */
   readonly name: string;
+  readonly namespace: string;
   readonly secret: string;
   readonly value: Uint8Array;
   readonly isHeld: boolean;
+  /** False if `data` has text that Kubernetes would reject as base64. */
+  readonly isValid: boolean;
 }
 
 /** Every key of every Secret in the files. */
@@ -21,9 +25,17 @@ export function secretKeysIn(
   report: Report,
 ): readonly SecretKey[] {
   return secretsIn(objectsOf(sources, report), defaultNamespace, report).flatMap(
-    ({ namespace, name: secret, contents, held }) =>
+    ({ object, namespace, name: secret, contents, held }) =>
       [...contents].map(([key, value]) => {
-        return { name: heldName(namespace, secret, key), secret, value, isHeld: held.has(key) };
+        const isValid = isBase64(textIn(mapIn(object.top, 'data'), key) ?? '');
+        const name = heldName(namespace, secret, key);
+        return { name, namespace, secret, value, isHeld: held.has(key), isValid };
       }),
   );
+}
+
+/** Node.js decodes any text. Kubernetes skips only line breaks, and requires padding. */
+function isBase64(text: string): boolean {
+  const joined = text.replaceAll(/[\r\n]/g, '');
+  return joined.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(joined);
 }

@@ -3,6 +3,7 @@ import { asFields, optionalList, type Fields, type Located } from '../fields.ts'
 import { pinnedContents } from './pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
 import { encryptedVolumes } from './encrypted-volumes.ts';
+import { heldMounts } from './held-mounts.ts';
 import { imageSettings } from './image-settings.ts';
 import { initializer } from './initializer.ts';
 import { reserved, type Injector, type InputContainer, type PodDraft } from './injector.ts';
@@ -24,6 +25,7 @@ export const INJECTORS: readonly Injector[] = [
   launcher,
   subPaths,
   pinnedContents,
+  heldMounts,
   startGate,
   initializer,
   renewer,

@@ -57,7 +57,7 @@ function keyOf(kind: string, namespace: string, name: string): string {
 export function readContents(kind: ContentKind, top: Located<Fields>): ContentsByUse {
   const [plain, encoded] = kind === 'ConfigMap' ? ['data', 'binaryData'] : ['stringData', 'data'];
   const textsOf = (key: string): readonly (readonly [string, string])[] => {
-    const fields = mapIn(top, key);
+    const fields = mapIn({ ...top, isSecret: kind === 'Secret' }, key);
     return Object.keys(fields.value).map((name) => {
       const value = field(fields, name);
       return [name, value === undefined ? '' : asText(value)] as const;
