@@ -7,6 +7,7 @@ import type { ValidatedManifest } from '@witan/manifest';
 import { configIdOf } from '@witan/tee-sim';
 import { attest, challenge, release, TICKET_MS } from '../src/key-broker/broker.ts';
 import { BrokerCertificate } from '../src/key-broker/certificate.ts';
+import { parseAuth } from '../src/key-broker/messages.ts';
 import type { ServiceContext } from '../src/services/context.ts';
 import {
   digestOf,
@@ -75,7 +76,8 @@ async function brokerOf(...names: readonly string[]) {
     return (meanwhile) =>
       attest(context, ticket, () => Promise.resolve(meanwhile?.()).then(() => body));
   };
-  return { machine, cluster, host, begin, get: (token: string) => release(context, token, NAME) };
+  const get = (token: string) => release(context, token, NAME);
+  return { machine, cluster, host, context, begin, get };
 }
 
 type Broker = Awaited<ReturnType<typeof brokerOf>>;
@@ -112,6 +114,32 @@ it('refuses evidence that matches two workloads with grants', async () => {
     code: 'KEY_BROKER_EVIDENCE_REFUSED',
     cause: { message: 'it matches both web and twin' },
   });
+});
+
+it('refuses malformed evidence like any other (I10)', async () => {
+  const { context } = await brokerOf('web');
+  const { nonce, ticket } = await challenge(context, utf8('{"version":"0.4.0","tee":"tdx"}'));
+  const evidence = { primary_evidence: { quote: 'AAAA' }, additional_evidence: '' };
+  const body = { 'runtime-data': { nonce, 'tee-pubkey': KEY }, 'tee-evidence': evidence };
+  const asked = attest(context, ticket, () => Promise.resolve(utf8(JSON.stringify(body))));
+  await expect(asked).rejects.toMatchObject({
+    code: 'KEY_BROKER_EVIDENCE_REFUSED',
+    cause: { message: expect.stringContaining('TDX_QUOTE_MALFORMED') as unknown },
+  });
+});
+
+it.each([
+  ['nested lists', '['.repeat(1024) + ']'.repeat(1024)],
+  ['objects', `[${'{},'.repeat(1024)}0]`],
+  ['members', `{${'"a":0,'.repeat(1024)}"a":0}`],
+  ['values', `[${'0,'.repeat(65_536)}0]`],
+])('refuses too many %s, which would stall a replica in the parser (I10)', (_name, json) => {
+  const parse = (more: string): string =>
+    parseAuth(utf8(`{"version":"0.4.0","tee":"tdx","path":"\\\\","more":${more}}`));
+  expect(() => parse(json)).toThrow(
+    expect.objectContaining({ code: 'KEY_BROKER_REQUEST_INVALID' }),
+  );
+  expect(parse(JSON.stringify(`"${json}`))).toBe('tdx');
 });
 
 it('is disabled unless the manifest enables it', async () => {

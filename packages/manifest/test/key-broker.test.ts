@@ -37,6 +37,8 @@ it.each<[string, Record<string, unknown>]>([
 });
 
 it.each<[Record<string, unknown>, string]>([
+  // The common name of the workload's certificates.
+  [{ keyBroker: { dnsName: 'web' }, 'workloads/web/dnsNames': [] }, 'MANIFEST_BAD_VALUE'],
   [{ keyBroker: undefined }, 'MANIFEST_MISSING_FIELD'],
   [{ keyBroker: { dnsName: '*.a.svc' } }, 'MANIFEST_BAD_VALUE'],
   [{ keyBroker: { dnsName: '10.0.0.1' } }, 'MANIFEST_BAD_VALUE'],

@@ -6,7 +6,7 @@
  * with a quorum (I5), so those events end all sessions whatever the clocks say. A ticket is no
  * secret: it only yields responses that are encrypted to the attested guest's key (I1).
  */
-import { toBase64Url, type Secret } from '@witan/core';
+import { CodedError, describeError, toBase64Url, type Secret } from '@witan/core';
 import {
   deriveKeyBrokerKey,
   encryptToGuest,
@@ -67,9 +67,12 @@ export async function attest(
   const { nonce, tee } = await claimsOf(context, scope, 'challenge', ticket);
   const attestation = parseAttest(await readBody(), tee);
   if (attestation.nonce !== nonce) throw sessionInvalid();
-  const evidence = await context.rules.complete(attestation.evidence);
-  scope.checkUnchanged();
-  const { workload, validUntilMs } = appraise(context, scope, { ...attestation, evidence });
+  const { workload, validUntilMs } = await appraise(context, scope, attestation).catch(
+    (error: unknown) => {
+      const isMalformed = error instanceof CodedError && !(error instanceof PublicError);
+      throw isMalformed ? evidenceRefused(describeError(error)) : error;
+    },
+  );
   const claims = { sub: workload, 'tee-pubkey': attestation.key };
   const expiresMs = Math.min(context.clock.now() + TICKET_MS, validUntilMs);
   return issueTicket(scope.key, 'token', claims, expiresMs);
@@ -130,12 +133,14 @@ async function claimsOf<Kind extends TicketKind>(
   return claims as unknown as Claims[Kind];
 }
 
-function appraise(
+async function appraise(
   { rules }: ServiceContext,
-  { manifest }: Scope,
+  { manifest, checkUnchanged }: Scope,
   { evidence, reportData }: Attestation,
-): { readonly workload: string; readonly validUntilMs: number } {
-  const verdict = rules.appraiseWorkload(evidence, reportData);
+): Promise<{ readonly workload: string; readonly validUntilMs: number }> {
+  const complete = await rules.complete(evidence);
+  checkUnchanged();
+  const verdict = rules.appraiseWorkload(complete, reportData);
   if (!verdict.ok) throw evidenceRefused(verdict.detail);
   const matching = verdict.claims.kind === 'workload' ? verdict.claims.workloads : [];
   const [workload, other] = matching.filter(

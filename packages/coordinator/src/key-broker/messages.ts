@@ -23,6 +23,11 @@ const TEES = ['snp', 'tdx'] as const;
 /** A coordinate or modulus of at most 4096 bits in base64url. */
 const KEY_NUMBER = /^[\w-]{1,683}$/;
 
+/** A request has about 100 objects, lists and members. */
+const STRUCTURES_MAX = 1024;
+/** SEV-SNP certificates are lists of numbers, about 6,000 in all. */
+const VALUES_MAX = 65_536;
+
 /** The hardware that a guest says it runs on. */
 export type Tee = (typeof TEES)[number];
 
@@ -113,6 +118,7 @@ function oneOf<const Value extends string>(field: JsonField, values: readonly Va
 }
 
 function objectOf(body: Uint8Array): JsonFields {
+  checkComplexity(body);
   let value: unknown;
   try {
     value = JSON.parse(fromUtf8(body));
@@ -120,6 +126,25 @@ function objectOf(body: Uint8Array): JsonFields {
     throw invalid({ path: '', expected: 'JSON in UTF-8', found: 'other bytes' });
   }
   return new JsonField(value, '', invalid).object();
+}
+
+/**
+ * Anyone can send a body, and `JSON.parse` blocks for about an election timeout on a megabyte of
+ * small structures (I10). Long strings are cheap.
+ */
+function checkComplexity(body: Uint8Array): void {
+  let [structures, values, isInString] = [0, 0, false];
+  for (let at = 0; at < body.length; at += 1) {
+    const character = String.fromCharCode(body[at] ?? 0);
+    if (character === '\\') at += 1;
+    else if (character === '"') isInString = !isInString;
+    else if (isInString) continue;
+    else if (character === ',') values += 1;
+    else if (character === '{' || character === '[' || character === ':') structures += 1;
+  }
+  if (structures <= STRUCTURES_MAX && values < VALUES_MAX) return;
+  const expected = `at most ${STRUCTURES_MAX} objects, lists and members, and ${VALUES_MAX} values`;
+  throw invalid({ path: '', expected, found: `${structures} and ${values + 1}` });
 }
 
 function invalid({ path, expected, found }: Omit<JsonProblem, 'kind'>): PublicError {

@@ -41,7 +41,8 @@ export function parseKeyBroker(
   const field = section.object(['dnsName']).required('dnsName');
   const dnsName = field.string();
   if (!isDnsName(dnsName) || isWildcard(dnsName)) throw field.invalid('a host name in lower case');
-  const holder = workloads.find((workload) => isCertifiedFor(workload, dnsName));
+  // OpenSSL matches the common name, which is the workload's, if a certificate has no DNS SAN.
+  const holder = workloads.find((one) => one.name === dnsName || isCertifiedFor(one, dnsName));
   if (holder !== undefined) {
     throw field.invalid(`a name that the certificates of workload ${holder.name} do not match`);
   }
