@@ -19,6 +19,7 @@ import {
   type ValidatedManifest,
   type VolumeChange,
 } from '@witan/manifest';
+import { CliError } from '../errors.ts';
 import { describeVersions } from '../leaves.ts';
 import type { Json } from '../printer.ts';
 import { usersOf } from '../secrets/users.ts';
@@ -148,15 +149,26 @@ export function volumeChange(place: NumberedPlace, change: VolumeChange): Change
   });
 }
 
-/** @param content the values and salt, unless the change is a deletion */
+/**
+ * @param content the values and salt, unless the change is a deletion
+ * @throws CliError CLI_SECRET_CLUSTER_UNCONFIRMED
+ */
 export function secretsChange(
-  { clusterId, epoch, transitionHash: previousTransition, manifest }: SettledDeployment,
+  {
+    clusterId,
+    epoch,
+    transitionHash: previousTransition,
+    manifest,
+    unconfirmed,
+  }: SettledDeployment,
   change: SecretChange,
   content?: SecretContent,
 ): Change & { readonly action: { readonly kind: 'secrets' } } {
   const place = { clusterId, epoch, previousTransition };
   const users = usersOf(manifest);
   const isSet = change.action === 'set';
+  // The host may have restored a manifest with retired builds and workloads (I12).
+  if (isSet && unconfirmed) throw new CliError('CLI_SECRET_CLUSTER_UNCONFIRMED');
   const rows = change.secrets.map(({ name, version }) => {
     const workloads = users.get(name)?.join(', ') ?? 'no workload';
     return `  ${change.action.padEnd(12)}${name} v${version}, used by ${workloads}\n`;
