@@ -29,14 +29,24 @@ export interface Approved {
 
 export class ApprovedBuilds {
   #known: Approved;
+  #needsHistory: boolean;
   readonly #listeners = new Set<() => void>();
 
   constructor({ approvers, checkpoint, clusterId }: ClusterBinding) {
     this.#known = { coordinators: [], approvers, checkpoint, clusterId };
+    this.#needsHistory = checkpoint !== undefined;
   }
 
   get known(): Approved {
     return this.#known;
+  }
+
+  /**
+   * Whether a peer of a known build also has to show its history. Until the pod has a floor, only
+   * that keeps it from a state before its measured checkpoint (I6).
+   */
+  get needsHistory(): boolean {
+    return this.#needsHistory;
   }
 
   /** The cluster whose owners approved the builds. They must not serve the pod for another one. */
@@ -56,6 +66,7 @@ export class ApprovedBuilds {
     const approved = readApproved(manifest, nodeCrypto);
     const next = { ...approved, clusterId, checkpoint: { generation, transitionHash } };
     this.advance(next, isAfterLoss);
+    if (this.#known.checkpoint?.transitionHash === transitionHash) this.#needsHistory = false;
   }
 
   /** Adopts what was verified, unless it is older or of another cluster. */

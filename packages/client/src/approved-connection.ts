@@ -1,5 +1,10 @@
 /** Connects a pod to a Coordinator whose build it may not know yet (I12). */
-import { TransportError, type ChannelVerifier, type ConnectOptions } from '@witan/transport';
+import {
+  RemoteError,
+  TransportError,
+  type ChannelVerifier,
+  type ConnectOptions,
+} from '@witan/transport';
 import type { Approved, ApprovedBuilds } from './approved-builds.ts';
 import type { Connection } from './connector.ts';
 import {
@@ -8,6 +13,7 @@ import {
   type CoordinatorClaims,
 } from './coordinator-verifier.ts';
 import { ClientError } from './errors.ts';
+import { failureOf } from './failures.ts';
 import { fetchNewest } from './history-excerpt.ts';
 import { askAsWorkload } from './history.ts';
 import { followOwners, type AskPage } from './owner-history.ts';
@@ -56,22 +62,35 @@ export async function connectApproved(
   const connected = await dial({ ...options, verifier: { ...UNVERIFIED, verify } });
   const { connection } = connected;
   isHandshake = false;
-  if (connection.peer.claims === undefined) {
+  if (connection.peer.claims === undefined || builds.needsHistory) {
     try {
-      followed = await follow(builds.known, connection, endsAtMs, settings);
-      if (!(await connection.reverify())) throw refusal;
+      // The peer can delay its response until the pod has learned that the signers were removed.
+      let from: Approved;
+      do {
+        from = builds.known;
+        followed = await follow(from, connection, endsAtMs, settings);
+        if (!(await connection.reverify())) throw refusal;
+      } while (builds.known !== from);
       // Not earlier: owners do not sign the newest transition itself, so any peer can alter it.
       builds.advance(followed);
       followed = undefined;
     } catch (error) {
       connection.close('not approved');
-      throw error;
+      throw withoutAuthority(error, connected.endpoint);
     }
   }
   // Another connection may have brought a later manifest in the meantime.
   if (builds.known !== before && !(await connection.reverify())) throw refusal;
   void connection.closed.then(builds.onChange(() => void connection.reverify()));
   return connected;
+}
+
+/** Callers act on a refusal, such as by fencing a volume, but anyone can send this one. */
+function withoutAuthority(error: unknown, endpoint: string): unknown {
+  if (!(error instanceof RemoteError)) return error;
+  if (failureOf(error, endpoint).error.code !== 'CLIENT_REQUEST_REFUSED') return error;
+  const fields = { endpoint, expected: 'the history', found: error.detail?.code ?? error.status };
+  return new ClientError('CLIENT_HISTORY_UNAPPROVED', fields, error);
 }
 
 async function follow(

@@ -10,6 +10,7 @@ import {
   type ClusterBinding,
   type Transition,
 } from '@witan/manifest';
+import { PublicError } from '@witan/transport';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { ApprovedBuilds, type ClientOptions } from '../src/index.ts';
 import { code, IMPOSTER, Stage } from './support/stage.ts';
@@ -217,6 +218,40 @@ describe('a pod that follows its owners (I12)', () => {
     await expectRefused(pod, await stage.scene.start(IMPOSTER, fork), REFUSED);
     append(real, manifestOf([NEXT], [alice]), [alice]);
     expect(await issue(pod, await stage.scene.start(NEXT))).toBe(3);
+  });
+
+  it('takes no refusal from an unapproved build, which could fence its volumes', async () => {
+    const [bad, good] = [await stage.scene.start(IMPOSTER), await stage.scene.start(COORDINATOR)];
+    bad.faults.before = () => {
+      throw new PublicError('FAILED_PRECONDITION', 'VOLUME_NOT_HOLDER', 'forged');
+    };
+    await expectRefused(newPod(), bad, UNAPPROVED);
+    expect(await issue(newPod(), good, { endpoints: [bad.address, good.address] })).toBe(1);
+  });
+
+  it('refuses a former owner who delays the history until the pod sees the change', async () => {
+    const [fork, pod] = [stolen(), newPod()];
+    for (let count = 0; count < 2; count += 1) append(fork, rogue(), [alice]);
+    append(real, manifestOf([COORDINATOR], [bob]), [alice]);
+    const [bad, good] = [
+      await stage.scene.start(IMPOSTER, fork),
+      await stage.scene.start(COORDINATOR),
+    ];
+    let seen: Promise<unknown> | undefined;
+    bad.faults.before = async () => void (await (seen ??= issue(pod, good)));
+    await expectRefused(pod, bad, UNAPPROVED);
+    expect(pod.known.checkpoint?.transitionHash).toBe(real.head);
+  });
+
+  it('starts from no state before its checkpoint, even at a build that it knows', async () => {
+    const old = await stage.scene.start(COORDINATOR, stolen());
+    append(real, manifestOf([COORDINATOR], [bob]), [alice]);
+    const [pod, current] = [newPod(checkpoint()), await stage.scene.start(COORDINATOR)];
+    current.faults.before = (method) => {
+      if (method === 'issueCredentials') throw new PublicError('ABORTED', 'CUT', 'by the host');
+    };
+    await expect(issue(pod, current)).rejects.toThrow(code('CLIENT_REQUEST_REFUSED'));
+    await expectRefused(pod, old, UNAPPROVED);
   });
 
   it('checks one approval in a long history, and links only from a checkpoint', async () => {
