@@ -62,10 +62,12 @@ import { sendManifest, type SetManifestRequest, type SetManifestResult } from '.
 import { whileResponsive } from './stalls.ts';
 import {
   fetchRevocations,
+  fetchRootCertificates,
   fetchRotations,
   sendRotation,
   type RecordedRotation,
   type RevocationsAnswer,
+  type RootCertificates,
   type RotateRequest,
   type RotationsAnswer,
 } from './rotations.ts';
@@ -153,6 +155,8 @@ export interface Client extends VolumeCalls {
   getTrust(request?: TrustRequest): Promise<Trust>;
   /** The rotation history and the status of each rotation. */
   getRotations(): Promise<RotationsAnswer>;
+  /** The current root CAs. The active one must be the root of the last verified response. */
+  getRootCertificates(): Promise<RootCertificates>;
   /** Submits a rotation step. Retries with the same request key until it gets a response. */
   rotate(request: RotateRequest): Promise<RecordedRotation>;
   /** The revoked certificates and the CRLs. */
@@ -398,6 +402,13 @@ class CoordinatorClient implements Client {
 
   getRotations(): Promise<RotationsAnswer> {
     return this.#run((attempt) => fetchRotations(attempt, this.#anchors));
+  }
+
+  async getRootCertificates(): Promise<RootCertificates> {
+    const historyPublicKey = await this.#historyPublicKey();
+    return await this.#run((attempt) =>
+      fetchRootCertificates(attempt, this.#anchors, this.#knownKey(historyPublicKey)),
+    );
   }
 
   rotate(request: RotateRequest): Promise<RecordedRotation> {

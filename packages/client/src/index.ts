@@ -68,6 +68,7 @@ export type {
   RevocationsAnswer,
   RevokedIdentity,
   RotateRequest,
+  RootCertificates,
   RotationsAnswer,
 } from './rotations.ts';
 export {

@@ -59,10 +59,15 @@ export interface RotationsAnswer {
   readonly root: CaProgress;
   readonly meshCa: CaProgress;
   readonly seed: SeedProgress;
-  /** DER: the active root CA, and a second one during a rotation. Empty from older replicas. */
-  readonly rootCertificates: readonly Uint8Array[];
   /** Whether a new generation of sealing keys is still to begin. */
   readonly sealingPending: boolean;
+}
+
+/** The root CAs that clients of the workloads have to trust. */
+export interface RootCertificates {
+  /** DER: the active root CA, and a second one during a rotation. Empty from older replicas. */
+  readonly certificates: readonly Uint8Array[];
+  readonly isRotating: boolean;
 }
 
 /** A rotation step and its approvals. */
@@ -112,9 +117,32 @@ export async function fetchRotations(attempt: Attempt, anchors: Anchors): Promis
     root: caFromWire(wire.root),
     meshCa: caFromWire(wire.meshCa),
     seed: seedFromWire(wire.seed),
-    rootCertificates: wire.rootCertificates,
     sealingPending: wire.sealingPending,
   };
+}
+
+/**
+ * Checks the response against the pinned root and the floor: an older state of the same cluster can
+ * name a retired root (I6).
+ *
+ * @param historyPublicKey the key that must have signed the response's mark
+ * @throws ClientError; errors of the channel
+ */
+export async function fetchRootCertificates(
+  { connection, timeoutMs }: Attempt,
+  anchors: Anchors,
+  historyPublicKey: Uint8Array,
+): Promise<RootCertificates> {
+  const { floor } = anchors.known;
+  const wire = await connection.unary(RotationService.method.getRotations, {}, { timeoutMs });
+  const clusterId = clusterOfAnswer(wire.clusterId, anchors);
+  const [rootCertificate] = wire.rootCertificates;
+  if (rootCertificate !== undefined) {
+    const mark = markFromWire(wire.highWaterMark);
+    anchors.check({ clusterId, rootCertificate, historyPublicKey, mark }, floor);
+  }
+  const isRotating = caFromWire(wire.root).phase !== 'idle';
+  return { certificates: wire.rootCertificates, isRotating };
 }
 
 /**

@@ -12,15 +12,14 @@ export interface RootCaOptions extends TrustOptions {
 /** @throws CliError CLI_VERIFICATION_FAILED, and file errors; ClientError */
 export async function rootCa(context: CommandContext, options: RootCaOptions): Promise<void> {
   const { printer } = context;
-  const { deployment, rotations } = await withVerified(context, options, async (client, found) => {
-    return { deployment: found, rotations: await client.getRotations() };
+  const { deployment, current } = await withVerified(context, options, async (client, found) => {
+    return { deployment: found, current: await client.getRootCertificates() };
   });
   const { clusterId, simulated, rootCertificate } = deployment;
-  const roots =
-    rotations.rootCertificates.length > 0 ? rotations.rootCertificates : [rootCertificate];
+  const roots = current.certificates.length > 0 ? current.certificates : [rootCertificate];
   const certificates = roots.map(certificatePem);
   if (simulated) printer.note(SIMULATED_WARNING);
-  if (rotations.root.phase !== 'idle') {
+  if (current.isRotating) {
     printer.note(
       roots.length > 1
         ? 'The root CA is being rotated, so clients must trust both certificates.\n'
