@@ -108,7 +108,9 @@ function namesOutside(rules: Rules | undefined): readonly Statement[] {
     Object.keys(pod.containers).every(
       (name) => name === SANDBOX || isOwnContainer({ name }) || isLocalhostFixed(pod, name),
     );
-  const extent = isFixed ? 'except localhost' : 'including localhost';
+  const extent = isFixed
+    ? 'except localhost unless resolved with c-ares or DNS'
+    : 'including localhost';
   return [['host', `not in the mesh: the host can redirect every name, ${extent}`]];
 }
 
