@@ -59,6 +59,7 @@ describe('a valid manifest', () => {
       encryptedVolumes: [],
       transitKeys: [],
       importedSecrets: [],
+      brokerSecrets: [],
       ordinals: { start: 0, count: 1, dnsNames: [] },
     });
     expect(manifest.workloads.get('db')).toMatchObject({

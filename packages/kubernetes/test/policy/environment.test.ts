@@ -110,7 +110,6 @@ describe('generate warns of', () => {
   const absent = { name: 'absent', optional: true };
 
   it.each([
-    ['Secret absent', { envFrom: [{ secretRef: absent }] }],
     ['ConfigMap absent', { envFrom: [{ configMapRef: absent }] }],
     [
       'ConfigMap absent',
@@ -120,11 +119,18 @@ describe('generate warns of', () => {
     expect(await warningsOf(container)).toEqual([expect.stringContaining(text)]);
   });
 
+  const seenByHost: unknown = expect.stringContaining('the host sees and can change');
+
+  it('Secret absent, whose variables the host also sees', async () => {
+    const warnings = await warningsOf({ envFrom: [{ secretRef: absent }] });
+    expect(warnings).toEqual([expect.stringContaining('Secret absent is not in'), seenByHost]);
+  });
+
   it('nothing that the policy can allow', async () => {
     const warnings = await warningsOf({
       envFrom: [{ configMapRef: { name: 'settings', optional: true } }],
       env: [{ name: 'A', valueFrom: { secretKeyRef: { ...absent, key: 'k' } } }],
     });
-    expect(warnings).toEqual([]);
+    expect(warnings).toEqual([seenByHost]);
   });
 });
