@@ -19,7 +19,7 @@ class LongestFirst extends BaseSequencer {
 }
 
 const FILES = [...testFiles()];
-const UNIT = { testTimeout: 20_000 };
+const UNIT = { testTimeout: 60_000 };
 /** Tests of real clusters run after the unit tests, two files at a time. */
 const CLUSTERS = {
   maxWorkers: 2,

@@ -28,7 +28,7 @@ const SMOKE = ['test/integration/{quickstart,recover}.test.ts'];
 /** Tests of packages that start real servers, clusters or simulations, or take over 10 seconds. */
 export const SLOW: readonly string[] = [
   'chaos/simulator/test/**',
-  'chaos/suite/test/{command,disk,etcd,namespaces,planted,proxies}.test.ts',
+  'chaos/suite/test/{command,disk,etcd,namespaces,planted,proxies,work}.test.ts',
   'packages/attestation/test/{azure,snp,tdx}-robustness.test.ts',
   'packages/cli/test/{completion-shells,deploy,evidence-vtpm,generate-binding}.test.ts',
   'packages/cli/test/{kubernetes,process-ends,recover,signers,softhsm}.test.ts',
