@@ -65,8 +65,6 @@ const ERRORS = {
     'the context does not exist; list contexts with witan context, or create one: witan context set NAME --endpoint HOST:PORT',
   CLI_SECRETS_MISSING:
     'the manifest is active, but nothing was applied because pods need secrets that have no value; import them with witan secret set, and run this command again',
-  CLI_SECRET_CLUSTER_UNCONFIRMED:
-    'the cluster has recovered without its owners, so its manifest may be outdated; run witan cluster confirm before you import a secret',
   CLI_SECRET_DIFFERS:
     'your value or salt file differs from the proposal, and nothing was signed; compare them with the proposer, or use a new salt file to propose another value',
   CLI_SECRET_UNKNOWN: 'no workload uses this secret; check the name against the active manifest',

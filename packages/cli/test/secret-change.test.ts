@@ -16,7 +16,7 @@ it('sets no value in a cluster whose manifest may be outdated (I12)', () => {
   const secrets = [{ name: 'api-key', version: 1 }];
   const set = { action: 'set', secrets, commitment: DIGEST } as const;
   expect(() => secretsChange(unconfirmed, set)).toThrow(
-    expect.objectContaining({ code: 'CLI_SECRET_CLUSTER_UNCONFIRMED' }) as Error,
+    expect.objectContaining({ code: 'CLIENT_CLUSTER_UNCONFIRMED' }) as Error,
   );
   expect(secretsChange(confirmed, set).done).toContain('Stored');
   expect(secretsChange(unconfirmed, { action: 'delete', secrets }).done).toContain('Deleted');

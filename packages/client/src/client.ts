@@ -268,7 +268,8 @@ class CoordinatorClient implements Client {
     const { settings } = this.#connector;
     return this.#change(async (attempt) => {
       if (request.action.kind === 'secrets') {
-        await checkRecipient(attempt, request.clusterId, this.#anchors, settings);
+        const hasValues = request.action.change.action === 'set';
+        await checkRecipient(attempt, { ...request, hasValues }, this.#anchors, settings);
       }
       return await sendApproval(attempt, request, requestKey, this.#anchors, settings);
     });
@@ -441,7 +442,8 @@ class CoordinatorClient implements Client {
   changeSecrets(request: ChangeSecretsRequest): Promise<void> {
     const requestKey = this.#requestKey();
     return this.#change(async (attempt) => {
-      await checkRecipient(attempt, request.clusterId, this.#anchors, this.#connector.settings);
+      const recipient = { ...request, hasValues: request.change.action === 'set' };
+      await checkRecipient(attempt, recipient, this.#anchors, this.#connector.settings);
       await sendSecretChange(attempt, request, requestKey, this.#anchors);
     });
   }

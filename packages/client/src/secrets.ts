@@ -105,11 +105,11 @@ export async function fetchSecrets(
  * cluster and runs a build that the active manifest lists. Attestation is not enough: a genuine
  * replica of another cluster would forward the request to a leader of that cluster's choice (I12).
  *
- * @throws ClientError CLIENT_NOT_PINNED, and as `fetchDeployment`
+ * @throws ClientError CLIENT_NOT_PINNED, CLIENT_CLUSTER_UNCONFIRMED, and as `fetchDeployment`
  */
 export async function checkRecipient(
   attempt: Attempt,
-  cluster: ClusterId,
+  { clusterId: cluster, hasValues }: { readonly clusterId: ClusterId; readonly hasValues: boolean },
   anchors: Anchors,
   settings: AppraisalSettings,
 ): Promise<void> {
@@ -117,8 +117,10 @@ export async function checkRecipient(
   if (anchors.known.historyPublicKey === undefined) {
     throw new ClientError('CLIENT_NOT_PINNED', { cluster });
   }
-  const { kind } = await fetchDeployment(attempt, anchors, settings);
-  if (kind !== 'settled') throw new ClientError('CLIENT_NO_MANIFEST');
+  const deployment = await fetchDeployment(attempt, anchors, settings);
+  if (deployment.kind !== 'settled') throw new ClientError('CLIENT_NO_MANIFEST');
+  // The host may have restored a manifest with retired builds and workloads.
+  if (hasValues && deployment.unconfirmed) throw new ClientError('CLIENT_CLUSTER_UNCONFIRMED');
 }
 
 /**

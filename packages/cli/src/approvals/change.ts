@@ -1,5 +1,5 @@
 /** Changes that owners approve: the exact bytes to sign and a human-readable summary. */
-import type { ApprovedAction, SettledDeployment } from '@witan/client';
+import { ClientError, type ApprovedAction, type SettledDeployment } from '@witan/client';
 import { toHex, type ClusterId, type Epoch, type Sha256Hex, type SlotName } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import {
@@ -19,7 +19,6 @@ import {
   type ValidatedManifest,
   type VolumeChange,
 } from '@witan/manifest';
-import { CliError } from '../errors.ts';
 import { describeVersions } from '../leaves.ts';
 import type { Json } from '../printer.ts';
 import { usersOf } from '../secrets/users.ts';
@@ -151,7 +150,7 @@ export function volumeChange(place: NumberedPlace, change: VolumeChange): Change
 
 /**
  * @param content the values and salt, unless the change is a deletion
- * @throws CliError CLI_SECRET_CLUSTER_UNCONFIRMED
+ * @throws ClientError CLIENT_CLUSTER_UNCONFIRMED
  */
 export function secretsChange(
   {
@@ -167,8 +166,8 @@ export function secretsChange(
   const place = { clusterId, epoch, previousTransition };
   const users = usersOf(manifest);
   const isSet = change.action === 'set';
-  // The host may have restored a manifest with retired builds and workloads (I12).
-  if (isSet && unconfirmed) throw new CliError('CLI_SECRET_CLUSTER_UNCONFIRMED');
+  // The SDK checks this again when it sends the values, but owners must not even sign (I12).
+  if (isSet && unconfirmed) throw new ClientError('CLIENT_CLUSTER_UNCONFIRMED');
   const rows = change.secrets.map(({ name, version }) => {
     const workloads = users.get(name)?.join(', ') ?? 'no workload';
     return `  ${change.action.padEnd(12)}${name} v${version}, used by ${workloads}\n`;
