@@ -149,8 +149,8 @@ it('is disabled unless the manifest enables it', async () => {
 });
 
 it.each([
-  ['has not joined yet', { isMember: () => false }],
-  ["lacks the root's seed", { isMember: () => true, seeds: { of: () => undefined } }],
+  ['has not joined yet', { isMember: (): boolean => false }],
+  ["lacks the root's seed", { isMember: (): boolean => true, seeds: { of: () => undefined } }],
 ])('offers no certificate while a replica %s (I10)', async (_name, state) => {
   const { cluster, machine } = await brokerOf('web');
   const rotations = { root: { active: 0 }, seedOfRoot: () => 1 };
