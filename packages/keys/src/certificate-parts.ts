@@ -84,11 +84,18 @@ export function extension(extnID: string, critical: boolean, value: object): Der
 }
 
 /** Extensions of a certificate for TLS clients and servers that may sign nothing else. */
-export const TLS_EXTENSIONS: readonly Der[] = [
-  extension(id_ce_basicConstraints, true, new BasicConstraints({ cA: false })),
-  extension(id_ce_keyUsage, true, new KeyUsage(KeyUsageFlags.digitalSignature)),
-  extension(id_ce_extKeyUsage, false, new ExtendedKeyUsage([id_kp_serverAuth, id_kp_clientAuth])),
-];
+export const TLS_EXTENSIONS: readonly Der[] = leafExtensions([id_kp_serverAuth, id_kp_clientAuth]);
+
+/** The same for a TLS server only. */
+export const TLS_SERVER_EXTENSIONS: readonly Der[] = leafExtensions([id_kp_serverAuth]);
+
+function leafExtensions(purposes: readonly string[]): readonly Der[] {
+  return [
+    extension(id_ce_basicConstraints, true, new BasicConstraints({ cA: false })),
+    extension(id_ce_keyUsage, true, new KeyUsage(KeyUsageFlags.digitalSignature)),
+    extension(id_ce_extKeyUsage, false, new ExtendedKeyUsage([...purposes])),
+  ];
+}
 
 /** The marker of a simulated cluster (I11). */
 export const SIMULATED_EXTENSION: Der = extension(

@@ -46,6 +46,7 @@ import {
   sequence,
   tagged,
   TLS_EXTENSIONS,
+  TLS_SERVER_EXTENSIONS,
 } from './certificate-parts.ts';
 import { readCertificate } from './read-certificate.ts';
 import { marks } from './simulated-marker.ts';
@@ -260,7 +261,7 @@ export function issueKeyBrokerCertificate(
     subject: subjectName('Witan key broker', simulated),
     spki: subjectSpki,
     extensions: [
-      ...TLS_EXTENSIONS,
+      ...TLS_SERVER_EXTENSIONS,
       ...keyIdentifiers(keyIdOf(subjectSpki), root.signer.keyId),
       alternativeNames(undefined, [dnsName], []),
     ],

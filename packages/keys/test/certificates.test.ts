@@ -13,6 +13,7 @@ import {
   deriveMeshCaKey,
   deriveRootCaKey,
   isSimulatedCertificate,
+  issueKeyBrokerCertificate,
   issueLeafCertificate,
   loadCertificateAuthority,
   randomSerial,
@@ -279,4 +280,12 @@ describe('serial numbers', () => {
     expect(serials.every((serial) => ((serial[0] ?? 0) & 0xc0) === 0x40)).toBe(true);
     expect(new Set(serials.map((serial) => serial.join())).size).toBe(200);
   });
+});
+
+it('limits the key broker’s certificate to server authentication', async () => {
+  const { rootAuthority } = await makeChain(false);
+  const request = { subjectSpki: spkiOf(newKey()), dnsName: 'kbs.witan.svc', simulated: false };
+  const certificate = new X509Certificate(issueKeyBrokerCertificate(rootAuthority, request));
+  expect(certificate.keyUsage).toEqual(['1.3.6.1.5.5.7.3.1']);
+  expect(certificate.ca).toBe(false);
 });
