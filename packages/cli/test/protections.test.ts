@@ -16,6 +16,7 @@ import { COORDINATOR_ITEMS, WORKLOAD_ITEMS } from '../src/protections/items.ts';
 import { PLATFORM_ITEMS } from '../src/protections/platform-items.ts';
 import { attestedReplicas } from '../src/protections/replicas.ts';
 import { describeReview, missingIn, reviewOf, reviewOfUpdate } from '../src/protections/review.ts';
+import { SECRET_ITEMS, TOKEN_ITEMS } from '../src/protections/secret-items.ts';
 import type { Guests } from '../src/protections/subjects.ts';
 import { VOLUME_ITEMS } from '../src/protections/volume-items.ts';
 import { WORKLOAD } from '../testing/reference-values.ts';
@@ -79,6 +80,9 @@ function guests(web: readonly string[], platform?: object, fields?: object): Gue
     dnsNames: [],
     ipAddresses: [],
     encryptedVolumes: [],
+    importedSecrets: [],
+    brokerSecrets: [],
+    transitKeys: [],
     ...fields,
   };
   return { coordinators: [], workloads: new Map([['web', workload]]) } as unknown as Guests;
@@ -416,6 +420,47 @@ describe('encrypted volumes in a manifest', () => {
   });
 });
 
+describe('secrets and keys in a manifest', () => {
+  const granting = (fields: object, top: object = {}): Guests => ({
+    ...guests(['unknown'], undefined, fields),
+    ...top,
+  });
+  const text = (manifest: Guests): string => describeReview(reviewOf(manifest, documents()));
+  const LOGIN = { brokerSecrets: ['default/registry/login'] };
+
+  it('name a key broker that a public CA can certify, for the workloads that use it', () => {
+    const named = (dnsName: string, fields: object = LOGIN): string =>
+      text(granting(fields, { keyBroker: { dnsName } }));
+    expect(named('kbs.example.com')).toMatch(/MISSING +web: .*kbs.example.com from a public CA/);
+    expect(named('kbs.witan.svc')).not.toContain('public CA');
+    expect(named('kbs.example.com', {})).not.toContain('public CA');
+  });
+
+  it('name transit keys without an encrypted volume', () => {
+    const plain = { transitKeys: ['unseal'] };
+    const encrypted = { ...plain, encryptedVolumes: ['data'], ordinals: { start: 0, count: 1 } };
+    expect(text(granting(plain))).toMatch(/MISSING +web: transit keys without an encrypted volume/);
+    expect(text(granting(encrypted))).not.toContain('without an encrypted volume');
+  });
+
+  it('list the grants of each workload, and mark those that change', () => {
+    const fields = { ...LOGIN, transitKeys: ['unseal'], importedSecrets: ['db'] };
+    const after = granting({ ...fields, importedSecrets: ['db', 'api'] });
+    const update = describeReview(reviewOfUpdate(granting(fields), after, documents()));
+    expect(update).toContain('web: (new) receives the imported secrets api, db\n');
+    expect(update).toContain('web: receives the key broker secrets default/registry/login\n');
+    expect(update).toContain('web: receives the transit keys unseal\n');
+    expect(text(granting({}))).not.toContain('receives');
+  });
+
+  it('name the token issuer', () => {
+    const coordinators = [valuesOf('unknown')];
+    const issuing = granting({}, { coordinators, tokenIssuer: 'https://id.example.com' });
+    expect(text(issuing)).toMatch(/ Coordinators: the token issuer is https:..id.example.com; /);
+    expect(text(granting({}, { coordinators }))).not.toContain('issuer');
+  });
+});
+
 it('has every item in the manual', () => {
   const page = readFileSync(new URL('../../../docs/protections.md', import.meta.url), 'utf8');
   const ids = Object.keys({
@@ -423,6 +468,8 @@ it('has every item in the manual', () => {
     ...WORKLOAD_ITEMS,
     ...PLATFORM_ITEMS,
     ...VOLUME_ITEMS,
+    ...SECRET_ITEMS,
+    ...TOKEN_ITEMS,
   });
   expect(ids.filter((id) => !page.includes(`\`${id}\``))).toEqual([]);
 });

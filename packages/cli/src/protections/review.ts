@@ -14,6 +14,7 @@ import { callsOf, changedCalls, describeCalls, exceptionsOf, membershipOf } from
 import type { MeshCall } from './mesh.ts';
 import { PLATFORM_ITEMS } from './platform-items.ts';
 import { adviceOn } from './retired.ts';
+import { SECRET_ITEMS, TOKEN_ITEMS } from './secret-items.ts';
 import { COORDINATORS, labelOf, subjectsOf, type Guests } from './subjects.ts';
 import { adviceOnVolumes, VOLUME_ITEMS, volumeUseOf } from './volume-items.ts';
 
@@ -90,6 +91,7 @@ function itemsOf(
       ...meshFindings(subject, of, documents.get(configurationOf(values))),
       ...formerOwnersOf(documents.get(configurationOf(values))?.bytes, of),
       ...volumeFindingsOf(subject, of),
+      ...secretFindingsOf(subject, of),
     ];
     const known = new Set(
       (formers.get(subject) ?? []).flatMap((values) => findings(values, before)).map(keyOf),
@@ -142,6 +144,13 @@ function meshFindings(
 function volumeFindingsOf(subject: string, manifest: Guests): readonly Finding[] {
   const use = volumeUseOf(manifest, subject);
   return use === undefined ? [] : apply(VOLUME_ITEMS, use);
+}
+
+function secretFindingsOf(subject: string, manifest: Guests): readonly Finding[] {
+  const workload = manifest.workloads.get(subject);
+  if (workload === undefined) return apply(TOKEN_ITEMS, manifest);
+  const { keyBroker } = manifest;
+  return apply(SECRET_ITEMS, { ...workload, ...(keyBroker && { keyBroker }) });
 }
 
 function apply<Input>(items: Items<Input>, input: Input): readonly Finding[] {

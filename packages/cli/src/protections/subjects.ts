@@ -5,7 +5,9 @@ import { configurationOf } from './documents.ts';
 
 /** The part of a manifest that names guests, and the owners whom they should trust. */
 export type Guests = Pick<ValidatedManifest, 'workloads' | 'coordinators'> &
-  Partial<Pick<ValidatedManifest, 'owners' | 'updateThreshold' | 'mesh'>>;
+  Partial<
+    Pick<ValidatedManifest, 'owners' | 'updateThreshold' | 'mesh' | 'keyBroker' | 'tokenIssuer'>
+  >;
 
 /** No workload's name has a capital. */
 export const COORDINATORS = 'Coordinators';
