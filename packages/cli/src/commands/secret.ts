@@ -12,6 +12,7 @@ import { pinnedDeployment, type ClusterOptions, type CommandContext } from '../c
 import { CliError, missingOption } from '../errors.ts';
 import { exists } from '../files.ts';
 import { table } from '../printer.ts';
+import { brokerValueWarnings } from '../secrets/broker-values.ts';
 import { setsNames } from '../secrets/proposal.ts';
 import { usersOf } from '../secrets/users.ts';
 import { checkCount, checkName, readValues, saltFor } from '../secrets/values.ts';
@@ -76,6 +77,9 @@ export async function secretSet(
   const values = await readValues(context, name, options);
   await withClient(context, options, async (client) => {
     const found = await find(client);
+    for (const warning of brokerValueWarnings(found.deployment.manifest, values)) {
+      context.printer.note(warning);
+    }
     const isJoining = options.saltFile !== undefined && (await exists(options.saltFile));
     const salt = await saltFor(context, options.saltFile);
     const prepared = prepareSecrets(found, values, salt);
