@@ -19,7 +19,7 @@ export const SHARED_OBJECTS: readonly object[] = [
     binaryData: { BINARY: 'gIGCgw==' },
   }),
   object('Secret', 'login', { data: { C: btoa('secret'), D: btoa('sealed.abc'), NONE: '' } }),
-  object('Secret', 'mixed', { data: { C: btoa('old'), E: btoa('é') }, stringData: { C: '$(A)' } }),
+  object('Secret', 'mixed', { data: { C: btoa('old'), E: 'w6k=' }, stringData: { C: '$(A)' } }),
   object('Service', 'headless', { spec: { clusterIP: 'None', ports: [{ port: 80 }] } }),
   object('Secret', 'witan-simulated', {}),
   object('ServiceAccount', 'robot', {}),
