@@ -30,7 +30,17 @@ export function bindingIn(initdata: Uint8Array): Binding | undefined {
     const json = text.trimStart().startsWith('{')
       ? text
       : readInitdata(initdata).get(SETTINGS_ENTRY);
-    const settings = new JsonField(JSON.parse(json ?? ''), '', () => new SyntaxError()).object();
+    return bindingInSettings(JSON.parse(json ?? ''));
+  } catch (error) {
+    if (error instanceof SyntaxError || error instanceof CodedError) return undefined;
+    throw error;
+  }
+}
+
+/** The same for the parsed settings of a document. */
+export function bindingInSettings(json: unknown): Binding | undefined {
+  try {
+    const settings = new JsonField(json, '', () => new SyntaxError()).object();
     return settings.field('kind').value === 'Coordinator'
       ? bindingOf('coordinator', settings)
       : bindingOf('workload', settings.required('coordinator').object());

@@ -1,6 +1,6 @@
 /** Reads input files and writes output files atomically. */
 import { isUtf8 } from 'node:buffer';
-import { createReadStream } from 'node:fs';
+import { createReadStream, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { mkdir, open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Readable } from 'node:stream';
@@ -121,7 +121,7 @@ export async function refuseExisting(paths: readonly string[]): Promise<void> {
 
 /** Writes a temporary file, syncs it and renames it. @throws CliError CLI_FILE_NOT_WRITTEN */
 export async function writeOutput({ path, content, mode = 0o644 }: Output): Promise<void> {
-  const temporary = `${path}.new-${process.pid}`;
+  const temporary = temporaryFor(path);
   try {
     await mkdir(dirname(path), { recursive: true });
     const handle = await open(temporary, 'wx', mode);
@@ -133,8 +133,30 @@ export async function writeOutput({ path, content, mode = 0o644 }: Output): Prom
     }
     await rename(temporary, path);
   } catch (cause) {
-    await rm(temporary, { force: true }).catch(() => undefined);
-    const options = { fields: { path }, cause };
-    throw new CliError('CLI_FILE_NOT_WRITTEN', options);
+    await failWrite(path, cause);
   }
+}
+
+/**
+ * As `writeOutput`, without the sync and several times faster. For numerous files that can be
+ * generated again, and whose readers check a digest. @throws CliError CLI_FILE_NOT_WRITTEN
+ */
+export async function writeUnsynced({ path, content, mode = 0o644 }: Output): Promise<void> {
+  const temporary = temporaryFor(path);
+  try {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(temporary, content, { flag: 'wx', mode });
+    renameSync(temporary, path);
+  } catch (cause) {
+    await failWrite(path, cause);
+  }
+}
+
+function temporaryFor(path: string): string {
+  return `${path}.new-${process.pid}`;
+}
+
+async function failWrite(path: string, cause: unknown): Promise<never> {
+  await rm(temporaryFor(path), { force: true }).catch(() => undefined);
+  throw new CliError('CLI_FILE_NOT_WRITTEN', { fields: { path }, cause });
 }

@@ -93,13 +93,26 @@ function nextLine(text: string, offset: number): number {
 
 /** Block style, with every line but the first indented to `column`, in the text's own newlines. */
 export function renderLines(text: string, value: unknown, column: number): string {
-  const lines = dump(value, {
+  return blockOf(value).replaceAll('\n', `${newlineOf(text)}${' '.repeat(column)}`);
+}
+
+/** Rendered values by their JSON: most pods get the same containers and volumes. */
+const blocks = new Map<string, string>();
+const BLOCKS_MAX = 256;
+
+function blockOf(value: unknown): string {
+  const json = JSON.stringify(value);
+  const known = blocks.get(json);
+  if (known !== undefined) return known;
+  const block = dump(value, {
     schema: VALUE_SCHEMA,
     quoteStyle: 'double',
     lineWidth: -1,
     noRefs: true,
   }).trimEnd();
-  return lines.replaceAll('\n', `${newlineOf(text)}${' '.repeat(column)}`);
+  if (blocks.size >= BLOCKS_MAX) blocks.clear();
+  blocks.set(json, block);
+  return block;
 }
 
 /** Adds a missing final newline, as kubectl does. */

@@ -3,14 +3,15 @@
  * ones, and its owners are kept unless others are given.
  */
 import { createHash } from 'node:crypto';
-import { readFile, rename } from 'node:fs/promises';
+import { existsSync, readFileSync } from 'node:fs';
+import { rename } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { bytesEqual, utf8 } from '@witan/core';
 import type { DeployedWorkload } from '@witan/kubernetes';
 import type { Mesh } from '@witan/manifest';
 import { parseStored } from '../context.ts';
 import { missingOption } from '../errors.ts';
-import { exists, readText } from '../files.ts';
+import { readText } from '../files.ts';
 
 /** Parts of a manifest that `generate` copies unchanged. */
 export interface FormerManifest {
@@ -95,8 +96,8 @@ export function secretFields(
 
 /** Keeps the previous initdata under its digest, so that owners can see what an update changes. */
 export async function keepFormer(path: string, content: Uint8Array): Promise<void> {
-  if (!(await exists(path))) return;
-  const former = new Uint8Array(await readFile(path));
+  if (!existsSync(path)) return;
+  const former = readFileSync(path);
   if (bytesEqual(former, content)) return;
   const digest = createHash('sha256').update(former).digest('hex').slice(0, 12);
   await rename(path, path.replace(/\.toml$/, `.${digest}.toml`));

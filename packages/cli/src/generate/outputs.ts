@@ -8,7 +8,7 @@ import { lstat, readFile, realpath, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { utf8 } from '@witan/core';
 import { CliError } from '../errors.ts';
-import { writeOutput } from '../files.ts';
+import { writeOutput, writeUnsynced } from '../files.ts';
 import { keepFormer } from './former-manifest.ts';
 
 /** A file that a run produces. */
@@ -40,7 +40,6 @@ export interface StaleFile {
 /** In the format of `sha256sum`. kubectl ignores it, because of its extension. */
 const RECORD = '.witan-generated';
 const RECORD_LINE = /^([0-9a-f]{64}) {2}(.+?)\r?$/gm;
-const FILES_AT_ONCE = 32;
 
 /** @returns a note for each stale file @throws CliError CLI_FILE_NOT_WRITTEN */
 export async function writeOutputs(outputs: Outputs): Promise<readonly string[]> {
@@ -56,14 +55,9 @@ export async function writeOutputs(outputs: Outputs): Promise<readonly string[]>
     else if (await removeStale(out, path))
       notes.push(`removed ${path}, which is no longer generated`);
   }
-  // Several at once, because most of the time goes into waiting for the disk.
-  for (let at = 0; at < initdata.length; at += FILES_AT_ONCE) {
-    await Promise.all(
-      initdata.slice(at, at + FILES_AT_ONCE).map(async (file) => {
-        await keepFormer(file.path, file.bytes);
-        await write(file);
-      }),
-    );
+  for (const { bytes, ...file } of initdata) {
+    await keepFormer(file.path, bytes);
+    await writeUnsynced({ ...file, content: bytes });
   }
   for (const file of [...deployments, ...lock]) await write(file);
   if (outputs.isRecorded) await write({ path: join(out, RECORD), bytes: await recordOf(outputs) });

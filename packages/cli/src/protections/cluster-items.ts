@@ -1,5 +1,4 @@
 /** The items of the list of protections that take a running cluster to tell. */
-import { bindingIn } from '../binding.ts';
 import { configurationOf, type Documents } from './documents.ts';
 import { inOrder, type Protection, type Review } from './review.ts';
 import { COORDINATORS, type Guests } from './subjects.ts';
@@ -23,8 +22,8 @@ export function inCluster(
 ): Review {
   const strangers = [...manifest.workloads.values()].filter(({ referenceValues }) =>
     referenceValues.some((values) => {
-      const bytes = documents.get(configurationOf(values))?.bytes;
-      return ((bytes && bindingIn(bytes)?.clusterId) ?? clusterId) !== clusterId;
+      const binding = documents.get(configurationOf(values))?.binding;
+      return (binding?.clusterId ?? clusterId) !== clusterId;
     }),
   );
   const missing = (id: string, subjects: readonly string[], text: string): readonly Protection[] =>

@@ -15,6 +15,7 @@ import {
   readInitdata,
   SETTINGS_ENTRY,
 } from '@witan/manifest';
+import { bindingInSettings, type Binding } from '../binding.ts';
 import { CliError } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
 
@@ -29,6 +30,8 @@ export interface Initdata {
   readonly rules: Rules | undefined;
   /** `witan.json`. */
   readonly settings: Fields;
+  /** Undefined where the settings are not valid. */
+  readonly binding: Binding | undefined;
   /** The pod specification in `policy.json`, which nothing enforces. */
   readonly spec: Fields;
 }
@@ -101,7 +104,8 @@ function parse(bytes: Uint8Array): Initdata | undefined {
       settings: objectIn(SETTINGS_ENTRY),
       spec: fieldsOf(objectIn(POLICY_ENTRY)['pod']),
     };
-    return isPlain([parsed.rules?.pod, parsed.settings, parsed.spec]) ? parsed : undefined;
+    if (!isPlain([parsed.rules?.pod, parsed.settings, parsed.spec])) return undefined;
+    return { ...parsed, binding: bindingInSettings(parsed.settings) };
   } catch (error) {
     // RangeError: JSON that is nested too deeply.
     const isMalformed = [CodedError, SyntaxError, RangeError].some((one) => error instanceof one);

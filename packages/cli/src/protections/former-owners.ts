@@ -1,6 +1,6 @@
 /** The items that depend on both a pod's initdata and the manifest's owners (I12, I13). */
 import type { FirstOwners } from '@witan/manifest';
-import { bindingIn } from '../binding.ts';
+import type { Binding } from '../binding.ts';
 import type { Guests } from './subjects.ts';
 
 type Finding = { readonly id: string; readonly level: 'missing'; readonly text: string };
@@ -21,10 +21,9 @@ const APPROVE: Finding = {
 
 /** Finds a pod whose measured owners include a group that could not approve an update any more. */
 export function formerOwnersOf(
-  initdata: Uint8Array | undefined,
+  binding: Binding | undefined,
   { owners, updateThreshold = 0 }: Guests,
 ): readonly Finding[] {
-  const binding = initdata && bindingIn(initdata);
   if (owners === undefined || binding?.of !== 'workload') return [];
   const updaters = owners.filter(({ roles }) => roles.includes('update'));
   const areFormer = (measured: FirstOwners | undefined): boolean =>

@@ -10,7 +10,7 @@ import {
   SANDBOX,
   type HostInput,
 } from '@witan/kubernetes';
-import { bindingIn, describeBinding } from '../binding.ts';
+import { describeBinding } from '../binding.ts';
 import { fieldsOf, type Initdata } from './documents.ts';
 
 /**
@@ -47,13 +47,12 @@ const GUEST_ITEMS: Items<Initdata> = {
     } as const;
     return [statements[rules.state]];
   },
-  binding: ({ bytes }) => {
-    const binding = bindingIn(bytes);
+  binding: ({ binding }) => {
     if (binding === undefined) return [['missing', 'the initdata has no valid Witan settings']];
     return [[binding.kind === 'none' ? 'missing' : 'ok', describeBinding(binding)]];
   },
-  builds: ({ bytes }) => {
-    const { approvers, checkpoint } = bindingIn(bytes) ?? {};
+  builds: ({ binding }) => {
+    const { approvers, checkpoint } = binding ?? {};
     const since = `in generation ${checkpoint?.generation ?? 1} or later`;
     const text = `a new pod accepts every Coordinator build that its owners approved ${since}`;
     return when(approvers !== undefined, 'host', text);

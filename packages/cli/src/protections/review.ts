@@ -89,7 +89,7 @@ function itemsOf(
     const findings = (values: ReferenceValues, of: Guests = manifest) => [
       ...findingsOf(subject, values, documents),
       ...meshFindings(subject, of, documents.get(configurationOf(values))),
-      ...formerOwnersOf(documents.get(configurationOf(values))?.bytes, of),
+      ...formerOwnersOf(documents.get(configurationOf(values))?.binding, of),
       ...volumeFindingsOf(subject, of),
       ...secretFindingsOf(subject, of),
     ];
