@@ -11,11 +11,15 @@ import { parseArgs } from 'node:util';
 import { VALUES } from '@witan/cli/testing';
 import { figure, tellFigures, type Figure } from './measure.ts';
 
+/** Witan's time divided by kustomize's. */
+const RATIO_MAX = 1.1;
+
 const USAGE = `Usage: npm run bench -- generate [--count N] [--runs N] [--json]
 
 Prepares files of N documents (default: 1000) with the program of \`npm run build\`: one
 with a ConfigMap, a Service and a confidential Deployment for each application, and one with such
-Deployments alone.
+Deployments alone. Exits with code 1 if either takes more than ${RATIO_MAX} times as long as
+kubectl kustomize.
 
 Example: npm run -s bench -- generate --count 10000 --runs 1
 `;
@@ -115,9 +119,12 @@ async function measure(
     times.push(timeOf(process.execPath, generate));
     peerTimes.push(timeOf('kubectl', ['kustomize', directory]));
   }
+  // Adjacent runs are compared, because they share the machine's load.
+  const ratios = times.map((ms, run) => ms / (peerTimes[run] ?? Number.NaN));
   return [
     figure(`witan generate, ${what}`, 'ms', 'lower', times, target),
     figure(`kubectl kustomize, ${what}`, 'ms', 'lower', peerTimes),
+    figure(`ratio to kustomize, ${what}`, 'x', 'lower', ratios, RATIO_MAX),
   ];
 }
 
