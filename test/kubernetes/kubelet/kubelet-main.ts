@@ -138,7 +138,7 @@ async function record(directory: string, first: number, count: number): Promise<
 }
 
 async function check(directory: string): Promise<number> {
-  const counts = { pods: 0, containers: 0, execs: 0, refused: 0 };
+  const counts = { pods: 0, containers: 0, execs: 0, refusedAfterWarning: 0, refused: 0 };
   for (const file of readdirSync(join(directory, 'pods'))) {
     const recording = JSON.parse(readFileSync(join(directory, 'pods', file), 'utf8')) as Recording;
     const made = await generated(Number.parseInt(file, 10)).catch((error: unknown) => {
@@ -160,7 +160,8 @@ async function check(directory: string): Promise<number> {
     counts.containers += containers.length;
     counts.execs += containers.flatMap(({ execs }) => execs).length;
     if (refused === undefined) continue;
-    counts.refused += 1;
+    const isWarned = workload?.warnings.some((one) => one.includes('optional Secret key')) === true;
+    counts[isWarned ? 'refusedAfterWarning' : 'refused'] += 1;
     const { kind, request, about } = refused;
     console.log(`${file}: ${kind} ${about}: ${engine.refusedBy(kind, request).join(', ')}`);
     writeFileSync(join(directory, `refused-${file}`), JSON.stringify({ policy, ...refused }));

@@ -126,6 +126,13 @@ describe('generate warns of', () => {
     expect(warnings).toEqual([expect.stringContaining('Secret absent is not in'), seenByHost]);
   });
 
+  it('a reference to an optional variable that the image also sets', async () => {
+    const env = [{ name: 'PATH', valueFrom: { secretKeyRef: { ...absent, key: 'k' } } }];
+    const warning: unknown = expect.stringContaining('$(PATH) refers to an optional Secret key');
+    expect(await warningsOf({ env, args: ['$(PATH)'] })).toContainEqual(warning);
+    expect(await warningsOf({ env })).not.toContainEqual(warning);
+  });
+
   it('nothing that the policy can allow', async () => {
     const warnings = await warningsOf({
       envFrom: [{ configMapRef: { name: 'settings', optional: true } }],
