@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startDeployment } from '../../../packages/devcluster/src/deployment.ts';
-import { allServe, startLoad, statusesOf } from '../../../packages/devcluster/src/harness.ts';
+import { allServe, clientOf, startLoad } from '../../../packages/devcluster/src/harness.ts';
 import { GrpcClient, Members, PATHS, putRequest, startEtcd } from '../src/index.ts';
 import { CLIENTS, nowMs, PAUSE_MS, type Request, type Subject } from './failover.ts';
 
@@ -26,10 +26,13 @@ export async function startWitanSubject(directory: string): Promise<Subject> {
     pauseMs: PAUSE_MS,
     durationMs: LOAD_MS,
   });
+  // A client keeps one connection, so one client per replica avoids a handshake for each poll.
+  const watchers = await Promise.all(cluster.endpoints.map((one) => clientOf(cluster, [one])));
   const slotOf = (member: number): string => cluster.slots[member]?.slot ?? '';
   return {
     healthy: async () => {
-      const all = await statusesOf(cluster);
+      const answers = await Promise.all(watchers.map((client) => client.getStatus()));
+      const all = answers.flat().flatMap((answer) => (answer.kind === 'ok' ? [answer.status] : []));
       const leader = all.find(({ role }) => role === 'leader');
       if (leader === undefined || !allServe(cluster, all)) return undefined;
       if (all.some(({ term }) => term !== leader.term)) return undefined;
@@ -50,7 +53,10 @@ export async function startWitanSubject(directory: string): Promise<Subject> {
         return [{ sentMs: line.sentMs, endedMs, isFailed: line.kind === 'failed' }];
       }),
     stopClients: async () => void (await load.stop()),
-    close: () => cluster.shutdown(),
+    close: async () => {
+      for (const client of watchers) client.close();
+      await cluster.shutdown();
+    },
   };
 }
 

@@ -7,8 +7,8 @@ export const PAUSE_MS = 50;
 
 const POLL_MS = 100;
 const WAIT_MS = 60_000;
-/** Requests after a recovery, before the next failure. */
-const CALM_MS = 200;
+/** Pause before and after each failure. */
+const CALM_MS = 150;
 
 /** `kill` closes the leader's connections. `pause` leaves them open and silent. */
 export type Fault = 'kill' | 'pause';
@@ -43,6 +43,14 @@ export interface Failovers {
   readonly extraTerms: number;
 }
 
+/** A series of failures. */
+export interface Series {
+  readonly times: number;
+  readonly fault: Fault;
+  /** No failure is injected after this time. */
+  readonly untilMs: number;
+}
+
 /** The clock of `Request`. */
 export function nowMs(): number {
   return performance.timeOrigin + performance.now();
@@ -51,7 +59,7 @@ export function nowMs(): number {
 /** Fails the leader `times` times. It is healed once a later request has succeeded. */
 export async function measureFailovers(
   subject: Subject,
-  { times, fault }: { readonly times: number; readonly fault: Fault },
+  { times, fault, untilMs }: Series,
   onRound: (round: number) => void,
 ): Promise<Failovers> {
   const healthy = () => poll('a healthy cluster', () => subject.healthy());
@@ -64,11 +72,15 @@ export async function measureFailovers(
   let last = first;
   const failedAtMs: number[] = [];
   for (let round = 1; round <= times; round += 1) {
+    if (round > 1 && nowMs() > untilMs) break;
     // The random part spreads the failures over the heartbeat interval.
     await sleep(CALM_MS + Math.random() * POLL_MS);
     failedAtMs.push(nowMs());
     await subject.fail(last.leader, fault);
-    await servedAfter(nowMs());
+    const downMs = nowMs();
+    // Polling at once would take CPU time from the election.
+    await sleep(CALM_MS);
+    await servedAfter(downMs);
     // A client that is stuck at the failed member must get away by itself.
     await sleep(fault === 'pause' ? 1_000 : 0);
     await subject.heal(last.leader, fault);
@@ -81,7 +93,7 @@ export async function measureFailovers(
     delaysMs: slowestRequests(requests, failedAtMs),
     requests: requests.length,
     failedRequests: requests.filter(({ isFailed }) => isFailed).length,
-    extraTerms: last.term - first.term - times,
+    extraTerms: last.term - first.term - failedAtMs.length,
   };
 }
 
