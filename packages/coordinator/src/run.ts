@@ -9,6 +9,7 @@ import { excludeMemoryFromCoreDumps } from './core-dumps.ts';
 import { CoordinatorError } from './errors.ts';
 import { createLogger, Metrics, parseLogLevel, type EventLog } from '@witan/telemetry';
 import type { CoordinatorTee } from './evidence/self.ts';
+import { hasMissedSigterm } from './missed-signal.ts';
 import { startNode, type CoordinatorNode } from './node.ts';
 import { openOperators, type Operators } from './operators/operators.ts';
 
@@ -68,6 +69,7 @@ async function serve(
   const onSignal = (): void => {
     ends.resolve(EXIT_OK);
   };
+  if (hasMissedSigterm()) return EXIT_OK;
   process.on('SIGTERM', onSignal);
   process.on('SIGINT', onSignal);
   let node: CoordinatorNode | undefined;
