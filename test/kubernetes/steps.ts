@@ -126,8 +126,8 @@ export const STEPS: Readonly<Record<string, Step>> = {
       const services = await startServices(stage);
       if ('missing' in services) return services.missing;
       const args = ['upgrade', '--settings', services.settings];
-      await replaceCoordinators(stage, 'given services', { args, replicas: 3 });
-      await trustReplicas(stage);
+      const command = { args, replicas: 3, trustReplicas: () => trustReplicas(stage) };
+      await replaceCoordinators(stage, 'given services', command);
       await openUnattended(stage);
       return undefined;
     },

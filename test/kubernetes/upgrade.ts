@@ -7,6 +7,7 @@ import { Stage } from './stage.ts';
 import { TALK } from './workloads.ts';
 
 const WAITING = 6;
+const NOT_KEPT = 7;
 const RENEWAL_MS = 180_000;
 
 /** One line for each application pod, which changes if a container restarts. */
@@ -43,13 +44,15 @@ export interface Replacement {
   readonly replicas: number;
   /** The first run is killed when it prints this. */
   readonly killAt?: RegExp;
+  /** Adds the cluster's CA to a new floor keeper. Until then, the command must not succeed. */
+  readonly trustReplicas?: () => Promise<void>;
 }
 
 /** Runs the command under load. No request may fail, and no application pod may restart. */
 export async function replaceCoordinators(
   stage: Stage,
   name: string,
-  { args, replicas, killAt }: Replacement,
+  { args, replicas, killAt, trustReplicas }: Replacement,
 ): Promise<void> {
   const { owner } = stage;
   const [pods, { epoch }] = [await applicationPods(owner), await members(stage)];
@@ -58,6 +61,10 @@ export async function replaceCoordinators(
       const killed = await owner.tryWitan(args, killAt);
       assert.match(killed.stderr, killAt);
       assert.notEqual(killed.code, 0);
+    }
+    if (trustReplicas !== undefined) {
+      assert.match(await expectCode(owner, NOT_KEPT, args), /CLI_NOT_KEPT.*witan floor identity/);
+      await trustReplicas();
     }
     await expectCode(owner, 0, args);
     await settle(stage, replicas);
