@@ -16,7 +16,8 @@ import {
 } from './failover.ts';
 import { figure, tellFigures, type Figure } from './measure.ts';
 
-const USAGE = `Usage: npm run bench -- failover [--times N] [--minutes M] [--fault kill|pause] [--json]
+const USAGE = `Usage: npm run bench -- failover [--times N] [--minutes M]
+                                 [--fault kill|pause] [--json]
 
 Fails the leader of three Coordinators, and at the same time that of three etcd servers. Each
 cluster has ${CLIENTS} clients. The result of a failure is the slowest request of any client,
