@@ -5,10 +5,11 @@
  */
 import { execFile, execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { clusterId, unixMillis, type Secret } from '@witan/core';
 import {
@@ -152,7 +153,7 @@ export class EtcdCluster {
     });
   }
 
-  /** Ends a member, or stops it in its tracks. */
+  /** Signals a member, and waits until it has exited or all its threads have stopped. */
   async kill(index: number, signal: 'SIGKILL' | 'SIGTERM' | 'SIGSTOP' | 'SIGCONT' = 'SIGKILL') {
     const found = this.#members[index]?.process;
     if (found === undefined) return;
@@ -160,6 +161,7 @@ export class EtcdCluster {
     const ended = ends && new Promise((resolve) => found.once('exit', resolve));
     found.kill(signal);
     await ended;
+    while (signal === 'SIGSTOP' && !isStopped(found)) await sleep(5);
   }
 
   /** Resolves once a quorum answers. */
@@ -293,4 +295,11 @@ async function freePorts(count: number): Promise<readonly number[]> {
   const ports = servers.map((server) => (server.address() as AddressInfo).port);
   await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
   return ports;
+}
+
+/** SIGSTOP is asynchronous: other threads keep serving until one of them has handled it. */
+function isStopped({ pid }: ChildProcess): boolean {
+  return readdirSync(`/proc/${pid}/task`).every((task) =>
+    /^State:\s+[TZ]/m.test(readFileSync(`/proc/${pid}/task/${task}/status`, 'utf8')),
+  );
 }
