@@ -46,7 +46,7 @@ export const PLANTED: readonly Planted[] = [
   {
     name: 'former-epoch-ends-members',
     breaks: 'a process that owners have given up ends members of the next epoch',
-    from: 423,
+    from: 5754,
     says: 'ended because of a process that was given up (I2)',
     file: 'packages/replica/src/discovery/probe-peers.ts',
     changes: [
