@@ -3,20 +3,21 @@
  * and the encryption of a resource to a guest's key.
  */
 import { createCipheriv, createPublicKey, randomBytes, type KeyObject } from 'node:crypto';
-import { errors, FlattenedEncrypt, jwtVerify, SignJWT, type JWTPayload } from 'jose';
+import type { JWTPayload } from 'jose';
 import { fromBase64Url, fromUtf8, inKeyOrder, toBase64Url, utf8, type Secret } from '@witan/core';
 
 /** A `challenge` holds a nonce. A `token` holds the result of an appraisal. */
 export type TicketKind = 'challenge' | 'token';
 
 /** Issues a JWT that only holders of `key` can verify; see `deriveKeyBrokerKey`. */
-export function issueTicket(
+export async function issueTicket(
   key: Secret,
   kind: TicketKind,
   claims: JWTPayload,
   expiresMs: number,
 ): Promise<string> {
-  return new SignJWT(claims)
+  const { SignJWT } = await import('jose');
+  return await new SignJWT(claims)
     .setProtectedHeader({ alg: 'HS256', typ: 'JWT' })
     .setAudience(audienceOf(kind))
     .setExpirationTime(Math.floor(expiresMs / 1000))
@@ -30,6 +31,7 @@ export async function openTicket(
   ticket: string,
   nowMs: number,
 ): Promise<JWTPayload | undefined> {
+  const { errors, jwtVerify } = await import('jose');
   const rules = { algorithms: ['HS256'], audience: audienceOf(kind), currentDate: new Date(nowMs) };
   try {
     return (await jwtVerify(ticket, key.expose(), rules)).payload;
@@ -78,6 +80,7 @@ export type GuestJwe = Readonly<
  * depend on the header's bytes. The result is a standard JWE.
  */
 export async function encryptToGuest(jwk: GuestJwk, value: Uint8Array): Promise<GuestJwe> {
+  const { FlattenedEncrypt } = await import('jose');
   const contentKey = randomBytes(32);
   const wrapped = await new FlattenedEncrypt(new Uint8Array(0))
     .setProtectedHeader({ alg: jwk.alg, enc: 'A256GCM' })
