@@ -8,17 +8,10 @@ import { serviceRegistration, type ServiceRegistration } from '@witan/transport'
 import type { PeerClaims } from '../evidence/rules.ts';
 import { changeSlotsFromWire } from '../peers/operation-wire.ts';
 import { memberToWire } from '../peers/wire.ts';
-import {
-  clusterIdBytes,
-  clusterOf,
-  currentView,
-  publicly,
-  READ_MS,
-  WRITE_MS,
-  type ServiceContext,
-} from './context.ts';
+import { commit } from './commit.ts';
+import { clusterIdBytes, clusterOf, currentView, type ServiceContext } from './context.ts';
 import { askLeader, slotOf } from './lead.ts';
-import { acceptable, refusalOf } from './refusals.ts';
+import { acceptable } from './refusals.ts';
 import { certificateSummaries } from './valid-certificates.ts';
 
 const ROLES: Readonly<Record<MemberReport['role'], GetMembersResponse_Role>> = {
@@ -78,10 +71,7 @@ export function clusterService(context: ServiceContext): ServiceRegistration<Pee
 
     changeSlots: async (request) => {
       const operation = acceptable(() => changeSlotsFromWire(request));
-      const { index, result } = await publicly(context.writer.execute(operation, WRITE_MS));
-      if (result.kind !== 'slots-changed') throw refusalOf(result);
-      const cluster = clusterOf(context);
-      await publicly(cluster.engine.waitApplied(index, { timeoutMs: READ_MS }));
+      const { cluster, result } = await commit(context, operation, 'slots-changed');
       const change = cluster.state.machine.slotChanges[result.number - 1];
       if (change === undefined) throw new Error('an applied change of the slots is recorded');
       context.counters.count('slots_changed');

@@ -19,16 +19,9 @@ import {
 import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
 import { rotateFromWire } from '../peers/operation-wire.ts';
-import {
-  clusterIdBytes,
-  clusterOf,
-  currentView,
-  publicly,
-  READ_MS,
-  WRITE_MS,
-  type ServiceContext,
-} from './context.ts';
-import { acceptable, refusalOf } from './refusals.ts';
+import { commit } from './commit.ts';
+import { clusterIdBytes, clusterOf, currentView, type ServiceContext } from './context.ts';
+import { acceptable } from './refusals.ts';
 import { tokenKeysOf } from './token-keys.ts';
 
 /** Maximum number of listed items that still derive from a previous seed. */
@@ -61,10 +54,7 @@ export function rotationService(context: ServiceContext): ServiceRegistration<Pe
 
     rotate: async (request) => {
       const operation = acceptable(() => rotateFromWire(request));
-      const { index, result } = await publicly(context.writer.execute(operation, WRITE_MS));
-      if (result.kind !== 'rotated') throw refusalOf(result);
-      const cluster = clusterOf(context);
-      await publicly(cluster.engine.waitApplied(index, { timeoutMs: READ_MS }));
+      const { cluster, result } = await commit(context, operation, 'rotated');
       const record = cluster.state.machine.rotations.records[result.number - 1];
       if (record === undefined) throw new Error('an applied step of a rotation is recorded');
       context.counters.count('rotation_steps');

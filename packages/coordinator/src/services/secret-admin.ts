@@ -3,15 +3,9 @@ import { SecretService } from '@witan/protocol';
 import { serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
 import { changeSecretsFromWire } from '../peers/operation-wire.ts';
-import {
-  clusterOf,
-  currentView,
-  publicly,
-  READ_MS,
-  WRITE_MS,
-  type ServiceContext,
-} from './context.ts';
-import { acceptable, refusalOf } from './refusals.ts';
+import { commit } from './commit.ts';
+import { currentView, type ServiceContext } from './context.ts';
+import { acceptable } from './refusals.ts';
 import { anchorsOf } from './volume-admin.ts';
 
 /** Records in one page. Each takes at most 300 bytes. */
@@ -35,9 +29,7 @@ export function secretService(context: ServiceContext): ServiceRegistration<Peer
 
     changeSecrets: async (request) => {
       const operation = acceptable(() => changeSecretsFromWire(request));
-      const { index, result } = await publicly(context.writer.execute(operation, WRITE_MS));
-      if (result.kind !== 'secrets-changed') throw refusalOf(result);
-      await publicly(clusterOf(context).engine.waitApplied(index, { timeoutMs: READ_MS }));
+      await commit(context, operation, 'secrets-changed');
       context.counters.count('imported_secret_changes');
       return anchorsOf(context);
     },

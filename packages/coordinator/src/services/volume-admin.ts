@@ -7,16 +7,9 @@ import { isHeldBy, refuseUnlisted, type StateView, type VolumeRecord } from '@wi
 import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
 import { changeVolumeFromWire } from '../peers/operation-wire.ts';
-import {
-  clusterIdBytes,
-  clusterOf,
-  currentView,
-  publicly,
-  READ_MS,
-  WRITE_MS,
-  type ServiceContext,
-} from './context.ts';
-import { acceptable, refusalOf } from './refusals.ts';
+import { commit } from './commit.ts';
+import { clusterIdBytes, clusterOf, currentView, type ServiceContext } from './context.ts';
+import { acceptable } from './refusals.ts';
 
 /** Records in one page. Each takes at most 300 bytes. */
 const PAGE_RECORDS = 1000;
@@ -37,9 +30,7 @@ export function volumeAdminService(context: ServiceContext): ServiceRegistration
 
     changeVolume: async (request) => {
       const operation = acceptable(() => changeVolumeFromWire(request));
-      const { index, result } = await publicly(context.writer.execute(operation, WRITE_MS));
-      if (result.kind !== 'volume-changed') throw refusalOf(result);
-      await publicly(clusterOf(context).engine.waitApplied(index, { timeoutMs: READ_MS }));
+      await commit(context, operation, 'volume-changed');
       context.counters.count('encrypted_volume_changes');
       return anchorsOf(context);
     },
