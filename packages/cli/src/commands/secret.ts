@@ -73,7 +73,7 @@ export async function secretSet(
     const expected = 'a file that the first owner creates with this option, and the others reuse';
     throw missingOption({ option: '--salt-file', expected });
   }
-  await requireVerified(context, options);
+  await requirePinned(context, options);
   const values = await readValues(context, name, options);
   await withClient(context, options, async (client) => {
     const found = await find(client);
@@ -106,7 +106,7 @@ export async function secretDelete(
 ): Promise<void> {
   for (const name of names) checkName(name);
   checkCount(names.length);
-  await requireVerified(context, options);
+  await requirePinned(context, options);
   await withClient(context, options, async (client) => {
     const found = await find(client);
     const stored = found.secrets.filter(({ deleted }) => !deleted);
@@ -125,7 +125,7 @@ export async function secretDelete(
 }
 
 /** Trust on first use is not enough for a value, which cannot be taken back. */
-async function requireVerified(context: CommandContext, options: ClusterOptions): Promise<void> {
+async function requirePinned(context: CommandContext, options: ClusterOptions): Promise<void> {
   if ((await pinnedDeployment(context, options)) !== undefined) return;
   const message = 'secrets are sent only to a verified cluster; run witan verify first';
   throw new CliError('CLI_NOTHING_TO_TRUST', message);
