@@ -13,7 +13,7 @@ import {
   type TransformedDeployment,
   type TransformSettings,
 } from '@witan/kubernetes';
-import { FIRST_FORM_BYTES_MAX, type Mesh, type ValidatedManifest } from '@witan/manifest';
+import type { Mesh, ValidatedManifest } from '@witan/manifest';
 import { CliError, missingOption, wrongOption } from '../errors.ts';
 import { parseStored, type CommandContext } from '../context.ts';
 import { exists, writeOutput } from '../files.ts';
@@ -56,6 +56,7 @@ import { describePolicies, describeResult, type Written } from '../generate/repo
 import { reviewGenerated, writeOtherInitdata } from '../generate/review.ts';
 import { showReview, withReview } from '../protections/review.ts';
 import { SIMULATED_KEYS } from '../install/file-names.ts';
+import { formatManifest } from '../manifest-text.ts';
 import { readImages } from '../images-file.ts';
 import {
   configurationFields,
@@ -493,7 +494,5 @@ function manifestText(
     owners,
     ...thresholds,
   };
-  const text = JSON.stringify(document, null, 2);
-  // Large manifests are not indented, because indentation would double their size.
-  return `${text.length > FIRST_FORM_BYTES_MAX ? JSON.stringify(document) : text}\n`;
+  return formatManifest(document);
 }

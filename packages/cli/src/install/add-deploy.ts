@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { finish, type JsonOption, list, type RunCommand } from '../options.ts';
 import type { RunWitan } from '../deploy/steps.ts';
 import type { DeployOptions } from './deploy.ts';
-import { SIMULATED_KEYS } from './file-names.ts';
+import { DEPLOY_DIRECTORY, SIMULATED_KEYS } from './file-names.ts';
 
 /** Adds the command; `generate` has to be there already. */
 export function addDeploy(program: Command, run: RunCommand, runWitan: RunWitan): void {
@@ -14,7 +14,7 @@ export function addDeploy(program: Command, run: RunCommand, runWitan: RunWitan)
     .option(
       '--out <dir>',
       'output directory for keys, the manifest and generated YAML',
-      'witan-deployment',
+      DEPLOY_DIRECTORY,
     )
     .option(
       '--owner <name|file>',

@@ -2,3 +2,6 @@
 
 /** Keys of simulated hardware. */
 export const SIMULATED_KEYS = 'witan-simulated-tee.json';
+
+/** Output directory of `witan deploy`, where `witan upgrade` finds its key and initdata. */
+export const DEPLOY_DIRECTORY = 'witan-deployment';

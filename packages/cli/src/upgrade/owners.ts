@@ -7,7 +7,7 @@ import {
   type SettledDeployment,
 } from '@witan/client';
 import { epoch, fromUtf8, slotName, utf8 } from '@witan/core';
-import { approvalRule, FIRST_FORM_BYTES_MAX, type ValidatedManifest } from '@witan/manifest';
+import { approvalRule, type ValidatedManifest } from '@witan/manifest';
 import { manifestChange, slotChange, type Change } from '../approvals/change.ts';
 import { sendEach } from '../approvals/one-by-one.ts';
 import { secondsOf } from '../approvals/signing.ts';
@@ -16,9 +16,11 @@ import { trusted, type TrustOptions } from '../commands/trust.ts';
 import { parseStored, type CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
+import { DEPLOY_DIRECTORY } from '../install/file-names.ts';
 import { shellWord } from '../install/shell-word.ts';
 import { requireKept } from '../kept.ts';
 import { KubernetesPods } from '../kubernetes/pods.ts';
+import { formatManifest } from '../manifest-text.ts';
 import { openSigners, type Signer } from '../owner-keys/signer.ts';
 import { inCluster } from '../protections/cluster-items.ts';
 import type { Documents } from '../protections/documents.ts';
@@ -38,7 +40,7 @@ export interface ClusterState {
 }
 
 /** The key that `witan deploy` creates by default. */
-const DEPLOY_KEY = join('witan-deployment', 'keys', 'owner.key.pem');
+const DEPLOY_KEY = join(DEPLOY_DIRECTORY, 'keys', 'owner.key.pem');
 
 /** The manifest with other Coordinators, formatted as `witan generate` does. */
 export function withCoordinators(
@@ -46,10 +48,7 @@ export function withCoordinators(
   coordinators: readonly unknown[],
 ): ValidatedManifest {
   const document = { ...(JSON.parse(fromUtf8(bytes)) as object), coordinators };
-  const text = JSON.stringify(document, null, 2);
-  return parseStored(
-    utf8(`${text.length > FIRST_FORM_BYTES_MAX ? JSON.stringify(document) : text}\n`),
-  );
+  return parseStored(utf8(formatManifest(document)));
 }
 
 /** The error for a step that somebody else has to take. */

@@ -15,6 +15,7 @@ import { initdataOf } from '../deploy/objects.ts';
 import { Steps, type RunWitan } from '../deploy/steps.ts';
 import { missingOption, wrongOption } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
+import { DEPLOY_DIRECTORY } from '../install/file-names.ts';
 import { writeObjects, writeValues, type InstallOptions } from '../install/install.ts';
 import { forgetReplaced, readInstalled } from '../install/reference-values.ts';
 import { shellWord } from '../install/shell-word.ts';
@@ -78,7 +79,7 @@ interface Step {
 }
 
 /** Where `witan deploy` writes the pods' initdata by default. */
-const DEPLOYED = join('witan-deployment', 'made');
+const DEPLOYED = join(DEPLOY_DIRECTORY, 'made');
 const POLL_INTERVAL_MS = 250;
 
 /** @throws CliError CLI_UPGRADE_WAITING, CLI_UPGRADE_BLOCKED, and those of the steps */
