@@ -84,8 +84,8 @@ export function guestComponentsOf(
   };
   const [login, keys] = [annotation('registryCredentials'), annotation('imageKeys')];
   const ca = annotation('registryCa');
-  const [credentials] = readNames(login, 1);
-  const names = new Set([...readNames(login, 1), ...readNames(keys, NAMES_PER_WORKLOAD_MAX - 1)]);
+  const credentials = readNames(login, 1);
+  const names = new Set([...credentials, ...readNames(keys, NAMES_PER_WORKLOAD_MAX - 1)]);
   const isConfigured = login !== undefined || own.some(([name]) => name === 'cdh.toml');
   const account = `${pod.namespace}/${textIn(pod.spec, 'serviceAccountName') ?? 'default'}`;
   const isPrivate = hasPullSecrets(pod.spec) || pullAccounts.has(account);
@@ -104,7 +104,7 @@ export function guestComponentsOf(
     const fields = { path: first.path, expected: 'the address of the key broker', found: 'none' };
     throw new KubernetesError('KUBERNETES_KEY_BROKER_MISSING', fields);
   }
-  const image = imageTable(credentials, ca && readCertificates(ca));
+  const image = imageTable(credentials[0], ca && readCertificates(ca));
   const brokerSecrets = [...names];
   // Without the root CA, the host could answer in the broker's place (I13).
   if (root === undefined) return { texts: {}, brokerSecrets, warnings: [...warnings, NO_ROOT] };

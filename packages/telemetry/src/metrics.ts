@@ -61,9 +61,10 @@ export class Metrics {
     const names = rowOf(name)?.labels ?? [];
     assert(values.length === names.length, 'a series has a value for each label');
     const pairs = names.map((label, at) => `${label}="${values[at]?.replaceAll(/\W/g, '_')}"`);
+    const key = pairs.join(',');
     const all = this.#series.get(name) ?? new Map<string, Series>();
-    const series = all.get(pairs.join(',')) ?? { sum: 0, buckets: [] };
-    this.#series.set(name, all.set(pairs.join(','), series));
+    const series = all.get(key) ?? { sum: 0, buckets: [] };
+    this.#series.set(name, all.set(key, series));
     return series;
   }
 
