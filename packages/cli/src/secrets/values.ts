@@ -78,13 +78,14 @@ async function readValue(
   } else {
     const typed = await askSecret(`Value of ${name}: `);
     if (typed !== (await askSecret('Repeat the value: '))) {
-      throw new CliError('CLI_USAGE', 'the two values differ; nothing was sent');
+      throw new CliError('CLI_USAGE', 'the two values differ, so nothing was sent; try again');
     }
     value = utf8(typed);
   }
   // An empty pipe usually means that the command before it has failed.
   if (value.byteLength === 0) {
-    throw new CliError('CLI_USAGE', 'the value is empty; nothing was sent', { fields: { name } });
+    const message = 'the value is empty, so nothing was sent; check the file or pipe';
+    throw new CliError('CLI_USAGE', message, { fields: { name } });
   }
   if (value.indexOf(0x0a) === value.byteLength - 1) {
     printer.note('The value ends with a newline, which is stored as part of it.\n');
