@@ -2,14 +2,13 @@
  * The Coordinator program: takes settings and returns an exit code. Both `main` and the simulated
  * guests call it; they differ in the evidence source and in the accepted roots (I11).
  */
-import type { EvidenceProvider } from '@witan/evidence';
+import { hasMissedSigterm, type EvidenceProvider } from '@witan/evidence';
 import { CodedError, explainError } from '@witan/core';
 import { COORDINATOR_USAGE, parseConfig, type CoordinatorConfig } from './config.ts';
 import { excludeMemoryFromCoreDumps } from './core-dumps.ts';
 import { CoordinatorError } from './errors.ts';
 import { createLogger, Metrics, parseLogLevel, type EventLog } from '@witan/telemetry';
 import type { CoordinatorTee } from './evidence/self.ts';
-import { hasMissedSigterm } from './missed-signal.ts';
 import { startNode, type CoordinatorNode } from './node.ts';
 import { openOperators, type Operators } from './operators/operators.ts';
 

@@ -5,16 +5,17 @@
  */
 import { createHash, generateKeyPairSync } from 'node:crypto';
 import { configDigestFor, readConfigDigestUnverified } from '@witan/attestation';
-import type { EvidenceProvider } from '@witan/evidence';
 import { backoffMs, ClientError, isTrustFailure, pause } from '@witan/client';
 import { bytesEqual, CodedError, explainError, toHex } from '@witan/core';
 import { nodeRandom, systemClock } from '@witan/keys';
 import { standaloneReportData } from '@witan/transport';
 import {
   allowsOldTdxKernel,
+  hasMissedSigterm,
   openEndorsements,
   requireLocalConfigId,
   type EndorsementEvent,
+  type EvidenceProvider,
 } from '@witan/evidence';
 import { openAnnouncer } from './announcer.ts';
 import { copyChecked, type ContentPlaces } from './contents.ts';
@@ -72,6 +73,7 @@ const SELF_LABEL = 'witan/v1/initializer-self';
 export async function run(options: RunOptions): Promise<number> {
   const stdout = options.stdout ?? ((text) => process.stdout.write(text));
   const stderr = options.stderr ?? ((text) => process.stderr.write(text));
+  if (hasMissedSigterm()) return EXIT_GAVE_UP;
   const shutdown = new Shutdown();
   const onSignal = (): void => shutdown.request();
   process.on('SIGTERM', onSignal);
