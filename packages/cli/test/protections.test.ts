@@ -220,6 +220,18 @@ describe('what the host decides', () => {
     expect(missing(await initdata({ ...pod, annotations, strict: true }))).toEqual([]);
   });
 
+  it('is named for a sealed secret, which the host can leave sealed', async () => {
+    const env = [
+      { name: 'WORD', value: 'sealed.header.payload.signature' },
+      { name: 'NOTE', value: 'a=sealed.b' },
+      ...node,
+      { name: 'JOINED', value: 'sealed.$(NODE)' },
+    ];
+    expect(shown([], [await initdata({ app: { env } })])).toMatch(
+      /host +web: .*container app: the host can keep .* sealed: JOINED, WORD\n/,
+    );
+  });
+
   it('is missing for a claim whose writes are lost', async () => {
     const pod = mounting({ persistentVolumeClaim: { claimName: 'c' } });
     expect(missing(await initdata(pod))).toEqual(['lost-writes']);

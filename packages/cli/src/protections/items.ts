@@ -121,6 +121,12 @@ export const WORKLOAD_ITEMS: Items<Initdata> = {
     ];
   },
   variables: hostInputs('variable', 'host', 'the host sets the environment variables'),
+  'sealed-variables': ({ rules }) =>
+    containersOf(rules).flatMap(([name, { environment }]) => {
+      const names = environment.flatMap(sealedVariableIn).toSorted();
+      const text = 'the host can keep these environment variables sealed';
+      return when(names.length > 0, 'host', `container ${name}: ${text}: ${names.join(', ')}`);
+    }),
   files: hostInputs('files', 'host', 'the host supplies the files at'),
   devices: (initdata) => [
     ...hostInputs('device', 'host', 'the host can read and change the block device')(initdata),
@@ -143,6 +149,12 @@ export const WORKLOAD_ITEMS: Items<Initdata> = {
 
 function containersOf(rules: Initdata['rules']) {
   return Object.entries(rules?.pod?.containers ?? {});
+}
+
+/** The name in `NAME=value`, if the value is one of Kata's sealed secrets. */
+function sealedVariableIn(entry: string | readonly unknown[]): readonly string[] {
+  const start = typeof entry === 'string' ? entry : String(entry[0]);
+  return /^([^=]*)=sealed\./.exec(start)?.slice(1) ?? [];
 }
 
 /** One statement for each container that has inputs of this kind. */
