@@ -1,6 +1,7 @@
 /**
  * A vitest reporter that writes counts, failed and skipped tests and durations as JSON to the file
- * that WITAN_TEST_COUNTS names. run-tests.ts prints them.
+ * that WITAN_TEST_COUNTS names. run-tests.ts prints them. If the run is terminated, the reporter
+ * itself prints the failures so far and the files that are still running.
  */
 import { writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -32,6 +33,27 @@ export interface TestReport {
 }
 
 class TestCountsReporter implements Reporter {
+  /** The files that have started, by ID. Collecting a file's tests replaces its module. */
+  readonly #started = new Map<string, { readonly module: TestModule; readonly sinceMs: number }>();
+
+  onInit(): void {
+    // Vitest's own listener exits the process.
+    process.prependOnceListener('SIGTERM', () => {
+      for (const { module, sinceMs } of this.#started.values()) {
+        const lines = [...failuresOf(module), ...interruptionOf(module, sinceMs)];
+        for (const line of lines) console.log(`FAILED ${line}`);
+      }
+    });
+  }
+
+  onTestModuleQueued(module: TestModule): void {
+    this.#started.set(module.id, { module, sinceMs: Date.now() });
+  }
+
+  onTestModuleCollected(module: TestModule): void {
+    this.onTestModuleQueued(module);
+  }
+
   onTestRunEnd(modules: readonly TestModule[], errors: readonly SerializedError[]): void {
     const unhandled = errors.map((error) => `unhandled error: ${summaryOf([error])}`);
     const failures = [...modules.flatMap(failuresOf), ...unhandled];
@@ -56,6 +78,14 @@ function failuresOf(module: TestModule): readonly string[] {
   // A hook or an import can fail without failing a test.
   const errors = [module, ...module.children.allSuites()].flatMap((one) => one.errors());
   return [`${file}: ${summaryOf(errors)}`];
+}
+
+function interruptionOf(module: TestModule, sinceMs: number): readonly string[] {
+  if (!['queued', 'pending'].includes(module.state())) return [];
+  const [test] = module.children.allTests('pending');
+  const seconds = Math.round((Date.now() - sinceMs) / 1000);
+  const place = test === undefined ? 'an import or a hook' : `"${test.fullName}"`;
+  return [`${module.relativeModuleId}: interrupted after ${seconds} s in ${place}`];
 }
 
 function summaryOf([error]: readonly SerializedError[] = []): string {
