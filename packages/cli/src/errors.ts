@@ -13,7 +13,7 @@ const ERRORS = {
     'a restore needs an endpoint for every slot, and nothing was sent; pass all endpoints, and install as many replicas as the backup has or use --accept-missing',
   CLI_RESTORE_TARGET_IN_USE:
     'these Coordinators already serve a cluster, and nothing was sent; restore into a new installation with empty volumes',
-  CLI_FILE_UNREADABLE: 'cannot read the file; check its path, permissions and content',
+  CLI_FILE_UNREADABLE: 'cannot read the file; check its path, permissions, size and content',
   CLI_FILE_EXISTS: 'the file already exists; remove it, or choose another path',
   CLI_FILE_NOT_WRITTEN:
     'cannot write the file; check the directory, its permissions and its free space',
