@@ -70,7 +70,9 @@ export function bytesEqual(left: Uint8Array, right: Uint8Array): boolean {
 
 /** Whether every byte is zero; true for no bytes. */
 export function isAllZero(bytes: Uint8Array): boolean {
-  return bytes.every((byte) => byte === 0);
+  // Journals check megabytes of preallocated space, for which `every` is much slower.
+  for (let i = 0; i < bytes.length; i += 1) if (bytes[i] !== 0) return false;
+  return true;
 }
 
 const HEX: Uint8Array = utf8('0123456789abcdef');
@@ -79,7 +81,8 @@ const HEX: Uint8Array = utf8('0123456789abcdef');
 export function toHex(bytes: Uint8Array): string {
   // Appending single characters would build a rope ten times the size of the string.
   const digits = new Uint8Array(bytes.length * 2);
-  for (const [i, byte] of bytes.entries()) {
+  for (let i = 0; i < bytes.length; i += 1) {
+    const byte = bytes[i] ?? 0;
     digits[i * 2] = HEX[byte >> 4] ?? 0;
     digits[i * 2 + 1] = HEX[byte & 15] ?? 0;
   }
