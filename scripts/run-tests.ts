@@ -14,6 +14,7 @@ import type { TestReport } from './test-counts-reporter.ts';
 import { SUITES } from './test-suites.ts';
 
 const root = join(import.meta.dirname, '..');
+const COMPILE_CACHE = join(root, 'node_modules/.cache/witan/compile-cache');
 
 /** Makes paths relative to the root, as vitest expects its filters; options are unchanged. */
 function vitestArguments(argv: readonly string[]): readonly string[] {
@@ -31,7 +32,8 @@ function runVitest(argv: readonly string[]): TestReport {
   const { status } = spawnSync(process.execPath, [vitest, ...options, ...argv], {
     cwd: root,
     stdio: ['ignore', 'inherit', 'inherit'],
-    env: { ...process.env, WITAN_TEST_COUNTS: path },
+    // Tests start hundreds of processes from source. The cache saves each half of its startup time.
+    env: { NODE_COMPILE_CACHE: COMPILE_CACHE, ...process.env, WITAN_TEST_COUNTS: path },
   });
   const report = existsSync(path)
     ? (JSON.parse(readFileSync(path, 'utf8')) as TestReport)

@@ -32,7 +32,7 @@ export async function startTeeSim(
   const child = spawn(process.execPath, [main, 'serve', '--directory', layout.tee, ...flags], {
     detached: true,
     stdio: ['ignore', log.fd, log.fd],
-    env: { PATH: process.env['PATH'] ?? '' },
+    env: { PATH: process.env['PATH'] ?? '', NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] },
   });
   let exited = false;
   child.once('exit', () => {

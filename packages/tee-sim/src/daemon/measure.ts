@@ -3,10 +3,12 @@
  * the sorted (path, SHA-256) pairs of all its files.
  *
  * It simulates the launch digest of a VM image. Files are hashed at launch; a change between then
- * and loading goes undetected.
+ * and loading goes undetected. They are read synchronously, because handing a thousand small files
+ * to the thread pool costs several times more than reading them.
  */
 import { createHash } from 'node:crypto';
-import { lstat, readdir, readFile } from 'node:fs/promises';
+import { lstatSync, readdirSync, readFileSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
 import { isAbsolute, join, normalize, relative, resolve } from 'node:path';
 import { CanonicalWriter } from '@witan/core';
 import { TeeSimError } from '../errors.ts';
@@ -30,12 +32,6 @@ export interface MeasuredProgram {
   readonly digest: Uint8Array;
 }
 
-interface FileDigest {
-  /** Relative to the root, with `/`. */
-  readonly path: string;
-  readonly sha256: Uint8Array;
-}
-
 /**
  * @param vcpus number of virtual processors, which a real launch digest covers too
  * @param nodeVersion of the Node.js that runs the program, as `process.version` gives it there; an
@@ -48,20 +44,17 @@ export async function measureProgram(
   nodeVersion: string = process.version,
 ): Promise<MeasuredProgram> {
   const rootPath = resolve(spec.root ?? REPOSITORY_ROOT);
-  const paths = new Set<string>();
+  const digests = new Map<string, Uint8Array>();
   for (const pattern of spec.files) {
     for (const path of await expand(rootPath, inside(spec.name, rootPath, pattern))) {
-      await collectFiles(spec.name, rootPath, path, paths, 0);
+      hashFiles(spec.name, rootPath, path, digests, 0);
     }
   }
   const entry = inside(spec.name, rootPath, spec.entry);
-  if (!paths.has(entry)) {
+  if (!digests.has(entry)) {
     throw invalid(spec.name, 'entry', 'a file that the measured files cover', entry);
   }
-  const files: FileDigest[] = [];
-  for (const path of [...paths].toSorted(byBytes)) {
-    files.push({ path, sha256: await digestOf(spec.name, join(rootPath, path)) });
-  }
+  const files = [...digests].toSorted(([left], [right]) => byBytes(left, right));
   const { args = [] } = spec;
   const encoded = new CanonicalWriter()
     .text('witan-tee-sim launch digest v1')
@@ -69,7 +62,7 @@ export async function measureProgram(
     .text(entry)
     .u32(vcpus)
     .text(nodeVersion)
-    .list(files, (writer, file) => writer.text(file.path).fixed(file.sha256));
+    .list(files, (writer, [path, sha256]) => writer.text(path).fixed(sha256));
   if (args.length > 0) encoded.list(args, (writer, arg) => writer.text(arg));
   const digest = new Uint8Array(createHash('sha384').update(encoded.finish()).digest());
   return { name: spec.name, entryPath: join(rootPath, entry), rootPath, args, digest };
@@ -108,38 +101,33 @@ async function namesIn(directory: string): Promise<readonly string[]> {
   return await readdir(directory).catch(() => []);
 }
 
-async function collectFiles(
+/** @param into SHA-256 by path, which is relative to the root and separated by `/` */
+function hashFiles(
   program: string,
   rootPath: string,
   path: string,
-  into: Set<string>,
+  into: Map<string, Uint8Array>,
   depth: number,
-): Promise<void> {
+): void {
   if (depth > DEPTH_MAX || into.size >= FILES_MAX) throw tooMany(path);
-  const stat = await lstat(join(rootPath, path)).catch((error: unknown) => {
-    throw unreadable(program, path, error);
-  });
+  const read = <Value>(call: (absolute: string) => Value): Value => {
+    try {
+      return call(join(rootPath, path));
+    } catch (error) {
+      throw unreadable(program, path, error);
+    }
+  };
+  const stat = read((absolute) => lstatSync(absolute));
   if (stat.isFile()) {
-    into.add(path);
+    if (stat.size > FILE_BYTES_MAX) throw tooMany(path);
+    const bytes = read((absolute) => readFileSync(absolute));
+    into.set(path, createHash('sha256').update(bytes).digest());
     return;
   }
   // A symbolic link would be measured as what it points to and could point elsewhere later.
   if (!stat.isDirectory()) throw invalid(program, 'file', 'a plain file or directory', path);
-  for (const name of await readdir(join(rootPath, path))) {
-    await collectFiles(program, rootPath, `${path}/${name}`, into, depth + 1);
-  }
-}
-
-async function digestOf(program: string, path: string): Promise<Uint8Array> {
-  try {
-    const { size } = await lstat(path);
-    if (size > FILE_BYTES_MAX) throw tooMany(path);
-    return createHash('sha256')
-      .update(await readFile(path))
-      .digest();
-  } catch (error) {
-    if (error instanceof TeeSimError) throw error;
-    throw unreadable(program, path, error);
+  for (const name of read((absolute) => readdirSync(absolute))) {
+    hashFiles(program, rootPath, `${path}/${name}`, into, depth + 1);
   }
 }
 
