@@ -9,8 +9,10 @@
 import type { Socket } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { TransportError } from './errors.ts';
+import type { ServerLimits } from './limits.ts';
 import { RETRY_AFTER_MS_MAX, RetrySchedule } from './retry-schedule.ts';
-import { ConcurrencyLimiter } from './turns.ts';
+import { watchSaturation } from './saturation.ts';
+import { ConcurrencyLimiter, countAhead } from './turns.ts';
 
 /** No TLS record starts with these bytes, so a released server closes the connection. */
 const REQUEST = Buffer.from('witan/1?');
@@ -21,18 +23,23 @@ const RETRY_SPACING_MS = 10;
 /** A stream of new connections delays a handshake by at most this many event loop iterations. */
 const YIELDS_MAX = 16;
 
+type AdmissionLimits = Pick<ServerLimits, 'queuedMax' | 'saturatedHandshakesMax'>;
+
 /** The server's side. */
 export class AdmissionControl {
   readonly #handshakes: ConcurrencyLimiter;
-  readonly #queuedMax: number;
+  readonly #limits: AdmissionLimits;
+  readonly #isSaturated = watchSaturation();
+  /** The sources of the admitted workloads that are still in their handshake. */
+  readonly #admitted = new Map<Socket, string>();
   readonly #starts = new ConcurrencyLimiter(1);
   readonly #retries = new RetrySchedule(RETRY_SPACING_MS);
   #accepted = 0;
 
   /** @param handshakes the limiter for the expensive phase of workloads' handshakes */
-  constructor(handshakes: ConcurrencyLimiter, queuedMax: number) {
+  constructor(handshakes: ConcurrencyLimiter, limits: AdmissionLimits) {
     this.#handshakes = handshakes;
-    this.#queuedMax = queuedMax;
+    this.#limits = limits;
   }
 
   /**
@@ -53,14 +60,28 @@ export class AdmissionControl {
       raw.unshift(first);
       return 'admitted';
     }
-    const queued = this.#starts.aheadOf(source) + this.#handshakes.aheadOf(source);
-    const retryAfterMs = queued < this.#queuedMax ? 0 : this.#retries.next();
+    const retryAfterMs = this.#hasRoom(source) ? 0 : this.#retries.next();
     const answer = Buffer.alloc(ANSWER_BYTES);
     answer.writeUInt32BE(retryAfterMs);
     raw.write(answer);
     if (retryAfterMs > 0) return 'deferred';
+    if (!signal.aborted) this.#admitted.set(raw, source);
     await this.#starts.run(source, signal, () => this.#untilNoneAccepted());
     return signal.aborted ? 'closed' : 'admitted';
+  }
+
+  /** Reports that a connection is established or closed. */
+  release(raw: Socket): void {
+    this.#admitted.delete(raw);
+  }
+
+  /** Without idle time, more handshakes add no throughput, and delay all other requests. */
+  #hasRoom(source: string): boolean {
+    const queued = this.#starts.aheadOf(source) + this.#handshakes.aheadOf(source);
+    if (queued >= this.#limits.queuedMax) return false;
+    if (!this.#isSaturated()) return true;
+    const bySource = Map.groupBy(this.#admitted.values(), (one) => one);
+    return countAhead(bySource, source) < this.#limits.saturatedHandshakesMax;
   }
 
   /**

@@ -30,6 +30,8 @@ export interface ServerLimits {
   readonly turnsAtOnceMax: number;
   /** A workload that asks for admission is deferred if this many handshakes are ahead of it. */
   readonly queuedMax: number;
+  /** It is also deferred if the event loop is saturated and this many are in any phase. */
+  readonly saturatedHandshakesMax: number;
   /** Maximum open TCP connections, established or not. */
   readonly connectionsMax: number;
   /**
@@ -84,6 +86,7 @@ export const SERVER_LIMITS: ServerLimits = {
   turnTimeoutMs: 60_000,
   turnsAtOnceMax: 16,
   queuedMax: 32,
+  saturatedHandshakesMax: 4,
   connectionsMax: 6_144,
   clientConnectionsMax: 64,
   clientIdleMs: 60_000,

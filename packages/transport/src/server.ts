@@ -136,7 +136,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
     this.#limits = { ...SERVER_LIMITS, ...options.limits };
     const turns = (): ConcurrencyLimiter => new ConcurrencyLimiter(this.#limits.turnsAtOnceMax);
     this.#turns = { replica: turns(), initializer: turns(), client: turns() };
-    this.#admission = new AdmissionControl(this.#turns.initializer, this.#limits.queuedMax);
+    this.#admission = new AdmissionControl(this.#turns.initializer, this.#limits);
     this.#verifiableTypes = canonicalEvidenceTypes(
       Object.values(options.verifiers).flatMap((verifier) => verifier.evidenceTypes ?? []),
     );
@@ -256,6 +256,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
 
   #forget(attempt: Attempt): void {
     this.#handshakes.delete(attempt);
+    this.#admission.release(attempt.raw);
     if (this.#attempts.get(attempt.key) === attempt) this.#attempts.delete(attempt.key);
   }
 
@@ -419,6 +420,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
     );
     this.#nextId += 1;
     this.#handshakes.delete(attempt);
+    this.#admission.release(attempt.raw);
     attempt.state = 'established';
     attempt.isProtected = result.role === 'replica';
     if (result.role === 'client') this.#addClient(connection, attempt.caller);

@@ -18,6 +18,17 @@ interface Waiting {
   readonly begin: () => void;
 }
 
+/** The number of entries that round-robin serves before a new one from this source. */
+export function countAhead(
+  queues: ReadonlyMap<string, readonly unknown[]>,
+  source: string,
+): number {
+  const own = queues.get(source)?.length ?? 0;
+  let ahead = 0;
+  for (const { length } of queues.values()) ahead += Math.min(length, own + 1);
+  return ahead;
+}
+
 export class ConcurrencyLimiter {
   readonly #atOnceMax: number;
   readonly #nowMs: () => number;
@@ -62,10 +73,7 @@ export class ConcurrencyLimiter {
 
   /** The number of queued callers that would start before a new one from this source. */
   aheadOf(source: string): number {
-    const own = this.#sources.get(source)?.length ?? 0;
-    let ahead = 0;
-    for (const { length } of this.#sources.values()) ahead += Math.min(length, own + 1);
-    return ahead;
+    return countAhead(this.#sources, source);
   }
 
   #wait(source: string, signal: AbortSignal): Promise<void> {

@@ -1,9 +1,10 @@
 /** Admission control: who is told to retry later, before any TLS handshake (I10). */
 import { once } from 'node:events';
-import { connect, createServer, type AddressInfo } from 'node:net';
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { ConcurrencyLimiter, RETRY_AFTER_MS_MAX, RetrySchedule } from '../src/index.ts';
+import { watchSaturation } from '../src/saturation.ts';
 import { closeAll, codeOf, serve } from './support/fixture.ts';
 import { prover } from './support/hardware.ts';
 
@@ -37,6 +38,42 @@ it('defers a workload when the queue is full, and admits it later', async () => 
   await fixture.connect('initializer', ASKING);
   expect(fixture.events.map(({ kind }) => kind)).toContain('connection-deferred');
   expect(fixture.events.map(({ kind }) => kind)).not.toContain('handshake-failed');
+});
+
+it('counts handshakes in every phase, but only while the event loop is saturated', async () => {
+  const fixture = await serve({ limits: { saturatedHandshakesMax: 1 } });
+  const ask = async (): Promise<{ socket: Socket; retryAfterMs: number }> => {
+    const socket = connect(fixture.port, '127.0.0.1').on('error', () => undefined);
+    onTestFinished(() => void socket.destroy());
+    socket.write('witan/1?');
+    const [answer] = (await once(socket, 'data')) as [Buffer];
+    return { socket, retryAfterMs: answer.readUInt32BE() };
+  };
+  let [active, idle] = [0, 0];
+  const measure = vi.spyOn(performance, 'eventLoopUtilization');
+  onTestFinished(() => measure.mockRestore());
+  measure.mockImplementation(() => ({ active, idle, utilization: active / (active + idle) }));
+
+  [active, idle] = [100, 0];
+  await fixture.connect('initializer', ASKING);
+  await fixture.event('connection-established', 1);
+  const first = await ask();
+  expect(first.retryAfterMs).toBe(0);
+  expect((await ask()).retryAfterMs).toBeGreaterThan(0);
+  first.socket.destroy();
+  await fixture.event('handshake-failed', 1);
+  expect((await ask()).retryAfterMs).toBe(0);
+  expect((await ask()).retryAfterMs).toBeGreaterThan(0);
+
+  [active, idle] = [50, 50];
+  expect((await ask()).retryAfterMs).toBe(0);
+});
+
+it('notices a blocked event loop, and its recovery', async () => {
+  const isSaturated = watchSaturation();
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 150);
+  expect(isSaturated()).toBe(true);
+  await vi.waitUntil(() => !isSaturated(), { timeout: 10_000, interval: 150 });
 });
 
 it('never defers replicas, owners or released initializers', async () => {
