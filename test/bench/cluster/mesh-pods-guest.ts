@@ -75,7 +75,10 @@ function connect(options: Partial<ClientOptions> = {}): Client {
     endpoints,
     // As pods generated for Kubernetes, they learn the Coordinators' builds from the history.
     coordinators: [],
-    approvedBuilds: new ApprovedBuilds({ ...(firstOwners && { approvers: firstOwners }) }),
+    approvedBuilds: new ApprovedBuilds({
+      ...(firstOwners && { approvers: firstOwners }),
+      ...initdata,
+    }),
     identity,
     crypto,
     prover: {
@@ -87,7 +90,6 @@ function connect(options: Partial<ClientOptions> = {}): Client {
     },
     timeoutMs: OPERATION_MS,
     ...(firstOwners && { firstOwners }),
-    ...(initdata.approvers && { approvedBuilds: new ApprovedBuilds(initdata) }),
     ...options,
   });
 }
@@ -140,7 +142,9 @@ async function startSidecar(renewMs: number | undefined): Promise<void> {
         endpoint = event.endpoint;
         print('connected', Date.now(), endpoint);
       } else if (event.kind === 'attempt-failed' && event.endpoint === endpoint) {
-        if (event.error.fields['retryAfterMs'] !== undefined) return;
+        // A deferred or cancelled call keeps its connection.
+        const { code, fields } = event.error;
+        if (fields['retryAfterMs'] !== undefined || code === 'CLIENT_ABORTED') return;
         print('lost', Date.now(), endpoint);
         endpoint = undefined;
       }

@@ -59,7 +59,7 @@ async function failover(deployment: Deployment, pods: Pods): Promise<Figure[]> {
   const survivors = cluster.slots.filter(({ slot }) => slot !== leader.slot).map(({ pid }) => pid);
   const peak = Math.max(...(await residentMib(survivors, 'VmHWM')));
   return [
-    figure('failover: sidecars of the leader', '', 'lower', [moved - others.length]),
+    figure('failover: sidecars of the leader', '', 'higher', [moved - others.length], 1),
     figure('failover: other connections lost', '', 'lower', [others.length]),
     figure('failover: all connected again', 's', 'lower', [(lastMs - fromMs) / 1000]),
     figure('failover: peak memory of a survivor', 'MiB', 'lower', [peak], MEMORY_MIB_MAX),
