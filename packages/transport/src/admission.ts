@@ -23,7 +23,7 @@ const RETRY_SPACING_MS = 10;
 /** A stream of new connections delays a handshake by at most this many event loop iterations. */
 const YIELDS_MAX = 16;
 
-type AdmissionLimits = Pick<ServerLimits, 'queuedMax' | 'saturatedHandshakesMax'>;
+type AdmissionLimits = Pick<ServerLimits, 'queuedMax' | 'admittedMax' | 'admittedSaturatedMax'>;
 
 /** The server's side. */
 export class AdmissionControl {
@@ -75,13 +75,13 @@ export class AdmissionControl {
     this.#admitted.delete(raw);
   }
 
-  /** Without idle time, more handshakes add no throughput, and delay all other requests. */
   #hasRoom(source: string): boolean {
+    const { queuedMax, admittedMax, admittedSaturatedMax } = this.#limits;
     const queued = this.#starts.aheadOf(source) + this.#handshakes.aheadOf(source);
-    if (queued >= this.#limits.queuedMax) return false;
-    if (!this.#isSaturated()) return true;
     const bySource = Map.groupBy(this.#admitted.values(), (one) => one);
-    return countAhead(bySource, source) < this.#limits.saturatedHandshakesMax;
+    // Without idle time, more handshakes add no throughput, and delay all other requests.
+    const limit = this.#isSaturated() ? admittedSaturatedMax : admittedMax;
+    return queued < queuedMax && countAhead(bySource, source) < limit;
   }
 
   /**

@@ -30,8 +30,10 @@ export interface ServerLimits {
   readonly turnsAtOnceMax: number;
   /** A workload that asks for admission is deferred if this many handshakes are ahead of it. */
   readonly queuedMax: number;
-  /** It is also deferred if the event loop is saturated and this many are in any phase. */
-  readonly saturatedHandshakesMax: number;
+  /** It is also deferred if this many admitted handshakes are in any phase. */
+  readonly admittedMax: number;
+  /** Replaces `admittedMax` while the event loop is saturated. */
+  readonly admittedSaturatedMax: number;
   /** Maximum open TCP connections, established or not. */
   readonly connectionsMax: number;
   /**
@@ -86,7 +88,8 @@ export const SERVER_LIMITS: ServerLimits = {
   turnTimeoutMs: 60_000,
   turnsAtOnceMax: 16,
   queuedMax: 32,
-  saturatedHandshakesMax: 4,
+  admittedMax: 64,
+  admittedSaturatedMax: 4,
   connectionsMax: 6_144,
   clientConnectionsMax: 64,
   clientIdleMs: 60_000,

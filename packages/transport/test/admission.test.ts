@@ -40,8 +40,8 @@ it('defers a workload when the queue is full, and admits it later', async () => 
   expect(fixture.events.map(({ kind }) => kind)).not.toContain('handshake-failed');
 });
 
-it('counts handshakes in every phase, but only while the event loop is saturated', async () => {
-  const fixture = await serve({ limits: { saturatedHandshakesMax: 1 } });
+it('limits handshakes in every phase, and more so while the event loop is saturated', async () => {
+  const fixture = await serve({ limits: { admittedMax: 2, admittedSaturatedMax: 1 } });
   const ask = async (): Promise<{ socket: Socket; retryAfterMs: number }> => {
     const socket = connect(fixture.port, '127.0.0.1').on('error', () => undefined);
     onTestFinished(() => void socket.destroy());
@@ -67,6 +67,7 @@ it('counts handshakes in every phase, but only while the event loop is saturated
 
   [active, idle] = [50, 50];
   expect((await ask()).retryAfterMs).toBe(0);
+  expect((await ask()).retryAfterMs).toBeGreaterThan(0);
 });
 
 it('notices a blocked event loop, and its recovery', async () => {
