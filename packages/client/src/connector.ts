@@ -64,6 +64,12 @@ const SIGNATURES_MAX = 64;
 /** A round that reached no replica caused no load, so it counts this little for the backoff. */
 const UNCONNECTED_WEIGHT = 0.25;
 
+/**
+ * A workload that has been deferred for this long stops asking for admission, and joins the
+ * server's fair queue. Otherwise a few unattested peers could keep it out for good (I10).
+ */
+const DEFERRED_MS_MAX = 60_000;
+
 /** A workload that waits for changes must notice a replica that has vanished. */
 const WORKLOAD_KEEPALIVE = { keepaliveIdleMs: 5_000, keepaliveTimeoutMs: 10_000 };
 
@@ -75,6 +81,8 @@ export class Connector {
   readonly #clusterId: () => ClusterId | undefined;
   #identity: Promise<ChannelIdentity> | undefined;
   #current: Connected<CoordinatorClaims> | undefined;
+  /** Time of the first deferral since there last was a connection. */
+  #deferredAtMs = Infinity;
 
   /** @throws ClientError CLIENT_ENDPOINTS_INVALID */
   constructor(options: ClientOptions, clusterId: () => ClusterId | undefined) {
@@ -209,6 +217,9 @@ export class Connector {
         return { kind: 'final', error: new ClientError('CLIENT_ABORTED', {}, caught) };
       }
       const failure = failureOf(caught, endpoint);
+      if (failure.kind === 'deferred' && this.#current === undefined) {
+        this.#deferredAtMs = Math.min(this.#deferredAtMs, performance.now());
+      }
       // Do not start with a failed replica next time.
       const isUsable = failure.kind === 'final' || failure.kind === 'deferred';
       if (!isUsable && this.#current?.endpoint === endpoint) this.close();
@@ -223,7 +234,8 @@ export class Connector {
     const options: ConnectOptions<CoordinatorClaims> = {
       ...(await this.#connectOptions(first, times)),
       ...(prover === undefined ? {} : { role: 'initializer', prover, limits: WORKLOAD_KEEPALIVE }),
-      asksAdmission: prover !== undefined,
+      asksAdmission:
+        prover !== undefined && performance.now() - this.#deferredAtMs < DEFERRED_MS_MAX,
     };
     // Locating a second endpoint can be expensive, such as starting a port forward.
     const dial: Dial = async (own) =>
@@ -235,6 +247,7 @@ export class Connector {
       : connectApproved(approvedBuilds, dial, options, this.settings, times.leftMs));
     this.close();
     this.#current = { endpoint, connection };
+    this.#deferredAtMs = Infinity;
     void connection.closed.then(() => {
       if (this.#current?.connection === connection) this.#current = undefined;
     });

@@ -1,7 +1,9 @@
 import { generateKeyPairSync } from 'node:crypto';
+import { once } from 'node:events';
+import { connect, createServer, type AddressInfo } from 'node:net';
 import { WORKLOAD } from '@witan/client/testing';
 import { PublicError } from '@witan/transport';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { withJitter } from '../src/backoff.ts';
 import type { ClientEvent } from '../src/index.ts';
 import { Stage } from './support/stage.ts';
@@ -40,6 +42,37 @@ it('fails at once, with the retry time, if that is after its deadline', async ()
     code: 'CLIENT_UNREACHABLE',
     fields: { reason: 'OVERLOADED', retryAfterMs: 15_000 },
   });
+});
+
+it('stops asking for admission after a minute, so that strangers cannot shut it out', async () => {
+  await stage.settled(1);
+  const [host = '', port] = stage.scene.replicas[0]?.address.split(':') ?? [];
+  const now = performance.now.bind(performance);
+  let deferrals = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + deferrals * 25_000);
+  onTestFinished(() => clock.mockRestore());
+  const front = createServer((socket) => {
+    socket.on('error', () => undefined);
+    socket.once('data', (first: Buffer) => {
+      if (first.toString() === 'witan/1?') {
+        deferrals += 1;
+        return void socket.end(Uint8Array.of(0, 0, 0, 1));
+      }
+      const server = connect(Number(port), host).on('error', () => undefined);
+      server.write(first);
+      socket.pipe(server).pipe(socket);
+    });
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void front.close());
+  await once(front, 'listening');
+  const endpoints = [`127.0.0.1:${(front.address() as AddressInfo).port}`];
+  const prover = stage.hardware.prover(WORKLOAD);
+  const client = stage.scene.client({ endpoints, prover, timeoutMs: 240_000 });
+  await client.issueCredentials({ privateKey });
+  expect(deferrals).toBe(4);
+  client.close();
+  await client.issueCredentials({ privateKey });
+  expect(deferrals).toBe(8);
 });
 
 it('adds up to a half to the delay', () => {
