@@ -225,7 +225,7 @@ describe('what the host decides', () => {
       { name: 'WORD', value: 'sealed.header.payload.signature' },
       { name: 'NOTE', value: 'a=sealed.b' },
       ...node,
-      { name: 'JOINED', value: 'sealed.$(NODE)' },
+      { name: 'JOINED', value: 'sea$(NODE)led.abc' },
     ];
     expect(shown([], [await initdata({ app: { env } })])).toMatch(
       /host +web: .*container app: the host can keep .* sealed: JOINED, WORD\n/,

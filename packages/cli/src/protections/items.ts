@@ -151,10 +151,11 @@ function containersOf(rules: Initdata['rules']) {
   return Object.entries(rules?.pod?.containers ?? {});
 }
 
-/** The name in `NAME=value`, if the value is one of Kata's sealed secrets. */
+/** The name in `NAME=value`, if the value can be one of Kata's sealed secrets. */
 function sealedVariableIn(entry: string | readonly unknown[]): readonly string[] {
-  const start = typeof entry === 'string' ? entry : String(entry[0]);
-  return /^([^=]*)=sealed\./.exec(start)?.slice(1) ?? [];
+  // The other parts are variables, which the host can leave empty.
+  const parts = [entry].flat().filter((part) => typeof part === 'string');
+  return /^([^=]*)=sealed\./.exec(parts.join(''))?.slice(1) ?? [];
 }
 
 /** One statement for each container that has inputs of this kind. */
