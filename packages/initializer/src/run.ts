@@ -73,7 +73,10 @@ const SELF_LABEL = 'witan/v1/initializer-self';
 export async function run(options: RunOptions): Promise<number> {
   const stdout = options.stdout ?? ((text) => process.stdout.write(text));
   const stderr = options.stderr ?? ((text) => process.stderr.write(text));
-  if (hasMissedSigterm()) return EXIT_GAVE_UP;
+  if (hasMissedSigterm()) {
+    stderr('witan-initializer: stopped by SIGTERM during startup\n');
+    return EXIT_GAVE_UP;
+  }
   const shutdown = new Shutdown();
   const onSignal = (): void => shutdown.request();
   process.on('SIGTERM', onSignal);

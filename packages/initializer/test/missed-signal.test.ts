@@ -18,7 +18,11 @@ function helpAfter(statement: string) {
 describe('process 1', skipUnless(hasNamespaces, 'unshare cannot create a PID namespace'), () => {
   it('exits with code 1 if SIGTERM arrived before its listener', () => {
     const result = helpAfter("process.kill(process.pid, 'SIGTERM')");
-    expect(result).toMatchObject({ status: 1, stdout: '', stderr: '' });
+    expect(result).toMatchObject({
+      status: 1,
+      stdout: '',
+      stderr: 'witan-initializer: stopped by SIGTERM during startup\n',
+    });
   });
 
   it('runs if no signal was sent', () => {
