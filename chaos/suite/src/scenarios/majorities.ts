@@ -5,6 +5,11 @@ import { between } from './faults.ts';
 
 /** For newcomers to find each other and do what they must not. */
 const TEMPTED_MS = 4_000;
+/**
+ * Time for a partitioned connection to miss its keepalive. Until then the leader's kernel queues
+ * new entries, and delivers them when the partition ends, even if the leader is paused.
+ */
+const DISCONNECT_MS = 5_000;
 /** For processes to start, on a machine that does much else. */
 const START_MS = 60_000;
 const POLL_MS = 200;
@@ -30,7 +35,8 @@ export const oldMajority: Scenario = {
       },
     };
     await arena.during(fault, 0, async () => {
-      // What these acknowledge now, the two that are left alone have never heard of.
+      await arena.calm(DISCONNECT_MS);
+      // Neither of the two replicas that remain will have these writes.
       await work.more(100);
       await stage.kill(victim);
       await stage.putDisk(victim, old);
