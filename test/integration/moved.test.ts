@@ -14,7 +14,7 @@ it('votes again, and its vote counts for a majority', async () => {
   const address = `127.0.0.1:${port}`;
   await cluster.killSlot('witan-1');
   // Only its own settings have the new address: those of the others are as old as their processes.
-  await cluster.setSlots(
+  cluster.setSlots(
     cluster.slots.map((slot) =>
       slot.slot === 'witan-1' ? { ...slot, address, listen: address } : slot,
     ),

@@ -251,9 +251,9 @@ export class DevCluster {
   }
 
   /** Replaces the list of slots without starting or stopping any process. */
-  async setSlots(slots: readonly SlotState[]): Promise<void> {
+  setSlots(slots: readonly SlotState[]): void {
     this.#file = { ...this.#file, slots };
-    await writeClusterFile(this.layout, this.#file);
+    writeClusterFile(this.layout, this.#file);
   }
 
   /** Launches a new process for a slot: a new incarnation on the slot's data directory. */
@@ -302,7 +302,7 @@ export class DevCluster {
     const state = { ...known, slot, address, listen, tee, guestId, pid };
     const slots = this.#file.slots.map((item) => (item.slot === slot ? state : item));
     this.#file = { ...this.#file, slots };
-    await writeClusterFile(this.layout, this.#file);
+    writeClusterFile(this.layout, this.#file);
     return state;
   }
 

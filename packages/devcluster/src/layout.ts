@@ -1,5 +1,6 @@
 /** The directory layout of a development cluster and the file that describes it. */
-import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { renameSync, writeFileSync } from 'node:fs';
+import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { HardwarePlan, ProgramSpec } from '@witan/tee-sim';
 import { DevClusterError } from './errors.ts';
@@ -106,8 +107,9 @@ export async function readClusterFile(layout: Layout): Promise<ClusterFile> {
   });
 }
 
-export async function writeClusterFile(layout: Layout, file: ClusterFile): Promise<void> {
+/** Synchronous, because slots start concurrently and share the temporary file. */
+export function writeClusterFile(layout: Layout, file: ClusterFile): void {
   const temporary = `${layout.state}.new`;
-  await writeFile(temporary, `${JSON.stringify(file, null, 2)}\n`, { mode: 0o600 });
-  await rename(temporary, layout.state);
+  writeFileSync(temporary, `${JSON.stringify(file, null, 2)}\n`, { mode: 0o600 });
+  renameSync(temporary, layout.state);
 }

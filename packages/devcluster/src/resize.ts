@@ -37,7 +37,7 @@ export async function resizeCluster(cluster: DevCluster, count: number): Promise
   for (const { guestId } of slots.slice(count)) {
     await cluster.tee.signal(guestId, 'SIGTERM').catch(() => undefined);
   }
-  await cluster.setSlots(slots.slice(0, count));
+  cluster.setSlots(slots.slice(0, count));
   await rewrite(cluster.layout.referenceValues, (document: ReferenceValuesDocument) => ({
     ...document,
     coordinatorEndpoints: cluster.endpoints,
@@ -54,7 +54,7 @@ async function grow(cluster: DevCluster, count: number): Promise<void> {
     const slot = `witan-${slots.length + index}`;
     return { slot, address, listen: address, tee, guestId: '', pid: 0 };
   });
-  await cluster.setSlots([...slots, ...added]);
+  cluster.setSlots([...slots, ...added]);
   const values = await coordinatorValuesOf(cluster.tee, teeChoice, cluster.coordinator);
   const tees = acceptedTees(teeChoice);
   const before = configured(values, tees, await readFile(layout.initdata, 'utf8'));

@@ -63,9 +63,9 @@ export const totalLoss: Scenario = {
         newest = await copies(stage);
         await startOn(arena, old);
         await demandShut(arena, share);
-        await Promise.all(stage.slots.map((slot) => stage.kill(slot)));
       },
       heal: async () => {
+        await Promise.all(stage.slots.map((slot) => stage.kill(slot)));
         await startOn(arena, newest);
         await demandOpen(arena, share);
       },

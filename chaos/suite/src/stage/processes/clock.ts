@@ -1,6 +1,6 @@
 /** The wall clock of one slot's process, played by libfaketime. Its monotonic clock stays right. */
-import { globSync } from 'node:fs';
-import { mkdir, rename, writeFile } from 'node:fs/promises';
+import { globSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 /** Where distributions put it, which is no place that a linker searches. */
@@ -32,8 +32,8 @@ export class PlayedClock {
   async set(offsetMs: number): Promise<void> {
     await mkdir(dirname(this.#file), { recursive: true, mode: 0o700 });
     const sign = offsetMs < 0 ? '-' : '+';
-    await writeFile(`${this.#file}.new`, `${sign}${Math.abs(offsetMs) / 1_000}\n`);
-    await rename(`${this.#file}.new`, this.#file);
+    writeFileSync(`${this.#file}.new`, `${sign}${Math.abs(offsetMs) / 1_000}\n`);
+    renameSync(`${this.#file}.new`, this.#file);
   }
 }
 

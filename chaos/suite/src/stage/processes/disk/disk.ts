@@ -1,5 +1,6 @@
 /** The disk of one slot, as its host plays it. */
-import { mkdir, rename, writeFile } from 'node:fs/promises';
+import { renameSync, writeFileSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DiskFault } from '../../stage.ts';
 import { DATA_VARIABLE, FAULT_FILE, STATE_VARIABLE, UNSYNCED } from './names.ts';
@@ -26,8 +27,8 @@ export class PlayedDisk {
   async set(fault: DiskFault): Promise<void> {
     await mkdir(this.#state, { recursive: true, mode: 0o700 });
     const file = join(this.#state, FAULT_FILE);
-    await writeFile(`${file}.new`, JSON.stringify(fault));
-    await rename(`${file}.new`, file);
+    writeFileSync(`${file}.new`, JSON.stringify(fault));
+    renameSync(`${file}.new`, file);
   }
 
   /** Leaves what was synced. The slot's process must be gone. */
