@@ -209,6 +209,12 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
         file: 'packages/replica/src/recovery/decide-recovery.ts',
         changes: [["if (verdict.kind !== 'ok')", "if (verdict.kind === 'other-cluster')"]],
       },
+      {
+        file: 'packages/replica/src/recovery/confirmation.ts',
+        changes: [
+          ['if (verdict !== undefined) return {', "if (verdict?.kind === 'fork') return {"],
+        ],
+      },
     ],
   },
   {
