@@ -8,9 +8,10 @@ import { join } from 'node:path';
 import { createClient, type Client } from '@witan/client';
 import { makeHardware, type Launch } from '@witan/client/testing';
 import { refusalOf } from '@witan/coordinator/testing';
+import { generation } from '@witan/core';
 import { coordinatorValues, filesBelow } from '@witan/devcluster';
 import { validateJwtSvid, type TokenKeySet } from '@witan/keys';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { rotate, setManifest, witan } from '../clients/support.ts';
 import { useDeployment } from '../support/deployment.ts';
 
@@ -89,6 +90,29 @@ it('refuses invalid requests, and a pod that would get no certificate (I10)', as
   expect(await codeOf({ workload: 'receipts' })).toBe('WORKLOAD_NOT_YOURS');
   await setManifest(test, { orders: { ...ORDERS, encryptedVolumes: ['data'] }, receipts: null });
   expect(await codeOf({ ordinal: 0, volumeToken: new Uint8Array(32) })).toBe('VOLUME_NOT_HOLDER');
+});
+
+it('refuses a token from a state below the floor of its client or its pod (I6)', async () => {
+  await setManifest(test, { orders: ORDERS, receipts: null });
+  const { cluster } = test.current;
+  const options = {
+    endpoints: cluster.endpoints,
+    coordinators: await coordinatorValues(cluster),
+    prover: hardware.prover(LAUNCH),
+  };
+  const pod = createClient(options);
+  onTestFinished(() => pod.close());
+  await pod.issueToken(REQUEST);
+  const { floor } = pod.known;
+  if (floor === undefined) throw new Error('the response set no floor');
+  await claimsOf(await pod.issueToken({ ...REQUEST, floor }));
+
+  const newer = { ...floor, generation: generation(floor.generation + 1) };
+  const ahead = createClient({ ...options, expected: { ...pod.known, floor: newer } });
+  onTestFinished(() => ahead.close());
+  const refused = { code: 'CLIENT_BELOW_FLOOR' };
+  await expect(ahead.issueToken(REQUEST)).rejects.toMatchObject(refused);
+  await expect(pod.issueToken({ ...REQUEST, floor: newer })).rejects.toMatchObject(refused);
 });
 
 it('rotates the token key with an overlap, and keeps a transit key beyond its seed', async () => {

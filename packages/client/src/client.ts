@@ -296,8 +296,12 @@ class CoordinatorClient implements Client {
     return result;
   }
 
-  issueToken(request: TokenRequest): Promise<string> {
-    return this.#runAsWorkload((attempt) => fetchToken(attempt, request, this.#anchors));
+  async issueToken(request: TokenRequest): Promise<string> {
+    const { result, answer } = await this.#runAsWorkload((attempt) =>
+      fetchToken(attempt, request, this.#anchors),
+    );
+    this.#anchors.accept(answer, answer.mark.mark);
+    return result;
   }
 
   async getTokenKeys(): Promise<readonly Uint8Array[]> {

@@ -1,13 +1,14 @@
 /** Requests JWT-SVIDs for a pod, and the public keys that validate them for an owner. */
 import { isP256Spki } from '@witan/keys';
-import { RotationService, TokenService } from '@witan/protocol';
+import { compareToFloor, type Floor } from '@witan/manifest';
+import { RotationService, TokenService, type IssueTokenResponse } from '@witan/protocol';
 import { RemoteError } from '@witan/transport';
-import { clusterOfAnswer, type AnswerAnchors, type Anchors } from './anchors.ts';
+import { clusterOfAnswer, refuseBelow, type AnswerAnchors, type Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import type { CredentialsRequest } from './credentials.ts';
 import { ClientError } from './errors.ts';
 import { checkPeerCluster } from './volumes.ts';
-import { markFromWire } from './wire.ts';
+import { clusterIdFromWire, markFromWire } from './wire.ts';
 
 /** The signing key, and one more during a rotation. */
 const KEYS_MAX = 2;
@@ -18,6 +19,8 @@ export interface TokenRequest extends Pick<
   'workload' | 'ordinal' | 'volumeToken'
 > {
   readonly audiences: readonly string[];
+  /** The floor of the pod's other clients. It applies in addition to this client's own. */
+  readonly floor?: Floor | undefined;
 }
 
 /**
@@ -26,23 +29,37 @@ export interface TokenRequest extends Pick<
  */
 export async function fetchToken(
   attempt: Attempt,
-  { workload = '', audiences, ordinal, volumeToken = new Uint8Array() }: TokenRequest,
+  request: TokenRequest,
   anchors: Anchors,
-): Promise<string> {
-  const { connection, timeoutMs } = attempt;
-  checkPeerCluster({ connection, anchors });
+): Promise<{ readonly result: string; readonly answer: AnswerAnchors }> {
+  const { floor } = anchors.known;
+  checkPeerCluster({ connection: attempt.connection, anchors });
+  const wire = await requestToken(attempt, request);
+  const answer = {
+    clusterId: clusterIdFromWire(wire.clusterId),
+    historyPublicKey: wire.historyPublicKey,
+    mark: markFromWire(wire.highWaterMark),
+  };
+  const mark = anchors.check(answer, floor);
+  if (request.floor !== undefined) refuseBelow(compareToFloor(mark, request.floor));
+  return { result: wire.token, answer };
+}
+
+async function requestToken(
+  { connection, endpoint, timeoutMs }: Attempt,
+  { workload = '', audiences, ordinal, volumeToken = new Uint8Array() }: TokenRequest,
+): Promise<IssueTokenResponse> {
   const request = { workload, audiences: [...audiences], volumeToken };
   try {
-    const { token } = await connection.unary(
+    return await connection.unary(
       TokenService.method.issueToken,
       { ...request, ...(ordinal !== undefined && { ordinal }) },
       { timeoutMs },
     );
-    return token;
   } catch (error) {
     if (!(error instanceof RemoteError) || error.status !== 'UNIMPLEMENTED') throw error;
     // During an upgrade, another replica may have the service.
-    const fields = { endpoint: attempt.endpoint, expected: 'version 0.2.0 or later' };
+    const fields = { endpoint, expected: 'version 0.2.0 or later' };
     throw new ClientError('CLIENT_NOT_SERVED', fields, error);
   }
 }

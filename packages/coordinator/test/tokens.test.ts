@@ -31,10 +31,11 @@ it.each([true, false])('marks a token as its CA is marked: %s (I11)', async (sim
     replica: { cluster },
     clock: { now: () => 0 },
     counters: { count: () => undefined },
-    signing: { confirmed: () => undefined, meshCa: () => ({ simulated }) },
+    signing: { confirmed: () => undefined, mark: () => undefined, meshCa: () => ({ simulated }) },
   } as unknown as ServiceContext;
   const peer = { claims: { kind: 'workload', workloads: ['web'], generation: 2 } } as never;
   const request = create(IssueTokenRequestSchema, { audiences: ['db'] });
-  const [, claims = ''] = (await issueToken(context, request, peer)).split('.');
+  const { token = '' } = await issueToken(context, request, peer);
+  const [, claims = ''] = token.split('.');
   expect(fromUtf8(fromBase64Url(claims)).includes(SIMULATED_CLAIM)).toBe(simulated);
 });

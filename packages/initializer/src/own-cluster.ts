@@ -16,7 +16,7 @@ import {
   type PinnedDeployment,
 } from '@witan/client';
 import type { ClusterId } from '@witan/core';
-import type { ClusterBinding } from '@witan/manifest';
+import type { ClusterBinding, Floor } from '@witan/manifest';
 import { InitializerError } from './errors.ts';
 import type { Settings } from './settings.ts';
 
@@ -40,6 +40,11 @@ export class OwnCluster {
     this.#binding = binding;
     this.#settings = settings;
     this.#builds = binding.approvers && new ApprovedBuilds(binding);
+  }
+
+  /** The newest state that this process has verified. */
+  get floor(): Floor | undefined {
+    return this.#verified?.floor;
   }
 
   /** Options for the next client. @throws ClientError CLIENT_STORE_FAILED, CLIENT_STORE_DAMAGED */

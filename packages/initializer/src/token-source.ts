@@ -39,7 +39,12 @@ export class TokenSource {
   async #ask(audiences: readonly string[]): Promise<string> {
     clearTimeout(this.#idle);
     this.#idle = setTimeout(() => this.close(), IDLE_MS).unref();
-    const request = { ...(await podInstance(this.#pod)), audiences };
+    // The renewer may have seen a newer state since this client was created (I6).
+    const request = {
+      ...(await podInstance(this.#pod)),
+      audiences,
+      floor: this.#pod.cluster.floor,
+    };
     this.#client ??= await clientFor(this.#pod, TIMEOUT_MS);
     return await this.#client.issueToken(request);
   }

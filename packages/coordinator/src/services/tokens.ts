@@ -2,8 +2,13 @@
  * The token service: signs JWT-SVIDs for attested pods. Tokens are not recorded, but each one
  * follows a quorum read, so no replica issues one after a removal was acknowledged (I5).
  */
+import type { MessageInitShape } from '@bufbuild/protobuf';
 import { checkAudiences, signJwtSvid, TOKEN_LIFETIME_SECONDS, workloadSpiffeId } from '@witan/keys';
-import { TokenService, type IssueTokenRequest } from '@witan/protocol';
+import {
+  TokenService,
+  type IssueTokenRequest,
+  type IssueTokenResponseSchema,
+} from '@witan/protocol';
 import { refuseInstance } from '@witan/state-machine';
 import {
   ConcurrencyLimiter,
@@ -14,7 +19,7 @@ import {
 } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
 import { isSimulated } from '../evidence/simulated.ts';
-import { clusterOf, currentView, hostOf, type ServiceContext } from './context.ts';
+import { clusterIdBytes, clusterOf, currentView, hostOf, type ServiceContext } from './context.ts';
 import { acceptable } from './refusals.ts';
 import { tokenKeysOf } from './token-keys.ts';
 import { volumeRefusal } from './volume-steps.ts';
@@ -27,9 +32,7 @@ export function tokenService(context: ServiceContext): ServiceRegistration<PeerC
   const turns = new ConcurrencyLimiter(AT_ONCE_MAX);
   return serviceRegistration<typeof TokenService, PeerClaims>(TokenService, {
     issueToken: (request, { peer, signal }) =>
-      turns.run(hostOf(peer), signal, async () => ({
-        token: await issueToken(context, request, peer),
-      })),
+      turns.run(hostOf(peer), signal, () => issueToken(context, request, peer)),
   });
 }
 
@@ -38,7 +41,7 @@ export async function issueToken(
   context: ServiceContext,
   request: IssueTokenRequest,
   peer: AttestedPeer<PeerClaims>,
-): Promise<string> {
+): Promise<MessageInitShape<typeof IssueTokenResponseSchema>> {
   acceptable(() => checkAudiences(request.audiences));
   await currentView(context);
   const claims = await appraiseNow(context, peer);
@@ -53,7 +56,12 @@ export async function issueToken(
   const refusal = refuseInstance(view, name, instanceOf(workload, request));
   if (refusal !== undefined) throw volumeRefusal(refusal);
   context.counters.count('tokens_issued');
-  return await signJwtSvid(tokenKeysOf(cluster).signingKey, {
+  const anchors = {
+    clusterId: clusterIdBytes(cluster),
+    historyPublicKey: view.historyPublicKey ?? new Uint8Array(0),
+    highWaterMark: context.signing.mark(cluster),
+  };
+  const token = await signJwtSvid(tokenKeysOf(cluster).signingKey, {
     spiffeId: workloadSpiffeId(trustDomain(cluster), name),
     audiences: request.audiences,
     issuer: manifest.tokenIssuer,
@@ -62,4 +70,5 @@ export async function issueToken(
     // As for certificates: the CAs keep their mark when a manifest drops the development roots.
     simulated: isSimulated(manifest) || context.signing.meshCa(cluster)?.simulated === true,
   });
+  return { token, ...anchors };
 }

@@ -6,6 +6,7 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
+import type { SignedHighWaterMark } from "../../common/v1/common_pb.js";
 
 /**
  * Describes the file witan/workload/v1/tokens.proto.
@@ -65,6 +66,27 @@ export declare type IssueTokenResponse = Message<"witan.workload.v1.IssueTokenRe
    * @generated from field: string token = 1;
    */
   token: string;
+
+  /**
+   * Cluster id, 32 bytes.
+   *
+   * @generated from field: bytes cluster_id = 2;
+   */
+  clusterId: Uint8Array;
+
+  /**
+   * Public key of the history, DER SubjectPublicKeyInfo.
+   *
+   * @generated from field: bytes history_public_key = 3;
+   */
+  historyPublicKey: Uint8Array;
+
+  /**
+   * The state under which the token was signed.
+   *
+   * @generated from field: witan.common.v1.SignedHighWaterMark high_water_mark = 4;
+   */
+  highWaterMark?: SignedHighWaterMark | undefined;
 };
 
 /**
