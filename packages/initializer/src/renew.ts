@@ -26,6 +26,7 @@ export interface RenewalOptions {
   /** Gets and writes new credentials. */
   readonly renew: () => Promise<Held>;
   readonly trust: (request: Omit<TrustRequest, 'workload'>) => Promise<Trust>;
+  /** Writes the bundle, unless the files already hold it. */
   readonly writeTrust: (trust: Trust) => Promise<void>;
   /** Closes the connection to the Coordinator. */
   readonly disconnect: () => void;
@@ -167,9 +168,8 @@ export class Renewal {
     const isRetired =
       trust.roots.length < before.roots.length || trust.meshCas.length < before.meshCas.length;
     if (isRetired) await pause(SETTLE_MS, this.#options.signal);
-    // Token keys first arrive when the Coordinators are upgraded, which changes no version.
-    const lists = (one: Trust): readonly Uint8Array[] => [...one.revocationLists, ...one.tokenKeys];
-    if (isNew || !isSame(lists(trust), lists(before))) await this.#options.writeTrust(trust);
+    // Even if it is unchanged: the host can rerun the initializer and delay its response.
+    await this.#options.writeTrust(trust);
     this.#held = { ...this.#held, trust };
     if (isNew) this.#scheduleRenewal();
   }

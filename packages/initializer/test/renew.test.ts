@@ -1,5 +1,6 @@
 /** Renewal, and versions of secrets, against real attested servers with simulated hardware. */
 import { X509Certificate, createPrivateKey, generateKeyPairSync } from 'node:crypto';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
@@ -64,6 +65,21 @@ describe('an initializer that renews', () => {
     stop.abort();
     expect(await running).toMatchObject({ code: 0 });
     expect(await output('key.pem')).toEqual(first[0]);
+  });
+
+  it('restores trust files that a rerun initializer has replaced with older ones (I6)', async () => {
+    await setManifest();
+    const file = join(directory, 'witan', 'ca.pem');
+    let current = '';
+    const { code } = await renewing(
+      async () => (await output('ca.pem')).toString() === current,
+      () => {
+        current = readFileSync(file, 'utf8');
+        writeFileSync(`${file}.old`, 'an older bundle');
+        renameSync(`${file}.old`, file);
+      },
+    );
+    expect([code, callCount()]).toEqual([0, 1]);
   });
 
   it('comes at once when the cluster has changed something', async () => {
