@@ -78,10 +78,11 @@ export class AdmissionControl {
   #hasRoom(source: string): boolean {
     const { queuedMax, admittedMax, admittedSaturatedMax } = this.#limits;
     const queued = this.#starts.aheadOf(source) + this.#handshakes.aheadOf(source);
+    if (queued >= queuedMax) return false;
     const bySource = Map.groupBy(this.#admitted.values(), (one) => one);
     // Without idle time, more handshakes add no throughput, and delay all other requests.
     const limit = this.#isSaturated() ? admittedSaturatedMax : admittedMax;
-    return queued < queuedMax && countAhead(bySource, source) < limit;
+    return countAhead(bySource, source) < limit;
   }
 
   /**

@@ -5,6 +5,7 @@
  *
  * tar-stream and similar libraries buffer extended headers of any size and cannot seek.
  */
+import { isAllZero } from '@witan/core';
 import { ImageError } from './errors.ts';
 import { malformed } from './json.ts';
 import { TAR_HEADER_BYTES_MAX } from './limits.ts';
@@ -54,7 +55,7 @@ export async function* tarEntries(what: string, bytes: ByteReader): AsyncGenerat
   for (;;) {
     const block = await bytes.read(BLOCK);
     // Archives end with empty blocks, but not all writers add them.
-    if (block.byteLength === 0 || block.every((byte) => byte === 0)) return;
+    if (isAllZero(block)) return;
     const header = headerOf(what, block);
     const { type } = header;
     const end = (size: number): number => bytes.position + Math.ceil(size / BLOCK) * BLOCK;
