@@ -29,6 +29,8 @@ vi.mock('../../packages/initializer/src/volumes/mounting.ts', () => ({
   flushVolume: () => events.push('flush'),
 }));
 
+let lastTimeoutMs: number | undefined;
+
 beforeEach(async () => {
   authority = new VolumeAuthority({
     refusal: ({ code }) => new ClientError('CLIENT_REQUEST_REFUSED', { remoteCode: code }),
@@ -57,7 +59,10 @@ async function sidecar(lines: number, coordinator = ports.coordinator): Promise<
       logged += 1;
       if (logged === lines) stop.abort();
     },
-    withCoordinator: (_signal, use) => use(coordinator),
+    withCoordinator: (_signal, use, timeoutMs) => {
+      lastTimeoutMs = timeoutMs;
+      return use(coordinator);
+    },
   });
   return [...events, outcome].join(' ');
 }
@@ -69,6 +74,11 @@ test('advances when it stops, so that an earlier snapshot is refused', async () 
   expect(disk.body?.loads).toBe(1);
   const fields = { remoteCode: 'VOLUME_DISK_STALE' };
   await expect(new TestPod(authority, snapshot).open()).rejects.toMatchObject({ fields });
+});
+
+test('tells the client how little time the last advance has (I10)', async () => {
+  await sidecar(1);
+  expect(lastTimeoutMs).toBe(5_000);
 });
 
 test('I8: without Coordinators, a new pod waits and a mounted volume stays', async () => {

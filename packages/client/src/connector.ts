@@ -65,8 +65,9 @@ const SIGNATURES_MAX = 64;
 const UNCONNECTED_WEIGHT = 0.25;
 
 /**
- * A workload that has been deferred for this long stops asking for admission, and joins the
- * server's fair queue. Otherwise a few unattested peers could keep it out for good (I10).
+ * A workload that has been deferred for this long, or for half its timeout, stops asking for
+ * admission and joins the server's fair queue. Otherwise a few unattested peers could keep it out
+ * for good (I10).
  */
 const DEFERRED_MS_MAX = 60_000;
 
@@ -81,8 +82,8 @@ export class Connector {
   readonly #clusterId: () => ClusterId | undefined;
   #identity: Promise<ChannelIdentity> | undefined;
   #current: Connected<CoordinatorClaims> | undefined;
-  /** Time of the first deferral since there last was a connection. */
-  #deferredAtMs = Infinity;
+  /** When to stop asking for admission. Set by the first deferral since the last connection. */
+  #asksUntilMs = Infinity;
 
   /** @throws ClientError CLIENT_ENDPOINTS_INVALID */
   constructor(options: ClientOptions, clusterId: () => ClusterId | undefined) {
@@ -155,7 +156,9 @@ export class Connector {
           if (outcome.hint !== undefined) hints.push(outcome.hint);
         } else if (outcome.kind === 'deferred') {
           allRefused = false;
-          const delayMs = withJitter(outcome.retryAfterMs, this.random);
+          // Timers can fire a millisecond early.
+          const asksMs = Math.max(0, Math.ceil(this.#asksUntilMs - performance.now())) + 2;
+          const delayMs = Math.min(withJitter(outcome.retryAfterMs, this.random), asksMs);
           if (!(await this.#pause(delayMs, endsAtMs))) throw giveUp();
           // Retrying on the open connection saves the cluster an attestation.
           if (this.#current !== undefined) break;
@@ -218,7 +221,8 @@ export class Connector {
       }
       const failure = failureOf(caught, endpoint);
       if (failure.kind === 'deferred' && this.#current === undefined) {
-        this.#deferredAtMs = Math.min(this.#deferredAtMs, performance.now());
+        const deferredMs = Math.min(DEFERRED_MS_MAX, this.timeoutMs / 2);
+        this.#asksUntilMs = Math.min(this.#asksUntilMs, performance.now() + deferredMs);
       }
       // Do not start with a failed replica next time.
       const isUsable = failure.kind === 'final' || failure.kind === 'deferred';
@@ -234,8 +238,7 @@ export class Connector {
     const options: ConnectOptions<CoordinatorClaims> = {
       ...(await this.#connectOptions(first, times)),
       ...(prover === undefined ? {} : { role: 'initializer', prover, limits: WORKLOAD_KEEPALIVE }),
-      asksAdmission:
-        prover !== undefined && performance.now() - this.#deferredAtMs < DEFERRED_MS_MAX,
+      asksAdmission: prover !== undefined && performance.now() < this.#asksUntilMs,
     };
     // Locating a second endpoint can be expensive, such as starting a port forward.
     const dial: Dial = async (own) =>
@@ -247,7 +250,7 @@ export class Connector {
       : connectApproved(approvedBuilds, dial, options, this.settings, times.leftMs));
     this.close();
     this.#current = { endpoint, connection };
-    this.#deferredAtMs = Infinity;
+    this.#asksUntilMs = Infinity;
     void connection.closed.then(() => {
       if (this.#current?.connection === connection) this.#current = undefined;
     });

@@ -44,19 +44,30 @@ it('fails at once, with the retry time, if that is after its deadline', async ()
   });
 });
 
-it('stops asking for admission after a minute, so that strangers cannot shut it out', async () => {
+/**
+ * A client whose requests for admission are all deferred, as when strangers hold the slots.
+ *
+ * @param script gives the retry time of the nth deferral, and the total time to skip with it
+ */
+async function neverAdmitted(
+  timeoutMs: number,
+  script: (count: number) => { readonly retryAfterMs: number; readonly skippedMs: number },
+) {
   await stage.settled(1);
   const [host = '', port] = stage.scene.replicas[0]?.address.split(':') ?? [];
   const now = performance.now.bind(performance);
-  let deferrals = 0;
-  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + deferrals * 25_000);
+  let [deferrals, skippedMs] = [0, 0];
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + skippedMs);
   onTestFinished(() => clock.mockRestore());
   const front = createServer((socket) => {
     socket.on('error', () => undefined);
     socket.once('data', (first: Buffer) => {
       if (first.toString() === 'witan/1?') {
-        deferrals += 1;
-        return void socket.end(Uint8Array.of(0, 0, 0, 1));
+        const next = script((deferrals += 1));
+        ({ skippedMs } = next);
+        const answer = Buffer.alloc(4);
+        answer.writeUInt32BE(next.retryAfterMs);
+        return void socket.end(answer);
       }
       const server = connect(Number(port), host).on('error', () => undefined);
       server.write(first);
@@ -67,12 +78,26 @@ it('stops asking for admission after a minute, so that strangers cannot shut it 
   await once(front, 'listening');
   const endpoints = [`127.0.0.1:${(front.address() as AddressInfo).port}`];
   const prover = stage.hardware.prover(WORKLOAD);
-  const client = stage.scene.client({ endpoints, prover, timeoutMs: 240_000 });
+  const client = stage.scene.client({ endpoints, prover, timeoutMs });
+  return { client, deferrals: () => deferrals };
+}
+
+it('stops asking for admission after a minute, so that strangers cannot shut it out', async () => {
+  const script = (count: number) => ({ retryAfterMs: 1, skippedMs: count * 25_000 });
+  const { client, deferrals } = await neverAdmitted(240_000, script);
   await client.issueCredentials({ privateKey });
-  expect(deferrals).toBe(4);
+  expect(deferrals()).toBe(4);
   client.close();
   await client.issueCredentials({ privateKey });
-  expect(deferrals).toBe(8);
+  expect(deferrals()).toBe(8);
+});
+
+it('stops asking after half of a short timeout, however long it is told to wait', async () => {
+  const { client, deferrals } = await neverAdmitted(24_000, (count) =>
+    count === 1 ? { retryAfterMs: 1, skippedMs: 0 } : { retryAfterMs: 15_000, skippedMs: 11_500 },
+  );
+  expect((await client.issueCredentials({ privateKey })).workload).toBe('web');
+  expect(deferrals()).toBe(2);
 });
 
 it('adds up to a half to the delay', () => {

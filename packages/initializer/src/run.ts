@@ -187,8 +187,8 @@ async function keepVolumes(task: Task): Promise<number> {
     checkMs: settings.checkMs,
     timeoutMs: settings.once ? 0 : settings.timeoutMs,
     log: (line) => task.stderr(`witan-initializer: ${line}\n`),
-    withCoordinator: async (stop, use) => {
-      const client = await clientFor({ ...task, cluster, signal: stop }, ATTEMPT_MS);
+    withCoordinator: async (stop, use, timeoutMs = ATTEMPT_MS) => {
+      const client = await clientFor({ ...task, cluster, signal: stop }, timeoutMs);
       await use(client).finally(() => client.close());
     },
   });

@@ -31,6 +31,7 @@ export interface SidecarOptions {
   readonly withCoordinator: (
     signal: AbortSignal,
     use: (coordinator: VolumeCoordinator) => Promise<void>,
+    timeoutMs?: number,
   ) => Promise<void>;
 }
 
@@ -58,7 +59,7 @@ export async function runSidecar(options: SidecarOptions): Promise<SidecarOutcom
   for (let waitMs = wasOpen ? 0 : checkMs; ; waitMs = checkMs) {
     await pause(waitMs, signal).catch(() => undefined);
     const isLast = signal.aborted;
-    const displaced = await advanceAll(sidecar, isLast ? AbortSignal.timeout(STOP_MS) : signal);
+    const displaced = await advanceAll(sidecar, isLast);
     if (displaced !== undefined) {
       for (const [, { disk }] of await attachedVolumes(sidecar)) {
         await new EncryptedDevice(disk).fence();
@@ -112,10 +113,10 @@ async function mountOne(
 }
 
 /** @returns the refusal, if this pod is no longer the holder of a volume */
-async function advanceAll(sidecar: Sidecar, signal: AbortSignal): Promise<string | undefined> {
+async function advanceAll(sidecar: Sidecar, isLast: boolean): Promise<string | undefined> {
   const { places, log } = sidecar;
   let displaced: string | undefined;
-  await sidecar.withCoordinator(signal, async (coordinator) => {
+  const advance = async (coordinator: VolumeCoordinator): Promise<void> => {
     for (const [claim, { sizeBytes }] of await attachedVolumes(sidecar)) {
       try {
         const disk = await blockDevice(join(places.devices, claim.name));
@@ -130,7 +131,10 @@ async function advanceAll(sidecar: Sidecar, signal: AbortSignal): Promise<string
         log(`${claim.name}: still mounted, but the counter did not advance: ${explain(error)}`);
       }
     }
-  });
+  };
+  // The client must know the short deadline, or it could spend all of it waiting for admission.
+  if (isLast) await sidecar.withCoordinator(AbortSignal.timeout(STOP_MS), advance, STOP_MS);
+  else await sidecar.withCoordinator(sidecar.signal, advance);
   return displaced;
 }
 
