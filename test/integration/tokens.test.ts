@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { createClient, type Client } from '@witan/client';
 import { makeHardware, type Launch } from '@witan/client/testing';
 import { refusalOf } from '@witan/coordinator/testing';
-import { generation } from '@witan/core';
+import { epoch, generation } from '@witan/core';
 import { coordinatorValues, filesBelow } from '@witan/devcluster';
 import { validateJwtSvid, type TokenKeySet } from '@witan/keys';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -113,6 +113,11 @@ it('refuses a token from a state below the floor of its client or its pod (I6)',
   const refused = { code: 'CLIENT_BELOW_FLOOR' };
   await expect(ahead.issueToken(REQUEST)).rejects.toMatchObject(refused);
   await expect(pod.issueToken({ ...REQUEST, floor: newer })).rejects.toMatchObject(refused);
+
+  const lossEpoch = epoch(floor.epoch + 1);
+  const afterLoss = createClient({ ...options, expected: { ...pod.known, lossEpoch } });
+  onTestFinished(() => afterLoss.close());
+  await claimsOf(await afterLoss.issueToken({ ...REQUEST, floor: newer }));
 });
 
 it('rotates the token key with an overlap, and keeps a transit key beyond its seed', async () => {

@@ -41,7 +41,10 @@ export async function fetchToken(
     mark: markFromWire(wire.highWaterMark),
   };
   const mark = anchors.check(answer, floor);
-  if (request.floor !== undefined) refuseBelow(compareToFloor(mark, request.floor));
+  // This client may have followed an accepted loss before the pod's other clients.
+  if (request.floor !== undefined && request.floor.epoch >= (anchors.known.lossEpoch ?? 0)) {
+    refuseBelow(compareToFloor(mark, request.floor));
+  }
   return { result: wire.token, answer };
 }
 

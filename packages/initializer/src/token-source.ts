@@ -2,7 +2,7 @@
  * Requests JWT-SVIDs over a connection of their own, with a short timeout, so that they neither
  * wait for a renewal nor disturb one. A pod that uses no tokens never opens it.
  */
-import type { Client } from '@witan/client';
+import { ClientError, type Client } from '@witan/client';
 import { clientFor, podInstance, type Pod } from './session.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -46,6 +46,12 @@ export class TokenSource {
       floor: this.#pod.cluster.floor,
     };
     this.#client ??= await clientFor(this.#pod, TIMEOUT_MS);
-    return await this.#client.issueToken(request);
+    try {
+      return await this.#client.issueToken(request);
+    } catch (error) {
+      // A new client starts from the keys and the floor that the renewer has verified by then.
+      if (!(error instanceof ClientError && error.code === 'CLIENT_REQUEST_REFUSED')) this.close();
+      throw error;
+    }
   }
 }
