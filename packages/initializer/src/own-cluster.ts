@@ -16,7 +16,7 @@ import {
   type PinnedDeployment,
 } from '@witan/client';
 import type { ClusterId } from '@witan/core';
-import type { ClusterBinding, Floor } from '@witan/manifest';
+import { compareToFloor, type ClusterBinding, type Floor } from '@witan/manifest';
 import { InitializerError } from './errors.ts';
 import type { Settings } from './settings.ts';
 
@@ -64,6 +64,23 @@ export class OwnCluster {
       ...(root !== undefined && { rootCertificate: new Uint8Array(new X509Certificate(root).raw) }),
     };
     return { ...always, expected, ...(firstOwners && { firstOwners }) };
+  }
+
+  /**
+   * The host can rerun the initializer beside the renewer, and delay a response to either. That
+   * response must not replace the files that the other one has written since (I6).
+   *
+   * @throws ClientError CLIENT_BELOW_FLOOR if another container has recorded a newer state
+   */
+  async requireNewest({ floor }: Expectations): Promise<void> {
+    const { floorDirectory, outputDirectory } = this.#settings;
+    // Other pods may share a directory named by --floor.
+    if (floor === undefined || floorDirectory !== '') return;
+    const record = await storeIn(outputDirectory).load(floor.clusterId);
+    const verdict = record && compareToFloor(floor, record.floor);
+    if (verdict === undefined || verdict.kind === 'ok') return;
+    const { kind: check, expected, found } = verdict;
+    throw new ClientError('CLIENT_BELOW_FLOOR', { check, expected, found });
   }
 
   /** @param known of a client that was made with `clientOptions` and got a verified answer */

@@ -186,6 +186,7 @@ export class Session {
     try {
       const value = await use(client);
       this.#task.cluster.remember(client.known);
+      await this.#task.cluster.requireNewest(client.known);
       return value;
     } catch (error) {
       const isCancelled = error instanceof ClientError && error.code === 'CLIENT_ABORTED';

@@ -192,6 +192,23 @@ describe('a pod that has credentials (I6, I12)', () => {
     expect(swapped?.calls).not.toContain('issueCredentials');
   }, 60_000);
 
+  it('writes no delayed response over the newer files of another container', async () => {
+    expect(await initialize(['--once'], DEFAULT_FLOOR)).toMatchObject({ code: 0 });
+    const [own] = scene.replicas;
+    if (own === undefined) throw new Error('no replica');
+    let newer: Buffer | undefined;
+    own.faults.before = async (method) => {
+      if (method !== 'issueCredentials') return;
+      delete own.faults.before;
+      scene.cluster.index += 100;
+      await initialize(['--once'], DEFAULT_FLOOR);
+      newer = await output('cert.pem');
+      scene.cluster.index -= 100;
+    };
+    expect((await initialize(['--once'], DEFAULT_FLOOR)).stderr).toContain('CLIENT_BELOW_FLOOR');
+    expect(await output('cert.pem')).toEqual(newer);
+  });
+
   it('refuses after a restart what is older than its last poll', async () => {
     expect(await initialize(['--once'], DEFAULT_FLOOR)).toMatchObject({ code: 0 });
     const [own] = scene.replicas;
