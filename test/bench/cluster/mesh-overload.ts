@@ -70,9 +70,13 @@ async function oneRun(deployment: Deployment, plan: MeshPlan) {
   await sleepMs(RAMP_MS);
   const span = await spanOf(pids, plan.durationMs);
   const ownerMs = await slowestStatusMs(deployment, RAMP_MS);
-  const found = summariseOverload(await pods.lines(), span, offered);
+  const lines = await pods.lines();
   await pods.stop();
-  plan.progress(`${JSON.stringify({ capacity, ...found })}\n`);
+  const found = summariseOverload(lines, span, offered);
+  const errors = [
+    ...new Set(lines.flatMap(({ kind, detail }) => (kind === 'failed' ? [detail] : []))),
+  ];
+  plan.progress(`${JSON.stringify({ capacity, ...found, errors })}\n`);
   return { ...found, capacity, ownerMs, elections: (await termOf(deployment)) - term };
 }
 
