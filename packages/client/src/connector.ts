@@ -45,6 +45,8 @@ export interface Attempt {
   readonly timeoutMs: number;
   /** Whether to give up early on a replica that stalls. Later attempts wait for a slow one. */
   readonly isImpatient?: boolean;
+  /** Time that this attempt spent on connecting. */
+  readonly connectMs?: number;
 }
 
 /** How long one attempt waits, in milliseconds. */
@@ -211,9 +213,10 @@ export class Connector {
     try {
       const connected = await this.#connect(first, times);
       ({ endpoint } = connected);
-      const leftMs = Math.max(1, times.leftMs - (performance.now() - startedAtMs));
+      const connectMs = performance.now() - startedAtMs;
+      const leftMs = Math.max(1, times.leftMs - connectMs);
       const isImpatient = times.rival !== undefined;
-      const value = await operation({ ...connected, timeoutMs: leftMs, isImpatient });
+      const value = await operation({ ...connected, timeoutMs: leftMs, isImpatient, connectMs });
       return { kind: 'done', value };
     } catch (caught) {
       if (this.#options.signal?.aborted === true) {

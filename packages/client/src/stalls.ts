@@ -110,17 +110,23 @@ function timed(prover: ChannelProver, onProved: (waitMs: number) => void): Chann
 interface WatchedAttempt {
   readonly connection: Pick<AttestedConnection<unknown>, 'ping' | 'close'>;
   readonly isImpatient?: boolean;
+  readonly connectMs?: number;
 }
 
-/** Runs a short call, and closes the connection if the replica ignores a ping meanwhile. */
+/**
+ * Runs a short call, and closes the connection if the replica ignores a ping meanwhile. A replica
+ * that was slow to connect is busy, and gets as long for a ping: leaving it wastes an attestation.
+ */
 export async function whileResponsive<Value>(
-  { connection, isImpatient }: WatchedAttempt,
+  { connection, isImpatient, connectMs = 0 }: WatchedAttempt,
   call: () => Promise<Value>,
 ): Promise<Value> {
   const countdown = new Countdown();
   const pingAfter = (delayMs: number): void => {
     countdown.start(delayMs, () => {
-      countdown.start(STALL_MS, () => connection.close('the replica stopped responding'));
+      countdown.start(Math.max(STALL_MS, connectMs), () =>
+        connection.close('the replica stopped responding'),
+      );
       void connection.ping().then(() => pingAfter(2 * delayMs));
     });
   };

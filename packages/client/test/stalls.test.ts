@@ -95,3 +95,17 @@ it.each([
   expect(connection.close).toHaveBeenCalledTimes(closes);
   expect(vi.getTimerCount()).toBe(0);
 });
+
+it.each([
+  [100, 1],
+  [1_000, 0],
+])('after %i ms of connecting, closes %i times for pings of 800 ms', async (connectMs, closes) => {
+  stage.empty();
+  vi.useFakeTimers();
+  const after = (delayMs: number) => new Promise<void>((done) => setTimeout(done, delayMs));
+  const connection = { close: vi.fn<() => void>(), ping: () => after(800) };
+  const call = whileResponsive({ connection, isImpatient: true, connectMs }, () => after(900));
+  await vi.advanceTimersByTimeAsync(2_000);
+  await call;
+  expect(connection.close).toHaveBeenCalledTimes(closes);
+});
