@@ -86,7 +86,7 @@ export function overloadFigures(cpuShare: number, plan: MeshPlan): Promise<reado
     const loops = { kind: 'loops', count: plan.concurrency } as const;
     await witanCost(deployment, loops, { ...plan, durationMs: 0 });
     const pids = deployment.cluster.slots.map(({ pid }) => pid);
-    const lift = limitCpu(pids, cpuShare);
+    const { method, lift } = limitCpu(pids, cpuShare);
     const runs: Awaited<ReturnType<typeof oneRun>>[] = [];
     try {
       while (runs.length < plan.runs) runs.push(await oneRun(deployment, plan));
@@ -97,7 +97,12 @@ export function overloadFigures(cpuShare: number, plan: MeshPlan): Promise<reado
     const total = (key: 'failed' | 'elections') => [all(key).reduce((sum, one) => sum + one)];
     const shares = runs.map(({ rate, capacity }) => rate / capacity);
     return [
-      figure(`capacity, ${cpuShare} cores per replica`, '/s', 'higher', all('capacity')),
+      figure(
+        `capacity, ${cpuShare} cores per replica (${method})`,
+        '/s',
+        'higher',
+        all('capacity'),
+      ),
       figure(`throughput at ${OVERLOAD} times that load`, '', 'higher', shares, THROUGHPUT_MIN),
       figure('p99 until told when to retry', 'ms', 'lower', all('deferralMs'), DEFERRAL_MS_MAX),
       figure('p99 until an admitted pod is served', 'ms', 'lower', all('certificateMs')),
