@@ -24,7 +24,7 @@ const USAGE = `Usage: npm run test:kubernetes -- [options]
   --start-node COMMAND   switches it on again; without both the step \`node\` is skipped
   --release DIR          the dist directory of release 347d056 after npm run images; without it
                          the step \`release\` is skipped
-  --leaders N            how often the leader's pod is deleted (default 3)
+  --leaders N            number of leader failures in the steps leaders and node (default 3)
   --only STEP,...        only these steps, after install: ${Object.keys(STEPS).join(', ')}
   --namespace NAME       default witan-test; must not exist
   --keep                 leave everything running

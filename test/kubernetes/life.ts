@@ -102,23 +102,33 @@ async function spreadAgain(stage: Stage): Promise<void> {
   });
 }
 
-/** Powers off the leader's node, or another Coordinator's if the load runs beside the leader. */
-export async function loseNode(stage: Stage, power: NodePower): Promise<void> {
-  const [load] = await stage.cluster.pods('app=load');
-  const pods = await stage.cluster.pods(COORDINATORS);
-  const leaders = await stage.cluster.nodeOf(await leaderOf(stage));
-  const nodes = [leaders, ...pods.map(({ spec }) => spec.nodeName)];
-  const node = nodes.find((name) => name !== load?.spec.nodeName);
-  if (node === undefined) throw new Error('every Coordinator is on the node of the load');
-  try {
-    await stage.during('node off for 30 s', async () => {
-      await runTemplate(power.stop, node);
-      await sleep(30_000);
-    });
-  } finally {
-    await runTemplate(power.start, node);
+/** The leader's node. If the load runs there too, deleting the pod first moves the leadership. */
+async function leaderNodeWithoutLoad(stage: Stage): Promise<string> {
+  const loadNode = await stage.cluster.nodeOf('load');
+  for (let attempt = 1; attempt <= 3; attempt += 1) {
+    const leader = await leaderOf(stage);
+    const node = await stage.cluster.nodeOf(leader);
+    if (node !== loadNode) return node;
+    await stage.cluster.kubectl('delete', 'pod', leader);
+    await settle(stage, 3);
   }
-  await settle(stage, 3);
+  throw new Error(`the leader stays on ${loadNode}, which also runs the load`);
+}
+
+/** Powers off the leader's node repeatedly. */
+export async function loseNodes(stage: Stage, power: NodePower, times: number): Promise<void> {
+  for (let turn = 1; turn <= times; turn += 1) {
+    const node = await leaderNodeWithoutLoad(stage);
+    try {
+      await stage.during(`leader's node off for 30 s (${turn} of ${times})`, async () => {
+        await runTemplate(power.stop, node);
+        await sleep(30_000);
+      });
+    } finally {
+      await runTemplate(power.start, node);
+    }
+    await settle(stage, 3);
+  }
   await demandEpoch(stage, 1);
 }
 

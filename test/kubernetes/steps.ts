@@ -7,7 +7,7 @@ import { checkDeploy } from './deploy-checks.ts';
 import { askThroughForwarder } from './forwarder.ts';
 import { checkHeldSecrets } from './held-secrets.ts';
 import { checkChart, checkReapply } from './install-checks.ts';
-import { deleteLeaders, deleteTwo, drainNode, loseEverything, loseNode } from './life.ts';
+import { deleteLeaders, deleteTwo, drainNode, loseEverything, loseNodes } from './life.ts';
 import { checkPostRenderer } from './post-render.ts';
 import { checkMesh } from './mesh-checks.ts';
 import { startServices, trustReplicas } from './services.ts';
@@ -92,9 +92,9 @@ export const STEPS: Readonly<Record<string, Step>> = {
   two: plain(deleteTwo),
   drain: plain(drainNode),
   node: {
-    run: async (stage, { power }) => {
+    run: async (stage, { power, leaders }) => {
       if (power === undefined) return 'nothing says how to switch a node off (--stop-node)';
-      await loseNode(stage, power);
+      await loseNodes(stage, power, leaders);
       return undefined;
     },
   },
