@@ -67,7 +67,7 @@ describe('an initializer that renews', () => {
     expect(await output('key.pem')).toEqual(first[0]);
   });
 
-  it('restores trust files that a rerun initializer has replaced with older ones (I6)', async () => {
+  it('restores trust files that a rerun initializer has replaced (I6)', async () => {
     await setManifest();
     const file = join(directory, 'witan', 'ca.pem');
     let current = '';

@@ -1,5 +1,5 @@
 /** When the token source replaces its client. test/integration/tokens.test.ts uses a cluster. */
-import { ClientError, type ClientErrorCode, type TokenRequest } from '@witan/client';
+import { ClientError, type Client, type ClientErrorCode } from '@witan/client';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { clientFor, type Pod } from '../src/session.ts';
 import { TokenSource } from '../src/token-source.ts';
@@ -12,7 +12,7 @@ vi.mock('../src/session.ts', () => ({
 /** A token source whose first request fails. */
 function failingOnce(code: ClientErrorCode) {
   const cluster = { floor: 'first' };
-  const issueToken = vi.fn<(request: TokenRequest) => Promise<string>>();
+  const issueToken = vi.fn<Client['issueToken']>();
   issueToken.mockRejectedValueOnce(new ClientError(code)).mockResolvedValue('token');
   vi.mocked(clientFor)
     .mockReset()
