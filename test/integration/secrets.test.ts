@@ -238,7 +238,8 @@ describe('imported secrets', () => {
     await must('backup', 'save', path('cluster', 'all.backup'));
     await expectNoLeak();
     await restartAll('founded');
-    await must('backup', 'restore', path('cluster', 'all.backup'), '--accept-loss', ...shares());
+    const restore = ['backup', 'restore', path('cluster', 'all.backup'), '--accept-loss'];
+    await must(...restore, '--wait', '120', ...shares());
     await serving();
     await expectDelivered('restored');
     await must('verify');

@@ -47,6 +47,8 @@ export async function watchRecovery(
   let changedMs = startedMs;
   let submittedMs = startedMs;
   for (;;) {
+    // A slow replica delays the poll, and the others' responses are then as old as its start.
+    const askedMs = performance.now();
     const answers = await client.getStatus();
     const view = furthestView(answers);
     if (isServing(answers, cluster)) return { serving: true, view };
@@ -62,9 +64,9 @@ export async function watchRecovery(
       await submitAgain();
       submittedMs = performance.now();
     }
-    const code = view?.obstacle?.code;
-    const needsPerson = code !== undefined && !PASSING.includes(code);
-    const isSettled = waitMs === undefined && needsPerson && nowMs - changedMs > SETTLED_MS;
+    if (answers.some((answer) => isCatchingUp(answer, view))) changedMs = nowMs;
+    const needsPerson = view?.obstacle !== undefined && !isPassing(view);
+    const isSettled = waitMs === undefined && needsPerson && askedMs - changedMs > SETTLED_MS;
     if (isSettled || nowMs - startedMs > (waitMs ?? WAIT_MS_DEFAULT))
       return { serving: false, view };
     await pause(POLL_INTERVAL_MS, context.signal);
@@ -77,6 +79,23 @@ export function furthestView(answers: readonly EndpointStatus[]): RecoveryView |
     answer.kind === 'ok' && answer.status.recovery !== undefined ? [answer.status.recovery] : [],
   );
   return views.toSorted((left, right) => weightOf(right) - weightOf(left))[0];
+}
+
+function isPassing({ obstacle }: RecoveryView): boolean {
+  return obstacle === undefined || PASSING.includes(obstacle.code);
+}
+
+/**
+ * Whether the others miss this replica's state only because it is still decrypting it, or is
+ * already sending them the new epoch. Both take seconds with a large state, and owners must not be
+ * advised to give it up.
+ */
+function isCatchingUp(answer: EndpointStatus, furthest: RecoveryView | undefined): boolean {
+  if (answer.kind !== 'ok' || furthest?.obstacle?.code !== 'STATE_MISSING') return false;
+  const { slot, phase, epoch, recovery } = answer.status;
+  if (!furthest.obstacle.slots.includes(slot)) return false;
+  if (phase === 'serving' && epoch > (furthest.best?.epoch ?? Infinity)) return true;
+  return recovery !== undefined && (isPassing(recovery) || recovery.answered.includes(slot));
 }
 
 function lacks(answer: EndpointStatus, owners: readonly string[]): boolean {
