@@ -121,7 +121,7 @@ it('checks on request at most once per second, on the same connection (I10)', as
     void renewal.checkNow();
     await vi.advanceTimersByTimeAsync(10);
   }
-  expect(events.filter((event) => event !== 'lists 1')).toEqual(['check', 'check', 'check']);
+  expect(events).toEqual(['check', 'lists 1', 'check', 'lists 1', 'check', 'lists 1']);
 });
 
 it('cancels its wait to renew, without a response or a new connection', async () => {
