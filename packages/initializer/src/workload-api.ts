@@ -95,10 +95,14 @@ export class WorkloadApi {
     // A slow reader gets only the newest state, not every update that it missed.
     let isFull = false;
     let isBehind = false;
+    let sent: Buffer | undefined;
     const send = (): void => {
-      if (this.#identity === undefined) return;
       isBehind = isFull;
-      if (!isFull) isFull = !call.write(encode(this.#identity));
+      if (isFull || this.#identity === undefined) return;
+      const message = encode(this.#identity);
+      if (sent?.equals(message) === true) return;
+      sent = message;
+      isFull = !call.write(message);
     };
     call.on('drain', () => {
       isFull = false;

@@ -133,17 +133,13 @@ describe('the SPIFFE Workload API', () => {
     await setManifest();
     expect(await initialize()).toMatchObject({ code: 0 });
     const before = await output('cert.pem');
+    const answering = Promise.withResolvers<void>();
+    for (const { faults } of scene.replicas) faults.before = () => answering.promise;
     serving('--renew-only');
-    await until(
-      async () =>
-        await stat(socketPath()).then(
-          (found) => found.isSocket(),
-          () => false,
-        ),
-    );
     const { messages } = listen('FetchX509Bundles', X509BundlesResponseSchema);
-    await until(() => messages.length === 1);
+    await until(() => messages.length > 0);
     expect(await output('cert.pem')).toEqual(before);
+    answering.resolve();
     const [[trustDomain, bundle] = []] = Object.entries(messages[0]?.bundles ?? {});
     expect(trustDomain).toMatch(/^spiffe:\/\/[a-z0-9-]+$/);
     expect(Buffer.from(bundle ?? '')).toEqual(new X509Certificate(await output('ca.pem')).raw);
@@ -156,6 +152,18 @@ describe('the SPIFFE Workload API', () => {
     const lists = (): readonly Uint8Array[] | undefined => messages.at(-1)?.crl;
     await until(() => lists()?.length === 1);
     expect(lists()?.map((list) => Buffer.from(list))).toEqual([Buffer.from(listed)]);
+  });
+
+  it('sends the bundle once while only the certificate changes', async () => {
+    await setManifest();
+    for (const { faults } of scene.replicas) faults.lifetimeMs = 3_000;
+    serving('--renew');
+    await served();
+    const bundles = listen('FetchX509Bundles', X509BundlesResponseSchema);
+    await until(() => bundles.messages.length > 0);
+    const svids = listen('FetchX509SVID', X509SVIDResponseSchema);
+    await until(() => svids.messages.length >= 2);
+    expect(bundles.messages).toHaveLength(1);
   });
 
   it.each([
