@@ -70,7 +70,7 @@ describe('owners with shares', () => {
     expect(calls('submitShare')).toBe(2);
 
     const running = recover(...shareOf('bob'), '--wait', '4');
-    await vi.waitUntil(() => scene.cluster.loss?.floors.length === 4, { timeout: 15_000 });
+    await vi.waitUntil(() => (scene.cluster.loss?.floors.length ?? 0) >= 4, { timeout: 15_000 });
     // The replicas restart, and have lost it.
     const restarted = new Loss(scene.cluster);
     scene.cluster.loss = restarted;

@@ -3,7 +3,8 @@ import type { Client } from '@witan/client';
 import { clusterId } from '@witan/core';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { CommandContext } from '../src/context.ts';
-import { watchRecovery } from '../src/recovery/watch.ts';
+import { describeProgress } from '../src/recovery/progress-text.ts';
+import { watchRecovery, type RecoveryObservation } from '../src/recovery/watch.ts';
 
 const CLUSTER = clusterId('c1'.repeat(32));
 
@@ -11,8 +12,9 @@ function sealed(slot: string, answered: readonly string[], code: string, seed = 
   const recovery = {
     seed,
     answered,
-    best: { epoch: 2, generation: 1, index: 9 },
+    best: { epoch: 2, generation: 1, index: 9, transitionHash: 'ab'.repeat(32) },
     expected: ['witan-0', 'witan-1', 'witan-2'],
+    givenUp: [],
     shares: { received: 2, threshold: 2, owners: [], missing: [] },
     obstacle: { code, slots: code === 'STATE_MISSING' ? ['witan-0'] : [] },
   };
@@ -25,8 +27,8 @@ function leaderless(epoch: number): object {
 
 const waiting = (slot: string): object => sealed(slot, ['witan-1', 'witan-2'], 'STATE_MISSING');
 
-/** Whether the command outlasts polls of these durations, after which the cluster serves. */
-async function waitsOut(late: object, pollsMs: readonly number[]): Promise<boolean> {
+/** Watches polls of these durations, after which the cluster serves. */
+async function watch(late: object, pollsMs: readonly number[]): Promise<RecoveryObservation> {
   let nowMs = 0;
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
@@ -41,7 +43,7 @@ async function waitsOut(late: object, pollsMs: readonly number[]): Promise<boole
   const context = { printer: { note: () => undefined } } as unknown as CommandContext;
   const submitted = { owners: [], submitAgain: () => Promise.resolve() };
   const client = { getStatus } as unknown as Client;
-  return (await watchRecovery(context, client, CLUSTER, undefined, submitted)).serving;
+  return await watchRecovery(context, client, CLUSTER, undefined, submitted);
 }
 
 it.each([
@@ -52,9 +54,13 @@ it.each([
   ['has lost its disk', waiting('witan-0'), false],
   ['is unreachable', { kind: 'failed' }, false],
 ])('with a replica that %s', async (_, late, waits) => {
-  expect(await waitsOut(late, [2_000, 2_000, 2_000, 2_000])).toBe(waits);
+  expect(await watch(late, [2_000, 2_000, 2_000, 2_000])).toMatchObject({ serving: waits });
+  const { serving, view, slow } = await watch(late, [31_000]);
+  expect(serving).toBe(false);
+  const report = view && describeProgress(view, (owner) => owner, slow);
+  expect(report?.includes('witan-0 may still be decrypting or sending its state')).toBe(waits);
 });
 
 it('does not give up on responses that have aged while one replica was slow', async () => {
-  expect(await waitsOut({ kind: 'failed' }, [100, 5_000])).toBe(true);
+  expect(await watch({ kind: 'failed' }, [100, 5_000])).toMatchObject({ serving: true });
 });

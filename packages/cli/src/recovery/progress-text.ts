@@ -6,8 +6,12 @@ import type { Output } from '../printer.ts';
 /** The name of an owner by fingerprint. */
 export type NameOf = (fingerprint: string) => string;
 
-/** The full progress report. */
-export function describeProgress(view: RecoveryView, nameOf: NameOf): string {
+/** The full progress report. @param slow the slots that are still reading or sending their state */
+export function describeProgress(
+  view: RecoveryView,
+  nameOf: NameOf,
+  slow: readonly string[],
+): string {
   const { shares, best, expected, answered, givenUp, obstacle } = view;
   const lines = [
     `  cluster   ${view.clusterId === '' ? 'not known yet' : view.clusterId}`,
@@ -18,6 +22,12 @@ export function describeProgress(view: RecoveryView, nameOf: NameOf): string {
   ];
   if (shares.missing.length > 0 && obstacle?.code === 'SHARES_MISSING') {
     lines.push(`  missing   shares of ${shares.missing.map(nameOf).toSorted().join(', ')}`);
+  }
+  if (obstacle?.code === 'STATE_MISSING' && slow.length > 0) {
+    lines.push(
+      `${slow.join(', ')} may still be decrypting or sending its state. Do not accept its loss ` +
+        'yet: wait, and check again with witan recover --status.',
+    );
   }
   return `${lines.join('\n')}\n${describeObstacle(obstacle, nameOf, best)}`;
 }

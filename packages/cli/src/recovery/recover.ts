@@ -29,7 +29,7 @@ import { ownerNames } from '../recoveries.ts';
 import { describeProgress, progressToJson, type NameOf } from './progress-text.ts';
 import { approvedManifest, showApproved } from './approved-manifest.ts';
 import { readShares, type GivenShares } from './given-shares.ts';
-import { furthestView, watchRecovery, type RecoveryObservation } from './watch.ts';
+import { furthestView, slowSlots, watchRecovery, type RecoveryObservation } from './watch.ts';
 
 /** Options of `witan recover`. */
 export interface RecoverOptions extends TrustOptions {
@@ -217,10 +217,10 @@ async function report(context: CommandContext, client: Client, outcome: Outcome)
       return;
     }
   }
-  const { view } = watched;
+  const { view, slow } = watched;
   context.printer.result<'Recover'>(
     { ok: false, open: false, shares, progress: view === undefined ? null : progressToJson(view) },
-    view === undefined ? '' : describeProgress(view, plan.nameOf),
+    view === undefined ? '' : describeProgress(view, plan.nameOf, slow),
   );
   const fields = { accepted: submitted.length, obstacle: view?.obstacle?.code ?? 'NONE' };
   throw new CliError('CLI_RECOVERY_WAITING', { fields });
@@ -274,7 +274,7 @@ async function showStatus(context: CommandContext, options: RecoverOptions): Pro
       replicas: answers.map(replicaToJson),
       progress: view === undefined ? null : progressToJson(view),
     },
-    answers.map((answer) => describeReplica(answer, nameOf)).join(''),
+    answers.map((answer) => describeReplica(answer, nameOf, slowSlots(answers))).join(''),
   );
   if (reached > 0) return;
   const failed = answers.find((answer) => answer.kind === 'failed');
@@ -291,14 +291,14 @@ function replicaToJson(answer: EndpointStatus): NonNullable<Output['Recover']['r
   return { reached: true, endpoint, slot, phase, epoch, generation, commitIndex, progress };
 }
 
-function describeReplica(answer: EndpointStatus, nameOf: NameOf): string {
+function describeReplica(answer: EndpointStatus, nameOf: NameOf, slow: readonly string[]): string {
   if (answer.kind === 'failed') return `${answer.endpoint}: ${describeError(answer.error)}\n`;
   const { slot, endpoint, phase, epoch, recovery, explanation } = answer.status;
   const head = `${slot} at ${endpoint}: ${phase}${epoch === 0 ? '' : `, epoch ${epoch}`}\n`;
   // A member of a running cluster expects no other replicas, so its progress is empty.
   const isAsked = recovery !== undefined && (phase !== 'serving' || recovery.expected.length > 0);
   if (!isAsked) return `${head}  ${explanation}\n${describeHeld(answer.status)}`;
-  return `${head}${describeProgress(recovery, nameOf)}`;
+  return `${head}${describeProgress(recovery, nameOf, slow)}`;
 }
 
 /**

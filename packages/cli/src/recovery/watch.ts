@@ -1,5 +1,11 @@
 /** Waits for a recovery and reports its blockers. */
-import { pause, type Client, type EndpointStatus, type RecoveryView } from '@witan/client';
+import {
+  pause,
+  type Client,
+  type EndpointStatus,
+  type RecoveryView,
+  type ReplicaStatus,
+} from '@witan/client';
 import type { ClusterId } from '@witan/core';
 import type { CommandContext } from '../context.ts';
 import { progressLine } from './progress-text.ts';
@@ -20,6 +26,8 @@ export interface RecoveryObservation {
   readonly serving: boolean;
   /** The most advanced view; undefined if no replica is recovering. */
   readonly view: RecoveryView | undefined;
+  /** See `slowSlots`. */
+  readonly slow: readonly string[];
 }
 
 /** The shares that this command has submitted. */
@@ -51,7 +59,8 @@ export async function watchRecovery(
     const askedMs = performance.now();
     const answers = await client.getStatus();
     const view = furthestView(answers);
-    if (isServing(answers, cluster)) return { serving: true, view };
+    const slow = slowSlots(answers);
+    if (isServing(answers, cluster)) return { serving: true, view, slow };
     const line =
       view === undefined ? 'no replica reports a recovery in progress\n' : progressLine(view);
     const nowMs = performance.now();
@@ -64,11 +73,11 @@ export async function watchRecovery(
       await submitAgain();
       submittedMs = performance.now();
     }
-    if (answers.some((answer) => isCatchingUp(answer, view))) changedMs = nowMs;
+    if (slow.length > 0) changedMs = nowMs;
     const needsPerson = view?.obstacle !== undefined && !isPassing(view);
     const isSettled = waitMs === undefined && needsPerson && askedMs - changedMs > SETTLED_MS;
     if (isSettled || nowMs - startedMs > (waitMs ?? WAIT_MS_DEFAULT))
-      return { serving: false, view };
+      return { serving: false, view, slow };
     await pause(POLL_INTERVAL_MS, context.signal);
   }
 }
@@ -86,13 +95,21 @@ function isPassing({ obstacle }: RecoveryView): boolean {
 }
 
 /**
- * Whether the others miss this replica's state only because it is still decrypting it, or is
- * already sending them the new epoch. Both take seconds with a large state, and owners must not be
+ * The slots whose state the others miss only because it is still being decrypted, or because they
+ * are already sending the new epoch. Both take seconds with a large state, and owners must not be
  * advised to give it up.
  */
-function isCatchingUp(answer: EndpointStatus, furthest: RecoveryView | undefined): boolean {
-  if (answer.kind !== 'ok' || furthest?.obstacle?.code !== 'STATE_MISSING') return false;
-  const { slot, phase, epoch, recovery } = answer.status;
+export function slowSlots(answers: readonly EndpointStatus[]): readonly string[] {
+  const furthest = furthestView(answers);
+  const slots = answers.flatMap((answer) =>
+    answer.kind === 'ok' && isCatchingUp(answer.status, furthest) ? [answer.status.slot] : [],
+  );
+  return [...new Set(slots)];
+}
+
+function isCatchingUp(status: ReplicaStatus, furthest: RecoveryView | undefined): boolean {
+  if (furthest?.obstacle?.code !== 'STATE_MISSING') return false;
+  const { slot, phase, epoch, recovery } = status;
   if (!furthest.obstacle.slots.includes(slot)) return false;
   if (phase === 'serving' && epoch > (furthest.best?.epoch ?? Infinity)) return true;
   return recovery !== undefined && (isPassing(recovery) || recovery.answered.includes(slot));
