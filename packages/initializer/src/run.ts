@@ -68,6 +68,9 @@ const FAILURES: ReadonlySet<unknown> = new Set([
 ]);
 const BACKOFF = { minMs: 500, maxMs: 15_000 };
 const SELF_LABEL = 'witan/v1/initializer-self';
+const SHARED_FLOOR_WARNING =
+  'witan-initializer: with --floor, a delayed response can replace the newer files of another ' +
+  'initializer; omit --floor and WITAN_FLOOR to prevent that\n';
 
 /** Runs until the credentials are written or a permanent error occurs. Never rejects. */
 export async function run(options: RunOptions): Promise<number> {
@@ -199,6 +202,7 @@ async function keepVolumes(task: Task): Promise<number> {
 async function obtain(task: Task, shutdown: Shutdown): Promise<number> {
   const { settings, stderr, signal } = task;
   const isRenewer = settings.renew === 'only';
+  if (isRenewer && settings.floorDirectory !== '') stderr(SHARED_FLOOR_WARNING);
   const written = isRenewer ? await waitForGate(settings, signal, stderr) : undefined;
   if (isRenewer && written === undefined) return EXIT_GAVE_UP;
   if (isRenewer) await task.announcer.load();

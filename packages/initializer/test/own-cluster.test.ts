@@ -209,6 +209,14 @@ describe('a pod that has credentials (I6, I12)', () => {
     expect(await output('cert.pem')).toEqual(newer);
   });
 
+  it.each([
+    [[], false],
+    [['--floor', 'unused'], true],
+  ])('warns that this check is off: %j', async (floor, warns) => {
+    const { stderr } = await initialize(['--renew-only', '--once', ...floor], DEFAULT_FLOOR);
+    expect(stderr.includes('a delayed response can replace')).toBe(warns);
+  });
+
   it('refuses after a restart what is older than its last poll', async () => {
     expect(await initialize(['--once'], DEFAULT_FLOOR)).toMatchObject({ code: 0 });
     const [own] = scene.replicas;
