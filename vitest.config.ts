@@ -33,7 +33,9 @@ function project(
   options: TestProjectInlineConfiguration['test'],
 ): TestProjectInlineConfiguration {
   const include = FILES.filter(([, owner]) => owner === name).map(([file]) => file);
-  return { test: { name, include, setupFiles: ['scripts/test-seed.ts'], ...options } };
+  // The default of one second is too short on a busy machine.
+  const expect = { poll: { timeout: 10_000 } };
+  return { test: { name, include, expect, setupFiles: ['scripts/test-seed.ts'], ...options } };
 }
 
 export default defineConfig({

@@ -69,9 +69,7 @@ describe('pods of Kubernetes', () => {
       'witan-1.witan-peers.shop.svc:7070',
       'witan-2.witan-peers.shop.svc:7070',
     ]);
-    await vi.waitFor(async () => {
-      expect((await kubectl.calls()).alive).toEqual([]);
-    });
+    await expect.poll(async () => (await kubectl.calls()).alive).toEqual([]);
   });
 
   it('are followed when they are replaced, and others are asked meanwhile', async () => {

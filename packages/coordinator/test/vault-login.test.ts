@@ -3,7 +3,7 @@ import { writeFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { clusterId } from '@witan/core';
 import { startTransitServer, type TransitServer } from '@witan/coordinator/testing';
 import { createSeed, parseTransitSettings, type TransitSettings } from '@witan/keys';
@@ -221,19 +221,15 @@ describe('a provider', () => {
     await provider.wrap(seed, binding);
     server.requests.length = 0;
     const checks = (): number => server.requests.filter((path) => path.includes('/keys/')).length;
-    await vi.waitFor(async () => {
-      await scheduler.run(3_600_000);
-      expect(checks()).toBeGreaterThan(2);
-    });
+    await expect.poll(() => scheduler.run(3_600_000).then(checks)).toBeGreaterThan(2);
     const { succeededAtMs = 0, tokenEndsAtMs = 0, failure } = provider.state();
     expect(failure).toBeUndefined();
     expect(Math.abs(tokenEndsAtMs - succeededAtMs - 3_600_000)).toBeLessThan(60_000);
     expect(events.join()).toContain('sealing provider token expires soon');
     file('token', 'revoked');
-    await vi.waitFor(async () => {
-      await scheduler.run(3_600_000);
-      expect(provider.state().failure).toBe('COORDINATOR_SEALING_FORBIDDEN');
-    });
+    await expect
+      .poll(() => scheduler.run(3_600_000).then(() => provider.state().failure))
+      .toBe('COORDINATOR_SEALING_FORBIDDEN');
     expect(events.join()).toContain('sealing provider not ready');
     provider.close();
     server.requests.length = 0;

@@ -171,12 +171,14 @@ describe('closing', () => {
   });
 
   it('of the server lets running calls finish within its grace', async () => {
+    const [started, finish] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const fixture = await serve({
       services: () => [
         serviceRegistration(UserService, {
           ...userHandlers,
           getStatus: async () => {
-            await sleep(150);
+            started.resolve();
+            await finish.promise;
             return { slot: 'late' };
           },
         }),
@@ -184,12 +186,12 @@ describe('closing', () => {
     });
     const connection = await fixture.connect('client');
     const answer = connection.unary(UserService.method.getStatus, {});
-    await sleep(30);
-    const closed = fixture.server.close(2_000);
-    await sleep(30);
-    expect(await codeOf(connection.unary(UserService.method.getStatus, {}))).toMatch(
-      /CONNECTION_CLOSED|CONNECTION_LOST/,
-    );
+    await started.promise;
+    const closed = fixture.server.close(20_000);
+    await expect
+      .poll(() => codeOf(connection.unary(UserService.method.getStatus, {}, { timeoutMs: 100 })))
+      .toMatch(/CONNECTION_CLOSED|CONNECTION_LOST/);
+    finish.resolve();
     expect((await answer).slot).toBe('late');
     await closed;
     expect(await codeOf(fixture.connect('client'))).toBe('CONNECT_FAILED');
