@@ -37,6 +37,7 @@ async function nothingGoesOn(arena: Arena, fault: Fault): Promise<void> {
   const heard = calls.filter(({ outcome }) => outcome.kind === 'ok');
   const claim = `Without a majority nothing is confirmed (${fault.name}).`;
   arena.claim(claim, heard.length === 0, `${heard.length} of ${calls.length} calls succeeded`);
+  await arena.work.more(100);
 }
 
 export const totalLoss: Scenario = {

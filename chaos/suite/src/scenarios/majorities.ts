@@ -89,6 +89,7 @@ export const freshMajority: Scenario = {
       const claim = 'No cluster bootstraps while a slot is unreachable.';
       arena.claim(claim, founded.length === 0, found);
     });
+    await arena.work.more(100);
   },
 };
 
