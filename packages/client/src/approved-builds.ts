@@ -30,6 +30,8 @@ export interface Approved {
 export class ApprovedBuilds {
   #known: Approved;
   #needsHistory: boolean;
+  /** The epoch of the last accepted loss that was followed. */
+  #lossEpoch = 0;
   readonly #listeners = new Set<() => void>();
 
   constructor({ approvers, checkpoint, clusterId }: ClusterBinding) {
@@ -58,13 +60,15 @@ export class ApprovedBuilds {
    * Adopts the manifest that an approved Coordinator has sent. An older state is ignored, because
    * the host can start an approved build on old disks.
    *
-   * @param isAfterLoss the owners have given up the state that was known so far
+   * @param lossEpoch the epoch in which owners gave up newer state; each permits one step back
    * @throws ClientError CLIENT_MANIFEST_INVALID
    */
-  learn(floor: Floor, manifest: Uint8Array, isAfterLoss: boolean = false): void {
+  learn(floor: Floor, manifest: Uint8Array, lossEpoch: number = 0): void {
     const { clusterId, generation, transitionHash } = floor;
     const approved = readApproved(manifest, nodeCrypto);
     const next = { ...approved, clusterId, checkpoint: { generation, transitionHash } };
+    const isAfterLoss = lossEpoch > this.#lossEpoch && floor.epoch >= lossEpoch;
+    if (isAfterLoss) this.#lossEpoch = lossEpoch;
     this.advance(next, isAfterLoss);
     if (this.#known.checkpoint?.transitionHash === transitionHash) this.#needsHistory = false;
   }

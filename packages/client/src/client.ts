@@ -545,7 +545,7 @@ class CoordinatorClient implements Client {
   }
 
   #learnBuilds(mark: HighWaterMark, { bytes }: ValidatedManifest): void {
-    this.#options.approvedBuilds?.learn(mark, bytes, this.#anchors.known.lossEpoch !== undefined);
+    this.#options.approvedBuilds?.learn(mark, bytes, this.#anchors.known.lossEpoch);
   }
 
   async #checkOwners(attempt: Attempt, role: 'owner' | 'workload'): Promise<void> {

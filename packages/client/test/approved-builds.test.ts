@@ -5,6 +5,7 @@ import type { Launch, Owner, TestReplica } from '@witan/client/testing';
 import { epoch, generation, unixMillis, type Crypto } from '@witan/core';
 import { nodeCrypto, signP256 } from '@witan/keys';
 import {
+  NEWER_STATE_GIVEN_UP,
   nextTransition,
   transitionBytes,
   type ClusterBinding,
@@ -205,6 +206,24 @@ describe('a pod that follows its owners (I12)', () => {
     for (let count = 0; count < 2; count += 1)
       append(old, manifestOf([COORDINATOR], [alice]), [alice]);
     await expectRefused(newPod(checkpoint()), retired, UNAPPROVED);
+  });
+
+  it('goes back to an older manifest once for each accepted loss', async () => {
+    const [backup, pod] = [stolen(), newPod()];
+    append(real, manifestOf([COORDINATOR], [alice]), [alice]);
+    const prover = stage.hardware.prover(WORKLOAD);
+    const { address } = await stage.scene.start(COORDINATOR);
+    const client = stage.scene.client({ endpoints: [address], approvedBuilds: pod, prover });
+    await client.issueCredentials({ privateKey });
+    Object.assign(real, backup).recover({ acceptedMissing: [NEWER_STATE_GIVEN_UP] });
+    await client.issueCredentials({ privateKey });
+    expect(pod.known.checkpoint?.generation).toBe(1);
+
+    // Another connection has shown a later manifest, which this replica does not have.
+    const later = { generation: 2, transitionHash: real.head };
+    pod.advance({ ...pod.known, checkpoint: later });
+    await client.issueCredentials({ privateKey });
+    expect(pod.known.checkpoint).toEqual(later);
   });
 
   it('keeps nothing of what an unapproved build has told it', async () => {
