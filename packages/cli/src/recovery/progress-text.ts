@@ -23,13 +23,12 @@ export function describeProgress(
   if (shares.missing.length > 0 && obstacle?.code === 'SHARES_MISSING') {
     lines.push(`  missing   shares of ${shares.missing.map(nameOf).toSorted().join(', ')}`);
   }
-  if (obstacle?.code === 'STATE_MISSING' && slow.length > 0) {
-    lines.push(
-      `${slow.join(', ')} may still be decrypting or sending its state. Do not accept its loss ` +
-        'yet: wait, and check again with witan recover --status.',
-    );
-  }
-  return `${lines.join('\n')}\n${describeObstacle(obstacle, nameOf, best)}`;
+  const caution =
+    obstacle?.code === 'STATE_MISSING' && slow.length > 0
+      ? `Before you accept a loss: ${slow.join(', ')} may still be decrypting or sending its ` +
+        'state. Wait, run witan recover --status, and check the network between the replicas.\n'
+      : '';
+  return `${lines.join('\n')}\n${describeObstacle(obstacle, nameOf, best)}${caution}`;
 }
 
 /** One line, to be shown when it has changed. */
