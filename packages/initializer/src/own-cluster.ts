@@ -52,7 +52,9 @@ export class OwnCluster {
     const { floorDirectory, outputDirectory } = this.#settings;
     const store = floorDirectory === '' ? storeIn(outputDirectory) : fileFloorStore(floorDirectory);
     const always = { store, ...(this.#builds && { approvedBuilds: this.#builds }) };
-    if (this.#verified !== undefined) return { ...always, expected: this.#verified };
+    if (this.#verified !== undefined) {
+      return { ...always, expected: await this.#newest(this.#verified) };
+    }
     // A directory named by --floor may be the host's: it adds conditions and never replaces one.
     const { clusterId, firstOwners, rootCertificatePem } = this.#binding;
     const root = rootCertificatePem ?? (await writtenRoots(outputDirectory));
@@ -73,10 +75,8 @@ export class OwnCluster {
    * @throws ClientError CLIENT_BELOW_FLOOR if another container has recorded a newer state
    */
   async requireNewest({ floor }: Expectations): Promise<void> {
-    const { floorDirectory, outputDirectory } = this.#settings;
-    // Other pods may share a directory named by --floor.
-    if (floor === undefined || floorDirectory !== '') return;
-    const record = await storeIn(outputDirectory).load(floor.clusterId);
+    if (floor === undefined) return;
+    const record = await this.#ownRecord(floor);
     const verdict = record && compareToFloor(floor, record.floor);
     if (verdict === undefined || verdict.kind === 'ok') return;
     const { kind: check, expected, found } = verdict;
@@ -86,6 +86,24 @@ export class OwnCluster {
   /** @param known of a client that was made with `clientOptions` and got a verified answer */
   remember(known: Expectations): void {
     this.#verified = known;
+  }
+
+  /**
+   * Another container may have recorded a later state. A client that starts below it would not
+   * notice that owners have given it up, and could never save its own floor again.
+   */
+  async #newest(verified: Expectations): Promise<Expectations> {
+    const { floor } = verified;
+    const record = floor && (await this.#ownRecord(floor));
+    if (floor === undefined || record === undefined) return verified;
+    const isCurrent = compareToFloor(record.floor, floor).kind === 'ok';
+    return isCurrent ? { ...verified, ...expectationsOf(record) } : verified;
+  }
+
+  /** Undefined with --floor, because other pods or the host may write that directory. */
+  async #ownRecord({ clusterId }: Floor): Promise<PinnedDeployment | undefined> {
+    const { floorDirectory, outputDirectory } = this.#settings;
+    return floorDirectory === '' ? await storeIn(outputDirectory).load(clusterId) : undefined;
   }
 }
 

@@ -202,7 +202,7 @@ async function keepVolumes(task: Task): Promise<number> {
 async function obtain(task: Task, shutdown: Shutdown): Promise<number> {
   const { settings, stderr, signal } = task;
   const isRenewer = settings.renew === 'only';
-  if (isRenewer && settings.floorDirectory !== '') stderr(SHARED_FLOOR_WARNING);
+  if (settings.floorDirectory !== '') stderr(SHARED_FLOOR_WARNING);
   const written = isRenewer ? await waitForGate(settings, signal, stderr) : undefined;
   if (isRenewer && written === undefined) return EXIT_GAVE_UP;
   if (isRenewer) await task.announcer.load();

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { fileFloorStore } from '@witan/client';
 import { makeOwner, Scene, type Owner, type TestReplica } from '@witan/client/testing';
+import { NEWER_STATE_GIVEN_UP } from '@witan/manifest';
 import { PublicError } from '@witan/transport';
 import {
   bind,
@@ -134,7 +135,10 @@ describe('a pod that has credentials (I6, I12)', () => {
   });
 
   /** Runs a renewer until the condition holds. */
-  async function renewUntil(holds: () => boolean, during = (): unknown => undefined) {
+  async function renewUntil(
+    holds: () => boolean | Promise<boolean>,
+    during = (): unknown => undefined,
+  ) {
     const stop = new AbortController();
     const argv = ['--renew-only', '--check', '1'];
     const running = initialize(argv, { ...DEFAULT_FLOOR, signal: stop.signal });
@@ -209,12 +213,31 @@ describe('a pod that has credentials (I6, I12)', () => {
     expect(await output('cert.pem')).toEqual(newer);
   });
 
-  it.each([
-    [[], false],
-    [['--floor', 'unused'], true],
-  ])('warns that this check is off: %j', async (floor, warns) => {
-    const { stderr } = await initialize(['--renew-only', '--once', ...floor], DEFAULT_FLOOR);
-    expect(stderr.includes('a delayed response can replace')).toBe(warns);
+  it('follows the loss of a state that only another container has seen', async () => {
+    expect(await initialize(['--once'], DEFAULT_FLOOR)).toMatchObject({ code: 0 });
+    const [own] = scene.replicas;
+    if (own === undefined) throw new Error('no replica');
+    const store = fileFloorStore(join(directory, 'witan', '.cluster'));
+    await renewUntil(
+      async () => (await store.list())[0]?.floor.epoch === 2,
+      () => {
+        own.faults.before = async (method) => {
+          if (method !== 'getTrust') return;
+          delete own.faults.before;
+          scene.cluster.index += 200;
+          await initialize(['--once'], DEFAULT_FLOOR);
+          scene.cluster.index -= 100;
+          scene.cluster.recover({ acceptedMissing: [NEWER_STATE_GIVEN_UP] });
+        };
+      },
+    );
+    expect(await store.list()).toMatchObject([{ floor: { commitIndex: scene.cluster.index } }]);
+  });
+
+  it('warns that --floor disables the check for delayed responses', async () => {
+    const warning = 'a delayed response can replace';
+    expect((await initialize(['--once'], DEFAULT_FLOOR)).stderr).not.toContain(warning);
+    expect((await initialize(['--once'])).stderr).toContain(warning);
   });
 
   it('refuses after a restart what is older than its last poll', async () => {
