@@ -9,7 +9,7 @@ import { sourceTrees, walk, SyntaxKind, type Node } from './ast.ts';
 import { listPackages, readText } from './files.ts';
 import { type Finding, type GateReport } from './gate.ts';
 
-const invariantCount = 13;
+const invariantCount = 15;
 const pagePath = 'docs/errors.md';
 
 interface Loose {

@@ -183,7 +183,7 @@ it('asks builds that do not know the question, and reserves nothing with them', 
   }
 });
 
-it('never costs the quorum, under losses, cuts and changes of the leader (I3)', async () => {
+it('never costs the quorum, under losses, cuts and changes of the leader (I3, I14)', async () => {
   let yeses = 0;
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const random = seededRandom(seed);
