@@ -11,6 +11,9 @@ const NO_ENTRY_STEP =
 const MAJORITY_STEP =
   'the cluster has no leader, because a majority of its replicas must run: restart the ' +
   'unreachable ones on their disks; witan recover --status shows the state of each';
+const QUORUM_STEP =
+  'nothing was changed; update or restart the named replicas, or keep their Coordinator entries ' +
+  'and slots; see docs/operating.md, "Changes that would lose the quorum"';
 const LOOPBACK = /^(?:localhost|127\.[0-9.]+|\[::1\]):/;
 
 /** Hints by the reason of CLIENT_UNREACHABLE. The tunnel hint applies only to loopback. */
@@ -43,6 +46,7 @@ export function stepOf(error: unknown): string {
   const nearest = nearestOf(error);
   if (nearest !== '') return `try ${nearest}`;
   if (error.fields['remoteCode'] === 'LEAF_UNKNOWN') return NO_ENTRY_STEP;
+  if (error.fields['remoteCode'] === 'QUORUM_WOULD_BE_LOST') return QUORUM_STEP;
   const code = String(error.code);
   return unreachableStep(code, error.fields) ?? error.nextStep ?? '';
 }

@@ -60,6 +60,7 @@ import { ClockWatch } from './services/clock-watch.ts';
 import type { ServiceContext } from './services/context.ts';
 import { rememberRevocations } from './services/revocations.ts';
 import { handOver, waitUntilSafe } from './services/hand-over.ts';
+import { quorumGuard } from './services/quorum-guard.ts';
 import { Signing } from './services/signing.ts';
 import { TrustWatch } from './services/trust-watch.ts';
 import { Writer } from './services/writer.ts';
@@ -355,6 +356,7 @@ class Wiring {
         commands: this.#commands,
         network: this.#network,
         scheduler: nodeScheduler,
+        keepQuorum: quorumGuard(this.#rules),
         acknowledge: this.#floor?.acknowledge.bind(this.#floor),
       }),
       signing: this.#signing,

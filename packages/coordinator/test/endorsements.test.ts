@@ -84,7 +84,7 @@ function rulesWith(endorsements: EndorsementSource | undefined): Rules {
     'self',
   );
   const options = {
-    self: { selfSimilar: [similar] },
+    self: { claims: { tee: 'none' }, selfSimilar: [similar] },
     listed: [],
     manifest: () => undefined,
     generation: () => 0,

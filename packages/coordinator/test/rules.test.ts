@@ -64,11 +64,9 @@ describe('before the first manifest', () => {
   it.each<[string, (initdata: CoordinatorInitdata) => Provider, string]>([
     ['other code', (i) => tdx(i, {}, OTHER_PROGRAM), 'TDX_RTMR'],
     ['another configuration', () => tdx(initdataWith([snpValues()])), 'TDX_CONFIG_ID'],
-    ['a worse rating', (i) => tdx(i, { collateral: { tcbStatus: 'OutOfDate' } }), 'TDX_TCB_STATUS'],
     ['debugging', (i) => tdx(i, { overrides: { tdAttributes: 0x1000_0001n } }), 'TDX_DEBUG'],
     ['migration', (i) => tdx(i, { overrides: { tdAttributes: 0x3000_0000n } }), 'TDX_ATTRIBUTES'],
     ['another owner', (i) => tdx(i, { overrides: { mrOwner: PROGRAM } }), 'TDX_OWNER'],
-    ['another module', (i) => tdx(i, { overrides: { mrSeam: PROGRAM } }), 'TDX_MRSEAM'],
   ])('a TDX peer with %s is refused', async (_name, peer, expected) => {
     const initdata = initdataWith();
     const rules = rulesOf(await selfOf(tdx(initdata), initdata), initdata);
@@ -78,7 +76,6 @@ describe('before the first manifest', () => {
   it.each<[string, (initdata: CoordinatorInitdata) => Provider, string]>([
     ['other code', (i) => snp(i, { measurement: OTHER_PROGRAM }), 'SNP_MEASUREMENT'],
     ['another configuration', () => snp(initdataWith([snpValues()])), 'SNP_HOST_DATA'],
-    ['an older TCB', (i) => snp(i, { overrides: { tcb: OLD_TCB } }), 'SNP_TCB_BELOW_MINIMUM'],
     ['debugging', (i) => snp(i, { overrides: { policy: 0xb0000n } }), 'SNP_POLICY_DEBUG'],
     ['migration', (i) => snp(i, { overrides: { policy: 0x70000n } }), 'SNP_POLICY_MIGRATION'],
     ['another VMPL', (i) => snp(i, { overrides: { vmpl: 2 } }), 'SNP_VMPL'],
@@ -88,16 +85,16 @@ describe('before the first manifest', () => {
     expect(ruleOf(await judge(rules, peer(initdata)))).toBe(expected);
   });
 
-  it('a replica that is out of date takes its like and better, nothing worse', async () => {
+  it('a replica that is out of date bootstraps with its like and better, nothing worse', async () => {
     const initdata = initdataWith();
     const old = { collateral: { tcbStatus: 'OutOfDate', advisoryIds: ['INTEL-SA-1'] } } as const;
     const rules = rulesOf(await selfOf(tdx(initdata, old), initdata), initdata);
     expect(ruleOf(await judge(rules, tdx(initdata, old)))).toBe('similar');
     expect(ruleOf(await judge(rules, tdx(initdata)))).toBe('similar');
     const worse = { collateral: { ...old.collateral, advisoryIds: ['INTEL-SA-1', 'INTEL-SA-2'] } };
-    expect(ruleOf(await judge(rules, tdx(initdata, worse)))).toBe('TDX_ADVISORIES');
+    expect(ruleOf(await judge(rules, tdx(initdata, worse)))).toBe('listed');
     const other = { collateral: { tcbStatus: 'ConfigurationNeeded' } } as const;
-    expect(ruleOf(await judge(rules, tdx(initdata, other)))).toBe('TDX_TCB_STATUS');
+    expect(ruleOf(await judge(rules, tdx(initdata, other)))).toBe('listed');
   });
 });
 

@@ -38,6 +38,7 @@ function writerOf(
   // Where the replica leads after all.
   const prepare = (): Promise<Prepared> => Promise.resolve({ kind: 'answer', ...DONE });
   return new Writer({
+    keepQuorum: (_cluster, _change, _timeoutMs, commit) => commit(),
     cluster: () => node?.replica.cluster,
     commands: { prepare, resultOf: notReached },
     network: { execute: (_leader, operation) => Promise.resolve(execute(operation)) },
@@ -100,6 +101,7 @@ describe('a writer', () => {
     const follower = world.live().find((node) => node !== world.leader());
     const prepare = (): Promise<Prepared> => Promise.resolve({ kind: 'answer', ...DONE });
     const leading = new Writer({
+      keepQuorum: (_cluster, _change, _timeoutMs, commit) => commit(),
       cluster: () => world.leader()?.replica.cluster,
       commands: { prepare, resultOf: () => undefined },
       network: { execute: () => Promise.resolve({ kind: 'not-leader' }) },
@@ -110,6 +112,7 @@ describe('a writer', () => {
       },
     });
     const writer = new Writer({
+      keepQuorum: (_cluster, _change, _timeoutMs, commit) => commit(),
       cluster: () => follower?.replica.cluster,
       commands: { prepare, resultOf: () => undefined },
       network: {

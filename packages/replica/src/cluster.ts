@@ -3,6 +3,7 @@
  * when the replica stops, is replaced, or enters another cluster.
  */
 import {
+  bytesEqual,
   describeError,
   utf8,
   type ClusterId,
@@ -110,6 +111,8 @@ export class Cluster implements ClusterInstance {
   /** The log index at which the epoch started on this replica. */
   readonly #begunAt: number;
   readonly #beganUnconfirmed: boolean;
+  /** The members that the leader named when it admitted this replica. */
+  #namedMembers: readonly PeerIdentity[];
   #wasMember: boolean;
   #isHeld: boolean;
   #isClaiming = false;
@@ -130,6 +133,7 @@ export class Cluster implements ClusterInstance {
     this.epoch = epoch;
     this.recoveryHash = recoveryHash;
     this.founders = founders;
+    this.#namedMembers = entry.known;
     this.#wasMember = founders !== undefined;
     this.#beganUnconfirmed = entry.isUnconfirmed === true;
     this.#isHeld = replica.claimEpoch !== undefined && epoch > 1 && founders !== undefined;
@@ -274,28 +278,24 @@ export class Cluster implements ClusterInstance {
 
   /** Raft messages from an attested peer that speaks for this cluster. */
   receive(from: PeerIdentity, messages: readonly Uint8Array[]): void {
-    if (this.#directory.isRetired(from.incarnation)) {
-      this.#refusals.note('zombie', from);
-      return;
-    }
-    this.#directory.meet(from);
+    if (!this.#meet(from)) return;
     this.versions.heard(from);
     for (const message of messages) this.engine.receive(from.nodeId, message);
   }
 
   /** Whether a snapshot from that peer would be processed. */
   expectsSnapshot(from: PeerIdentity): boolean {
-    return !this.#directory.isRetired(from.incarnation);
+    return !this.#directory.isRetired(from.incarnation) && this.#mayFollow(from);
   }
 
   /** A snapshot from an attested peer that speaks for this cluster. */
   receiveSnapshot({ from, message, state }: ArrivedSnapshot): void {
-    if (this.#directory.isRetired(from.incarnation)) {
-      this.#refusals.note('zombie', from);
-      return;
-    }
-    this.#directory.meet(from);
-    this.engine.receiveSnapshot(from.nodeId, message, state);
+    if (this.#meet(from)) this.engine.receiveSnapshot(from.nodeId, message, state);
+  }
+
+  /** Takes the members from a repeated admission, if its sender has the current seeds. */
+  admittedAgain(members: readonly PeerIdentity[], seed: SeedBundle): void {
+    if (bytesEqual(seed.expose(), this.seeds.encode().expose())) this.#namedMembers = members;
   }
 
   /** An attested replica spoke for another cluster, or for another epoch of this one. */
@@ -361,6 +361,29 @@ export class Cluster implements ClusterInstance {
       seed: this.seeds.encode(),
       keyring: this.#keyring,
     };
+  }
+
+  /** @returns whether the peer's Raft messages are processed */
+  #meet(from: PeerIdentity): boolean {
+    if (this.#directory.isRetired(from.incarnation)) {
+      this.#refusals.note('zombie', from);
+      return false;
+    }
+    if (!this.#mayFollow(from)) return false;
+    this.#directory.meet(from);
+    return true;
+  }
+
+  /**
+   * Until it has the manifest, a joining replica holds the seed but is connected to peers on any
+   * firmware. It takes its log only from those that the admitting leader has appraised (I12).
+   */
+  #mayFollow({ incarnation }: PeerIdentity): boolean {
+    return (
+      this.#wasMember ||
+      this.#namedMembers.some((member) => member.incarnation === incarnation) ||
+      this.#replica.appraisal.isTwin(incarnation)
+    );
   }
 
   /** Proposes an internal maintenance command. */
@@ -461,7 +484,7 @@ export class Cluster implements ClusterInstance {
       exclusively: (run) => changes.run(run),
       pause: () => sleep(scheduler, TICK_MS),
     });
-    const leaderQueries = new LeaderQueries({ ...common, versions, stopMark, peers });
+    const leaderQueries = new LeaderQueries({ ...common, versions, changes, stopMark, peers });
     const admission = new Admission({
       ...common,
       versions,

@@ -15,6 +15,8 @@ const ERRORS = {
   REPLICA_NO_CLUSTER:
     'this replica belongs to no cluster yet; wait until it has bootstrapped or joined one',
   REPLICA_NO_SUCCESSOR: 'no other voter is reachable; start the other replicas first',
+  REPLICA_TERM_UNKNOWN:
+    'the request names a term that has not begun; use the term that witan cluster members reports',
   REPLICA_NOT_KEPT:
     'the change is replicated, but the floor keeper has not stored its checkpoint; retry with the same request key, and check the floor keeper with witan status',
   REPLICA_NOT_RECOVERING:

@@ -101,3 +101,4 @@ export {
   type KeeperReading,
   type ReadFloorKeeper,
 } from './recovery/floor-keeper.ts';
+export type { MemberChange, QuorumLoss } from './membership/judge-change.ts';

@@ -379,6 +379,7 @@ export class Replica {
   async #admitted(answer: JoinAnswer & { readonly kind: 'admitted' }): Promise<void> {
     // Entering a cluster twice would lose term and vote (I2). A replica that is readmitted under
     // the same identity keeps its memory and continues to wait for the state.
+    if (this.#isIn(answer)) this.#cluster?.admittedAgain(answer.members, answer.seed);
     if (this.#isIn(answer) || !this.#custody.mayEnter(answer.clusterId)) return;
     this.#event('admitted as a learner', { clusterId: answer.clusterId, epoch: answer.epoch });
     if (this.#hasLeft(answer)) {

@@ -83,7 +83,13 @@ it('never lets the only voter stop', async () => {
 
 it('says no while somebody is swapped in', () => {
   const members = THREE.map((slot, at) => ({ slot: slotName(slot), nodeId: at + 1 }) as never);
-  const facts = { slots: THREE.map(slotName), members, isReady: () => true, heldMs: () => 0 };
+  const facts = {
+    slots: THREE.map(slotName),
+    members,
+    isReady: () => true,
+    heldMs: () => 0,
+    isLeaving: () => false,
+  };
   const [one, two] = [slotName('witan-0'), slotName('witan-2')];
   const joint = { voters: [1, 2], votersOutgoing: [1, 3], learners: [] };
   const code = 'SWAP_UNDER_WAY';

@@ -233,7 +233,9 @@ export class World {
       const isIts = cluster !== undefined && node.self.incarnation === receiver;
       if (!isIts) throw new Error('another incarnation');
       const answer = await this.#surroundings.onHoldStop?.(from, node.self, forMs);
-      return answer ?? { heldMs: cluster.stopMark.hold(forMs) };
+      return (
+        answer ?? { heldMs: cluster.stopMark.hold(forMs), leaving: cluster.stopMark.isLeaving }
+      );
     });
     return value;
   }

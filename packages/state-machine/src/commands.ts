@@ -83,7 +83,7 @@ export type {
  * proposes a command only when every member supports its version; after that, older replicas cannot
  * join (docs/decisions.md). A new cluster starts at version 0.
  */
-export const STATE_VERSION: number = 3;
+export const STATE_VERSION: number = 4;
 
 /** Changes nothing. It is its own result. */
 export interface NoopCommand {

@@ -43,6 +43,8 @@ export type StateRefusalCode =
   | CommandCode
   /** A member runs a build that cannot apply the command. */
   | 'MEMBER_VERSION_TOO_OLD'
+  /** After the change, too few running voters would be left. */
+  | 'QUORUM_WOULD_BE_LOST'
   /** An owner has withdrawn this approval. */
   | 'APPROVAL_WITHDRAWN';
 

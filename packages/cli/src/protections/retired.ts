@@ -1,4 +1,4 @@
-/** Whether an update stops accepting Coordinators that may hold the seed. */
+/** Warns signers of an update that stops accepting Coordinators. */
 import { isObject } from '@witan/core';
 import type { Guests } from './subjects.ts';
 
@@ -11,7 +11,17 @@ const ADVICE =
 export function adviceOn(before: Guests | undefined, after: Guests): readonly string[] {
   const isKept = (former: unknown): boolean =>
     after.coordinators.some((values) => covers(values, former, false));
-  return (before?.coordinators ?? []).every(isKept) ? [] : [ADVICE];
+  const retired = (before?.coordinators ?? []).every(isKept) ? [] : [ADVICE];
+  const generation = after.allowQuorumLossAtGeneration;
+  return generation === undefined ? retired : [...retired, quorumWarning(generation)];
+}
+
+function quorumWarning(generation: number): string {
+  return (
+    `WARNING: this manifest overrides the quorum check (allowQuorumLossAtGeneration). If it ` +
+    `becomes generation ${generation}, it may exclude a majority of the running Coordinators. ` +
+    'The cluster then stops serving, and accepts no other manifest, until owners recover it.'
+  );
 }
 
 /** Whether `now` accepts all that `former` did. In doubt it does not. */

@@ -6,7 +6,15 @@ import { configurationOf } from './documents.ts';
 /** The part of a manifest that names guests, and the owners whom they should trust. */
 export type Guests = Pick<ValidatedManifest, 'workloads' | 'coordinators'> &
   Partial<
-    Pick<ValidatedManifest, 'owners' | 'updateThreshold' | 'mesh' | 'keyBroker' | 'tokenIssuer'>
+    Pick<
+      ValidatedManifest,
+      | 'owners'
+      | 'updateThreshold'
+      | 'mesh'
+      | 'keyBroker'
+      | 'tokenIssuer'
+      | 'allowQuorumLossAtGeneration'
+    >
   >;
 
 /** No workload's name has a capital. */

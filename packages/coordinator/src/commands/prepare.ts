@@ -2,7 +2,7 @@
  * Turns a request from a user or workload into a command, adding the time, serial numbers,
  * certificates and signatures that only a leader provides.
  */
-import { toHex, unixMillis, type Clock, type Crypto } from '@witan/core';
+import { toHex, unixMillis, type Clock, type Crypto, type SlotName } from '@witan/core';
 import { deriveHistorySigningKey, randomSerial, signP256, spkiOf } from '@witan/keys';
 import {
   nextTransition,
@@ -37,6 +37,10 @@ const HOLDER_QUOTA_DIVISOR = 64;
 /** A command records 64 bytes of a measurement at most; none is longer. */
 const MEASUREMENT_HEX_MAX = 128;
 
+/** The next manifest, or the next slots. */
+export type ClusterChange =
+  { readonly manifest: ValidatedManifest } | { readonly slots: readonly SlotName[] };
+
 /** A command ready to be proposed, or a result that needs no log entry. */
 export type Prepared =
   | {
@@ -44,6 +48,8 @@ export type Prepared =
       readonly command: Uint8Array;
       /** Whether the cluster must be persisted from this command on, because it sets a manifest. */
       readonly opensJournal: boolean;
+      /** Present if the command can exclude members, so that the quorum must be checked (I14). */
+      readonly change?: ClusterChange;
     }
   /** Decided on state that a quorum has confirmed as current (I5). */
   | { readonly kind: 'answer'; readonly index: number; readonly result: CommandResult };
@@ -76,7 +82,9 @@ export function prepareOperation(
 ): Promise<Prepared> {
   switch (operation.kind) {
     case 'set-manifest':
-      return prepareManifest(operation, options);
+      return prepareChange(operation, prepareManifest(operation, options), options);
+    case 'change-slots':
+      return prepareChange(operation, prepareTimed(operation, options), options);
     case 'issue':
       return prepareIssue(operation, options);
     case 'approve': {
@@ -89,6 +97,21 @@ export function prepareOperation(
     default:
       return prepareTimed(operation, options);
   }
+}
+
+/** Marks a command for the quorum check, unless it was applied before or owners waived the check. */
+async function prepareChange(
+  operation: Operation & { kind: 'set-manifest' | 'change-slots' },
+  preparing: Promise<Prepared>,
+  { view, parseManifest }: PreparerOptions,
+): Promise<Prepared> {
+  const prepared = await preparing;
+  const isRetry = view.resultOf(operation.requestKey) !== undefined;
+  if (prepared.kind === 'answer' || isRetry) return prepared;
+  if (operation.kind === 'change-slots') return { ...prepared, change: { slots: operation.slots } };
+  const manifest = parseManifest(operation.manifest);
+  const isWaived = manifest.allowQuorumLossAtGeneration === view.generation + 1;
+  return isWaived ? prepared : { ...prepared, change: { manifest } };
 }
 
 /** Prepares an operation to which the leader adds only the time. */

@@ -1,7 +1,7 @@
 /**
  * This replica's current rules for peers and workloads (I1), and the channel verifiers that apply
- * them. Before the first manifest, peers must be similar to this replica; afterwards the manifest
- * decides.
+ * them. Until this replica has a manifest, its own evidence and its measured configuration decide;
+ * afterwards the manifest does.
  */
 import {
   RecentSnpChains,
@@ -12,6 +12,7 @@ import {
   readConfigDigestUnverified,
   rememberingSignatures,
   wantedConfigDigest,
+  type AppraisalContext,
   type AppraisalResult,
   type Claims,
   type Evidence,
@@ -23,13 +24,17 @@ import type { ValidatedManifest, Workload } from '@witan/manifest';
 import type { PeerAppraisal } from '@witan/replica';
 import type { ChannelVerifier, Verification, VerificationRequest } from '@witan/transport';
 import type { AttestationRefusal, CountedRefusal, RefusedAttestations } from './refused.ts';
-import type { SelfEvidence } from './self.ts';
+import { appraiseSameBuild, type SelfEvidence } from './self.ts';
 import { isTwin } from './twin.ts';
 
 /**
- * The rule that accepted a replica: the active manifest or, before this replica has one, similarity
- * to this replica or an entry in the measured configuration. A listed peer may admit this replica
- * to its cluster, but the two never bootstrap one together (docs/decisions.md).
+ * The rule that accepted a replica: the active manifest or, before this replica has one:
+ *
+ * - `similar`: this build and configuration, on firmware that is no older than this replica's or
+ *   that the measured configuration lists.
+ * - `listed`: this build and configuration on any other firmware, or another entry of the measured
+ *   configuration. Such a peer may admit this replica to its cluster, but receives no secret, and
+ *   the two never bootstrap a cluster together (docs/decisions.md).
  */
 export type PeerRule = 'manifest' | 'similar' | 'listed';
 
@@ -75,7 +80,7 @@ const SIGNATURES_MAX = 16_384;
 const REPLICAS_MAX = 256;
 
 /** Evidence that a replica presented on a channel, and the report data that binds it to its key. */
-interface PresentedEvidence {
+export interface PresentedEvidence {
   readonly evidence: Evidence;
   readonly reportData: Uint8Array;
 }
@@ -120,14 +125,10 @@ export class Rules implements PeerAppraisal {
 
   replicaVerifier(): ChannelVerifier<PeerClaims> {
     return this.#verifier('replica', (evidence, { expectedReportData, spkiDer }) => {
-      const { manifest, self, listed } = this.#options;
-      const inForce = manifest()?.coordinators;
-      const values = inForce ?? [...self.selfSimilar, ...listed];
-      const result = this.#appraise(evidence, expectedReportData, values);
+      const presented = { evidence, reportData: expectedReportData };
+      const { result, rule } = this.#appraiseReplica(presented, this.#options.manifest());
       if (result.kind === 'refused') return this.#refuse(result, 'replica');
-      this.#remember(spkiDer, { evidence, reportData: expectedReportData });
-      const isSimilar = result.entryIndex < self.selfSimilar.length;
-      const rule = inForce !== undefined ? 'manifest' : isSimilar ? 'similar' : 'listed';
+      this.#remember(spkiDer, presented);
       const claims: PeerClaims = { kind: 'replica', claims: result.claims, rule };
       return { ok: true, claims, validUntilMs: result.validUntil };
     });
@@ -140,8 +141,20 @@ export class Rules implements PeerAppraisal {
   }
 
   isAccepted(peer: string, manifest: ValidatedManifest | undefined): boolean {
-    const values = manifest?.coordinators ?? this.#options.self.selfSimilar;
-    return this.#claimsOf(peer, values) !== undefined;
+    const presented = this.#replicas.get(peer);
+    if (presented === undefined) return false;
+    const { result, rule } = this.#appraiseReplica(presented, manifest);
+    return result.kind === 'accepted' && rule !== 'listed';
+  }
+
+  /** The evidence that a replica last presented on a channel. */
+  evidenceOf(peer: string): PresentedEvidence | undefined {
+    return this.#replicas.get(peer);
+  }
+
+  /** Fresh evidence of this replica. */
+  ownEvidence(): Promise<PresentedEvidence> {
+    return this.#options.self.collect();
   }
 
   workloadVerifier(): ChannelVerifier<PeerClaims> {
@@ -192,6 +205,24 @@ export class Rules implements PeerAppraisal {
   /** The most recent refusals, newest first. */
   recentRefusals(): readonly CountedRefusal[] {
     return this.#options.refused?.list() ?? [];
+  }
+
+  #appraiseReplica(
+    { evidence, reportData }: PresentedEvidence,
+    manifest: ValidatedManifest | undefined,
+  ): { readonly result: AppraisalResult; readonly rule: PeerRule } {
+    const { self, listed } = this.#options;
+    const values = manifest?.coordinators ?? [...self.selfSimilar, ...listed];
+    const result = this.#appraise(evidence, reportData, values);
+    if (manifest !== undefined) return { result, rule: 'manifest' };
+    if (result.kind === 'accepted' && result.entryIndex < self.selfSimilar.length) {
+      return { result, rule: 'similar' };
+    }
+    // Nodes are updated one at a time, and only the manifest says which firmware is too old (I14).
+    const sameBuild = appraiseSameBuild(self, evidence, this.#context(reportData));
+    if (sameBuild.kind === 'refused') return { result, rule: 'listed' };
+    if (result.kind === 'refused') return { result: sameBuild, rule: 'listed' };
+    return { result, rule: 'similar' };
   }
 
   #refuse(
@@ -257,8 +288,12 @@ export class Rules implements PeerAppraisal {
     expectedReportData: Uint8Array,
     values: readonly ReferenceValues[],
   ): AppraisalResult {
+    return appraise(evidence, values, this.#context(expectedReportData));
+  }
+
+  #context(expectedReportData: Uint8Array): AppraisalContext {
     const { clock, profile } = this.#options;
-    return appraise(evidence, values, {
+    return {
       now: clock.now(),
       crypto: this.#crypto,
       expectedReportData,
@@ -266,6 +301,6 @@ export class Rules implements PeerAppraisal {
       revocation: 'required',
       snpChainCache: this.#chains,
       developmentRoots: profile === 'development' ? 'as-listed' : 'refused',
-    });
+    };
   }
 }

@@ -12,6 +12,7 @@ import {
   INTEL_ROOTS,
   readConfigDigestUnverified,
   type AppraisalContext,
+  type AppraisalResult,
   type Claims,
   type Evidence,
   type ReferenceValues,
@@ -21,7 +22,7 @@ import { bytesEqual, toHex, type Clock, type Crypto, type Sha256Hex } from '@wit
 import { standaloneReportData } from '@witan/transport';
 import type { EventLog } from '@witan/telemetry';
 import { CoordinatorError } from '../errors.ts';
-import { similarValues } from './similar.ts';
+import { sameBuildValues, similarValues } from './similar.ts';
 
 /** Constant, because the host sees the report data of a TDX quote. */
 const REPORT_DATA = standaloneReportData('witan/v1/coordinator-self', new Uint8Array(32));
@@ -120,38 +121,48 @@ function verifySelf(
     revocation: 'required',
     developmentRoots: profile === 'development' ? 'as-listed' : 'refused',
   };
-  const selfSimilar = similarValues(
-    learnClaims(evidence, context, developmentRoots),
-    developmentRoots,
-  );
+  const established = establish(evidence, context, developmentRoots);
+  if (established.kind !== 'genuine') {
+    const { code, detail, checks } = established.verdict;
+    const refusals = [{ entryIndex: 0, code, detail, checks }];
+    throw unusable(code, describeRefusal({ kind: 'refused', code, refusals }));
+  }
+  const selfSimilar = similarValues(established.genuine.claims, developmentRoots);
   const result = appraise(evidence, [selfSimilar], context);
   if (result.kind === 'refused') throw unusable(result.code, describeRefusal(result));
   return { claims: result.claims, selfSimilar: [selfSimilar] };
 }
 
-/** Claims of genuine evidence that has not been checked against reference values yet. */
-function learnClaims(
+/** Whether a peer runs this replica's build and configuration, on whatever firmware. */
+export function appraiseSameBuild(
+  { claims, selfSimilar }: SelfEvidence,
+  evidence: Evidence,
+  context: AppraisalContext,
+): AppraisalResult {
+  const roots = selfSimilar.flatMap(({ developmentRoots = [] }) => developmentRoots);
+  const peer = establish(evidence, context, roots);
+  const values = peer.kind === 'genuine' && sameBuildValues(claims, peer.genuine.claims, roots);
+  return appraise(evidence, values ? [values] : [], context);
+}
+
+/** Verifies that evidence is genuine, without checking it against reference values. */
+function establish(
   evidence: Evidence,
   { now, crypto, revocation }: AppraisalContext,
   development: readonly string[],
-): Claims {
-  const established =
-    evidence.kind === 'snp'
-      ? establishSnp(evidence.report, evidence.endorsements, {
-          now,
-          crypto,
-          revocation,
-          roots: { production: AMD_ROOTS, development },
-        })
-      : establishTdx(evidence.quote, evidence.endorsements, {
-          now,
-          crypto,
-          roots: { production: INTEL_ROOTS, development },
-        });
-  if (established.kind === 'genuine') return established.genuine.claims;
-  const { code, detail, checks } = established.verdict;
-  const refusals = [{ entryIndex: 0, code, detail, checks }];
-  throw unusable(code, describeRefusal({ kind: 'refused', code, refusals }));
+): ReturnType<typeof establishSnp | typeof establishTdx> {
+  return evidence.kind === 'snp'
+    ? establishSnp(evidence.report, evidence.endorsements, {
+        now,
+        crypto,
+        revocation,
+        roots: { production: AMD_ROOTS, development },
+      })
+    : establishTdx(evidence.quote, evidence.endorsements, {
+        now,
+        crypto,
+        roots: { production: INTEL_ROOTS, development },
+      });
 }
 
 function unusable(code: string, detail: string): CoordinatorError {

@@ -1,11 +1,12 @@
 /**
  * Derives reference values from a replica's own evidence: the same TEE, measurements and
- * configuration, and a TCB that is no worse. A cluster therefore bootstraps on one kind of
- * hardware; other kinds join through manifest entries (docs/decisions.md).
+ * configuration, and a TCB that is no worse. A cluster therefore bootstraps with one build on one
+ * kind of TEE; others join through manifest entries (docs/decisions.md).
  */
 import {
   parseSnpReferenceValues,
   parseTdxReferenceValues,
+  tcbPartsBelow,
   tdAttributesHave,
   type Claims,
   type ReferenceValues,
@@ -28,7 +29,32 @@ export function similarValues(claims: Claims, developmentRoots: Roots): Referenc
     : similarTdx(claims, developmentRoots);
 }
 
+/**
+ * Reference values for this replica's build and configuration on a peer's processor and firmware.
+ *
+ * @returns undefined if the peer runs on another kind of TEE
+ */
+export function sameBuildValues(
+  own: Claims,
+  peer: Claims,
+  developmentRoots: Roots,
+): ReferenceValues | undefined {
+  const { measurements, configDigest } = own;
+  if (own.tee === 'snp' && peer.tee === 'snp') {
+    return similarSnp({ ...peer, measurements, configDigest }, developmentRoots);
+  }
+  if (own.tee !== 'tdx' || peer.tee !== 'tdx') return undefined;
+  const { mrSeam, tcbStatus, advisories, tcbEvaluationDataNumber } = peer;
+  const firmware = { mrSeam, tcbStatus, advisories, tcbEvaluationDataNumber };
+  return similarTdx({ ...own, ...firmware }, developmentRoots);
+}
+
 function similarSnp(claims: SnpClaims, developmentRoots: Roots): ReferenceValues {
+  const { committedTcb, currentTcb } = claims;
+  // A node runs provisional firmware between loading an update and committing it.
+  const isProvisional =
+    tcbPartsBelow(committedTcb, currentTcb).length > 0 ||
+    claims.committedFirmware !== claims.currentFirmware;
   return parseSnpReferenceValues(
     {
       tee: 'snp',
@@ -36,6 +62,7 @@ function similarSnp(claims: SnpClaims, developmentRoots: Roots): ReferenceValues
       hostData: claims.configDigest,
       products: [claims.product],
       minimumTcb: claims.reportedTcb,
+      ...(isProvisional && { provisionalFirmware: true, minimumCommittedTcb: committedTcb }),
       ...listed(developmentRoots),
     },
     PATH,

@@ -1,4 +1,5 @@
 /** The cluster service: membership, stop checks, leadership transfer and slot changes. */
+import { encodeEvidence } from '@witan/attestation';
 import { fromHex } from '@witan/core';
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { ClusterService, GetMembersResponse_Role, type SlotChangeSchema } from '@witan/protocol';
@@ -28,8 +29,13 @@ export function clusterService(context: ServiceContext): ServiceRegistration<Pee
       return { clusterId: clusterIdBytes(clusterOf(context)), workloads };
     },
 
-    getMembers: async () => {
+    getMembers: async ({ withEvidence }) => {
       const report = await askLeader(context, { question: { case: 'members', value: {} } });
+      const evidence = await Promise.all(
+        report.members.map(async (member) =>
+          withEvidence ? await evidenceOf(context, member) : {},
+        ),
+      );
       // Owners sign the slots, list number and transition, so read them from one state (I5).
       const view = await currentView(context);
       const cluster = clusterOf(context);
@@ -43,7 +49,8 @@ export function clusterService(context: ServiceContext): ServiceRegistration<Pee
         transitionHash: fromHex(view.head),
         changeUnderWay: report.changeUnderWay,
         versionInUse: report.versionInUse,
-        members: report.members.map((member) => ({
+        members: report.members.map((member, at) => ({
+          ...evidence[at],
           member: memberToWire(member),
           role: ROLES[member.role],
           reachable: member.reachable,
@@ -78,6 +85,18 @@ export function clusterService(context: ServiceContext): ServiceRegistration<Pee
       return { change: changeToWire(change), clusterId: clusterIdBytes(cluster) };
     },
   });
+}
+
+/** Lets a client appraise a member that it cannot reach, or against a manifest that is not set yet. */
+async function evidenceOf(
+  { rules, replica }: ServiceContext,
+  { incarnation }: MemberReport,
+): Promise<{ readonly evidence?: Uint8Array; readonly reportData?: Uint8Array }> {
+  const isSelf = incarnation === replica.peerStatus().self.incarnation;
+  const presented = isSelf ? await rules.ownEvidence() : rules.evidenceOf(incarnation);
+  return presented === undefined
+    ? {}
+    : { ...presented, evidence: encodeEvidence(presented.evidence) };
 }
 
 function changeToWire(change: SlotChange): MessageInitShape<typeof SlotChangeSchema> {

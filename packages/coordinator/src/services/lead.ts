@@ -71,6 +71,7 @@ export async function askLeader<Name extends Kind>(
       if (given.kind === 'answer') return decodeAnswer(question.question.case, given.answer);
       code = given.kind === 'failed' ? given.code : 'REPLICA_NOT_LEADER';
       if (code === 'REPLICA_NO_SUCCESSOR') throw noSuccessor(code);
+      if (code === 'REPLICA_TERM_UNKNOWN') throw unknownTerm(code, cluster);
     }
     await delayOrNextLeader(cluster, leader, delayMs, nodeScheduler);
     delayMs = Math.min(delayMs * 2, RETRY_MS_MAX);
@@ -126,6 +127,11 @@ async function answerHere(
 function noSuccessor(code: string): PublicError {
   const message = 'no other voter can take over leadership now; start one and retry';
   return new PublicError('FAILED_PRECONDITION', code, message);
+}
+
+function unknownTerm(code: string, cluster: Cluster): PublicError {
+  const fields = { path: 'term', expected: `at most ${cluster.status().term}` };
+  return new PublicError('INVALID_ARGUMENT', code, 'that term has not begun', fields);
 }
 
 /** Reads a slot's name from a request. @throws PublicError REQUEST_INVALID */

@@ -154,6 +154,7 @@ export function stopService({ replica }: ServiceContext): ServiceRegistration<Pe
       }
       return Promise.resolve({
         heldMs: cluster.stopMark.hold(release ? 'release' : forMs),
+        leaving: cluster.stopMark.isLeaving,
       });
     },
   });

@@ -61,16 +61,38 @@ export function refusalOf(result: CommandResult): PublicError {
   }
 }
 
-/** A manifest that this very replica does not meet would lock every Coordinator out. */
+/**
+ * Refuses a manifest that this replica does not meet. The first one must accept every member too:
+ * they have held the seed since the bootstrap, and the owner has attested only this replica (I12).
+ */
 export async function refuseForeignCoordinators(
   context: ServiceContext,
   manifest: ValidatedManifest,
 ): Promise<void> {
   const result = await context.rules.meetsOwn(manifest);
-  if (result.kind === 'accepted') return;
+  if (result.kind === 'accepted') return refuseUnlistedMembers(context, manifest);
   // The entry that came closest; one for another TEE says nothing.
   const closest = result.refusals.find(({ code }) => code === result.code);
   const fields = { check: result.code, ...closest?.detail };
   const message = 'no Coordinator entry of the manifest matches this replica';
+  throw new PublicError('FAILED_PRECONDITION', 'COORDINATOR_NOT_LISTED', message, fields);
+}
+
+function refuseUnlistedMembers(
+  { replica, rules }: ServiceContext,
+  manifest: ValidatedManifest,
+): void {
+  const { cluster } = replica;
+  if (cluster?.generation !== 0) return;
+  const unlisted = [...(cluster.founders ?? []), ...cluster.members()].filter(
+    ({ incarnation }) =>
+      rules.evidenceOf(incarnation) !== undefined && !rules.isAccepted(incarnation, manifest),
+  );
+  if (unlisted.length === 0) return;
+  const fields = {
+    expected: 'a first manifest that accepts every replica, or a restart of all replicas',
+    found: `not accepted: ${[...new Set(unlisted.map(({ slot }) => slot))].join(', ')}`,
+  };
+  const message = 'the first manifest does not accept a replica that has held the seed';
   throw new PublicError('FAILED_PRECONDITION', 'COORDINATOR_NOT_LISTED', message, fields);
 }

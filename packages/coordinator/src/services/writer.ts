@@ -19,6 +19,7 @@ import { notYetKept, type FloorKeeping } from '../floor/keeping.ts';
 import type { PeerNetwork } from '../peers/network.ts';
 import { BatchWindow } from './batch-window.ts';
 import { delayOrNextLeader } from './next-leader.ts';
+import type { QuorumGuard } from './quorum-guard.ts';
 
 /** Dependencies of `Writer`. */
 export interface WriterOptions {
@@ -27,6 +28,7 @@ export interface WriterOptions {
   /** Forwards a write when another replica is the leader. */
   readonly network: Pick<PeerNetwork, 'execute'>;
   readonly scheduler: Scheduler;
+  readonly keepQuorum: QuorumGuard;
   /** Waits until a write may be acknowledged; absent where replicating it is enough. */
   readonly acknowledge?: FloorKeeping['acknowledge'] | undefined;
 }
@@ -143,15 +145,18 @@ export class Writer {
     operation: Operation,
     timeoutMs: number,
   ): Promise<Written | undefined> {
-    const { commands, acknowledge, scheduler } = this.#options;
+    const { commands, acknowledge, scheduler, keepQuorum } = this.#options;
     // Its refusal has to arrive before the replica that forwarded the write gives up.
     const refuseAtMs = scheduler.monotonicMs() + Math.max(timeoutMs / 2, timeoutMs - REFUSAL_MS);
     const approvesFirst = operation.kind === 'approve' && cluster.generation === 0;
     const write = async (): Promise<Written | undefined> => {
       const prepared = await commands.prepare(cluster, operation);
-      return prepared.kind === 'answer'
-        ? { index: prepared.index, result: prepared.result }
-        : await this.#order(cluster, prepared, timeoutMs);
+      if (prepared.kind === 'answer') return { index: prepared.index, result: prepared.result };
+      const commit = () => this.#order(cluster, prepared, timeoutMs);
+      const { change } = prepared;
+      return await (change === undefined
+        ? commit()
+        : keepQuorum(cluster, change, timeoutMs, commit));
     };
     const written = await (operation.kind === 'issue' ? this.#certificates.run(write) : write());
     if (written === undefined) return undefined;

@@ -294,6 +294,7 @@ export class RotatingWorld extends World {
     const clock: Clock = { now: () => unixMillis(START_MS + this.scheduler.monotonicMs()) };
     const commands = new LeaderCommands({ ...parsing, clock });
     const writer = new Writer({
+      keepQuorum: (_cluster, _change, _timeoutMs, commit) => commit(),
       cluster: () => node.replica.cluster,
       scheduler: this.scheduler,
       commands: {

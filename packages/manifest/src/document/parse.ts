@@ -66,6 +66,7 @@ const TOP_FIELDS = [
   'owners',
   'updateThreshold',
   'allowNoUpdates',
+  'allowQuorumLossAtGeneration',
   'recoveryThreshold',
   'membershipThreshold',
   'keyBroker',
@@ -125,6 +126,13 @@ export function* parseManifestSlices(
   const mesh = section && parseMesh(section, (name) => workloads.has(name));
   const tokenIssuer = parseTokenIssuer(top);
   const keyBroker = parseKeyBroker(top, [...workloads.values()]);
+  const allowQuorumLossAtGeneration = top
+    .optional('allowQuorumLossAtGeneration')
+    ?.integer(1, Number.MAX_SAFE_INTEGER);
+  const usual =
+    (mesh ?? tokenIssuer ?? keyBroker) === undefined
+      ? stateVersionOf(copy, [...workloads.values()])
+      : 3;
   yield;
   const content: ManifestContent = {
     bytes: copy,
@@ -135,16 +143,15 @@ export function* parseManifestSlices(
     mesh,
     tokenIssuer,
     keyBroker,
-    stateVersion:
-      (mesh ?? tokenIssuer ?? keyBroker) === undefined
-        ? stateVersionOf(copy, [...workloads.values()])
-        : 3,
+    allowQuorumLossAtGeneration,
+    stateVersion: allowQuorumLossAtGeneration === undefined ? usual : 4,
     textBeside: JSON.stringify({
       ...top.value,
       workloads: undefined,
       mesh: undefined,
       tokenIssuer: undefined,
       keyBroker: undefined,
+      allowQuorumLossAtGeneration: undefined,
     }),
     owners,
     ...parseUpdateRules(top, owners),

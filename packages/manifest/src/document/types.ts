@@ -113,9 +113,14 @@ export interface ManifestContent {
   readonly tokenIssuer: string | undefined;
   /** Undefined if the key broker is disabled. */
   readonly keyBroker: KeyBroker | undefined;
+  /**
+   * The leader accepts this manifest as that generation even if it leaves no live quorum (I14). As
+   * any other generation the field has no effect, so an old file cannot override the check.
+   */
+  readonly allowQuorumLossAtGeneration: number | undefined;
   /** The state version that every replica needs to accept it. 0 if the first release does. */
   readonly stateVersion: number;
-  /** The document without its workloads, mesh, token issuer and key broker, as JSON. */
+  /** The fields other than workloads that every release's pods can parse, as JSON. */
   readonly textBeside: string;
   readonly owners: readonly Owner[];
   /**

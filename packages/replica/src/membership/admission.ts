@@ -155,7 +155,7 @@ export class Admission {
     const peer = this.#options.members().find((member) => member.nodeId === nodeId);
     const matchIndex = status.progress.get(nodeId)?.matchIndex ?? 0;
     const isCaughtUp = matchIndex + CAUGHT_UP_ENTRIES >= status.commitIndex;
-    return peer !== undefined && isCaughtUp && this.#options.liveness.isLive(peer, status);
+    return peer !== undefined && isCaughtUp && this.#options.liveness.isResponding(peer, status);
   }
 
   #refuse(code: JoinRefusal, self: PeerIdentity, incarnation: IncarnationId): AdmissionAnswer {

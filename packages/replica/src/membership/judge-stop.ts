@@ -46,6 +46,8 @@ export interface StopFacts {
   readonly isReady: (nodeId: number) => boolean;
   /** Remaining milliseconds of the node's stop reservation; 0 if it has none. */
   readonly heldMs: (nodeId: number) => number;
+  /** Whether the node has been told to shut down; undefined if it did not say. */
+  readonly isLeaving: (nodeId: number) => boolean | undefined;
 }
 
 /** Decides by the active configuration, which stopping a process does not change. */
@@ -70,5 +72,13 @@ export function decideStop(slot: SlotName, facts: StopFacts): StopVerdict {
     .map(({ nodeId, slot: held }) => ({ holder: held, reservedMs: facts.heldMs(nodeId) }))
     .filter(({ reservedMs }) => reservedMs > 0);
   if (holder !== undefined) return { ...refuse('STOP_RESERVED'), ...holder };
-  return counts.ready.length < needed ? refuse('QUORUM_WOULD_BE_LOST') : { safe: true, ...counts };
+  if (counts.ready.length < needed) return refuse('QUORUM_WOULD_BE_LOST');
+  // Anybody can ask for a reservation, again and again. Replicas that are shutting down go first,
+  // or they would all time out and stop together (I14).
+  const waiting = rest.find(({ nodeId }) => facts.isLeaving(nodeId) === true);
+  const yields = members.some(
+    (peer) => peer.slot === slot && facts.isLeaving(peer.nodeId) === false,
+  );
+  if (waiting !== undefined && yields) return { ...refuse('STOP_RESERVED'), holder: waiting.slot };
+  return { safe: true, ...counts };
 }

@@ -1,13 +1,16 @@
 /**
- * Operator requests to the leader: list members, check whether a slot may stop, and transfer
- * leadership. Every answer follows a ReadIndex round (I5). For stop checks, a member counts as
- * reachable only if it sent messages after the request (stop-reservations.ts).
+ * Operator requests to the leader: list members, check whether a slot may stop or a change keeps
+ * the quorum, and transfer leadership. Every answer follows a ReadIndex round (I5). For both checks,
+ * a member counts as reachable only if it sent messages after the request (stop-reservations.ts).
  */
 import type { SlotName } from '@witan/core';
 import type { EngineStatus } from '../engine/consensus-engine.ts';
-import { ReplicaError } from '../errors.ts';
+import { ReplicaError, stopped } from '../errors.ts';
 import type { PeerIdentity } from '../identity.ts';
 import { sleep } from '../scheduler.ts';
+import { CAUGHT_UP_ENTRIES } from './admission.ts';
+import type { ChangeLock } from './change-lock.ts';
+import { quorumLossOf, type MemberChange, type QuorumLoss } from './judge-change.ts';
 import type { StopVerdict } from './judge-stop.ts';
 import {
   confirmed,
@@ -52,6 +55,7 @@ export interface StepDown {
 /** Dependencies of `LeaderQueries`. */
 export interface LeaderQueriesOptions extends StopReservationsOptions {
   readonly versions: Pick<VersionGate, 'versionOf' | 'floor'>;
+  readonly changes: ChangeLock;
 }
 
 /** Interval for polling the engine's status, in milliseconds. */
@@ -71,8 +75,14 @@ export class LeaderQueries {
 
   /** @throws ReplicaError REPLICA_NOT_LEADER, REPLICA_NO_LEADER, REPLICA_TIMED_OUT */
   async members(timeoutMs: number): Promise<MembersReport> {
-    const status = await confirmed(this.#options.engine, timeoutMs);
-    const { slots, liveness } = this.#options;
+    const { engine, scheduler, slots, liveness } = this.#options;
+    let status = await confirmed(engine, timeoutMs);
+    // A new leader needs a moment to tell a slow member from a dead one.
+    while (!liveness.isSettled(status.term) && !this.#areAllResponding(status)) {
+      await sleep(scheduler, POLL_INTERVAL_MS);
+      if (engine.isStopped) throw stopped();
+      status = leading(engine);
+    }
     const { term, commitIndex, configuration } = status;
     const order = slots();
     const members = this.#members().map((peer): MemberReport => {
@@ -108,40 +118,73 @@ export class LeaderQueries {
   }
 
   /**
-   * Transfers leadership to the most up-to-date voter, and waits for a new leader.
+   * Commits a manifest update or a slot change, unless it would leave no live quorum (I14). No
+   * member joins or leaves in between.
+   *
+   * @throws ReplicaError as `members`, and REPLICA_BUSY while another change is in progress
+   */
+  async keepingQuorum<Value>(
+    change: () => MemberChange,
+    timeoutMs: number,
+    commit: () => Promise<Value>,
+  ): Promise<{ readonly committed: Value } | { readonly loss: QuorumLoss }> {
+    const { engine, members, changes } = this.#options;
+    const exclusively = <Result>(task: () => Promise<Result>): Promise<Result> =>
+      changes.run(task) ?? Promise.reject(new ReplicaError('REPLICA_BUSY'));
+    await confirmed(engine, timeoutMs);
+    const { slots, accepts } = change();
+    // If every member stays, the commit itself proves that there is a quorum.
+    if (members().every((member) => slots.includes(member.slot) && accepts(member))) {
+      return { committed: await exclusively(commit) };
+    }
+    const checked = async () => {
+      const loss = await this.#stops.observe(
+        (facts) => quorumLossOf(change(), facts),
+        (found) => found !== undefined,
+        timeoutMs,
+      );
+      return loss === undefined ? { committed: await commit() } : { loss };
+    };
+    return await this.#stops.inTurn(() => exclusively(checked));
+  }
+
+  /**
+   * Transfers leadership to the most up-to-date voter, and waits for a new leader. Anybody may ask,
+   * so the transfer waits for its turn and for replicas that are catching up (I14).
    *
    * @param term the term in which the caller saw this leader
-   * @throws ReplicaError as `members`, and REPLICA_NO_SUCCESSOR if no other voter can take over
+   * @throws ReplicaError as `members`; REPLICA_TERM_UNKNOWN; REPLICA_NO_SUCCESSOR if no other voter
+   *   can take over
    */
   async stepDown(term: number, timeoutMs: number): Promise<StepDown> {
     const { engine, scheduler, liveness } = this.#options;
-    const self = leading(engine).nodeId;
+    const { nodeId: self, term: current } = await confirmed(engine, timeoutMs);
+    if (current > term) return this.#ledBy(engine.status(), undefined);
+    if (current < term) {
+      const fields = { expected: current, found: term };
+      throw new ReplicaError('REPLICA_TERM_UNKNOWN', { fields });
+    }
     const from = this.#slotOf(self);
-    if (engine.status().term > term) return this.#ledBy(engine.status(), undefined);
-    await confirmed(engine, timeoutMs);
     const untilMs = scheduler.monotonicMs() + timeoutMs;
+    let againMs = Number.NEGATIVE_INFINITY;
     while (scheduler.monotonicMs() < untilMs) {
-      if (!liveness.isSettled(engine.status().term) && leading(engine).term === term) {
-        await sleep(scheduler, POLL_INTERVAL_MS);
-        continue;
+      const status = engine.status();
+      if (status.term > term && status.leaderId !== 0) return this.#ledBy(status, from);
+      const isDue = status.role === 'leader' && scheduler.monotonicMs() >= againMs;
+      if (isDue && liveness.mayStepDown(term) && !this.#isLearnerCatchingUp(status)) {
+        const successor = this.successor();
+        if (successor === undefined) throw noSuccessor(from);
+        engine.transferLeadership(successor.nodeId);
+        againMs = scheduler.monotonicMs() + TRANSFER_MS;
       }
-      const successor = this.successor();
-      if (successor === undefined) throw noSuccessor(from);
-      engine.transferLeadership(successor.nodeId);
-      const againMs = scheduler.monotonicMs() + TRANSFER_MS;
-      while (scheduler.monotonicMs() < Math.min(againMs, untilMs)) {
-        await sleep(scheduler, POLL_INTERVAL_MS);
-        const status = engine.status();
-        const isOver = status.leaderId !== 0 && status.leaderId !== self;
-        if (isOver) return this.#ledBy(status, from);
-      }
+      await sleep(scheduler, POLL_INTERVAL_MS);
     }
     throw new ReplicaError('REPLICA_TIMED_OUT', 'leadership transfer timed out', {
       fields: { timeoutMs },
     });
   }
 
-  /** The best successor: the live voter with the longest log whose slot is not being removed. */
+  /** The best successor: the responding voter with the longest log whose slot is not being removed. */
   successor(): PeerIdentity | undefined {
     const { engine, slots, liveness } = this.#options;
     const status = engine.status();
@@ -149,7 +192,7 @@ export class LeaderQueries {
     const [best] = this.#members()
       .filter(({ nodeId }) => nodeId !== status.nodeId)
       .filter(({ nodeId }) => status.configuration.voters.includes(nodeId))
-      .filter((peer) => slots().includes(peer.slot) && liveness.isLive(peer, status))
+      .filter((peer) => slots().includes(peer.slot) && liveness.isResponding(peer, status))
       .toSorted((left, right) => matchOf(right) - matchOf(left));
     return best;
   }
@@ -158,6 +201,22 @@ export class LeaderQueries {
   handOver(): void {
     const successor = this.successor();
     if (successor !== undefined) this.#options.engine.transferLeadership(successor.nodeId);
+  }
+
+  #areAllResponding(status: EngineStatus): boolean {
+    const { members, liveness } = this.#options;
+    return members().every((peer) => liveness.isResponding(peer, status));
+  }
+
+  /** A new leader would start the learner's snapshot transfer again. */
+  #isLearnerCatchingUp(status: EngineStatus): boolean {
+    const { members, liveness } = this.#options;
+    return members().some((peer) => {
+      const matchIndex = status.progress.get(peer.nodeId)?.matchIndex ?? 0;
+      const isBehind = matchIndex === 0 || matchIndex + CAUGHT_UP_ENTRIES < status.commitIndex;
+      const isLearner = status.configuration.learners.includes(peer.nodeId);
+      return isLearner && isBehind && liveness.isLive(peer, status);
+    });
   }
 
   /** In the order of the slots, then those of slots that were removed. */

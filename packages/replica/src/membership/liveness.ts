@@ -8,6 +8,9 @@ import type { PeerIdentity } from '../identity.ts';
 
 /** Number of ticks without a message after which a member's slot is free. */
 const SILENT_TICKS = 10;
+/** Step-down requests may end this many terms in quick succession, and then one per interval. */
+const STEP_DOWN_BURST = 5;
+const STEP_DOWN_INTERVAL_TICKS = 100;
 
 /** A member's message count, and the number of ticks since it last changed. */
 interface Heartbeat {
@@ -21,6 +24,8 @@ export class MemberLiveness {
   #signs: ReadonlyMap<number, Heartbeat> = new Map();
   #term = 0;
   #ticksInTerm = 0;
+  /** A token bucket of elections. Every replica sees every term, so it survives leader changes. */
+  #electionTicks = 0;
 
   /** Ticks since this replica noticed the term that it is in. */
   get ticksInTerm(): number {
@@ -33,6 +38,12 @@ export class MemberLiveness {
     const signs = isSameTerm ? this.#signs : new Map<number, Heartbeat>();
     this.#ticksInTerm = isSameTerm ? this.#ticksInTerm + 1 : 0;
     this.#term = term;
+    this.#electionTicks = isSameTerm
+      ? Math.max(0, this.#electionTicks - 1)
+      : Math.min(
+          this.#electionTicks + STEP_DOWN_INTERVAL_TICKS,
+          STEP_DOWN_BURST * STEP_DOWN_INTERVAL_TICKS,
+        );
     this.#signs = new Map(
       [...progress].map(([nodeId, { heard }]) => {
         const before = signs.get(nodeId);
@@ -42,14 +53,29 @@ export class MemberLiveness {
     );
   }
 
-  /** Whether the leader has heard from a member within the last ticks. */
+  /** Whether a member may be running. Its slot is free only once this is false (I2). */
   isLive(peer: PeerIdentity, status: EngineStatus): boolean {
     if (peer.nodeId === status.nodeId) return true;
     return (this.#signs.get(peer.nodeId)?.silentTicks ?? 0) < SILENT_TICKS;
   }
 
-  /** Whether a term is old enough to end on request. This prevents continuous elections. */
+  /**
+   * Whether a member is known to be running. Unlike `isLive` this gives no grace period: a new
+   * leader relies only on members that have acknowledged its log.
+   */
+  isResponding(peer: PeerIdentity, status: EngineStatus): boolean {
+    if (peer.nodeId === status.nodeId) return true;
+    return (status.progress.get(peer.nodeId)?.matchIndex ?? 0) > 0 && this.isLive(peer, status);
+  }
+
+  /** Whether a term has lasted long enough for its leader to notice which members are silent. */
   isSettled(term: number): boolean {
     return term === this.#term && this.#ticksInTerm >= SILENT_TICKS;
+  }
+
+  /** Whether an unauthenticated request may end a term now (I14). */
+  mayStepDown(term: number): boolean {
+    const hasToken = this.#electionTicks <= (STEP_DOWN_BURST - 1) * STEP_DOWN_INTERVAL_TICKS;
+    return hasToken && this.isSettled(term);
   }
 }

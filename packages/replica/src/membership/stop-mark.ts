@@ -23,6 +23,11 @@ export class StopMark {
     return Math.max(0, Math.ceil(this.#untilMs - this.#scheduler.monotonicMs()));
   }
 
+  /** Whether the process has been told to shut down. */
+  get isLeaving(): boolean {
+    return this.#isLeaving;
+  }
+
   /**
    * Records that the process is shutting down. An operator can no longer release the reservation,
    * because that would let another replica stop at the same time.

@@ -17,7 +17,7 @@ import { ReplicaError } from '../errors.ts';
 import type { PeerIdentity } from '../identity.ts';
 import { sleep, within, type Scheduler } from '../scheduler.ts';
 import { CAUGHT_UP_ENTRIES } from './admission.ts';
-import { decideStop, type StopVerdict } from './judge-stop.ts';
+import { decideStop, type StopFacts, type StopVerdict } from './judge-stop.ts';
 import type { MemberLiveness } from './liveness.ts';
 import { STOP_HELD_MS, type StopMark } from './stop-mark.ts';
 
@@ -45,11 +45,18 @@ export interface StopCalls {
     slot: SlotName,
     receiver: IncarnationId,
     forMs: number | 'release',
-  ): Promise<{ readonly heldMs: number } | 'unknown'>;
+  ): Promise<HeldStop | 'unknown'>;
+}
+
+/** A member's stop reservation. */
+interface HeldStop {
+  readonly heldMs: number;
+  /** Whether it has been told to shut down. */
+  readonly leaving?: boolean;
 }
 
 /** `unknown`: the member's build does not support reservations, so it never holds one. */
-type Hold = { readonly heldMs: number } | 'unknown' | 'silent';
+type Hold = HeldStop | 'unknown' | 'silent';
 
 /** Interval for polling message counts, in milliseconds. */
 const POLL_INTERVAL_MS = 25;
@@ -82,13 +89,57 @@ export class StopReservations {
     if (!isKnown) return this.#judge(slot, timeoutMs);
     const waiting = this.#waiting.get(slot);
     if (waiting !== undefined) return waiting;
-    const turn = this.#last.then(() => {
+    const turn = this.inTurn(() => {
       this.#waiting.delete(slot);
       return this.#decide(slot, timeoutMs);
     });
     this.#waiting.set(slot, turn);
+    return turn;
+  }
+
+  /** Runs a task while no reservation is being granted. */
+  inTurn<Value>(task: () => Promise<Value>): Promise<Value> {
+    const turn = this.#last.then(task);
     this.#last = turn.catch(() => undefined);
     return turn;
+  }
+
+  /**
+   * Decides on facts that are newer than the call: a member is ready only if it has answered since.
+   *
+   * @param needsMore whether a verdict could change once more members have answered
+   * @throws ReplicaError as `canStop`
+   */
+  async observe<Verdict>(
+    decide: (facts: StopFacts) => Verdict,
+    needsMore: (verdict: Verdict) => boolean,
+    timeoutMs: number,
+  ): Promise<Verdict> {
+    const { engine, scheduler, slots, members } = this.#options;
+    await confirmed(engine, timeoutMs);
+    const asked = members().map(async (peer) => [peer.nodeId, await this.#hold(peer, 0)] as const);
+    // Wait out in-flight messages: their sender may have died since.
+    const [answers] = await Promise.all([Promise.all(asked), sleep(scheduler, UNDER_WAY_MS)]);
+    const holds = new Map(answers);
+    const heldBy = (nodeId: number): HeldStop | undefined => {
+      const hold = holds.get(nodeId);
+      return typeof hold === 'object' ? hold : undefined;
+    };
+    const before = leading(engine).progress;
+    const untilMs = scheduler.monotonicMs() + Math.min(FRESH_MS, timeoutMs);
+    for (;;) {
+      const status = leading(engine);
+      const verdict = decide({
+        slots: slots(),
+        members: members(),
+        configuration: status.configuration,
+        isReady: (nodeId) => holds.get(nodeId) !== 'silent' && isReady(nodeId, status, before),
+        heldMs: (nodeId) => heldBy(nodeId)?.heldMs ?? 0,
+        isLeaving: (nodeId) => heldBy(nodeId)?.leaving,
+      });
+      if (!needsMore(verdict) || scheduler.monotonicMs() >= untilMs) return verdict;
+      await sleep(scheduler, POLL_INTERVAL_MS);
+    }
   }
 
   /**
@@ -123,44 +174,20 @@ export class StopReservations {
     return { ...verdict, reservedMs: STOP_HELD_MS };
   }
 
-  async #judge(slot: SlotName, timeoutMs: number): Promise<StopVerdict> {
-    const { engine, scheduler, slots, members } = this.#options;
-    await confirmed(engine, timeoutMs);
-    const [holds] = await Promise.all([
-      this.#holdsOfOthers(slot),
-      // Wait out in-flight messages: their sender may have died since.
-      sleep(scheduler, UNDER_WAY_MS),
-    ]);
-    const before = leading(engine).progress;
-    const untilMs = scheduler.monotonicMs() + Math.min(FRESH_MS, timeoutMs);
-    for (;;) {
-      const status = leading(engine);
-      const verdict = decideStop(slot, {
-        slots: slots(),
-        members: members(),
-        configuration: status.configuration,
-        isReady: (nodeId) => holds.get(nodeId) !== 'silent' && isReady(nodeId, status, before),
-        heldMs: (nodeId) => {
-          const hold = holds.get(nodeId);
-          return typeof hold === 'object' ? hold.heldMs : 0;
-        },
-      });
-      const mayChange = verdict.code === 'QUORUM_WOULD_BE_LOST';
-      if (!mayChange || scheduler.monotonicMs() >= untilMs) return verdict;
-      await sleep(scheduler, POLL_INTERVAL_MS);
-    }
-  }
-
-  async #holdsOfOthers(slot: SlotName): Promise<ReadonlyMap<number, Hold>> {
-    const others = this.#options.members().filter((peer) => peer.slot !== slot);
-    const holds = others.map(async (peer) => [peer.nodeId, await this.#hold(peer, 0)] as const);
-    return new Map(await Promise.all(holds));
+  #judge(slot: SlotName, timeoutMs: number): Promise<StopVerdict> {
+    return this.observe(
+      (facts) => decideStop(slot, facts),
+      ({ code }) => code === 'QUORUM_WOULD_BE_LOST',
+      timeoutMs,
+    );
   }
 
   /** See `StopCalls.holdStop`. */
   async #hold(peer: PeerIdentity, forMs: number | 'release'): Promise<Hold> {
     const { engine, scheduler, stopMark, peers } = this.#options;
-    if (peer.nodeId === engine.status().nodeId) return { heldMs: stopMark.hold(forMs) };
+    if (peer.nodeId === engine.status().nodeId) {
+      return { heldMs: stopMark.hold(forMs), leaving: stopMark.isLeaving };
+    }
     try {
       const asked = peers.holdStop(peer.slot, peer.incarnation, forMs);
       return (await within(scheduler, ASK_MS, asked)) ?? 'silent';

@@ -175,7 +175,9 @@ function askMembers(
         onEvent('log not confirmed', { peer: slot, error: describeError(error) });
       };
       const answer = await within(scheduler, ANSWER_MS, call.catch(failed));
-      if (answer !== undefined && answer.value.kind !== 'not-leader') resolve(answer.value);
+      // No manifest has accepted the peer at this address yet; the leader has accepted members.
+      if (answer === undefined || !members.some((one) => one.incarnation === answer.from)) return;
+      if (answer.value.kind !== 'not-leader') resolve(answer.value);
     });
     void Promise.all(calls).then(() => {
       resolve(undefined);

@@ -51,6 +51,13 @@ export declare type HoldResponse = Message<"witan.peer.v1.HoldResponse"> & {
    * @generated from field: uint32 held_ms = 1;
    */
   heldMs: number;
+
+  /**
+   * Whether it has been told to shut down.
+   *
+   * @generated from field: bool leaving = 2;
+   */
+  leaving: boolean;
 };
 
 /**

@@ -10,7 +10,7 @@ import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2
  * Describes the file witan/peer/v1/stop.proto.
  */
 export const file_witan_peer_v1_stop = /*@__PURE__*/
-  fileDesc("Chh3aXRhbi9wZWVyL3YxL3N0b3AucHJvdG8SDXdpdGFuLnBlZXIudjEiLgoLSG9sZFJlcXVlc3QSDgoGZm9yX21zGAEgASgNEg8KB3JlbGVhc2UYAiABKAgiHwoMSG9sZFJlc3BvbnNlEg8KB2hlbGRfbXMYASABKA0yTgoLU3RvcFNlcnZpY2USPwoESG9sZBIaLndpdGFuLnBlZXIudjEuSG9sZFJlcXVlc3QaGy53aXRhbi5wZWVyLnYxLkhvbGRSZXNwb25zZWIGcHJvdG8z");
+  fileDesc("Chh3aXRhbi9wZWVyL3YxL3N0b3AucHJvdG8SDXdpdGFuLnBlZXIudjEiLgoLSG9sZFJlcXVlc3QSDgoGZm9yX21zGAEgASgNEg8KB3JlbGVhc2UYAiABKAgiMAoMSG9sZFJlc3BvbnNlEg8KB2hlbGRfbXMYASABKA0SDwoHbGVhdmluZxgCIAEoCDJOCgtTdG9wU2VydmljZRI/CgRIb2xkEhoud2l0YW4ucGVlci52MS5Ib2xkUmVxdWVzdBobLndpdGFuLnBlZXIudjEuSG9sZFJlc3BvbnNlYgZwcm90bzM");
 
 /**
  * Describes the message witan.peer.v1.HoldRequest.

@@ -104,11 +104,17 @@ export declare type GetCertificatesResponse_Workload = Message<"witan.user.v1.Ge
 export declare const GetCertificatesResponse_WorkloadSchema: GenMessage<GetCertificatesResponse_Workload>;
 
 /**
- * Nothing to choose yet.
+ * Selects the optional parts of the response.
  *
  * @generated from message witan.user.v1.GetMembersRequest
  */
 export declare type GetMembersRequest = Message<"witan.user.v1.GetMembersRequest"> & {
+  /**
+   * Include each member's evidence.
+   *
+   * @generated from field: bool with_evidence = 1;
+   */
+  withEvidence: boolean;
 };
 
 /**
@@ -248,6 +254,20 @@ export declare type GetMembersResponse_Entry = Message<"witan.user.v1.GetMembers
    * @generated from field: bool leaving = 6;
    */
   leaving: boolean;
+
+  /**
+   * The encoded evidence that it last presented to the answering replica; empty if there is none.
+   *
+   * @generated from field: bytes evidence = 7;
+   */
+  evidence: Uint8Array;
+
+  /**
+   * The report data in that evidence, 64 bytes.
+   *
+   * @generated from field: bytes report_data = 8;
+   */
+  reportData: Uint8Array;
 };
 
 /**
