@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DevCluster } from '@witan/devcluster';
+import { EMPTY_GUEST_FILE } from '@witan/kubernetes';
 import { MESH_GROUP, MESH_NODE_OPTIONS, MESH_PORTS } from '@witan/manifest';
 import type { GuestExit, GuestStatus } from '@witan/tee-sim';
 import { HOST_IPV4, HOST_IPV6 } from './host.ts';
@@ -134,7 +135,7 @@ export class Pod {
     assert.ok(this.isGateOpen, `the start gate of ${this.name} is closed`);
     const identity = user === 'root' ? [] : ['--reuid=65534', '--regid=65534', '--clear-groups'];
     const limits = ['setpriv', '--bounding-set=-net_admin,-net_raw', ...identity];
-    const resolver = this.#options.isMeshed ? '/dev/null' : this.#hostResolver;
+    const resolver = this.#options.isMeshed ? EMPTY_GUEST_FILE : this.#hostResolver;
     const inside = ['bash', '-ec', `cd ${this.directory}\n${script}`];
     const program = new Program([...this.#enter(resolver), ...limits, ...inside]);
     this.#programs.push(program);
@@ -187,7 +188,7 @@ export class Pod {
   }
 
   #enter(resolver: string): readonly string[] {
-    const setUp = `hostname ${this.name}; mount --bind /dev/null /etc/hosts
+    const setUp = `hostname ${this.name}; mount --bind ${EMPTY_GUEST_FILE} /etc/hosts
       mount --bind ${resolver} /etc/resolv.conf; exec "$@"`;
     const namespaces = ['nsenter', `--net=/run/netns/${this.name}`, 'unshare', '--mount', '--uts'];
     return [...namespaces, 'sh', '-ec', setUp, 'sh'];

@@ -120,8 +120,8 @@ it('lacks nothing after install and generate for real hardware, in any directory
   expect(missingIn(review)).toEqual([]);
 });
 
-it('knows the rules of the release 347d056 as outdated', ({ skip }) => {
-  const path = '347d056:packages/kubernetes/src/policy/gen/rules.ts';
+it.for(['347d056', 'ebf716f9'])('knows the rules of %s as outdated', (release, { skip }) => {
+  const path = `${release}:packages/kubernetes/src/policy/gen/rules.ts`;
   let source = '';
   try {
     source = execFileSync('git', ['show', path], { encoding: 'utf8', stdio: 'pipe' });

@@ -34,7 +34,7 @@ export {
   type PodDemand,
   type Sizing,
 } from './machine-size.ts';
-export { INITIALIZER_NAME, OUTPUT_PATH } from './names.ts';
+export { EMPTY_GUEST_FILE, INITIALIZER_NAME, OUTPUT_PATH } from './names.ts';
 export {
   CONTAINER as COORDINATOR_NAME,
   coordinatorDemand,

@@ -32,3 +32,11 @@ export const HOST_PREFIX: string = 'witan-host-';
 
 /** Label of the headless Service that the mesh adds; its value is the original Service. */
 export const TWIN_LABEL: string = 'witan.dev/headless-for';
+
+/**
+ * Mounted at `/etc/hosts` and `/etc/resolv.conf` in the mesh. Both Kata runtimes bind a path below
+ * `/proc` from the guest instead of copying it from the host; runtime-rs drops `/dev/null`. This one
+ * holds an empty line unless the pod sets that sysctl. Files in `/sys` report a wrong size, which
+ * c-ares treats as an error.
+ */
+export const EMPTY_GUEST_FILE: string = '/proc/sys/net/ipv4/ip_local_reserved_ports';

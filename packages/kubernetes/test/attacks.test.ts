@@ -43,7 +43,7 @@ describe('a guest', () => {
   });
 
   it.each(['CreateContainerRequest', 'ExecProcessRequest'])(
-    'refuses a NUL byte in a value that the host chooses, in %s',
+    'refuses a variable from the host that the agent would skip, in %s',
     async (wanted) => {
       const [image = ''] = Object.keys(ATTACKED.images);
       const env = [{ name: 'WORD', valueFrom: { secretKeyRef: { name: 'login', key: 'word' } } }];
@@ -54,13 +54,13 @@ describe('a guest', () => {
       const life = lifeOf(pod);
       const at = life.findIndex(({ kind, about }) => kind === wanted && about.startsWith('app'));
       for (const { kind, request } of life.slice(0, at)) engine.allows(kind, request);
-      const allows = (value: string): boolean => {
-        const entry = JSON.stringify(`WORD=${value}`);
+      const allows = (rest: string): boolean => {
+        const entry = JSON.stringify(`WORD${rest}`);
         const text = JSON.stringify(life[at]?.request).replace(/"WORD=[^"]*"/, () => entry);
         return engine.allows(wanted, JSON.parse(text));
       };
-      expect(['\0', 'a\0', 'a\n\0b'].filter(allows)).toEqual([]);
-      expect(allows('two\nlines, é, 🔑 and \\u0000')).toBe(true);
+      expect(['', '=\0', '=a\0', '=a\n\0b'].filter(allows)).toEqual([]);
+      expect(allows('=two\nlines, é, 🔑 and \\u0000')).toBe(true);
     },
   );
 

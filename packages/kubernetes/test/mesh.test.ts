@@ -3,6 +3,7 @@ import { meshJson, readInitdata } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import type { TransformSettings } from '../src/index.ts';
+import { inRuntimeRs } from '../testing/host-rust.ts';
 import { lifeOf, type Asked } from '../testing/host.ts';
 import { advising, BOUND, IMAGE, pod, transform } from './support/deployments.ts';
 import { guestsOf, refusalsOf } from './support/guest.ts';
@@ -257,7 +258,6 @@ describe('the policy of a pod in the mesh', async () => {
   interface Creation {
     readonly OCI: {
       Mounts: { destination: string; source: string }[];
-      readonly Linux: { CgroupsPath: string };
       readonly Process: { readonly Env: string[]; readonly User: { GID: number } };
     };
     readonly container_id: string;
@@ -277,11 +277,13 @@ describe('the policy of a pod in the mesh', async () => {
       source,
     });
   };
-  const cgroup = (path: string) => (request: Creation) => (request.OCI.Linux.CgroupsPath = path);
 
   it('allows its life', () => {
     expect(guests.flatMap((one) => refusalsOf(one))).toEqual([]);
-    expect(refusalsOf(guest, changed(cgroup('/kubepods/burstable/pod1/2')))).toEqual([]);
+  });
+
+  it('allows its life on runtime-rs', () => {
+    expect(refusalsOf(guest, inRuntimeRs(lifeOf(guest.hosted)))).toEqual([]);
   });
 
   it.each<[string, string, (request: Creation) => unknown]>([
@@ -298,9 +300,6 @@ describe('the policy of a pod in the mesh', async () => {
       ({ OCI }) => OCI.Process.Env.push('CACHE_SERVICE_HOST=10.0.0.1'),
     ],
     ["the proxy's group", 'user', ({ OCI }) => (OCI.Process.User.GID = 15006)],
-    ["the agent's cgroup", 'cgroup', cgroup('/system.slice/kata-agent.service/kubepods/a')],
-    ['a path out of kubepods', 'cgroup', cgroup('kubepods:..:system.slice')],
-    ['no cgroup', 'cgroup', cgroup('')],
   ])('refuses %s', (_what, condition, change) => {
     expect(refusalsOf(guest, changed(change))).toEqual([
       `CreateContainerRequest app: ${condition}`,

@@ -15,13 +15,18 @@ interface Device {
 /** The parts of a request that these attacks change. */
 interface Creation {
   devices: Device[];
-  storages: { mount_point: string }[];
+  storages: { mount_point: string; shared: boolean }[];
   OCI: {
     Annotations: Record<string, string>;
     Hooks: unknown;
     Mounts: Mount[];
     Process: { Args: string[]; Env: string[] };
-    Linux: { MaskedPaths: string[]; Namespaces: object[]; RootfsPropagation: string };
+    Linux: {
+      MaskedPaths: string[];
+      Namespaces: object[];
+      RootfsPropagation: string;
+      Resources: { HugepageLimits: object[] };
+    };
   };
 }
 
@@ -69,6 +74,23 @@ export const ATTACKS_ON_CREATION: readonly Attack[] = [
   }),
   changing('a cgroup path that leads upward', ({ OCI }) => {
     Object.assign(OCI.Linux, { CgroupsPath: 'kubepods:..:system.slice' });
+  }),
+  changing('options that are joined into one', (request) => {
+    mountAt(request, '/sys').options = ['nodev', 'noexec', 'nosuid ro'];
+  }),
+  changing('rw after ro', (request) => {
+    mountAt(request, '/sys').options.push('rw');
+  }),
+  changing('a volume after a deeper one, which a link in the image can lead into', (request) => {
+    const keys = mountAt(request, '/keys');
+    request.OCI.Mounts = [...request.OCI.Mounts.filter((one) => one !== keys), keys];
+  }),
+  changing('a disk that is formatted again for the next container', (request) => {
+    const { source } = mountAt(request, '/scratch');
+    for (const one of request.storages) one.shared &&= one.mount_point !== source;
+  }),
+  changing('a path as the size of huge pages', ({ OCI }) => {
+    OCI.Linux.Resources.HugepageLimits = [{ Pagesize: '2MB/../pids', Limit: 1 }];
   }),
   changing('a private mount where propagation is declared', (request) => {
     mountAt(request, '/scratch').options = ['rbind', 'rprivate', 'rw'];

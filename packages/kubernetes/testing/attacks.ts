@@ -175,6 +175,16 @@ export const ATTACKS: readonly Attack[] = [
     },
   },
   {
+    name: 'a link that leads upward once it is cut off at a NUL byte',
+    before: runs('proxy'),
+    request: (_pod, life) => {
+      const found = life.find(({ about }) => about.startsWith('app: ') && about.endsWith('-hosts'));
+      const path = `${String(found?.request['path'])}/link`;
+      const link = { path, file_type: 'Symlink', symlink_target: '..\0' };
+      return { kind: 'CopyFileRequest', request: { ...found?.request, ...link }, about: 'link' };
+    },
+  },
+  {
     name: 'a probe in a container that has not started',
     before: isCreated('app'),
     request: again('ExecProcessRequest', 'app: /ready'),

@@ -6,8 +6,14 @@ interface Process {
   readonly NoNewPrivileges: boolean;
 }
 
+interface Mount {
+  readonly destination: string;
+  readonly source: string;
+}
+
 interface Creation {
   readonly OCI: {
+    readonly Mounts: readonly Mount[];
     readonly Process: Process;
     readonly Linux: { readonly MaskedPaths: readonly string[] };
   };
@@ -43,5 +49,11 @@ function specOf({ OCI }: Creation, isSandbox: boolean): Creation['OCI'] {
   const hasCgroup = !isSandbox && OCI.Linux.MaskedPaths.length > 0;
   const types = ['ipc', 'uts', 'mnt', ...(hasCgroup ? ['cgroup'] : [])];
   const Linux = { ...OCI.Linux, Namespaces: types.map((Type) => ({ Type, Path: '' })) };
-  return { ...OCI, Process: { ...OCI.Process, Capabilities: Object.fromEntries(sets) }, Linux };
+  const Process = { ...OCI.Process, Capabilities: Object.fromEntries(sets) };
+  return { ...OCI, Process, Linux, Mounts: OCI.Mounts.filter((mount) => !isDropped(mount)) };
+}
+
+/** It recognizes a device by the mount's destination. Elsewhere it tries to copy it, and cannot. */
+function isDropped({ source, destination }: Mount): boolean {
+  return source.startsWith('/dev/') && !/^\/dev(\/|$)/.test(destination);
 }

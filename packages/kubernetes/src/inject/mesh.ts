@@ -13,7 +13,7 @@ import { asFields, asText, field, invalid, optionalList, requiredField } from '.
 import type { Fields, Located } from '../fields.ts';
 import { earlierSettings } from '../guest-texts.ts';
 import { checkPort, MESH_ANNOTATIONS, type MeshWishes } from '../mesh/annotations.ts';
-import { INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../names.ts';
+import { EMPTY_GUEST_FILE, INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../names.ts';
 import { isBuiltIn, mapIn, textIn } from '../pods.ts';
 import { capabilitiesOf, numberIn, refuseNodeNamespaces, usersOf } from '../policy/security.ts';
 import { addMounts, addVariables, addVolume, reserved } from './injector.ts';
@@ -21,7 +21,6 @@ import type { Injector, InputContainer, PodDraft } from './injector.ts';
 import { rewriteProbes } from './mesh-probes.ts';
 import { variableNames } from './renewer.ts';
 
-/** Kata binds a device from the guest, so the host cannot supply the contents of these files. */
 const EMPTY_VOLUME = 'witan-empty';
 const EMPTY_FILES: readonly string[] = ['/etc/hosts', '/etc/resolv.conf'];
 /** Capabilities that can change the firewall or send packets past it. */
@@ -49,7 +48,7 @@ function inject(pod: PodDraft): void {
   if (earlier !== undefined) {
     pod.spec.value.volumes &&= pod.spec.value.volumes.filter(({ name }) => name !== EMPTY_VOLUME);
   }
-  addVolume(pod, { name: EMPTY_VOLUME, hostPath: { path: '/dev/null', type: 'CharDevice' } });
+  addVolume(pod, { name: EMPTY_VOLUME, hostPath: { path: EMPTY_GUEST_FILE, type: 'File' } });
   for (const container of pod.applications) {
     confine(pod, container);
     addServiceVariables(pod, container, wishes);

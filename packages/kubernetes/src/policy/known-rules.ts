@@ -17,6 +17,7 @@ export interface Rules {
 /** Digests of the rules of earlier releases. A release that changes the rules adds the old ones. */
 const OUTDATED: readonly string[] = [
   'a6e07872c44a933cbdcae4d57902251fc3a27a7d5fcb9df71e83068f7b8aa0ee',
+  '23a4e3b40fe6fdba3acd5e8262d594e8dd1b3faa064d23d834f6479476c8845f', // 0.2.0
 ];
 
 /** The pods of a deployment share their rules, which are hashed only once. */

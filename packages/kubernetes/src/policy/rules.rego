@@ -5,6 +5,9 @@
 # "Was allowed" is all that state can say: a request may fail after it was allowed, and nothing here learns of
 # exit codes, of what is in a copied file, or of time.
 #
+# Compare the values that the agent uses, not text that is built from them. Where the agent accepts several
+# spellings of a value, allow only the canonical one.
+#
 # The agent's engine, regorus, gets two forms wrong: a comprehension in the head of a rule with a body, and
 # `every key in list { not map[key] }`. Put the first into the body, and the second into a function.
 package agent_policy
@@ -84,36 +87,64 @@ WaitProcessRequest if data.pstate.names[input.container_id]
 # ---------------------------------------------------------------------------------------------------------------
 # Threat: packets for the loopback device, where programs of a pod trust each other, led to or from outside.
 
+# The agent selects the interface by its hardware address, or else by its name. That of lo is all zeros.
 UpdateInterfaceRequest if {
-	not "lo" in {input.interface.name, input.interface.device}
-	not regex.match("^(0+:)+0+$", input.interface.hwAddr)
+	is_external_device(input.interface.name)
+	is_external_device(input.interface.device)
+	is_hardware_address(input.interface.hwAddr)
+	input.interface.hwAddr != "00:00:00:00:00:00"
 	input.interface.raw_flags in {0, 128} # 128: no ARP
-	every address in input.interface.IPAddresses { not is_loopback(address.address) }
+	every address in input.interface.IPAddresses {
+		is_external_address(address.address)
+		is_prefix_length(address.mask)
+	}
 }
 
 UpdateRoutesRequest if {
 	every route in input.routes.Routes {
-		route.device != "lo"
-		every address in [route.dest, route.source, route.gateway] { not is_loopback(address) }
+		is_external_device(route.device)
+		every network in [route.dest, route.source, route.gateway] { is_external_network(network) }
 	}
 }
 
 AddARPNeighborsRequest if {
 	every neighbor in input.neighbors.ARPNeighbors {
-		neighbor.device != "lo"
+		is_external_device(neighbor.device)
 		neighbor.state in {2, 128} # reachable, permanent
 		neighbor.flags in {0, 8} # 8: proxy
-		not is_loopback(neighbor.toIPAddress.address)
+		is_external_address(neighbor.toIPAddress.address)
 	}
 }
 
-is_loopback(address) if regex.match(`^127\.`, address)
+# The kernel ends a name at a NUL byte, or after 15 bytes.
+is_external_device(device) if {
+	regex.match("^[A-Za-z0-9_.-]{1,15}$", device)
+	device != "lo"
+}
 
-# ::1 in all its forms.
-is_loopback(address) if regex.match(`^[0:]*:0{0,3}1(/|%|$)`, address)
+is_hardware_address(address) if regex.match("^[0-9A-Fa-f]{2}(:[0-9A-Fa-f]{2}){5}$", address)
 
-# 127.0.0.0/8 as an IPv6 address, with and without ffff, in decimal and in hexadecimal.
-is_loopback(address) if regex.match(`(?i)^[0:]*:(ffff:)?(127\.|7f[0-9a-f]{2}:[0-9a-f]{1,4}(/|%|$))`, address)
+is_external_address(address) if {
+	regex.match(`^(0|[1-9][0-9]{0,2})(\.(0|[1-9][0-9]{0,2})){3}$`, address)
+	not startswith(address, "127.")
+}
+
+# The first group is not zero, which excludes ::1 and the IPv6 forms of IPv4 addresses.
+is_external_address(address) if regex.match("^[1-9a-f][0-9a-f]{0,3}(:(0|[1-9a-f][0-9a-f]{0,3})?){2,7}$", address)
+
+is_prefix_length(text) if regex.match("^(0|[1-9][0-9]{0,2})$", text)
+
+# A wider route that includes loopback addresses loses to the kernel's own.
+is_external_network(network) if network in {"", "::", "::/0", "::/1"}
+
+is_external_network(network) if is_external_address(network)
+
+is_external_network(network) if {
+	parts := split(network, "/")
+	count(parts) == 2
+	is_external_address(parts[0])
+	is_prefix_length(parts[1])
+}
 
 # ---------------------------------------------------------------------------------------------------------------
 # Threat: a guest that is set up again or otherwise, with hooks, modules or disks where a container's files belong.
@@ -160,7 +191,7 @@ CopyFileRequest if {
 	input.file_type in {"Regular", "Directory", "Symlink"}
 	startswith(input.path, shared_directory)
 	parts := split(substring(input.path, count(shared_directory), -1), "/")
-	every part in parts { not part in {"", ".", ".."} }
+	every part in parts { is_file_name(part) }
 	regex.match("^[0-9a-f]{64}-[0-9a-f]{16}-.", parts[0])
 	may_copy(substring(parts[0], 0, 64), substring(parts[0], 82, -1))
 	is_safe_link(parts)
@@ -182,8 +213,15 @@ is_safe_link(_) if input.file_type != "Symlink"
 is_safe_link(parts) if {
 	count(parts) > 1
 	is_string(input.symlink_target)
-	every part in split(input.symlink_target, "/") { not part in {"", ".", ".."} }
+	every part in split(input.symlink_target, "/") { is_file_name(part) }
 }
+
+is_file_name(part) if {
+	not part in {"", ".", ".."}
+	has_no_nul(part)
+}
+
+has_no_nul(text) if regex.match(`^[^\x00]*$`, text)
 
 # ---------------------------------------------------------------------------------------------------------------
 # Threat: another container than the owner declared. The host names the one that it means; then every field has to
@@ -195,6 +233,7 @@ CreateContainerRequest := {"allowed": true, "ops": array.concat(of_container, ar
 	of_container := [
 		{"op": "add", "path": concat("/", ["/pstate/containers", name]), "value": {"id": input.container_id, "started": false}},
 		{"op": "add", "path": concat("/", ["/pstate/names", input.container_id]), "value": name},
+		{"op": "add", "path": "/pstate/cgroup", "value": cgroup_prefix},
 	]
 	of_disks := [{"op": "add", "path": concat("/", ["/pstate/disks", disk[0]]), "value": disk[1]} | some disk in disks]
 
@@ -392,20 +431,35 @@ creation["unused fields"] := true if {
 # What runtime-rs leaves of hooks that ran on the host.
 no_hooks := {"Prestart": [], "CreateRuntime": [], "CreateContainer": [], "StartContainer": [], "Poststart": [], "Poststop": []}
 
-# The agent also reads ":" as a separator, so ".." is refused anywhere.
+# Every container has its own cgroup, named after its ID, next to that of the first container. The agent kills a
+# container by its cgroup, so a shared or nested one would let the host stop a sidecar. Probes and hooks join the
+# cgroup of their container. Without Resources, which "unused fields" requires, processes would stay in the agent's.
 creation["cgroup"] := true if {
-	path := input.OCI.Linux.CgroupsPath
-	not regex.match(`\.\.`, path)
-	is_cgroup_for_mesh(path)
+	input.OCI.Linux.CgroupsPath == concat("", [cgroup_prefix, input.container_id])
+	object.get(data.pstate, "cgroup", cgroup_prefix) == cgroup_prefix
+	not regex.match("kata-agent", cgroup_prefix)
+	cgroup_depth >= minimum_cgroup_depth
+	every limit in input.OCI.Linux.Resources.HugepageLimits { regex.match("^[0-9]+[KMG]B$", limit.Pagesize) } # in a file name
 }
 
-is_cgroup_for_mesh(_) if not is_meshed
+cgroup_prefix := trim_suffix(input.OCI.Linux.CgroupsPath, input.container_id)
 
-# The mesh's firewall lets the agent's cgroup pass, so that the guest can pull images.
-is_cgroup_for_mesh(path) if {
-	regex.match("^[A-Za-z0-9_./-]*kubepods[A-Za-z0-9_./:-]+$", path)
-	not regex.match("kata-agent", path)
+# cgroupfs: /kubepods/burstable/podUID/ID. The agent would read ":" as a separator too.
+cgroup_depth := count(split(cgroup_prefix, "/")) - 1 if {
+	regex.match("^(/[A-Za-z0-9_-][A-Za-z0-9_.@-]*)+/([a-z]+-)?$", cgroup_prefix)
 }
+
+# systemd: kubepods-podUID.slice:cri-containerd:ID is kubepods.slice/kubepods-podUID.slice/cri-containerd-ID.scope.
+cgroup_depth := count(split(parts[0], "-")) + 1 if {
+	regex.match(`^[A-Za-z0-9_][A-Za-z0-9_.]*(-[A-Za-z0-9_][A-Za-z0-9_.]*)*\.slice:[a-z][a-z-]*:$`, cgroup_prefix)
+	parts := split(cgroup_prefix, ":")
+}
+
+# The mesh's firewall lets the agent pull images, and recognizes it by a cgroup that is less deep than the
+# initializer's. The agent's is system.slice/kata-agent.service.
+minimum_cgroup_depth := 3 if is_meshed
+
+minimum_cgroup_depth := 2 if not is_meshed
 
 # All containers are the same replica. "environment" checks the value of HOSTNAME.
 creation["hostname"] := true if {
@@ -467,6 +521,8 @@ creation["mounts"] := true if {
 	missing_usual := {place | some place, _ in usual_mounts; not may_lack(place)} - places
 	count(missing_usual) == 0
 	count(hidden_mounts) == 0
+	depths := [count(split(place_of(mount), "/")) | some mount in mounts; mount.type_ == "bind"]
+	depths == sort(depths) # as containerd orders them: through a link in the image, /run hides /var/run/secrets
 }
 
 creation["mount propagation"] := true if input.OCI.Linux.RootfsPropagation == declared.rootPropagation
@@ -519,8 +575,11 @@ usual_mounts := {
 	"/etc/resolv.conf": {"copied": "resolv.conf", "options": ["rbind rprivate rw", "rbind ro rprivate"]},
 }
 
+# The agent looks up each option as a whole, and ignores unknown ones on a bind mount. No allowed list has two
+# options that contradict each other, so their order does not matter.
 is_mount(mount, expected) if {
-	concat(" ", sort(mount.options)) in expected.options
+	some allowed in expected.options
+	sort(mount.options) == split(allowed, " ")
 	is_source(mount, expected)
 }
 
@@ -570,7 +629,7 @@ is_storage(storage) if {
 is_memory_option(option) if regex.match("^size=[0-9]+$", option)
 
 is_memory_option(option) if {
-	startswith(option, "fsgid=")
+	regex.match("^fsgid=(0|[1-9][0-9]*)$", option)
 	to_number(trim_prefix(option, "fsgid=")) in pod.fsGroups
 }
 
@@ -588,6 +647,7 @@ is_encrypted_disk(storage) if {
 	is_disk(storage.driver, storage.source)
 	storage.fstype == "ext4"
 	storage.options == []
+	storage.shared == true # otherwise the agent formats it again after a container is removed
 	sort(storage.driver_options) == ["create_filesystem", "encryption_key=ephemeral"]
 	is_fs_group(storage.fs_group)
 }
@@ -664,7 +724,7 @@ is_gpu(device) if {
 
 is_environment(sent, container) if {
 	# The agent skips an entry with a NUL byte, which would unset the variable or restore the image's value.
-	every text in sent { regex.match(`^[^\x00]*$`, text) }
+	every text in sent { has_no_nul(text) }
 	given := in_effect(sent, container)
 	names := {key_of(entry) | some entry in given}
 	count(names) == count(given)
@@ -698,6 +758,7 @@ is_given(variable, _) if variable.optional
 is_variable(key, entry, container) if {
 	some variable in container.fromHost
 	variable.name == key
+	entry != key # the agent skips an entry without "="
 	value := substring(entry, count(key) + 1, -1)
 	regex.match(variable.form, value)
 	fits_hostname(object.get(container.fromHostname, key, "none"), value)
