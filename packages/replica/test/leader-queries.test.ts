@@ -127,3 +127,49 @@ it('does not step down where nobody could take over', async () => {
   await expect(asked).rejects.toBeInstanceOf(ReplicaError);
   await expect(asked).rejects.toMatchObject({ code: 'REPLICA_NO_SUCCESSOR' });
 });
+
+it('refuses to end a term that has not begun (I14)', async () => {
+  const world = await founded();
+  const { cluster } = leaderOf(world);
+  const { term } = cluster.status();
+  const asked = settled(world, cluster.leaderQueries.stepDown(term + 1, 5_000));
+  await expect(asked).rejects.toMatchObject({ code: 'REPLICA_TERM_UNKNOWN' });
+  expect(cluster.status()).toMatchObject({ role: 'leader', term });
+});
+
+it('limits elections, and admits a replica, however often it is asked to step down (I14)', async () => {
+  const world = await founded();
+  await settled(world, world.write(leaderOf(world).node));
+  const before = leaderOf(world).cluster.status().term;
+  const flood = async (forMs: number): Promise<void> => {
+    for (let passedMs = 0; passedMs < forMs; passedMs += 100) {
+      const cluster = world.leader()?.replica.cluster;
+      cluster?.leaderQueries.stepDown(cluster.status().term, 500).catch(() => undefined);
+      await world.scheduler.run(100);
+    }
+  };
+  await flood(2_000);
+  const [victim] = world.live().filter((node) => node !== world.leader());
+  if (victim === undefined) throw new Error('no follower');
+  world.kill(victim);
+  const reborn = world.start(victim.slot);
+  await flood(28_000);
+  expect(reborn.replica.cluster?.isVoter()).toBe(true);
+  const terms = world.live().map(({ replica }) => replica.cluster?.status().term ?? 0);
+  // Five in quick succession, and then one in ten seconds.
+  expect(Math.max(...terms) - before).toBeGreaterThan(4);
+  expect(Math.max(...terms) - before).toBeLessThanOrEqual(8);
+});
+
+it('does not report a dead member as reachable after a leader change (I14)', async () => {
+  const world = await founded();
+  const { node, cluster } = leaderOf(world);
+  const [victim] = world.live().filter((one) => one !== node);
+  if (victim === undefined) throw new Error('no follower');
+  world.kill(victim);
+  await world.scheduler.run(1_500);
+  await settled(world, cluster.leaderQueries.stepDown(cluster.status().term, 5_000));
+  const { members } = await settled(world, leaderOf(world).cluster.leaderQueries.members(5_000));
+  const away = members.filter(({ reachable }) => !reachable);
+  expect(away.map(({ slot }) => slot)).toEqual([victim.slot]);
+});

@@ -232,3 +232,15 @@ it('never costs the quorum, under losses, cuts and changes of the leader (I3, I1
   }
   expect(yeses).toBeGreaterThan(2 * SEEDS);
 });
+
+it('is not renewed for anybody else while a replica waits to shut down (I14)', async () => {
+  const world = await founded();
+  const [taken, stopping] = followersOf(world);
+  expect(await settled(world, ask(leaderOf(world), taken.slot))).toMatchObject({ safe: true });
+  stopping.replica.cluster?.stopMark.leave();
+  await world.scheduler.run(HELD_MS / 2);
+  const renewed = await settled(world, ask(leaderOf(world), taken.slot));
+  expect(renewed).toMatchObject({ code: 'STOP_RESERVED', holder: stopping.slot });
+  await world.scheduler.run(HELD_MS / 2);
+  expect(await settled(world, ask(leaderOf(world), stopping.slot))).toMatchObject({ safe: true });
+});
