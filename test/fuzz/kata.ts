@@ -3,9 +3,10 @@ import { kernelImageDigest, parseTdvf, tdxMrTd } from '@witan/attestation';
 import { sampleFirmware, sampleKernel } from '@witan/attestation/testing';
 import { utf8 } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
+import { checkGuest } from '../../packages/cli/src/evidence/kata/closed-guest.ts';
 import { kataCommandLine } from '../../packages/cli/src/evidence/kata/command-line.ts';
 import { recordedCommandLine } from '../../packages/cli/src/evidence/kata/recorded-line.ts';
-import { checkCommandLine, compareRecorded } from '../../packages/cli/src/evidence/kata/safety.ts';
+import { compareRecorded } from '../../packages/cli/src/evidence/kata/safety.ts';
 import { sizingOf } from '../../packages/cli/src/evidence/kata/settings.ts';
 import { parseToml } from '../../packages/cli/src/evidence/kata/toml.ts';
 import { stockConfiguration } from '../../packages/cli/testing/kata-release.ts';
@@ -53,7 +54,7 @@ export function kataTargets(): readonly KataTarget[] {
       run: (bytes) => {
         const recorded = recordedCommandLine(textOf(bytes), 'f');
         compareRecorded(recorded, line);
-        checkCommandLine(recorded, false);
+        checkGuest(recorded, 'snp', false);
         return recorded.includes(ROOT_HASH) ? undefined : 'accepted another root image';
       },
     },

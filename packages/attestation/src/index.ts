@@ -72,8 +72,11 @@ export {
 export {
   CPU_SIGNATURES,
   cpuSignature,
+  measureFirmware,
   snpFirmwareDigest,
   snpLaunchDigests,
+  snpLaunchDigestsOf,
+  type MeasuredFirmware,
   type SnpLaunchDigest,
   type SnpLaunchPlan,
 } from './snp/launch/digest.ts';

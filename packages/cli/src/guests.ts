@@ -5,6 +5,7 @@
 import { isObject } from '@witan/core';
 import { machineSizes, type PodDemand, type Sizing } from '@witan/kubernetes';
 import { CliError } from './errors.ts';
+import { parseRecord, recordBytes, type LaunchRecord } from './evidence/kata/launch-record.ts';
 import { checkedTemplate, invalidValues } from './values-template.ts';
 
 type Values = Readonly<Record<string, unknown>>;
@@ -21,12 +22,22 @@ export interface MeasuredGuest {
   readonly values: Values;
   /** `measurement` of SEV-SNP, or `rtmr2` of TDX where the command line names the count. */
   readonly digestsByVcpus?: Readonly<Record<string, readonly string[]>>;
+  /** Shows signers that the guest is closed. Absent for an open guest. */
+  readonly launchRecord?: LaunchRecord;
 }
 
 const GUESTS_MAX = 16;
 const RULES: readonly unknown[] = ['add', 'overhead', 'fixed'] satisfies Sizing['rule'][];
 const SIZES = ['defaultVcpus', 'defaultMemoryMiB', 'overheadVcpus', 'overheadMemoryMiB'];
-const FIELDS = ['runtimeClass', 'kata', 'commandLine', 'sizing', 'values', 'digestsByVcpus'];
+const FIELDS = [
+  'runtimeClass',
+  'kata',
+  'commandLine',
+  'sizing',
+  'values',
+  'digestsByVcpus',
+  'launchRecord',
+];
 
 /** @throws CliError CLI_REFERENCE_VALUES_INVALID */
 export function parseGuests(value: unknown): readonly MeasuredGuest[] {
@@ -60,9 +71,15 @@ function parseGuest(value: unknown, path: string): MeasuredGuest {
     isObject(digests) && Object.entries(digests).every(isEntry),
     'a list of digests for each number of vCPUs',
   );
+  if ('launchRecord' in value) parseRecord(value['launchRecord'], `${path}.launchRecord`);
   const guest = value as unknown as MeasuredGuest;
   checkedTemplate(valuesOfAnySize(guest), `${path}.values`);
   return guest;
+}
+
+/** The files that signers need to see that these guests are closed. */
+export function launchRecordFiles(guests: readonly MeasuredGuest[] = []): readonly Uint8Array[] {
+  return guests.flatMap(({ launchRecord }) => (launchRecord ? [recordBytes(launchRecord)] : []));
 }
 
 /** Reference values that accept a machine of every measured size. */

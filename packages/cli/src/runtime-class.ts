@@ -20,3 +20,8 @@ export function checkRuntimeClass(name: string, tee?: InstallTee): void {
     refuse(`a confidential class of Kata, such as kata-qemu-${tee ?? 'snp'}-runtime-rs`);
   }
 }
+
+/** Whether a class has the name of one of Kata's classes for NVIDIA GPUs. */
+export function isGpuClass(name: string): boolean {
+  return name.includes('nvidia');
+}

@@ -13,9 +13,11 @@ import { enforcementOf } from '../src/policies.ts';
 import { inCluster, type ClusterFacts } from '../src/protections/cluster-items.ts';
 import { documentsOf } from '../src/protections/documents.ts';
 import { COORDINATOR_ITEMS, WORKLOAD_ITEMS } from '../src/protections/items.ts';
+import { LAUNCH_ITEMS } from '../src/protections/launches.ts';
 import { PLATFORM_ITEMS } from '../src/protections/platform-items.ts';
 import { attestedReplicas } from '../src/protections/replicas.ts';
 import { describeReview, missingIn, reviewOf, reviewOfUpdate } from '../src/protections/review.ts';
+import type { Review } from '../src/protections/review.ts';
 import { SECRET_ITEMS, TOKEN_ITEMS } from '../src/protections/secret-items.ts';
 import type { Guests } from '../src/protections/subjects.ts';
 import { VOLUME_ITEMS } from '../src/protections/volume-items.ts';
@@ -92,7 +94,12 @@ const documents = (...texts: readonly string[]) => documentsOf(texts.map((text) 
 
 function missing(document: string, platform?: object): readonly string[] {
   const review = reviewOf(guests([document], platform), documents(document));
-  return missingIn(review).map(({ id }) => id);
+  return missingIds(review);
+}
+
+/** No measurement here has a launch record; closed-guest.test.ts covers that item. */
+function missingIds(review: Review): readonly string[] {
+  return missingIn(review).flatMap(({ id }) => (id === 'default-policy' ? [] : id));
 }
 
 function shown(before: readonly string[], after: readonly string[]): string {
@@ -265,14 +272,14 @@ describe('what the host decides', () => {
   });
 
   it.each<[readonly string[], object]>([
-    [['default-policy', 'acpi'], WORKLOAD],
-    [['default-policy'], TDX],
+    [['missing default-policy', 'host acpi'], WORKLOAD],
+    [['missing default-policy'], TDX],
     [[], { ...WORKLOAD, developmentRoots: [CLUSTER] }],
-  ])('includes %j, which no manifest can rule out', async (ids, platform) => {
+  ])('includes %j, without a launch record', async (ids, platform) => {
     const plain = await initdata();
     const { items } = reviewOf(guests([plain], platform), documents(plain));
-    const ofPlatform = items.filter(({ id, level }) => level === 'host' && id in PLATFORM_ITEMS);
-    expect(ofPlatform.map(({ id }) => id)).toEqual(ids);
+    const ofPlatform = items.filter(({ id }) => id in LAUNCH_ITEMS);
+    expect(ofPlatform.map(({ id, level }) => `${level} ${id}`)).toEqual(ids);
   });
 
   it('includes GPUs, logs and probes', async () => {
@@ -332,8 +339,8 @@ describe('Coordinators', () => {
     const json = JSON.stringify({ kind: 'Coordinator', ...settings });
     const aa = 'url = "https://kbs.example.com"\n';
     const text = fromUtf8(writeInitdata({ [SETTINGS_ENTRY]: json, 'aa.toml': aa }));
-    const found = missingIn(reviewOf(manifestOf(valuesOf(text)), documents(text)));
-    expect(found.map(({ id }) => id)).toEqual(['policy', 'binding', ...ids]);
+    const found = missingIds(reviewOf(manifestOf(valuesOf(text)), documents(text)));
+    expect(found).toEqual(['policy', 'binding', ...ids]);
   });
 
   it('show the code that their policy lets the host choose or run', async () => {
@@ -378,7 +385,7 @@ it('names an unconfirmed recovery, and pods of another cluster', async () => {
   const plain = await initdata();
   const [manifest, all] = [guests([plain]), documents(plain)];
   const ids = (facts: ClusterFacts): readonly string[] =>
-    missingIn(inCluster(reviewOf(manifest, all), facts, manifest, all)).map(({ id }) => id);
+    missingIds(inCluster(reviewOf(manifest, all), facts, manifest, all));
   expect(ids({ clusterId: CLUSTER })).toEqual([]);
   expect(ids({ clusterId: 'other', unconfirmed: true })).toEqual(['unconfirmed', 'other-cluster']);
 });

@@ -157,7 +157,7 @@ describe('the release', () => {
       ...TCB,
       ...(await kata.dropIn('agent.kata.launch_process_timeout = 9')),
     );
-    expect((await kata.guests())[0].commandLine).toMatch(/iommu=pt .*_timeout=9 b c$/);
+    expect((await kata.guests())[0].commandLine).toMatch(/iommu=pt .*_timeout=9 b c sysctl/);
   });
 
   it.each([
@@ -183,20 +183,6 @@ describe('the release', () => {
     const { code, stderr } = await kata.measure(SNP_RS, ...TCB, ...(await kata.dropIn(text)));
     expect([code, stderr.includes(error), stderr.includes('secret')]).toEqual([2, true, false]);
     await expect(kata.guests()).rejects.toThrow('ENOENT');
-  });
-
-  it.each([
-    [SNP_RS, TCB],
-    ['kata-qemu-tdx', ['--rtmr0', ZERO]],
-  ])('needs a statement about the default policy of %s', async (name, options) => {
-    const refused = await kata.measureStock(name, ...options);
-    expect(refused.code).toBe(2);
-    expect(refused.stderr).toContain('CLI_KATA_UNSAFE');
-    expect(refused.stderr).toContain('--default-policy-denies');
-    await expect(kata.guests()).rejects.toThrow('ENOENT');
-    const allowed = await kata.measureStock(name, ...options, '--allow-open-default-policy');
-    expect(allowed.code).toBe(0);
-    expect(allowed.stderr).toMatch(/Warning: .*default policy/);
   });
 
   it.each([

@@ -143,7 +143,7 @@ export async function generate(context: CommandContext, options: GenerateOptions
     const fields = { path: written.manifest, nextStep: 'give --out another directory' };
     throw new CliError('CLI_FILE_EXISTS', { fields });
   }
-  const made = { ...deployment, manifest: checked, path: written.manifest, valuesPath };
+  const made = { ...deployment, manifest: checked, path: written.manifest, valuesPath, values };
   const { review, documents } = await reviewGenerated(made, options, former?.text);
   const shown = isPrinted ? withResultAsNote(context) : context;
   // With JSON output, the list appears only in the result.

@@ -89,10 +89,17 @@ function addReferenceValues(group: Command, run: RunCommand, { clock }: Evidence
     .command('reference-values <directory>')
     .description('compute the reference values for witan install from an unpacked Kata release')
     .requiredOption('--runtime-class <name>', 'class to measure, such as kata-qemu-snp-runtime-rs')
-    .option('--default-policy-denies', 'state that the image’s default policy denies every request')
+    .option(
+      '--disable-acpi-code',
+      'also keep the guest from running the host’s ACPI code (untested on hardware)',
+    )
     .option(
       '--allow-open-default-policy',
-      'accept an image, such as Kata’s own, in which the host can bypass the guest policy',
+      'add no kernel parameters, and accept that the host can bypass the guest policy',
+    )
+    .option(
+      '--default-policy-denies',
+      'the same, for an image that you built with a default policy that denies every request',
     )
     .option('--drop-in <file>', 'drop-in that the nodes have in config.d (repeatable)', list)
     .option('--config <file>', 'Kata configuration (default: the release’s, for the class)')
@@ -113,8 +120,7 @@ function addReferenceValues(group: Command, run: RunCommand, { clock }: Evidence
     .option('--into <file>', 'add the class to this file, or replace it there')
     .option('--out <file>', 'file to write (default: guest-image.json, or that of --into)');
   const example =
-    'witan evidence reference-values kata/ --runtime-class kata-qemu-snp --evidence report.bin ' +
-    '\\\n    --default-policy-denies';
+    'witan evidence reference-values kata/ --runtime-class kata-qemu-snp --evidence report.bin';
   finish(command, example).action((path: string, options: ReferenceValuesOptions & JsonOption) =>
     run(options, async (context) => {
       const { kataReferenceValues } = await import('./kata/reference-values.ts');

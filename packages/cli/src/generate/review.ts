@@ -5,6 +5,7 @@ import type { DeployedWorkload } from '@witan/kubernetes';
 import type { ValidatedManifest } from '@witan/manifest';
 import { parseStored, readManifest } from '../context.ts';
 import { exists, writeOutput } from '../files.ts';
+import { launchRecordFiles } from '../guests.ts';
 import {
   configurationOf,
   documentsOf,
@@ -12,7 +13,9 @@ import {
   writeCoordinatorInitdata,
   type Documents,
 } from '../protections/documents.ts';
+import { recordsFor } from '../protections/launches.ts';
 import { reviewOf, reviewOfUpdate, type Review } from '../protections/review.ts';
+import type { ReferenceValuesFile } from '../reference-values-file.ts';
 
 /** What `generate` has made, and the files that it was given. */
 export interface Generated {
@@ -21,6 +24,7 @@ export interface Generated {
   /** Where the manifest goes. */
   readonly path: string;
   readonly valuesPath: string;
+  readonly values: ReferenceValuesFile;
 }
 
 /** A list, and the documents that it was made from. */
@@ -31,7 +35,7 @@ export interface Reviewed {
 
 /** Compares with the manifest of `--keep`; a dry run without it, with the one it would replace. */
 export async function reviewGenerated(
-  { manifest, workloads, path, valuesPath }: Generated,
+  { manifest, workloads, path, valuesPath, values }: Generated,
   { keep, dryRun }: { readonly keep?: string; readonly dryRun?: boolean },
   keptText?: string,
 ): Promise<Reviewed> {
@@ -40,6 +44,7 @@ export async function reviewGenerated(
   const documents = new Map([
     ...(await readDocuments({ manifest: valuesPath })),
     ...(await readDocuments(earlier)),
+    ...documentsOf(launchRecordFiles(values.guests)),
     ...documentsOf(workloads.map(({ initdata }) => initdata)),
   ]);
   if (former === undefined) return { review: reviewOf(manifest, documents), documents };
@@ -47,7 +52,7 @@ export async function reviewGenerated(
   return { review: reviewOfUpdate(before, manifest, documents), documents };
 }
 
-/** Copies the initdata of Coordinators and of former pods beside the manifest. */
+/** Copies the launch records, and the initdata of Coordinators and former pods, beside the manifest. */
 export async function writeOtherInitdata(
   { manifest, workloads, path }: Generated,
   documents: Documents,
@@ -56,6 +61,8 @@ export async function writeOtherInitdata(
     const document = documents.get(digest);
     if (document !== undefined) await writeCoordinatorInitdata(path, document.bytes);
   }
+  for (const { bytes } of recordsFor(manifest, documents))
+    await writeCoordinatorInitdata(path, bytes);
   const written = new Set<string>(workloads.map(({ hostData }) => hostData));
   for (const { name, referenceValues } of manifest.workloads.values()) {
     for (const digest of referenceValues.map(configurationOf)) {

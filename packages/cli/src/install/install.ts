@@ -16,6 +16,7 @@ import { CliError, wrongOption } from '../errors.ts';
 import { remember } from '../contexts/remember.ts';
 import { writeOutput } from '../files.ts';
 import { SIMULATED_WARNING } from '../printer.ts';
+import { launchRecordFiles } from '../guests.ts';
 import { writeCoordinatorInitdata } from '../protections/documents.ts';
 import type { SimulatedTee } from '../run.ts';
 import { checkRuntimeClass } from '../runtime-class.ts';
@@ -178,7 +179,9 @@ export async function writeValues(
   const values = { ...hardware, replaced, services, firstOwners, isSimulated, hostData };
   const content = referenceValuesText({ ...values, options: recorded });
   // First, so that an interruption never leaves reference values without their initdata.
-  await writeCoordinatorInitdata(options.referenceValues, initdata);
+  for (const document of [initdata, ...launchRecordFiles(hardware.guests)]) {
+    await writeCoordinatorInitdata(options.referenceValues, document);
+  }
   await write({ path: options.referenceValues, content });
   if (isSimulated) await writeSimulatedKeys(keysFile(options), hardware.files);
 }
@@ -311,9 +314,16 @@ async function hardwareOf(
   return { tee, ...made, ...kept };
 }
 
-function weakValues({ coordinatorValues }: MeasuredImages): string {
+function weakValues({ coordinatorValues, guests = [] }: MeasuredImages): string {
   const entries = coordinatorValues.map((values) => checkedTemplate(values, 'coordinators'));
-  return weakValueWarnings(entries)
+  const open = guests
+    .filter(({ launchRecord }) => launchRecord === undefined)
+    .map(
+      ({ runtimeClass }) =>
+        `the guest of ${runtimeClass} is not closed, so its host can impersonate any pod; ` +
+        'run witan evidence reference-values without an option for the default policy',
+    );
+  return [...open, ...weakValueWarnings(entries)]
     .map((warning) => `Warning: ${warning}.\n`)
     .join('');
 }

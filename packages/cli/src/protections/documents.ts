@@ -1,6 +1,7 @@
 /**
  * The initdata behind a manifest's digests. The documents are files that `witan generate` writes
  * beside the manifest. Each is found by its own digest, so their names and origin need no trust.
+ * Launch records travel with them, as documents that have only settings.
  */
 import { createHash } from 'node:crypto';
 import { readdir, readFile, stat } from 'node:fs/promises';

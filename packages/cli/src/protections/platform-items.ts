@@ -1,7 +1,6 @@
 /** The items of the list of protections that follow from reference values alone. */
 import type { ReferenceValues } from '@witan/attestation';
 import { isObject } from '@witan/core';
-import { isRealHardware } from '../weak-values.ts';
 import { when, type Items } from './items.ts';
 
 const REGISTERS = [
@@ -45,21 +44,6 @@ export const PLATFORM_ITEMS: Items<ReferenceValues> = {
         'missing',
         `${name} is "any": the host chooses ${what}`,
       ),
-    ),
-  // A manifest cannot show whether the measured image closes these two.
-  'default-policy': (values) =>
-    when(
-      isRealHardware(values),
-      'host',
-      'unless the image’s default policy denies every request (Kata’s own allows all), ' +
-        'the host can withhold the initdata and run any program with valid evidence',
-    ),
-  acpi: (values) =>
-    when(
-      values.tee === 'snp' && isRealHardware(values),
-      'host',
-      'unless the guest kernel confines ACPI code (Kata’s own does not), ' +
-        'the host can read and change guest memory through unmeasured ACPI tables',
     ),
   isolation: (values) =>
     values.tee === 'snp'

@@ -6,10 +6,12 @@ import type { ReferenceValues } from '@witan/attestation';
 import { printable } from '@witan/core';
 import type { CommandContext } from '../context.ts';
 import type { Output } from '../printer.ts';
+import { isRealHardware } from '../weak-values.ts';
 import { changesOf, describeChangeSets, type ChangeSet } from './changes.ts';
 import { configurationOf, type Documents, type Initdata } from './documents.ts';
 import { formerOwnersOf } from './former-owners.ts';
 import { COORDINATOR_ITEMS, WORKLOAD_ITEMS, type Items, type Level } from './items.ts';
+import { LAUNCH_ITEMS, launchesOf } from './launches.ts';
 import { callsOf, changedCalls, describeCalls, exceptionsOf, membershipOf } from './mesh.ts';
 import type { MeshCall } from './mesh.ts';
 import { PLATFORM_ITEMS } from './platform-items.ts';
@@ -124,6 +126,7 @@ function findingsOf(
   return [
     ...(document === undefined ? [UNKNOWN_INITDATA] : apply(items, document)),
     ...apply(PLATFORM_ITEMS, values),
+    ...(isRealHardware(values) ? apply(LAUNCH_ITEMS, launchesOf(values, documents)) : []),
   ];
 }
 

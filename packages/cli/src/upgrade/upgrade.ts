@@ -20,6 +20,8 @@ import { writeObjects, writeValues, type InstallOptions } from '../install/insta
 import { forgetReplaced, readInstalled } from '../install/reference-values.ts';
 import { shellWord } from '../install/shell-word.ts';
 import { kubectlFailed } from '../kubernetes/kubectl.ts';
+import { LAUNCH_RECORD } from '../evidence/kata/launch-record.ts';
+import { launchRecordFiles } from '../guests.ts';
 import {
   configurationOf,
   documentsOf,
@@ -116,7 +118,11 @@ export async function upgrade(
   };
   const target = await chooseTarget(context, options, simulatedTee, before);
   const running = [live.statefulSet, ...live.pods].flatMap((one) => initdataOf(one)?.bytes ?? []);
-  const documents = new Map([...local, ...documentsOf([...running, target.installation.initdata])]);
+  const added = [
+    target.installation.initdata,
+    ...launchRecordFiles(target.resolved.hardware.guests),
+  ];
+  const documents = new Map([...local, ...documentsOf([...running, ...added])]);
   const job = { steps, options, owners, live, target, slots: slotsOf(target.settings), documents };
   const plan = planOf(job, state);
   const pending = plan.filter(({ isDone }) => !isDone);
@@ -322,7 +328,7 @@ function hasSlots({ slots, members }: MembersAnswer, wanted: readonly string[]):
 async function approve({ owners, options, target, documents }: Job): Promise<void> {
   // Beside the proposed manifest, for the other owners' review.
   for (const { bytes, settings } of documents.values()) {
-    if (settings['kind'] === 'Coordinator')
+    if (settings['kind'] === 'Coordinator' || settings['kind'] === LAUNCH_RECORD)
       await writeCoordinatorInitdata(objectsFile(options), bytes);
   }
   await owners.withCluster(async (state) => {

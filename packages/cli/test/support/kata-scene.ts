@@ -14,6 +14,7 @@ export interface Guest {
   readonly commandLine: string;
   readonly values: Readonly<Record<string, unknown>>;
   readonly digestsByVcpus?: Readonly<Record<string, readonly string[]>>;
+  readonly launchRecord?: object;
 }
 
 /** The launch digest of the release's files, by the calculation that vectors confirm. */
@@ -41,13 +42,7 @@ export class KataScene {
     return new KataScene(desk);
   }
 
-  /** Measures an image whose default policy denies every request. */
   async measure(runtimeClass: string, ...more: readonly string[]): Promise<Said> {
-    return await this.measureStock(runtimeClass, '--default-policy-denies', ...more);
-  }
-
-  /** Measures without a statement about the image's default policy. */
-  async measureStock(runtimeClass: string, ...more: readonly string[]): Promise<Said> {
     const where = ['--runtime-class', runtimeClass, '--out', this.desk.path('guest.json')];
     const command = ['evidence', 'reference-values', this.desk.path('kata')];
     return await this.desk.witan([...command, ...where, ...more]);

@@ -14,7 +14,12 @@ import {
   type FirmwareImage,
   type FirmwareSection,
 } from './firmware.ts';
-import { kernelHashesPage, type DirectBoot } from './kernel-hashes.ts';
+import {
+  bootDigests,
+  kernelHashesPage,
+  type BootDigests,
+  type DirectBoot,
+} from './kernel-hashes.ts';
 import { BOOT_EIP, vmsaPage, type VmmKind } from './vmsa.ts';
 
 /** Everything on which launch digests depend. Each list holds the values that may occur. */
@@ -32,6 +37,18 @@ export interface SnpLaunchPlan {
   readonly vcpuSignatures: readonly number[];
   /** SEV_FEATURES: 0x1 for SEV-SNP alone. */
   readonly guestFeatures: readonly bigint[];
+}
+
+/** What a launch digest takes from a firmware image. */
+export interface MeasuredFirmware extends Omit<FirmwareImage, 'bytes'> {
+  /** Hex digest after the image's pages. */
+  readonly digest: string;
+}
+
+/** A plan with digests in place of files. */
+export interface SnpDigestPlan extends Omit<SnpLaunchPlan, 'firmware' | 'firmwareDigest' | 'boot'> {
+  readonly firmware: MeasuredFirmware;
+  readonly boot?: BootDigests;
 }
 
 /** One launch configuration and its digest. */
@@ -83,15 +100,37 @@ export const CPU_SIGNATURES: Readonly<
  * @throws AttestationError LAUNCH_PLAN_INVALID or LAUNCH_FIRMWARE_MALFORMED
  */
 export function snpLaunchDigests(plan: SnpLaunchPlan, crypto: Crypto): readonly SnpLaunchDigest[] {
+  const { firmware: image, firmwareDigest, boot, ...lists } = plan;
+  const firmware = measureFirmware(image, crypto, firmwareDigest);
+  const files = boot && { boot: bootDigests(boot, crypto) };
+  return snpLaunchDigestsOf({ ...lists, firmware, ...files }, crypto);
+}
+
+/**
+ * @param digest of the image's pages, if `image` is only its end
+ * @throws AttestationError LAUNCH_FIRMWARE_MALFORMED
+ */
+export function measureFirmware(
+  image: Uint8Array,
+  crypto: Crypto,
+  digest?: string,
+): MeasuredFirmware {
+  const { sections, hashTableGpa, resetEip } = parseFirmware(image);
+  return { digest: digest ?? snpFirmwareDigest(image, crypto), sections, hashTableGpa, resetEip };
+}
+
+/** As `snpLaunchDigests`, for someone who has the digests of the files and not the files. */
+export function snpLaunchDigestsOf(
+  plan: SnpDigestPlan,
+  crypto: Crypto,
+): readonly SnpLaunchDigest[] {
   checkPlan(plan);
-  const { firmwareDigest: seed, boot, vcpuCounts, vcpuSignatures, guestFeatures } = plan;
-  const firmware = parseFirmware(plan.firmware);
-  const image = seed === undefined ? extendImage(firmware, crypto) : fromHex(seed);
+  const { firmware, boot, vcpuCounts, vcpuSignatures, guestFeatures } = plan;
   const kinds = vcpuSignatures.flatMap((vcpuSignature) =>
     guestFeatures.map((features) => ({ vcpuSignature, guestFeatures: features })),
   );
   return plan.vmms.flatMap((vmm) => {
-    const memory = extendSections(image, firmware, boot, vmm, crypto);
+    const memory = extendSections(firmware, boot, vmm, crypto);
     return kinds.flatMap((kind) =>
       extendVcpus(memory, firmware, { vmm, ...kind }, vcpuCounts, crypto),
     );
@@ -140,14 +179,13 @@ function extendImage({ bytes }: FirmwareImage, crypto: Crypto): Uint8Array {
 }
 
 function extendSections(
-  image: Uint8Array,
-  { sections, hashTableGpa }: FirmwareImage,
-  boot: DirectBoot | undefined,
+  { digest: image, sections, hashTableGpa }: MeasuredFirmware,
+  boot: BootDigests | undefined,
   vmm: VmmKind,
   crypto: Crypto,
 ): Uint8Array {
   const isCpuid = ({ type }: FirmwareSection): boolean => type === SECTION_TYPE.cpuid;
-  const digest = new LaunchDigest(image, crypto);
+  const digest = new LaunchDigest(fromHex(image), crypto);
   const hashes =
     boot === undefined || hashTableGpa === undefined
       ? undefined
@@ -205,7 +243,7 @@ function extendSection(
 /** The digests of all counts, each built on the one of fewer vCPUs. */
 function extendVcpus(
   memory: Uint8Array,
-  { resetEip }: FirmwareImage,
+  { resetEip }: MeasuredFirmware,
   kind: Omit<SnpLaunchDigest, 'digest' | 'vcpuCount'>,
   counts: readonly number[],
   crypto: Crypto,
@@ -261,17 +299,14 @@ class LaunchDigest {
   }
 }
 
-function checkPlan(plan: SnpLaunchPlan): void {
-  const { firmwareDigest, vcpuCounts, vcpuSignatures, guestFeatures, vmms } = plan;
+function checkPlan(plan: SnpDigestPlan): void {
+  const { firmware, vcpuCounts, vcpuSignatures, guestFeatures, vmms } = plan;
   const demand = (good: boolean, expected: string): void => {
     if (!good) throw new AttestationError('LAUNCH_PLAN_INVALID', { expected });
   };
   const whole = (value: number, min: number, max: number): boolean =>
     Number.isInteger(value) && value >= min && value <= max;
-  demand(
-    firmwareDigest === undefined || /^[0-9a-f]{96}$/.test(firmwareDigest),
-    'a firmware digest of 48 bytes in lower-case hex',
-  );
+  demand(/^[0-9a-f]{96}$/.test(firmware.digest), 'a firmware digest of 48 bytes in lower-case hex');
   demand(
     [vcpuCounts, vcpuSignatures, guestFeatures, vmms].every(({ length }) => length > 0),
     'at least one value in each list',

@@ -28,17 +28,15 @@ export function tdxRtmr1(kernelDigest: Uint8Array, crypto: Crypto): string {
  *
  * @param loadOptions the command line as the kernel gets it; with an initrd, the firmware has
  *   added `initrd=initrd`
+ * @param initrdDigest SHA-384 of the initrd
  */
 export function tdxRtmr2(
   loadOptions: string,
-  initrd: Uint8Array | undefined,
+  initrdDigest: Uint8Array | undefined,
   crypto: Crypto,
 ): string {
-  const events = [utf16(`${loadOptions}\0`), ...(initrd === undefined ? [] : [initrd])];
-  return rtmrOf(
-    events.map((data) => crypto.hash('sha384', data)),
-    crypto,
-  );
+  const options = crypto.hash('sha384', utf16(`${loadOptions}\0`));
+  return rtmrOf([options, ...(initrdDigest === undefined ? [] : [initrdDigest])], crypto);
 }
 
 /** UTF-16LE, the encoding of text in UEFI. */

@@ -44,14 +44,20 @@ const FLAGS = [
  * Tries each variant of the command line alone, with every count, CPU model and feature mask.
  *
  * @param found digests by register
+ * @param withoutDropIn the same guest on a node that lacks Witan's drop-in
  */
 export function explainMeasurements(
   guest: KataGuest,
   lineOf: CommandLineOf,
   mostVcpus: number,
   found: readonly { readonly name: string; readonly value: string }[],
+  withoutDropIn?: KataGuest,
 ): readonly Explanation[] {
-  const variants = [{ differences: [], lineOf }, ...variantsOf(guest)];
+  const variants = [
+    { differences: [], lineOf },
+    ...variantsOf(guest),
+    ...(withoutDropIn === undefined ? [] : openVariantsOf(withoutDropIn)),
+  ];
   const candidatesOf = guest.tee === 'snp' ? snpCandidates : tdxCandidates;
   return found.map(({ name, value }) => {
     for (const variant of variants) {
@@ -106,6 +112,14 @@ function tdxCandidates(
     { register: 'mrTd', digest: twoPasses, vcpus: null, differences: [older] },
     { register: 'rtmr1', digest: rtmr1, vcpus: null, differences },
   ];
+}
+
+function openVariantsOf(guest: KataGuest): readonly Variant[] {
+  const same: Variant = { differences: [], lineOf: (vcpus) => kataCommandLine(guest, vcpus) };
+  return [same, ...variantsOf(guest)].map(({ differences, lineOf }) => ({
+    differences: [...differences, 'no drop-in from Witan on the node'],
+    lineOf,
+  }));
 }
 
 function variantsOf(guest: KataGuest): readonly Variant[] {

@@ -1,4 +1,5 @@
 /** `witan evidence reference-values`: from an unpacked Kata release to the file for `install`. */
+import { dirname } from 'node:path';
 import type { Clock } from '@witan/core';
 import type { CommandContext } from '../../context.ts';
 import { CliError, wrongOption } from '../../errors.ts';
@@ -6,28 +7,34 @@ import { refuseExisting, writeOutput } from '../../files.ts';
 import { parseGuests, valuesOfAnySize, type MeasuredGuest } from '../../guests.ts';
 import { table } from '../../printer.ts';
 import { readValuesObject } from '../../reference-values-file.ts';
-import { checkRuntimeClass } from '../../runtime-class.ts';
+import { checkRuntimeClass, isGpuClass } from '../../runtime-class.ts';
 import { checkedTemplate } from '../../values-template.ts';
 import { isRealHardware, SNP_ACPI_WARNING, weakValueWarnings } from '../../weak-values.ts';
 import { measurementsIn } from '../found-measurements.ts';
 import { snpHostOf } from '../measure.ts';
 import { snpPlatform, tdxPlatform, type PlatformOptions } from '../platform-values.ts';
+import { checkGuest, namesPolicyFile, type Closure } from './closed-guest.ts';
 import { requireCalculable, kataCommandLine } from './command-line.ts';
-import { describeExplanations, explainMeasurements } from './explain.ts';
+import {
+  describeNodeFiles,
+  withClosingParameters,
+  writeNodeFiles,
+  type NodeFiles,
+} from './drop-in.ts';
+import { describeExplanations, explainMeasurements, type Explanation } from './explain.ts';
+import { recordDigest, recordOf } from './launch-record.ts';
 import { recordedCommandLine, withVcpus } from './recorded-line.ts';
 import { countsUpTo, rtmr2Values, snpLaunches, tdxImage, type CommandLineOf } from './registers.ts';
 import { readKataGuest, readShortText, type KataGuest, type ReleaseOptions } from './release.ts';
-import {
-  checkCommandLine,
-  checkDefaultPolicy,
-  compareRecorded,
-  type DefaultPolicyOptions,
-} from './safety.ts';
+import { compareRecorded, unsafe } from './safety.ts';
 import { isBefore, sizingOf } from './settings.ts';
 
 /** Options as commander gives them. */
-export interface ReferenceValuesOptions
-  extends ReleaseOptions, PlatformOptions, DefaultPolicyOptions {
+export interface ReferenceValuesOptions extends ReleaseOptions, PlatformOptions {
+  /** With either of these two, the nodes' configuration is measured as it is. */
+  readonly defaultPolicyDenies?: boolean;
+  readonly allowOpenDefaultPolicy?: boolean;
+  readonly disableAcpiCode?: boolean;
   readonly commandLine?: string;
   readonly maxVcpus: string;
   readonly vcpuType?: string;
@@ -44,6 +51,14 @@ interface Measured extends Pick<MeasuredGuest, 'values' | 'digestsByVcpus'> {
 
 const DEFAULT_OUT = 'guest-image.json';
 const VCPUS_MAX = 512;
+const OPEN_POLICY: string =
+  'the image’s default policy is open: a host that withholds the initdata can run any ' +
+  'program with valid evidence of a Coordinator or workload, and obtain their secrets';
+const UNVERIFIED_POLICY: string =
+  'a default policy that denies does not close the guest, and cannot be verified; signers will ' +
+  'see a missing protection. Measure without --default-policy-denies to close it';
+const ACPI_UNTESTED: string =
+  '--disable-acpi-code is untested on hardware; the guest loses PCI hot-plug and ACPI power-off';
 
 /** @throws CliError, AttestationError; nothing is written then */
 export async function kataReferenceValues(
@@ -55,37 +70,59 @@ export async function kataReferenceValues(
   const { runtimeClass, into, out = into ?? DEFAULT_OUT } = options;
   checkRuntimeClass(runtimeClass);
   const counts = countsUpTo(mostVcpus(options));
-  const guest = await readKataGuest(directory, options);
-  const { lineOf, warnings: ofLine } = await commandLineOf(guest, options);
+  const { guest, given, lineOf, warnings: ofLine } = await guestToMeasure(directory, options);
   if (options.explain !== undefined) {
-    await explain(context, guest, lineOf, counts.length, options.explain);
+    const found = await measurementsIn(options.explain, guest.tee);
+    const open = guest === given ? undefined : given;
+    explain(context, explainMeasurements(guest, lineOf, counts.length, found, open));
     return;
   }
   if (out !== into) await refuseExisting([out]);
-  const ofSettings = [
-    ...checkCommandLine(lineOf(1), guest.initrd !== undefined),
-    ...checkDefaultPolicy(options),
-  ];
+  const commandLine = lineOf(1);
+  const closure = checkGuest(commandLine, guest.tee, guest.initrd !== undefined);
+  const ofSettings = [...closure.warnings, ...openGuestWarnings(closure, options)];
   const measure = guest.tee === 'snp' ? measureSnp : measureTdx;
   const { warnings: ofPlatform, ...values } = await measure(guest, lineOf, counts, options, clock);
   const kata = `${guest.version}, ${guest.runtime === 'go' ? 'Go runtime' : guest.runtime}`;
   const measured = {
     runtimeClass,
     kata,
-    commandLine: lineOf(1),
+    commandLine,
     sizing: sizingOf(guest),
     ...values,
+    ...(closure.isClosed && {
+      launchRecord: recordOf(guest, commandLine, counts.length, snpHostOf(options)),
+    }),
   };
   const checked = checkedTemplate(valuesOfAnySize(measured), 'values');
   const content = `${JSON.stringify(await documentWith(measured, into), null, 2)}\n`;
+  const files = guest === given ? undefined : await writeNodeFiles(guest, dirname(out), options);
   await writeOutput({ path: out, content });
   const warnings = [...ofLine, ...ofSettings, ...ofPlatform, ...weakValueWarnings([checked])];
-  if (guest.tee === 'snp' && isRealHardware(checked)) warnings.push(SNP_ACPI_WARNING);
+  if (!closure.runsAcpiCode) warnings.push(ACPI_UNTESTED);
+  else if (guest.tee === 'snp' && isRealHardware(checked)) warnings.push(SNP_ACPI_WARNING);
   for (const warning of warnings) context.printer.note(`Warning: ${warning}.\n`);
-  const { commandLine } = measured;
   context.printer.result<'EvidenceReferenceValues'>(
-    { ok: true, out, runtimeClass, tee: guest.tee, kata, commandLine, warnings },
-    describe(guest, measured, out),
+    { ok: true, out, runtimeClass, tee: guest.tee, kata, commandLine, ...files, warnings },
+    describe(guest, measured, out, files),
+  );
+}
+
+function isLeftOpen(options: ReferenceValuesOptions): boolean {
+  return options.defaultPolicyDenies === true || options.allowOpenDefaultPolicy === true;
+}
+
+/** @throws CliError CLI_KATA_UNSAFE for an open guest, unless the owner has asked for one */
+function openGuestWarnings(
+  { isClosed }: Closure,
+  options: ReferenceValuesOptions,
+): readonly string[] {
+  if (isClosed) return [];
+  if (options.allowOpenDefaultPolicy === true) return [OPEN_POLICY];
+  if (options.defaultPolicyDenies === true) return [UNVERIFIED_POLICY];
+  throw unsafe(
+    'a command line from a node with the drop-in that is written without --command-line',
+    'one without the parameters that close the guest',
   );
 }
 
@@ -94,21 +131,42 @@ function mostVcpus({ maxVcpus }: ReferenceValuesOptions): number {
   throw wrongOption({ option: '--max-vcpus', expected: `1 to ${VCPUS_MAX}`, found: maxVcpus });
 }
 
-async function commandLineOf(
-  guest: KataGuest,
-  { commandLine: path }: ReferenceValuesOptions,
-): Promise<{ readonly lineOf: CommandLineOf; readonly warnings: readonly string[] }> {
-  if (path !== undefined) {
-    const recorded = recordedCommandLine(await readShortText(path, 'command line'), path);
+interface Launched {
+  /** The release with the owner's drop-ins. */
+  readonly given: KataGuest;
+  /** The same object, unless Witan adds a drop-in. */
+  readonly guest: KataGuest;
+  readonly lineOf: CommandLineOf;
+  readonly warnings: readonly string[];
+}
+
+async function guestToMeasure(
+  directory: string,
+  options: ReferenceValuesOptions,
+): Promise<Launched> {
+  const { commandLine: path, disableAcpiCode = false, runtimeClass } = options;
+  if (disableAcpiCode && (isLeftOpen(options) || isGpuClass(runtimeClass))) {
+    const found = isLeftOpen(options) ? 'an option for the default policy' : runtimeClass;
+    const expected = 'a closed guest without GPUs';
+    throw wrongOption({ option: '--disable-acpi-code', expected, found });
+  }
+  const given = await readKataGuest(directory, options);
+  const recorded =
+    path === undefined
+      ? undefined
+      : recordedCommandLine(await readShortText(path, 'command line'), path);
+  const isAsGiven = isLeftOpen(options) || (recorded !== undefined && !namesPolicyFile(recorded));
+  const guest = isAsGiven ? given : withClosingParameters(given, disableAcpiCode);
+  if (recorded !== undefined) {
     const warnings = compareRecorded(withVcpus(recorded, 1), kataCommandLine(guest, 1));
-    return { lineOf: (vcpus) => withVcpus(recorded, vcpus), warnings };
+    return { given, guest, lineOf: (vcpus) => withVcpus(recorded, vcpus), warnings };
   }
   requireCalculable(guest);
   const newer =
     `Kata ${guest.version} is newer than 4.1, whose command line was assumed; if attestation ` +
     'fails, give the one from the node’s journal with --command-line';
   const warnings = isBefore(guest.version, 4, 2) ? [] : [newer];
-  return { lineOf: (vcpus) => kataCommandLine(guest, vcpus), warnings };
+  return { given, guest, lineOf: (vcpus) => kataCommandLine(guest, vcpus), warnings };
 }
 
 async function measureSnp(
@@ -165,15 +223,7 @@ async function documentWith(guest: MeasuredGuest, into: string | undefined): Pro
   return { ...document, guests: parseGuests(guests) };
 }
 
-async function explain(
-  { printer }: CommandContext,
-  guest: KataGuest,
-  lineOf: CommandLineOf,
-  most: number,
-  digestOrPath: string,
-): Promise<void> {
-  const found = await measurementsIn(digestOrPath, guest.tee);
-  const explanations = explainMeasurements(guest, lineOf, most, found);
+function explain({ printer }: CommandContext, explanations: readonly Explanation[]): void {
   const ok = explanations.every(({ isMatched }) => isMatched);
   const json = explanations.map((one) => ({ ...one }));
   printer.result<'EvidenceReferenceValues'>(
@@ -184,8 +234,13 @@ async function explain(
     throw new CliError('CLI_VERIFICATION_FAILED', 'the measurement does not match this release');
 }
 
-function describe({ tee, files }: KataGuest, guest: MeasuredGuest, out: string): string {
-  const { runtimeClass, kata, commandLine, values, digestsByVcpus = {} } = guest;
+function describe(
+  { tee, files }: KataGuest,
+  guest: MeasuredGuest,
+  out: string,
+  forNodes: NodeFiles | undefined,
+): string {
+  const { runtimeClass, kata, commandLine, values, digestsByVcpus = {}, launchRecord } = guest;
   const most = Object.keys(digestsByVcpus).length;
   const shown = Object.entries(values).filter(([name]) => name !== 'tee' && name !== 'products');
   const rows = [
@@ -194,7 +249,9 @@ function describe({ tee, files }: KataGuest, guest: MeasuredGuest, out: string):
     ['command line', commandLine],
     ...(most > 0 ? [[tee === 'snp' ? 'measurement' : 'rtmr2', `for 1 to ${most} vCPUs`]] : []),
     ...shown.map(([name, value]) => [name, JSON.stringify(value).replaceAll(/["[\]]/g, '')]),
+    ...(launchRecord ? [['launch record', `sha256:${recordDigest(launchRecord)}`]] : []),
   ];
   const install = `witan install --tee ${tee} --runtime-class ${runtimeClass}`;
-  return `${table(rows)}Wrote ${out}\nNext: ${install} --reference-values-from ${out}\n`;
+  const nodes = forNodes === undefined ? '' : describeNodeFiles(forNodes);
+  return `${table(rows)}Wrote ${out}\n${nodes}Next: ${install} --reference-values-from ${out}\n`;
 }

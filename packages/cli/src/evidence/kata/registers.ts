@@ -51,9 +51,17 @@ export function tdxImage({ firmware, kernel }: BootFiles): {
   };
 }
 
-/** With an initrd there are two: the firmware names it before or after the line. */
+/** The values of RTMR2 for a command line. */
 export function rtmr2Values({ initrd }: BootFiles, line: string): readonly string[] {
+  return rtmr2ValuesOf(initrd && nodeCrypto.hash('sha384', initrd), line);
+}
+
+/** With an initrd there are two: the firmware names it before or after the line. */
+export function rtmr2ValuesOf(
+  initrdDigest: Uint8Array | undefined,
+  line: string,
+): readonly string[] {
   const options =
-    initrd === undefined ? [line] : [`${line} initrd=initrd`, `initrd=initrd ${line}`];
-  return options.map((one) => tdxRtmr2(one, initrd, nodeCrypto));
+    initrdDigest === undefined ? [line] : [`${line} initrd=initrd`, `initrd=initrd ${line}`];
+  return options.map((one) => tdxRtmr2(one, initrdDigest, nodeCrypto));
 }

@@ -35,6 +35,8 @@ const VERITY =
   /^dm-verity,,,ro,0 \d+ verity 1 [\w/]+ [\w/]+ \d+ \d+ \d+ 0 sha256 [\da-f]{64} [\da-f-]+$/i;
 
 /**
+ * Refuses the parameters that close a guest too; `checkGuest` takes them out first.
+ *
  * @param hasInitrd whether the guest runs from an initrd, which is measured itself
  * @returns warnings
  * @throws CliError CLI_KATA_UNSAFE
@@ -96,34 +98,6 @@ export function compareRecorded(recorded: string, calculated: string): readonly 
     ...(added.length > 0 ? [`review what the recorded command line adds: ${added.join(' ')}`] : []),
     ...(missing.length > 0 ? [`the recorded command line lacks: ${missing.join(' ')}`] : []),
   ];
-}
-
-/** What the owner states about the policy that the image uses when it has no initdata. */
-export interface DefaultPolicyOptions {
-  readonly defaultPolicyDenies?: boolean;
-  readonly allowOpenDefaultPolicy?: boolean;
-}
-
-/**
- * A host can set HOSTDATA or MRCONFIGID and attach no initdata. Nothing in the guest compares the
- * two then, and the agent keeps the image's default policy, which allows everything in Kata's
- * releases. The root image is not read here, so the owner has to state what it contains.
- *
- * @returns warnings
- * @throws CliError CLI_KATA_UNSAFE
- */
-export function checkDefaultPolicy(options: DefaultPolicyOptions): readonly string[] {
-  if (options.allowOpenDefaultPolicy === true) {
-    return [
-      'the image’s default policy is open: a host that withholds the initdata can run any ' +
-        'program with valid evidence of a Coordinator or workload, and obtain their secrets',
-    ];
-  }
-  if (options.defaultPolicyDenies === true) return [];
-  throw unsafe(
-    '--default-policy-denies for an image built that way, or --allow-open-default-policy',
-    'neither option; the default policy of Kata’s own images allows every request',
-  );
 }
 
 /** The error for a guest that its host could enter. */
