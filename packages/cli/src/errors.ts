@@ -40,6 +40,8 @@ const ERRORS = {
     'the file does not contain an approval; create one with witan approve --out FILE',
   CLI_LOCKS_OWNERS_OUT:
     'this manifest can never be updated; add an owner with the update role, or pass --allow-no-updates',
+  CLI_QUORUM_WOULD_BE_LOST:
+    'the leader would refuse this manifest, because too few running replicas meet it; update or restart the named replicas first',
   CLI_OUTPUT_OUTDATED:
     'a generated file is out of date; run the command without --check, then review and approve the changes',
   CLI_POLICY_MISSING:

@@ -37,6 +37,7 @@ export function exitCodeOf(error: unknown): number {
       'CLI_BACKUP_FOREIGN',
       'CLI_RECEIPT_REFUSED',
       'CLI_POLICY_REFUSES',
+      'CLI_QUORUM_WOULD_BE_LOST',
       'CLI_VOLUME_UNVERIFIED',
       'CLI_VOLUME_DAMAGED',
     ];

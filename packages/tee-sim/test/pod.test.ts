@@ -1,6 +1,7 @@
 /** Guests in pods: their own hardware, with the keys of a Secret that is only read. */
 import { createHash, randomBytes } from 'node:crypto';
 import { chmodSync, readdirSync, writeFileSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { beforeAll, describe, expect, it } from 'vitest';
@@ -61,6 +62,14 @@ describe('a simulated guest in a pod', () => {
 
   it('has other host data with other initdata', async () => {
     expect(await verdictOn(podWith('another'))).toMatchObject({ ok: false });
+  });
+
+  it('reports the firmware level that the Secret gives its pod', async () => {
+    const updated = simDirectory();
+    const tcb = { ...PLATFORMS.Genoa.tcb, microcode: 99 };
+    writeFileSync(join(updated, `firmware.${hostname()}`), JSON.stringify(tcb));
+    const verdict = await verdictOn({ ...podWith(initdata), WITAN_SIM_KEYS: updated });
+    expect(verdict).toMatchObject({ ok: true, claims: { reportedTcb: tcb } });
   });
 
   it('writes nothing to the Secret', async () => {

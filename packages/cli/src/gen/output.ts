@@ -73,7 +73,7 @@ export interface Output {
 
   readonly DevUp: { readonly "ok": boolean; readonly "simulated": boolean; readonly "directory": string; readonly "endpoints": readonly (string)[]; readonly "referenceValues": string; readonly "clusterId": string; readonly "waitsForOwners": boolean; readonly "slots": readonly ({ readonly "slot": string; readonly "address": string; readonly "pid": number; readonly "tee": string })[] };
 
-  readonly Doctor: { readonly "ok": boolean; readonly "findings": readonly ({ readonly "check": string; readonly "state": string; readonly "found": string; readonly "next": string })[] };
+  readonly Doctor: { readonly "ok": boolean; readonly "findings": readonly ({ readonly "check": string; readonly "state": string; readonly "found": string; readonly "next": string })[]; readonly "firmware"?: readonly ({ readonly "slot": string; readonly "accepted": boolean; readonly "level": string; readonly "tcb": { readonly [name: string]: number | undefined }; readonly "required": string })[] | undefined };
 
   readonly DrillClone: { readonly "ok": boolean; readonly "drill": string; readonly "simulated": boolean; readonly "durationMs": number; readonly "steps": readonly (Output['Step'])[]; readonly "acknowledged": number; readonly "lost": number | null; readonly "leaks": readonly (string)[]; readonly "secondHistory": boolean; readonly "workloads": { readonly "connectionSurvived": boolean; readonly "messages": number; readonly "certificatesAccepted": boolean }; readonly "detected": readonly ({ readonly "event": string; readonly "count": number; readonly "quoted": string })[]; readonly "failures": readonly (string)[] };
 

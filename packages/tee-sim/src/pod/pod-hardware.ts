@@ -7,16 +7,20 @@
  * and its root is trusted only if a manifest lists it (I11).
  */
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
+import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { BUNDLE } from '../bundle.ts';
 import { measureProgram } from '../daemon/measure.ts';
 import { TeeSimError } from '../errors.ts';
+import { decodeFields } from '../hardware/field-table.ts';
 import { guestHardware, type GuestHardware } from '../hardware/guest-hardware.ts';
 import { SimulatedHost } from '../hardware/host.ts';
+import { SNP_OVERRIDES, type SnpOverrides } from '../hardware/snp-overrides.ts';
 import { readHierarchy } from '../hierarchy/store.ts';
 import { programNamed } from '../programs.ts';
+import { FieldReader } from '../wire/fields.ts';
 import { INITDATA_VARIABLE } from '../wire/guest-link.ts';
 
 /** Environment variable with the directory of the simulated hardware's keys. */
@@ -45,7 +49,19 @@ export async function podHardware(program: string, env: NodeJS.ProcessEnv): Prom
     configDigest: configDigest(env[INITDATA_VARIABLE] ?? ''),
     chip: hostname(),
   };
-  return guestHardware(new SimulatedHost(directory, hierarchy), inputs, {}, {});
+  const overrides = firmwareOf(join(directory, `firmware.${inputs.chip}`));
+  return guestHardware(new SimulatedHost(directory, hierarchy), inputs, { overrides }, {});
+}
+
+/** The optional key `firmware.POD` of the Secret holds the pod's TCB, as after a firmware update. */
+function firmwareOf(file: string): SnpOverrides {
+  if (!existsSync(file)) return {};
+  try {
+    const tcb: unknown = JSON.parse(readFileSync(file, 'utf8'));
+    return decodeFields(SNP_OVERRIDES, new FieldReader({ tcb }), false);
+  } catch (cause) {
+    throw noHardware(KEYS_VARIABLE, file, cause);
+  }
 }
 
 /** Like a confidential runtime, decompresses the annotation and hashes its content. */
