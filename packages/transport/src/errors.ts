@@ -40,6 +40,8 @@ const ERRORS = {
   IDENTITY_MISMATCH:
     'the private key, certificate and public key of the local identity do not match or are not P-256; create a new identity',
   LISTEN_FAILED: 'cannot listen; see the cause, as the port may be in use',
+  MEMORY_BUDGET_EXCEEDED:
+    'the caller held the most memory when the budget of all callers ran out; retry later',
   PEER_CERTIFICATE_MISSING: 'peer sent no certificate',
   PEER_CERTIFICATE_REFUSED:
     "the peer's certificate is too large, unreadable or not for a P-256 key",
@@ -47,6 +49,8 @@ const ERRORS = {
   PEER_IS_SELF: 'peer uses the local key',
   PEER_OVERLOADED: 'the server is overloaded; retry after the given time',
   PEER_REFUSED: 'the peer rejected the connection',
+  REQUEST_FRAMING_REFUSED:
+    'a gRPC request is compressed, too large, or has too many messages; send it uncompressed and within the limits',
   RESPONSE_MALFORMED: "the server's response is malformed",
   ROLE_REFUSED:
     'this endpoint does not accept peers of that role; use the correct address for the role',
@@ -151,4 +155,10 @@ export class PublicError extends CodedError {
  */
 export function throwIfBroken(error: unknown): void {
   if (error instanceof InvariantViolation) throw error;
+}
+
+/** The parser's message stays in the local log. */
+export function malformedRequest(cause: unknown): PublicError {
+  const message = 'request is not a well-formed message';
+  return new PublicError('INVALID_ARGUMENT', 'REQUEST_MALFORMED', message, {}, cause);
 }

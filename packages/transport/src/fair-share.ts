@@ -31,24 +31,34 @@ export function networkOf(address: string | undefined): string {
 }
 
 /**
- * Finds the network with the most connections, then the address in it with the most, and returns
- * that address's first connection. Ties go to the earlier connection.
+ * Finds the network that holds the most, then the address in it that holds the most, and returns
+ * that address's heaviest connection. Ties go to the earlier connection.
  *
  * @param held connections, the most expendable first
+ * @param weightOf what a connection holds; by default, connections are counted
  */
 export function chooseEvicted<Held extends { readonly caller: Caller }>(
   held: readonly Held[],
+  weightOf: (one: Held) => number = () => 1,
 ): Held | undefined {
   let candidates = held;
   for (let level = 0; level < IPV6_PREFIXES.length; level += 1) {
-    const groups = new Map<string | undefined, Held[]>();
+    const groups = new Map<string | undefined, { members: Held[]; weight: number }>();
     for (const one of candidates) {
-      const group = groups.get(one.caller[level]);
-      if (group === undefined) groups.set(one.caller[level], [one]);
-      else group.push(one);
+      const group = groups.get(one.caller[level]) ?? { members: [], weight: 0 };
+      group.members.push(one);
+      group.weight += weightOf(one);
+      groups.set(one.caller[level], group);
     }
-    candidates = [];
-    for (const group of groups.values()) if (group.length > candidates.length) candidates = group;
+    candidates = heaviest(groups.values(), ({ weight }) => weight)?.members ?? [];
   }
-  return candidates[0];
+  return heaviest(candidates, weightOf);
+}
+
+function heaviest<Item>(items: Iterable<Item>, weightOf: (item: Item) => number): Item | undefined {
+  let found: Item | undefined;
+  for (const item of items) {
+    if (found === undefined || weightOf(item) > weightOf(found)) found = item;
+  }
+  return found;
 }

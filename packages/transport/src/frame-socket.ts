@@ -2,7 +2,8 @@
  * Reads and writes frames on a TLS socket. The first failure (peer closed, timeout, malformed
  * frame) rejects every pending operation.
  *
- * Reads are pull-based, so a peer can fill only the socket's own buffer while no read is pending.
+ * Data moves to the parser as it arrives, up to the size of a whole exchange. The socket's own
+ * buffer would keep an object for every TLS record, however short.
  * Every write is awaited until its callback, because Node aborts the process
  * (`is_write_in_progress`) if a write is in flight when HTTP/2 takes over the socket. A peer that
  * does not read runs into the deadline, which destroys the socket.
@@ -14,6 +15,8 @@ import { decodeVerdict, encodeVerdict, type Verdict } from './verdict.ts';
 
 /** Time that a rejected peer has to read the verdict before the socket is destroyed. */
 const LINGER_MS = 500;
+/** What may follow the largest frame before that is read: a verdict, and the first requests. */
+const AHEAD_BYTES_MAX = 512 * 1024;
 
 export class FrameSocket {
   readonly limits: FrameLimits;
@@ -21,14 +24,24 @@ export class FrameSocket {
   readonly #parser: FrameParser;
   readonly #failed: PromiseWithResolvers<never> = Promise.withResolvers<never>();
   readonly #aborted = new AbortController();
-  readonly #onReadable = (): void => this.#wake();
+  readonly #onReceived: (bytes: number) => void;
+  readonly #onReadable = (): void => {
+    this.#pull();
+    this.#wake();
+  };
   readonly #onEnd = (): void => this.#peerClosed(undefined);
   readonly #onClose = (): void => this.#peerClosed(undefined);
   readonly #onError = (cause: unknown): void => this.#peerClosed(cause);
   #waiter: (() => void) | undefined;
   #failure: TransportError | undefined;
 
-  constructor(socket: TLSSocket, limits: FrameLimits) {
+  /** @param onReceived is told the size of each chunk */
+  constructor(
+    socket: TLSSocket,
+    limits: FrameLimits,
+    onReceived: (bytes: number) => void = () => undefined,
+  ) {
+    this.#onReceived = onReceived;
     this.limits = limits;
     this.#socket = socket;
     this.#parser = new FrameParser(limits);
@@ -126,7 +139,12 @@ export class FrameSocket {
   #pull(): boolean {
     const chunk = this.#socket.read() as Uint8Array | null;
     if (chunk === null) return false;
+    if (this.#failure !== undefined) return true;
     this.#parser.push(chunk);
+    this.#onReceived(chunk.byteLength);
+    if (this.#parser.pendingBytes > this.limits.evidenceBytesMax + AHEAD_BYTES_MAX) {
+      this.fail(new TransportError('APPLICATION_DATA_EARLY'));
+    }
     return true;
   }
 

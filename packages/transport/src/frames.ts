@@ -1,7 +1,6 @@
 /**
  * Frames of the attestation exchange: type (1 byte), payload length (4 bytes, big-endian), payload.
- * No I/O. An oversized frame is rejected from its header, so a peer can make this end buffer at
- * most one frame and one socket chunk.
+ * No I/O. An oversized frame is rejected from its header, so its payload is never awaited.
  */
 import { concatBytes } from '@witan/core';
 import { TransportError } from './errors.ts';
@@ -105,6 +104,7 @@ export class FrameParser {
   takeRest(): Uint8Array {
     const rest = this.#buffer.slice(0, this.#length);
     this.#length = 0;
+    this.#buffer = new Uint8Array(0);
     return rest;
   }
 

@@ -17,8 +17,9 @@ import { create, fromBinary, toBinary, type DescMessage } from '@bufbuild/protob
 import { unreachable } from '@witan/core';
 import { CALL_OVER, untilAborted } from './abortable.ts';
 import { toWireError } from './call-errors.ts';
+import { checkElements, type CallGuard } from './call-guard.ts';
 import type { AttestedPeer } from './channel.ts';
-import { PublicError, TransportError, throwIfBroken } from './errors.ts';
+import { malformedRequest, TransportError, throwIfBroken } from './errors.ts';
 import type { CallContext, MethodRegistration, ServiceRegistration } from './services.ts';
 
 type Message = ReturnType<typeof create>;
@@ -27,6 +28,8 @@ type Init = Parameters<typeof create>[1];
 /** The parts of a connection that its calls need. */
 export interface CallHost<Claims> {
   readonly peer: AttestedPeer<Claims>;
+  /** Undefined for a replica. */
+  readonly guard: CallGuard | undefined;
   /** Called with errors that are not sent to the caller. */
   readonly onPrivateError: (method: string, error: unknown) => void;
   /** Called when a call starts; the promise settles when it ends. */
@@ -79,20 +82,27 @@ function implement<Claims>(
     return wire;
   };
   const encode = (init: Init): Buffer => encodeMessage(method.output, init);
-  const decode = (bytes: Buffer): Message => decodeMessage(method.input, bytes);
+  const { guard } = host;
+  const decode = (bytes: Buffer): Message => {
+    if (guard !== undefined) checkElements(method.input, bytes);
+    return decodeMessage(method.input, bytes);
+  };
   switch (entry.kind) {
     case 'unary':
       return (call: ServerUnaryCall<Buffer, Buffer>, answer: sendUnaryData<Buffer>): void => {
         const context = contextOf(call, host.peer);
-        const run = async (): Promise<Init> => entry.handle(decode(call.request), context);
-        host.onCall(answerOnce(run, encode, context, answer, fail));
+        const handle = async (): Promise<Init> =>
+          entry.handle(decodeMessage(method.input, call.request), context);
+        const run = (): Promise<Init> =>
+          guard?.serve(method.input, call.request, context.signal, handle) ?? handle();
+        host.onCall(answerOnce(run, answer, guard, { encode, fail, signal: context.signal }));
       };
     case 'client_streaming':
       return (call: ServerReadableStream<Buffer, Buffer>, answer: sendUnaryData<Buffer>): void => {
         const context = contextOf(call, host.peer);
         const requests = readRequests(call, decode, context.signal);
         const run = async (): Promise<Init> => entry.handle(requests, context);
-        host.onCall(answerOnce(run, encode, context, answer, fail));
+        host.onCall(answerOnce(run, answer, guard, { encode, fail, signal: context.signal }));
       };
     case 'server_streaming':
       return (call: ServerWritableStream<Buffer, Buffer>): void => {
@@ -119,20 +129,24 @@ function contextOf<Claims>(call: AnyCall, peer: AttestedPeer<Claims>): CallConte
   return { peer, signal: controller.signal, deadlineMs: Number(call.getDeadline()) };
 }
 
-async function answerOnce<Claims>(
+async function answerOnce(
   run: () => Promise<Init>,
-  encode: (init: Init) => Buffer,
-  context: CallContext<Claims>,
   answer: sendUnaryData<Buffer>,
-  fail: (error: unknown) => ReturnType<typeof toWireError>['wire'],
+  guard: CallGuard | undefined,
+  { encode, fail, signal }: StreamEnds,
 ): Promise<void> {
   try {
-    const response = encode(await run());
-    answer(null, response);
+    const init = await run();
+    if (guard === undefined) answer(null, encode(init));
+    else if (!signal.aborted)
+      await guard.respond(
+        () => encode(init),
+        (response) => answer(null, response),
+      );
   } catch (error) {
     throwIfBroken(error);
     // A cancelled call has no reader, and its handler fails because of the abort signal.
-    if (!context.signal.aborted) answer(fail(error));
+    if (!signal.aborted) answer(fail(error));
   }
 }
 
@@ -207,12 +221,6 @@ function decodeMessage(schema: DescMessage, bytes: Uint8Array): Message {
   try {
     return fromBinary(schema, bytes);
   } catch (cause) {
-    throw new PublicError(
-      'INVALID_ARGUMENT',
-      'REQUEST_MALFORMED',
-      'request is not a well-formed message',
-      {},
-      cause,
-    );
+    throw malformedRequest(cause);
   }
 }

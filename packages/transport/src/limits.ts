@@ -36,11 +36,10 @@ export interface ServerLimits {
   readonly admittedSaturatedMax: number;
   /** Maximum open TCP connections, established or not. */
   readonly connectionsMax: number;
-  /**
-   * Maximum connections of unattested peers. With the per-connection limits, this bounds the memory
-   * that they can consume: connections x calls x message size.
-   */
+  /** Maximum connections of unattested peers. */
   readonly clientConnectionsMax: number;
+  /** The budget for the handshakes, requests and unsent responses of all peers but replicas. */
+  readonly memoryBytesMax: number;
   /** Idle timeout of a client's connection. */
   readonly clientIdleMs: number;
   /** Maximum connections that are still in their handshake. At most `connectionsMax`. */
@@ -92,6 +91,7 @@ export const SERVER_LIMITS: ServerLimits = {
   admittedSaturatedMax: 4,
   connectionsMax: 6_144,
   clientConnectionsMax: 64,
+  memoryBytesMax: 48 * MIB,
   clientIdleMs: 60_000,
   handshakesInFlightMax: 512,
   perRole: {

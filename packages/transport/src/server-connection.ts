@@ -4,9 +4,11 @@
  * connection costs each end.
  */
 import type { TLSSocket } from 'node:tls';
-import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { Server, ServerCredentials, type ServerOptions } from '@grpc/grpc-js';
 import type { Clock } from '@witan/core';
 import { Activity } from './activity.ts';
+import type { CallGuard } from './call-guard.ts';
+import { meterCalls } from './call-meter.ts';
 import type { CloseReason } from './channel.ts';
 import { TransportError, throwIfBroken } from './errors.ts';
 import type { ExchangeResult } from './exchange.ts';
@@ -19,6 +21,8 @@ import { Trust } from './trust.ts';
 export interface ConnectionHost<Claims> {
   readonly services: AttestedServerOptions<Claims>['services'];
   readonly clock: Clock;
+  /** Undefined for a replica. */
+  readonly guard: CallGuard | undefined;
   /** Idle timeout; undefined disables it. */
   readonly idleMs: number | undefined;
   readonly onPrivateError: (
@@ -51,7 +55,7 @@ export class EstablishedConnection<Claims> {
     this.#trust = new Trust(result, remoteAddress, host.clock, (reason) => this.close(reason));
     const { peer } = this.#trust;
     this.view = { id, peer, establishedAtMs: host.clock.now() };
-    this.#server = new Server(serverOptions(limits));
+    this.#server = new Server(serverOptions(limits, host.guard));
     this.#addServices(host);
     this.activity = new Activity(host.idleMs, () => this.close('idle'));
     socket.on('error', () => undefined);
@@ -94,6 +98,7 @@ export class EstablishedConnection<Claims> {
       for (const registration of host.services(peer)) {
         addService(this.#server, registration, {
           peer,
+          guard: host.guard,
           onCall: (call) => this.activity.track(call),
           onPrivateError: (method, error) => host.onPrivateError(this.view, method, error),
         });
@@ -110,13 +115,16 @@ export class EstablishedConnection<Claims> {
   }
 }
 
-function serverOptions(limits: ConnectionLimits): Record<string, number> {
-  const options: Record<string, number> = {
+function serverOptions(limits: ConnectionLimits, guard: CallGuard | undefined): ServerOptions {
+  const options: ServerOptions = {
     'grpc.enable_channelz': 0,
     'grpc.max_receive_message_length': limits.messageBytesMax,
     'grpc.max_send_message_length': limits.responseBytesMax ?? limits.messageBytesMax,
     'grpc.max_concurrent_streams': limits.concurrentCallsMax,
   };
+  if (guard !== undefined) {
+    options.interceptors = [meterCalls(() => guard.account, limits.messageBytesMax)];
+  }
   if (limits.keepaliveIdleMs > 0) {
     options['grpc.keepalive_time_ms'] = limits.keepaliveIdleMs;
     options['grpc.keepalive_timeout_ms'] = limits.keepaliveTimeoutMs;

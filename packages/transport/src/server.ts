@@ -15,6 +15,7 @@ import { assert, unreachable, type Clock } from '@witan/core';
 import { CALL_OVER } from './abortable.ts';
 import { AdmissionControl } from './admission.ts';
 import { addressKey, Attempt } from './attempt.ts';
+import { CallGuards, type CallGuard } from './call-guard.ts';
 import type {
   AttestedPeer,
   ChannelIdentity,
@@ -37,6 +38,7 @@ import { chooseEvicted, networkOf, type Caller } from './fair-share.ts';
 import { FrameSocket } from './frame-socket.ts';
 import { canonicalEvidenceTypes } from './hello.ts';
 import { SERVER_LIMITS, type ServerLimits } from './limits.ts';
+import { MemoryBudget, type Account } from './memory-budget.ts';
 import { EstablishedConnection } from './server-connection.ts';
 import type { ServiceRegistration } from './services.ts';
 import { ConcurrencyLimiter } from './turns.ts';
@@ -77,6 +79,8 @@ export interface ListenAddress {
 
 /** A server of attested connections. */
 export interface AttestedServer<Claims> {
+  /** The budget of all peers but replicas. Other listeners of the process may share it. */
+  readonly memory: MemoryBudget;
   /** @throws TransportError LISTEN_FAILED, SERVER_CLOSED */
   listen(address: ListenAddress): Promise<{ readonly port: number }>;
   connections(): readonly ServerConnection<Claims>[];
@@ -98,6 +102,11 @@ export interface AttestedServer<Claims> {
 const GRACE_MS = 1_000;
 const LISTEN_BACKLOG = 4_096;
 const REVERIFIED_PER_TURN = 16;
+/** A frame is held in the parser's buffer, which doubles as it grows, and as its payload. */
+const FRAME_COPIES = 3;
+/** Ordinary evidence, and one small call, are part of the cost of a connection. */
+const EVIDENCE_ALLOWANCE_BYTES = 64 * 1024;
+const CALL_ALLOWANCE_BYTES = 16 * 1024;
 
 /**
  * Makes a server; it listens once `listen` is called.
@@ -111,6 +120,8 @@ export function createAttestedServer<Claims>(
 }
 
 class Listener<Claims> implements AttestedServer<Claims> {
+  readonly memory: MemoryBudget;
+  readonly #guards: CallGuards;
   readonly #options: AttestedServerOptions<Claims>;
   readonly #limits: ServerLimits;
   readonly #verifiableTypes: readonly string[];
@@ -134,6 +145,8 @@ class Listener<Claims> implements AttestedServer<Claims> {
   constructor(options: AttestedServerOptions<Claims>) {
     this.#options = options;
     this.#limits = { ...SERVER_LIMITS, ...options.limits };
+    this.memory = new MemoryBudget(this.#limits.memoryBytesMax);
+    this.#guards = new CallGuards(this.memory);
     const turns = (): ConcurrencyLimiter => new ConcurrencyLimiter(this.#limits.turnsAtOnceMax);
     this.#turns = { replica: turns(), initializer: turns(), client: turns() };
     this.#admission = new AdmissionControl(this.#turns.initializer, this.#limits);
@@ -308,7 +321,10 @@ class Listener<Claims> implements AttestedServer<Claims> {
       socket.destroy();
       return;
     }
-    const frames = new FrameSocket(socket, this.#limits);
+    const account = this.#accountOf(attempt, EVIDENCE_ALLOWANCE_BYTES);
+    const frames = new FrameSocket(socket, this.#limits, (bytes) =>
+      account.add(bytes * FRAME_COPIES),
+    );
     attempt.frames = frames;
     try {
       let judgedAt = this.#reverifications;
@@ -330,14 +346,37 @@ class Listener<Claims> implements AttestedServer<Claims> {
         result = await frames.guard(reverifyPeer(result, this.#options.clock));
       }
       frames.release();
+      account.close();
       this.#establish(attempt, socket, result);
     } catch (caught) {
       const error = attempt.failure ?? asTransportError(caught);
       attempt.failure = error;
       attempt.isProtected = false;
       this.#report(attempt, error);
+      account.close();
       frames.end(error, verdictOf(error.code));
     }
+  }
+
+  #accountOf(attempt: Attempt, allowanceBytes: number): Account {
+    const { caller, remoteAddress } = attempt;
+    const evict = (): void => {
+      const error = new TransportError('MEMORY_BUDGET_EXCEEDED', {
+        expected: this.memory.limitBytes,
+      });
+      if (attempt.state === 'handshake') attempt.state = 'failed';
+      attempt.fail(error);
+      this.#emit({ kind: 'connection-dropped', remoteAddress, error });
+    };
+    return this.memory.open({ caller, allowanceBytes, evict });
+  }
+
+  #guardOf(attempt: Attempt, role: Role): CallGuard | undefined {
+    if (role === 'replica') return undefined;
+    const account = this.#accountOf(attempt, CALL_ALLOWANCE_BYTES);
+    if (attempt.raw.destroyed) account.close();
+    attempt.raw.once('close', () => account.close());
+    return this.#guards.guardOf(role, networkOf(attempt.raw.remoteAddress), account);
   }
 
   /** Runs `work` under the concurrency limit. The handshake timeout is suspended while queued. */
@@ -396,6 +435,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
   #establish(attempt: Attempt, socket: TLSSocket, result: ExchangeResult<Claims>): void {
     attempt.over();
     const { remoteAddress } = attempt;
+    const guard = this.#guardOf(attempt, result.role);
     const connection: EstablishedConnection<Claims> = new EstablishedConnection(
       this.#nextId,
       socket,
@@ -405,6 +445,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
       {
         services: this.#options.services,
         clock: this.#options.clock,
+        guard,
         idleMs: result.role === 'client' ? this.#limits.clientIdleMs : undefined,
         onPrivateError: ({ peer }, method, error) => {
           const { role, spkiSha256 } = peer;
@@ -428,6 +469,9 @@ class Listener<Claims> implements AttestedServer<Claims> {
     const handshakeMs = performance.now() - attempt.startedAtMs;
     const { role, spkiSha256 } = connection.view.peer;
     this.#emit({ kind: 'connection-established', remoteAddress, role, spkiSha256, handshakeMs });
+    // Evidence is kept for reverification.
+    const evidenceBytes = result.judged?.request.evidence.byteLength ?? 0;
+    guard?.account.add(Math.max(0, evidenceBytes - EVIDENCE_ALLOWANCE_BYTES));
   }
 
   #emit(event: TransportEvent): void {

@@ -32,12 +32,21 @@ export function countAhead(
 export class ConcurrencyLimiter {
   readonly #atOnceMax: number;
   readonly #nowMs: () => number;
+  readonly #turnMsMax: number;
   /** Non-empty queues by source, in round-robin order. */
   readonly #sources = new Map<string, Waiting[]>();
   #atWork = 0;
 
-  /** @param nowMs a monotonic clock */
-  constructor(atOnceMax: number, nowMs: () => number = () => performance.now()) {
+  /**
+   * @param nowMs a monotonic clock
+   * @param turnMsMax Infinity if a permit is never released early
+   */
+  constructor(
+    atOnceMax: number,
+    nowMs: () => number = () => performance.now(),
+    turnMsMax: number = TURN_MS_MAX,
+  ) {
+    this.#turnMsMax = turnMsMax;
     this.#atOnceMax = atOnceMax;
     this.#nowMs = nowMs;
   }
@@ -62,7 +71,7 @@ export class ConcurrencyLimiter {
       if (!isOver) this.#next();
       isOver = true;
     };
-    const timer = setTimeout(passOn, TURN_MS_MAX);
+    const timer = this.#turnMsMax === Infinity ? undefined : setTimeout(passOn, this.#turnMsMax);
     try {
       return await work();
     } finally {

@@ -1,6 +1,7 @@
 /**
  * The parts of grpc-js that this package uses although they are not public. When this fails after
- * an update, read client-credentials.ts, dial.ts and server-connection.ts against the new source.
+ * an update, read call-meter.ts, client-credentials.ts, dial.ts and server-connection.ts against
+ * the new source.
  */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -47,6 +48,14 @@ describe('grpc-js', () => {
 
   it('connects to the address of a resolver as it is, signal included', () => {
     expect(source('transport.js')).toContain('const socket = net.connect(address, () => {');
+  });
+
+  it('gives the first interceptor the call that reads and writes the stream', () => {
+    const calls = source('server-interceptors.js');
+    expect(calls).toContain('rawMessages = this.decoder.write(data);');
+    expect(calls).toContain('this.stream = stream;');
+    expect(calls).toContain('this.metadata = metadata;');
+    expect(calls).toMatch(/return interceptor\(methodDefinition, call\);\s+\}, baseCall\);/);
   });
 
   it('takes connections from outside on the server', () => {
