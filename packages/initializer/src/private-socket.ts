@@ -12,6 +12,7 @@ import { InitializerError } from './errors.ts';
 const PATH_BYTES_MAX = 107;
 /** To chown(2): leave the owner as it is. */
 const SAME_USER = -1;
+const CONNECTIONS_MAX = 1024;
 
 /** Stops listening and removes the socket. */
 export type CloseSocket = () => Promise<void>;
@@ -26,6 +27,7 @@ export async function listenPrivately(
   onConnection: (socket: Socket) => void,
 ): Promise<CloseSocket> {
   const server = createServer(onConnection);
+  server.maxConnections = CONNECTIONS_MAX;
   let staging: string | undefined;
   try {
     await requireFree(path);

@@ -3,6 +3,7 @@
  * an update after each change, and serves JWT-SVIDs. As with the files, access is controlled by
  * file permissions alone.
  */
+import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import {
   Server,
@@ -27,6 +28,8 @@ import {
   X509BundlesResponseSchema,
   X509SVIDResponseSchema,
 } from '@witan/protocol';
+import { meterCalls, type Account } from '@witan/transport';
+import { BUFFERS } from './buffers.ts';
 import type { Identity } from './identity.ts';
 import { JwtProfile, type AskCoordinator, type Refusal } from './tokens/profile.ts';
 
@@ -41,9 +44,10 @@ type Profile = 'x509' | 'jwt';
 
 /** Answers calls on the connections that it is given. */
 export class WorkloadApi {
+  readonly #accounts = new WeakMap<Http2Session, Account>();
   readonly #server = new Server({
+    interceptors: [meterCalls((session) => this.#accountOf(session), REQUEST_BYTES_MAX)],
     'grpc.enable_channelz': 0,
-    'grpc.max_receive_message_length': REQUEST_BYTES_MAX,
   });
   readonly #injector: ReturnType<Server['createConnectionInjector']>;
   readonly #subscribers = new Set<() => void>();
@@ -84,6 +88,18 @@ export class WorkloadApi {
 
   close(): void {
     this.#server.forceShutdown();
+  }
+
+  #accountOf(session: Http2Session): Account {
+    const known = this.#accounts.get(session);
+    if (known !== undefined) return known;
+    const account = BUFFERS.open({
+      caller: ['Workload API clients'],
+      evict: () => session.destroy(),
+    });
+    this.#accounts.set(session, account);
+    session.once('close', () => account.close());
+    return account;
   }
 
   #serve(call: Stream, profile: Profile, encode: Encode): void {

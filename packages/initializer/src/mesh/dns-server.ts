@@ -1,10 +1,13 @@
 /** Serves DNS over UDP and TCP to the pod's own programs. */
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { createServer, type Server, type Socket } from 'node:net';
+import { accountOf, writeCounted } from '../buffers.ts';
 import type { Family } from './addresses.ts';
 import { respond, type Answerer } from './dns-message.ts';
 
 const UDP_BYTES_MAX = 512;
+/** Responses that wait for the kernel. Further queries are dropped. */
+const UDP_QUEUE_MAX = 256;
 const TCP_BYTES_MAX = 0xffff;
 const TCP_CONNECTIONS_MAX = 256;
 const TCP_IDLE_MS = 10_000;
@@ -12,6 +15,7 @@ const TCP_IDLE_MS = 10_000;
 /** Creates an unbound socket. */
 export function createUdpResolver(answer: Answerer, family: Family): UdpSocket {
   const socket = createSocket(`udp${family}`, (query, { address, port }) => {
+    if (socket.getSendQueueCount() >= UDP_QUEUE_MAX) return;
     const response = respond(query, answer, UDP_BYTES_MAX);
     // If the response is lost, the client asks again.
     if (response !== undefined && port !== 0) socket.send(response, port, address, () => undefined);
@@ -31,20 +35,20 @@ export function createTcpResolver(answer: Answerer): Server {
 
 /** Each message is preceded by its length in two bytes. */
 function serve(socket: Socket, answer: Answerer): void {
+  const account = accountOf(socket, 'DNS clients');
   let pending: Buffer = Buffer.alloc(0);
-  const answerPending = (): void => {
+  let heldBytes = 0;
+  socket.on('data', (chunk: Buffer) => {
+    pending = Buffer.concat([pending, chunk]);
     while (pending.length >= 2 && pending.length >= 2 + pending.readUInt16BE(0)) {
-      if (socket.writableNeedDrain) return void socket.pause();
       const end = 2 + pending.readUInt16BE(0);
       const response = respond(pending.subarray(2, end), answer, TCP_BYTES_MAX);
-      if (response === undefined) return void socket.destroy();
+      if (response === undefined || socket.destroyed) return void socket.destroy();
       pending = pending.subarray(end);
-      socket.write(Buffer.concat([Buffer.of(response.length >> 8, response.length), response]));
+      const length = Buffer.of(response.length >> 8, response.length);
+      writeCounted(socket, Buffer.concat([length, response]), account);
     }
-    socket.resume();
-  };
-  socket.on('drain', answerPending).on('data', (chunk: Buffer) => {
-    pending = Buffer.concat([pending, chunk]);
-    answerPending();
+    account.add(pending.buffer.byteLength - heldBytes);
+    heldBytes = pending.buffer.byteLength;
   });
 }

@@ -1,5 +1,7 @@
 /** Copies bytes between applications and peers, within fixed limits on memory (I10). */
 import type { Duplex } from 'node:stream';
+import { MemoryBudget, type Account } from '@witan/transport';
+import { BUFFERS, writeCounted } from '../buffers.ts';
 import { countBuffer } from './buffer-collector.ts';
 import type { Channel, Reader } from './channel.ts';
 import { OUTSIDE, type Denial, type Edge, type EdgeCounters, type Telemetry } from './telemetry.ts';
@@ -8,12 +10,11 @@ import { OUTSIDE, type Denial, type Edge, type EdgeCounters, type Telemetry } fr
 export interface RelayLimits {
   /** Established connections, and those that are being set up. */
   readonly connections: number;
-  /** Bytes that wait for slow receivers. Above it, connections are reset. */
-  readonly bufferedBytes: number;
+  /** Replaces the budget that relays share with the rest of the process. */
+  readonly bufferedBytes?: number;
 }
 
-export const RELAY_LIMITS: RelayLimits = { connections: 16_384, bufferedBytes: 128 * 1024 * 1024 };
-const SWEEP_INTERVAL_MS = 100;
+const RELAY_LIMITS: RelayLimits = { connections: 16_384 };
 const BULK_BYTES = 8 * 1024;
 /** A sender is paused when this much waits for its receiver. */
 const BACKLOG_BYTES = 256 * 1024;
@@ -27,17 +28,26 @@ export interface Connection {
   readonly check: () => Denial | undefined;
 }
 
+/** What both directions of a connection share. */
+interface Relay {
+  readonly counters: EdgeCounters;
+  readonly account: Account;
+  readonly onClose: (isComplete: boolean) => void;
+}
+
 /** All relayed connections of a pod. */
 export class Relays {
   readonly #telemetry: Telemetry;
   readonly #limits: RelayLimits;
   readonly #open = new Set<Connection>();
+  readonly #buffers: MemoryBudget;
   #admitted = 0;
-  #sweep: NodeJS.Timeout | undefined;
 
   constructor(telemetry: Telemetry, limits: RelayLimits = RELAY_LIMITS) {
     this.#telemetry = telemetry;
     this.#limits = limits;
+    const { bufferedBytes } = limits;
+    this.#buffers = bufferedBytes === undefined ? BUFFERS : new MemoryBudget(bufferedBytes);
   }
 
   /** The number of connections that are established or being set up. */
@@ -60,8 +70,16 @@ export class Relays {
     }
     if (channel.duplex.destroyed) return false;
     this.#admitted += 1;
-    channel.duplex.on('close', () => (this.#admitted -= 1));
-    return true;
+    const account = this.#account(edge, (denial) => {
+      this.#telemetry.deny(denial);
+      channel.abort();
+    });
+    channel.duplex.on('close', () => {
+      this.#admitted -= 1;
+      account.close();
+    });
+    channel.countEarly(account);
+    return !channel.duplex.destroyed;
   }
 
   start(connection: Connection): void {
@@ -74,17 +92,19 @@ export class Relays {
     counters.opened += 1;
     counters.active += 1;
     this.#open.add(connection);
+    const account = this.#account(connection.edge, (cause) => this.#cut(connection, cause));
     let [openChannels, isReset] = [2, false];
     const onClose = (isComplete: boolean): void => {
       isReset ||= !isComplete;
       openChannels -= 1;
       if (openChannels > 0) return;
       this.#open.delete(connection);
+      account.close();
       counters.active -= 1;
       if (isReset) counters.reset += 1;
     };
-    this.#forward(peer, application, counters, 'receivedBytes', onClose);
-    this.#forward(application, peer, counters, 'sentBytes', onClose);
+    this.#forward(peer, application, { counters, account, onClose }, 'receivedBytes');
+    this.#forward(application, peer, { counters, account, onClose }, 'sentBytes');
   }
 
   /** Resets every connection that the current rules do not allow. */
@@ -96,16 +116,14 @@ export class Relays {
   }
 
   close(): void {
-    clearTimeout(this.#sweep);
     for (const connection of this.#open) abort(connection);
   }
 
   #forward(
     from: Channel,
     to: Channel,
-    counters: EdgeCounters,
+    { counters, account, onClose }: Relay,
     counter: 'sentBytes' | 'receivedBytes',
-    onClose: (isComplete: boolean) => void,
   ): void {
     const sink = to.duplex;
     let hasEnded = false;
@@ -113,8 +131,7 @@ export class Relays {
       data: (chunk) => {
         counters[counter] += chunk.length;
         countBuffer(chunk.length);
-        this.#sweep ??= setTimeout(() => this.#limitMemory(), SWEEP_INTERVAL_MS).unref();
-        return write(sink, chunk);
+        return write(sink, chunk, account);
       },
       end: () => {
         hasEnded = true;
@@ -134,21 +151,15 @@ export class Relays {
     else from.duplex.on('close', closed);
   }
 
-  #limitMemory(): void {
-    this.#sweep = undefined;
-    let total = 0;
-    for (const connection of this.#open) total += bufferedBytes(connection);
-    if (total <= this.#limits.bufferedBytes) return;
-    const detail = `slow receivers hold more than ${this.#limits.bufferedBytes} bytes in the proxy`;
-    const isOutside = ({ edge }: Connection): number => Number(edge.caller === OUTSIDE);
-    const victims = [...this.#open]
-      .filter((connection) => bufferedBytes(connection) > 0)
-      .sort((a, b) => isOutside(b) - isOutside(a) || bufferedBytes(b) - bufferedBytes(a));
-    for (const connection of victims) {
-      if (total <= this.#limits.bufferedBytes) return;
-      total -= bufferedBytes(connection);
-      this.#cut(connection, { ...connection.edge, reason: 'overloaded', detail });
-    }
+  #account(edge: Edge, cut: (denial: Denial) => void): Account {
+    return this.#buffers.open({
+      caller: [edge.caller],
+      isExpendable: edge.caller === OUTSIDE,
+      evict: () => {
+        const detail = `slow receivers hold more than ${this.#buffers.limitBytes} bytes in the proxy`;
+        cut({ ...edge, reason: 'overloaded', detail });
+      },
+    });
   }
 
   #cut(connection: Connection, denial: Denial): void {
@@ -159,25 +170,16 @@ export class Relays {
 }
 
 /** Returns false if the sender has to wait for `drain`. */
-function write(sink: Duplex, chunk: Buffer): boolean {
+function write(sink: Duplex, chunk: Buffer, account: Account): boolean {
   // Bulk data arrives one TLS record at a time. Send several with one system call.
   if (chunk.length >= BULK_BYTES && sink.writableCorked === 0) {
     sink.cork();
     setImmediate(() => sink.uncork());
   }
-  // A chunk can be a small view of a large buffer. Copy it if it has to wait.
-  const isView = sink.writableLength > 0 && chunk.length * 2 < chunk.buffer.byteLength;
-  return sink.write(isView ? Buffer.from(chunk) : chunk) || sink.writableLength < BACKLOG_BYTES;
+  return writeCounted(sink, chunk, account) || sink.writableLength < BACKLOG_BYTES;
 }
 
 function abort({ application, peer }: Connection): void {
   application.abort();
   peer.abort();
-}
-
-function bufferedBytes({
-  application: { duplex: one },
-  peer: { duplex: other },
-}: Connection): number {
-  return one.readableLength + one.writableLength + other.readableLength + other.writableLength;
 }

@@ -80,6 +80,11 @@ export class Rules {
     return caller?.ports.includes(port) && !isReservedMeshPort(port) ? caller.address : undefined;
   }
 
+  /** Whether a workload may connect to any of this pod's ports. */
+  isCaller(workload: string): boolean {
+    return this.#callers.has(workload);
+  }
+
   /** How a port accepts callers from outside the mesh; undefined if it does not. */
   ingressMode(port: number): MeshIngress['mode'] | undefined {
     if (isReservedMeshPort(port)) return undefined;

@@ -1,6 +1,8 @@
 /** The plaintext ports of a meshed pod: readiness and probe results, and optionally metrics. */
 import { createServer, type Server } from 'node:http';
 import type { Socket } from 'node:net';
+import { networkOf } from '@witan/transport';
+import { accountOf } from '../buffers.ts';
 import type { Probes } from './probes.ts';
 import type { Telemetry } from './telemetry.ts';
 
@@ -8,6 +10,8 @@ import type { Telemetry } from './telemetry.ts';
 const IDLE_MAX = 256;
 const CONNECTIONS_MAX = 4096;
 const REQUEST_TIMEOUT_MS = 5000;
+/** A connection with the largest headers that Node accepts. */
+const REQUEST_BYTES = 48 * 1024;
 
 type Send = (status: number, body?: string) => void;
 
@@ -33,9 +37,16 @@ function createPlainServer(handle: (path: string, send: Send) => void): Server {
   const options = { requestTimeout: REQUEST_TIMEOUT_MS, connectionsCheckingInterval: 1000 };
   const headers = { 'content-type': 'text/plain; version=0.0.4', connection: 'close' };
   const idle = new Set<Socket>();
-  const server = createServer(options, ({ url = '', socket }, response) => {
-    idle.delete(socket);
-    handle(url, (status, body) => response.writeHead(status, headers).end(body));
+  const server = createServer(options, (request, response) => {
+    const { url = '', socket } = request.resume();
+    // Node would queue a response for each further request on a connection.
+    if (!idle.delete(socket)) return void socket.destroy();
+    const account = accountOf(socket, networkOf(socket.remoteAddress));
+    account.add(REQUEST_BYTES);
+    handle(url, (status, body = '') => {
+      account.add(body.length);
+      response.writeHead(status, headers).end(body);
+    });
   });
   server.on('connection', (socket: Socket) => {
     const [oldest] = idle;
@@ -43,6 +54,5 @@ function createPlainServer(handle: (path: string, send: Send) => void): Server {
     idle.add(socket.on('close', () => idle.delete(socket)));
   });
   server.maxConnections = CONNECTIONS_MAX;
-  server.maxRequestsPerSocket = 1;
   return server;
 }

@@ -6,6 +6,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { TLSSocket } from 'node:tls';
+import { chooseEvicted } from '@witan/transport';
 import { ABORTED, ignore, SocketChannel, StreamChannel } from './channel.ts';
 import type { DialApplication } from './dial.ts';
 import type { Peer } from './peer-verifier.ts';
@@ -22,8 +23,14 @@ import {
 
 /** Per calling workload, so that one workload cannot lock the others out. */
 const TUNNELS_MAX = 1024;
-/** Streams per tunnel that may wait for the Coordinators. Further ones are refused at once. */
+/** Tunnels of all workloads together, and of those that have no edge to this pod. */
+const ALL_TUNNELS_MAX = 2048;
+const STRANGER_TUNNELS_MAX = 128;
+/** Streams that may wait for the Coordinators, per tunnel and in all. Others are refused at once. */
 const HELD_STREAMS_MAX = 256;
+const ALL_HELD_STREAMS_MAX = 4096;
+/** The host is limited because Node keeps it for the life of the stream. */
+const AUTHORITY = /^.{0,255}:(\d{1,5})$/;
 const SERVER_OPTIONS = {
   ...SESSION_OPTIONS,
   // Applications reset connections at any rate. The default limit would close the whole tunnel.
@@ -44,6 +51,7 @@ export class TunnelServer {
   readonly #applications: Applications;
   readonly #tunnels = new Set<Tunnel>();
   readonly #counts = new Map<string, number>();
+  #heldStreams = 0;
 
   constructor(context: ProxyContext, applications: Applications) {
     this.#context = context;
@@ -79,6 +87,22 @@ export class TunnelServer {
     if (chain === undefined || socket.destroyed) return;
     const session = performServerHandshake(socket, SERVER_OPTIONS);
     this.#serve(new Tunnel(session, { peer, chain }, 'inbound', this.#context));
+    const { rules } = state();
+    const strangers = [...this.#tunnels].filter((one) => !rules.isCaller(one.peer.workload));
+    if (strangers.length > STRANGER_TUNNELS_MAX) this.#evict(strangers, port);
+    else if (this.#tunnels.size > ALL_TUNNELS_MAX) this.#evict([...this.#tunnels], port);
+  }
+
+  /** Closes the oldest tunnel of the workload that has the most. */
+  #evict(tunnels: readonly Tunnel[], port: number): void {
+    const evicted = chooseEvicted(
+      tunnels.map((one) => ({ one, caller: [one.peer.workload] })),
+    )?.one;
+    if (evicted === undefined) return;
+    const cause = { reason: 'overloaded', detail: 'the proxy has too many tunnels' } as const;
+    this.#context.telemetry.deny({ ...this.#edge(evicted.peer, port), ...cause }, 'cut');
+    this.#tunnels.delete(evicted);
+    evicted.abort();
   }
 
   #serve(tunnel: Tunnel<ServerHttp2Session>): void {
@@ -95,10 +119,12 @@ export class TunnelServer {
     const held = { count: 0 };
     session.on('stream', (stream, headers) => {
       if (headers[':method'] === 'CONNECT') {
-        return void this.#connect(stream, headers, peer, held).catch((error: unknown) => {
-          this.#context.telemetry.fault(error);
-          stream.destroy(ABORTED);
-        });
+        return void this.#connect(stream, requestOf(headers), peer, held).catch(
+          (error: unknown) => {
+            this.#context.telemetry.fault(error);
+            stream.destroy(ABORTED);
+          },
+        );
       }
       stream.on('error', ignore);
       if (headers[':path'] !== CHAIN_PATH) return respond(stream, 404);
@@ -110,19 +136,21 @@ export class TunnelServer {
 
   async #connect(
     stream: ServerHttp2Stream,
-    headers: IncomingHttpHeaders,
+    { port, needsReady }: ConnectRequest,
     peer: Peer,
     held: { count: number },
   ): Promise<void> {
     const { state, refresh, relays, telemetry } = this.#context;
-    const channel = new StreamChannel(stream);
-    // The port comes from inside the tunnel, because the host can change the outer one.
-    const port = Number(/:(\d{1,5})$/.exec(headers[':authority'] ?? '')?.[1] ?? 0);
+    // A proxy waits for the response before it sends, so nothing has to be buffered until then.
+    const channel = new StreamChannel(stream, () => stream.headersSent);
     const addressOf = (): number | undefined => state().rules.callerAddress(peer.workload, port);
-    if (addressOf() === undefined && held.count < HELD_STREAMS_MAX) {
+    const mayHold = held.count < HELD_STREAMS_MAX && this.#heldStreams < ALL_HELD_STREAMS_MAX;
+    if (addressOf() === undefined && port > 0 && mayHold) {
       // The caller's proxy allowed the call, so it may have a newer manifest.
       held.count += 1;
+      this.#heldStreams += 1;
       await refresh();
+      this.#heldStreams -= 1;
       held.count -= 1;
     }
     const check = (): Denial | undefined =>
@@ -132,7 +160,7 @@ export class TunnelServer {
       telemetry.deny(state().rules.callerDenial(peer.workload, port));
       return respond(stream, 403);
     }
-    if (READY_HEADER in headers && !this.#applications.isReady()) return respond(stream, 503);
+    if (needsReady && !this.#applications.isReady()) return respond(stream, 503);
     const edge = this.#edge(peer, port);
     if (!relays.admit(channel, edge)) return;
     const socket = await this.#applications.dial(address, port);
@@ -147,6 +175,18 @@ export class TunnelServer {
     const target = `${this.#context.state().rules.workload}:${port}`;
     return { direction: 'inbound', caller: workload, target };
   }
+}
+
+interface ConnectRequest {
+  readonly port: number;
+  readonly needsReady: boolean;
+}
+
+/** Lets go of the headers, which can be large. */
+function requestOf(headers: IncomingHttpHeaders): ConnectRequest {
+  // The port comes from inside the tunnel, because the host can change the outer one.
+  const port = Number(AUTHORITY.exec(headers[':authority'] ?? '')?.[1] ?? 0);
+  return { port, needsReady: READY_HEADER in headers };
 }
 
 const NO_DATE = { sendDate: false, endStream: false };

@@ -7,6 +7,7 @@
  */
 import type { Http2Session, IncomingHttpHeaders, SessionOptions } from 'node:http2';
 import type { TLSSocket } from 'node:tls';
+import { countUnread } from '../buffers.ts';
 import { ABORTED, ignore } from './channel.ts';
 import { readChain, type Chain, type Peer, type Verdict } from './peer-verifier.ts';
 import type { ProxyContext } from './state.ts';
@@ -53,7 +54,7 @@ export async function authenticate(
   const chain = isTunnel ? readChain([sent?.raw, sent?.issuerCertificate?.raw]) : undefined;
   const verdict = context.state().verifier.verify(chain);
   if (verdict.kind !== 'unknown-ca') return { ...verdict, chain };
-  await context.refresh();
+  await countUnread(socket, context.refresh());
   return { ...context.state().verifier.verify(chain), chain };
 }
 

@@ -7,6 +7,8 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
+import type { Account } from '@witan/transport';
+import { accountOf, costOf } from '../buffers.ts';
 import { InitializerError } from '../errors.ts';
 import { keyFile, TOKEN_FILE } from './files.ts';
 import { decrypt, encrypt, failure, type Answer } from './operations.ts';
@@ -23,6 +25,8 @@ const REQUEST_TIMEOUT_MS = 10_000;
  */
 export async function serveTransit(port: number, directory: string): Promise<() => void> {
   const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS }, (request, response) => {
+    // A response without a socket is queued behind an earlier one, after which the connection ends.
+    if (response.socket === null) return void request.socket.destroy();
     answer(request, directory).then(
       ({ status, body }) => {
         response.writeHead(status, { 'content-type': 'application/json', connection: 'close' });
@@ -44,7 +48,7 @@ export async function serveTransit(port: number, directory: string): Promise<() 
 async function answer(request: IncomingMessage, directory: string): Promise<Answer> {
   const read = (name: string): Promise<Buffer | undefined> =>
     readFile(join(directory, name)).catch(() => undefined);
-  const body = await readBody(request);
+  const body = await readBody(request, accountOf(request.socket, 'transit clients'));
   const token = await read(TOKEN_FILE);
   if (token === undefined) {
     return failure(503, 'this pod has no transit keys; list them in the manifest as transitKeys');
@@ -69,12 +73,17 @@ async function answer(request: IncomingMessage, directory: string): Promise<Answ
 }
 
 /** Discards the rest of a body that is too large, so that its sender receives the error. */
-async function readBody(request: AsyncIterable<Buffer>): Promise<Buffer | undefined> {
+async function readBody(
+  request: AsyncIterable<Buffer>,
+  account: Account,
+): Promise<Buffer | undefined> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of request) {
     bytes += chunk.length;
-    if (bytes <= BODY_BYTES_MAX) chunks.push(chunk);
+    if (bytes > BODY_BYTES_MAX) continue;
+    chunks.push(chunk);
+    account.add(costOf(chunk));
   }
   return bytes <= BODY_BYTES_MAX ? Buffer.concat(chunks) : undefined;
 }

@@ -52,6 +52,7 @@ function stalled(bytes: number): Channel {
   const channel = {
     duplex,
     read: (reader: Reader) => void reader.data(Buffer.alloc(bytes)),
+    countEarly: () => undefined,
     resume: () => undefined,
     write: (chunk: Buffer) => duplex.write(chunk),
     abort: () => void duplex.destroy(),
@@ -62,12 +63,12 @@ function stalled(bytes: number): Channel {
 test('outside callers are cut before mesh streams when memory is short', async () => {
   const relays = new Relays(new Telemetry(() => undefined), {
     connections: 9,
-    bufferedBytes: 1000,
+    bufferedBytes: 100_000,
   });
   onTestFinished(() => relays.close());
   const callers = [
-    ['web', 900],
-    [OUTSIDE, 200],
+    ['web', 90_000],
+    [OUTSIDE, 20_000],
     [OUTSIDE, 0],
   ] as const;
   const peers = callers.map(([caller, bytes]) => {
