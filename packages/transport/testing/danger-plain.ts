@@ -86,6 +86,7 @@ export async function dangerServePlain(
   };
   for (const registration of services) {
     addService(server, registration, {
+      guard: undefined,
       peer: anybody,
       onPrivateError: () => undefined,
       onCall: () => undefined,
