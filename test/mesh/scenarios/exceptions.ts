@@ -1,7 +1,7 @@
 /** Traffic that crosses the boundary of the mesh: only what is declared passes. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdirSync, rmdirSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { MESH_GROUP, MESH_PORTS } from '@witan/manifest';
@@ -148,13 +148,15 @@ async function guest(stage: Stage): Promise<void> {
   shell('mkdir -p /run/cgroup; mountpoint -q /run/cgroup || mount -t cgroup2 none /run/cgroup');
   const root = `/run/cgroup/witan-mesh-test-${Date.now()}`;
   const agent = join(root, 'system.slice/kata-agent.service');
-  const container = join(root, 'kubepods/container');
-  const groups = [root, join(root, 'system.slice'), agent, join(root, 'kubepods'), container];
-  for (const group of groups) mkdirSync(group);
+  const container = join(root, 'kubepods/pod/container');
+  const initializer = join(root, 'kubepods/pod/initializer');
+  for (const group of [agent, container, initializer]) mkdirSync(group, { recursive: true });
   const enter = (group: string): string => `echo $$ > ${group}/cgroup.procs`;
   const asSidecar = `setpriv --regid=${MESH_GROUP} --clear-groups`;
   const mount = ['sh', '-ec', 'mount -t cgroup2 none /sys/fs/cgroup; exec "$@"', 'sh'];
-  const wrapper = ['sh', '-ec', `${enter(root)}; exec "$@"`, 'sh', 'unshare', '--cgroup', ...mount];
+  // Like Kata's agent, which gives each container a cgroup namespace.
+  const own = `${enter(initializer)}; exec unshare --cgroup --mount "$@"`;
+  const wrapper = ['sh', '-ec', own, 'sh', ...mount];
   try {
     stage.host.records.set('registry.example', [HOST_IPV4]);
     for (const name of ['closed', 'open']) {
@@ -170,6 +172,8 @@ async function guest(stage: Stage): Promise<void> {
         (await pod.try(`${enter(container)}; ${evidence}`)).output,
         name === 'open' ? /^evidence/ : /refused/,
       );
+      // A registry cannot redirect a pull to the pod.
+      assert.match((await pod.try(`${enter(agent)}; ${evidence}`)).output, /refused/);
       // Image pulls work without a sidecar, and only from the agent's cgroup.
       const dig = `dig +short +tries=1 -b 0.0.0.0#40000 @${HOST_IPV4}`;
       assert.equal(await pod.run(`${enter(agent)}; ${dig} registry.example`), HOST_IPV4);
@@ -188,7 +192,7 @@ async function guest(stage: Stage): Promise<void> {
   } finally {
     await stage.clear();
     await until('empty cgroups', () => shell(`cat ${root}/cgroup.events`).includes('populated 0'));
-    for (const group of groups.toReversed()) rmdirSync(group);
+    shell(`find ${root} -depth -type d -exec rmdir {} +`);
   }
 }
 

@@ -13,9 +13,6 @@
 import { MESH_GROUP, MESH_PORTS, type MeshFirewall } from '@witan/manifest';
 import { VIRTUAL_IPV4, VIRTUAL_IPV6 } from './addresses.ts';
 
-/** The cgroup of the Kata agent and the programs that pull images for it. */
-export const GUEST_CGROUP: string = 'system.slice/kata-agent.service';
-
 /** Packet marks: who sent a packet. Packets of applications have the mark 0. */
 const WITAN = 1;
 const GUEST = 2;
@@ -29,7 +26,17 @@ const SYN = 'tcp flags & (syn | ack | rst | fin) == syn';
 const NEIGHBOR_DISCOVERY =
   'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, nd-router-solicit, nd-router-advert,' +
   ' mld-listener-query, mld-listener-report, mld2-listener-report }';
-const IN_GUEST = `socket cgroupv2 level 2 "${GUEST_CGROUP}"`;
+/**
+ * Matches the sockets of all containers, and not those of the Kata agent and its image pulls.
+ *
+ * The agent gives each container a cgroup namespace, so the initializer cannot name the agent's
+ * cgroup. Levels count from that namespace, and only a socket at least as deep as the initializer
+ * has a level 0. The comparison is then true, because no cgroup has the ID of a file. The guest
+ * policy keeps all containers at one depth, below the agent.
+ */
+const IN_CONTAINER = 'socket cgroupv2 level 0 != "cgroup.procs"';
+/** Fails, like `IN_CONTAINER`, for a packet whose socket is missing or not yet established. */
+const HAS_SOCKET = 'socket mark 0';
 const RANGES = [
   { ip: 'ip', virtual: VIRTUAL_IPV4, loopback: '127.0.0.0/8' },
   { ip: 'ip6', virtual: VIRTUAL_IPV6, loopback: '::1' },
@@ -38,7 +45,7 @@ const RANGES = [
 /**
  * A script for `nft -f`, which applies it in one transaction. Applying it again changes nothing.
  *
- * @param hasGuest whether `GUEST_CGROUP` exists; it does not in simulated pods
+ * @param hasGuest whether the guest's own programs can be told from containers, and may pull images
  */
 export function firewallRules(settings: MeshFirewall, hasGuest: boolean): string {
   const chains = [
@@ -73,7 +80,8 @@ function incomingChains(settings: MeshFirewall, hasGuest: boolean): readonly str
       `ct mark ${INCOMING} ct direction original tcp dport { ${inbound}, ${http} } accept`,
       `${isReply} meta l4proto tcp accept`,
       // Check the receiver too, or an application that reuses the port gets the host's DNS answers.
-      hasGuest && `${isReply} meta l4proto udp ${IN_GUEST} accept`,
+      hasGuest && `${isReply} meta l4proto udp ${IN_CONTAINER} drop`,
+      hasGuest && `${isReply} meta l4proto udp ${HAS_SOCKET} accept`,
       `${isError} icmp type destination-unreachable accept`,
       `${isError} icmpv6 type { destination-unreachable, packet-too-big } accept`,
       `${NEIGHBOR_DISCOVERY} accept`,
@@ -91,10 +99,18 @@ function senderChains({ evidence }: MeshFirewall, hasGuest: boolean): readonly s
       !evidence && `tcp dport ${MESH_PORTS.evidence} fib daddr type local reject with tcp reset`,
       'accept',
     ]),
+    // A registry can redirect a pull to any address, so the guest may not connect to the pod.
+    chain('guest', undefined, [
+      `meta mark set ${GUEST}`,
+      'meta oiftype != loopback accept',
+      'ct direction reply accept',
+      'reject',
+    ]),
     chain('sender', 'filter hook output priority mangle', [
       'meta mark set 0',
       `meta skgid ${MESH_GROUP} meta mark set ${WITAN} accept`,
-      hasGuest && `${IN_GUEST} meta mark set ${GUEST} accept`,
+      hasGuest && `meta skgid != ${MESH_GROUP} ${IN_CONTAINER} goto application`,
+      hasGuest && `meta skuid 0 ${HAS_SOCKET} goto guest`,
       `meta skgid != ${MESH_GROUP} goto application`,
       `meta l4proto tcp meta mark set ${KERNEL}`,
     ]),

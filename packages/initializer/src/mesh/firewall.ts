@@ -3,10 +3,11 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { MESH_GROUP, type MeshFirewall } from '@witan/manifest';
 import { InitializerError } from '../errors.ts';
-import { firewallRules, GUEST_CGROUP } from './firewall-rules.ts';
+import { firewallRules } from './firewall-rules.ts';
 
 const NFT = '/usr/sbin/nft';
-const CGROUP_PATH = `/sys/fs/cgroup/${GUEST_CGROUP}`;
+/** Exists in every cgroup of version 2 except the root, so only in a cgroup namespace. */
+const OWN_CGROUP = '/sys/fs/cgroup/cgroup.type';
 const TIMEOUT_MS = 60_000;
 
 /**
@@ -25,16 +26,16 @@ export function joinMeshGroup(): void {
 }
 
 /**
- * @param needsGuest whether this is a real guest, whose image pulls must keep working
+ * @param needsGuest whether to fail if image pulls would stop; simulated pods can run under runc
  * @throws InitializerError INITIALIZER_MESH_FAILED
  */
 export function loadFirewall(settings: MeshFirewall, needsGuest: boolean): void {
-  const hasGuest = existsSync(CGROUP_PATH);
+  const hasGuest = existsSync(OWN_CGROUP);
   if (needsGuest && !hasGuest) {
     const message =
-      "the Kata agent's cgroup was not found, so the firewall would block image pulls; " +
+      'this container has no cgroup namespace, so the firewall would block image pulls; ' +
       'use a guest image with systemd and cgroup v2';
-    const fields = { expected: CGROUP_PATH, found: 'no such directory' };
+    const fields = { expected: OWN_CGROUP, found: 'no such file' };
     throw new InitializerError('INITIALIZER_MESH_FAILED', message, { fields });
   }
   // As an argument: Node's standard input is a socket, which `nft -f -` cannot open.
@@ -46,7 +47,7 @@ export function loadFirewall(settings: MeshFirewall, needsGuest: boolean): void 
   if (status === 0) return;
   const message =
     'the firewall rules cannot be loaded; the initializer needs user 0, the capability ' +
-    'NET_ADMIN and a kernel with nftables (Kata 3.23 or later)';
+    'NET_ADMIN and a kernel with nftables (Kata 4.0 or later)';
   const fields = { found: (error?.message ?? stderr).trim().split('\n')[0] ?? '' };
   throw new InitializerError('INITIALIZER_MESH_FAILED', message, { fields });
 }

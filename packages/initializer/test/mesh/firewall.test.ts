@@ -19,8 +19,8 @@ test("a container outside the mesh's group does not start", () => {
   expect(joinMeshGroup).toThrow(failure(process.getegid?.()));
 });
 
-test('a real guest with an unknown cgroup layout does not start (I10)', () => {
-  expect(() => loadFirewall(SETTINGS, true)).toThrow(failure('no such directory'));
+test('a real guest without cgroup namespaces does not start (I10)', () => {
+  expect(() => loadFirewall(SETTINGS, true)).toThrow(failure('no such file'));
   expect(spawnSync).not.toHaveBeenCalled();
 });
 
