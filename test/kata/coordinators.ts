@@ -1,0 +1,57 @@
+/** Three Coordinators in native guests, installed as for SEV-SNP hardware. */
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { COORDINATORS, Kubernetes, Owner } from '@witan/suite';
+import { clusterOf, WAIT_MS } from './cluster.ts';
+import { DIST, REGISTRY_URL } from './registry.ts';
+import { atMostOnce, step, type Rig } from './rig.ts';
+
+const VALUES = 'witan-reference-values.json';
+const DEVICE = '"/dev/witan-data"';
+
+const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+
+/**
+ * The remote hypervisor cannot attach a block device. This removes the Coordinators' device from
+ * their pods and their policy, so that they keep their journal in the container's /dev.
+ */
+function withoutBlockDevice(owner: Owner, yaml: string): string {
+  const [annotation = ''] = /H4sI[\w+/=]+/.exec(yaml) ?? [];
+  const initdata = gunzipSync(Buffer.from(annotation, 'base64')).toString();
+  const changed = initdata.replace(new RegExp(`("devices":\\s*\\[)\\s*${DEVICE}\\s*`), '$1');
+  assert.notEqual(changed, initdata, 'the policy lists the block device');
+  owner.write(VALUES, owner.read(VALUES).replaceAll(sha256(initdata), sha256(changed)));
+  owner.write(`coordinator-initdata/${sha256(changed)}.toml`, changed);
+  return yaml
+    .replace(annotation, gzipSync(changed).toString('base64'))
+    .replaceAll(/^( +)(volumeDevices|volumeClaimTemplates):\n(\1 .*\n)+/gm, '');
+}
+
+async function install(rig: Rig): Promise<Owner> {
+  const { registry } = await clusterOf(rig);
+  process.env['WITAN_IMAGE_MIRROR'] = `registry.example.com=${REGISTRY_URL}`;
+  process.env['WITAN_IMAGE_CACHE'] = process.env['WITAN_IMAGE_PROXY'] = 'none';
+  const owner = new Owner(new Kubernetes('shop'), join(rig.directory, 'owner'), DIST);
+  const { cluster } = owner;
+  await step('started three Coordinators', async () => {
+    const { coordinatorValues: coordinators, workloadValues: workload } = registry.hardware;
+    const values = owner.write('guest-image.json', JSON.stringify({ coordinators, workload }));
+    await owner.witan(['owner', 'create', '--name', owner.name, '--out', 'witan-deployment/keys']);
+    const yaml = await owner.witan([
+      'install',
+      '--tee=snp',
+      `--namespace=${cluster.namespace}`,
+      `--reference-values-from=${values}`,
+      `--owner=${owner.keyFile.replace('.key.', '.pub.')}`,
+    ]);
+    await cluster.create();
+    await cluster.apply(withoutBlockDevice(owner, yaml));
+    await cluster.ready(COORDINATORS, 3, WAIT_MS);
+  });
+  return owner;
+}
+
+/** Installs the Coordinators when the first scenario needs them, and returns their owner. */
+export const ownerOf: (rig: Rig) => Promise<Owner> = atMostOnce(install);

@@ -1,0 +1,12 @@
+/** The scenarios, by their names on the command line, in the order in which they run. */
+import type { Scenario } from '../rig.ts';
+import { closedGuestScenario } from './closed-guest.ts';
+import { killedInitializer, redirectedPull } from './hostile-host.ts';
+import { shopScenario } from './shop.ts';
+
+export const SCENARIOS: Readonly<Record<string, Scenario>> = {
+  'closed-guest': closedGuestScenario,
+  shop: shopScenario,
+  'redirected-pull': redirectedPull,
+  'killed-initializer': killedInitializer,
+};
