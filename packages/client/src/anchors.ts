@@ -117,19 +117,25 @@ export class Anchors {
     throw new ClientError('CLIENT_BELOW_FLOOR', fields);
   }
 
-  /** Pins the values of a checked response. */
-  accept(answer: AnswerAnchors, mark: HighWaterMark): void {
-    const { log, formerHistoryKeys } = this.knownOf(answer.clusterId);
-    this.#known = {
-      ...this.#known,
-      ...(log && { log }),
-      ...(formerHistoryKeys && { formerHistoryKeys }),
-      clusterId: answer.clusterId,
+  /**
+   * Raises the floor of a checked response's cluster, and pins its keys. It does not bind the client
+   * to that cluster.
+   */
+  accept(answer: AnswerAnchors): void {
+    const { clusterId, rootCertificate, mark } = answer;
+    const known = this.knownOf(clusterId);
+    // Responses may arrive out of order.
+    if (known.floor !== undefined && compareToFloor(mark.mark, known.floor).kind !== 'ok') return;
+    const next = {
       historyPublicKey: answer.historyPublicKey,
-      ...(answer.rootCertificate === undefined ? {} : { rootCertificate: answer.rootCertificate }),
-      ...later(this.#known.recovery, answer.recovery),
-      floor: this.#higher(floorOf(mark)),
+      ...known,
+      clusterId,
+      ...(rootCertificate && { rootCertificate }),
+      ...later(known.recovery, answer.recovery),
+      floor: floorOf(mark.mark),
     };
+    if (this.#known.clusterId === clusterId) this.#known = next;
+    else this.#stored = new Map(this.#stored).set(clusterId, next);
   }
 
   /** Switches to a new history key, after its links and their approvals were verified. */
@@ -166,12 +172,6 @@ export class Anchors {
   /** Stores the verified part of the history; undefined is ignored. */
   acceptVerified(verified: VerifiedPart | undefined): void {
     if (verified !== undefined) this.#known = { ...this.#known, verified };
-  }
-
-  /** Responses may arrive out of order. */
-  #higher(floor: Floor): Floor {
-    const { floor: known } = this.#known;
-    return known === undefined || compareToFloor(floor, known).kind === 'ok' ? floor : known;
   }
 
   #verifyMark(answer: AnswerAnchors): HighWaterMark {
@@ -250,7 +250,7 @@ function otherCluster(expected: string, found: string): ClientError {
 }
 
 /** Accepts the pinned root, or a root reached from it by a chain of cross-signed links. */
-function checkRoot(
+export function checkRoot(
   pinned: Uint8Array | undefined,
   found: Uint8Array,
   links: readonly RootLink[],

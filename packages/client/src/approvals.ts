@@ -27,13 +27,7 @@ import type { Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import { checkListed, type AppraisalSettings } from './coordinator-verifier.ts';
 import { ClientError } from './errors.ts';
-import {
-  clusterIdFromWire,
-  digestFromWire,
-  markFromWire,
-  plainText,
-  transitionFromWire,
-} from './wire.ts';
+import { digestFromWire, plainText, transitionFromWire } from './wire.ts';
 
 /** The change that an owner approves. */
 export type ApprovedAction =
@@ -117,7 +111,6 @@ export async function sendApproval(
 ): Promise<ApproveResult> {
   const { connection, timeoutMs } = attempt;
   const { action, approval, clusterId, previousTransition } = request;
-  const { floor } = anchors.known;
   anchors.checkCluster(clusterId);
   // Only a Coordinator that the manifest lists may learn it.
   if (action.kind === 'manifest') {
@@ -128,11 +121,6 @@ export async function sendApproval(
     approveMessage({ requestKey, previousTransition, action: await toSend(action), approval }),
     { timeoutMs },
   );
-  const found = clusterIdFromWire(wire.clusterId);
-  anchors.checkCluster(found);
-  const mark = markFromWire(wire.highWaterMark);
-  const { historyPublicKey } = wire;
-  anchors.check({ clusterId: found, historyPublicKey, mark }, floor);
   if (wire.inEffect && action.kind === 'manifest') {
     checkEffect(wire, request, action.manifest.digest, settings);
   }
@@ -193,7 +181,6 @@ export async function sendWithdrawal(
     withdrawMessage({ proposal, revocation }),
     { timeoutMs },
   );
-  anchors.checkCluster(clusterIdFromWire(wire.clusterId));
   return wire.isNew;
 }
 
@@ -203,7 +190,6 @@ export async function sendWithdrawal(
  */
 export async function fetchPending(
   attempt: Attempt,
-  anchors: Anchors,
   { crypto }: AppraisalSettings,
   withManifestOf?: Sha256Hex,
 ): Promise<PendingChanges> {
@@ -213,7 +199,6 @@ export async function fetchPending(
     { withManifestOf: withManifestOf === undefined ? new Uint8Array() : fromHex(withManifestOf) },
     { timeoutMs },
   );
-  anchors.checkCluster(clusterIdFromWire(wire.clusterId));
   const proposals = wire.proposals.map(async (proposal) => ({
     ...proposal,
     manifest: await unpackManifest(proposal.manifest),

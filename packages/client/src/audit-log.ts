@@ -19,7 +19,7 @@ import {
   type TreeHead,
 } from '@witan/manifest';
 import { AuditService } from '@witan/protocol';
-import type { AnswerAnchors, Anchors } from './anchors.ts';
+import type { Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import { ClientError } from './errors.ts';
 import { markFromWire, read } from './wire.ts';
@@ -76,28 +76,25 @@ const PAGES_MAX = 10_000;
 
 interface SignedResponse {
   readonly highWaterMark?: Parameters<typeof markFromWire>[0];
-  readonly historyPublicKey: Uint8Array;
 }
 
 /** @throws ClientError; RemoteError, TransportError */
 export async function fetchReceipt(
   attempt: Attempt,
   wanted: ReceiptOf,
-  anchors: Anchors,
   crypto: Crypto,
-): Promise<{ readonly receipt: Receipt; readonly leaf: LogLeaf; readonly answer: AnswerAnchors }> {
-  const { floor } = anchors.known;
+): Promise<{ readonly receipt: Receipt; readonly leaf: LogLeaf }> {
   const { connection, timeoutMs } = attempt;
   const request = { leaf: leafToWire(wanted) };
   const wire = await connection.unary(AuditService.method.getReceipt, request, { timeoutMs });
-  const { answer } = vouched(wire, anchors, floor);
+  const mark = markFromWire(wire.highWaterMark);
   const { historyPublicKey } = wire;
   const index = Number(wire.index);
-  const receipt = { leaf: wire.leaf, index, path: wire.path, mark: answer.mark, historyPublicKey };
-  const trust = { clusterId: answer.clusterId, historyPublicKey };
+  const receipt = { leaf: wire.leaf, index, path: wire.path, mark, historyPublicKey };
+  const trust = { clusterId: mark.mark.clusterId, historyPublicKey };
   const { leaf } = consistent(() => verifyReceipt(receipt, trust, crypto));
   checkAsked(wanted, index, leaf);
-  return { receipt, leaf, answer };
+  return { receipt, leaf };
 }
 
 /**
@@ -112,14 +109,14 @@ export async function fetchLeaves(
   range: LeafRange,
   anchors: Anchors,
   crypto: Crypto,
-): Promise<{ readonly fetched: FetchedLeaves; readonly answer: AnswerAnchors }> {
+): Promise<FetchedLeaves> {
   const { connection } = attempt;
   const reader = new LeafReader(attempt, anchors, crypto);
   const { seen, from, to: end } = await reader.locate(range);
   const part = await reader.read(from, end, new Set(range.kinds ?? LEAF_KINDS));
-  const { answer, mark, head } = await reader.vouchFor(part);
+  const { mark, head } = await reader.vouchFor(part);
   if (seen !== undefined && part.from !== seen.size) {
-    await checkLogContinues(attempt, seen, anchors, crypto);
+    await checkLogContinues(attempt, seen, crypto);
   } else if (seen !== undefined) {
     consistent(() => {
       verifyFrontier(seen, part.frontier, crypto);
@@ -129,7 +126,7 @@ export async function fetchLeaves(
   const isPruned = part.from > from;
   const to = part.root.size;
   const { leaves, from: first } = part;
-  return { fetched: { leaves, from: first, isPruned, to, head, mark, simulated }, answer };
+  return { leaves, from: first, isPruned, to, head, mark, simulated };
 }
 
 /** A contiguous range of the log. */
@@ -140,7 +137,7 @@ interface Part {
   readonly leaves: readonly NumberedLeaf[];
   /** The head of the log at the end of this range. */
   readonly root: TreeHead;
-  /** The verified mark and anchors of the first page. */
+  /** The verified mark of the first page. */
   readonly vouched: ReturnType<typeof vouched>;
 }
 
@@ -152,13 +149,11 @@ class LeafReader {
   readonly #attempt: Attempt;
   readonly #anchors: Anchors;
   readonly #crypto: Crypto;
-  readonly #floor: Anchors['known']['floor'];
 
   constructor(attempt: Attempt, anchors: Anchors, crypto: Crypto) {
     this.#attempt = attempt;
     this.#anchors = anchors;
     this.#crypto = crypto;
-    this.#floor = anchors.known.floor;
   }
 
   /** Determines the start and end of the range. An end of 0 means the newest leaf. */
@@ -170,7 +165,7 @@ class LeafReader {
     const seenOf = (mark: HighWaterMark): TreeHead | undefined =>
       sinceSeen ? this.#anchors.knownOf(mark.clusterId).log : undefined;
     if (isWhole && !sinceSeen) return { seen: undefined, from, to: 0 };
-    const { mark, head } = this.#vouched(await this.#ask(NO_LEAF, 0));
+    const { mark, head } = vouched(await this.#ask(NO_LEAF, 0));
     const seen = seenOf(mark);
     checkGrown(seen, head);
     const end = Math.min(to ?? head.size, head.size);
@@ -180,7 +175,7 @@ class LeafReader {
 
   async read(from: number, to: number, kinds: ReadonlySet<LeafKind>): Promise<Part> {
     const first = await this.#ask(from, to);
-    const whole = this.#vouched(first);
+    const whole = vouched(first);
     const begin = Number(first.from);
     const end = to === 0 ? whole.head.size : to;
     if (begin < from || (begin > end && end > 0)) throw malformed(`leaves from ${from}`, begin);
@@ -196,7 +191,6 @@ class LeafReader {
       if (log.size >= end) break;
       if (page.leaves.length === 0 || pages > PAGES_MAX) throw malformed(`${end} leaves`, log.size);
       page = await this.#ask(log.size, end);
-      this.#vouched(page);
     }
     const { frontier } = first;
     return { from: begin, frontier, leaves, root: log.head(), vouched: whole };
@@ -217,7 +211,7 @@ class LeafReader {
     const { connection, timeoutMs } = this.#attempt;
     const method = AuditService.method.getConsistency;
     const wire = await connection.unary(method, { size: BigInt(root.size) }, { timeoutMs });
-    const later = this.#vouched(wire);
+    const later = vouched(wire);
     consistent(() => {
       verifyConsistency(root, later.head, wire.path, this.#crypto);
     });
@@ -229,38 +223,29 @@ class LeafReader {
     const request = { from: BigInt(from), size: BigInt(size) };
     return connection.unary(AuditService.method.getLeaves, request, { timeoutMs });
   }
-
-  #vouched(wire: SignedResponse): ReturnType<typeof vouched> {
-    return vouched(wire, this.#anchors, this.#floor);
-  }
 }
 
 /** @throws ClientError CLIENT_LOG_INCONSISTENT; RemoteError, TransportError */
 export async function checkLogContinues(
   attempt: Attempt,
   seen: TreeHead,
-  anchors: Anchors,
   crypto: Crypto,
 ): Promise<TreeHead> {
-  const { floor } = anchors.known;
   const { connection, timeoutMs } = attempt;
   const request = { size: BigInt(seen.size) };
   const method = AuditService.method.getConsistency;
   const wire = await connection.unary(method, request, { timeoutMs });
-  const { head } = vouched(wire, anchors, floor);
+  const { head } = vouched(wire);
   consistent(() => {
     verifyConsistency(seen, head, wire.path, crypto);
   });
   return head;
 }
 
-/** Checks the anchors of an answer. */
-function vouched(wire: SignedResponse, anchors: Anchors, floor: Anchors['known']['floor']) {
-  const signed = markFromWire(wire.highWaterMark);
-  const { historyPublicKey } = wire;
-  const answer = { clusterId: signed.mark.clusterId, historyPublicKey, mark: signed };
-  const mark = anchors.check(answer, floor);
-  return { answer, mark, head: mark.log };
+/** The signed head of a response. */
+function vouched(wire: SignedResponse): { readonly mark: HighWaterMark; readonly head: TreeHead } {
+  const { mark } = markFromWire(wire.highWaterMark);
+  return { mark, head: mark.log };
 }
 
 /** @throws ClientError CLIENT_LOG_INCONSISTENT */

@@ -4,8 +4,7 @@
  */
 import type { ClusterId, Sha256Hex } from '@witan/core';
 import type { RecoveryHeader, ValidatedManifest } from '@witan/manifest';
-import { followAcceptedLoss, mayBeAcceptedLoss } from './accepted-loss.ts';
-import { Anchors, type AnswerAnchors } from './anchors.ts';
+import { Anchors } from './anchors.ts';
 import {
   fetchLeaves,
   fetchReceipt,
@@ -38,7 +37,7 @@ import {
 } from './cluster.ts';
 import { Connector, type Attempt } from './connector.ts';
 import { fetchCredentials, type Credentials, type CredentialsRequest } from './credentials.ts';
-import { fetchDeployment, type Deployment, type SettledDeployment } from './deployment.ts';
+import { fetchDeployment, type Deployment } from './deployment.ts';
 import { ClientError } from './errors.ts';
 import { waitUntilKept, type KeptState } from './floor-wait.ts';
 import { checkFirstOwners, fetchFirstTransition } from './first-manifest.ts';
@@ -51,6 +50,7 @@ import {
   type ShareSubmission,
   type SubmittedShare,
 } from './recovery.ts';
+import { ResponseGuard, type CheckedState } from './response-guard.ts';
 import {
   checkRecipient,
   fetchSecrets,
@@ -71,14 +71,14 @@ import {
   type RotateRequest,
   type RotationsAnswer,
 } from './rotations.ts';
-import { followSeeds, mayBeLaterKey } from './seed-links.ts';
 import { ConnectorPair, type HedgedRequest } from './standby.ts';
 import { fetchStatus, type ReplicaStatus } from './status.ts';
+import { recordOf, type SeenManifest } from './store/to-record.ts';
 import { fetchToken, fetchTokenKeys, type TokenRequest } from './tokens.ts';
 import { fetchTrust, type Trust, type TrustRequest } from './trust.ts';
 import { partToKeep } from './verify/kept-part.ts';
 import type { VerifyReport } from './verify/report.ts';
-import { verifyReplicas } from './verify/verify.ts';
+import { verifyReplicas, type RunAt } from './verify/verify.ts';
 import {
   fetchVolumes,
   sendVolumeChange,
@@ -86,7 +86,7 @@ import {
   type VolumeList,
 } from './volume-admin.ts';
 import { volumeCalls, type RunVolumeCall, type VolumeCalls } from './volumes.ts';
-import type { HighWaterMark, LogLeaf, Receipt, Transition } from '@witan/manifest';
+import type { Floor, LogLeaf, Receipt, Transition } from '@witan/manifest';
 
 /** One endpoint's answer, or why there is none. */
 export type EndpointStatus =
@@ -179,6 +179,21 @@ export interface Client extends VolumeCalls {
 
 const REQUEST_KEY_BYTES = 16;
 
+type Operation<Value> = (attempt: Attempt) => Promise<Value>;
+
+/** What the client keeps of an operation's responses. The floor of a pinned cluster always rises. */
+interface Keep<Value> {
+  /** Whether a cluster that is not pinned yet becomes the client's. */
+  readonly pins?: boolean;
+  /** The manifest that the operation has verified. A cluster's first record needs one. */
+  readonly manifestOf?: (value: Value) => SeenManifest | undefined;
+  /** Applies in addition to the client's own floor. */
+  readonly otherFloor?: Floor | undefined;
+}
+
+const PIN = { pins: true };
+const WITH_MANIFEST: Keep<SeenManifest> = { pins: true, manifestOf: (value) => value };
+
 /**
  * Creates a client. Nothing is sent before the first call.
  *
@@ -191,6 +206,7 @@ export function createClient(options: ClientOptions): Client {
 class CoordinatorClient implements Client {
   readonly #options: ClientOptions;
   readonly #anchors: Anchors;
+  readonly #guard: ResponseGuard;
   #connector: Connector;
   #pair: ConnectorPair | undefined;
   #recalled: Promise<void> | undefined;
@@ -199,11 +215,11 @@ class CoordinatorClient implements Client {
 
   readonly #runVolumeCall: RunVolumeCall = async (call) => {
     const { settings } = this.#connector;
-    const { result, answer, manifest } = await this.#runAsWorkload((attempt) =>
-      call({ ...attempt, anchors: this.#anchors, settings }),
+    const { result, ...seen } = await this.#runAsWorkload<Awaited<ReturnType<typeof call>>>(
+      (attempt) => call({ ...attempt, anchors: this.#anchors, settings }),
+      WITH_MANIFEST,
     );
-    await this.#keep(answer, answer.mark.mark, manifest.bytes);
-    this.#learnBuilds(answer.mark.mark, manifest);
+    this.#learnBuilds(seen);
     return result;
   };
   readonly #volumes: VolumeCalls = volumeCalls(this.#runVolumeCall);
@@ -216,6 +232,8 @@ class CoordinatorClient implements Client {
     this.#options = options;
     this.#connector = new Connector(options, () => this.#anchors.known.clusterId);
     this.#anchors = new Anchors(options.expected ?? {}, this.#connector.settings.crypto);
+    const ask = options.prover === undefined ? askAsOwner : askAsWorkload;
+    this.#guard = new ResponseGuard(this.#anchors, this.#connector.settings, ask);
   }
 
   get known(): Expectations {
@@ -232,21 +250,20 @@ class CoordinatorClient implements Client {
     return waitUntilKept(ask, timeoutMs, this.#options.signal);
   }
 
-  async getDeployment(): Promise<Deployment> {
-    const deployment = await this.#run((attempt) =>
-      fetchDeployment(attempt, this.#anchors, this.#connector.settings),
-    );
-    if (deployment.kind === 'settled') await this.#keepDeployment(deployment);
-    return deployment;
+  getDeployment(): Promise<Deployment> {
+    return this.#run((attempt) => fetchDeployment(attempt, this.#connector.settings), {
+      pins: true,
+      manifestOf: (deployment) => (deployment.kind === 'settled' ? deployment : undefined),
+    });
   }
 
   async getHistory(): Promise<FetchedHistory> {
-    const fetched = await this.#run((attempt) =>
-      fetchHistory(attempt, this.#anchors, this.#connector.settings),
+    const { settings } = this.#connector;
+    const fetched = await this.#run(
+      (attempt) => fetchHistory(attempt, this.#anchors, settings),
+      PIN,
     );
-    this.#anchors.accept(fetched.answer, fetched.mark);
-    // Store the floor, so that later runs reject a state older than this history (I6).
-    if (this.#options.store !== undefined) await this.getDeployment();
+    await this.#requireRecord();
     return fetched;
   }
 
@@ -254,13 +271,13 @@ class CoordinatorClient implements Client {
     return this.#run((attempt) => fetchFirstTransition(attempt, this.#anchors, 'owner'));
   }
 
-  async setManifest(request: SetManifestRequest): Promise<SetManifestResult> {
+  setManifest(request: SetManifestRequest): Promise<SetManifestResult> {
     const requestKey = this.#requestKey();
-    const { result, answer } = await this.#change((attempt) =>
-      sendManifest(attempt, request, requestKey, this.#anchors, this.#connector.settings),
+    const { settings } = this.#connector;
+    return this.#change(
+      (attempt) => sendManifest(attempt, request, requestKey, this.#anchors, settings),
+      { pins: true, manifestOf: ({ mark }) => ({ mark, manifest: request.manifest }) },
     );
-    await this.#keep(answer, result.mark, request.manifest.bytes);
-    return result;
   }
 
   approve(request: ApproveRequest): Promise<ApproveResult> {
@@ -281,82 +298,63 @@ class CoordinatorClient implements Client {
 
   getPending(withManifestOf?: Sha256Hex): Promise<PendingChanges> {
     const { settings } = this.#connector;
-    return this.#run((attempt) => fetchPending(attempt, this.#anchors, settings, withManifestOf));
+    return this.#run((attempt) => fetchPending(attempt, settings, withManifestOf));
   }
 
   async issueCredentials(request: CredentialsRequest): Promise<Credentials> {
     const requestKey = this.#requestKey();
-    const { result, answer } = await this.#runAsWorkload((attempt) =>
-      whileResponsive(attempt, () =>
-        fetchCredentials(attempt, request, requestKey, this.#anchors, this.#connector.settings),
-      ),
+    const { settings } = this.#connector;
+    const credentials = await this.#runAsWorkload<Credentials>(
+      (attempt) =>
+        whileResponsive(attempt, () => fetchCredentials(attempt, request, requestKey, settings)),
+      WITH_MANIFEST,
     );
-    await this.#keep(answer, result.mark, result.manifest.bytes);
-    this.#learnBuilds(result.mark, result.manifest);
-    return result;
+    this.#learnBuilds(credentials);
+    return credentials;
   }
 
-  async issueToken(request: TokenRequest): Promise<string> {
-    const { result, answer } = await this.#runAsWorkload((attempt) =>
-      fetchToken(attempt, request, this.#anchors),
-    );
-    this.#anchors.accept(answer, answer.mark.mark);
-    return result;
+  issueToken(request: TokenRequest): Promise<string> {
+    const keep = { pins: true, otherFloor: request.floor };
+    return this.#runAsWorkload((attempt) => fetchToken(attempt, request, this.#anchors), keep);
   }
 
-  async getTokenKeys(): Promise<readonly Uint8Array[]> {
-    const historyPublicKey = await this.#historyPublicKey();
-    const { result, answer } = await this.#run((attempt) =>
-      fetchTokenKeys(attempt, this.#anchors, this.#knownKey(historyPublicKey)),
-    );
-    this.#anchors.accept(answer, answer.mark.mark);
-    return result;
+  getTokenKeys(): Promise<readonly Uint8Array[]> {
+    return this.#runPinned(fetchTokenKeys);
   }
 
   async getIdentities(serials: readonly string[]): Promise<readonly RecordedIdentity[]> {
-    const historyPublicKey = await this.#historyPublicKey();
     const all: RecordedIdentity[] = [];
     for (let first = 0; first < serials.length; first += IDENTITIES_MAX) {
       const some = serials.slice(first, first + IDENTITIES_MAX);
-      const { identities, answer } = await this.#run((attempt) =>
-        fetchIdentities(attempt, some, this.#anchors, this.#knownKey(historyPublicKey)),
-      );
-      this.#anchors.accept(answer, answer.mark.mark);
-      all.push(...identities);
+      all.push(...(await this.#runPinned((attempt) => fetchIdentities(attempt, some))));
     }
     return all;
   }
 
-  async getReceipt(of: ReceiptOf): Promise<{ receipt: Receipt; leaf: LogLeaf }> {
+  getReceipt(of: ReceiptOf): Promise<{ receipt: Receipt; leaf: LogLeaf }> {
     const { crypto } = this.#connector.settings;
-    const fetched = await this.#run((attempt) => fetchReceipt(attempt, of, this.#anchors, crypto));
-    this.#anchors.accept(fetched.answer, fetched.answer.mark.mark);
-    return fetched;
+    return this.#run((attempt) => fetchReceipt(attempt, of, crypto), PIN);
   }
 
-  async getLeaves(range: LeafRange = {}): Promise<FetchedLeaves> {
+  getLeaves(range: LeafRange = {}): Promise<FetchedLeaves> {
     const { crypto } = this.#connector.settings;
-    const { fetched, answer } = await this.#run((attempt) =>
-      fetchLeaves(attempt, range, this.#anchors, crypto),
-    );
-    this.#anchors.accept(answer, fetched.mark);
-    return fetched;
+    return this.#run((attempt) => fetchLeaves(attempt, range, this.#anchors, crypto), PIN);
   }
 
   getCertificates(): Promise<readonly WorkloadCertificates[]> {
-    return this.#run((attempt) => fetchCertificates(attempt, this.#anchors));
+    return this.#run(fetchCertificates);
   }
 
   getMembers(): Promise<MembersAnswer> {
-    return this.#run((attempt) => fetchMembers(attempt, this.#anchors));
+    return this.#run(fetchMembers);
   }
 
   canStop(slot: string, release: boolean = false): Promise<StopAnswer> {
-    return this.#run((attempt) => askCanStop(attempt, { slot, release }, this.#anchors));
+    return this.#run((attempt) => askCanStop(attempt, { slot, release }));
   }
 
   stepDown(term: number): Promise<StepDownAnswer> {
-    return this.#run((attempt) => askStepDown(attempt, term, this.#anchors));
+    return this.#run((attempt) => askStepDown(attempt, term));
   }
 
   changeSlots(request: ChangeSlotsRequest): Promise<RecordedSlotChange> {
@@ -377,10 +375,9 @@ class CoordinatorClient implements Client {
     return this.#run((attempt) => fetchRecoveryHeader(attempt, this.#anchors, cluster));
   }
 
-  async saveBackup(): Promise<SavedBackup> {
-    await this.#historyPublicKey();
+  saveBackup(): Promise<SavedBackup> {
     const { crypto } = this.#connector.settings;
-    return await this.#run((attempt) => fetchBackup(attempt, this.#anchors, crypto));
+    return this.#runPinned((attempt) => fetchBackup(attempt, this.#anchors, crypto));
   }
 
   async restoreBackup(file: Uint8Array): Promise<void> {
@@ -389,31 +386,23 @@ class CoordinatorClient implements Client {
     if (failed !== undefined) throw failed.error;
   }
 
-  async getTrust(request: TrustRequest = {}): Promise<Trust> {
+  getTrust(request: TrustRequest = {}): Promise<Trust> {
     const endsAtMs = performance.now() + (request.waitMs ?? 0);
     const ask = (attempt: Attempt, signal = request.signal): ReturnType<typeof fetchTrust> => {
       const rest = { ...request, ...(signal && { signal }), waitMs: endsAtMs - performance.now() };
-      return fetchTrust(attempt, rest, this.#anchors, this.#connector.settings);
+      return fetchTrust(attempt, rest, this.#connector.settings);
     };
-    const { result, answer } = await (request.isHedged === true
+    return request.isHedged === true
       ? this.#hedge(ask, request.signal)
-      : this.#runAsWorkload(ask));
-    // The next process must not accept an older revocation list than this one has seen (I6).
-    const stored = await this.#options.store?.load(answer.clusterId);
-    if (stored === undefined) this.#anchors.accept(answer, answer.mark.mark);
-    else await this.#keep(answer, answer.mark.mark, stored.manifest);
-    return result;
+      : this.#runAsWorkload(ask, PIN);
   }
 
   getRotations(): Promise<RotationsAnswer> {
-    return this.#run((attempt) => fetchRotations(attempt, this.#anchors));
+    return this.#run(fetchRotations);
   }
 
-  async getRootCertificates(): Promise<RootCertificates> {
-    const historyPublicKey = await this.#historyPublicKey();
-    return await this.#run((attempt) =>
-      fetchRootCertificates(attempt, this.#anchors, this.#knownKey(historyPublicKey)),
-    );
+  getRootCertificates(): Promise<RootCertificates> {
+    return this.#runPinned((attempt) => fetchRootCertificates(attempt, this.#anchors));
   }
 
   rotate(request: RotateRequest): Promise<RecordedRotation> {
@@ -421,17 +410,12 @@ class CoordinatorClient implements Client {
     return this.#change((attempt) => sendRotation(attempt, request, requestKey, this.#anchors));
   }
 
-  async getRevocations(): Promise<RevocationsAnswer> {
-    const historyPublicKey = await this.#historyPublicKey();
-    const { result, answer } = await this.#run((attempt) =>
-      fetchRevocations(attempt, this.#anchors, this.#knownKey(historyPublicKey)),
-    );
-    this.#anchors.accept(answer, answer.mark.mark);
-    return result;
+  getRevocations(): Promise<RevocationsAnswer> {
+    return this.#runPinned(fetchRevocations);
   }
 
   listVolumes(workload: string = ''): Promise<VolumeList> {
-    return this.#run((attempt) => fetchVolumes(attempt, this.#anchors, workload));
+    return this.#run((attempt) => fetchVolumes(attempt, workload));
   }
 
   changeVolume(request: ChangeVolumeRequest): Promise<void> {
@@ -440,7 +424,7 @@ class CoordinatorClient implements Client {
   }
 
   listSecrets(): Promise<SecretList> {
-    return this.#run((attempt) => fetchSecrets(attempt, this.#anchors));
+    return this.#run(fetchSecrets);
   }
 
   changeSecrets(request: ChangeSecretsRequest): Promise<void> {
@@ -456,19 +440,26 @@ class CoordinatorClient implements Client {
     await this.#recallOnce();
     return await this.#atEach(this.#connector.endpoints, async (attempt) => ({
       kind: 'ok' as const,
-      status: await this.#following(attempt, (own) => fetchStatus(own, this.#anchors)),
+      status: await fetchStatus(attempt, this.#anchors),
     }));
   }
 
   async verify(expectedManifest?: ValidatedManifest): Promise<VerifyReport> {
     await this.#recallOnce();
-    const follow = this.#following.bind(this);
-    const outcome = await verifyReplicas(this.#connector, this.#anchors, expectedManifest, follow);
+    const states: CheckedState[] = [];
+    const runAt: RunAt = async (endpoint, operation) => {
+      const checked = await this.#connector.runAt(endpoint, (attempt) =>
+        this.#guard.run(attempt, operation),
+      );
+      states.push(...checked.states);
+      return checked.value;
+    };
+    const outcome = await verifyReplicas(this.#connector, this.#anchors, expectedManifest, runAt);
     if (outcome.report.ok) {
       const { log, settled } = outcome.facts;
       if (log !== undefined) this.#anchors.acceptLog(log.head);
       this.#anchors.acceptVerified(partToKeep(outcome.facts));
-      for (const { deployment } of settled) await this.#keepDeployment(deployment);
+      await this.#keep(states, true, settled.at(-1)?.deployment);
     }
     return outcome.report;
   }
@@ -489,7 +480,14 @@ class CoordinatorClient implements Client {
         () => this.#anchors.known.clusterId,
       );
       try {
-        return await connector.runAt(endpoint, operation);
+        const { value, states } = await connector.runAt(endpoint, (attempt) =>
+          this.#guard.run(attempt, operation),
+        );
+        // The status must stay available with a read-only store.
+        await this.#keep(states, false).catch((error: unknown) => {
+          if (!(error instanceof ClientError) || error.code !== 'CLIENT_STORE_FAILED') throw error;
+        });
+        return value;
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
         return { kind: 'failed' as const, endpoint, error };
@@ -500,32 +498,30 @@ class CoordinatorClient implements Client {
     return Promise.all(outcomes);
   }
 
-  /** @throws ClientError CLIENT_NO_MANIFEST */
-  async #historyPublicKey(): Promise<Uint8Array> {
-    if (this.#anchors.known.historyPublicKey === undefined) await this.getDeployment();
-    const { historyPublicKey } = this.#anchors.known;
-    if (historyPublicKey === undefined) throw new ClientError('CLIENT_NO_MANIFEST');
-    return historyPublicKey;
-  }
-
-  /** The key may have been rotated since it was fetched. */
-  #knownKey(before: Uint8Array): Uint8Array {
-    return this.#anchors.known.historyPublicKey ?? before;
-  }
-
-  async #run<Value>(operation: (attempt: Attempt) => Promise<Value>): Promise<Value> {
+  async #run<Value>(operation: Operation<Value>, keep: Keep<Value> = {}): Promise<Value> {
     await this.#recallOnce();
-    return await this.#connector.run((attempt) => this.#following(attempt, operation));
+    const { value, states } = await this.#connector.run((attempt) =>
+      this.#guard.run(attempt, operation, keep.otherFloor),
+    );
+    await this.#keep(states, keep.pins === true, keep.manifestOf?.(value));
+    return value;
+  }
+
+  /** For responses that do not carry the history key. @throws ClientError CLIENT_NO_MANIFEST */
+  async #runPinned<Value>(operation: Operation<Value>): Promise<Value> {
+    if (this.known.historyPublicKey === undefined) await this.getDeployment();
+    if (this.known.historyPublicKey === undefined) throw new ClientError('CLIENT_NO_MANIFEST');
+    return await this.#run(operation, PIN);
   }
 
   /** A cluster that the first owners did not approve is not asked for anything else. */
-  #runAsWorkload<Value>(operation: (attempt: Attempt) => Promise<Value>): Promise<Value> {
+  #runAsWorkload<Value>(operation: Operation<Value>, keep?: Keep<Value>): Promise<Value> {
     return this.#run(async (attempt) => {
       const approvedFor = this.#options.approvedBuilds?.clusterId;
       if (approvedFor !== undefined) this.#anchors.bind(approvedFor);
       await this.#checkOwners(attempt, 'workload');
       return await operation(attempt);
-    });
+    }, keep);
   }
 
   /** Asks two replicas. The one that responds first gets the following requests. */
@@ -536,15 +532,16 @@ class CoordinatorClient implements Client {
       this.#connector,
       new Connector(this.#options, () => this.#anchors.known.clusterId),
     );
-    const { value, connector } = await this.#pair.race(
-      (attempt, ended) => this.#following(attempt, () => request(attempt, ended)),
+    const { value: checked, connector } = await this.#pair.race(
+      (attempt, ended) => this.#guard.run(attempt, (guarded) => request(guarded, ended)),
       signal,
     );
     this.#connector = connector;
-    return value;
+    await this.#keep(checked.states, true);
+    return checked.value;
   }
 
-  #learnBuilds(mark: HighWaterMark, { bytes }: ValidatedManifest): void {
+  #learnBuilds({ mark, manifest: { bytes } }: SeenManifest): void {
     this.#options.approvedBuilds?.learn(mark, bytes, this.#anchors.known.lossEpoch);
   }
 
@@ -559,31 +556,26 @@ class CoordinatorClient implements Client {
   /** The stored record is an owner's trust anchor, so a cluster is checked before it gets one. */
   async #checkFirstContact(cluster: ClusterId): Promise<void> {
     const { firstOwners, store } = this.#options;
-    if (firstOwners === undefined || (await store?.load(cluster)) !== undefined) return;
+    if (firstOwners === undefined || this.#isOwnersCluster) return;
+    if ((await store?.load(cluster)) !== undefined) return;
     this.#anchors.bind(cluster);
     await this.#run((attempt) => this.#checkOwners(attempt, 'owner'));
   }
 
-  #change<Value>(operation: (attempt: Attempt) => Promise<Value>): Promise<Value> {
+  /** Returns only when the floor, and the stored one, include the change (I15). */
+  async #change<Value>(operation: Operation<Value>, keep?: Keep<Value>): Promise<Value> {
     this.#changed = this.#anchors.known.floor === undefined ? 'first' : 'later';
-    return this.#run(operation);
+    const value = await this.#run(operation, keep);
+    await this.#requireRecord();
+    return value;
   }
 
-  /** Runs the operation, and retries once if owners rotated the history key or accepted a loss. */
-  async #following<Value>(
-    attempt: Attempt,
-    operation: (attempt: Attempt) => Promise<Value>,
-  ): Promise<Value> {
-    try {
-      return await operation(attempt);
-    } catch (error) {
-      if (!mayBeLaterKey(error) && !mayBeAcceptedLoss(error)) throw error;
-      const { settings } = this.#connector;
-      const ask = this.#options.prover === undefined ? askAsOwner : askAsWorkload;
-      const follow = mayBeLaterKey(error) ? followSeeds : followAcceptedLoss;
-      if (!(await follow(attempt, this.#anchors, settings, ask))) throw error;
-      return operation(attempt);
-    }
+  /** Pins and stores the cluster, if no response so far had all that it takes. */
+  async #requireRecord(): Promise<void> {
+    const { floor } = this.known;
+    const { store } = this.#options;
+    const isKept = floor && (store === undefined || (await store.load(floor.clusterId)));
+    if (!isKept) await this.getDeployment();
   }
 
   /** Reads the store before the first request, so that its floors hold for every replica. */
@@ -600,35 +592,19 @@ class CoordinatorClient implements Client {
     return this.#connector.random.bytes(REQUEST_KEY_BYTES);
   }
 
-  async #keepDeployment(deployment: SettledDeployment): Promise<void> {
-    const { clusterId, rootCertificate, rootLinks, historyPublicKey, mark } = deployment;
-    await this.#checkFirstContact(clusterId);
-    const { manifest, recovery } = deployment;
-    const signature = new Uint8Array();
-    const newest = recovery === undefined ? {} : { recovery };
-    const signed = { mark, signature };
-    const anchors = { clusterId, rootCertificate, rootLinks, historyPublicKey };
-    const answer = { ...anchors, mark: signed, ...newest };
-    await this.#keep(answer, mark, manifest.bytes);
-  }
-
-  async #keep(answer: AnswerAnchors, mark: HighWaterMark, manifest: Uint8Array): Promise<void> {
-    this.#anchors.accept(answer, mark);
-    const { known } = this.#anchors;
-    const { clusterId, rootCertificate, historyPublicKey, floor, recovery, log } = known;
-    const { formerHistoryKeys, verified, lossEpoch } = known;
-    const complete =
-      clusterId !== undefined &&
-      rootCertificate !== undefined &&
-      historyPublicKey !== undefined &&
-      floor !== undefined;
-    if (!complete) return;
+  /** Raises the floor to the states of an operation that has succeeded, and stores it. */
+  async #keep(states: readonly CheckedState[], pins: boolean, seen?: SeenManifest): Promise<void> {
+    const cluster = states.at(-1)?.clusterId;
+    if (cluster === undefined) return;
+    if (seen !== undefined) await this.#checkFirstContact(cluster);
+    if (pins) this.#anchors.bind(cluster);
+    else if (this.#anchors.knownOf(cluster).historyPublicKey === undefined) return;
+    for (const state of states) this.#anchors.accept(state);
+    const { store } = this.#options;
+    if (store === undefined) return;
+    const known = this.#anchors.knownOf(cluster);
     const { endpoints } = this.#connector;
-    const { rootLinks = [] } = answer;
-    const keys = { historyPublicKey, ...(formerHistoryKeys && { formerHistoryKeys }) };
-    const anchors = { clusterId, rootCertificate, rootLinks, ...keys, floor };
-    const kept = { ...(log && { log }), ...(verified && { verified }) };
-    const newest = { ...(recovery && { recovery }), ...(lossEpoch && { lossEpoch }), ...kept };
-    await this.#options.store?.save({ ...anchors, manifest, endpoints, ...newest });
+    const record = recordOf({ known, states, seen, endpoints }, await store.load(cluster));
+    if (record !== undefined) await store.save(record);
   }
 }

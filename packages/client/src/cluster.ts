@@ -1,15 +1,12 @@
-/**
- * Membership and leadership requests for operators, answered by the leader. The responses carry no
- * high-water mark and do not raise the floor.
- */
+/** Membership and leadership requests for operators, answered by the leader. */
 import { fromHex, toHex, type ClusterId, type Sha256Hex } from '@witan/core';
 import type { Approval } from '@witan/manifest';
 import { ClusterService, GetMembersResponse_Role, type SlotChange } from '@witan/protocol';
 import { approvalMessage } from '@witan/transport';
-import { clusterOfAnswer, type Anchors } from './anchors.ts';
+import type { Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import { ClientError } from './errors.ts';
-import { digestFromWire, plainText } from './wire.ts';
+import { clusterIdFromWire, digestFromWire, plainText } from './wire.ts';
 
 /** A member as the leader sees it. */
 export interface ClusterMember {
@@ -102,11 +99,11 @@ const ROLES: Readonly<Record<GetMembersResponse_Role, ClusterMember['role']>> = 
 const TEXT_CHARS_MAX = 300;
 
 /** @throws ClientError CLIENT_OTHER_CLUSTER, CLIENT_ANSWER_MALFORMED; errors of the channel */
-export async function fetchMembers(attempt: Attempt, anchors: Anchors): Promise<MembersAnswer> {
+export async function fetchMembers(attempt: Attempt): Promise<MembersAnswer> {
   const { connection, timeoutMs } = attempt;
   const wire = await connection.unary(ClusterService.method.getMembers, {}, { timeoutMs });
   return {
-    clusterId: clusterOfAnswer(wire.clusterId, anchors),
+    clusterId: clusterIdFromWire(wire.clusterId),
     epoch: Number(wire.epoch),
     term: Number(wire.term),
     commitIndex: Number(wire.commitIndex),
@@ -136,12 +133,11 @@ export async function fetchMembers(attempt: Attempt, anchors: Anchors): Promise<
 export async function askCanStop(
   attempt: Attempt,
   request: { readonly slot: string; readonly release: boolean },
-  anchors: Anchors,
 ): Promise<StopAnswer> {
   const { connection, timeoutMs } = attempt;
   const wire = await connection.unary(ClusterService.method.canStop, request, { timeoutMs });
   const { safe, code, needed, ready, missing, holder, reservedMs } = wire;
-  const clusterId = clusterOfAnswer(wire.clusterId, anchors);
+  const clusterId = clusterIdFromWire(wire.clusterId);
   return {
     clusterId,
     safe,
@@ -155,15 +151,11 @@ export async function askCanStop(
 }
 
 /** @throws ClientError as `fetchMembers`; RemoteError, TransportError */
-export async function askStepDown(
-  attempt: Attempt,
-  term: number,
-  anchors: Anchors,
-): Promise<StepDownAnswer> {
+export async function askStepDown(attempt: Attempt, term: number): Promise<StepDownAnswer> {
   const { connection, timeoutMs } = attempt;
   const request = { term: BigInt(term) };
   const wire = await connection.unary(ClusterService.method.stepDown, request, { timeoutMs });
-  const clusterId = clusterOfAnswer(wire.clusterId, anchors);
+  const clusterId = clusterIdFromWire(wire.clusterId);
   return { clusterId, from: plain(wire.from), to: plain(wire.to), term: Number(wire.term) };
 }
 
@@ -191,7 +183,6 @@ export async function sendSlots(
     },
     { timeoutMs },
   );
-  clusterOfAnswer(wire.clusterId, anchors);
   const change = wire.change === undefined ? undefined : changeFromWire(wire.change);
   if (change?.slots.join() !== request.slots.join()) {
     const found = change?.slots.join() ?? '';
@@ -229,12 +220,11 @@ export interface WorkloadCertificates {
 }
 
 /** @throws ClientError; errors of the channel */
-export async function fetchCertificates(
-  { connection, timeoutMs }: Attempt,
-  anchors: Anchors,
-): Promise<readonly WorkloadCertificates[]> {
+export async function fetchCertificates({
+  connection,
+  timeoutMs,
+}: Attempt): Promise<readonly WorkloadCertificates[]> {
   const wire = await connection.unary(ClusterService.method.getCertificates, {}, { timeoutMs });
-  clusterOfAnswer(wire.clusterId, anchors);
   return wire.workloads.map(({ name, certificates, keys, firstExpiryMs, lastExpiryMs }) => ({
     name: plainText(name, 253),
     certificates,

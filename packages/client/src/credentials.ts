@@ -20,7 +20,6 @@ import {
   type Workload,
 } from '@witan/manifest';
 import { WorkloadService, type IssueCredentialsResponse } from '@witan/protocol';
-import type { AnswerAnchors, Anchors } from './anchors.ts';
 import {
   alternativeNamesOf,
   checkAuthorities,
@@ -32,7 +31,6 @@ import type { Attempt } from './connector.ts';
 import { checkListed, type AppraisalSettings } from './coordinator-verifier.ts';
 import { isSimulated, readManifest } from './deployment.ts';
 import { ClientError } from './errors.ts';
-import { rootLinksFromWire } from './root-links.ts';
 import { trustFromWire, type Trust } from './trust.ts';
 import { clusterIdFromWire, generationFromWire, markFromWire, plainText } from './wire.ts';
 
@@ -88,12 +86,6 @@ export interface Credentials {
   readonly simulated: boolean;
 }
 
-/** Credentials, and the values to pin from the response. */
-export interface CredentialsOutcome {
-  readonly result: Credentials;
-  readonly answer: AnswerAnchors;
-}
-
 /**
  * @param requestKey 16 bytes, the same for every attempt
  * @throws ClientError; RemoteError, TransportError
@@ -102,10 +94,8 @@ export async function fetchCredentials(
   attempt: Attempt,
   request: CredentialsRequest,
   requestKey: Uint8Array,
-  anchors: Anchors,
   settings: AppraisalSettings,
-): Promise<CredentialsOutcome> {
-  const { floor } = anchors.known;
+): Promise<Credentials> {
   const { connection, timeoutMs } = attempt;
   const publicKey = spkiOf(request.privateKey);
   const proved = concatBytes(utf8(POSSESSION_LABEL), connection.peer.channelBinding);
@@ -123,14 +113,7 @@ export async function fetchCredentials(
     },
     { timeoutMs },
   );
-  const answer: AnswerAnchors = {
-    clusterId: clusterIdFromWire(wire.clusterId),
-    rootCertificate: wire.rootCertificate,
-    rootLinks: rootLinksFromWire(wire.trust?.rootLinks ?? []),
-    historyPublicKey: wire.historyPublicKey,
-    mark: markFromWire(wire.highWaterMark),
-  };
-  const mark = anchors.check(answer, floor);
+  const { mark } = markFromWire(wire.highWaterMark);
   const manifest = readManifest(wire.manifest, settings.crypto);
   await checkListed(connection.peer, manifest.coordinators, settings);
   const generation = generationFromWire(wire.generation);
@@ -147,24 +130,21 @@ export async function fetchCredentials(
     isSimulatedCertificate(wire.certificate) ||
     connection.peer.claims?.claims.simulated === true;
   return {
-    answer,
-    result: {
-      workload: workload.name,
-      certificate: wire.certificate,
-      meshCaCertificate: wire.meshCaCertificate,
-      rootCertificate: wire.rootCertificate,
-      secrets: new Map([...secretVersions].map(([name, all]) => [name, currentOf(all)])),
-      secretVersions,
-      importedSecrets: importedSecretsOf(wire),
-      transitKeys: transitKeysOf(wire, workload),
-      trust: trustFromWire(wire.trust, wire.rootCertificate, wire.meshCaCertificate),
-      clusterId: answer.clusterId,
-      generation,
-      notAfter,
-      manifest,
-      mark,
-      simulated,
-    },
+    workload: workload.name,
+    certificate: wire.certificate,
+    meshCaCertificate: wire.meshCaCertificate,
+    rootCertificate: wire.rootCertificate,
+    secrets: new Map([...secretVersions].map(([name, all]) => [name, currentOf(all)])),
+    secretVersions,
+    importedSecrets: importedSecretsOf(wire),
+    transitKeys: transitKeysOf(wire, workload),
+    trust: trustFromWire(wire.trust, wire.rootCertificate, wire.meshCaCertificate),
+    clusterId: clusterIdFromWire(wire.clusterId),
+    generation,
+    notAfter,
+    manifest,
+    mark,
+    simulated,
   };
 }
 

@@ -14,12 +14,10 @@ import {
 import type { Crypto } from '@witan/core';
 import { UserService, type GetDeploymentResponse } from '@witan/protocol';
 import { unpackManifest } from '@witan/transport';
-import type { AnswerAnchors, Anchors } from './anchors.ts';
 import { checkAuthorities } from './certificates.ts';
 import type { Attempt } from './connector.ts';
 import { checkListed, type AppraisalSettings } from './coordinator-verifier.ts';
 import { ClientError } from './errors.ts';
-import { fetchHistory } from './history.ts';
 import { checkNewestRecovery } from './recoveries.ts';
 import { rootLinksFromWire, type RootLink } from './root-links.ts';
 import { recoveryHeaderFromWire } from './recovery-shares.ts';
@@ -74,16 +72,14 @@ export interface SettledDeployment extends DeploymentBase {
 export type Deployment = FoundedDeployment | SettledDeployment;
 
 /**
- * Asks one replica and verifies its response. Pins nothing yet: see `Anchors.accept`.
+ * Asks one replica and verifies its response.
  *
  * @throws ClientError for a response that must not be trusted; RemoteError, TransportError
  */
 export async function fetchDeployment(
   attempt: Attempt,
-  anchors: Anchors,
   settings: AppraisalSettings,
 ): Promise<Deployment> {
-  const { floor } = anchors.known;
   const { connection, timeoutMs, endpoint } = attempt;
   const answer = await connection.unary(UserService.method.getDeployment, {}, { timeoutMs });
   const { claims } = connection.peer;
@@ -95,7 +91,6 @@ export async function fetchDeployment(
     simulated: answer.simulated || claims.claims.simulated,
   };
   if (answer.generation === 0n) {
-    anchors.checkEmpty(base.clusterId);
     // Nothing is on disk before the first manifest, so whoever made this one knows the seed (I12).
     if (base.epoch !== 1) {
       const fields = {
@@ -108,22 +103,10 @@ export async function fetchDeployment(
     return { kind: 'founded', ...base, transitionHash: NO_TRANSITION };
   }
   const manifest = readManifest(await unpackManifest(answer.manifest), settings.crypto);
-  const anchorsOfAnswer: AnswerAnchors = {
-    clusterId: base.clusterId,
-    rootCertificate: answer.rootCertificate,
-    rootLinks: rootLinksFromWire(answer.rootLinks),
-    historyPublicKey: answer.historyPublicKey,
-    mark: markFromWire(answer.highWaterMark),
-  };
-  const mark = anchors.check(anchorsOfAnswer, floor);
+  const { mark } = markFromWire(answer.highWaterMark);
   checkConsistent(answer, mark);
-  const before = { ...anchors.knownOf(base.clusterId), ...(floor === undefined ? {} : { floor }) };
   const { historyPublicKey } = answer;
-  const { crypto } = settings;
-  const recovery = checkNewestRecovery(answer.recovery, mark, before, historyPublicKey, crypto);
-  // Only the full history can show that the recovery continued from the known state.
-  if (mark.epoch > (before.floor?.epoch ?? mark.epoch))
-    await fetchHistory(attempt, anchors, settings);
+  const recovery = checkNewestRecovery(answer.recovery, mark, historyPublicKey, settings.crypto);
   await checkListed(connection.peer, manifest.coordinators, settings);
   checkAuthorities(answer.rootCertificate, answer.meshCaCertificate, settings.clock.now());
   const header = recoveryHeaderFromWire(answer.recoveryHeader, base.clusterId, manifest);
@@ -133,7 +116,7 @@ export async function fetchDeployment(
     simulated: base.simulated || isSimulated(manifest, answer.rootCertificate),
     manifest,
     rootCertificate: answer.rootCertificate,
-    rootLinks: anchorsOfAnswer.rootLinks ?? [],
+    rootLinks: rootLinksFromWire(answer.rootLinks),
     meshCaCertificate: answer.meshCaCertificate,
     historyPublicKey: answer.historyPublicKey,
     mark,

@@ -9,7 +9,8 @@ import type { Connection } from './connector.ts';
 /** The first record, in the form of either version of the Coordinator. */
 export type First = Pick<FollowHistoryResponse, 'first' | 'clusterId' | 'history'>;
 
-const firsts = new WeakMap<Connection, First>();
+/** By channel binding, which a connection shares with its guarded form. */
+const firsts = new WeakMap<Uint8Array, First>();
 
 /**
  * The newest record with its manifest; undefined from a released Coordinator.
@@ -21,7 +22,7 @@ export async function fetchNewest(
   timeoutMs: number,
 ): Promise<FollowHistoryResponse['newest']> {
   const { newest, ...first } = await ask(connection, timeoutMs, true);
-  firsts.set(connection, first);
+  firsts.set(connection.peer.channelBinding, first);
   return newest;
 }
 
@@ -32,7 +33,7 @@ export async function fetchNewest(
  * @throws RemoteError, TransportError
  */
 export async function fetchFirst(connection: Connection, timeoutMs: number): Promise<First> {
-  return firsts.get(connection) ?? (await ask(connection, timeoutMs, false));
+  return firsts.get(connection.peer.channelBinding) ?? (await ask(connection, timeoutMs, false));
 }
 
 function ask(connection: Connection, timeoutMs: number, withNewest: boolean) {

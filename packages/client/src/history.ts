@@ -6,8 +6,12 @@ import {
   compareRecoveriesToFloor,
   decodeSeedLink,
   HistoryKeys,
+  recoveryHash,
   SEEDS_MAX,
+  transitionHash,
+  verifyRecoveries,
   verifyRecoveriesOf,
+  type Floor,
   type HighWaterMark,
   type VerifiedHistory,
   type VerifiedRecoveries,
@@ -119,6 +123,48 @@ export async function fetchHistory(
   const answer = { clusterId, historyPublicKey, mark: signedMark, ...newest };
   const since = known?.since;
   return { history, ...(since && { since }), recovered, mark, answer, keys, simulated };
+}
+
+/** The response whose recoveries are wanted, and the floor that it was checked against. */
+export interface RecoveriesRequest {
+  readonly ask: AskHistory;
+  readonly answer: AnswerAnchors;
+  readonly floor: Floor | undefined;
+}
+
+/**
+ * Fetches and verifies the recoveries up to a response's epoch, and checks that the history has the
+ * floor's transition. It takes one small request however long the history is, so pods can afford it.
+ *
+ * @throws ClientError; RemoteError, TransportError
+ */
+export async function fetchRecoveries(
+  { connection, timeoutMs }: Attempt,
+  anchors: Anchors,
+  { crypto }: AppraisalSettings,
+  { ask, answer, floor }: RecoveriesRequest,
+): Promise<VerifiedRecoveries> {
+  const at = BigInt(Math.max(1, floor?.generation ?? 0));
+  const wire = await ask(connection, { fromGeneration: at, toGeneration: at }, { timeoutMs });
+  const { clusterId, mark: signed } = answer;
+  const { historyPublicKey } = wire;
+  const mark = markFromWire(wire.highWaterMark);
+  anchors.check({ clusterId, historyPublicKey, mark }, signed.mark);
+  if (floor !== undefined && floor.generation > 0) {
+    const { transition } = transitionFromWire(wire.records[0]?.transition);
+    const [expected, found] = [floor.transitionHash, transitionHash(transition, crypto)];
+    if (found !== expected) refuseBelow({ kind: 'fork', expected, found });
+  }
+  const all = wire.recoveries.map(recoveryFromWire);
+  verified(() => verifyRecoveries(all, clusterId, keysOf(wire, clusterId, crypto), crypto));
+  const { epoch } = signed.mark;
+  const recoveries = all.map(({ recovery }) => recovery).filter((one) => one.epoch <= epoch);
+  const found = recoveries.at(-1)?.epoch ?? 1;
+  if (found !== epoch) {
+    const fields = { check: 'RECOVERY_EPOCH_DIFFERS', expected: epoch, found };
+    throw new ClientError('CLIENT_HISTORY_INVALID', fields);
+  }
+  return { recoveries, hashes: recoveries.map((one) => recoveryHash(one, crypto)) };
 }
 
 /** @throws ManifestError */

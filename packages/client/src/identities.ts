@@ -1,10 +1,8 @@
 /** Asks which certificates the cluster has recorded. */
 import { fromHex, toHex } from '@witan/core';
 import { AuditService } from '@witan/protocol';
-import type { AnswerAnchors, Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import { ClientError } from './errors.ts';
-import { markFromWire } from './wire.ts';
 
 /** A certificate that the cluster agreed to issue. Hex in lower case. */
 export interface RecordedIdentity {
@@ -29,24 +27,17 @@ export const IDENTITIES_MAX = 4096;
 
 /**
  * @param serials 32 hex digits each, at most `IDENTITIES_MAX`
- * @param historyPublicKey the key that has to have signed the answer's mark
  * @throws ClientError; RemoteError, TransportError
  */
 export async function fetchIdentities(
   attempt: Attempt,
   serials: readonly string[],
-  anchors: Anchors,
-  historyPublicKey: Uint8Array,
-): Promise<{ readonly identities: readonly RecordedIdentity[]; readonly answer: AnswerAnchors }> {
-  const { floor } = anchors.known;
+): Promise<readonly RecordedIdentity[]> {
   const { connection, timeoutMs } = attempt;
   const request = { serials: serials.map((serial) => fromHex(serial)) };
   const wire = await connection.unary(AuditService.method.getIdentities, request, { timeoutMs });
-  const mark = markFromWire(wire.highWaterMark);
-  const answer = { clusterId: mark.mark.clusterId, historyPublicKey, mark };
-  anchors.check(answer, floor);
   const wanted = new Set(serials);
-  const identities = wire.identities.map((identity): RecordedIdentity => {
+  return wire.identities.map((identity): RecordedIdentity => {
     const serial = toHex(identity.serial);
     if (!wanted.has(serial)) {
       const fields = { part: 'identities', expected: 'requested serial numbers', found: serial };
@@ -64,5 +55,4 @@ export async function fetchIdentities(
       index: Number(identity.index),
     };
   });
-  return { identities, answer };
 }

@@ -2,7 +2,6 @@
 import { sha256Hex, slotName, toHex, unixMillis } from '@witan/core';
 import { rotationOfText, type RecordedChange } from '@witan/manifest';
 import { AuditService, type GetApprovedChangesResponse_Change as Change } from '@witan/protocol';
-import type { Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import { ClientError } from './errors.ts';
 import { digestFromWire, markFromWire, plainText } from './wire.ts';
@@ -19,24 +18,14 @@ export interface RecordedChanges {
 const PAGES_MAX = 10_000;
 const TEXT_CHARS_MAX = 100;
 
-/**
- * @param historyPublicKey the key that has to have signed the answers' marks
- * @throws ClientError; RemoteError, TransportError
- */
-export async function fetchRecordedChanges(
-  attempt: Attempt,
-  anchors: Anchors,
-  historyPublicKey: Uint8Array,
-): Promise<RecordedChanges> {
-  const { floor } = anchors.known;
+/** @throws ClientError; RemoteError, TransportError */
+export async function fetchRecordedChanges(attempt: Attempt): Promise<RecordedChanges> {
   const rotations: RecordedChange[] = [];
   const slotChanges: RecordedChange[] = [];
   let asOfIndex: number | undefined;
   for (let page = 0; page < PAGES_MAX; page += 1) {
     const wire = await pageOf(attempt, rotations.length + 1, slotChanges.length + 1);
-    const signed = markFromWire(wire.highWaterMark);
-    const { clusterId } = signed.mark;
-    const mark = anchors.check({ clusterId, historyPublicKey, mark: signed }, floor);
+    const { mark } = markFromWire(wire.highWaterMark);
     // Records added between two pages are left for the next run.
     asOfIndex ??= mark.commitIndex;
     rotations.push(...wire.rotations.map(rotationFromWire));

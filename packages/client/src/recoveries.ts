@@ -8,21 +8,18 @@ import {
 } from '@witan/manifest';
 import type { SignedRecovery as WireRecovery } from '@witan/protocol';
 import { ClientError } from './errors.ts';
-import type { Expectations } from './options.ts';
 import { recoveryFromWire } from './wire.ts';
 
 /**
- * Checks that the epoch of a mark was begun by the recovery that comes with it, and by the one that
- * was seen before.
+ * Checks that the epoch of a mark was begun by the recovery that comes with it.
  *
  * @param mark verified
  * @returns undefined in the first epoch
- * @throws ClientError CLIENT_ANSWER_INCONSISTENT, CLIENT_HISTORY_FORKED, CLIENT_ANSWER_MALFORMED
+ * @throws ClientError CLIENT_ANSWER_INCONSISTENT, CLIENT_ANSWER_MALFORMED
  */
 export function checkNewestRecovery(
   wire: WireRecovery | undefined,
   mark: HighWaterMark,
-  known: Expectations,
   historyPublicKey: Uint8Array,
   crypto: Crypto,
 ): SeenRecovery | undefined {
@@ -43,11 +40,5 @@ export function checkNewestRecovery(
     const fields = { part, expected: 'a signature by the history key', found: 'another' };
     throw new ClientError('CLIENT_ANSWER_INCONSISTENT', fields);
   }
-  const seen = { epoch, hash: recoveryHash(signed.recovery, crypto) };
-  const before = known.recovery;
-  if (before?.epoch === epoch && before.hash !== seen.hash) {
-    const fields = { check: 'recoveries', expected: before.hash, found: seen.hash };
-    throw new ClientError('CLIENT_HISTORY_FORKED', fields);
-  }
-  return seen;
+  return { epoch, hash: recoveryHash(signed.recovery, crypto) };
 }

@@ -10,8 +10,8 @@ import {
 import { approvalMessage } from '@witan/transport';
 import type { Attempt } from './connector.ts';
 import { ClientError } from './errors.ts';
-import { digestFromWire, markFromWire, plainText } from './wire.ts';
-import { clusterOfAnswer, type AnswerAnchors, type Anchors } from './anchors.ts';
+import { clusterIdFromWire, digestFromWire, plainText } from './wire.ts';
+import { checkRoot, type Anchors } from './anchors.ts';
 
 /** A step, as the cluster recorded it. */
 export interface RecordedRotation {
@@ -106,11 +106,11 @@ export interface RevocationsAnswer {
 const TEXT_CHARS_MAX = 100;
 
 /** @throws ClientError; errors of the channel */
-export async function fetchRotations(attempt: Attempt, anchors: Anchors): Promise<RotationsAnswer> {
+export async function fetchRotations(attempt: Attempt): Promise<RotationsAnswer> {
   const { connection, timeoutMs } = attempt;
   const wire = await connection.unary(RotationService.method.getRotations, {}, { timeoutMs });
   return {
-    clusterId: clusterOfAnswer(wire.clusterId, anchors),
+    clusterId: clusterIdFromWire(wire.clusterId),
     epoch: Number(wire.epoch),
     transitionHash: digestFromWire('transition hash', wire.transitionHash),
     records: wire.records.map(recordFromWire),
@@ -121,26 +121,14 @@ export async function fetchRotations(attempt: Attempt, anchors: Anchors): Promis
   };
 }
 
-/**
- * Checks the response against the pinned root and the floor: an older state of the same cluster can
- * name a retired root (I6).
- *
- * @param historyPublicKey the key that must have signed the response's mark
- * @throws ClientError; errors of the channel
- */
+/** @throws ClientError CLIENT_PIN_MISMATCH unless the active root is the pinned one; channel errors */
 export async function fetchRootCertificates(
   { connection, timeoutMs }: Attempt,
   anchors: Anchors,
-  historyPublicKey: Uint8Array,
 ): Promise<RootCertificates> {
-  const { floor } = anchors.known;
   const wire = await connection.unary(RotationService.method.getRotations, {}, { timeoutMs });
-  const clusterId = clusterOfAnswer(wire.clusterId, anchors);
-  const [rootCertificate] = wire.rootCertificates;
-  if (rootCertificate !== undefined) {
-    const mark = markFromWire(wire.highWaterMark);
-    anchors.check({ clusterId, rootCertificate, historyPublicKey, mark }, floor);
-  }
+  const [active] = wire.rootCertificates;
+  if (active !== undefined) checkRoot(anchors.known.rootCertificate, active, []);
   const isRotating = caFromWire(wire.root).phase !== 'idle';
   return { certificates: wire.rootCertificates, isRotating };
 }
@@ -170,7 +158,6 @@ export async function sendRotation(
     },
     { timeoutMs },
   );
-  clusterOfAnswer(wire.clusterId, anchors);
   const record = wire.record === undefined ? undefined : recordFromWire(wire.record);
   if (record?.step !== step) {
     const fields = { part: 'rotation', expected: step, found: record?.step ?? '' };
@@ -179,23 +166,14 @@ export async function sendRotation(
   return record;
 }
 
-/**
- * @param historyPublicKey the key that has to have signed the answer's mark
- * @throws ClientError; errors of the channel
- */
-export async function fetchRevocations(
-  attempt: Attempt,
-  anchors: Anchors,
-  historyPublicKey: Uint8Array,
-): Promise<{ readonly result: RevocationsAnswer; readonly answer: AnswerAnchors }> {
-  const { floor } = anchors.known;
-  const { connection, timeoutMs } = attempt;
+/** @throws ClientError; errors of the channel */
+export async function fetchRevocations({
+  connection,
+  timeoutMs,
+}: Attempt): Promise<RevocationsAnswer> {
   const wire = await connection.unary(RotationService.method.getRevocations, {}, { timeoutMs });
-  const clusterId = clusterOfAnswer(wire.clusterId, anchors);
-  const answer = { clusterId, historyPublicKey, mark: markFromWire(wire.highWaterMark) };
-  anchors.check(answer, floor);
-  const result = {
-    clusterId,
+  return {
+    clusterId: clusterIdFromWire(wire.clusterId),
     number: Number(wire.number),
     revoked: wire.revoked.map((one) => ({
       serial: toHex(one.serial),
@@ -207,7 +185,6 @@ export async function fetchRevocations(
     revocationLists: wire.revocationLists,
     listsLeftOut: wire.listsLeftOut,
   };
-  return { result, answer };
 }
 
 function recordFromWire(wire: RotationRecord): RecordedRotation {

@@ -20,8 +20,7 @@ import type { Attempt } from './connector.ts';
 import type { AppraisalSettings } from './coordinator-verifier.ts';
 import { fetchDeployment } from './deployment.ts';
 import { ClientError } from './errors.ts';
-import { anchorsOf } from './volume-admin.ts';
-import { plainText } from './wire.ts';
+import { markFromWire, plainText } from './wire.ts';
 
 /** More pages than a cluster's secrets can fill. */
 const PAGES_MAX = 100;
@@ -81,16 +80,12 @@ export function prepareSecrets(
 }
 
 /** @throws ClientError; RemoteError, TransportError */
-export async function fetchSecrets(
-  { connection, timeoutMs }: Attempt,
-  anchors: Anchors,
-): Promise<SecretList> {
-  const { floor } = anchors.known;
+export async function fetchSecrets({ connection, timeoutMs }: Attempt): Promise<SecretList> {
   const secrets: SecretStatus[] = [];
   for (let page = 0; page < PAGES_MAX; page += 1) {
     const request = { skip: secrets.length };
     const wire = await connection.unary(SecretService.method.listSecrets, request, { timeoutMs });
-    const mark = anchors.check(anchorsOf(wire), floor);
+    const { mark } = markFromWire(wire.highWaterMark);
     for (const { name, version, deleted, timeMs } of wire.secrets) {
       if (!isImportedName(name)) throw malformed('a secret name', plainText(name, 160));
       secrets.push({ name, version: Number(version), deleted, changedAtMs: Number(timeMs) });
@@ -117,7 +112,7 @@ export async function checkRecipient(
   if (anchors.known.historyPublicKey === undefined) {
     throw new ClientError('CLIENT_NOT_PINNED', { cluster });
   }
-  const deployment = await fetchDeployment(attempt, anchors, settings);
+  const deployment = await fetchDeployment(attempt, settings);
   if (deployment.kind !== 'settled') throw new ClientError('CLIENT_NO_MANIFEST');
   // The host may have restored a manifest with retired builds and workloads.
   if (hasValues && deployment.unconfirmed) throw new ClientError('CLIENT_CLUSTER_UNCONFIRMED');
@@ -135,9 +130,8 @@ export async function sendSecretChange(
   requestKey: Uint8Array,
   anchors: Anchors,
 ): Promise<void> {
-  const { floor } = anchors.known;
   anchors.checkCluster(request.clusterId);
-  const wire = await connection.unary(
+  await connection.unary(
     SecretService.method.changeSecrets,
     {
       requestKey,
@@ -147,7 +141,6 @@ export async function sendSecretChange(
     },
     { timeoutMs },
   );
-  anchors.check(anchorsOf(wire), floor);
 }
 
 function malformed(expected: string, found: string): ClientError {

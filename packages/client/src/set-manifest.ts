@@ -11,7 +11,7 @@ import {
 } from '@witan/manifest';
 import { UserService } from '@witan/protocol';
 import { approvalMessage, packManifest } from '@witan/transport';
-import type { AnswerAnchors, Anchors } from './anchors.ts';
+import type { Anchors } from './anchors.ts';
 import { checkAuthorities } from './certificates.ts';
 import type { Attempt } from './connector.ts';
 import { checkListed, type AppraisalSettings } from './coordinator-verifier.ts';
@@ -48,12 +48,6 @@ export interface SetManifestResult {
   readonly recoveryHeader?: RecoveryHeader;
 }
 
-/** A result, and the values to pin from it. */
-export interface SetManifestOutcome {
-  readonly result: SetManifestResult;
-  readonly answer: AnswerAnchors;
-}
-
 /**
  * @param requestKey 16 bytes, the same for every attempt
  * @throws ClientError; RemoteError, TransportError
@@ -64,8 +58,7 @@ export async function sendManifest(
   requestKey: Uint8Array,
   anchors: Anchors,
   settings: AppraisalSettings,
-): Promise<SetManifestOutcome> {
-  const { floor } = anchors.known;
+): Promise<SetManifestResult> {
   const { connection, timeoutMs } = attempt;
   const { manifest, clusterId } = request;
   anchors.checkCluster(clusterId);
@@ -82,15 +75,9 @@ export async function sendManifest(
     { timeoutMs },
   );
   const transition = transitionFromWire(wire.transition);
-  const answer: AnswerAnchors = {
-    clusterId,
-    rootCertificate: wire.rootCertificate,
-    historyPublicKey: wire.historyPublicKey,
-    mark: markFromWire(wire.highWaterMark),
-  };
-  const mark = anchors.check(answer, floor);
+  const { mark } = markFromWire(wire.highWaterMark);
   const hash = transitionHash(transition.transition, settings.crypto);
-  checkTransition(transition, request, answer.historyPublicKey, settings);
+  checkTransition(transition, request, wire.historyPublicKey, settings);
   checkMark(mark, transition, hash);
   checkAuthorities(wire.rootCertificate, wire.meshCaCertificate, settings.clock.now());
   const simulated =
@@ -101,17 +88,14 @@ export async function sendManifest(
     ? recoveryHeaderFromWire(wire.recoveryHeader, clusterId, manifest)
     : undefined;
   return {
-    answer,
-    result: {
-      transition,
-      transitionHash: hash,
-      rootCertificate: wire.rootCertificate,
-      meshCaCertificate: wire.meshCaCertificate,
-      historyPublicKey: wire.historyPublicKey,
-      mark,
-      simulated,
-      ...(header === undefined ? {} : { recoveryHeader: header }),
-    },
+    transition,
+    transitionHash: hash,
+    rootCertificate: wire.rootCertificate,
+    meshCaCertificate: wire.meshCaCertificate,
+    historyPublicKey: wire.historyPublicKey,
+    mark,
+    simulated,
+    ...(header === undefined ? {} : { recoveryHeader: header }),
   };
 }
 
@@ -150,7 +134,7 @@ function ownersOf(approvals: readonly Approval[]): string {
 /** The mark is at least as new as the change; another update may have followed already. */
 function checkMark(mark: HighWaterMark, { transition }: SignedTransition, hash: Sha256Hex): void {
   const { generation, transitionHash: newest } = mark;
-  if (generation > transition.generation) return;
+  if (generation > transition.generation && mark.clusterId === transition.clusterId) return;
   if (generation === transition.generation && newest === hash) return;
   const fields = { part: 'high-water mark', expected: hash, found: newest };
   throw new ClientError('CLIENT_TRANSITION_INVALID', fields);

@@ -257,11 +257,6 @@ function statusMark(
   const floor = atRequest ?? known;
   const verdict = floor === undefined ? undefined : compareToFloor(signed.mark, floor).kind;
   const belowFloor = verdict?.startsWith('lower') === true;
-  if (historyPublicKey !== undefined) {
-    // An unconfirmed mark may be below the floor by now; any other mismatch is rejected.
-    const lowest = belowFloor && !confirmed ? signed.mark : floor;
-    anchors.check({ clusterId, historyPublicKey, mark: signed }, lowest);
-  }
   const verified = historyPublicKey !== undefined;
   const shown = { epoch, commitIndex, generation, transitionHash, timeMs };
   return { confirmed, verified, belowFloor, ...shown };

@@ -1,14 +1,13 @@
 /** Requests JWT-SVIDs for a pod, and the public keys that validate them for an owner. */
 import { isP256Spki } from '@witan/keys';
-import { compareToFloor, type Floor } from '@witan/manifest';
-import { RotationService, TokenService, type IssueTokenResponse } from '@witan/protocol';
+import type { Floor } from '@witan/manifest';
+import { RotationService, TokenService } from '@witan/protocol';
 import { RemoteError } from '@witan/transport';
-import { clusterOfAnswer, refuseBelow, type AnswerAnchors, type Anchors } from './anchors.ts';
+import type { Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import type { CredentialsRequest } from './credentials.ts';
 import { ClientError } from './errors.ts';
 import { checkPeerCluster } from './volumes.ts';
-import { clusterIdFromWire, markFromWire } from './wire.ts';
 
 /** The signing key, and one more during a rotation. */
 const KEYS_MAX = 2;
@@ -28,37 +27,19 @@ export interface TokenRequest extends Pick<
  * @throws ClientError; errors of the channel
  */
 export async function fetchToken(
-  attempt: Attempt,
-  request: TokenRequest,
-  anchors: Anchors,
-): Promise<{ readonly result: string; readonly answer: AnswerAnchors }> {
-  const { floor } = anchors.known;
-  checkPeerCluster({ connection: attempt.connection, anchors });
-  const wire = await requestToken(attempt, request);
-  const answer = {
-    clusterId: clusterIdFromWire(wire.clusterId),
-    historyPublicKey: wire.historyPublicKey,
-    mark: markFromWire(wire.highWaterMark),
-  };
-  const mark = anchors.check(answer, floor);
-  // This client may have followed an accepted loss before the pod's other clients.
-  if (request.floor !== undefined && request.floor.epoch >= (anchors.known.lossEpoch ?? 0)) {
-    refuseBelow(compareToFloor(mark, request.floor));
-  }
-  return { result: wire.token, answer };
-}
-
-async function requestToken(
   { connection, endpoint, timeoutMs }: Attempt,
   { workload = '', audiences, ordinal, volumeToken = new Uint8Array() }: TokenRequest,
-): Promise<IssueTokenResponse> {
+  anchors: Anchors,
+): Promise<string> {
+  checkPeerCluster({ connection, anchors });
   const request = { workload, audiences: [...audiences], volumeToken };
   try {
-    return await connection.unary(
+    const { token } = await connection.unary(
       TokenService.method.issueToken,
       { ...request, ...(ordinal !== undefined && { ordinal }) },
       { timeoutMs },
     );
+    return token;
   } catch (error) {
     if (!(error instanceof RemoteError) || error.status !== 'UNIMPLEMENTED') throw error;
     // During an upgrade, another replica may have the service.
@@ -67,21 +48,13 @@ async function requestToken(
   }
 }
 
-/**
- * @param historyPublicKey the key that must have signed the response's mark
- * @throws ClientError; errors of the channel
- */
-export async function fetchTokenKeys(
-  { connection, timeoutMs }: Attempt,
-  anchors: Anchors,
-  historyPublicKey: Uint8Array,
-): Promise<{ readonly result: readonly Uint8Array[]; readonly answer: AnswerAnchors }> {
-  const { floor } = anchors.known;
+/** @throws ClientError; errors of the channel */
+export async function fetchTokenKeys({
+  connection,
+  timeoutMs,
+}: Attempt): Promise<readonly Uint8Array[]> {
   const wire = await connection.unary(RotationService.method.getTokenKeys, {}, { timeoutMs });
-  const clusterId = clusterOfAnswer(wire.clusterId, anchors);
-  const answer = { clusterId, historyPublicKey, mark: markFromWire(wire.highWaterMark) };
-  anchors.check(answer, floor);
-  return { result: tokenKeysFromWire(wire.publicKeys), answer };
+  return tokenKeysFromWire(wire.publicKeys);
 }
 
 /** @throws ClientError CLIENT_ANSWER_MALFORMED */

@@ -1,14 +1,11 @@
 /** Fetches a workload's trust bundle and CRLs. */
 import { ManifestError, readMesh, type Mesh } from '@witan/manifest';
 import { WorkloadService, type Trust as WireTrust } from '@witan/protocol';
-import type { AnswerAnchors, Anchors } from './anchors.ts';
 import { checkAuthorities, readCertificate } from './certificates.ts';
 import type { Attempt } from './connector.ts';
 import type { AppraisalSettings } from './coordinator-verifier.ts';
 import { ClientError } from './errors.ts';
-import { rootLinksFromWire } from './root-links.ts';
 import { tokenKeysFromWire } from './tokens.ts';
-import { clusterIdFromWire, markFromWire } from './wire.ts';
 
 /** CA certificates and CRLs in DER, the active ones first. */
 export interface Trust {
@@ -54,10 +51,8 @@ export interface TrustRequest {
 export async function fetchTrust(
   attempt: Attempt,
   request: TrustRequest,
-  anchors: Anchors,
   { clock }: AppraisalSettings,
-): Promise<{ readonly result: Trust; readonly answer: AnswerAnchors }> {
-  const { floor } = anchors.known;
+): Promise<Trust> {
   const { connection, timeoutMs } = attempt;
   const { workload = '', changedFrom = '', signal } = request;
   // Leave time for the response.
@@ -67,17 +62,8 @@ export async function fetchTrust(
     { workload, changedFrom, waitMs },
     { timeoutMs, ...(signal && { signal }) },
   );
-  const answer: AnswerAnchors = {
-    clusterId: clusterIdFromWire(wire.clusterId),
-    rootCertificate: wire.rootCertificate,
-    rootLinks: rootLinksFromWire(wire.trust?.rootLinks ?? []),
-    historyPublicKey: wire.historyPublicKey,
-    mark: markFromWire(wire.highWaterMark),
-  };
-  anchors.check(answer, floor);
   checkAuthorities(wire.rootCertificate, wire.meshCaCertificate, clock.now());
-  const result = trustFromWire(wire.trust, wire.rootCertificate, wire.meshCaCertificate);
-  return { result, answer };
+  return trustFromWire(wire.trust, wire.rootCertificate, wire.meshCaCertificate);
 }
 
 /** @throws ClientError CLIENT_CERTIFICATE_INVALID, CLIENT_ANSWER_MALFORMED */

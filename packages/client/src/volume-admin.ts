@@ -8,16 +8,12 @@ import {
   type VolumeChange,
   type VolumeName,
 } from '@witan/manifest';
-import {
-  VolumeAdminService,
-  type ChangeVolumeResponse,
-  type Volume as WireVolume,
-} from '@witan/protocol';
+import { VolumeAdminService, type Volume as WireVolume } from '@witan/protocol';
 import { approvalMessage } from '@witan/transport';
-import type { Anchors, AnswerAnchors } from './anchors.ts';
+import type { Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import { ClientError } from './errors.ts';
-import { clusterIdFromWire, markFromWire, plainText } from './wire.ts';
+import { markFromWire, plainText } from './wire.ts';
 
 const STATES = ['creating', 'ready', 'accepted', 'reset', 'erased', 'unknown'] as const;
 /** More pages than a cluster's records can fill. */
@@ -64,17 +60,15 @@ export interface ChangeVolumeRequest {
 /** @throws ClientError; RemoteError, TransportError */
 export async function fetchVolumes(
   { connection, timeoutMs }: Attempt,
-  anchors: Anchors,
   workload: string,
 ): Promise<VolumeList> {
-  const { floor } = anchors.known;
   const volumes: VolumeStatus[] = [];
   for (let page = 0; page < PAGES_MAX; page += 1) {
     const request = { workload, skip: volumes.length };
     const wire = await connection.unary(VolumeAdminService.method.listVolumes, request, {
       timeoutMs,
     });
-    const mark = anchors.check(anchorsOf(wire), floor);
+    const { mark } = markFromWire(wire.highWaterMark);
     for (const volume of wire.volumes) volumes.push(volumeFromWire(volume));
     if (!wire.hasMore) return { volumes: volumes.sort(byName), mark };
   }
@@ -92,9 +86,8 @@ export async function sendVolumeChange(
   requestKey: Uint8Array,
   anchors: Anchors,
 ): Promise<void> {
-  const { floor } = anchors.known;
   anchors.checkCluster(request.clusterId);
-  const wire = await connection.unary(
+  await connection.unary(
     VolumeAdminService.method.changeVolume,
     {
       requestKey,
@@ -105,14 +98,6 @@ export async function sendVolumeChange(
     },
     { timeoutMs },
   );
-  anchors.check(anchorsOf(wire), floor);
-}
-
-/** The fields of a response that identify its cluster and state. */
-export function anchorsOf(wire: Omit<ChangeVolumeResponse, '$typeName'>): AnswerAnchors {
-  const { clusterId, historyPublicKey, highWaterMark } = wire;
-  const mark = markFromWire(highWaterMark);
-  return { clusterId: clusterIdFromWire(clusterId), historyPublicKey, mark };
 }
 
 function volumeFromWire(wire: WireVolume): VolumeStatus {

@@ -2,19 +2,18 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { fromHex, Secret } from '@witan/core';
 import { decodeVolumeLabelUnverified, KeysError, type VolumeLabel } from '@witan/keys';
-import type { ValidatedManifest } from '@witan/manifest';
+import type { HighWaterMark, ValidatedManifest } from '@witan/manifest';
 import {
   VolumeService,
   type UpdateVolumeRequestSchema,
   type VolumeAnchors,
   type VolumeReferenceSchema,
 } from '@witan/protocol';
-import type { AnswerAnchors, Anchors } from './anchors.ts';
+import type { Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import { checkListed, type AppraisalSettings } from './coordinator-verifier.ts';
 import { readManifest } from './deployment.ts';
 import { ClientError } from './errors.ts';
-import { rootLinksFromWire } from './root-links.ts';
 import { clusterIdFromWire, markFromWire } from './wire.ts';
 
 const DATA_KEY_BYTES = 96;
@@ -98,10 +97,10 @@ export interface VolumeCalls {
   confirmVolume(this: void, request: VolumeRef & Pick<IssuedLabel, 'counter'>): Promise<void>;
 }
 
-/** A verified result, and the values to pin from the response. */
+/** A verified result, and the state that it was read in. */
 export interface VolumeOutcome<Result> {
   readonly result: Result;
-  readonly answer: AnswerAnchors;
+  readonly mark: HighWaterMark;
   readonly manifest: ValidatedManifest;
 }
 
@@ -156,15 +155,14 @@ async function open(
   request: VolumeRef,
   labels: readonly Uint8Array[],
 ): Promise<VolumeOutcome<OpenedVolume>> {
-  const { connection, timeoutMs, anchors } = attempt;
-  const { floor } = anchors.known;
+  const { connection, timeoutMs } = attempt;
   checkPeerCluster(attempt);
   const wire = await connection.unary(
     VolumeService.method.openVolume,
     { reference: referenceOf(request), labels: [...labels] },
     { timeoutMs },
   );
-  const verified = await verify(attempt, wire.anchors, floor);
+  const verified = await verify(attempt, wire.anchors);
   const { label, found } = wire;
   const { id, counter, sizeBytes } = issuedLabel(label, request);
   if (wire.dataKey.byteLength !== DATA_KEY_BYTES) {
@@ -186,15 +184,14 @@ async function update(
   request: VolumeRef,
   step: Step,
 ): Promise<VolumeOutcome<Uint8Array>> {
-  const { connection, timeoutMs, anchors } = attempt;
-  const { floor } = anchors.known;
+  const { connection, timeoutMs } = attempt;
   checkPeerCluster(attempt);
   const wire = await connection.unary(
     VolumeService.method.updateVolume,
     { reference: referenceOf(request), step },
     { timeoutMs },
   );
-  return { ...(await verify(attempt, wire.anchors, floor)), result: wire.label };
+  return { ...(await verify(attempt, wire.anchors)), result: wire.label };
 }
 
 /** Another cluster must not get the token, and its refusal must not stop a mounted volume. */
@@ -206,24 +203,15 @@ export function checkPeerCluster({
   if (clusterId !== undefined) anchors.checkCluster(clusterIdFromWire(clusterId));
 }
 
-/** The response must come from the pod's own cluster, at or above its floor (I6, I12). */
+/** The active manifest must list the Coordinator that responded (I12). */
 async function verify(
-  { anchors, connection, settings }: VolumeAttempt,
+  { connection, settings }: VolumeAttempt,
   wire: VolumeAnchors | undefined,
-  floor: Anchors['known']['floor'],
 ): Promise<Omit<VolumeOutcome<never>, 'result'>> {
   if (wire === undefined) throw malformed('anchors', 'a cluster and its state', 'nothing');
-  const answer: AnswerAnchors = {
-    clusterId: clusterIdFromWire(wire.clusterId),
-    rootCertificate: wire.rootCertificate,
-    rootLinks: rootLinksFromWire(wire.rootLinks),
-    historyPublicKey: wire.historyPublicKey,
-    mark: markFromWire(wire.highWaterMark),
-  };
-  anchors.check(answer, floor);
   const manifest = readManifest(wire.manifest, settings.crypto);
   await checkListed(connection.peer, manifest.coordinators, settings);
-  return { answer, manifest };
+  return { mark: markFromWire(wire.highWaterMark).mark, manifest };
 }
 
 function referenceOf(request: VolumeRef): MessageInitShape<typeof VolumeReferenceSchema> {

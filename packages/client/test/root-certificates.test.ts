@@ -10,22 +10,18 @@ import { code, Stage } from './support/stage.ts';
 
 const stage = new Stage();
 
-it('refuses roots from an older state of the cluster, or without the pinned one', async () => {
+it('refuses roots without the pinned one', async () => {
   const client = await stage.settled();
   const { cluster } = stage.scene;
-  const old = cluster.mark();
-  cluster.index += 1;
-  await client.getDeployment();
   const anchors = new Anchors(client.known, nodeCrypto);
-  const fetch = (rootCertificates: Uint8Array[], highWaterMark = cluster.mark()) => {
-    const response = { clusterId: cluster.idBytes(), rootCertificates, highWaterMark };
+  const fetch = (rootCertificates: Uint8Array[]) => {
+    const response = { clusterId: cluster.idBytes(), rootCertificates };
     const unary = () => Promise.resolve(create(GetRotationsResponseSchema, response));
     const attempt = { connection: { unary } } as unknown as Attempt;
-    return fetchRootCertificates(attempt, anchors, cluster.historyPublicKey);
+    return fetchRootCertificates(attempt, anchors);
   };
   const root = cluster.root?.certificateDer ?? new Uint8Array();
   const other = cluster.meshCa?.certificateDer ?? new Uint8Array();
   expect(await fetch([root, other])).toMatchObject({ certificates: [root, other] });
-  await expect(fetch([root, other], old)).rejects.toThrow(code('CLIENT_BELOW_FLOOR'));
   await expect(fetch([other])).rejects.toThrow(code('CLIENT_PIN_MISMATCH'));
 });

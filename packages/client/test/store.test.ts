@@ -1,4 +1,14 @@
-import { chmod, mkdir, mkdtemp, readFile, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import {
+  chmod,
+  mkdir,
+  mkdtemp,
+  readFile,
+  readdir,
+  rename,
+  rm,
+  stat,
+  writeFile,
+} from 'node:fs/promises';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { clusterId, epoch, generation, sha256Hex } from '@witan/core';
@@ -10,6 +20,7 @@ import {
   type FloorStore,
   type PinnedDeployment,
 } from '../src/index.ts';
+import { withDirectoryLock } from '../src/store/directory-lock.ts';
 import type { VerifiedPart } from '../src/store/verified-part.ts';
 
 const ID = clusterId('a'.repeat(64));
@@ -261,5 +272,42 @@ describe('the directory for settings', () => {
         }) as unknown,
       }),
     );
+  });
+});
+
+describe('concurrent writers (I15)', () => {
+  it('leave the highest floor in the file', async () => {
+    const indexes = [9, 8, 7, 6, 5, 4];
+    await Promise.all(indexes.map((index) => fileFloorStore(directory).save(record(index))));
+    expect((await fileFloorStore(directory).load(ID))?.floor.commitIndex).toBe(9);
+  });
+
+  it('keep the newer manifest and root if a response had neither', async () => {
+    const store = memoryFloorStore();
+    const newer = { manifest: Uint8Array.of(9), rootCertificate: Uint8Array.of(9) };
+    await store.save(record(5, newer));
+    await store.save(record(6, { unseen: ['manifest', 'rootCertificate'] }));
+    expect(await store.load(ID)).toEqual(record(6, newer));
+    await store.save(record(5, { ...newer, manifest: Uint8Array.of(10) }));
+    expect(await store.load(ID)).toEqual(record(6, { ...newer, manifest: Uint8Array.of(10) }));
+  });
+
+  it('cannot write what they read before their lock was broken', async () => {
+    const file = join(directory, 'count');
+    await writeFile(file, '');
+    const append = (pause?: () => Promise<void> | undefined): Promise<void> =>
+      withDirectoryLock(
+        directory,
+        async (staging) => {
+          await writeFile(join(staging, 'count'), `${await readFile(file, 'utf8')}x`);
+          await pause?.();
+          await rename(join(staging, 'count'), file);
+        },
+        0,
+      );
+    let other: Promise<void> | undefined;
+    await append(() => (other ??= append()));
+    expect(await readFile(file, 'utf8')).toBe('xx');
+    expect(await readdir(directory)).toEqual(['count']);
   });
 });

@@ -16,12 +16,22 @@ import {
   type PinnedDeployment,
 } from '@witan/client';
 import type { ClusterId } from '@witan/core';
-import { compareToFloor, type ClusterBinding, type Floor } from '@witan/manifest';
+import {
+  compareToFloor,
+  decodeFloor,
+  encodeFloor,
+  type ClusterBinding,
+  type Floor,
+} from '@witan/manifest';
 import { InitializerError } from './errors.ts';
+import { writeOutput } from './files.ts';
+import { withOutputLock } from './output-lock.ts';
 import type { Settings } from './settings.ts';
 
 /** Below the output directory, which is guest memory and read-only for the application. */
 const FLOOR_DIRECTORY = '.cluster';
+/** The state from which the pod's files were written. Tokens raise the floor, but not this. */
+const WRITTEN_FILE = `${FLOOR_DIRECTORY}/written`;
 
 type Trusted = Pick<ClientOptions, 'expected' | 'firstOwners' | 'store' | 'approvedBuilds'>;
 
@@ -69,18 +79,32 @@ export class OwnCluster {
   }
 
   /**
-   * The host can rerun the initializer beside the renewer, and delay a response to either. That
-   * response must not replace the files that the other one has written since (I6).
+   * Writes the files of the last response. The host can rerun the initializer beside the renewer,
+   * and delay or pause either. Neither may replace the files that the other has written since (I15).
    *
-   * @throws ClientError CLIENT_BELOW_FLOOR if another container has recorded a newer state
+   * @throws ClientError CLIENT_BELOW_FLOOR if the files are from a newer state
    */
+  async writeIfNewest(write: () => Promise<void>): Promise<void> {
+    const { floor } = this;
+    const { floorDirectory, outputDirectory: directory } = this.#settings;
+    await withOutputLock(directory, async () => {
+      if (floor !== undefined && floorDirectory === '') {
+        const written = await readFile(join(directory, WRITTEN_FILE)).catch(() => undefined);
+        const before = written && decodeFloor(written);
+        // A later epoch has passed the store, even if owners gave up newer state for it.
+        if (before !== undefined && before.epoch >= floor.epoch) refuseOlder(floor, before);
+        const file = { name: WRITTEN_FILE, content: encodeFloor(floor), mode: 0o400 } as const;
+        await writeOutput({ directory, group: undefined }, [file]);
+      }
+      await write();
+    });
+  }
+
+  /** @throws ClientError CLIENT_BELOW_FLOOR if another container has recorded a newer state */
   async requireNewest({ floor }: Expectations): Promise<void> {
     if (floor === undefined) return;
     const record = await this.#ownRecord(floor);
-    const verdict = record && compareToFloor(floor, record.floor);
-    if (verdict === undefined || verdict.kind === 'ok') return;
-    const { kind: check, expected, found } = verdict;
-    throw new ClientError('CLIENT_BELOW_FLOOR', { check, expected, found });
+    if (record !== undefined) refuseOlder(floor, record.floor);
   }
 
   /** @param known of a client that was made with `clientOptions` and got a verified answer */
@@ -107,6 +131,13 @@ export class OwnCluster {
   }
 }
 
+function refuseOlder(floor: Floor, newest: Floor): void {
+  const verdict = compareToFloor(floor, newest);
+  if (verdict.kind === 'ok') return;
+  const { kind: check, expected, found } = verdict;
+  throw new ClientError('CLIENT_BELOW_FLOOR', { check, expected, found });
+}
+
 /** The bundle that an earlier container of this pod wrote; the root in use is its first. */
 async function writtenRoots(directory: string): Promise<string | undefined> {
   return await readFile(join(directory, 'ca.pem'), 'utf8').catch(() => undefined);
@@ -124,7 +155,8 @@ async function recorded(
 
 function expectationsOf(record: PinnedDeployment): Expectations {
   const { clusterId, rootCertificate, historyPublicKey, formerHistoryKeys = [], floor } = record;
-  return { clusterId, rootCertificate, historyPublicKey, formerHistoryKeys, floor };
+  const recovery = record.recovery && { recovery: record.recovery };
+  return { clusterId, rootCertificate, historyPublicKey, formerHistoryKeys, floor, ...recovery };
 }
 
 /** A store in the output directory, which fails as any other write there does. */

@@ -104,13 +104,7 @@ export class Session {
       renew: async () => await this.#write(await this.#issue(false)),
       // A proxy has two seconds to cut a connection, even if its replica is frozen.
       trust: (request) => this.#watch({ ...request, isHedged: initdata.mesh !== undefined }),
-      writeTrust: async (trust) => {
-        const files = [...trustFiles(trust), ...meshFiles(initdata, trust.mesh)];
-        if (await isWritten(settings.outputDirectory, files)) return;
-        await removeStaleTokenKeys(settings.outputDirectory, trust);
-        await writeOutput(placeOf(settings), files);
-        await this.#announce(trust);
-      },
+      writeTrust: (trust) => this.#writeTrust(trust),
       disconnect: () => this.disconnect(),
     };
     const renewal = isTakenOver
@@ -157,14 +151,32 @@ export class Session {
     const { settings, initdata, stderr, contentPlaces } = this.#task;
     const { certificate, notAfter, trust } = credentials;
     const [{ importedSecrets }, isRenewer] = [credentials, settings.renew === 'only'];
-    await writeImported(importedSecrets, initdata, placeOf(settings), isRenewer, contentPlaces);
-    await removeStaleTokenKeys(settings.outputDirectory, trust);
-    const files = outputFiles(credentials, this.#privateKey);
-    await writeOutput(placeOf(settings), [...meshFiles(initdata, trust.mesh), ...files]);
-    await removeOldVersions(settings.outputDirectory, secretFiles(credentials));
+    await this.#task.cluster.writeIfNewest(async () => {
+      await writeImported(importedSecrets, initdata, placeOf(settings), isRenewer, contentPlaces);
+      await removeStaleTokenKeys(settings.outputDirectory, trust);
+      const files = outputFiles(credentials, this.#privateKey);
+      await writeOutput(placeOf(settings), [...meshFiles(initdata, trust.mesh), ...files]);
+      await removeOldVersions(settings.outputDirectory, secretFiles(credentials));
+    });
     await this.#announce(trust);
     stderr(describeDone(credentials, settings.outputDirectory));
     return { certificate, notAfter, trust };
+  }
+
+  async #writeTrust(trust: Trust): Promise<void> {
+    const { settings, initdata, cluster } = this.#task;
+    const files = [...trustFiles(trust), ...meshFiles(initdata, trust.mesh)];
+    if (await isWritten(settings.outputDirectory, files)) return;
+    try {
+      await cluster.writeIfNewest(async () => {
+        await removeStaleTokenKeys(settings.outputDirectory, trust);
+        await writeOutput(placeOf(settings), files);
+      });
+    } catch (error) {
+      // Another container has written a newer bundle, which the next response brings here too.
+      if (!(error instanceof ClientError)) throw error;
+    }
+    await this.#announce(trust);
   }
 
   async #announce({ mesh }: Trust): Promise<void> {

@@ -1,16 +1,15 @@
 /**
  * Stores deployments as files, one per cluster, readable only by their owner.
  *
- * Each write goes to a temporary file that is synced and renamed, so it is atomic for readers. Two
- * processes that save concurrently may both compare with the old file. The later rename wins, and
- * both states were verified against the old floor.
+ * Each write goes to a temporary file that is synced and renamed, so it is atomic for readers. A
+ * save compares and writes under a lock, so no process overwrites another's newer state.
  */
-import { randomBytes } from 'node:crypto';
-import { mkdir, open, readFile, readdir, rename, rm, stat } from 'node:fs/promises';
+import { open, readFile, readdir, rename, stat } from 'node:fs/promises';
 import { homedir } from 'node:os';
-import { dirname, join } from 'node:path';
-import type { ClusterId } from '@witan/core';
+import { basename, join } from 'node:path';
+import { CodedError, type ClusterId } from '@witan/core';
 import { ClientError } from '../errors.ts';
+import { withDirectoryLock } from './directory-lock.ts';
 import { RECORD_BYTES_MAX, decodeRecord, encodeRecord } from './record.ts';
 import { recordsToWrite, type FloorStore, type PinnedDeployment } from './store.ts';
 
@@ -65,11 +64,15 @@ export function fileFloorStore(directory: string): FloorStore {
   return {
     list,
     load: (id) => readRecord(fileOf(id)),
-    save: async (deployment) => {
-      for (const record of recordsToWrite(await list(), deployment)) {
-        await writeAtomically(fileOf(record.clusterId), encodeRecord(record));
-      }
-    },
+    save: (deployment) =>
+      withDirectoryLock(home, async (staging) => {
+        for (const record of recordsToWrite(await list(), deployment)) {
+          await writeAtomically(fileOf(record.clusterId), encodeRecord(record), staging);
+        }
+      }).catch((cause: unknown) => {
+        if (cause instanceof CodedError) throw cause;
+        throw new ClientError('CLIENT_STORE_FAILED', { file: fileOf(deployment.clusterId) }, cause);
+      }),
   };
 }
 
@@ -104,22 +107,16 @@ async function readRecord(file: string): Promise<PinnedDeployment | undefined> {
   return record;
 }
 
-async function writeAtomically(file: string, bytes: Uint8Array): Promise<void> {
-  const temporary = `${file}.${randomBytes(6).toString('hex')}.tmp`;
+async function writeAtomically(file: string, bytes: Uint8Array, staging: string): Promise<void> {
+  const temporary = join(staging, basename(file));
+  const handle = await open(temporary, 'w', 0o600);
   try {
-    await mkdir(dirname(file), { recursive: true, mode: 0o700 });
-    const handle = await open(temporary, 'w', 0o600);
-    try {
-      await handle.writeFile(bytes);
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
-    await rename(temporary, file);
-  } catch (cause) {
-    await rm(temporary, { force: true });
-    throw new ClientError('CLIENT_STORE_FAILED', { file }, cause);
+    await handle.writeFile(bytes);
+    await handle.sync();
+  } finally {
+    await handle.close();
   }
+  await rename(temporary, file);
 }
 
 function isMissing(error: unknown): boolean {

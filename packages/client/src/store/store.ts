@@ -3,7 +3,16 @@
  * that the floor never decreases (I6).
  */
 import { bytesEqual, toHex, type ClusterId } from '@witan/core';
-import { compareToFloor, type Floor, type SeenRecovery, type TreeHead } from '@witan/manifest';
+import {
+  compareRecoveriesToFloor,
+  compareToFloor,
+  NEWER_STATE_GIVEN_UP,
+  type Floor,
+  type SeenRecovery,
+  type TreeHead,
+  type VerifiedRecoveries,
+} from '@witan/manifest';
+import { refuseBelow } from '../anchors.ts';
 import { ClientError } from '../errors.ts';
 import { leadsTo, type RootLink } from '../root-links.ts';
 import { laterPart, type VerifiedPart } from './verified-part.ts';
@@ -17,6 +26,10 @@ export interface PinnedDeployment {
   readonly rootLinks?: readonly RootLink[];
   /** Owners gave up the state of all earlier epochs, so this record replaces theirs. Not stored. */
   readonly lossEpoch?: number;
+  /** The recoveries up to the floor's epoch, to check against a stored floor. Not stored. */
+  readonly recovered?: VerifiedRecoveries;
+  /** Fields that the response did not have, so that the stored values stay. Not stored. */
+  readonly unseen?: readonly ('manifest' | 'rootCertificate')[];
   /** DER SubjectPublicKeyInfo. */
   readonly historyPublicKey: Uint8Array;
   /** Earlier history keys that owners have replaced, oldest first. */
@@ -47,8 +60,8 @@ export interface FloorStore {
    * Saves a deployment, unless the stored one is newer. Its endpoints are moved to this record from
    * any other.
    *
-   * @throws ClientError CLIENT_PIN_MISMATCH, CLIENT_HISTORY_FORKED, CLIENT_STORE_FAILED,
-   *   CLIENT_STORE_DAMAGED
+   * @throws ClientError CLIENT_PIN_MISMATCH, CLIENT_HISTORY_FORKED, CLIENT_BELOW_FLOOR,
+   *   CLIENT_STORE_FAILED, CLIENT_STORE_DAMAGED
    */
   save(deployment: PinnedDeployment): Promise<void>;
 }
@@ -56,13 +69,14 @@ export interface FloorStore {
 /**
  * Which of two records of one cluster to keep: the newer one, with the later recovery of both.
  *
- * @throws ClientError CLIENT_HISTORY_FORKED when they contradict each other
+ * @throws ClientError CLIENT_HISTORY_FORKED when they contradict each other; CLIENT_BELOW_FLOOR
  */
 export function newer(
   stored: PinnedDeployment | undefined,
   offered: PinnedDeployment,
 ): PinnedDeployment {
   if (stored === undefined || (offered.lossEpoch ?? 0) > stored.floor.epoch) return offered;
+  if (isAfterLoss(stored, offered)) return offered;
   const recovery = laterRecovery(stored.recovery, offered.recovery);
   const log = laterLog(stored.log, offered.log);
   const verified = laterPart(stored.verified, offered.verified);
@@ -73,9 +87,31 @@ export function newer(
   };
   const verdict = compareToFloor(offered.floor, stored.floor);
   if (verdict.kind === 'ok') return { ...offered, ...newest };
-  if (compareToFloor(stored.floor, offered.floor).kind === 'ok') return { ...stored, ...newest };
+  if (compareToFloor(stored.floor, offered.floor).kind === 'ok') {
+    // The stored floor may come from a response without the manifest.
+    const isCurrent = offered.floor.generation === stored.floor.generation;
+    return { ...stored, ...newest, ...(isCurrent && { manifest: offered.manifest }) };
+  }
   const { expected, found } = verdict;
   throw new ClientError('CLIENT_HISTORY_FORKED', { check: verdict.kind, expected, found });
+}
+
+/**
+ * Another process may have stored a floor that the saving client never checked a recovery against.
+ *
+ * @returns whether owners have given up the stored state
+ * @throws ClientError CLIENT_BELOW_FLOOR, CLIENT_HISTORY_FORKED if it was lost without them
+ */
+function isAfterLoss(stored: PinnedDeployment, { floor, recovered }: PinnedDeployment): boolean {
+  const { epoch } = stored.floor;
+  if (floor.epoch < epoch) refuseBelow(compareToFloor(floor, stored.floor));
+  if (recovered === undefined || floor.epoch === epoch) return false;
+  const verdict = compareRecoveriesToFloor(recovered, stored.floor, stored.recovery);
+  const isAccepted = recovered.recoveries.some(
+    (one) => one.epoch > epoch && one.acceptedMissing.includes(NEWER_STATE_GIVEN_UP),
+  );
+  if (!isAccepted) refuseBelow(verdict, 'recoveries');
+  return verdict.kind !== 'ok';
 }
 
 function laterLog(
@@ -109,13 +145,15 @@ const ENDPOINTS_MAX = 64;
  * The records to write when saving a deployment: its own, merged with the stored one, and those
  * that lose an endpoint to it.
  *
- * @throws ClientError CLIENT_PIN_MISMATCH, CLIENT_HISTORY_FORKED
+ * @throws ClientError CLIENT_PIN_MISMATCH, CLIENT_HISTORY_FORKED, CLIENT_BELOW_FLOOR
  */
 export function recordsToWrite(
   stored: readonly PinnedDeployment[],
-  offered: PinnedDeployment,
+  { unseen = [], ...given }: PinnedDeployment,
 ): readonly PinnedDeployment[] {
-  const own = stored.find(({ clusterId }) => clusterId === offered.clusterId);
+  const own = stored.find(({ clusterId }) => clusterId === given.clusterId);
+  const offered = { ...given };
+  for (const field of unseen) offered[field] = (own ?? given)[field];
   if (own !== undefined) checkAnchors(own, offered);
   const taken = new Set(offered.endpoints);
   const kept = (own?.endpoints ?? []).filter((endpoint) => !taken.has(endpoint));
@@ -123,7 +161,7 @@ export function recordsToWrite(
   const losers = stored
     .filter((record) => record !== own && record.endpoints.some((one) => taken.has(one)))
     .map((record) => ({ ...record, endpoints: record.endpoints.filter((one) => !taken.has(one)) }));
-  const { rootLinks: _, lossEpoch: _loss, ...record } = newer(own, offered);
+  const { rootLinks: _, lossEpoch: _loss, recovered: _all, ...record } = newer(own, offered);
   return [{ ...record, endpoints }, ...losers];
 }
 

@@ -35,19 +35,19 @@ export async function followLog(
   const last = before?.head ?? seen;
   checkGrown(last, mark.log);
   if (before !== undefined) {
-    const head = await checkLogContinues(attempt, before.head, anchors, crypto);
+    const head = await checkLogContinues(attempt, before.head, crypto);
     return { ...before, head };
   }
   if (seen === undefined) {
     const isLong = mark.log.size > EVENTS_MAX;
     if (isLong) return { seen, head: mark.log, events: undefined };
-    const { fetched } = await fetchLeaves(attempt, {}, anchors, crypto);
+    const fetched = await fetchLeaves(attempt, {}, anchors, crypto);
     return { seen, head: fetched.head, events: fetched.leaves };
   }
-  const head = await provedHead(attempt, seen, anchors, crypto);
+  const head = await provedHead(attempt, seen, crypto);
   if (head === undefined) return { seen, head: mark.log, events: undefined, tooOld: true };
   if (head.size - seen.size > EVENTS_MAX) return { seen, head, events: undefined };
-  const { fetched } = await fetchLeaves(attempt, { sinceSeen: true }, anchors, crypto);
+  const fetched = await fetchLeaves(attempt, { sinceSeen: true }, anchors, crypto);
   const events = fetched.from === seen.size ? fetched.leaves : undefined;
   return { seen, head: fetched.head, events };
 }
@@ -56,11 +56,10 @@ export async function followLog(
 async function provedHead(
   attempt: Attempt,
   seen: TreeHead,
-  anchors: Anchors,
   crypto: Crypto,
 ): Promise<TreeHead | undefined> {
   try {
-    return await checkLogContinues(attempt, seen, anchors, crypto);
+    return await checkLogContinues(attempt, seen, crypto);
   } catch (error) {
     if (error instanceof RemoteError && error.detail?.code === 'MERKLE_PRUNED') return undefined;
     throw error;

@@ -47,16 +47,16 @@ const CHECKS: readonly (readonly [VerifyCheckName, string, (facts: VerifyFacts) 
   ['epoch', 'Epoch', checkEpoch],
 ];
 
-/** Runs a request, and retries it if the known history key has been rotated. */
-export type Follow = <Value>(
-  attempt: Attempt,
-  ask: (attempt: Attempt) => Promise<Value>,
+/** Runs an operation once at one endpoint, and checks its responses against the floor. */
+export type RunAt = <Value>(
+  endpoint: string,
+  operation: (attempt: Attempt) => Promise<Value>,
 ) => Promise<Value>;
 
 interface Reading {
   readonly connector: Connector;
   readonly anchors: Anchors;
-  readonly follow: Follow;
+  readonly runAt: RunAt;
 }
 
 /** Results from the replicas that were already asked. */
@@ -77,7 +77,7 @@ export async function verifyReplicas(
   connector: Connector,
   anchors: Anchors,
   expectedManifest: ValidatedManifest | undefined,
-  follow: Follow,
+  runAt: RunAt,
 ): Promise<VerifyOutcome> {
   const replicas: ReplicaFacts[] = [];
   // Sequential, so that each response is checked against the earlier ones.
@@ -86,7 +86,7 @@ export async function verifyReplicas(
   let history: FetchedHistory | undefined;
   for (const endpoint of connector.endpoints) {
     const shown = { manifests, log, history };
-    const facts = await factsOf(endpoint, { connector, anchors, follow }, shown);
+    const facts = await factsOf(endpoint, { connector, anchors, runAt }, shown);
     if (facts.kind === 'answered') {
       ({ log } = facts);
       history = facts.history ?? history;
@@ -112,17 +112,16 @@ async function factsOf(
   reading: Reading,
   { manifests, log: before, history: other }: EarlierResults,
 ): Promise<ReplicaFacts> {
-  const { connector, anchors, follow } = reading;
+  const { connector, anchors, runAt } = reading;
   try {
-    return await connector.runAt(endpoint, async (attempt) => {
+    return await runAt(endpoint, async (attempt) => {
       const { settings } = connector;
-      const deployment = await follow(attempt, (own) => fetchDeployment(own, anchors, settings));
+      const deployment = await fetchDeployment(attempt, settings);
       if (deployment.kind === 'founded') {
         return { kind: 'answered', endpoint, deployment, log: before };
       }
       // Before the history, which then has every transition that they name.
-      const { historyPublicKey } = deployment;
-      const changes = await fetchRecordedChanges(attempt, anchors, historyPublicKey);
+      const changes = await fetchRecordedChanges(attempt);
       const history = await historyAt(attempt, reading, {
         cluster: deployment.clusterId,
         other,
