@@ -43,6 +43,7 @@ import { waitUntilKept, type KeptState } from './floor-wait.ts';
 import { checkFirstOwners, fetchFirstTransition } from './first-manifest.ts';
 import { askAsOwner, askAsWorkload, fetchHistory, type FetchedHistory } from './history.ts';
 import { fetchIdentities, IDENTITIES_MAX, type RecordedIdentity } from './identities.ts';
+import { fetchManifests, type ManifestsOfHistory } from './manifests.ts';
 import type { ClientOptions, Expectations } from './options.ts';
 import {
   fetchRecoveryHeader,
@@ -104,6 +105,8 @@ export interface Client extends VolumeCalls {
   getDeployment(): Promise<Deployment>;
   /** The whole history. @throws ClientError CLIENT_NO_MANIFEST before the first manifest */
   getHistory(): Promise<FetchedHistory>;
+  /** The manifests that the cluster retains, newest first, verified against the history. */
+  getManifests(): Promise<readonly ValidatedManifest[]>;
   /** The transition of generation 1, whose approvals tell whose cluster this is (I12). */
   getFirstTransition(): Promise<Transition>;
   /** Sets a manifest. Retries with the same request key until it gets a response. */
@@ -265,6 +268,16 @@ class CoordinatorClient implements Client {
     );
     await this.#requireRecord();
     return fetched;
+  }
+
+  getManifests(): Promise<readonly ValidatedManifest[]> {
+    const { settings } = this.#connector;
+    return this.#run(async (attempt) => {
+      const { history } = await fetchHistory(attempt, this.#anchors, settings);
+      const found: ManifestsOfHistory = new Map();
+      await fetchManifests(attempt, history, found, settings);
+      return [...found.values()];
+    });
   }
 
   getFirstTransition(): Promise<Transition> {
