@@ -389,6 +389,12 @@ describe('install --tee', () => {
     expect(JSON.parse(await desk.read('values.json'))).toMatchObject({ workload: [GUEST] });
   });
 
+  it('measures the reference values, so that different firmware can bootstrap (I14)', async () => {
+    const from = await desk.write('guest.json', { coordinators: [GUEST] });
+    const said = await install('--tee', 'snp', '--reference-values-from', from);
+    expect(measuredIn(said.stdout)).toMatchObject({ peers: [GUEST] });
+  });
+
   it('takes another guest image for an upgrade, with the old one beside it', async () => {
     const from = await desk.write('guest.json', { coordinators: [GUEST] });
     const argv = ['--tee', 'snp', '--reference-values-from', from];

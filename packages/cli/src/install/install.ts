@@ -27,6 +27,7 @@ import { coordinatorImage, readMeasuredImages } from './images.ts';
 import {
   coordinatorsWith,
   forgetReplaced,
+  peersOf,
   readInstalled,
   referenceValuesText,
   writeReferenceValues,
@@ -256,9 +257,9 @@ function installOver(
   images: MeasuredImages,
   settings: InstallSettings,
 ): PreparedInstallation {
-  const over = (peers: readonly unknown[]): PreparedInstallation => {
-    const complete = { ...settings, peers };
-    return { settings: complete, installation: installation(complete), replaced: peers };
+  const over = (replaced: readonly unknown[]): PreparedInstallation => {
+    const complete = { ...settings, peers: peersOf(images, replaced) };
+    return { settings: complete, installation: installation(complete), replaced };
   };
   if (inUse === undefined) return over([]);
   const again = over(inUse.replaced);

@@ -86,6 +86,22 @@ export function coordinatorsWith(
   }));
 }
 
+/** The most entries that a Coordinator accepts in `peers`. */
+const PEERS_MAX = 16;
+
+/**
+ * The `peers` of new Coordinators: those that they replace, and their own reference values, by
+ * which replicas on different firmware can bootstrap together. An entry without a digest stands for
+ * the initdata that contains it.
+ */
+export function peersOf(
+  { coordinatorValues }: MeasuredImages,
+  replaced: readonly unknown[],
+): readonly unknown[] {
+  const own = coordinatorValues.map(({ hostData: _snp, mrConfigId: _tdx, ...values }) => values);
+  return [...replaced, ...own.slice(0, Math.max(0, PEERS_MAX - replaced.length))];
+}
+
 /** @throws AttestationError where the values of an image are malformed */
 export function referenceValuesText(installed: InstalledValues): string {
   const { name, namespace } = installed.options;

@@ -18,6 +18,7 @@ import {
 } from '../install/install.ts';
 import {
   coordinatorsWith,
+  peersOf,
   type Installed,
   type MeasuredImages,
 } from '../install/reference-values.ts';
@@ -130,7 +131,8 @@ export async function chooseTarget(
   if (!again.isNew) return again;
   const known = new Set(values.coordinatorValues.map(configurationOf));
   const running = coordinatorsIn(manifest).filter((entry) => known.has(digestIn(entry)));
-  if (running.length > 0) return render(before, resolved, running, running);
+  if (running.length > 0)
+    return render(before, resolved, peersOf(resolved.hardware, running), running);
   throw outdated('the active manifest lists none of their Coordinators');
 }
 
