@@ -61,6 +61,11 @@ const CHANGES: readonly (readonly [string, string])[] = [
   ['	count({device.id | some device in gpus}) == count(gpus)\n', ''],
   ['	gpu_annotations[concat("", ["cdi.k8s.io/", device.id])]\n', ''],
   ['	count(hidden_mounts) == 0\n', ''],
+  ['	depths == sort(depths)', '	depths'],
+  ['sort(mount.options) == split(allowed, " ")', 'concat(" ", sort(mount.options)) == allowed'],
+  ['	storage.shared == true', '	storage.driver'],
+  ['	has_no_nul(part)\n', ''],
+  ['	keeps_group(user, container)\n', ''],
   ['	annotations["io.kubernetes.cri.container-type"] == type\n', ''],
 ];
 

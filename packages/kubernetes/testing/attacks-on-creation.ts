@@ -20,7 +20,7 @@ interface Creation {
     Annotations: Record<string, string>;
     Hooks: unknown;
     Mounts: Mount[];
-    Process: { Args: string[]; Env: string[] };
+    Process: { Args: string[]; Env: string[]; User: { AdditionalGids: number[] } };
     Linux: {
       MaskedPaths: string[];
       Namespaces: object[];
@@ -77,6 +77,9 @@ export const ATTACKS_ON_CREATION: readonly Attack[] = [
   }),
   changing('options that are joined into one', (request) => {
     mountAt(request, '/sys').options = ['nodev', 'noexec', 'nosuid ro'];
+  }),
+  changing('a process without its primary group among its groups', ({ OCI }) => {
+    OCI.Process.User.AdditionalGids = [];
   }),
   changing('rw after ro', (request) => {
     mountAt(request, '/sys').options.push('rw');

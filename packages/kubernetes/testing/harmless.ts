@@ -15,7 +15,6 @@ const PROCESS = {
   OOMScoreAdj: NODE,
   'Rlimits added': NODE,
   'User.AdditionalGids added': TWICE,
-  'User.AdditionalGids.# removed': 'the primary group, which the process has without it',
 };
 
 function below(place: string, fields: Fields): Fields {
@@ -72,6 +71,7 @@ export const HARMLESS: Readonly<Record<string, Fields>> = {
       'Capabilities.Bounding added': TWICE,
       'Capabilities.Effective added': TWICE,
       'Capabilities.Permitted added': TWICE,
+      'User.AdditionalGids.# removed': "only for the sandbox, which runs with the guest's settings",
     }),
     'OCI.Version': 'any 1.x has the same fields',
     exec_id: 'empty from runtime-rs',

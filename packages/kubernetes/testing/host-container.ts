@@ -1,5 +1,4 @@
 /** One container as containerd and Kata's runtime describe it to the guest. */
-import { basename } from 'node:path';
 import { environmentOf, hostnameOf } from './host-environment.ts';
 import { idOf } from './host-ids.ts';
 import { gpusOf, mountsOf, SHARED } from './host-mounts.ts';
@@ -18,6 +17,7 @@ const MASKED =
   '/proc/timer_stats /proc/sched_debug /proc/scsi /sys/firmware /sys/devices/virtual/powercap';
 const READONLY = '/proc/bus /proc/fs /proc/irq /proc/sys /proc/sysrq-trigger';
 
+const POD_UID = 'd52808f4-575a-4036-b767-db84e7dcffee';
 const BUNDLES = '/run/containerd/io.containerd.runtime.v2.task/k8s.io/';
 
 const OF_SANDBOX = {
@@ -113,7 +113,7 @@ function annotationsOf(
     'io.kubernetes.cri.sandbox-id': idOf(pod, 'SANDBOX'),
     'io.kubernetes.cri.sandbox-name': pod.name,
     'io.kubernetes.cri.sandbox-namespace': 'default',
-    'io.kubernetes.cri.sandbox-uid': 'd52808f4-575a-4036-b767-db84e7dcffee',
+    'io.kubernetes.cri.sandbox-uid': POD_UID,
     ...(isSandbox
       ? OF_SANDBOX
       : {
@@ -189,7 +189,7 @@ function sysctlsOf({ securityContext }: PodSpec): Readonly<Record<string, string
 }
 
 function linuxOf(
-  { name: pod, spec }: HostedPod,
+  { spec }: HostedPod,
   { name, securityContext, volumeMounts = [] }: HostContainer,
   id: string,
   devices: readonly object[],
@@ -212,7 +212,7 @@ function linuxOf(
       HugepageLimits: [],
       Network: null,
     },
-    CgroupsPath: `kubepods-${basename(pod)}.slice:cri-containerd:${id}`,
+    CgroupsPath: `kubepods-besteffort-pod${POD_UID.replaceAll('-', '_')}.slice:cri-containerd:${id}`,
     Namespaces: ['ipc', 'uts', 'mount'].map((Type) => ({ Type, Path: '' })),
     Devices: devices,
     Seccomp: null,

@@ -1,10 +1,19 @@
 /** Every way to change one field of a request a little, each with the place of the change. */
+import { isObject } from '@witan/core';
 
 /** A changed request. */
 export interface Mutant {
   /** Keys with dots between; `#` for any item of a list. */
   readonly place: string;
   readonly request: unknown;
+}
+
+/** A value in a request. */
+export interface Field {
+  readonly place: string;
+  readonly value: unknown;
+  /** The whole request with another value in this place. */
+  readonly replace: (other: unknown) => unknown;
 }
 
 /** Where a host chooses the keys; messages have fields of their own. */
@@ -20,7 +29,7 @@ function changesOf(value: unknown): readonly unknown[] {
 
 /** Each leaf changed, each item of a list and each key of a map left out, doubled or added. */
 export function* mutantsOf(request: unknown): Generator<Mutant> {
-  yield* mutantsBelow(request, '', (changed) => changed);
+  for (const field of fieldsOf(request)) yield* changed(field);
   yield* crossedMounts(request as Partial<Creation>);
 }
 
@@ -57,27 +66,35 @@ function* crossedMounts(request: Partial<Creation>): Generator<Mutant> {
   }
 }
 
-function* mutantsBelow(
-  value: unknown,
-  place: string,
-  rebuild: (changed: unknown) => unknown,
-): Generator<Mutant> {
-  for (const changed of changesOf(value)) yield { place, request: rebuild(changed) };
+function* changed({ place, value, replace }: Field): Generator<Mutant> {
+  for (const other of changesOf(value)) yield { place, request: replace(other) };
   if (Array.isArray(value)) {
     const list = value as readonly unknown[];
-    const inner = `${place}.#`;
-    yield { place: `${place} added`, request: rebuild([...list, list[0] ?? 'x']) };
+    yield { place: `${place} added`, request: replace([...list, list[0] ?? 'x']) };
+    for (const index of list.keys()) {
+      yield { place: `${place}.# removed`, request: replace(list.toSpliced(index, 1)) };
+    }
+  } else if (isObject(value) && MAPS.test(place)) {
+    yield { place: `${place} added`, request: replace({ ...value, 'cdi.k8s.io/gpu': 'all' }) };
+  }
+}
+
+/** A value and all values in it. */
+export function* fieldsOf(
+  value: unknown,
+  place: string = '',
+  replace: Field['replace'] = (other) => other,
+): Generator<Field> {
+  yield { place, value, replace };
+  if (Array.isArray(value)) {
+    const list = value as readonly unknown[];
     for (const [index, item] of list.entries()) {
-      yield { place: `${inner} removed`, request: rebuild(list.toSpliced(index, 1)) };
-      yield* mutantsBelow(item, inner, (changed) => rebuild(list.with(index, changed)));
+      yield* fieldsOf(item, `${place}.#`, (other) => replace(list.with(index, other)));
     }
-  } else if (typeof value === 'object' && value !== null) {
-    if (MAPS.test(place)) {
-      yield { place: `${place} added`, request: rebuild({ ...value, 'cdi.k8s.io/gpu': 'all' }) };
-    }
+  } else if (isObject(value)) {
     for (const [key, item] of Object.entries(value)) {
       const inner = place === '' ? key : `${place}.${key}`;
-      yield* mutantsBelow(item, inner, (changed) => rebuild({ ...value, [key]: changed }));
+      yield* fieldsOf(item, inner, (other) => replace({ ...value, [key]: other }));
     }
   }
 }

@@ -832,11 +832,17 @@ is_user(user, container) if {
 	user.UID == container.uid
 	user.GID in container.gids
 	user.Username == ""
+	keeps_group(user, container)
 	groups := {group | some group in user.AdditionalGids}
 	known := array.concat(array.concat(container.groups, container.moreGroups), [user.GID])
 	every group in groups { group in known }
 	every group in container.groups { group in groups }
 }
+
+# Otherwise a set-group-ID program could drop the group. The guest runs the sandbox with its own settings.
+keeps_group(user, _) if user.GID in user.AdditionalGids
+
+keeps_group(_, container) if container.image == "pause"
 
 # ---------------------------------------------------------------------------------------------------------------
 # Threat: a shell in a container. Only the pod's own probes and hooks, as the container's own user.
