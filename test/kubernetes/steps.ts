@@ -4,6 +4,7 @@ import { prepareCoordinators, runTemplate, type NodePower } from '@witan/suite';
 import { checkBackup } from './backup.ts';
 import { buildOf, nextBuild, type Build } from './builds.ts';
 import { checkDeploy } from './deploy-checks.ts';
+import { updateFirmware } from './firmware.ts';
 import { askThroughForwarder } from './forwarder.ts';
 import { checkHeldSecrets } from './held-secrets.ts';
 import { checkChart, checkReapply } from './install-checks.ts';
@@ -132,4 +133,6 @@ export const STEPS: Readonly<Record<string, Step>> = {
       return undefined;
     },
   },
+  // Last, because it raises the minimum above the firmware of any slot that is added later.
+  firmware: plain(updateFirmware),
 };

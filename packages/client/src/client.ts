@@ -136,7 +136,7 @@ export interface Client extends VolumeCalls {
   /** Summarizes the valid certificates of each workload that has any. */
   getCertificates(): Promise<readonly WorkloadCertificates[]>;
   /** Slots and members, as the leader sees them. */
-  getMembers(): Promise<MembersAnswer>;
+  getMembers(options?: { readonly withEvidence?: boolean }): Promise<MembersAnswer>;
   /**
    * Asks the leader whether a slot's process may stop now. A yes is a temporary reservation that
    * blocks other slots. `release` returns it if the process keeps running.
@@ -358,8 +358,8 @@ class CoordinatorClient implements Client {
     return this.#run(fetchCertificates);
   }
 
-  getMembers(): Promise<MembersAnswer> {
-    return this.#run(fetchMembers);
+  getMembers(options?: { readonly withEvidence?: boolean }): Promise<MembersAnswer> {
+    return this.#run((attempt) => fetchMembers(attempt, options?.withEvidence === true));
   }
 
   canStop(slot: string, release: boolean = false): Promise<StopAnswer> {

@@ -23,6 +23,8 @@ export interface ClusterMember {
   readonly leaving: boolean;
   /** The highest state version that it supports; 0 if it announces none or was not heard from. */
   readonly version: number;
+  /** On request, the unverified evidence that it last presented, if the replica has any. */
+  readonly evidence?: { readonly bytes: Uint8Array; readonly reportData: Uint8Array };
 }
 
 /** Members of one configuration. */
@@ -99,9 +101,16 @@ const ROLES: Readonly<Record<GetMembersResponse_Role, ClusterMember['role']>> = 
 const TEXT_CHARS_MAX = 300;
 
 /** @throws ClientError CLIENT_OTHER_CLUSTER, CLIENT_ANSWER_MALFORMED; errors of the channel */
-export async function fetchMembers(attempt: Attempt): Promise<MembersAnswer> {
+export async function fetchMembers(
+  attempt: Attempt,
+  withEvidence: boolean,
+): Promise<MembersAnswer> {
   const { connection, timeoutMs } = attempt;
-  const wire = await connection.unary(ClusterService.method.getMembers, {}, { timeoutMs });
+  const wire = await connection.unary(
+    ClusterService.method.getMembers,
+    { withEvidence },
+    { timeoutMs },
+  );
   return {
     clusterId: clusterIdFromWire(wire.clusterId),
     epoch: Number(wire.epoch),
@@ -122,6 +131,9 @@ export async function fetchMembers(attempt: Attempt): Promise<MembersAnswer> {
       behind: Number(entry.behind),
       leaving: entry.leaving,
       version: entry.member?.version ?? 0,
+      ...(entry.evidence.byteLength > 0 && {
+        evidence: { bytes: entry.evidence, reportData: entry.reportData },
+      }),
     })),
   };
 }

@@ -22,6 +22,7 @@ import { warnOfRefusingPods } from '../binding-files.ts';
 import { noteClocks } from '../checks/clocks.ts';
 import { checkGiven, readApprovals, refuseTooFew } from '../checks/given-approvals.ts';
 import { approveWith, ownersOf, type OwnerKey } from '../checks/owner-keys.ts';
+import { previewQuorum } from '../checks/quorum.ts';
 import { checkTransition } from '../checks/transition.ts';
 import {
   connect,
@@ -93,6 +94,11 @@ export async function set(context: CommandContext, options: SetOptions): Promise
     context.printer.note(describeChanges(deployment, changes) + warnUnrecoverable(manifest));
     const reviewed = showReview(context, review);
     const { clusterId } = deployment;
+    if (deployment.kind === 'settled') {
+      const { note, refusal } = await previewQuorum(client, deployment, manifest);
+      context.printer.note(note);
+      if (options.dryRun === true && refusal !== undefined) throw refusal;
+    }
     if (options.dryRun === true) {
       reportDryRun(reviewed, clusterId, changes);
       return;

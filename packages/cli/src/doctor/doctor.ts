@@ -1,28 +1,44 @@
 /** `witan doctor`: diagnoses why a cluster cannot be reached, verified or used. */
 import { access, constants } from 'node:fs/promises';
 import { connect as openSocket } from 'node:net';
+import type { Client } from '@witan/client';
 import { CodedError, describeError } from '@witan/core';
 import { resolveAddress } from '@witan/transport';
 import { clientFor, type StatusOptions } from '../commands/status.ts';
-import { endpointsOf, type CommandContext } from '../context.ts';
+import { endpointsOf, readManifest, type CommandContext } from '../context.ts';
 import { findTarget, settingsDirectory } from '../contexts/find.ts';
 import { CliError } from '../errors.ts';
+import { appraiseMembers, type MemberAppraisal } from '../member-appraisal.ts';
 import { stepOf } from '../next-steps.ts';
 import { table } from '../printer.ts';
 import { findingsOf, unreachable, type Finding } from './findings.ts';
+import { firmwareFindings } from './firmware.ts';
 
 const PROBE_MS = 3_000;
 
+interface Diagnosis {
+  readonly findings: readonly Finding[];
+  readonly members?: readonly MemberAppraisal[];
+}
+
 /** @throws CliError CLI_UNHEALTHY after the findings were printed, where one has failed */
 export async function doctor(context: CommandContext, options: StatusOptions): Promise<void> {
-  const findings = await allFindings(context, options);
+  const { findings, members = [] } = await diagnose(context, options);
   const rows = findings.map(({ state, check, found }) => [state, check, found]);
   const steps = [
     ...new Set(findings.flatMap(({ next }) => (next === '' ? [] : [`Next: ${next}.`]))),
   ];
   const failed = findings.filter(({ state }) => state === 'failed');
   context.printer.result<'Doctor'>(
-    { ok: failed.length === 0, findings: findings.map((finding) => ({ ...finding })) },
+    {
+      ok: failed.length === 0,
+      findings: findings.map((finding) => ({ ...finding })),
+      firmware: members.flatMap(({ slot, firmware }) => {
+        if (firmware === undefined) return [];
+        const { isAccepted: accepted, ...rest } = firmware;
+        return [{ slot, accepted, ...rest }];
+      }),
+    },
     `${table([['STATE', 'CHECK', 'FOUND'], ...rows])}${steps.map((step) => `${step}\n`).join('')}`,
   );
   if (failed.length === 0) return;
@@ -30,10 +46,7 @@ export async function doctor(context: CommandContext, options: StatusOptions): P
   throw new CliError('CLI_UNHEALTHY', { fields });
 }
 
-async function allFindings(
-  context: CommandContext,
-  options: StatusOptions,
-): Promise<readonly Finding[]> {
+async function diagnose(context: CommandContext, options: StatusOptions): Promise<Diagnosis> {
   const settings = await settingsFinding(context, options);
   let endpoints: readonly string[];
   try {
@@ -41,26 +54,32 @@ async function allFindings(
     endpoints = await endpointsOf(context, options);
     const from = named === undefined ? '' : ` (context ${named.name})`;
     const found = `${endpoints.join(', ')}${from}`;
-    return [
-      settings,
-      { check: 'endpoints', state: 'ok', found, next: '' },
-      ...(await clusterFindings(context, options, endpoints)),
-    ];
+    const cluster = await diagnoseCluster(context, options, endpoints);
+    const chosen: Finding = { check: 'endpoints', state: 'ok', found, next: '' };
+    return { ...cluster, findings: [settings, chosen, ...cluster.findings] };
   } catch (error) {
     if (!(error instanceof CodedError) || context.signal.aborted) throw error;
-    return [settings, failure('endpoints', error)];
+    return { findings: [settings, failure('endpoints', error)] };
   }
 }
 
-async function clusterFindings(
+async function diagnoseCluster(
   context: CommandContext,
   options: StatusOptions,
   endpoints: readonly string[],
-): Promise<readonly Finding[]> {
+): Promise<Diagnosis> {
   try {
     const { client } = await clientFor(context, options);
     try {
-      return findingsOf(await client.getStatus(), Date.now());
+      const answers = await client.getStatus();
+      const findings = findingsOf(answers, Date.now());
+      // Without a quorum, a query would only wait for its timeout.
+      const isServing = answers.some(
+        (one) => one.kind === 'ok' && one.status.mark?.confirmed === true,
+      );
+      if (!isServing) return { findings };
+      const firmware = await diagnoseFirmware(context, options, client);
+      return { ...firmware, findings: [...findings, ...firmware.findings] };
     } finally {
       client.close();
     }
@@ -68,7 +87,26 @@ async function clusterFindings(
     if (!(error instanceof CodedError) || context.signal.aborted) throw error;
     // There is no trust anchor, but unauthenticated connectivity checks still help.
     const probes = endpoints.map((endpoint) => probe(context, endpoint));
-    return [failure('trust', error), ...(await Promise.all(probes))];
+    return { findings: [failure('trust', error), ...(await Promise.all(probes))] };
+  }
+}
+
+/** Compares the members with `--manifest` if it is given, and else with the active manifest. */
+async function diagnoseFirmware(
+  context: CommandContext,
+  options: StatusOptions,
+  client: Client,
+): Promise<Diagnosis> {
+  try {
+    const deployment = await client.getDeployment();
+    if (deployment.kind === 'founded') return { findings: [] };
+    const { manifest: active } = deployment;
+    const wanted = options.manifest === undefined ? active : await readManifest(options.manifest);
+    const members = await appraiseMembers(client, active, wanted);
+    return { findings: firmwareFindings(members), members };
+  } catch (error) {
+    if (!(error instanceof CodedError) || context.signal.aborted) throw error;
+    return { findings: [{ ...failure('firmware', error), state: 'warning' }] };
   }
 }
 

@@ -1,0 +1,60 @@
+/** Firmware is updated node by node under load, and then the owner raises the minimum (I14). */
+import assert from 'node:assert/strict';
+import { until } from '@witan/suite';
+import { demandEpoch, members, settle } from './life.ts';
+import type { Stage } from './stage.ts';
+
+const SECRET = 'witan-simulated-tee';
+const REFUSED = 3;
+const VOTE_MS = 120_000;
+
+type Tcb = Readonly<Record<string, number>>;
+
+interface Manifest {
+  readonly coordinators: readonly { readonly minimumTcb: Tcb }[];
+}
+
+/** Restarts a replica on new firmware. Simulated hardware reads its level from the Secret. */
+async function updateNode(stage: Stage, slot: string, tcb: Tcb): Promise<void> {
+  const patch = JSON.stringify({ stringData: { [`firmware.${slot}`]: JSON.stringify(tcb) } });
+  await stage.cluster.kubectl('patch', 'secret', SECRET, '--patch', patch);
+  await stage.during(`firmware of ${slot} updated`, async () => {
+    await stage.cluster.kubectl('delete', 'pod', slot);
+    await settle(stage, 3);
+  });
+  await until(`${slot} to run the new firmware`, VOTE_MS, async () => {
+    const { stdout } = await stage.owner.tryWitan(['doctor', '--endpoint', stage.owner.endpoint]);
+    const line = new RegExp(`ok +firmware +${slot}: [^(]*microcode ${tcb['microcode']} `);
+    return line.test(stdout) || undefined;
+  });
+}
+
+/** No request may fail, and a minimum that most replicas do not meet yet must be refused. */
+export async function updateFirmware(stage: Stage): Promise<void> {
+  const { owner } = stage;
+  const { epoch } = await members(stage);
+  const active = JSON.parse(await owner.ask(['manifest', '--json'])) as { manifest: string };
+  const manifest = JSON.parse(active.manifest) as Manifest;
+  const before = manifest.coordinators[0]?.minimumTcb ?? {};
+  const minimumTcb = { ...before, microcode: (before['microcode'] ?? 0) + 1 };
+  const coordinators = manifest.coordinators.map((entry) => ({ ...entry, minimumTcb }));
+  const raised = owner.write('raised.json', JSON.stringify({ ...manifest, coordinators }));
+  const set = ['set', '--manifest', raised, '--owner-key', owner.keyFile];
+
+  await updateNode(stage, 'witan-0', minimumTcb);
+  const early = await owner.tryWitan([...set, '--endpoint', owner.endpoint]);
+  assert.equal(early.code, REFUSED, early.stderr.slice(-2_000));
+  // A replica that the manifest excludes refuses it without asking the leader.
+  assert.match(early.stderr, /QUORUM_WOULD_BE_LOST.*witan-1, witan-2|COORDINATOR_NOT_LISTED/);
+  assert.match(early.stderr, /excludes the running replica witan-1.*\n.*replica witan-2/);
+  for (const slot of ['witan-1', 'witan-2']) await updateNode(stage, slot, minimumTcb);
+
+  await stage.during('minimum firmware raised', async () => {
+    await owner.ask(set);
+    await settle(stage, 3);
+  });
+  const checked = await owner.ask(['doctor']);
+  const required = new RegExp(`manifest: at least .*microcode ${minimumTcb.microcode}\\)`, 'g');
+  assert.equal(checked.match(required)?.length, 3, checked);
+  await demandEpoch(stage, epoch);
+}
