@@ -5,6 +5,7 @@ import { Kubernetes, run, until } from '@witan/suite';
 import { Hypervisor } from './hypervisor.ts';
 import { PAUSE_IMAGE, startRegistry, type Registry } from './registry.ts';
 import { atMostOnce, NODE_ADDRESS, step, type Rig } from './rig.ts';
+import { vmHandlers } from './vm/classes.ts';
 
 /** A runtime handler of containerd. It gets a RuntimeClass of the same name. */
 export interface Handler {
@@ -71,6 +72,7 @@ async function start(rig: Rig): Promise<Cluster> {
   const hypervisor = new Hypervisor(rig);
   const handlers: readonly Handler[] = [
     { name: NATIVE_CLASS, shim: rig.release.shim, configuration: hypervisor.configuration },
+    ...vmHandlers(rig),
   ];
   writeFileSync(join(node, 'containerd.toml'), containerdConfiguration(rig, node, handlers));
   writeFileSync(join(node, 'kubeconfig'), JSON.stringify(kubeconfig(node)));

@@ -1,4 +1,4 @@
-/** Three Coordinators in native guests, installed as for SEV-SNP hardware. */
+/** Coordinators in native guests, installed as for SEV-SNP hardware. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
@@ -29,29 +29,41 @@ function withoutBlockDevice(owner: Owner, yaml: string): string {
     .replaceAll(/^( +)(volumeDevices|volumeClaimTemplates):\n(\1 .*\n)+/gm, '');
 }
 
-async function install(rig: Rig): Promise<Owner> {
+/** Installs a cluster in a new namespace, and returns its owner. */
+export async function installCoordinators(
+  rig: Rig,
+  namespace: string,
+  replicas: number,
+): Promise<Owner> {
   const { registry } = await clusterOf(rig);
   process.env['WITAN_IMAGE_MIRROR'] = `registry.example.com=${REGISTRY_URL}`;
   process.env['WITAN_IMAGE_CACHE'] = process.env['WITAN_IMAGE_PROXY'] = 'none';
-  const owner = new Owner(new Kubernetes('shop'), join(rig.directory, 'owner'), DIST);
+  const owner = new Owner(
+    new Kubernetes(namespace),
+    join(rig.directory, 'owners', namespace),
+    DIST,
+  );
   const { cluster } = owner;
-  await step('started three Coordinators', async () => {
+  await step(`started ${replicas} Coordinator${replicas === 1 ? '' : 's'}`, async () => {
     const { coordinatorValues: coordinators, workloadValues: workload } = registry.hardware;
     const values = owner.write('guest-image.json', JSON.stringify({ coordinators, workload }));
     await owner.witan(['owner', 'create', '--name', owner.name, '--out', 'witan-deployment/keys']);
     const yaml = await owner.witan([
       'install',
       '--tee=snp',
-      `--namespace=${cluster.namespace}`,
+      `--namespace=${namespace}`,
+      `--replicas=${replicas}`,
       `--reference-values-from=${values}`,
       `--owner=${owner.keyFile.replace('.key.', '.pub.')}`,
     ]);
     await cluster.create();
     await cluster.apply(withoutBlockDevice(owner, yaml));
-    await cluster.ready(COORDINATORS, 3, WAIT_MS);
+    await cluster.ready(COORDINATORS, replicas, WAIT_MS);
   });
   return owner;
 }
 
-/** Installs the Coordinators when the first scenario needs them, and returns their owner. */
-export const ownerOf: (rig: Rig) => Promise<Owner> = atMostOnce(install);
+/** Installs the shop's Coordinators when the first scenario needs them, and returns their owner. */
+export const ownerOf: (rig: Rig) => Promise<Owner> = atMostOnce((rig) =>
+  installCoordinators(rig, 'shop', 3),
+);

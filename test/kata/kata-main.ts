@@ -61,9 +61,11 @@ async function play(rig: Rig, names: readonly string[]): Promise<number> {
 }
 
 /** Installs the packages, builds the images, and runs this program again in new namespaces. */
-async function isolate(keeps: boolean, builds: boolean): Promise<number> {
+async function isolate(names: readonly string[], keeps: boolean, builds: boolean): Promise<number> {
   const script = (name: string): string => join(import.meta.dirname, name);
   if ((await exitCodeOf(script('prepare.sh'), CACHE)) !== 0) return 2;
+  const needsVm = names.some((name) => name.startsWith('vm-'));
+  if (needsVm && (await exitCodeOf(script('vm/prepare.sh'), CACHE)) !== 0) return 2;
   const images = join(REPOSITORY, 'scripts/images/images-main.ts');
   if (builds && (await exitCodeOf(process.execPath, images)) !== 0) return 2;
   const directory = mkdtempSync(join(tmpdir(), 'witan-kata-'));
@@ -92,7 +94,7 @@ async function main(): Promise<number> {
   const release = findRelease(values.kata);
   if (typeof release === 'string') throw new Error(`${release}; see docs/kata-tests.md`);
   if (process.getuid?.() !== 0) throw new Error('this test creates namespaces; run it as root');
-  if (values.inside === undefined) return await isolate(values.keep, !values['no-build']);
+  if (values.inside === undefined) return await isolate(names, values.keep, !values['no-build']);
   const record = values.record === undefined ? undefined : resolve(values.record);
   const protocols = protocolsOf(release);
   const rig = { release, protocols, cache: CACHE, directory: values.inside, record };

@@ -87,7 +87,7 @@ export class Registry {
     const [, image] = /^\/layers\/(.+)/.exec(decodeURIComponent(url.pathname)) ?? [];
     if (image !== undefined) {
       this.pulls.push(image);
-      if (this.redirect === undefined) response.end(JSON.stringify(this.#layersOf(image)));
+      if (this.redirect === undefined) response.end(JSON.stringify(this.layersOf(image)));
       else response.writeHead(302, { location: this.redirect }).end();
       return;
     }
@@ -112,8 +112,8 @@ export class Registry {
     return this.#json<Manifest>(digest);
   }
 
-  /** Names of directories in `layers`, the lowest first. */
-  #layersOf(image: string): readonly string[] {
+  /** Unpacks an image, and returns the names of its directories in `layers`, the lowest first. */
+  layersOf(image: string): readonly string[] {
     const [, program] = /\/witan\/(coordinator|initializer)[@:]/.exec(image) ?? [];
     const digest = program && this.#digests.get(`witan/simulated-${program}`);
     const { layers } = this.#manifest(digest ?? image.slice(image.indexOf('@') + 1));

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { AGENT, isRefusal } from '../agent.ts';
 import { closedGuest, startGuest, type GuestOptions } from '../guest.ts';
 import { step, type Rig } from '../rig.ts';
+import type { Connection } from '../ttrpc.ts';
 
 /** These two look for the container before they ask the policy. */
 const READS: ReadonlySet<string> = new Set(['ReadStdout', 'ReadStderr']);
@@ -31,24 +32,24 @@ const CASES: readonly (readonly [string, Omit<GuestOptions, 'name'>, Outcome, Ou
   ],
 ];
 
+/** Whether an agent that listens serves a request, or refuses all. */
+export async function outcomeWith(rig: Rig, agent: Connection): Promise<Outcome> {
+  const payload = new Uint8Array();
+  const details = await agent.call({ service: AGENT, method: 'GetGuestDetails', payload });
+  if (!isRefusal(details)) return 'serves';
+  const methods = rig.protocols.getService(AGENT)?.methods ?? [];
+  assert.ok(methods.length > 30, "the agent's methods are known");
+  for (const { name: method } of methods) {
+    const reply = await agent.call({ service: AGENT, method, payload });
+    const isRefused = READS.has(method) ? reply.code !== 0 : isRefusal(reply);
+    assert.ok(isRefused, `${method} is not refused: ${reply.message}`);
+  }
+  return 'refuses';
+}
+
 async function outcomeOf(rig: Rig, options: GuestOptions): Promise<Outcome> {
   const { agent, stop } = await startGuest(rig, options);
-  if (agent === undefined) return 'ends';
-  try {
-    const payload = new Uint8Array();
-    const details = await agent.call({ service: AGENT, method: 'GetGuestDetails', payload });
-    if (!isRefusal(details)) return 'serves';
-    const methods = rig.protocols.getService(AGENT)?.methods ?? [];
-    assert.ok(methods.length > 30, "the agent's methods are known");
-    for (const { name: method } of methods) {
-      const reply = await agent.call({ service: AGENT, method, payload });
-      const isRefused = READS.has(method) ? reply.code !== 0 : isRefusal(reply);
-      assert.ok(isRefused, `${method} is not refused: ${reply.message}`);
-    }
-    return 'refuses';
-  } finally {
-    await stop();
-  }
+  return agent === undefined ? 'ends' : await outcomeWith(rig, agent).finally(stop);
 }
 
 export async function closedGuestScenario(rig: Rig): Promise<void> {

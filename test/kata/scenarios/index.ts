@@ -1,5 +1,8 @@
 /** The scenarios, by their names on the command line, in the order in which they run. */
 import type { Scenario } from '../rig.ts';
+import { kernelParametersScenario } from '../vm/kernel-parameters.ts';
+import { postgresScenario } from '../vm/postgres.ts';
+import { runtimeRsScenario } from '../vm/runtime-rs.ts';
 import { closedGuestScenario } from './closed-guest.ts';
 import { killedInitializer, redirectedPull } from './hostile-host.ts';
 import { shopScenario } from './shop.ts';
@@ -9,4 +12,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   shop: shopScenario,
   'redirected-pull': redirectedPull,
   'killed-initializer': killedInitializer,
+  'vm-kernel-parameters': kernelParametersScenario,
+  'vm-runtime-rs': runtimeRsScenario,
+  'vm-postgres': postgresScenario,
 };
