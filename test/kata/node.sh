@@ -25,17 +25,14 @@ done
 # Witan's pods mount configfs, which this kernel may lack.
 mount -t tmpfs tmpfs /sys/kernel
 mkdir /sys/kernel/config
-# Pods for real hardware request whole processors, so the node reports 32.
+# Pods for real hardware request whole processors, so the kubelet counts each one 16 times.
 mount -t tmpfs tmpfs /sys/devices/system/node
-for cpu in {0..31}; do
-  topology=/sys/devices/system/node/node0/cpu$cpu/topology
-  mkdir -p "$topology"
-  echo "$cpu" >"$topology/core_id"
-  echo 0 >"$topology/physical_package_id"
+for number in {0..15}; do
+  numa=/sys/devices/system/node/node$number
+  mkdir "$numa"
+  ln -s /sys/devices/system/cpu/cpu[0-9]* "$numa"
+  printf "Node $number %s: 1048576 kB\n" MemTotal MemFree >"$numa/meminfo"
 done
-grep MemTotal /proc/meminfo | sed 's/^/Node 0 /' >/sys/devices/system/node/node0/meminfo
-echo 0-31 >/run/online
-mount --bind /run/online /sys/devices/system/cpu/online
 
 openssl req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=kubernetes \
   -addext "subjectAltName=IP:$address,IP:10.96.0.1" -keyout server.key -out server.crt 2>/dev/null
@@ -86,7 +83,8 @@ END
 start socat -u UNIX-RECV:/run/syslog -
 start etcd --data-dir /run/etcd --log-level error
 start containerd --config containerd.toml
-start kube-apiserver --etcd-servers http://127.0.0.1:2379 --feature-gates WatchList=false \
+start kube-apiserver --etcd-servers http://127.0.0.1:2379 \
+  --feature-gates WatchList=false,SizeBasedListCostEstimate=false \
   --advertise-address "$address" --tls-cert-file server.crt --tls-private-key-file server.key \
   --token-auth-file tokens --allow-privileged --service-cluster-ip-range 10.96.0.0/16 \
   --service-account-issuer https://kubernetes.default.svc --service-account-key-file server.key \
