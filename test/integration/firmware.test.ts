@@ -1,5 +1,4 @@
 /** Firmware is updated node by node, and owners raise the minimum: too early, and then in time. */
-import { readFile } from 'node:fs/promises';
 import { expect, it } from 'vitest';
 import { allServe, waitForStatuses } from '@witan/devcluster';
 import { useDeployment } from '../support/deployment.ts';
@@ -77,11 +76,13 @@ it('refuses a minimum that most replicas do not meet, however it is approved (I1
 it('lets owners override the check for one generation, and warns them (I13, I14)', async () => {
   const newest = { ...TCB, snp: 24 };
   await update('witan-0', newest);
-  const forced = await set(
-    await manifestWith('forced', newest, { allowQuorumLossAtGeneration: 4 }),
+  const manifest = await manifestWith('forced', newest, { allowQuorumLossAtGeneration: 4 });
+  // The quorum can be gone before the response arrives, so the command may time out.
+  const { stderr } = await set(manifest, '--timeout', '10');
+  expect(stderr).toContain('WARNING: this manifest overrides the quorum check');
+  await waitForStatuses(test.current.cluster, 'generation 4 without a leader', (all) =>
+    all.some(
+      ({ slot, generation, leader }) => slot === 'witan-0' && generation === 4 && leader === '',
+    ),
   );
-  expect(forced.stderr).toContain('WARNING: this manifest overrides the quorum check');
-  expect(forced.json).toMatchObject({ ok: true, generation: 4 });
-  const log = test.current.cluster.layout.log('witan-0');
-  await expect.poll(() => readFile(log, 'utf8')).toContain('failed reverification');
 });

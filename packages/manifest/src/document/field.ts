@@ -31,6 +31,7 @@ const LATER_FIELDS: readonly string[] = [
   'ordinals',
   'importedSecrets',
   'format',
+  'allowQuorumLossAtGeneration',
 ];
 
 function refuse(problem: JsonProblem): ManifestError {
