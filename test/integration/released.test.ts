@@ -120,12 +120,17 @@ async function manifestWith(name: string, coordinators: readonly object[]): Prom
   return file;
 }
 
-/** Recovers with an approved manifest that lists the build which runs now. */
-async function recoverWithBuildOf({ layout }: DevCluster): Promise<Record<string, unknown>> {
+/** The same with the build that runs now. */
+async function manifestOfBuild({ layout }: DevCluster): Promise<string> {
   const values = JSON.parse(await readFile(layout.referenceValues, 'utf8')) as {
     readonly coordinators: readonly object[];
   };
-  const manifest = await manifestWith('approved.json', values.coordinators);
+  return await manifestWith('approved.json', values.coordinators);
+}
+
+/** Recovers with an approved manifest that lists the build which runs now. */
+async function recoverWithBuildOf(current: DevCluster): Promise<Record<string, unknown>> {
+  const manifest = await manifestOfBuild(current);
   return await recover('--manifest', manifest, '--owner-key', keyOf('alice'));
 }
 
@@ -145,7 +150,7 @@ async function expectWhole(release: Release): Promise<void> {
 
 it('has a recording of each release', () => {
   expect(OWN.map(({ commit }) => commit)).toEqual(
-    expect.arrayContaining([FIRST.commit, SECOND.commit]),
+    expect.arrayContaining([FIRST.commit, SECOND.commit, 'ebf716f9']),
   );
 });
 
@@ -169,6 +174,34 @@ function testRecording(release: (typeof RELEASES)[number]): void {
     expect(opened).toMatchObject({ open: true, epoch, generation: generation + 1 });
     await expectWhole(release);
   });
+
+  if (release.hasBackup === true) {
+    it('has a backup that is verified and restored (I7, I13)', async () => {
+      const backup = join(directory, 'cluster.backup');
+      const config = ['--config-dir', join(directory, 'config')];
+      expect(await runWitan('backup', 'verify', backup, ...config)).toMatchObject({ code: 0 });
+      for (const slot of await readdir(join(directory, 'cluster', 'slots'))) {
+        await rm(join(directory, 'cluster', 'slots', slot, 'data'), { recursive: true });
+      }
+      const current = await start();
+      await waitForStatuses(current, 'all are founded', (all) =>
+        current.slots.every((_, at) => all[at]?.phase === 'founded'),
+      );
+      const keys = OWNERS.flatMap((owner) => ['--key', keyOf(owner)]);
+      const manifest = ['--manifest', await manifestOfBuild(current)];
+      const approved = [...manifest, '--owner-key', keyOf('alice')];
+      const restored = await witan(
+        'backup',
+        'restore',
+        backup,
+        '--accept-loss',
+        ...keys,
+        ...approved,
+      );
+      expect(restored).toMatchObject({ open: true, epoch, generation: generation + 1 });
+      await expectWhole(release);
+    });
+  }
 
   const needsHistory = skipUnless(hasSources, 'this clone lacks the release commit');
   it('is upgraded in place from the release itself (I1, I3)', needsHistory, async () => {

@@ -4,6 +4,7 @@
  * that the cluster and its owners stored. The keys in the archive protect nothing.
  */
 import { execFileSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,6 +13,8 @@ import { unpackRelease, type RecordedState } from '../support/release.ts';
 
 /** Files that a restart does not need: logs, sockets, process IDs and the guests' scratch space. */
 const EXCLUDED = ['*.log', '*.sock', 'lock*', 'cluster/cluster.json', 'cluster/tee/guests/*'];
+
+const BACKUP = 'cluster.backup';
 
 /** Sets a second manifest, rotates a secret, prepares a mesh CA and fetches a receipt. */
 async function use(deployment: DevCluster.Deployment, directory: string): Promise<RecordedState> {
@@ -40,6 +43,16 @@ async function use(deployment: DevCluster.Deployment, directory: string): Promis
   };
 }
 
+/** @returns the name of the backup, if the release can save one */
+async function saveBackup(
+  deployment: DevCluster.Deployment,
+  directory: string,
+): Promise<readonly string[]> {
+  if (!existsSync(join(directory, 'release/packages/cli/src/backup'))) return [];
+  await deployment.witan(['backup', 'save', join(directory, BACKUP), ...deployment.options]);
+  return [BACKUP];
+}
+
 async function record(commit: string, directory: string): Promise<void> {
   const root = join(directory, 'release');
   await unpackRelease(commit, root);
@@ -48,18 +61,23 @@ async function record(commit: string, directory: string): Promise<void> {
   )) as typeof DevCluster;
   const deployment = await release.startDeployment(directory, { recoveryOwners: { bob: 'p256' } });
   let state: RecordedState;
+  let backups: readonly string[];
   try {
     state = await use(deployment, directory);
+    backups = await saveBackup(deployment, directory);
   } finally {
     await deployment.cluster.shutdown();
   }
   await cp(join(directory, 'deployment/owner'), join(directory, 'owners'), { recursive: true });
   await cp(deployment.manifestFile, join(directory, 'made/next.json'));
   const fixture = join(import.meta.dirname, commit);
-  const parts = ['cluster', 'config', 'made', 'owners', 'receipt.json'];
+  const parts = ['cluster', 'config', 'made', 'owners', 'receipt.json', ...backups];
   const options = ['--numeric-owner', ...EXCLUDED.map((pattern) => `--exclude=${pattern}`)];
   execFileSync('tar', ['cJf', `${fixture}.tar.xz`, ...options, '-C', directory, ...parts]);
-  await writeFile(`${fixture}.json`, `${JSON.stringify(state, undefined, 2)}\n`);
+  await writeFile(
+    `${fixture}.json`,
+    `${JSON.stringify({ ...state, hasBackup: backups.length > 0 }, undefined, 2)}\n`,
+  );
   console.log(`recorded ${fixture}.tar.xz`);
 }
 

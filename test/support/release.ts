@@ -14,6 +14,8 @@ export interface RecordedState {
   readonly transitions: readonly string[];
   /** Rotation steps, as `witan rotate status` lists them. */
   readonly steps: readonly object[];
+  /** Whether `cluster.backup` holds the same state. */
+  readonly hasBackup?: boolean;
 }
 
 /** A shallow clone has no releases. */
