@@ -42,6 +42,7 @@ export interface DerivationContexts {
   readonly 'seal/snapshot': readonly [Epoch, IncarnationId];
   readonly 'seal/keyring': readonly [Epoch, IncarnationId];
   readonly 'seal/generation': readonly [generation: number];
+  readonly 'seed/salted': readonly [recovery: Sha256Hex];
   readonly 'ca/root': readonly [];
   readonly 'ca/mesh': readonly [Generation, Sha256Hex];
   readonly 'key-broker/session': readonly [Epoch, transition: Sha256Hex, rotationSteps: number];
@@ -93,6 +94,11 @@ export const DERIVATIONS: Readonly<Record<DerivationLabel, Derivation>> = {
     parts: ['number'],
     byteLength: 32,
     purpose: 'what the sealing subkeys of a later generation derive from, with its entropy as salt',
+  },
+  'seed/salted': {
+    parts: ['digest'],
+    byteLength: 32,
+    purpose: 'replaces the seed for CAs and secrets rotated after a recovery that lost changes',
   },
   'ca/root': {
     parts: [],
@@ -269,6 +275,20 @@ export function deriveSealingRoot(
     return seedFromBytes(root.expose());
   } finally {
     root.wipe();
+  }
+}
+
+/**
+ * Replaces the seed for a CA or secret whose number may have been used in lost history.
+ *
+ * @param recovery hash of the latest recovery at the time of the rotation
+ */
+export function deriveSaltedSeed(seed: Seed, clusterId: ClusterId, recovery: Sha256Hex): Seed {
+  const bytes = derive(seed, clusterId, 'seed/salted', [recovery]);
+  try {
+    return seedFromBytes(bytes.expose());
+  } finally {
+    bytes.wipe();
   }
 }
 

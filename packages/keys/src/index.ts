@@ -17,6 +17,7 @@ export {
   deriveKeyBrokerKey,
   deriveMeshCaKey,
   deriveRootCaKey,
+  deriveSaltedSeed,
   deriveSecret,
   deriveTokenSigningKey,
   deriveTransitKey,

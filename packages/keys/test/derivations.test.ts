@@ -20,6 +20,7 @@ import {
   deriveKeyBrokerKey,
   deriveMeshCaKey,
   deriveRootCaKey,
+  deriveSaltedSeed,
   deriveSecret,
   deriveTokenSigningKey,
   deriveTransitKey,
@@ -169,6 +170,12 @@ const KNOWN: readonly (readonly [string, string, string, string])[] = [
     '9fceb780889cc96aa555bd0e85a033121e7ab762994b9a343c8601d9a47d32e4' +
       'be06ca4db9a036a7d7551eadb20865ddaeeb7cd3c09141a8ea5285fa1e45ef88' +
       'cddb391ff234c23d5d979d61091daec64fa58c00fb51489561a9b54eff0ed037',
+  ],
+  [
+    'seed/salted',
+    hexOf(deriveSaltedSeed(SEED, CLUSTER, TRANSITION)),
+    hkdf(SEED_BYTES, infoOf('seed/salted', digest(TRANSITION)), 32),
+    'a714944c8ba3baee5115c75fb6a7fac71147b617e230578fcdb71a2c31f750a2',
   ],
   [
     'ca/root',

@@ -28,6 +28,7 @@ export type { HeldView, HoldersLeft } from './held-certificates.ts';
 export type { Revocation } from './revocations.ts';
 export { heldSinceBefore } from './rotate.ts';
 export type { CaState, RootLink, RotationRecord, RotationsView } from './rotations.ts';
+export { lossEpochOf, saltFor, saltOf, SALTS_SINCE } from './salts.ts';
 export { seedDependencies, seedHoldersMissing, seedLinkFor } from './rotate-seed.ts';
 export type { SeedCandidate, SeedRecord, SeedsView } from './seeds.ts';
 export type { SlotChange } from './slot-changes.ts';

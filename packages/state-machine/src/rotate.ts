@@ -17,6 +17,7 @@ import { approvedBy } from './log-leaves.ts';
 import { conflictOf, refused, type Refused } from './refusals.ts';
 import { activatedSeed, refuseSeedLeft, refuseSeedStep } from './rotate-seed.ts';
 import { certificateCountOf, phaseFor, readStep, type RotationRecord } from './rotations.ts';
+import { saltFor, SALTS, SALTS_SINCE } from './salts.ts';
 import type { StateView } from './view.ts';
 
 export interface RotateCommand {
@@ -100,6 +101,7 @@ export const ROTATE: KeyedCommandType<RotateCommand, Rotated> = {
     tag: 5,
     codec: field.variant<Rotated>('rotated', { number: field.u64, version: field.u64 }),
   },
+  section: SALTS,
 
   writeRequest: (writer, command) => field.struct(request).write(writer, command),
 
@@ -120,9 +122,12 @@ export const ROTATE: KeyedCommandType<RotateCommand, Rotated> = {
     const version = versionAfter(view, step);
     const record = { number, step, version, transition: view.head, approvals, timeMs, index };
     const isSeedNew = step.target === 'seed' && step.step !== 'prepare';
+    const salt = view.versions.inUse >= SALTS_SINCE ? saltFor(view, step) : undefined;
     return {
       result: { kind: 'rotated', number, version },
-      apply({ lifecycle, held, ledger, proposals }) {
+      apply({ lifecycle, held, ledger, proposals, sections }) {
+        if (salt !== undefined)
+          sections.set(SALTS, [...(sections.get(SALTS) ?? []), { number, salt }]);
         lifecycle.rotated({ record, certificates, seed }, view);
         held.forget();
         if (seed !== undefined) ledger.reshared(seed.shares);

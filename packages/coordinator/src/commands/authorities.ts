@@ -21,7 +21,8 @@ import {
   type Seed,
 } from '@witan/keys';
 import { transitionHash, type RotationStep, type Transition } from '@witan/manifest';
-import type { StateView } from '@witan/state-machine';
+import { saltFor, type StateView } from '@witan/state-machine';
+import { held, meshCaSeed, rootSeed, salted } from './key-seeds.ts';
 
 const HOUR_MS = 3_600_000;
 const YEAR_MS = 365 * 24 * HOUR_MS;
@@ -47,7 +48,7 @@ export function createCertificates(
   const { clusterId, rotations } = view;
   const seed = seedInUse(seedOf, rotations.seeds.number);
   const root = view.rootCertificate ?? createRoot(seed, clusterId, 0, transition.timeMs, simulated);
-  const ofRoot = seedInUse(seedOf, rotations.seedOfRoot(rotations.root.active));
+  const ofRoot = held(rootSeed(seedOf, view, rotations.root.active));
   const rootKey = deriveRootCaKey(ofRoot, clusterId, rotations.root.active);
   const authority = loadCertificateAuthority(rootKey, root);
   const place = { generation: transition.generation, hash: transitionHash(transition, crypto) };
@@ -68,8 +69,8 @@ export function rotationCertificates(
 ): readonly Uint8Array[] {
   const { clusterId, generation, head: hash, rotations, rootCertificate } = view;
   if (rootCertificate === undefined) return [];
-  const seed = seedInUse(seedOf, rotations.seeds.number);
-  const ofRoot = seedInUse(seedOf, rotations.seedOfRoot(rotations.root.active));
+  const seed = salted(seedInUse(seedOf, rotations.seeds.number), view, saltFor(view, step));
+  const ofRoot = held(rootSeed(seedOf, view, rotations.root.active));
   const rootKey = deriveRootCaKey(ofRoot, clusterId, rotations.root.active);
   const inUse = loadCertificateAuthority(rootKey, rootCertificate);
   const request = { timeMs, simulated };
@@ -91,18 +92,17 @@ export function rotationCertificates(
   }
   const { beside, newest } = rotations.root;
   if (step.step !== 'activate' || beside === undefined) return [];
-  const next = loadCertificateAuthority(deriveRootCaKey(seed, clusterId, newest), beside);
+  const ofNext = held(rootSeed(seedOf, view, newest));
+  const next = loadCertificateAuthority(deriveRootCaKey(ofNext, clusterId, newest), beside);
   const rotation = rotations.meshCa.active;
-  const ofMeshCa = seedInUse(seedOf, rotations.seedOfMeshCa(generation, rotation));
+  const ofMeshCa = held(meshCaSeed(seedOf, view, { generation, rotation }));
   const place = { seed: ofMeshCa, clusterId, generation, hash, rotation };
   return [createMeshCa(place, next, request)];
 }
 
 /** A seed that the state names as one in use, so that every member holds it. */
 export function seedInUse(seedOf: AuthorityOptions['seedOf'], number: number): Seed {
-  const seed = seedOf(number);
-  if (seed === undefined) throw new Error('a seed that is in use is held');
-  return seed;
+  return held(seedOf(number));
 }
 
 function createRoot(

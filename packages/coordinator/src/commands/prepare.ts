@@ -17,6 +17,8 @@ import {
   changesOwners,
   isAccepted,
   OWNER_CHANGES_SINCE,
+  saltFor,
+  SALTS_SINCE,
   versionNeeded,
   type CommandResult,
   type SetManifestCommand,
@@ -237,8 +239,10 @@ async function activateVersion(
   return await options.require(neededFor(operation, options));
 }
 
-function neededFor(operation: Operation, { parseManifest }: PreparerOptions): number {
+function neededFor(operation: Operation, { parseManifest, view }: PreparerOptions): number {
   if (operation.kind === 'issue') return versionNeeded({ kind: 'issue-certificate' });
+  if (operation.kind === 'rotate' && saltFor(view, operation.step) !== undefined)
+    return SALTS_SINCE;
   const manifest = manifestIn(operation);
   // A malformed manifest is rejected earlier, with its own error.
   const manifestVersion = manifest === undefined ? 0 : parseManifest(manifest).stateVersion;

@@ -19,7 +19,7 @@ import {
   type CertificateAuthority,
 } from '@witan/keys';
 import { decodeSeeds, type SeedBundle } from '@witan/replica';
-import type { StateView } from '@witan/state-machine';
+import { rootSeed, type KeyView } from '../commands/key-seeds.ts';
 
 /** Effectively unlimited: the keeper has its own clock, and this host's clock is untrusted. */
 const VALIDITY = {
@@ -29,7 +29,7 @@ const VALIDITY = {
 
 /** A state and the seeds that it names, from a running cluster or from a disk. */
 export interface SeededState {
-  readonly machine: Pick<StateView, 'clusterId' | 'rotations'>;
+  readonly machine: KeyView;
   readonly seed: SeedBundle;
 }
 
@@ -39,12 +39,15 @@ export interface SeededState {
  */
 export function keeperAuthorities({ machine, seed }: SeededState): readonly CertificateAuthority[] {
   const { active, newest } = machine.rotations.root;
-  return [...new Set([active, newest])].flatMap((rotation) => {
-    const number = machine.rotations.seedOfRoot(rotation);
+  const seedOf = (number: number) => {
     const held = decodeSeeds(seed).seeds.find((candidate) => candidate.number === number);
-    if (held === undefined) return [];
+    return held && seedFromBytes(held.seed.expose());
+  };
+  return [...new Set([active, newest])].flatMap((rotation) => {
+    const ofRoot = rootSeed(seedOf, machine, rotation);
+    if (ofRoot === undefined) return [];
     const { clusterId } = machine;
-    const caKey = deriveFloorKeeperCaKey(seedFromBytes(held.seed.expose()), clusterId, rotation);
+    const caKey = deriveFloorKeeperCaKey(ofRoot, clusterId, rotation);
     const request = { ...VALIDITY, simulated: false, clusterId, rotation, serial: randomSerial() };
     return [loadCertificateAuthority(caKey, createFloorKeeperCa({ ...request, caKey }))];
   });

@@ -11,6 +11,7 @@ import {
   loadCertificateAuthority,
 } from '@witan/keys';
 import type { Cluster } from '@witan/replica';
+import { rootSeed } from '../commands/key-seeds.ts';
 import { seedOf } from '../commands/seed-parts.ts';
 import { isSimulated } from '../evidence/simulated.ts';
 
@@ -31,7 +32,7 @@ export class BrokerCertificate {
     const { active } = rotations.root;
     const key = `${head} ${active}`;
     if (this.#cached?.key === key) return this.#cached.context;
-    const seed = seedOf(cluster, rotations.seedOfRoot(active));
+    const seed = rootSeed((number) => seedOf(cluster, number), cluster.state.machine, active);
     if (seed === undefined) return undefined;
     const rootKey = deriveRootCaKey(seed, cluster.clusterId, active);
     const leaf = issueKeyBrokerCertificate(loadCertificateAuthority(rootKey, rootCertificate), {

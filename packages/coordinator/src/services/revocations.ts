@@ -24,10 +24,16 @@ import {
   type Seed,
 } from '@witan/keys';
 import { inTurns, type Cluster } from '@witan/replica';
-import type { IssuedIdentity, RotationRecord, StateView } from '@witan/state-machine';
+import {
+  lossEpochOf,
+  type IssuedIdentity,
+  type RotationRecord,
+  type StateView,
+} from '@witan/state-machine';
 import { FormerManifests } from './former-manifests.ts';
 import { nodeScheduler } from '../scheduler.ts';
 import { SignedLists } from './signed-lists.ts';
+import { meshCaSeed, rootSeed } from '../commands/key-seeds.ts';
 import { seedOf } from '../commands/seed-parts.ts';
 
 /** Cache lifetime of the revocations, because certificates expire. */
@@ -160,7 +166,7 @@ export class ClusterRevocations {
     const lists: Uint8Array[] = [];
     for (const list of wanted) {
       yield;
-      lists.push(this.#signed.get({ ...list, now, number: view.appliedIndex }));
+      lists.push(this.#signed.get({ ...list, now, number: listNumberOf(view) }));
     }
     this.#signed.keep(new Set(wanted.map(({ name }) => name)));
     return {
@@ -267,11 +273,19 @@ function withinBudget(issuers: readonly Issuer[], bytesMax: number): readonly Is
   return issuers.filter((issuer) => kept.has(issuer));
 }
 
+/** More log entries than a cluster ever has. */
+const LIST_NUMBERS_PER_EPOCH = 2 ** 36;
+
+/** A CRL number must increase (RFC 5280), even if a recovery has taken the log index back. */
+function listNumberOf(view: StateView): number {
+  return lossEpochOf(view) * LIST_NUMBERS_PER_EPOCH + view.appliedIndex;
+}
+
 type Keys = Pick<Cluster, 'seeds' | 'state'>;
 
 /** The seed from which a mesh CA's key derives; undefined if it is retired. */
-function seedOfPlace(cluster: Keys, { generation: number, rotation }: CaPlace): Seed | undefined {
-  return seedOf(cluster, cluster.state.machine.rotations.seedOfMeshCa(number, rotation));
+function seedOfPlace(cluster: Keys, place: CaPlace): Seed | undefined {
+  return meshCaSeed((number) => seedOf(cluster, number), cluster.state.machine, place);
 }
 
 /** The CA that was in use when a certificate was recorded. */
@@ -306,7 +320,7 @@ function rootSigners(cluster: Keys): readonly CertificateSigner[] {
     [root.beside, other],
   ] as const;
   return pairs.flatMap(([certificate, number]) => {
-    const seed = seedOf(cluster, rotations.seedOfRoot(number));
+    const seed = rootSeed((one) => seedOf(cluster, one), cluster.state.machine, number);
     if (certificate === undefined || seed === undefined) return [];
     const key = deriveRootCaKey(seed, clusterId, number);
     return [loadCertificateAuthority(key, certificate).signer];

@@ -3,6 +3,7 @@ import { toHex, utf8, type ClusterId, type Sha256Hex } from '@witan/core';
 import { deriveSecret, type SecretOwner, type Seed } from '@witan/keys';
 import { versionsOf, type Workload } from '@witan/manifest';
 import type { RotationsView } from '@witan/state-machine';
+import { salted } from '../commands/key-seeds.ts';
 
 const ALPHABET = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
 const PASSWORD_CHARS = 32;
@@ -21,6 +22,8 @@ export interface SecretSource {
   readonly rotations: Pick<RotationsView, 'secretVersion' | 'seeds'>;
   /** A seed by its number; undefined where it is not held any more. */
   readonly seedOf: (number: number) => Seed | undefined;
+  /** The salt of a version that was created after a loss. */
+  readonly saltOf?: (name: string, version: number) => Sha256Hex | undefined;
 }
 
 /**
@@ -31,7 +34,7 @@ export interface SecretSource {
 export function releasedSecrets(
   workload: Pick<Workload, 'name' | 'secrets'>,
   spkiSha256: Sha256Hex,
-  { clusterId, rotations, seedOf }: SecretSource,
+  { clusterId, rotations, seedOf, saltOf }: SecretSource,
 ): readonly ReleasedSecret[] {
   return workload.secrets.flatMap((grant) => {
     const { name, kind } = grant;
@@ -42,7 +45,8 @@ export function releasedSecrets(
     return versions.flatMap((version) => {
       const seed = seedOf(seeds.ofSecret(name, version));
       if (seed === undefined) return [];
-      const bytes = deriveSecret(seed, clusterId, owner, name, version).expose();
+      const source = salted(seed, { clusterId }, saltOf?.(name, version));
+      const bytes = deriveSecret(source, clusterId, owner, name, version).expose();
       const value = grant.format === 'text' ? passwordOf(bytes) : bytes;
       return [{ name, version, value }];
     });

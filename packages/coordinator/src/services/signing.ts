@@ -26,6 +26,7 @@ import {
 } from '@witan/manifest';
 import type { Cluster } from '@witan/replica';
 import { seedInUse } from '../commands/authorities.ts';
+import { held, meshCaSeed } from '../commands/key-seeds.ts';
 import { seedOf } from '../commands/seed-parts.ts';
 
 /** A record's canonical bytes under the field `Name`, and the signature over them. */
@@ -102,9 +103,9 @@ export class Signing {
     if (meshCaCertificate === undefined) return undefined;
     if (keys.meshCa === undefined || !bytesEqual(keys.meshCa.certificateDer, meshCaCertificate)) {
       const { active } = rotations.meshCa;
-      const seed = seedInUse(
-        (number) => seedOf(cluster, number),
-        rotations.seedOfMeshCa(generation, active),
+      const place = { generation, rotation: active };
+      const seed = held(
+        meshCaSeed((number) => seedOf(cluster, number), cluster.state.machine, place),
       );
       const key = deriveMeshCaKey(seed, cluster.clusterId, generation, head, active);
       keys.meshCa = loadCertificateAuthority(key, meshCaCertificate);

@@ -6,7 +6,7 @@ import type { KeyObject } from 'node:crypto';
 import { deriveTokenSigningKey, spkiOf } from '@witan/keys';
 import type { Cluster } from '@witan/replica';
 import type { CaState } from '@witan/state-machine';
-import { seedInUse } from '../commands/authorities.ts';
+import { held, rootSeed } from '../commands/key-seeds.ts';
 import { seedOf } from '../commands/seed-parts.ts';
 
 interface TokenKeys {
@@ -20,12 +20,12 @@ const CACHE = new WeakMap<Cluster, TokenKeys>();
 
 /** The keys of the cluster's current state. */
 export function tokenKeysOf(cluster: Cluster): TokenKeys {
-  const { rotations } = cluster.state.machine;
-  const { root } = rotations;
+  const { machine } = cluster.state;
+  const { root } = machine.rotations;
   const cached = CACHE.get(cluster);
   if (cached?.root === root) return cached;
   const keyOf = (rotation: number): KeyObject => {
-    const seed = seedInUse((number) => seedOf(cluster, number), rotations.seedOfRoot(rotation));
+    const seed = held(rootSeed((number) => seedOf(cluster, number), machine, rotation));
     return deriveTokenSigningKey(seed, cluster.clusterId, rotation);
   };
   const signingKey = keyOf(root.active);

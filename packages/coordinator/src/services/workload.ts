@@ -20,6 +20,7 @@ import type { Cluster } from '@witan/replica';
 import {
   refuseInstance,
   requestKey,
+  saltOf,
   type IssuedIdentity,
   type PodInstance,
   type StateView,
@@ -254,6 +255,7 @@ export function handOut(
         clusterId: cluster.clusterId,
         rotations: cluster.state.machine.rotations,
         seedOf: (number) => seedOf(cluster, number),
+        saltOf: (name, version) => saltOf(cluster.state.machine, `secret ${name}`, version),
       }),
     ],
     importedSecrets: importedSecretsOf(cluster.state.machine, workload.name),
