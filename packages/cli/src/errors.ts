@@ -7,10 +7,20 @@ const ERRORS = {
   CLI_USAGE: 'invalid usage; see --help',
   CLI_BACKUP_FOREIGN:
     'the backup is not signed by the verified cluster; use a backup that was taken after the last seed rotation (docs/backup.md)',
+  CLI_BACKUP_ROOT_OUTDATED:
+    'the backup is from before a root CA rotation, so clients and pods would reject the restored cluster; use a later backup, or restore with an empty --config-dir and replace all pods (docs/backup.md)',
+  CLI_BACKUP_NO_INSTALLATION:
+    "cannot reproduce the backup's Coordinators; use the version of witan and the --settings that installed them, or restore into other ones (docs/backup.md)",
+  CLI_MANIFEST_NOT_ACTIVE:
+    'the cluster is serving, but not with the approved manifest; check it with witan manifest, and set the approved one with witan set',
+  CLI_OTHER_FIRST_OWNERS:
+    'these Coordinators were installed for other owners, and have stored nothing; restart them, and install them with the --owner keys of the first manifest',
+  CLI_RESTORE_OTHER_INSTALLATION:
+    "the backup's manifest does not list these Coordinators, and nothing was sent; approve one that does with --manifest and --owner-key, or reinstall the backup's own with witan backup extract",
   CLI_LOSS_NOT_ACCEPTED:
     'a restore loses every change after the backup, and nothing was sent; pass --accept-loss to continue',
   CLI_RESTORE_SLOTS_MISSING:
-    'a restore needs an endpoint for every slot, and nothing was sent; pass all endpoints, and install as many replicas as the backup has or use --accept-missing',
+    'a restore needs an endpoint for every slot, and nothing was sent; start all replicas of the installation, and pass all endpoints',
   CLI_RESTORE_TARGET_IN_USE:
     'these Coordinators already serve a cluster, and nothing was sent; restore into a new installation with empty volumes',
   CLI_FILE_UNREADABLE: 'cannot read the file; check its path, permissions, size and content',

@@ -35,6 +35,8 @@ export function exitCodeOf(error: unknown): number {
       'CLI_VERIFICATION_FAILED',
       'CLI_SHARE_MISMATCH',
       'CLI_BACKUP_FOREIGN',
+      'CLI_BACKUP_ROOT_OUTDATED',
+      'CLI_OTHER_FIRST_OWNERS',
       'CLI_RECEIPT_REFUSED',
       'CLI_POLICY_REFUSES',
       'CLI_QUORUM_WOULD_BE_LOST',
@@ -45,6 +47,7 @@ export function exitCodeOf(error: unknown): number {
     if (error.code === 'CLI_STEP_FAILED') return Number(error.fields['exitCode']);
     if (refusals.includes(error.code)) return EXIT_REFUSED;
     if (error.code === 'CLI_TRANSITION_STALE') return EXIT_CONFLICT;
+    if (error.code === 'CLI_MANIFEST_NOT_ACTIVE') return EXIT_CONFLICT;
     if (error.code === 'CLI_NOT_KEPT') return EXIT_NOT_KEPT;
     if (error.code === 'CLI_STOP_UNSAFE') return EXIT_UNSAFE;
     if (error.code === 'CLI_RECOVERY_WAITING' || error.code === 'CLI_UPGRADE_WAITING')

@@ -88,7 +88,7 @@ export async function run(options: RunOptions): Promise<number> {
   addSecret(program, runCommand);
   addVolume(program, runCommand);
   addRecover(program, runCommand);
-  addBackup(program, runCommand);
+  addBackup(program, runCommand, options.simulatedTee);
   addEndorsements(program, runCommand);
   addInstall(program, runCommand, options.simulatedTee);
   const runWitan: RunWitan = (given, output) => run({ ...options, argv: given, ...output });

@@ -32,7 +32,9 @@ export async function fetchBackup(
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   const { saveBackup } = BackupService.method;
-  for await (const { chunk } of connection.stream(saveBackup, streamOf([{}]), { timeoutMs })) {
+  for await (const { chunk } of connection.stream(saveBackup, streamOf([{ described: true }]), {
+    timeoutMs,
+  })) {
     bytes += chunk.byteLength;
     if (chunk.byteLength === 0 || bytes > BACKUP_BYTES_MAX) throw malformed();
     chunks.push(chunk);

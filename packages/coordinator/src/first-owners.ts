@@ -1,7 +1,7 @@
 /**
  * A Coordinator with measured first owners serves only a cluster whose first manifest they approved
- * (I12). The leader refuses any other first manifest, and a replica exits when it finds one in a
- * state that it recovered from a disk or received from a peer.
+ * (I12). The leader refuses any other first manifest, a recovery does not open a disk or backup that
+ * has one, and a replica exits when it finds one in a state that it received from a peer.
  */
 import type { ClusterId, Crypto } from '@witan/core';
 import { countFirstApprovals, type FirstOwners, type Transition } from '@witan/manifest';
@@ -28,6 +28,17 @@ export function refuseFirstManifest(
     expected,
     found: String(found),
   };
+}
+
+/** Whether a state has a first manifest that the first owners did not approve. */
+export function isForeign(
+  owners: FirstOwners | undefined,
+  { clusterId, transitions }: Pick<StateView, 'clusterId' | 'transitions'>,
+  crypto: Crypto,
+): boolean {
+  const first = transitions[0]?.transition;
+  if (owners === undefined || first === undefined) return false;
+  return refuseFirstManifest(owners, clusterId, first, crypto) !== undefined;
 }
 
 /**

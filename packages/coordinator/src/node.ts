@@ -222,7 +222,7 @@ class Wiring {
     });
     this.#replica = this.#createReplica(initdata, parseManifest);
     this.#inForce.follow(this.#replica);
-    this.#services = this.#createContext(self, parseManifest);
+    this.#services = { ...this.#createContext(self, parseManifest), initdata: initdata.bytes };
     counters.observe(() => replicaGauges(this.#services, this.#volume.isWaiting));
     counters.observe(() => sealingGauges(this.#sealing?.state()));
     counters.observe(() => floorGauges(this.#floor?.state()));
@@ -324,6 +324,7 @@ class Wiring {
         directories: earlier,
         incarnation: this.#peer.incarnation,
         onEvent: this.#event,
+        firstOwners: initdata.firstOwners,
         providerSeeds: this.#sealing?.seeds,
         floorKeeper: this.#floor?.read,
       }),
@@ -345,7 +346,10 @@ class Wiring {
     });
   }
 
-  #createContext(self: SelfEvidence, parseManifest: ParseManifest): ServiceContext {
+  #createContext(
+    self: SelfEvidence,
+    parseManifest: ParseManifest,
+  ): Omit<ServiceContext, 'initdata'> {
     return {
       crypto: nodeCrypto,
       parseManifest,

@@ -41,6 +41,7 @@ export * from './recovery/recovery.ts';
 
 export * from './merkle/index.ts';
 
+export * from './history/backup-description.ts';
 export * from './history/backup.ts';
 export * from './history/chain.ts';
 export * from './history/cluster-binding.ts';

@@ -1,6 +1,6 @@
 /** Which manifest a cluster opens with after its recovery (I6, I7). */
 import { expect, it } from 'vitest';
-import { unixMillis } from '@witan/core';
+import { sha256Hex, unixMillis } from '@witan/core';
 import {
   applyNext,
   approvalFor,
@@ -38,4 +38,23 @@ it('is looked for among the newest that owners brought', () => {
     if (manifest !== undefined) known.add({ manifest, approvals: [approvalFor(state, manifest)] });
   }
   expect(known.all().map(({ manifest }) => manifest)).toEqual(others);
+});
+
+it('blocks the recovery and names the owners until enough approvals are valid (I13)', () => {
+  const state = foundedState();
+  const manifest = manifestBytes({ 'workloads/web/dnsNames': ['web.example'] });
+  const known = new NextManifests();
+  expect(known.obstacleFor(state, options)).toBeUndefined();
+  const valid = approvalFor(state, manifest);
+  const stranger = { ...valid, ownerFingerprint: sha256Hex('ab'.repeat(32)) };
+  const stale = approvalFor(state, manifestBytes());
+  known.add({ manifest, approvals: [stranger, stale] });
+  const missing = state.manifest?.owners.map(({ name }) => name);
+  const obstacle = { code: 'APPROVALS_MISSING', expected: 1, found: 0, missing };
+  expect(known.obstacleFor(state, options)).toEqual(obstacle);
+  known.add({ manifest, approvals: [valid] });
+  // A peer repeats the invalid ones.
+  known.add({ manifest, approvals: [stranger, stale] });
+  expect(known.obstacleFor(state, options)).toBeUndefined();
+  expect(known.approvedFor(state, options)?.next.approvals).toEqual([valid]);
 });

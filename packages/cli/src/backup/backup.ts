@@ -1,34 +1,47 @@
 /** `witan backup save`, `verify` and `restore`. */
 import type { PinnedDeployment } from '@witan/client';
-import { bytesEqual, toHex } from '@witan/core';
-import { nodeCrypto, type RecoveryShare } from '@witan/keys';
+import { CodedError, describeError, toHex } from '@witan/core';
+import type { RecoveryShare } from '@witan/keys';
 import {
-  BACKUP_BYTES_MAX,
   changesAfter,
   decodeRecoveryHeaderUnverified,
-  readBackup,
   type BackupHeader,
   type ValidatedManifest,
 } from '@witan/manifest';
 import { trusted, type TrustOptions } from '../commands/trust.ts';
-import { connect, storeOf, verifiedCluster, type CommandContext } from '../context.ts';
+import {
+  connect,
+  parseStored,
+  readManifest,
+  storeOf,
+  verifiedCluster,
+  type CommandContext,
+} from '../context.ts';
 import { CliError, missingOption } from '../errors.ts';
-import { readInput, refuseExisting, writeOutput } from '../files.ts';
+import { refuseExisting, writeOutput } from '../files.ts';
 import type { Output } from '../printer.ts';
 import { ownerNames } from '../recoveries.ts';
-import { openOwnShares, readShares } from '../recovery/given-shares.ts';
+import { openOwnShares, readShares, type GivenShares } from '../recovery/given-shares.ts';
 import { recoverWith, type RecoverOptions } from '../recovery/recover.ts';
+import { describeConsequences, positionOf } from './consequences.ts';
+import { checkRoot, checkSigner, readBackupFile, type BackupFile } from './file.ts';
+import { checkTarget } from './target.ts';
 
 /** Options of `witan backup verify`. */
 export interface VerifyBackupOptions {
   readonly key?: readonly string[];
   readonly configDir?: string;
+  readonly json?: boolean;
 }
 
 /** Options of `witan backup restore`. */
 export interface RestoreOptions extends RecoverOptions {
   readonly acceptLoss?: boolean;
 }
+
+const PODS =
+  'Running pods follow a restore if the latest manifest lists the Coordinators that it uses. ' +
+  'Otherwise they must be restarted.\n';
 
 /** Never overwrites a file, so that a backup of a damaged cluster cannot replace a good one. */
 export async function saveBackup(
@@ -51,99 +64,110 @@ export async function saveBackup(
   }
 }
 
-/** @throws ManifestError BACKUP_INVALID; CliError CLI_BACKUP_FOREIGN, CLI_CLUSTER_UNKNOWN */
+/** @throws ManifestError BACKUP_INVALID; CliError CLI_BACKUP_*, CLI_CLUSTER_UNKNOWN */
 export async function verifyBackup(
   context: CommandContext,
   path: string,
   options: VerifyBackupOptions,
 ): Promise<void> {
-  const { header } = await readBackupFile(path);
+  const backup = await readBackupFile(path);
+  const { header } = backup;
   const pinned = await verifiedCluster(storeOf(context, options), header.floor.clusterId);
   checkSigner(header, pinned);
+  checkRoot(backup, pinned);
   const shares = await sharesIn(context, header, options.key ?? []);
   for (const { value } of shares) value.wipe();
   const { json, text } = summaryOf(path, header, pinned);
   const keys = shares.length === 0 ? '' : `Shares decrypted: ${shares.length}.\n`;
+  const consequences = describeConsequences(backup, pinned);
+  // A program that reads the JSON still leaves them in its log.
+  if (options.json === true) context.printer.note(consequences);
   context.printer.result<'BackupVerify'>(
     { ...json, sharesDecrypted: shares.length },
-    `${path} is complete, and signed by the verified cluster.\n${text}${keys}`,
+    `${path} is complete, and signed by the verified cluster.\n${text}${keys}${consequences}${PODS}`,
   );
 }
 
-/** Everything that can be checked locally is checked before any replica is changed. */
+/** Everything that can be checked is checked before any replica is changed. */
 export async function restoreBackup(
   context: CommandContext,
   path: string,
   options: RestoreOptions,
 ): Promise<void> {
-  const { file, header } = await readBackupFile(path);
-  const { clusterId } = header.floor;
+  const backup = await readBackupFile(path);
+  const { header } = backup;
+  const { transitionHash, clusterId } = header.floor;
   const pinned = await storeOf(context, options).load(clusterId);
-  if (pinned !== undefined) checkSigner(header, pinned);
-  context.printer.note(`${summaryOf(path, header, pinned).text}${describeLoss(header, pinned)}`);
-  if (options.acceptLoss !== true) throw new CliError('CLI_LOSS_NOT_ACCEPTED');
-  const { key = [], share = [], acceptMissing = [] } = options;
+  if (pinned !== undefined) {
+    checkSigner(header, pinned);
+    checkRoot(backup, pinned);
+  }
+  context.printer.note(summaryOf(path, header, pinned).text + describeConsequences(backup, pinned));
+  const latest = pinned && parseStored(pinned.manifest);
+  const isLatest = pinned?.floor.transitionHash === transitionHash;
+  const restored = backup.contents?.manifest ?? (isLatest ? latest : undefined);
+  const check = (manifest: ValidatedManifest): Promise<string> =>
+    checkTarget(context, options, backup, { trusted: manifest, latest, restored });
+  if (options.acceptLoss !== true) {
+    const manifest = options.manifest === undefined ? latest : await readManifest(options.manifest);
+    await preview(context, manifest && check(manifest));
+    throw new CliError('CLI_LOSS_NOT_ACCEPTED');
+  }
+  const loss = changesAfter({ ...header.floor, index: header.floor.commitIndex });
+  const accepted = { ...options, acceptMissing: [...(options.acceptMissing ?? []), loss] };
+  await recoverWith(context, accepted, await givenShares(context, header, options), {
+    state: { transitionHash, manifest: restored },
+    send: async (manifest) => {
+      const next = await check(manifest);
+      await upload(context, options, manifest, backup);
+      return next;
+    },
+  });
+}
+
+/** A preview needs no new installation, so it only reports what is wrong with one. */
+async function preview(context: CommandContext, check: Promise<string> | undefined): Promise<void> {
+  try {
+    if ((await check) !== undefined) return;
+  } catch (error) {
+    if (!(error instanceof CodedError) || context.signal.aborted) throw error;
+    context.printer.note(`The Coordinators are not ready for it: ${describeError(error)}\n`);
+  }
+  context.printer.note(PODS);
+}
+
+/** The shares in files, and those in the backup that the keys decrypt. */
+async function givenShares(
+  context: CommandContext,
+  header: BackupHeader,
+  { key = [], share = [] }: RestoreOptions,
+): Promise<GivenShares> {
+  const { clusterId } = header.floor;
   if (key.length + share.length === 0) throw missingOption({ option: '--key or --share' });
-  const given =
-    share.length > 0
-      ? await readShares(context, share, key)
-      : { clusterId, shares: await sharesIn(context, header, key) };
+  if (share.length === 0) return { clusterId, shares: await sharesIn(context, header, key) };
+  const given = await readShares(context, share, key);
   if (given.clusterId !== clusterId) {
     const fields = { expected: clusterId, found: given.clusterId };
     throw new CliError('CLI_USAGE', 'the share belongs to another cluster', { fields });
   }
-  const loss = changesAfter({ ...header.floor, index: header.floor.commitIndex });
-  const accepted = { ...options, acceptMissing: [...acceptMissing, loss] };
-  await recoverWith(context, accepted, given, (manifest) =>
-    upload(context, options, manifest, { file, header }),
-  );
+  const own = await sharesIn(context, header, given.unusedKeys ?? []);
+  return { clusterId, shares: [...given.shares, ...own] };
 }
 
 async function upload(
   context: CommandContext,
   options: RestoreOptions,
   { coordinators }: ValidatedManifest,
-  { file, header }: Awaited<ReturnType<typeof readBackupFile>>,
+  { file }: BackupFile,
 ): Promise<void> {
-  // A new installation has a cluster ID of its own, and the file is encrypted.
+  // A new installation has a cluster ID of its own, and the state is encrypted.
   const client = await connect(context, options, coordinators, {});
   try {
-    const statuses = (await client.getStatus()).map((answer) => {
-      if (answer.kind === 'failed') throw answer.error;
-      return answer.status;
-    });
-    const serving = statuses.find(({ phase }) => phase === 'serving');
-    if (serving !== undefined) {
-      const fields = { slot: serving.slot, found: `generation ${serving.generation}` };
-      throw new CliError('CLI_RESTORE_TARGET_IN_USE', { fields });
-    }
-    const found = [...new Set(statuses.map(({ slot }) => slot))].toSorted();
-    const required = header.slots.filter((slot) => options.acceptMissing?.includes(slot) !== true);
-    const expected = [...new Set([...required, ...statuses.flatMap(({ slots }) => slots)])];
-    if (expected.some((slot) => !found.includes(slot))) {
-      throw new CliError('CLI_RESTORE_SLOTS_MISSING', { fields: { expected, found } });
-    }
     await client.restoreBackup(file);
-    context.printer.note(`Uploaded the backup to ${found.join(', ')}.\n`);
+    context.printer.note('Uploaded the backup to all replicas.\n');
   } finally {
     client.close();
   }
-}
-
-async function readBackupFile(
-  path: string,
-): Promise<{ readonly file: Uint8Array; readonly header: BackupHeader }> {
-  const file = await readInput(path, 'backup', BACKUP_BYTES_MAX);
-  return { file, header: readBackup(file, nodeCrypto).header };
-}
-
-/** A retired history key does not count: it may have been retired because it was stolen. */
-function checkSigner({ historyPublicKey }: BackupHeader, pinned: PinnedDeployment): void {
-  if (bytesEqual(historyPublicKey, pinned.historyPublicKey)) return;
-  const isRetired = pinned.formerHistoryKeys?.some((key) => bytesEqual(key, historyPublicKey));
-  const found = isRetired === true ? 'the key of a seed that was since rotated' : 'an unknown key';
-  const fields = { expected: "the cluster's current history key", found };
-  throw new CliError('CLI_BACKUP_FOREIGN', { fields });
 }
 
 function sharesIn(
@@ -185,21 +209,3 @@ function summaryOf(
 
 /** The latest time that `Date` can represent. */
 const LAST_DATE_MS = 8.64e15;
-
-function positionOf({ epoch, generation, commitIndex }: BackupHeader['floor']): string {
-  return `epoch ${epoch}, generation ${generation}, index ${commitIndex}`;
-}
-
-function describeLoss({ floor }: BackupHeader, pinned: PinnedDeployment | undefined): string {
-  const seen = pinned === undefined ? '' : `This machine has seen ${positionOf(pinned.floor)}.\n`;
-  const manifests =
-    pinned !== undefined && pinned.floor.generation > floor.generation
-      ? `The manifest returns to generation ${floor.generation}: owners, workloads and builds ` +
-        'that were removed since then are accepted again.\n'
-      : '';
-  return (
-    `${seen}A restore discards all later manifests, rotations, revocations, volume records and ` +
-    `audit log entries.\n${manifests}Clients and pods will follow the restored cluster, so the ` +
-    'original must be gone for good.\n'
-  );
-}

@@ -38,7 +38,9 @@ export function findingsOf(answers: readonly EndpointStatus[], nowMs: number): r
   const failed = answers.flatMap((answer) => (answer.kind === 'failed' ? [answer] : []));
   return [
     ...failed.map(unanswered),
-    ...statuses.filter(({ phase }) => phase !== 'serving').map(notServing),
+    ...statuses
+      .filter(({ phase }) => phase !== 'serving')
+      .map((status) => withoutSlot(status, statuses) ?? notServing(status)),
     ...(statuses.length === 0 ? [] : [quorumOf(statuses), versionsOf(statuses)]),
     ...statuses.flatMap((status) => clockOf(status, nowMs)),
     ...statuses.flatMap(servicesOf),
@@ -65,6 +67,21 @@ function unanswered({ endpoint, error }: EndpointStatus & { kind: 'failed' }): F
 export function unreachable(endpoint: string, reason: string): Finding {
   const [found, next] = UNREACHABLE[reason] ?? [reason, 'check its log'];
   return { check: 'reach', state: 'failed', found: `${endpoint}: ${found}`, next };
+}
+
+/** After the restore of a backup from before a scaling, the cluster has too few slots. */
+function withoutSlot(own: ReplicaStatus, all: readonly ReplicaStatus[]): Finding | undefined {
+  const running = all.find(({ phase, leader }) => phase === 'serving' && leader !== '');
+  if (running === undefined || running.slots.includes(own.slot)) return undefined;
+  const count = own.slots.length;
+  return {
+    check: 'phase',
+    state: 'failed',
+    found: `${own.slot} cannot join: the running cluster has only the slots ${running.slots.join(', ')}`,
+    next:
+      `to add its slot, run witan scale ${count}, or witan cluster scale ${count} without ` +
+      'Kubernetes; otherwise stop that replica',
+  };
 }
 
 function notServing({ slot, phase, explanation }: ReplicaStatus): Finding {

@@ -15,6 +15,8 @@ export interface Output {
 
   readonly AuditSecret: { readonly "ok": boolean; readonly "simulated": boolean; readonly "clusterId": string; readonly "log": Output['LogReach']; readonly "secret": string; readonly "releases": readonly ({ readonly "versions": readonly (number)[]; readonly "workload": string; readonly "serial": string; readonly "measurement": string; readonly "spkiSha256": string; readonly "generation": number; readonly "time": string })[] };
 
+  readonly BackupExtract: { readonly "ok": boolean; readonly "verified": boolean; readonly "hostData": string; readonly "files": readonly (string)[] };
+
   readonly BackupRestore: Output['Recover'];
 
   readonly BackupSave: { readonly "ok": boolean; readonly "file": string; readonly "clusterId": string; readonly "transitionHash": string; readonly "time": string; readonly "stateSha256": string; readonly "epoch": number; readonly "generation": number; readonly "commitIndex": number; readonly "threshold": number; readonly "stateBytes": number; readonly "slots": readonly (string)[]; readonly "owners": readonly (string)[] };

@@ -67,7 +67,8 @@ export function addInstall(
   );
 }
 
-function withPlacement(command: Command): Command {
+/** Adds the options that say where the Coordinators run. */
+export function withPlacement(command: Command): Command {
   return command
     .option('--node-selector <key=value>', 'run only on nodes with this label (repeatable)', list)
     .option('--toleration <taint>', 'tolerate the taint KEY[=VALUE][:EFFECT] (repeatable)', list)

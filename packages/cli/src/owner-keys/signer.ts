@@ -1,7 +1,7 @@
 /** Signers for owners: a key in a file or in a PKCS #11 token. */
 import type { Sha256Hex } from '@witan/core';
-import { loadApprovalKey, signJws, spkiFingerprint, spkiOf } from '@witan/keys';
-import type { ApprovalHeader } from '@witan/manifest';
+import { loadApprovalKey, ownerKeyKindOf, signJws, spkiFingerprint, spkiOf } from '@witan/keys';
+import type { ApprovalHeader, OwnerKeyKind } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
 import { readKeyFile } from './key-file.ts';
 import { isTokenUri } from './token-uri.ts';
@@ -13,6 +13,7 @@ export interface Signer {
   readonly source: string;
   /** Fingerprint of the public key. */
   readonly fingerprint: Sha256Hex;
+  readonly kind: OwnerKeyKind;
   /** @returns a detached JWS */
   readonly sign: (header: ApprovalHeader, content: Uint8Array) => Promise<Uint8Array>;
 }
@@ -27,6 +28,7 @@ export async function openSigner(context: CommandContext, source: string): Promi
   return {
     source,
     fingerprint: spkiFingerprint(spkiOf(key)),
+    kind: ownerKeyKindOf(key),
     sign: (header, content) => signJws(key, header, content),
   };
 }

@@ -34,6 +34,7 @@ export async function tokenSigner(context: CommandContext, uri: string): Promise
   const pin = await pinOf(context, key);
   return {
     source: uri,
+    kind,
     fingerprint: spkiFingerprint(spkiOf(publicKey)),
     sign: async (header, content) => {
       const input = signingInput(header, content);

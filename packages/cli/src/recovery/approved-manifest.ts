@@ -7,16 +7,18 @@ import { sha256Hex, type ClusterId, type Sha256Hex } from '@witan/core';
 import {
   approvalBytes,
   diffManifests,
+  jwsAlgorithmOf,
   type Approval,
   type ValidatedManifest,
 } from '@witan/manifest';
 import { describeDiff } from '../approvals/changes.ts';
-import { signAs } from '../approvals/signing.ts';
-import { timeoutMsOf, type ClusterOptions, type CommandContext } from '../context.ts';
-import { CliError, wrongOption } from '../errors.ts';
+import { secondsOf, signAs } from '../approvals/signing.ts';
+import type { CommandContext } from '../context.ts';
+import { CliError } from '../errors.ts';
+import { openSigner } from '../owner-keys/signer.ts';
 import { readDocuments, type DocumentOptions } from '../protections/documents.ts';
 import { reviewOfUpdate, showReview } from '../protections/review.ts';
-import { furthestView } from './watch.ts';
+import { furthestView, isServing } from './watch.ts';
 
 const POLL_INTERVAL_MS = 300;
 
@@ -25,6 +27,13 @@ export interface Approving {
   readonly clusterId: ClusterId;
   readonly inForce: ValidatedManifest;
   readonly manifest: ValidatedManifest;
+}
+
+/** The state that is being recovered. An approval is bound to its transition. */
+export interface RecoveredState {
+  readonly transitionHash: Sha256Hex;
+  /** Its manifest, whose owners must approve; undefined if this machine does not have it. */
+  readonly manifest: ValidatedManifest | undefined;
 }
 
 /**
@@ -44,34 +53,23 @@ export async function showApproved(
   return showReview(context, reviewOfUpdate(before, manifest, await readDocuments(options)));
 }
 
-/**
- * @returns undefined where no owner is to approve anything
- * @throws CliError CLI_USAGE, CLI_KEY_NOT_AN_OWNER, and of files; KeysError; ClientError
- */
+/** @throws CliError CLI_KEY_NOT_AN_OWNER, and of files; KeysError */
 export async function approvedManifest(
   context: CommandContext,
-  client: Client,
-  { clusterId, inForce, manifest }: Approving,
-  options: ClusterOptions & { readonly manifest?: string; readonly ownerKey?: readonly string[] },
+  { clusterId, manifest }: Omit<Approving, 'inForce'>,
+  state: RecoveredState,
+  keys: readonly string[],
 ): Promise<ShareSubmission['nextManifest']> {
-  const keys = options.ownerKey ?? [];
-  if (keys.length === 0) return undefined;
-  if (options.manifest === undefined) {
-    const fields = { option: '--owner-key', expected: '--manifest as well', found: 'none' };
-    throw wrongOption(fields);
-  }
-  // An approval is bound to the previous transition, which is read from the replicas' disks.
-  const previousTransition = await newestTransition(
-    context,
-    client,
-    clusterId,
-    timeoutMsOf(options),
-  );
-  const subject = { clusterId, previousTransition, manifestDigest: manifest.digest };
+  const previousTransition = state.transitionHash;
+  const content = approvalBytes({ clusterId, previousTransition, manifestDigest: manifest.digest });
   const approvals: Approval[] = [];
   for (const key of keys) {
-    const signed = await signAs(context, { key }, inForce, {
-      content: approvalBytes(subject),
+    if (state.manifest === undefined) {
+      approvals.push(await signUnchecked(context, key, content));
+      continue;
+    }
+    const signed = await signAs(context, { key }, state.manifest, {
+      content,
       use: 'witan-approval+jws',
       action: 'update',
       summary: 'recovery manifest',
@@ -81,16 +79,35 @@ export async function approvedManifest(
   return { manifest: manifest.bytes, approvals };
 }
 
-/** The latest transition on disk. Replicas that have just started may not respond yet. */
-async function newestTransition(
+/** Only the replicas know the owners of such a state. They name those who must still approve. */
+async function signUnchecked(
+  context: CommandContext,
+  key: string,
+  content: Uint8Array,
+): Promise<Approval> {
+  const { fingerprint: owner, kind, sign } = await openSigner(context, key);
+  const expiresSeconds = Math.floor(Date.now() / 1000) + secondsOf('7d');
+  const header = { algorithm: jwsAlgorithmOf(kind), expiresSeconds, owner };
+  const signature = await sign({ ...header, use: 'witan-approval+jws' }, content);
+  return { ownerFingerprint: owner, signature };
+}
+
+/**
+ * The latest transition on disk. Replicas that have just started may not respond yet.
+ *
+ * @returns undefined if the cluster is already serving
+ */
+export async function newestTransition(
   context: CommandContext,
   client: Client,
   clusterId: ClusterId,
   timeoutMs: number,
-): Promise<Sha256Hex> {
+): Promise<Sha256Hex | undefined> {
   const untilMs = performance.now() + timeoutMs;
   for (;;) {
-    const best = furthestView(await client.getStatus())?.best;
+    const answers = await client.getStatus();
+    if (isServing(answers, clusterId)) return undefined;
+    const best = furthestView(answers)?.best;
     if (best !== undefined) return sha256Hex(best.transitionHash);
     if (performance.now() > untilMs) {
       const fields = { cluster: clusterId };

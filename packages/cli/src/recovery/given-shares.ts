@@ -19,6 +19,8 @@ import { readInput } from '../files.ts';
 export interface GivenShares {
   readonly clusterId: ClusterId;
   readonly shares: readonly RecoveryShare[];
+  /** Paths of the given keys that decrypted none of them. */
+  readonly unusedKeys?: readonly string[];
 }
 
 /**
@@ -37,12 +39,15 @@ export async function readShares(
     keys.push(await readKeyFile(context, path, loadShareOwnerPrivateKey));
   }
   const shares: RecoveryShare[] = [];
-  for (const path of paths) shares.push(await readShare(path, keys));
+  const used = new Set<KeyObject>();
+  for (const path of paths) shares.push(await readShare(path, keys, used));
   const [first] = shares;
   if (first === undefined) throw usage('--share', 'at least one file', 'none');
   const other = shares.find(({ clusterId }) => clusterId !== first.clusterId);
   if (other !== undefined) throw usage('--share', first.clusterId, other.clusterId);
-  return { clusterId: first.clusterId, shares };
+  const isUsed = keys.map((key) => used.has(key));
+  const unusedKeys = keyPaths.filter((_, at) => isUsed[at] !== true);
+  return { clusterId: first.clusterId, shares, unusedKeys };
 }
 
 /**
@@ -66,11 +71,15 @@ export async function openOwnShares(
   return shares;
 }
 
-async function readShare(path: string, keys: readonly KeyObject[]): Promise<RecoveryShare> {
+async function readShare(
+  path: string,
+  keys: readonly KeyObject[],
+  used: Set<KeyObject>,
+): Promise<RecoveryShare> {
   const file = await secretInput(path, 'recovery share');
   try {
     const text = encryptedShareIn(file.expose());
-    return text === undefined ? decodeShareFile(file) : await openWithAny(text, keys, path);
+    return text === undefined ? decodeShareFile(file) : await openWithAny(text, keys, path, used);
   } finally {
     file.wipe();
   }
@@ -80,11 +89,14 @@ async function openWithAny(
   jwe: string,
   keys: readonly KeyObject[],
   path: string,
+  used: Set<KeyObject>,
 ): Promise<RecoveryShare> {
   let last: KeysError | undefined;
   for (const key of keys) {
     try {
-      return await openShare(jwe, key);
+      const share = await openShare(jwe, key);
+      used.add(key);
+      return share;
     } catch (error) {
       if (!(error instanceof KeysError) || error.code !== 'KEYS_SHARE_NOT_FOR_KEY') throw error;
       // No other key can open a share that is addressed to this one.

@@ -92,6 +92,9 @@ type Code =
   | 'CLUSTERS_DIFFER'
   | 'NO_STATE'
   | 'OPENINGS_DIFFER'
+  | 'APPROVALS_MISSING'
+  | 'MANIFEST_REFUSED'
+  | 'FIRST_OWNERS_DIFFER'
   | 'KEEPER_UNREACHABLE'
   | 'KEEPER_EMPTY'
   | 'KEEPER_MARK_UNKNOWN'
@@ -106,6 +109,7 @@ function sayings(about: {
 }): Readonly<Record<Code, readonly [string, string]>> {
   const { slots, expected, found, who, after } = about;
   return {
+    ...sayingsOfOwners(expected, found),
     SHARES_MISSING: [
       `More owners must submit a share. Needed: ${expected}; received: ${found}.`,
       'have another owner run witan recover against any replica',
@@ -166,6 +170,27 @@ function sayings(about: {
       `find the newer disks; if they are permanently lost, ${WITHOUT_KEEPER}`,
     ],
   };
+}
+
+function sayingsOfOwners(expected: string, found: string) {
+  return {
+    APPROVALS_MISSING: [
+      'The manifest for this recovery needs the approval of the owners in the recovered state. ' +
+        `Valid approvals: ${found}; needed: ${expected}.`,
+      'have them repeat the command with the same --manifest and their --owner-key; to recover ' +
+        'without that manifest, restart the replicas',
+    ],
+    MANIFEST_REFUSED: [
+      'The approved manifest cannot follow the recovered one: it may use features that the ' +
+        'recovered state has not activated.',
+      'approve the recovered manifest with only its Coordinators changed, and set the other ' +
+        'afterwards',
+    ],
+    FIRST_OWNERS_DIFFER: [
+      'The owners given to witan install --owner did not approve the first manifest of this state.',
+      'restart the replicas without it, or install them for the first owners of its cluster',
+    ],
+  } as const;
 }
 
 function sharesOf(view: RecoveryView, nameOf: NameOf): string {

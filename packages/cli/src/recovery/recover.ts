@@ -21,13 +21,19 @@ import {
   parseStored,
   readManifest,
   storeOf,
+  timeoutMsOf,
   type CommandContext,
 } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { SIMULATED_WARNING, type Output } from '../printer.ts';
 import { ownerNames } from '../recoveries.ts';
 import { describeProgress, progressToJson, type NameOf } from './progress-text.ts';
-import { approvedManifest, showApproved } from './approved-manifest.ts';
+import {
+  approvedManifest,
+  newestTransition,
+  showApproved,
+  type RecoveredState,
+} from './approved-manifest.ts';
 import { readShares, type GivenShares } from './given-shares.ts';
 import { furthestView, slowSlots, watchRecovery, type RecoveryObservation } from './watch.ts';
 
@@ -36,6 +42,7 @@ export interface RecoverOptions extends TrustOptions {
   readonly share?: readonly string[];
   readonly key?: readonly string[];
   readonly ownerKey?: readonly string[];
+  readonly initdata?: readonly string[];
   readonly acceptMissing?: readonly string[];
   /** False for `--no-floor`. */
   readonly floor?: boolean;
@@ -50,31 +57,58 @@ const WAIT_SECONDS_MAX = 86_400;
  *   sealed; others before anything is sent; ClientError
  */
 export async function recover(context: CommandContext, options: RecoverOptions): Promise<void> {
-  if (options.status === true) return showStatus(context, options);
+  if (options.status === true) {
+    const { share, key, ownerKey, acceptMissing, wait } = options;
+    const given = Object.entries({
+      share,
+      key,
+      'owner-key': ownerKey,
+      'accept-missing': acceptMissing,
+      wait,
+    });
+    for (const [name, value] of given) {
+      if (value !== undefined) warnUnused(context, `--${name}`, '--status submits nothing');
+    }
+    return showStatus(context, options);
+  }
   waitMsOf(options);
   const given = await readShares(context, options.share ?? [], options.key ?? []);
+  for (const key of given.unusedKeys ?? []) {
+    warnUnused(context, `--key ${key}`, 'it decrypts no --share; --owner-key approves a manifest');
+  }
   return await recoverWith(context, options, given);
 }
 
-/**
- * Submits the shares, waits for the recovery, and wipes them.
- *
- * @param prepare runs before the first share is sent, with the manifest that replicas must match
- */
+function warnUnused({ printer }: CommandContext, option: string, reason: string): void {
+  printer.note(`Warning: ${option} has no effect: ${reason}.\n`);
+}
+
+/** A backup to recover, instead of the replicas' disks. */
+export interface Restore {
+  readonly state: RecoveredState;
+  /**
+   * Uploads it to the Coordinators in this manifest, just before the first share.
+   *
+   * @returns what to do once the cluster serves
+   */
+  readonly send: (trusted: ValidatedManifest) => Promise<string>;
+}
+
+/** Submits the shares, waits for the recovery, and wipes them. */
 export async function recoverWith(
   context: CommandContext,
   options: RecoverOptions,
   { clusterId, shares }: GivenShares,
-  prepare?: (manifest: ValidatedManifest) => Promise<void>,
+  restore?: Restore,
 ): Promise<void> {
   try {
     const waitMs = waitMsOf(options);
     const plan = await planOf(context, options, clusterId);
-    await prepare?.(plan.manifest);
     const client = await connect(context, options, plan.manifest.coordinators, plan.expected);
     try {
       const reviewed = await showApproved(context, plan, options);
-      const nextManifest = await approvedManifest(context, client, { ...plan, clusterId }, options);
+      const nextManifest = await approve(context, client, plan, options, restore?.state);
+      const next = (await restore?.send(plan.manifest)) ?? '';
       const given = { shares, nextManifest };
       await refuseUnknownSlots(client, options.acceptMissing ?? []);
       const submitted = await submitAll(
@@ -88,7 +122,7 @@ export async function recoverWith(
         owners: submitted.map(({ owner }) => owner),
         submitAgain: () => submitAll(() => undefined, client, plan, given, options),
       });
-      await report(reviewed, client, { plan, submitted, watched });
+      await report(reviewed, client, { plan, submitted, watched, options, next });
     } finally {
       client.close();
     }
@@ -97,7 +131,38 @@ export async function recoverWith(
   }
 }
 
+/** @returns undefined if no owner approves a manifest, or the cluster is already serving */
+async function approve(
+  context: CommandContext,
+  client: Client,
+  plan: Plan,
+  options: RecoverOptions,
+  restored: RecoveredState | undefined,
+): Promise<ShareSubmission['nextManifest']> {
+  const { ownerKey, initdata } = options;
+  if (ownerKey === undefined) {
+    if (initdata !== undefined)
+      warnUnused(context, '--initdata', 'no --owner-key approves a manifest');
+    return undefined;
+  }
+  if (options.manifest === undefined) {
+    throw wrongOption({ option: '--owner-key', expected: '--manifest as well', found: 'none' });
+  }
+  if (restored !== undefined) return await approvedManifest(context, plan, restored, ownerKey);
+  const transitionHash = await newestTransition(
+    context,
+    client,
+    plan.clusterId,
+    timeoutMsOf(options),
+  );
+  if (transitionHash === undefined) return undefined;
+  const isSeen = plan.expected.floor?.transitionHash === transitionHash;
+  const state = { transitionHash, manifest: isSeen ? plan.inForce : undefined };
+  return await approvedManifest(context, plan, state, ownerKey);
+}
+
 interface Plan {
+  readonly clusterId: ClusterId;
   /** The active manifest as last seen by this machine, else the given one. */
   readonly inForce: ValidatedManifest;
   readonly manifest: ValidatedManifest;
@@ -137,6 +202,7 @@ async function planOf(
     throw new CliError('CLI_FLOOR_UNKNOWN', message, { fields });
   }
   return {
+    clusterId,
     inForce: pinned === undefined ? manifest : parseStored(pinned.manifest),
     manifest,
     expected: pinned === undefined ? { clusterId } : expectationsOf(pinned),
@@ -200,6 +266,9 @@ interface Outcome {
   readonly plan: Plan;
   readonly submitted: readonly SubmittedShare[];
   readonly watched: RecoveryObservation;
+  readonly options: RecoverOptions;
+  /** What to do if the cluster serves. */
+  readonly next: string;
 }
 
 async function report(context: CommandContext, client: Client, outcome: Outcome): Promise<void> {
@@ -213,7 +282,9 @@ async function report(context: CommandContext, client: Client, outcome: Outcome)
     // Verified as any answer is: the floor, the history, and the recovery that began the epoch.
     const deployment = await client.getDeployment();
     if (deployment.kind === 'settled') {
+      checkActive(context, deployment, outcome);
       context.printer.result<'Recover'>(openJson(deployment, shares), openText(deployment));
+      context.printer.note(outcome.next);
       return;
     }
   }
@@ -223,7 +294,25 @@ async function report(context: CommandContext, client: Client, outcome: Outcome)
     view === undefined ? '' : describeProgress(view, plan.nameOf, slow),
   );
   const fields = { accepted: submitted.length, obstacle: view?.obstacle?.code ?? 'NONE' };
+  if (fields.obstacle === 'FIRST_OWNERS_DIFFER') throw new CliError('CLI_OTHER_FIRST_OWNERS');
   throw new CliError('CLI_RECOVERY_WAITING', { fields });
+}
+
+/** The cluster may have opened before the approval arrived, or with another manifest (I13). */
+function checkActive(
+  { printer }: CommandContext,
+  { manifest: active }: SettledDeployment,
+  { plan, options }: Outcome,
+): void {
+  if (options.manifest === undefined || active.digest === plan.manifest.digest) return;
+  if (options.ownerKey !== undefined) {
+    const fields = { expected: plan.manifest.digest, found: active.digest };
+    throw new CliError('CLI_MANIFEST_NOT_ACTIVE', { fields });
+  }
+  printer.note(
+    `Warning: ${options.manifest} is not the active manifest. Without --owner-key, it only ` +
+      'selected the Coordinators to trust; activate it with witan set.\n',
+  );
 }
 
 function openJson(

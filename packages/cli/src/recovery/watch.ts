@@ -20,6 +20,9 @@ const WAIT_MS_DEFAULT = 30_000;
 /** Blockers that the replicas resolve by themselves. */
 const PASSING: readonly string[] = ['PROMISES_MISSING', 'SEED_UNCONFIRMED'];
 
+/** Blockers that only the replica that would unseal the cluster sees, when all else is met. */
+const LAST = /^(APPROVALS_MISSING|MANIFEST_REFUSED|FIRST_OWNERS_DIFFER|KEEPER_.*|BELOW_KEPT_MARK)$/;
+
 /** The last observed state. */
 export interface RecoveryObservation {
   /** Whether a replica serves in a cluster with a leader. */
@@ -76,7 +79,8 @@ export async function watchRecovery(
     if (slow.length > 0) changedMs = nowMs;
     const needsPerson = view?.obstacle !== undefined && !isPassing(view);
     const isSettled = waitMs === undefined && needsPerson && askedMs - changedMs > SETTLED_MS;
-    if (isSettled || nowMs - startedMs > (waitMs ?? WAIT_MS_DEFAULT))
+    const isHopeless = view?.obstacle?.code === 'FIRST_OWNERS_DIFFER';
+    if (isSettled || isHopeless || nowMs - startedMs > (waitMs ?? WAIT_MS_DEFAULT))
       return { serving: false, view, slow };
     await pause(POLL_INTERVAL_MS, context.signal);
   }
@@ -122,10 +126,12 @@ function lacks(answer: EndpointStatus, owners: readonly string[]): boolean {
 
 function weightOf({ shares, answered, seed, best, obstacle }: RecoveryView): number {
   const known = (seed === 'none' ? 0 : 4) + (best?.verified === true ? 2 : 0);
-  return (obstacle === undefined ? 1e6 : 0) + known * 1e4 + shares.received * 1e2 + answered.length;
+  const stage = obstacle === undefined ? 1 : Number(LAST.test(obstacle.code)) * 2;
+  return stage * 1e6 + known * 1e4 + shares.received * 1e2 + answered.length;
 }
 
-function isServing(answers: readonly EndpointStatus[], cluster: ClusterId): boolean {
+/** Whether a replica of this cluster serves and has a leader. */
+export function isServing(answers: readonly EndpointStatus[], cluster: ClusterId): boolean {
   return answers.some(
     (answer) =>
       answer.kind === 'ok' &&

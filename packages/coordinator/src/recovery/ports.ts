@@ -1,8 +1,15 @@
 /** Assembles the production dependencies of full recovery for the replica (docs/decisions.md). */
 import type { IncarnationId } from '@witan/core';
-import { deriveHistorySigningKey, seedFromBytes, signP256, systemClock } from '@witan/keys';
-import { recoveryBytes } from '@witan/manifest';
+import {
+  deriveHistorySigningKey,
+  nodeCrypto,
+  seedFromBytes,
+  signP256,
+  systemClock,
+} from '@witan/keys';
+import { recoveryBytes, type FirstOwners } from '@witan/manifest';
 import { activeSeedOf, type RecoveryPorts } from '@witan/replica';
+import { isForeign } from '../first-owners.ts';
 import { formerDisks, type FormerDisksOptions } from './former-disks.ts';
 import { CollectedShares } from './collected-shares.ts';
 
@@ -11,6 +18,7 @@ export interface RecoveryPartsOptions {
   readonly directories: readonly string[];
   readonly incarnation: IncarnationId;
   readonly onEvent: FormerDisksOptions['onEvent'];
+  readonly firstOwners?: FirstOwners | undefined;
   readonly providerSeeds?: RecoveryPorts['providerSeeds'] | undefined;
   readonly floorKeeper?: RecoveryPorts['floorKeeper'] | undefined;
 }
@@ -23,6 +31,7 @@ export function recoveryPorts(options: RecoveryPartsOptions): RecoveryPorts {
   return {
     shares,
     disks: formerDisks({ ...options, onTried }),
+    isForeign: (view) => isForeign(options.firstOwners, view, nodeCrypto),
     sign: (seed, recovery) => {
       const inForce = activeSeedOf(seed)?.seed ?? seed;
       const key = deriveHistorySigningKey(seedFromBytes(inForce.expose()), recovery.clusterId);

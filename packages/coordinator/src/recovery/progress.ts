@@ -94,6 +94,15 @@ function nextStep(obstacle: RecoveryObstacle): string {
       return 'the disks belong to different clusters: remove the foreign ones';
     case 'OPENINGS_DIFFER':
       return 'the last epoch was recovered twice, and neither recovery has all its disks';
+    case 'APPROVALS_MISSING':
+      return (
+        `the supplied manifest has ${obstacle.found} of ${obstacle.expected} approvals: ` +
+        `waiting for --manifest and --owner-key from ${obstacle.missing.join(', ') || 'nobody'}`
+      );
+    case 'MANIFEST_REFUSED':
+      return 'the approved manifest cannot follow the one in this state: approve another one';
+    case 'FIRST_OWNERS_DIFFER':
+      return 'the state belongs to other owners than those given to witan install --owner';
     case 'KEEPER_UNREACHABLE':
       return `the floor keeper, which knows the newest state, is unreachable: ${START_KEEPER}`;
     case 'KEEPER_EMPTY':
@@ -129,7 +138,16 @@ function detailsOf(obstacle: RecoveryObstacle): Details {
       return { expected: `${obstacle.expected} shares`, found: `${obstacle.found}` };
     case 'SEED_UNCONFIRMED':
     case 'NO_STATE':
+    case 'MANIFEST_REFUSED':
+    case 'FIRST_OWNERS_DIFFER':
       return {};
+    case 'APPROVALS_MISSING': {
+      const from = obstacle.missing.join(', ') || 'nobody';
+      return {
+        expected: `${obstacle.expected - obstacle.found} more from ${from}`,
+        found: `${obstacle.found}`,
+      };
+    }
     case 'STATE_MISSING':
     case 'MANIFEST_UNCONFIRMED':
     case 'PROMISES_MISSING':

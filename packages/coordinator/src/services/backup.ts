@@ -1,6 +1,8 @@
 /** The backup service. Callers are not authenticated, so each transfer is bounded (I10). */
 import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { deflateRaw } from 'node:zlib';
 import {
   BACKUP_BYTES_MAX,
   BACKUP_CHUNK_BYTES,
@@ -12,6 +14,7 @@ import { BackupService } from '@witan/protocol';
 import { inTurns, ReplicaError } from '@witan/replica';
 import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
+import { describeState } from '../recovery/backup-description.ts';
 import { backupLog } from '../recovery/backup-log.ts';
 import { nodeScheduler } from '../scheduler.ts';
 import { clusterOf, currentView, type ServiceContext } from './context.ts';
@@ -47,10 +50,10 @@ class Transfer {
 export function backupService(context: ServiceContext): ServiceRegistration<PeerClaims> {
   const transfer = new Transfer();
   return serviceRegistration<typeof BackupService, PeerClaims>(BackupService, {
-    async *saveBackup() {
+    async *saveBackup(request) {
       const parts = transfer.begin();
       try {
-        await takeBackup(context, parts);
+        await takeBackup(context, parts, request.described);
         for (let at = 0; ; at += 1) {
           transfer.check(parts);
           const chunk = parts[at];
@@ -92,7 +95,11 @@ export function backupService(context: ServiceContext): ServiceRegistration<Peer
 }
 
 /** Appends the file to `parts`, in chunks. */
-async function takeBackup(context: ServiceContext, parts: Uint8Array[]): Promise<void> {
+async function takeBackup(
+  context: ServiceContext,
+  parts: Uint8Array[],
+  described: boolean,
+): Promise<void> {
   await currentView(context);
   const cluster = clusterOf(context);
   const { machine } = cluster.state;
@@ -103,29 +110,36 @@ async function takeBackup(context: ServiceContext, parts: Uint8Array[]): Promise
   }
   const position = { floor: machine.floor(), term: cluster.status().term, slots: machine.slots };
   const seedNumber = machine.rotations.seeds.number;
+  const description = described ? describeState(machine, context.initdata) : undefined;
   const state = await inTurns(cluster.state.snapshotSlices(), nodeScheduler);
   const hash = createHash('sha256');
   let stateBytes = 0;
   for (const piece of state) {
-    for (let at = 0; at < piece.byteLength; at += BACKUP_CHUNK_BYTES) {
-      const chunk = piece.subarray(at, at + BACKUP_CHUNK_BYTES);
+    for (const chunk of chunksOf(piece)) {
       hash.update(chunk);
       stateBytes += chunk.byteLength;
       if (parts.push(chunk) % 64 === 0) await nextTurn();
     }
   }
+  const packed = description && (await promisify(deflateRaw)(description));
   // After a seed rotation, the shares above would not decrypt this state.
   if (clusterOf(context).state.machine.rotations.seeds.number !== seedNumber) {
     throw new PublicError('UNAVAILABLE', 'BACKUP_BUSY', 'the seed was rotated meanwhile');
   }
-  parts.unshift(
-    context.signing.backupPrefix(cluster, {
-      ...position,
-      recoveryHeader: encodeRecoveryHeader(header),
-      stateBytes,
-      stateSha256: hash.digest(),
-    }),
-  );
+  const prefix = context.signing.backupPrefix(cluster, {
+    ...position,
+    recoveryHeader: encodeRecoveryHeader(header),
+    stateBytes,
+    stateSha256: hash.digest(),
+    description: packed,
+  });
+  parts.unshift(...chunksOf(prefix));
+}
+
+function* chunksOf(bytes: Uint8Array): Generator<Uint8Array> {
+  for (let at = 0; at < bytes.byteLength; at += BACKUP_CHUNK_BYTES) {
+    yield bytes.subarray(at, at + BACKUP_CHUNK_BYTES);
+  }
 }
 
 function tooLarge(found: number): PublicError {

@@ -29,6 +29,8 @@ export interface ServiceContext {
   readonly clock: Clock;
   readonly counters: Metrics;
   readonly version: string;
+  /** The measured configuration. */
+  readonly initdata: Uint8Array;
   /** The sealing provider's status; undefined if none is configured. */
   readonly sealing: () => SealingState | undefined;
   /** The floor keeper's status; undefined if none is configured. */

@@ -13,11 +13,15 @@ import {
   type UnixMillis,
 } from '@witan/core';
 import { ManifestError } from '../errors.ts';
-import { decodeRecord, expectLabel, SIGNATURE_BYTES } from '../records.ts';
+import { decodeRecord, SIGNATURE_BYTES } from '../records.ts';
+import { BACKUP_DESCRIPTION_BYTES_MAX } from './backup-description.ts';
 import { decodeFloor, encodeFloor, type Floor } from './high-water-mark.ts';
 
 const LABEL = 'witan/backup/v1';
-const HEADER_BYTES_MAX = 1024 * 1024;
+/** Version 1 with a description at its end. */
+const LABEL_DESCRIBED = 'witan/backup/v2';
+const FIELD_BYTES_MAX = 1024 * 1024;
+const HEADER_BYTES_MAX = FIELD_BYTES_MAX + BACKUP_DESCRIPTION_BYTES_MAX;
 const STATE_BYTES_MAX = 512 * 1024 * 1024;
 const SLOTS_MAX = 64;
 const NAME_MAX = 63;
@@ -26,7 +30,7 @@ const NAME_MAX = 63;
 export const BACKUP_CHUNK_BYTES: number = 64 * 1024;
 
 /** The size limit of a backup file: the largest state and its header. */
-export const BACKUP_BYTES_MAX: number = STATE_BYTES_MAX + 2 * HEADER_BYTES_MAX;
+export const BACKUP_BYTES_MAX: number = STATE_BYTES_MAX + HEADER_BYTES_MAX + FIELD_BYTES_MAX;
 
 /**
  * In a recovery record: a threshold of owners gave up all changes after the recovered state, so
@@ -71,6 +75,8 @@ export interface BackupHeader {
   readonly historyPublicKey: Uint8Array;
   readonly stateBytes: number;
   readonly stateSha256: Uint8Array;
+  /** An encoded `BackupDescription`, compressed with DEFLATE. Replicas never read it. */
+  readonly description?: Uint8Array | undefined;
 }
 
 /** A complete backup. */
@@ -85,17 +91,18 @@ export function backupPrefix(
   header: BackupHeader,
   sign: (bytes: Uint8Array) => Uint8Array,
 ): Uint8Array {
-  const signed = new CanonicalWriter()
-    .text(LABEL)
+  const { description } = header;
+  const writer = new CanonicalWriter()
+    .text(description === undefined ? LABEL : LABEL_DESCRIBED)
     .bytes(encodeFloor(header.floor))
     .u64(header.term)
     .u64(header.timeMs)
-    .list(header.slots, (writer, slot) => writer.text(slot))
+    .list(header.slots, (to, slot) => to.text(slot))
     .bytes(header.recoveryHeader)
     .bytes(header.historyPublicKey)
     .u64(header.stateBytes)
-    .fixed(header.stateSha256)
-    .finish();
+    .fixed(header.stateSha256);
+  const signed = (description === undefined ? writer : writer.bytes(description)).finish();
   return new CanonicalWriter().bytes(signed).bytes(sign(signed)).finish();
 }
 
@@ -140,22 +147,26 @@ function readPrefix(file: Uint8Array): {
       signature: reader.bytes(SIGNATURE_BYTES),
     }));
     const header = decodeRecord('backup', parts.signed, HEADER_BYTES_MAX, (reader) => {
-      expectLabel(reader, LABEL);
+      const label = reader.text(NAME_MAX);
+      if (label !== LABEL && label !== LABEL_DESCRIBED) throw invalid('label', LABEL, 'another');
       return {
-        floor: decodeFloor(reader.bytes(HEADER_BYTES_MAX)),
+        floor: decodeFloor(reader.bytes(FIELD_BYTES_MAX)),
         term: reader.u64(),
         timeMs: unixMillis(reader.u64()),
         slots: reader.list(SLOTS_MAX, (from) => slotName(from.text(NAME_MAX))),
-        recoveryHeader: reader.bytes(HEADER_BYTES_MAX),
-        historyPublicKey: reader.bytes(HEADER_BYTES_MAX),
+        recoveryHeader: reader.bytes(FIELD_BYTES_MAX),
+        historyPublicKey: reader.bytes(FIELD_BYTES_MAX),
         stateBytes: reader.u64(),
         stateSha256: reader.fixed(32),
+        ...(label === LABEL_DESCRIBED && {
+          description: reader.bytes(BACKUP_DESCRIPTION_BYTES_MAX),
+        }),
       };
     });
     return { ...parts, header };
   } catch (cause) {
     if (!(cause instanceof ManifestError)) throw cause;
-    throw invalid('header', `a complete ${LABEL} header`, 'other bytes');
+    throw invalid('header', `a complete ${LABEL} or ${LABEL_DESCRIBED} header`, 'other bytes');
   }
 }
 

@@ -121,6 +121,18 @@ export type RecoveryObstacle =
   | { readonly code: 'PROMISES_MISSING'; readonly slots: readonly SlotName[] }
   /** The last epoch was started twice, and more than one instance may have made progress. */
   | { readonly code: 'OPENINGS_DIFFER'; readonly openings: readonly Sha256Hex[] }
+  /** An owner supplied a manifest, and too few of the state's owners have approved it (I13). */
+  | {
+      readonly code: 'APPROVALS_MISSING';
+      readonly expected: number;
+      readonly found: number;
+      /** Names of the owners who could still approve it. */
+      readonly missing: readonly string[];
+    }
+  /** The manifest that owners approved cannot follow the state's. */
+  | { readonly code: 'MANIFEST_REFUSED' }
+  /** The measured first owners did not approve the state's first manifest (I12). */
+  | { readonly code: 'FIRST_OWNERS_DIFFER' }
   | KeeperObstacle;
 
 /** The parameters for starting the recovered epoch. */

@@ -48,7 +48,7 @@ import {
 } from './decide-recovery.ts';
 import { keeperObstacle, type KeeperReading } from './floor-keeper.ts';
 import { HeldLogs, type KnownSeed } from './held-logs.ts';
-import { NextManifests, type SetManifest } from './next-manifests.ts';
+import { NextManifests, type NextManifest, type SetManifest } from './next-manifests.ts';
 import type {
   BackupLog,
   OpenedLog,
@@ -59,7 +59,7 @@ import type {
   ShareSubmission,
 } from './ports.ts';
 import { progressOf, type RecoveryProgress } from './progress.ts';
-import { reopenedState, type HeldLog, type ReplayOptions } from './replay.ts';
+import { sealReopened, type HeldLog, type ReplayOptions } from './replay.ts';
 
 /** Dependencies of `FullRecovery`. */
 export interface FullRecoveryOptions extends ReplayOptions {
@@ -79,7 +79,10 @@ export interface FullRecoveryOptions extends ReplayOptions {
 interface HowOpened extends Pick<KnownSeed, 'source'> {
   readonly isKeeperGivenUp: boolean;
   readonly isUnconfirmed: boolean;
+  readonly next: NextManifest | undefined;
 }
+
+const FOREIGN: RecoveryObstacle = { code: 'FIRST_OWNERS_DIFFER' };
 
 /** Exchanges replica states and owner authorisations, and unseals the cluster. */
 export class FullRecovery {
@@ -331,7 +334,8 @@ export class FullRecovery {
   }
 
   #manifestOf(machine: StateMachine): ValidatedManifest | undefined {
-    return this.#approvedFor(machine)?.manifest ?? machine.manifest;
+    const approved = this.#nextManifests.approvedFor(machine, this.#approvalOptions());
+    return approved?.manifest ?? machine.manifest;
   }
 
   #authorised(
@@ -382,15 +386,20 @@ export class FullRecovery {
     const isKeeperGivenUp = this.isGivenUp(FLOOR_KEEPER_GIVEN_UP, seed.seed);
     const isLossAccepted = decision.acceptedMissing.includes(NEWER_STATE_GIVEN_UP);
     const isUnconfirmed = !this.#isConfirmed(log, reading);
+    const now = this.#approvalOptions();
     const obstacle =
+      (this.#options.recovery.isForeign?.(log.machine) === true ? FOREIGN : undefined) ??
       (isLossAccepted ? undefined : this.#loss(log)) ??
       this.#keeperObstacle(log, reading, isKeeperGivenUp) ??
-      (isUnconfirmed ? this.#doubt(log, isKeeperGivenUp ? undefined : reading) : undefined);
-    if (obstacle !== undefined) {
-      this.#decision = { kind: 'wait', obstacle, best: decision.best };
+      (isUnconfirmed ? this.#doubt(log, isKeeperGivenUp ? undefined : reading) : undefined) ??
+      this.#nextManifests.obstacleFor(log.machine, now);
+    const next = this.#nextManifests.approvedFor(log.machine, now)?.next;
+    const how = { ...seed, isKeeperGivenUp, isUnconfirmed, next };
+    const genesis = obstacle ?? (await this.#reopen(decision, log, how));
+    if ('code' in genesis) {
+      this.#decision = { kind: 'wait', obstacle: genesis, best: decision.best };
       return undefined;
     }
-    const genesis = await this.#reopen(decision, log, { ...seed, isKeeperGivenUp, isUnconfirmed });
     // A later epoch may have been promised meanwhile.
     return this.#promised <= decision.epoch ? genesis : undefined;
   }
@@ -451,19 +460,17 @@ export class FullRecovery {
     return { code: 'PROMISES_MISSING', slots: [] };
   }
 
-  #approvedFor(machine: StateMachine) {
-    const { machine: options, crypto, recovery: ports } = this.#options;
-    if (this.#nextManifests.all().length === 0) return undefined;
-    const timeMs = unixMillis(ports.nowMs());
-    return this.#nextManifests.approvedFor(machine, { ...options, crypto, timeMs });
+  #approvalOptions() {
+    const { machine, crypto, recovery: ports } = this.#options;
+    return { ...machine, crypto, timeMs: unixMillis(ports.nowMs()) };
   }
 
   async #reopen(
     opening: Opening,
     log: HeldLog,
-    { source, isKeeperGivenUp, isUnconfirmed }: HowOpened,
-  ): Promise<Genesis> {
-    const { self, recovery: ports, openKeyring, crypto, onEvent } = this.#options;
+    { source, isKeeperGivenUp, isUnconfirmed, next }: HowOpened,
+  ): Promise<Genesis | RecoveryObstacle> {
+    const { self, recovery: ports, openKeyring, setManifest, crypto, onEvent } = this.#options;
     const { best, epoch, acceptedMissing, owners } = opening;
     // Exclude replicas of slots that owners removed or never configured (I2).
     const members = opening.members.filter(({ slot }) => log.machine.slots.includes(slot));
@@ -481,15 +488,17 @@ export class FullRecovery {
         : acceptedMissing,
       timeMs: unixMillis(ports.nowMs()),
     };
+    const signed = ports.sign(log.seed, recovery);
+    const machine = log.machine.reopened(signed, members, { ...this.#options.machine, crypto });
+    if (next !== undefined) {
+      const command = await setManifest(machine, log.seed, next);
+      if (command === undefined) return { code: 'MANIFEST_REFUSED' };
+      machine.apply(machine.appliedIndex + 1, command, crypto);
+      onEvent('manifest set with the recovery', { generation: machine.generation });
+    }
     // Use that log's seeds, which name the active one; those from a peer may lack it.
     const keyring = openKeyring(log.seed, clusterId, epoch);
-    const signed = ports.sign(log.seed, recovery);
-    const { setManifest } = this.#options;
-    const next = this.#approvedFor(log.machine)?.next;
-    const state = await reopenedState(log, signed, members, keyring, {
-      ...this.#options,
-      ...(next && { setNext: (on) => setManifest(on, log.seed, next) }),
-    });
+    const state = sealReopened(log, machine, keyring, this.#options);
     onEvent('cluster reopened', { epoch, index, generation, at: self.slot, key: source });
     return {
       clusterId,

@@ -1,11 +1,14 @@
 /**
  * Manifests that owners supply for the recovered cluster. By default a cluster keeps its previous
  * manifest; if that does not list the running build, the replicas would refuse each other.
- * Approvals are checked against the decrypted state, by the same rules as for any update.
+ * Approvals are checked against the decrypted state, by the same rules as for any update. Once
+ * an owner has supplied a manifest, the cluster does not open without one (I13).
  */
-import { bytesEqual, type Crypto, type UnixMillis } from '@witan/core';
+import { bytesEqual, toHex, type Crypto, type UnixMillis } from '@witan/core';
 import {
-  checkApprovals,
+  approvalBytes,
+  checkApproval,
+  compareApprovals,
   manifestDigest,
   ManifestError,
   type Approval,
@@ -13,6 +16,7 @@ import {
 } from '@witan/manifest';
 import type { StateMachine, StateMachineOptions } from '@witan/state-machine';
 import type { SeedBundle } from '../seeds/seed-chain.ts';
+import type { RecoveryObstacle } from './decide-recovery.ts';
 
 /** A manifest that owners want to activate during recovery. */
 export interface NextManifest {
@@ -36,6 +40,11 @@ export const NEXT_MANIFESTS_MAX = 2;
 /** The maximum number of owners in a manifest. */
 const APPROVALS_MAX = 64;
 
+interface ApprovalOptions extends StateMachineOptions {
+  readonly crypto: Crypto;
+  readonly timeMs: UnixMillis;
+}
+
 /** Collects such manifests with their approvals. */
 export class NextManifests {
   #known: readonly NextManifest[] = [];
@@ -43,10 +52,10 @@ export class NextManifests {
   /** Adds a manifest, or more approvals for a known one. */
   add({ manifest, approvals }: NextManifest): void {
     const before = this.#known.find((known) => bytesEqual(known.manifest, manifest));
-    const byOwner = new Map(
-      [...(before?.approvals ?? []), ...approvals].map((one) => [one.ownerFingerprint, one]),
-    );
-    const merged = { manifest, approvals: [...byOwner.values()].slice(0, APPROVALS_MAX) };
+    // Not by owner: an approval that is invalid must not displace a valid one.
+    const all = [...(before?.approvals ?? []), ...approvals];
+    const distinct = new Map(all.map((one) => [one.ownerFingerprint + toHex(one.signature), one]));
+    const merged = { manifest, approvals: [...distinct.values()].slice(-APPROVALS_MAX) };
     this.#known =
       before === undefined
         ? [...this.#known, merged].slice(-NEXT_MANIFESTS_MAX)
@@ -61,28 +70,57 @@ export class NextManifests {
     this.#known = [];
   }
 
-  /** @returns the one that enough owners approved as the successor of a state's manifest */
+  /** @returns the newest that enough owners approved as the successor of a state's manifest */
   approvedFor(
     view: StateMachine,
-    options: StateMachineOptions & {
-      readonly crypto: Crypto;
-      readonly timeMs: UnixMillis;
-    },
+    options: ApprovalOptions,
   ): { readonly next: NextManifest; readonly manifest: ValidatedManifest } | undefined {
-    const { manifest: inForce, clusterId, head: previousTransition } = view;
-    if (inForce === undefined) return undefined;
-    const { crypto, timeMs } = options;
-    for (const next of this.#known) {
-      const { approvals } = next;
-      const digest = manifestDigest(next.manifest, crypto);
-      const subject = { clusterId, previousTransition, manifestDigest: digest };
-      try {
-        checkApprovals({ inForce, isFirst: false, subject, approvals, timeMs, crypto });
-        return { next, manifest: options.parseManifest(next.manifest) };
-      } catch (error) {
-        if (!(error instanceof ManifestError)) throw error;
-      }
+    const threshold = Math.max(1, view.manifest?.updateThreshold ?? 0);
+    for (const known of this.#known.toReversed()) {
+      const next = { ...known, approvals: validApprovals(known, view, options) };
+      if (next.approvals.length < threshold) continue;
+      return unlessInvalid(() => ({ next, manifest: options.parseManifest(next.manifest) }));
     }
     return undefined;
+  }
+
+  /** Names the missing approvals, if the state would open with a manifest that nobody asked for. */
+  obstacleFor(view: StateMachine, options: ApprovalOptions): RecoveryObstacle | undefined {
+    const { manifest: inForce } = view;
+    if (inForce === undefined) return undefined;
+    const wanted = this.#known.findLast(({ manifest }) => !bytesEqual(manifest, inForce.bytes));
+    if (wanted === undefined || this.approvedFor(view, options) !== undefined) return undefined;
+    const valid = validApprovals(wanted, view, options).map((one) => one.ownerFingerprint);
+    const missing = inForce.owners
+      .filter(({ roles, fingerprint }) => roles.includes('update') && !valid.includes(fingerprint))
+      .map(({ name }) => name);
+    const expected = inForce.updateThreshold;
+    return { code: 'APPROVALS_MISSING', expected, found: valid.length, missing };
+  }
+}
+
+/** One approval for each owner whom the state knows, sorted as a transition requires. */
+function validApprovals(
+  { manifest, approvals }: NextManifest,
+  { manifest: inForce, clusterId, head: previousTransition }: StateMachine,
+  { crypto, timeMs }: ApprovalOptions,
+): readonly Approval[] {
+  if (inForce === undefined) return [];
+  const digest = manifestDigest(manifest, crypto);
+  const content = approvalBytes({ clusterId, previousTransition, manifestDigest: digest });
+  const check = { inForce, isFirst: false, timeMs, crypto };
+  const valid = approvals.filter(
+    (one) => unlessInvalid(() => checkApproval(one, content, check, 'approvals')) !== undefined,
+  );
+  const byOwner = new Map(valid.map((one) => [one.ownerFingerprint, one]));
+  return [...byOwner.values()].toSorted(compareApprovals);
+}
+
+function unlessInvalid<Value>(check: () => Value): Value | undefined {
+  try {
+    return check();
+  } catch (error) {
+    if (error instanceof ManifestError) return undefined;
+    throw error;
   }
 }

@@ -4,6 +4,7 @@
  */
 import type { ClusterId, Epoch, IncarnationId, Secret, Sha256Hex, SlotName } from '@witan/core';
 import type { Recovery, SignedRecovery } from '@witan/manifest';
+import type { StateView } from '@witan/state-machine';
 import type { CustodyRefusal, CustodyRules, Receiver } from '../custody-types.ts';
 import type { DurableState } from '../engine/durable-records.ts';
 import type { Answer, PeerIdentity } from '../identity.ts';
@@ -147,6 +148,8 @@ export interface RecoveryPorts {
   ) => Promise<readonly PossibleSeed[]>;
   /** Absent where the measured configuration names no floor keeper. Never rejects. */
   readonly floorKeeper?: ReadFloorKeeper;
+  /** Whether the measured configuration forbids serving this state's cluster (I12). */
+  readonly isForeign?: (view: Pick<StateView, 'clusterId' | 'transitions'>) => boolean;
   /** Signs with the history key of the active seed. */
   readonly sign: (seed: SeedBundle, recovery: Recovery) => SignedRecovery;
   /** The wall clock, for the record. Informative. */

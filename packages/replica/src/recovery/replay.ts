@@ -3,13 +3,8 @@
  * majority may have stored it, and it may take effect as it would after any election.
  */
 import { generation, type Crypto } from '@witan/core';
-import {
-  checkApprovalsOfHistory,
-  checkSeedApprovals,
-  verifyHistory,
-  type SignedRecovery,
-} from '@witan/manifest';
-import type { MemberInfo, StateMachine, StateMachineOptions } from '@witan/state-machine';
+import { checkApprovalsOfHistory, checkSeedApprovals, verifyHistory } from '@witan/manifest';
+import type { StateMachine, StateMachineOptions } from '@witan/state-machine';
 import {
   applyChange,
   restoreTracker,
@@ -128,27 +123,12 @@ function checkSeeds(machine: StateMachine, options: ReplayOptions): void {
 }
 
 /** The state that the next epoch starts with, sealed under that epoch's keys (I7, I8). */
-export async function reopenedState(
+export function sealReopened(
   log: HeldLog,
-  signed: SignedRecovery,
-  members: readonly MemberInfo[],
+  machine: StateMachine,
   keyring: Keyring,
-  options: ReplayOptions & {
-    /** Builds the command that sets a new manifest, if owners supplied one. */
-    readonly setNext?: (machine: StateMachine) => Promise<Uint8Array | undefined>;
-  },
-): Promise<Uint8Array> {
-  const { machine: machineOptions, crypto, setNext, onEvent } = options;
-  const machine = log.machine.reopened(signed, members, { ...machineOptions, crypto });
-  if (setNext !== undefined) {
-    const command = await setNext(machine);
-    if (command !== undefined) machine.apply(machine.appliedIndex + 1, command, crypto);
-    const { generation: number } = machine;
-    onEvent('manifest set with the recovery', {
-      generation: number,
-      isSet: String(command !== undefined),
-    });
-  }
+  options: ReplayOptions,
+): Uint8Array {
   keyring.generations.open(log.keyring.generations.seal());
   return stateOf(keyring, machine, options, () => false).snapshot();
 }

@@ -14,11 +14,18 @@ import type { Message } from "@bufbuild/protobuf";
 export declare const file_witan_user_v1_backup: GenFile;
 
 /**
- * Has no parameters.
+ * Selects the format of the file.
  *
  * @generated from message witan.user.v1.SaveBackupRequest
  */
 export declare type SaveBackupRequest = Message<"witan.user.v1.SaveBackupRequest"> & {
+  /**
+   * Adds the public description of the state and the installation, which clients of version 0.2.0
+   * cannot read. Replicas of that version ignore it.
+   *
+   * @generated from field: bool described = 1;
+   */
+  described: boolean;
 };
 
 /**
