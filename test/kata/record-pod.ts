@@ -7,7 +7,8 @@ import type { Rig } from './rig.ts';
 /** Does nothing without `--record`. */
 export async function recordPod(rig: Rig, owner: Owner, pod: string, name: string): Promise<void> {
   if (rig.record === undefined) return;
-  const { guest, recording } = (await clusterOf(rig)).hypervisor.guestOf(pod);
+  const { hypervisor, registry } = await clusterOf(rig);
+  const { guest, recording } = hypervisor.guestOf(pod);
   const object = await owner.cluster.json<object>('get', 'pod', pod);
-  await recording.save(name, { object }, () => guest.shell(`cat ${POLICY_LOG}`));
+  await recording.save(name, { object, images: registry.configurations }, () => guest.shell(`cat ${POLICY_LOG}`));
 }

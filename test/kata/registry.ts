@@ -1,5 +1,5 @@
 /**
- * The test's registry. The node and the CLI read images from it. Guests ask it which unpacked
+ * The test's registry. The node pulls images from it. Guests ask it which unpacked
  * layers make up an image, and get the simulated build in place of Witan's production images.
  */
 import { execFileSync } from 'node:child_process';
@@ -33,6 +33,8 @@ export class Registry {
   readonly hardware: InstallFiles;
   /** The images that guests have asked for, in order. */
   readonly pulls: string[] = [];
+  /** Of the added images, for `--image-configurations`. Simulated pods need it to get a policy. */
+  readonly configurations: Record<string, unknown> = {};
   /** While this is set, guests' pulls are redirected to that URL. */
   redirect: string | undefined;
   readonly #rig: Rig;
@@ -80,7 +82,9 @@ export class Registry {
     });
     for (const blob of blobs) this.#blobs.set(digestOf(blob), blob);
     this.#digests.set(name.slice(name.indexOf('/') + 1), manifest.digest);
-    return `${name}@${manifest.digest}`;
+    const reference = `${name}@${manifest.digest}`;
+    this.configurations[reference] = this.#json(this.#manifest(manifest.digest).config.digest);
+    return reference;
   }
 
   answer(url: URL, response: ServerResponse): void {

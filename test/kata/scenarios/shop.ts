@@ -18,7 +18,7 @@ import { atMostOnce, REPOSITORY, step, type Rig } from '../rig.ts';
 const FILES = ['--file=shop.yaml', '--config=witan.json', '--namespace=shop'];
 const CALLER = { 'witan.dev/calls': 'orders:8443', 'witan.dev/logs': '*' };
 const CONFIGURATION = {
-  options: { mesh: true },
+  options: { mesh: true, 'image-configurations': 'images.json' },
   secrets: [{ name: 'payments' }],
   workloads: [
     { match: { name: 'storefront' }, annotations: { ...CALLER, 'witan.dev/ingress': '8443/open' } },
@@ -63,7 +63,9 @@ stringData: { key: ${FIRST_KEY} }
 /** Deploys the shop when the first scenario needs it. */
 export const deployShop: (rig: Rig) => Promise<Owner> = atMostOnce(async (rig) => {
   const owner = await ownerOf(rig);
-  owner.write('shop.yaml', await shopYaml((await clusterOf(rig)).registry));
+  const { registry } = await clusterOf(rig);
+  owner.write('shop.yaml', await shopYaml(registry));
+  owner.write('images.json', JSON.stringify(registry.configurations));
   owner.write('witan.json', JSON.stringify(CONFIGURATION));
   await step('deployed the shop', async () => {
     const deploy = ['deploy', ...FILES, '--timeout=420'];
