@@ -222,7 +222,11 @@ class Wiring {
     });
     this.#replica = this.#createReplica(initdata, parseManifest);
     this.#inForce.follow(this.#replica);
-    this.#services = { ...this.#createContext(self, parseManifest), initdata: initdata.bytes };
+    this.#services = {
+      ...this.#createContext(self, parseManifest),
+      initdata: initdata.bytes,
+      firstOwners,
+    };
     counters.observe(() => replicaGauges(this.#services, this.#volume.isWaiting));
     counters.observe(() => sealingGauges(this.#sealing?.state()));
     counters.observe(() => floorGauges(this.#floor?.state()));
@@ -244,7 +248,8 @@ class Wiring {
     const { port } = await this.#server.listen(config.listen);
     try {
       this.#keyBroker =
-        config.keyBroker && (await openKeyBroker(this.#services, config.keyBroker, log));
+        config.keyBroker &&
+        (await openKeyBroker(this.#services, config.keyBroker, log, this.#server.memory));
     } catch (error) {
       await this.#server.close();
       throw error;

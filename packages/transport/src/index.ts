@@ -64,6 +64,7 @@ export {
 export { isPacked, packManifest, unpackManifest } from './manifest-wire.ts';
 export { callerOf, chooseEvicted, networkOf, type Caller } from './fair-share.ts';
 export { MemoryBudget, type Account } from './memory-budget.ts';
+export { serveWithoutPipelining } from './pipelining.ts';
 export { meterCalls } from './call-meter.ts';
 export { ConcurrencyLimiter } from './turns.ts';
 export { RETRY_AFTER_MS_MAX, RetrySchedule } from './retry-schedule.ts';

@@ -1,11 +1,14 @@
 /** Callers without credentials cannot take more than their share of one memory budget (I10). */
+import { once } from 'node:events';
+import { createServer, IncomingMessage } from 'node:http';
+import { connect, type AddressInfo, type Socket } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { create, fromBinary, toBinary, type DescMessage } from '@bufbuild/protobuf';
 import fc from 'fast-check';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ApproveRequestSchema, SubmitShareRequestSchema, UserService } from '@witan/protocol';
 import { REQUEST_ELEMENTS_MAX } from '../src/call-guard.ts';
-import { MemoryBudget, serviceRegistration } from '../src/index.ts';
+import { MemoryBudget, serveWithoutPipelining, serviceRegistration } from '../src/index.ts';
 import { countElements } from '../src/message-elements.ts';
 import { MessageReader } from '../src/message-reader.ts';
 import { attackServer, helloOf } from './support/attacker.ts';
@@ -207,3 +210,26 @@ describe('a server', () => {
     expect(fixture.server.memory.usedBytes).toBe(0);
   });
 });
+
+it.for(['Host: a\r\n', '', 'Host: a\r\nExpect: x\r\n', 'Host: a\r\nExpect: 100-continue\r\n'])(
+  'stops parsing pipelined HTTP requests with the headers %j',
+  async (headers) => {
+    let parsed = 0;
+    class Counted extends IncomingMessage {
+      constructor(socket: Socket) {
+        super(socket);
+        parsed += 1;
+      }
+    }
+    const server = createServer({ IncomingMessage: Counted });
+    serveWithoutPipelining(server, (_request, response) => void response.end());
+    onTestFinished(() => void server.close());
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const socket = connect((server.address() as AddressInfo).port, '127.0.0.1');
+    socket.on('error', () => undefined).resume();
+    socket.end(`GET / HTTP/1.1\r\n${headers}\r\n`.repeat(2000));
+    await new Promise((closed) => socket.on('close', closed));
+    expect(parsed).toBeGreaterThan(1);
+    expect(parsed).toBeLessThan(100);
+  },
+);

@@ -1,6 +1,6 @@
 /**
  * The key broker's HTTPS port. Anyone can connect, so each connection carries one request, has a
- * deadline, and waits for its turn before its body is read (I10).
+ * deadline, and counts its body against the memory budget of all callers (I10).
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
@@ -8,7 +8,16 @@ import type { Socket } from 'node:net';
 import { clip, describeError, explainError } from '@witan/core';
 import { INITDATA_BYTES_MAX } from '@witan/manifest';
 import type { EventLog } from '@witan/telemetry';
-import { ConcurrencyLimiter, networkOf, PublicError, type GrpcStatus } from '@witan/transport';
+import {
+  callerOf,
+  ConcurrencyLimiter,
+  networkOf,
+  PublicError,
+  serveWithoutPipelining,
+  type Account,
+  type GrpcStatus,
+  type MemoryBudget,
+} from '@witan/transport';
 import { RefusalLog } from '../operators/channel-log.ts';
 import { json, openPort, type Answer, type OperatorsPort } from '../operators/http-server.ts';
 import type { ServiceContext } from '../services/context.ts';
@@ -43,21 +52,19 @@ export function openKeyBroker(
   context: ServiceContext,
   listen: { readonly host: string; readonly port: number },
   log: EventLog,
+  memory: MemoryBudget,
 ): Promise<OperatorsPort> {
   const certificate = new BrokerCertificate();
-  const requests = new Requests(context, log);
-  const server = createServer(
-    {
-      minVersion: 'TLSv1.3',
-      maxHeaderSize: HEADER_BYTES_MAX,
-      // Without a certificate the handshake fails.
-      SNICallback: (name, done) => {
-        done(null, certificate.contextFor(context.replica.cluster, name));
-      },
+  const requests = new Requests(context, log, memory);
+  const server = createServer({
+    minVersion: 'TLSv1.3',
+    maxHeaderSize: HEADER_BYTES_MAX,
+    // Without a certificate the handshake fails.
+    SNICallback: (name, done) => {
+      done(null, certificate.contextFor(context.replica.cluster, name));
     },
-    (request, response) => void requests.respond(request, response),
-  );
-  server.maxRequestsPerSocket = 1;
+  });
+  serveWithoutPipelining(server, (request, response) => void requests.respond(request, response));
   server.on('connection', (socket: Socket) => {
     const deadline = setTimeout(() => socket.destroy(), CONNECTION_MS).unref();
     socket.once('close', () => clearTimeout(deadline));
@@ -70,10 +77,12 @@ export function openKeyBroker(
 class Requests {
   readonly #context: ServiceContext;
   readonly #log: EventLog;
+  readonly #memory: MemoryBudget;
   readonly #refusals: RefusalLog;
   readonly #limiter = new ConcurrencyLimiter(CONCURRENT_REQUESTS_MAX);
 
-  constructor(context: ServiceContext, log: EventLog) {
+  constructor(context: ServiceContext, log: EventLog, memory: MemoryBudget) {
+    this.#memory = memory;
     this.#context = context;
     this.#log = log;
     this.#refusals = new RefusalLog(log);
@@ -83,10 +92,18 @@ class Requests {
   async respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { remoteAddress: host = '', remotePort = 0 } = request.socket;
     const closed = new AbortController();
-    response.once('close', () => closed.abort());
+    const account = this.#memory.open({
+      caller: callerOf(host),
+      evict: () => request.socket.destroy(),
+    });
+    response.once('close', () => {
+      closed.abort();
+      account.close();
+    });
     let answer: Answer;
     try {
-      answer = await this.#limiter.run(networkOf(host), closed.signal, () => this.#route(request));
+      const route = await this.#receive(request, account);
+      answer = await this.#limiter.run(networkOf(host), closed.signal, route);
     } catch (error) {
       if (closed.signal.aborted) return;
       answer = this.#refuse(error, `${host}:${remotePort}`);
@@ -94,6 +111,7 @@ class Requests {
     // Closing with unread data resets the connection, and the client would lose the response.
     if (!request.readableEnded) await new Promise((ended) => request.resume().once('close', ended));
     const { status, contentType, body, headers } = answer;
+    account.add(2 * body.length);
     response.writeHead(status, {
       ...headers,
       'content-type': contentType,
@@ -104,26 +122,42 @@ class Requests {
     response.end(body);
   }
 
-  async #route(request: IncomingMessage): Promise<Answer> {
+  /**
+   * Reads the body at once, because Node would keep an object for each piece while it waits.
+   *
+   * @returns the work that has to wait for a turn
+   */
+  async #receive(request: IncomingMessage, account: Account): Promise<() => Promise<Answer>> {
     const { method = '', url = '', headers } = request;
     const cookie = COOKIE.exec(headers.cookie ?? '')?.[1] ?? '';
     if (method === 'POST' && url === `${PREFIX}auth`) {
-      const body = await readBody(request, AUTH_BYTES_MAX);
-      const { nonce, ticket } = await challenge(this.#context, body);
-      return withCookie(ticket, json(200, { nonce, 'extra-params': {} }));
+      const body = await readBody(request, AUTH_BYTES_MAX, account);
+      return async () => {
+        const { nonce, ticket } = await challenge(this.#context, body);
+        return withCookie(ticket, json(200, { nonce, 'extra-params': {} }));
+      };
     }
     if (method === 'POST' && url === `${PREFIX}attest`) {
-      const token = await attest(this.#context, cookie, () => readBody(request, ATTEST_BYTES_MAX));
-      return withCookie(token, json(200, { token }));
+      const body = await readBody(request, ATTEST_BYTES_MAX, account);
+      return async () => {
+        const token = await attest(this.#context, cookie, () => Promise.resolve(body));
+        return withCookie(token, json(200, { token }));
+      };
     }
     if (method === 'GET' && url.startsWith(RESOURCE_PREFIX)) {
+      request.resume();
       // The confidential data hub sends the token. A client that attests by itself has the cookie.
       const token = BEARER.exec(headers.authorization ?? '')?.[1] ?? cookie;
       const secret = url.slice(RESOURCE_PREFIX.length);
-      const { workload, version, jwe } = await release(this.#context, token, secret);
-      this.#context.counters.count('key_broker_secrets_released');
-      this.#log.info('key broker released a secret', { workload, secret: `${secret}@${version}` });
-      return json(200, jwe);
+      return async () => {
+        const { workload, version, jwe } = await release(this.#context, token, secret);
+        this.#context.counters.count('key_broker_secrets_released');
+        this.#log.info('key broker released a secret', {
+          workload,
+          secret: `${secret}@${version}`,
+        });
+        return json(200, jwe);
+      };
     }
     throw new PublicError('NOT_FOUND', 'KEY_BROKER_ROUTE_UNKNOWN', 'there is no such route', {
       expected: `POST ${PREFIX}auth, POST ${PREFIX}attest or GET ${RESOURCE_PREFIX}NAME`,
@@ -151,7 +185,11 @@ function withCookie(ticket: string, answer: Answer): Answer {
   return { ...answer, headers: { 'set-cookie': `kbs-session-id=${ticket}; ${attributes}` } };
 }
 
-async function readBody(request: IncomingMessage, bytesMax: number): Promise<Uint8Array> {
+async function readBody(
+  request: IncomingMessage,
+  bytesMax: number,
+  account: Account,
+): Promise<Uint8Array> {
   // Node.js reads exactly the declared length, and rejects a request that is also chunked.
   const declared = request.headers['content-length'];
   if (declared === undefined || Number(declared) > bytesMax) {
@@ -159,6 +197,8 @@ async function readBody(request: IncomingMessage, bytesMax: number): Promise<Uin
     const message = 'the request body is too large, or its length is unknown';
     throw new PublicError('RESOURCE_EXHAUSTED', 'KEY_BROKER_BODY_TOO_LARGE', message, fields);
   }
+  // The second half is for its text and its parsed form.
+  account.add(2 * Number(declared));
   // One buffer, because a list of tiny chunks would take far more memory than their bytes.
   const body = new Uint8Array(Number(declared));
   let at = 0;

@@ -17,6 +17,7 @@ import {
 import { bytesInList, REPORT_DATA_BYTES, snpEvidenceOfJson } from '@witan/evidence';
 import { importGuestKey, nodeCrypto, type GuestJwk } from '@witan/keys';
 import { PublicError } from '@witan/transport';
+import { measureJson } from '../json-size.ts';
 
 const PROTOCOL_VERSION = /^0\.4\.\d{1,4}$/;
 const TEES = ['snp', 'tdx'] as const;
@@ -133,15 +134,8 @@ function objectOf(body: Uint8Array): JsonFields {
  * small structures (I10). Long strings are cheap.
  */
 function checkComplexity(body: Uint8Array): void {
-  let [structures, values, isInString] = [0, 0, false];
-  for (let at = 0; at < body.length; at += 1) {
-    const character = String.fromCharCode(body[at] ?? 0);
-    if (character === '\\') at += 1;
-    else if (character === '"') isInString = !isInString;
-    else if (isInString) continue;
-    else if (character === ',') values += 1;
-    else if (character === '{' || character === '[' || character === ':') structures += 1;
-  }
+  const { containers, members, commas: values } = measureJson(body);
+  const structures = containers + members;
   if (structures <= STRUCTURES_MAX && values < VALUES_MAX) return;
   const expected = `at most ${STRUCTURES_MAX} objects, lists and members, and ${VALUES_MAX} values`;
   throw invalid({ path: '', expected, found: `${structures} and ${values + 1}` });

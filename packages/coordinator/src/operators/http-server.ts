@@ -6,7 +6,13 @@
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { callerOf, chooseEvicted, TransportError, type Caller } from '@witan/transport';
+import {
+  callerOf,
+  chooseEvicted,
+  serveWithoutPipelining,
+  TransportError,
+  type Caller,
+} from '@witan/transport';
 
 /** Maximum number of concurrent connections. */
 const CONNECTIONS_MAX = 64;
@@ -43,18 +49,14 @@ export interface OperatorsPort {
 
 /** @throws TransportError LISTEN_FAILED */
 export async function openOperatorsPort(options: OperatorsPortOptions): Promise<OperatorsPort> {
-  const server = createServer(
-    {
-      maxHeaderSize: HEADER_BYTES_MAX,
-      headersTimeout: REQUEST_MS,
-      requestTimeout: REQUEST_MS,
-      keepAliveTimeout: REQUEST_MS,
-      connectionsCheckingInterval: CHECK_MS,
-    },
-    (request, response) => {
-      respond(request, response, options);
-    },
-  );
+  const server = createServer({
+    maxHeaderSize: HEADER_BYTES_MAX,
+    headersTimeout: REQUEST_MS,
+    requestTimeout: REQUEST_MS,
+    keepAliveTimeout: REQUEST_MS,
+    connectionsCheckingInterval: CHECK_MS,
+  });
+  serveWithoutPipelining(server, (request, response) => respond(request, response, options));
   server.setTimeout(REQUEST_MS * 2);
   return openPort(server, options.listen, CONNECTIONS_MAX, options.onError);
 }

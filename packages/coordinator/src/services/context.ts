@@ -1,6 +1,6 @@
 /** The context that all services share, and helpers for building responses. */
 import { CanonicalWriter, fromHex, type Clock, type Crypto, type SlotName } from '@witan/core';
-import { type ParseManifest } from '@witan/manifest';
+import type { FirstOwners, ParseManifest } from '@witan/manifest';
 import type { Cluster, Replica } from '@witan/replica';
 import { ReplicaError } from '@witan/replica';
 import type { StateView } from '@witan/state-machine';
@@ -29,6 +29,8 @@ export interface ServiceContext {
   readonly clock: Clock;
   readonly counters: Metrics;
   readonly version: string;
+  /** The owners who must approve the first manifest, if the installation names any. */
+  readonly firstOwners?: FirstOwners | undefined;
   /** The measured configuration. */
   readonly initdata: Uint8Array;
   /** The sealing provider's status; undefined if none is configured. */

@@ -1,7 +1,7 @@
 /** The plaintext ports of a meshed pod: readiness and probe results, and optionally metrics. */
 import { createServer, type Server } from 'node:http';
 import type { Socket } from 'node:net';
-import { networkOf } from '@witan/transport';
+import { networkOf, serveWithoutPipelining } from '@witan/transport';
 import { accountOf } from '../buffers.ts';
 import type { Probes } from './probes.ts';
 import type { Telemetry } from './telemetry.ts';
@@ -37,10 +37,10 @@ function createPlainServer(handle: (path: string, send: Send) => void): Server {
   const options = { requestTimeout: REQUEST_TIMEOUT_MS, connectionsCheckingInterval: 1000 };
   const headers = { 'content-type': 'text/plain; version=0.0.4', connection: 'close' };
   const idle = new Set<Socket>();
-  const server = createServer(options, (request, response) => {
+  const server = createServer(options);
+  serveWithoutPipelining(server, (request, response) => {
     const { url = '', socket } = request.resume();
-    // Node would queue a response for each further request on a connection.
-    if (!idle.delete(socket)) return void socket.destroy();
+    idle.delete(socket);
     const account = accountOf(socket, networkOf(socket.remoteAddress));
     account.add(REQUEST_BYTES);
     handle(url, (status, body = '') => {

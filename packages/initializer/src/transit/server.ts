@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import type { Account } from '@witan/transport';
+import { serveWithoutPipelining, type Account } from '@witan/transport';
 import { accountOf, costOf } from '../buffers.ts';
 import { InitializerError } from '../errors.ts';
 import { keyFile, TOKEN_FILE } from './files.ts';
@@ -24,9 +24,8 @@ const REQUEST_TIMEOUT_MS = 10_000;
  * @throws InitializerError INITIALIZER_TRANSIT_FAILED
  */
 export async function serveTransit(port: number, directory: string): Promise<() => void> {
-  const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS }, (request, response) => {
-    // A response without a socket is queued behind an earlier one, after which the connection ends.
-    if (response.socket === null) return void request.socket.destroy();
+  const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS });
+  serveWithoutPipelining(server, (request, response) => {
     answer(request, directory).then(
       ({ status, body }) => {
         response.writeHead(status, { 'content-type': 'application/json', connection: 'close' });
