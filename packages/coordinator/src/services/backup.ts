@@ -4,19 +4,21 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { deflateRaw } from 'node:zlib';
 import {
-  BACKUP_BYTES_MAX,
   BACKUP_CHUNK_BYTES,
   encodeRecoveryHeader,
   ManifestError,
   readBackup,
+  type Backup,
+  type BackupHeader,
 } from '@witan/manifest';
 import { BackupService } from '@witan/protocol';
-import { inTurns, ReplicaError } from '@witan/replica';
+import { inTurns, ReplicaError, type BackupLog } from '@witan/replica';
 import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
 import { describeState } from '../recovery/backup-description.ts';
 import { backupLog } from '../recovery/backup-log.ts';
 import { nodeScheduler } from '../scheduler.ts';
+import { BackupUpload } from './backup-upload.ts';
 import { clusterOf, currentView, type ServiceContext } from './context.ts';
 
 /** A transfer that takes longer gives way to the next one. */
@@ -49,6 +51,19 @@ class Transfer {
 
 export function backupService(context: ServiceContext): ServiceRegistration<PeerClaims> {
   const transfer = new Transfer();
+  const { replica } = context;
+  const logOf = (backup: Backup): BackupLog =>
+    backupLog(backup, replica.peerStatus().self.incarnation);
+  /** The ID of the last upload that was accepted. */
+  let accepted: string | undefined;
+  // Two backups would not fit into memory.
+  const isNeeded = (header: BackupHeader): boolean => {
+    if (accepted === undefined || replica.recoveryProgress()?.best?.incarnation !== accepted)
+      return true;
+    if (logOf({ header, state: new Uint8Array() }).claim.held.incarnation === accepted)
+      return false;
+    throw new ReplicaError('REPLICA_NOT_EMPTY');
+  };
   return serviceRegistration<typeof BackupService, PeerClaims>(BackupService, {
     async *saveBackup(request) {
       const parts = transfer.begin();
@@ -67,24 +82,21 @@ export function backupService(context: ServiceContext): ServiceRegistration<Peer
     },
 
     restoreBackup: async (requests) => {
-      const { replica } = context;
       withPublicErrors(() => replica.checkEmpty());
       const parts = transfer.begin();
       try {
-        let bytes = 0;
+        const upload = new BackupUpload(parts, context.crypto, isNeeded);
         for await (const { chunk } of requests) {
           transfer.check(parts);
-          bytes += chunk.byteLength;
-          // Only the last chunk may be short, which bounds their number.
-          const isUneven = (parts.at(-1)?.byteLength ?? BACKUP_CHUNK_BYTES) < BACKUP_CHUNK_BYTES;
-          if (isUneven || bytes > BACKUP_BYTES_MAX) throw tooLarge(bytes);
-          // A copy, because the chunk is a view of a message that can be much larger.
-          parts.push(new Uint8Array(chunk));
+          withPublicErrors(() => upload.add(chunk));
         }
         transfer.check(parts);
         withPublicErrors(() => {
-          const backup = readBackup(Buffer.concat(parts), context.crypto);
-          replica.restore(backupLog(backup, replica.peerStatus().self.incarnation));
+          const file = upload.file();
+          if (file === undefined) return;
+          const log = logOf(readBackup(file, context.crypto));
+          replica.restore(log);
+          accepted = log.claim.held.incarnation;
         });
         return {};
       } finally {
@@ -140,11 +152,6 @@ function* chunksOf(bytes: Uint8Array): Generator<Uint8Array> {
   for (let at = 0; at < bytes.byteLength; at += BACKUP_CHUNK_BYTES) {
     yield bytes.subarray(at, at + BACKUP_CHUNK_BYTES);
   }
-}
-
-function tooLarge(found: number): PublicError {
-  const fields = { expected: `at most ${BACKUP_BYTES_MAX} bytes in full chunks`, found };
-  return new PublicError('INVALID_ARGUMENT', 'BACKUP_INVALID', 'invalid upload', fields);
 }
 
 function withPublicErrors(run: () => void): void {

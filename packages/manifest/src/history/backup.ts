@@ -114,12 +114,8 @@ export function backupPrefix(
  */
 export function readBackup(file: Uint8Array, crypto: Crypto): Backup {
   if (file.byteLength > BACKUP_BYTES_MAX) throw invalid('size', BACKUP_BYTES_MAX, file.byteLength);
-  const { signed, signature, header } = readPrefix(file);
-  const publicKey = header.historyPublicKey;
-  if (!crypto.verify({ algorithm: 'ecdsa-p256-sha256', publicKey, data: signed, signature })) {
-    throw invalid('header', 'a signature by its history key', 'an invalid signature');
-  }
-  const state = file.subarray(prefixBytes(signed.byteLength));
+  const header = readBackupHeader(file, crypto);
+  const state = file.subarray(backupPrefixBytes(file));
   if (state.byteLength !== header.stateBytes) {
     throw invalid('state', `${header.stateBytes} bytes`, `${state.byteLength} bytes`);
   }
@@ -127,6 +123,26 @@ export function readBackup(file: Uint8Array, crypto: Crypto): Backup {
     throw invalid('state', 'the SHA-256 in the header', 'a different digest');
   }
   return { header, state };
+}
+
+/**
+ * Parses and checks the header as `readBackup` does, from the first `backupPrefixBytes` of a file.
+ *
+ * @throws ManifestError BACKUP_INVALID
+ */
+export function readBackupHeader(start: Uint8Array, crypto: Crypto): BackupHeader {
+  const { signed, signature, header } = readPrefix(start);
+  const publicKey = header.historyPublicKey;
+  if (!crypto.verify({ algorithm: 'ecdsa-p256-sha256', publicKey, data: signed, signature })) {
+    throw invalid('header', 'a signature by its history key', 'an invalid signature');
+  }
+  return header;
+}
+
+/** The number of bytes that precede the state, by a file's first four, up to the limit. */
+export function backupPrefixBytes(start: Uint8Array): number {
+  const length = start.subarray(0, 4).reduce((sum, byte) => sum * 256 + byte, 0);
+  return prefixBytes(Math.min(length, HEADER_BYTES_MAX));
 }
 
 /** The header and the signature each follow a 32-bit length. */
@@ -139,9 +155,8 @@ function readPrefix(file: Uint8Array): {
   readonly signature: Uint8Array;
   readonly header: BackupHeader;
 } {
-  const length = file.subarray(0, 4).reduce((sum, byte) => sum * 256 + byte, 0);
   try {
-    const prefix = file.subarray(0, prefixBytes(length));
+    const prefix = file.subarray(0, backupPrefixBytes(file));
     const parts = decodeRecord('backup', prefix, prefixBytes(HEADER_BYTES_MAX), (reader) => ({
       signed: reader.bytes(HEADER_BYTES_MAX),
       signature: reader.bytes(SIGNATURE_BYTES),
