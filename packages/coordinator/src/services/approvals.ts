@@ -15,12 +15,7 @@ import {
   type ProposalSchema,
 } from '@witan/protocol';
 import { neededFor, proposalId, contentOf, type Proposal } from '@witan/state-machine';
-import {
-  packManifest,
-  serviceRegistration,
-  ConcurrencyLimiter,
-  type ServiceRegistration,
-} from '@witan/transport';
+import { packManifest, serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { ApproveOperation } from '../commands/approve.ts';
 import type { PeerClaims } from '../evidence/rules.ts';
 import { approveFromWire, withdrawFromWire } from '../peers/operation-wire.ts';
@@ -33,19 +28,19 @@ import {
   WRITE_MS,
   type ServiceContext,
 } from './context.ts';
-import { acceptableManifest, inLargeTurn, LARGE_AT_ONCE } from './received-manifests.ts';
+import { byApprovals } from './manifest-senders.ts';
+import { acceptableManifest, inLargeTurn } from './received-manifests.ts';
 import { acceptable, refusalOf } from './refusals.ts';
 import { transitionToWire } from './signing.ts';
 
 type View = Awaited<ReturnType<typeof currentView>>;
 
 export function approvalService(context: ServiceContext): ServiceRegistration<PeerClaims> {
-  const turns = new ConcurrencyLimiter(LARGE_AT_ONCE);
   return serviceRegistration<typeof ApprovalService, PeerClaims>(ApprovalService, {
     approve: (request, call) => {
       const action = request.action?.action;
       const manifest = action?.case === 'manifest' ? action.value : undefined;
-      return inLargeTurn(turns, manifest, call, () => approve(context, request));
+      return inLargeTurn(manifest, call, () => approve(context, request));
     },
 
     withdraw: async (request) => {
@@ -117,7 +112,8 @@ async function readApprove(
   const operation = acceptable(() => approveFromWire(request));
   const { action } = operation;
   if (action.kind !== 'manifest') return operation;
-  const { bytes: manifest } = await acceptableManifest(context, action.manifest);
+  const checkSender = byApprovals(context, { ...operation, approvals: [operation.approval] });
+  const { bytes: manifest } = await acceptableManifest(context, action.manifest, checkSender);
   return { ...operation, action: { kind: 'manifest', manifest } };
 }
 

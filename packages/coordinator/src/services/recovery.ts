@@ -11,7 +11,8 @@ import type { PeerClaims } from '../evidence/rules.ts';
 import { shareFromWire, wordFromWire, nextManifestFromWire } from '../peers/recovery-wire.ts';
 import type { ServiceContext } from './context.ts';
 import { progressToWire } from '../recovery/progress.ts';
-import { acceptableManifest } from './received-manifests.ts';
+import { byShare } from './manifest-senders.ts';
+import { acceptableManifest, inLargeTurn } from './received-manifests.ts';
 
 /** Maximum submissions per connection; more than any cluster has owners. */
 const SUBMISSIONS_MAX = 128;
@@ -31,13 +32,16 @@ export function recoveryService(context: ServiceContext): ServiceRegistration<Pe
     return known === undefined ? {} : { progress: progressToWire(known) };
   };
   return serviceRegistration<typeof RecoveryService, PeerClaims>(RecoveryService, {
-    submitShare: async (request, { peer }) => {
-      countIn(peer);
+    submitShare: async (request, call) => {
+      countIn(call.peer);
       const submission = readSubmission(request);
       try {
         const { nextManifest: next } = submission;
         // Recovering with a manifest that this replica does not meet would lock it out.
-        const manifest = next && (await acceptableManifest(context, next.manifest)).bytes;
+        const checkSender = byShare(context, submission.share);
+        const parse = (received: Uint8Array) =>
+          inLargeTurn(received, call, () => acceptableManifest(context, received, checkSender));
+        const manifest = next && (await parse(next.manifest)).bytes;
         const nextManifest = next && manifest && { ...next, manifest };
         const { owner } = context.replica.submitShare({ ...submission, nextManifest });
         context.counters.count('recovery_shares');

@@ -13,7 +13,6 @@ import {
   packManifest,
   PublicError,
   serviceRegistration,
-  ConcurrencyLimiter,
   type ServiceRegistration,
 } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
@@ -31,7 +30,8 @@ import {
   type ServiceContext,
 } from './context.ts';
 import { historyOf } from './whole-history.ts';
-import { acceptableManifest, inLargeTurn, LARGE_AT_ONCE } from './received-manifests.ts';
+import { byApprovals } from './manifest-senders.ts';
+import { acceptableManifest, inLargeTurn } from './received-manifests.ts';
 import { acceptable, refusalOf } from './refusals.ts';
 import { statusOf } from './status.ts';
 import { rootLinksOf } from './trust.ts';
@@ -42,10 +42,9 @@ const APPROVALS_MAX = 64;
 const STATUS_MARK_MS = 500;
 
 export function userService(context: ServiceContext): ServiceRegistration<PeerClaims> {
-  const turns = new ConcurrencyLimiter(LARGE_AT_ONCE);
   return serviceRegistration<typeof UserService, PeerClaims>(UserService, {
     setManifest: (request, call) =>
-      inLargeTurn(turns, request.manifest, call, () => setManifest(context, request)),
+      inLargeTurn(request.manifest, call, () => setManifest(context, request)),
 
     getDeployment: async () => {
       const view = await currentView(context);
@@ -88,8 +87,13 @@ async function setManifest(
   request: SetManifestRequest,
 ): Promise<MessageInitShape<typeof SetManifestResponseSchema>> {
   const cluster = clusterOf(context);
-  const { bytes } = await acceptableManifest(context, request.manifest);
-  const operation = acceptable(() => readSetManifest(request, bytes));
+  const received = acceptable(() => readSetManifest(request));
+  const { bytes } = await acceptableManifest(
+    context,
+    request.manifest,
+    byApprovals(context, received),
+  );
+  const operation = { ...received, manifest: bytes };
   if (request.noForward) refuseToForward(cluster);
   const { index, result } = await publicly(context.writer.execute(operation, WRITE_MS));
   const number = acceptedGeneration(result);
@@ -113,11 +117,11 @@ function recoveryHeaderOf({ shares }: Pick<StateView, 'shares'>): Uint8Array {
   return shares.header === undefined ? new Uint8Array(0) : encodeRecoveryHeader(shares.header);
 }
 
-function readSetManifest(request: SetManifestRequest, manifest: Uint8Array): Operation {
+function readSetManifest(request: SetManifestRequest): Operation & { kind: 'set-manifest' } {
   return {
     kind: 'set-manifest',
     requestKey: requestKey(request.requestKey),
-    manifest,
+    manifest: request.manifest,
     previousTransition: sha256Hex(toHex(request.previousTransition)),
     approvals: request.approvals.slice(0, APPROVALS_MAX).map(approvalFromWire),
   };
