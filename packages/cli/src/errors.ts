@@ -98,6 +98,8 @@ const ERRORS = {
     'stopping this replica now would risk the quorum; retry when the other replicas are ready, or pass --wait SECONDS',
   CLI_TOKEN_FAILED:
     'the PKCS #11 token did not return a public key or signature; check the token with pkcs11-tool',
+  CLI_DOWNGRADE_REFUSED:
+    'the update would undo a restriction that owners made; bring the reference values and the list of owners up to date, or pass --allow-downgrade to witan generate, deploy or upgrade',
   CLI_TRANSITION_STALE:
     'the update is not based on the latest transition; review the changes with witan history, then retry',
   CLI_ENDORSEMENTS_INCOMPLETE:

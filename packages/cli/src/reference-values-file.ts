@@ -28,6 +28,8 @@ export interface ReferenceValuesFile {
   readonly simulated?: SimulatedWorkloads;
   /** From `witan install --owner`; the newest Coordinators have them in their initdata. */
   readonly firstOwners?: FirstOwnersJson;
+  /** Present if `witan install` wrote the file. */
+  readonly isInstalled?: true;
 }
 
 /** Pod settings for a simulated TEE. */
@@ -100,6 +102,7 @@ export async function readReferenceValues(path: string): Promise<ReferenceValues
     ...(simulated === undefined ? {} : { simulated: simulatedIn(simulated) }),
     ...keyBrokerIn(document['keyBrokerEndpoint']),
     ...firstOwnersIn(document['firstOwners']),
+    ...(document['installation'] !== undefined && { isInstalled: true }),
   };
 }
 

@@ -118,8 +118,8 @@ export class Anchors {
   }
 
   /**
-   * Raises the floor of a checked response's cluster, and pins its keys. It does not bind the client
-   * to that cluster.
+   * Raises the floor of a checked response's cluster, and pins its keys. It does not bind the
+   * client to that cluster.
    */
   accept(answer: AnswerAnchors): void {
     const { clusterId, rootCertificate, mark } = answer;

@@ -184,7 +184,7 @@ const REQUEST_KEY_BYTES = 16;
 
 type Operation<Value> = (attempt: Attempt) => Promise<Value>;
 
-/** What the client keeps of an operation's responses. The floor of a pinned cluster always rises. */
+/** What the client keeps of an operation's responses. A pinned cluster's floor always rises. */
 interface Keep<Value> {
   /** Whether a cluster that is not pinned yet becomes the client's. */
   readonly pins?: boolean;

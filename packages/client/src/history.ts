@@ -134,7 +134,7 @@ export interface RecoveriesRequest {
 
 /**
  * Fetches and verifies the recoveries up to a response's epoch, and checks that the history has the
- * floor's transition. It takes one small request however long the history is, so pods can afford it.
+ * floor's transition. It takes one small request, however long the history is.
  *
  * @throws ClientError; RemoteError, TransportError
  */

@@ -121,7 +121,7 @@ export async function fetchRotations(attempt: Attempt): Promise<RotationsAnswer>
   };
 }
 
-/** @throws ClientError CLIENT_PIN_MISMATCH unless the active root is the pinned one; channel errors */
+/** @throws ClientError CLIENT_PIN_MISMATCH unless the pinned root is active; channel errors */
 export async function fetchRootCertificates(
   { connection, timeoutMs }: Attempt,
   anchors: Anchors,

@@ -43,7 +43,10 @@ function responseOf(schema: DescMessage, isMarked: boolean = true): object {
   };
   const fields = schema.fields.map((field) => {
     const isNested = field.fieldKind === 'message' && !(field.localName in values);
-    return [field.localName, isNested ? responseOf(field.message) : values[field.localName]];
+    return [
+      field.localName,
+      isNested ? responseOf(field.message) : values[field.localName],
+    ] as const;
   });
   return create(schema, Object.fromEntries(fields));
 }
@@ -90,19 +93,22 @@ describe('the response guard', () => {
     expect(SERVICES.map(({ name }) => name).toSorted()).toEqual(defined.toSorted());
   });
 
-  it('takes a mark from every call, and refuses every rollback that owners did not accept', async () => {
+  it('takes a mark from every call, and refuses rollbacks that owners did not accept', async () => {
     const client = await stage.settled();
     const { cluster } = stage.scene;
     const outcomes = async (): Promise<object> =>
       Object.fromEntries(
         await Promise.all(
-          METHODS.map(async ([name, method]) => [
-            name,
-            await call(client, method).then(
-              (mark) => mark?.commitIndex,
-              (error: { readonly fields?: { readonly check: string } }) => error.fields?.check,
-            ),
-          ]),
+          METHODS.map(
+            async ([name, method]) =>
+              [
+                name,
+                await call(client, method).then(
+                  (mark) => mark?.commitIndex,
+                  (error: { readonly fields?: { readonly check: string } }) => error.fields?.check,
+                ),
+              ] as const,
+          ),
         ),
       );
     const all = (outcome: unknown): object =>
@@ -164,7 +170,8 @@ describe('a client (I15)', () => {
     const client = pod(memoryFloorStore());
     await client.getTrust();
     client.close();
-    cluster.recoveries.splice(0, 1, { ...cluster.recoveries[0]!, timeMs: unixMillis(5) });
+    const other = cluster.recoveries.map((one) => ({ ...one, timeMs: unixMillis(5) }));
+    cluster.recoveries.splice(0, 1, ...other);
     await expect(client.getTrust()).rejects.toThrow(code('CLIENT_HISTORY_FORKED'));
   });
 
@@ -182,7 +189,7 @@ describe('a client (I15)', () => {
     expect(await stage.scene.client({ store }).getStatus()).toMatchObject(refused);
   });
 
-  it('does not replace a floor that another process stored with a recovery from below it', async () => {
+  it('keeps the floor of another process against a recovery from below it', async () => {
     await stage.settled();
     const store = memoryFloorStore();
     const slow = stage.scene.client({ store });

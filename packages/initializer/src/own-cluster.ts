@@ -80,7 +80,7 @@ export class OwnCluster {
 
   /**
    * Writes the files of the last response. The host can rerun the initializer beside the renewer,
-   * and delay or pause either. Neither may replace the files that the other has written since (I15).
+   * and delay or pause either. Neither may replace newer files of the other (I15).
    *
    * @throws ClientError CLIENT_BELOW_FLOOR if the files are from a newer state
    */

@@ -63,7 +63,7 @@ export const PLANTED_IN_CUSTODY: readonly PlantedInCustody[] = [
     attack: 'relay-through-stranger',
     from: 1,
     file: 'packages/client/src/secrets.ts',
-    changes: [['await fetchDeployment(attempt, anchors, settings);', "{ kind: 'settled' };"]],
+    changes: [['await fetchDeployment(attempt, settings);', "{ kind: 'settled' };"]],
   },
   {
     name: 'shares-for-every-peer',

@@ -21,6 +21,7 @@ import {
 import { reportGiven, reportPrepared, sendEach } from '../approvals/one-by-one.ts';
 import { signAs, type SigningOptions } from '../approvals/signing.ts';
 import { noteClocks } from '../checks/clocks.ts';
+import { checkAgainstHistory } from '../checks/stale-manifest.ts';
 import { checkTransition } from '../checks/transition.ts';
 import {
   connect,
@@ -215,8 +216,10 @@ async function signAndSend(
   const before = deployment.kind === 'settled' ? inForce : undefined;
   const next = change.action.kind === 'manifest' ? change.action.manifest : undefined;
   const documents = await readDocuments(next === undefined ? {} : options);
-  const review =
+  const listed =
     next && inCluster(reviewOfUpdate(before, next, documents), deployment, next, documents);
+  const review =
+    listed && (await checkAgainstHistory(listed, { client, deployment, manifest: next }, options));
   const context = review === undefined ? given : showReview(given, review);
   const summary = `${change.summary}${review === undefined ? '' : describeReview(review)}`;
   const { content, role: action } = change;

@@ -36,6 +36,10 @@ export function addGenerate(program: Command, run: RunCommand): void {
       '--upgrade-done',
       'with --keep: drop replaced reference values, because no old pod runs any more',
     )
+    .option(
+      '--allow-downgrade',
+      'with --keep: allow a retired build, a removed owner, or looser platform requirements',
+    )
     .option('--threshold <n>', 'number of owners who must approve an update (default: 1)')
     .option(
       '--recovery-owner <file>',

@@ -46,6 +46,7 @@ import {
   keyBrokerWarnings,
   type KeyBrokerOptions,
 } from '../generate/key-broker.ts';
+import { checkKeptDecisions } from '../generate/kept-decisions.ts';
 import { streamOf, writeOutputs, type Outputs } from '../generate/outputs.ts';
 import { selectWorkloads, type SelectionOptions } from '../generate/selection.ts';
 import { machineToJson, withMachines, type SizedWorkload } from '../generate/machines.ts';
@@ -56,6 +57,7 @@ import { describePolicies, describeResult, type Written } from '../generate/repo
 import { reviewGenerated, writeOtherInitdata } from '../generate/review.ts';
 import { showReview, withReview } from '../protections/review.ts';
 import { SIMULATED_KEYS } from '../install/file-names.ts';
+import { writeBase } from '../manifest-base.ts';
 import { formatManifest } from '../manifest-text.ts';
 import { readImages } from '../images-file.ts';
 import {
@@ -136,6 +138,7 @@ export async function generate(context: CommandContext, options: GenerateOptions
   const manifest = manifestText(values, workloads, ownership, update);
   // Validate the manifest as `set` does before writing anything.
   const checked = parseStored(utf8(manifest));
+  const base = await checkKeptDecisions(checked, former, values, options);
   const paths = isPrinted ? [] : await outputPaths(files, out, options.out === undefined);
   const namespace = prepared.needsNamespace ? options.namespace : undefined;
   const written = { manifest: join(out, 'manifest.json'), deployments: paths, namespace };
@@ -170,6 +173,7 @@ export async function generate(context: CommandContext, options: GenerateOptions
     await refuseLosingValues(files, paths, deployment.emptiedFiles);
     warnings.push(...(await writeOutputs(outputs)));
     await writeOtherInitdata(made, documents);
+    await writeBase(written.manifest, base);
     await writeOutput({ path: written.manifest, content: manifest });
   }
   for (const line of warnings) context.printer.note(`${line}\n`);

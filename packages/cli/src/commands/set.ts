@@ -23,6 +23,7 @@ import { noteClocks } from '../checks/clocks.ts';
 import { checkGiven, readApprovals, refuseTooFew } from '../checks/given-approvals.ts';
 import { approveWith, ownersOf, type OwnerKey } from '../checks/owner-keys.ts';
 import { previewQuorum } from '../checks/quorum.ts';
+import { checkAgainstHistory } from '../checks/stale-manifest.ts';
 import { checkTransition } from '../checks/transition.ts';
 import {
   connect,
@@ -84,7 +85,8 @@ export async function set(context: CommandContext, options: SetOptions): Promise
     const before = deployment.kind === 'settled' ? deployment.manifest : undefined;
     const documents = await readDocuments(options);
     const update = reviewOfUpdate(before, manifest, documents);
-    const review = inCluster(update, deployment, manifest, documents);
+    const listed = inCluster(update, deployment, manifest, documents);
+    const review = await checkAgainstHistory(listed, { client, deployment, manifest }, options);
     if (deployment.kind === 'settled' && deployment.manifest.digest === manifest.digest) {
       reportUnchanged(showReview(context, review), deployment);
       const isFirst = deployment.mark.generation === 1;

@@ -18,6 +18,7 @@ const OF_ONE_RUN: ReadonlySet<string> = new Set([
   'resolve-tags',
   'upgrade-done',
   'refuse-retired',
+  'allow-downgrade',
   'output',
   'json',
 ]);

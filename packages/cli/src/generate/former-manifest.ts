@@ -48,6 +48,8 @@ export interface FormerOptions {
   readonly keep?: string;
   /** Drops replaced reference values, because none of their pods is running. */
   readonly upgradeDone?: boolean;
+  /** Permits undoing restrictions of the active manifest. */
+  readonly allowDowngrade?: boolean;
 }
 
 /** @throws CliError CLI_FILE_UNREADABLE, CLI_USAGE; ManifestError, AttestationError */

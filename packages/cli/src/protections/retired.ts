@@ -1,5 +1,6 @@
-/** Warns signers of an update that stops accepting Coordinators. */
+/** Warns signers of an update that loosens a rule, or stops accepting Coordinators. */
 import { isObject } from '@witan/core';
+import { describeDowngrade, loosenedBy } from './downgrades.ts';
 import type { Guests } from './subjects.ts';
 
 const ADVICE =
@@ -13,7 +14,11 @@ export function adviceOn(before: Guests | undefined, after: Guests): readonly st
     after.coordinators.some((values) => covers(values, former, false));
   const retired = (before?.coordinators ?? []).every(isKept) ? [] : [ADVICE];
   const generation = after.allowQuorumLossAtGeneration;
-  return generation === undefined ? retired : [...retired, quorumWarning(generation)];
+  return [
+    ...(before === undefined ? [] : loosenedBy(before, after).map(describeDowngrade)),
+    ...retired,
+    ...(generation === undefined ? [] : [quorumWarning(generation)]),
+  ];
 }
 
 function quorumWarning(generation: number): string {

@@ -41,6 +41,7 @@ export function addUpgrade(
     upgrade.addOption(option);
     if (FILES.includes(option.name())) scale.addOption(option);
   }
+  upgrade.option('--allow-downgrade', 'allow looser platform requirements than the manifest has');
   const start = (options: UpgradeOptions & JsonOption): Promise<void> =>
     run(options, async (context) =>
       (await import('./upgrade.ts')).upgrade(context, options, { runWitan, simulatedTee }),

@@ -29,6 +29,7 @@ import {
   writeCoordinatorInitdata,
   type Documents,
 } from '../protections/documents.ts';
+import { loosenedBy, refuseDowngrades } from '../protections/downgrades.ts';
 import { readReferenceValues } from '../reference-values-file.ts';
 import type { SimulatedTee } from '../run.ts';
 import { requireHealthy, slotsDown, workloadsAtRisk } from './checks.ts';
@@ -55,6 +56,7 @@ export interface UpgradeOptions extends InstallOptions, OwnerOptions {
   readonly apply: boolean;
   readonly initdata?: readonly string[];
   readonly skipPodCheck?: boolean;
+  readonly allowDowngrade?: boolean;
 }
 
 interface Dependencies {
@@ -117,6 +119,7 @@ export async function upgrade(
     slots: state.members.slots,
   };
   const target = await chooseTarget(context, options, simulatedTee, before);
+  if (!options.allowDowngrade) refuseDowngrades(loosenedBy(manifest, withTarget(manifest, target)));
   const running = [live.statefulSet, ...live.pods].flatMap((one) => initdataOf(one)?.bytes ?? []);
   const added = [
     target.installation.initdata,

@@ -1,0 +1,81 @@
+/** Checks against the cluster's history that a manifest undoes no later decision (I15). */
+import type { Client, Deployment } from '@witan/client';
+import type { Sha256Hex } from '@witan/core';
+import type { ValidatedManifest } from '@witan/manifest';
+import { CliError } from '../errors.ts';
+import { readBase, type ManifestBase } from '../manifest-base.ts';
+import {
+  acceptedIn,
+  addedBy,
+  describeDowngrade,
+  refuseDowngrades,
+} from '../protections/downgrades.ts';
+import type { Accepted } from '../protections/downgrades.ts';
+import type { Review } from '../protections/review.ts';
+
+/** A manifest that an owner is about to sign. */
+export interface Proposed {
+  readonly client: Client;
+  readonly deployment: Deployment;
+  readonly manifest: ValidatedManifest;
+}
+
+const STALE =
+  'the manifest was generated with --keep from one that is not active, and would revert later ' +
+  'changes; save the active one with witan manifest and generate again, or roll back on purpose ' +
+  'with --previous';
+
+/**
+ * @param options the manifest's file, and the transition that the signer has chosen to replace
+ * @returns the review, with a line for each owner or build that returns
+ * @throws CliError CLI_TRANSITION_STALE, CLI_DOWNGRADE_REFUSED; ClientError
+ */
+export async function checkAgainstHistory(
+  review: Review,
+  { client, deployment, manifest }: Proposed,
+  options: { readonly manifest?: string; readonly previous?: string },
+): Promise<Review> {
+  if (deployment.kind === 'founded' || deployment.manifest.digest === manifest.digest)
+    return review;
+  const active = deployment.manifest;
+  const recorded = options.manifest === undefined ? undefined : await readBase(options.manifest);
+  const base = recorded?.manifest === manifest.digest ? recorded : undefined;
+  if (base && options.previous === undefined && !(await isCurrent(client, base, active.digest))) {
+    const fields = { expected: active.digest, found: base.builtOn[0] ?? '' };
+    const newest = { latestTransition: deployment.transitionHash };
+    throw new CliError('CLI_TRANSITION_STALE', STALE, { fields: { ...fields, ...newest } });
+  }
+  const returning = await returningIn(client, active, manifest);
+  const textOf = ({ name }: Accepted): string => `${name} was removed, and is accepted again`;
+  if (base?.allowDowngrade === false) {
+    // With the same images, only a pod's size has changed back, which is measured too.
+    const isResize = ({ kind }: Accepted): boolean =>
+      kind === 'guest-image' && base.sameGuestImages;
+    refuseDowngrades(returning.filter((one) => !isResize(one)).map(textOf));
+  }
+  return { ...review, advice: [...review.advice, ...returning.map(textOf).map(describeDowngrade)] };
+}
+
+/** The active manifest must be a base, and the later bases must be drafts that were never set. */
+async function isCurrent(
+  client: Client,
+  { builtOn }: ManifestBase,
+  active: Sha256Hex,
+): Promise<boolean> {
+  const at = builtOn.indexOf(active);
+  if (at <= 0) return at === 0;
+  const drafts = new Set(builtOn.slice(0, at));
+  const { history } = await client.getHistory();
+  return !history.transitions.some(({ manifestDigest }) => drafts.has(manifestDigest));
+}
+
+async function returningIn(
+  client: Client,
+  active: ValidatedManifest,
+  next: ValidatedManifest,
+): Promise<readonly Accepted[]> {
+  const added = addedBy(active, next);
+  if (added.size === 0) return [];
+  const formers = (await client.getManifests()).map(acceptedIn);
+  return [...added].filter(([id]) => formers.some((one) => one.has(id))).map(([, one]) => one);
+}

@@ -1,0 +1,156 @@
+/** Finds the parts of an update that undo a restriction of the owners (I13, I15). */
+import { isDeepStrictEqual } from 'node:util';
+import {
+  minimumTcbOf,
+  tcbPartsBelow,
+  type ReferenceValues,
+  type SnpMinimumTcb,
+  type SnpProduct,
+} from '@witan/attestation';
+import { printable } from '@witan/core';
+import { CliError } from '../errors.ts';
+import { configurationOf, fieldsOf } from './documents.ts';
+import { COORDINATORS, subjectsOf, type Guests } from './subjects.ts';
+
+/** Whether a field's new value accepts something that its old value refused. */
+type IsLooser = (before: unknown, after: unknown, products: readonly SnpProduct[]) => boolean;
+
+const hasMore = (before: unknown, after: unknown): boolean =>
+  [after ?? []].flat().some((item) => ![before ?? []].flat().includes(item));
+const never: IsLooser = () => false;
+const raised: IsLooser = (before, after) => Number(after) > Number(before);
+const lowered: IsLooser = (before, after) => Number(after ?? 0) < Number(before ?? 0);
+const shortened: IsLooser = (before, after) => hasMore(after, before);
+const unchecked: IsLooser = (_before, after) => after === 'any';
+/** An absent list accepts everything. */
+const widened: IsLooser = (before, after) =>
+  before !== undefined && (after === undefined || hasMore(before, after));
+const lowerTcb: IsLooser = (before, after, products) =>
+  products.some((product) => {
+    const [from, to] = [before, after].map((one) =>
+      one === undefined ? undefined : minimumTcbOf(one as SnpMinimumTcb, product),
+    );
+    return from !== undefined && (to === undefined || tcbPartsBelow(to, from).length > 0);
+  });
+const olderAbi: IsLooser = (before, after) =>
+  String(after).localeCompare(String(before), 'en', { numeric: true }) < 0;
+const fewerBits: IsLooser = (before = '0', after = '0') =>
+  (BigInt(before as string) & ~BigInt(after as string)) !== 0n;
+
+/** Any change of a field that is not listed counts as looser. */
+const RULES: readonly (readonly [IsLooser, readonly string[]])[] = [
+  [never, ['measurement', 'hostData', 'mrTd', 'mrConfigId']],
+  [unchecked, ['rtmr0', 'rtmr1', 'rtmr2', 'rtmr3']],
+  [lowerTcb, ['minimumTcb', 'minimumLaunchTcb', 'minimumCommittedTcb']],
+  [lowered, ['guestSvnMinimum', 'minimumTcbEvaluationDataNumber']],
+  [lowered, ['policy.singleSocket', 'policy.aes256Xts', 'policy.raplDisabled']],
+  [lowered, ['policy.ciphertextHiding', 'policy.pageSwapDisabled']],
+  [raised, ['debug', 'provisionalFirmware', 'vmpl', 'outOfDateGraceDays', 'septVeClear']],
+  [raised, ['migratable', 'perfmon', 'smt', 'dynamicPlatform', 'cachedKeys']],
+  [raised, ['policy.migrationAgent', 'policy.smt', 'policy.cxl']],
+  [widened, ['products', 'signers', 'idKeyDigest', 'authorKeyDigest', 'familyId', 'imageId']],
+  [widened, ['chipIds', 'cspIds', 'mrSeam', 'mrServiceTd', 'platformInstanceIds']],
+  [hasMore, ['tcbStatuses', 'advisoriesTolerated', 'developmentRoots']],
+  [shortened, ['platformRequired', 'platformForbidden']],
+  [olderAbi, ['policy.abiMinimum']],
+  [fewerBits, ['mitigationMask']],
+];
+
+/**
+ * Describes each minimum level and platform rule that an update loosens. An entry is compared with
+ * the closest earlier one of its subject, and a new workload with all earlier workloads.
+ */
+export function loosenedBy(before: Guests, after: Guests): readonly string[] {
+  const formers = subjectsOf(before);
+  const ofWorkloads = [...before.workloads.values()].flatMap((one) => one.referenceValues);
+  const found = [...subjectsOf(after)].flatMap(([subject, entries]) =>
+    entries
+      .flatMap((entry) => loosenedFrom(formers.get(subject) ?? ofWorkloads, entry))
+      .map((text) => ({ subject, text })),
+  );
+  return [...Map.groupBy(found, ({ text }) => text)].map(
+    ([text, same]) => `${[...new Set(same.map((one) => one.subject))].join(', ')}: ${text}`,
+  );
+}
+
+function loosenedFrom(formers: readonly ReferenceValues[], entry: ReferenceValues): string[] {
+  let closest: string[] | undefined;
+  for (const former of formers.filter(({ tee }) => tee === entry.tee)) {
+    const looser = looserFields(former, entry);
+    if (looser.length < (closest?.length ?? Infinity)) closest = looser;
+    if (looser.length === 0) break;
+  }
+  return closest ?? [];
+}
+
+function looserFields(before: ReferenceValues, after: ReferenceValues): string[] {
+  const [from, to] = [flattened(before), flattened(after)];
+  const products = after.tee === 'snp' ? after.products : [];
+  return Object.keys({ ...from, ...to })
+    .filter((name) => !isDeepStrictEqual(from[name], to[name]))
+    .filter((name) => {
+      const [isLooser] = RULES.find(([, names]) => names.includes(name)) ?? [];
+      return isLooser?.(from[name], to[name], products) ?? true;
+    })
+    .map((name) => `${name} is loosened from ${textOf(from[name])} to ${textOf(to[name])}`);
+}
+
+function flattened(values: ReferenceValues): Readonly<Record<string, unknown>> {
+  const { policy, ...rest } = fieldsOf(values);
+  const nested = Object.entries(fieldsOf(policy)).map(
+    ([name, value]) => [`policy.${name}`, value] as const,
+  );
+  return { ...rest, ...Object.fromEntries(nested) };
+}
+
+function textOf(value: unknown): string {
+  return value === undefined ? 'unset' : JSON.stringify(value).replaceAll('"', '');
+}
+
+/** Something that a manifest accepts, and that owners can remove. */
+export interface Accepted {
+  readonly kind: 'owner' | 'coordinator' | 'guest-image';
+  readonly name: string;
+}
+
+/** What `after` accepts and `before` does not, by identity. */
+export function addedBy(before: Guests, after: Guests): ReadonlyMap<string, Accepted> {
+  const known = acceptedIn(before);
+  return new Map([...acceptedIn(after)].filter(([id]) => !known.has(id)));
+}
+
+/** The owners' roles, the Coordinator builds and the guest images of a manifest, by identity. */
+export function acceptedIn(manifest: Guests): ReadonlyMap<string, Accepted> {
+  const accepted = new Map<string, Accepted>();
+  for (const { name, fingerprint, roles } of manifest.owners ?? []) {
+    for (const role of roles) {
+      accepted.set(`${role} ${fingerprint}`, { kind: 'owner', name: `owner ${name} (${role})` });
+    }
+  }
+  for (const [subject, entries] of subjectsOf(manifest)) {
+    const kind = subject === COORDINATORS ? 'coordinator' : 'guest-image';
+    const what = subject === COORDINATORS ? 'Coordinator build' : 'guest image';
+    const configurations = subject === COORDINATORS ? entries.map(configurationOf) : [];
+    for (const digest of [...configurations, ...entries.flatMap(measurementsOf)]) {
+      accepted.set(`${kind} ${digest}`, { kind, name: `${what} ${digest.slice(0, 12)}` });
+    }
+  }
+  return accepted;
+}
+
+/** The digests of a guest's firmware, kernel and command line. */
+export function measurementsOf(values: ReferenceValues): readonly string[] {
+  if (values.tee === 'snp') return values.measurement;
+  return [values.mrTd, values.rtmr1, values.rtmr2].flat().filter((digest) => digest !== 'any');
+}
+
+/** A line for signers. Names are the proposer's, and cannot forge a line. */
+export function describeDowngrade(downgrade: string): string {
+  return printable(`DOWNGRADE: ${downgrade}.`);
+}
+
+/** @throws CliError CLI_DOWNGRADE_REFUSED unless there are none */
+export function refuseDowngrades(downgrades: readonly string[]): void {
+  if (downgrades.length === 0) return;
+  throw new CliError('CLI_DOWNGRADE_REFUSED', { fields: { found: downgrades.join('; ') } });
+}
