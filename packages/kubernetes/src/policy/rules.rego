@@ -450,8 +450,9 @@ cgroup_depth := count(split(cgroup_prefix, "/")) - 1 if {
 }
 
 # systemd: kubepods-podUID.slice:cri-containerd:ID is kubepods.slice/kubepods-podUID.slice/cri-containerd-ID.scope.
+# The last word has no dot: the agent and systemd disagree about a name that ends in .slice.slice.
 cgroup_depth := count(split(parts[0], "-")) + 1 if {
-	regex.match(`^[A-Za-z0-9_][A-Za-z0-9_.]*(-[A-Za-z0-9_][A-Za-z0-9_.]*)*\.slice:[a-z][a-z-]*:$`, cgroup_prefix)
+	regex.match(`^([A-Za-z0-9][A-Za-z0-9_.]*-)*[A-Za-z0-9][A-Za-z0-9_]*\.slice:[a-z][a-z-]*:$`, cgroup_prefix)
 	parts := split(cgroup_prefix, ":")
 }
 

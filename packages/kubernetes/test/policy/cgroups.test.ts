@@ -66,6 +66,7 @@ describe('the cgroups of a pod', () => {
     'kubepods--pod1.slice:cri-containerd:ID',
     'kubepods-pod1.slice:cri-containerd:ID.slice',
     'kubepods-pod1.slice:..:ID',
+    'kubepods-pod1.slice.slice:cri-containerd:ID',
   ])('may not be %j', (path) => {
     expect([refused('plain', path), refused('meshed', path)]).toEqual(['SANDBOX', 'SANDBOX']);
   });
