@@ -84,6 +84,7 @@ function disconnect(): void {
 async function saturate(
   role: OpenMethod['role'],
   call: (session: ClientHttp2Session, number: number) => Promise<unknown>,
+  meanwhile?: () => Promise<void>,
 ): Promise<void> {
   const calls = perRole[role].concurrentCallsMax;
   const sessions = await Promise.all(
@@ -92,7 +93,7 @@ async function saturate(
   const all = sessions.flatMap((session, at) =>
     Array.from({ length: calls }, (_, index) => call(session, at * calls + index)),
   );
-  await Promise.all(all);
+  await Promise.all([...all, meanwhile?.()]);
 }
 
 /** Resolves once the bytes are in the kernel, or the connection is closed. */
@@ -171,10 +172,11 @@ describe(
         for (const requests of [own, ...(IS_THOROUGH ? own.map((one) => [one]) : [])]) {
           disconnect();
           const bodies = requests.map(({ path, bytes }) => ({ path, body: framed(bytes()) }));
-          await saturate(role, (session, number) => {
+          const send = (session: ClientHttp2Session, number: number): Promise<unknown> => {
             const { path, body } = bodies[number % bodies.length] as (typeof bodies)[number];
             return statusOf(startCall(session, path).end(body));
-          });
+          };
+          await saturate(role, send, requests === own ? expectServed : undefined);
           await expectBounded(
             requests.length === 1 ? `${requests[0]?.path} ${requests[0]?.name}` : 'all',
           );
