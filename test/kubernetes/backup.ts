@@ -24,12 +24,7 @@ export async function checkBackup(stage: Stage): Promise<void> {
     await renewed(owner, issued);
     const pods = await podsOf(owner);
 
-    await cluster.kubectl('delete', 'statefulset', 'witan', '--cascade=orphan');
-    await cluster.kubectl('delete', 'pods', '-l', COORDINATORS, '--grace-period=1');
-    await cluster.kubectl('delete', 'pvc', '--all', '--wait=false');
-    await until('the volumes to be deleted', 120_000, async () =>
-      (await cluster.kubectl('get', 'pvc', '-o', 'name')).includes('witan-0') ? undefined : true,
-    );
+    await loseCoordinators(owner);
     await restore(owner, coordinators, 2);
     await renewed(owner, issued);
     assert.equal(await podsOf(owner), pods, 'no application pod was restarted');
@@ -42,6 +37,68 @@ export async function checkBackup(stage: Stage): Promise<void> {
     assert.ok(before.root !== undefined && before.secret !== undefined);
     assert.deepEqual([after.root, after.secret], [before.root, before.secret]);
   });
+}
+
+/** Restores a backup from before a scaling, in both ways that docs/backup.md describes. */
+export async function checkRestoreAfterScale(stage: Stage): Promise<void> {
+  await inOtherNamespace(stage, 'scaled', async (owner) => {
+    const { cluster } = owner;
+    const { stdout: three } = await install(owner);
+    await cluster.apply(three);
+    await owner.witan(['deploy', '-f', example('talk.yaml'), '--namespace', cluster.namespace]);
+    await owner.ask(['backup', 'save', 'shop.backup']);
+    const issued = await issuedIdentities(owner);
+    await owner.witan(['scale', '5']);
+    await owner.ask(['backup', 'save', 'five.backup']);
+    await followed(owner, 3);
+    const pods = await podsOf(owner);
+    const extract = async (name: string): Promise<string> => {
+      await owner.witan(['backup', 'extract', `${name}.backup`, '--out', name]);
+      return readFileSync(owner.path(`${name}/coordinators.yaml`), 'utf8');
+    };
+    assert.equal(await extract('shop'), three);
+
+    // Into the latest installation: the pods keep running.
+    await loseCoordinators(owner);
+    await cluster.apply(await extract('five'));
+    await cluster.ready(COORDINATORS, 5);
+    const argv = ['backup', 'restore', 'shop.backup', '--key', owner.keyFile, '--accept-loss'];
+    await assert.rejects(owner.ask(argv), /CLI_RESTORE_OTHER_INSTALLATION/);
+    const approved = ['--manifest', 'shop/latest-manifest.json', '--owner-key', owner.keyFile];
+    assert.match(await owner.ask([...argv, ...approved]), /serving in epoch 2/);
+    await assert.rejects(owner.ask(['doctor']), /witan scale 5/);
+    await owner.witan(['scale', '5']);
+    await cluster.ready(COORDINATORS, 5);
+    await owner.ask(['doctor']);
+    await renewed(owner, issued);
+    assert.equal(await podsOf(owner), pods, 'no application pod was restarted');
+
+    // Into the backup's own installation.
+    await loseCoordinators(owner);
+    await cluster.apply(three);
+    await cluster.ready(COORDINATORS, 3);
+    const restored = await owner.ask([...argv, '--manifest', 'shop/manifest.json']);
+    assert.match(restored, /serving in epoch 3/);
+    assert.match(await owner.ask(['verify']), /OWNERS GAVE UP/);
+  });
+}
+
+/** Waits until a running pod has logged a certificate of this generation. */
+async function followed({ cluster }: Owner, generation: number): Promise<void> {
+  await until(`a certificate of generation ${generation}`, 240_000, async () => {
+    const log = await cluster.kubectl('logs', 'deployment/server', '-c', 'witan-renewer');
+    return log.includes(`certificate of generation ${generation} `) || undefined;
+  });
+}
+
+/** Deletes the Coordinators and their volumes. */
+async function loseCoordinators({ cluster }: Owner): Promise<void> {
+  await cluster.kubectl('delete', 'statefulset', 'witan', '--cascade=orphan');
+  await cluster.kubectl('delete', 'pods', '-l', COORDINATORS, '--grace-period=1');
+  await cluster.kubectl('delete', 'pvc', '--all', '--wait=false');
+  await until('the volumes to be deleted', 120_000, async () =>
+    (await cluster.kubectl('get', 'pvc', '-o', 'name')).includes('witan-') ? undefined : true,
+  );
 }
 
 async function runCronJob(owner: Owner): Promise<void> {

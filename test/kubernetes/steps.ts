@@ -1,7 +1,7 @@
 /** The steps of the test, in their order. */
 import { join } from 'node:path';
 import { prepareCoordinators, runTemplate, type NodePower } from '@witan/suite';
-import { checkBackup } from './backup.ts';
+import { checkBackup, checkRestoreAfterScale } from './backup.ts';
 import { buildOf, nextBuild, type Build } from './builds.ts';
 import { checkDeploy } from './deploy-checks.ts';
 import { updateFirmware } from './firmware.ts';
@@ -86,6 +86,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   secrets: plain(checkHeldSecrets),
   mesh: plain(checkMesh),
   backup: plain(checkBackup),
+  'restore-scaled': plain(checkRestoreAfterScale),
   tokens: plain(checkTokens),
   leaders: plain(async (stage, { leaders }) => {
     await deleteLeaders(stage, leaders);
