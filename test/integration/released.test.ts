@@ -45,6 +45,13 @@ const SECOND: Release = {
   steps: [...FIRST.steps, { step: 'secret database', version: 3 }],
   listsItsSources: false,
 };
+const THIRD: Release = {
+  ...SECOND,
+  commit: 'ebf716f9',
+  epoch: 3,
+  transitions: [...SECOND.transitions, '10a0d469fd1e255e'],
+  hasBackup: true,
+};
 
 /** The repository's own recordings; see test/releases/record-main.ts. */
 const OWN = globSync(join(import.meta.dirname, '../releases/*.json')).map((file) => ({
@@ -55,7 +62,7 @@ const OWN = globSync(join(import.meta.dirname, '../releases/*.json')).map((file)
   archive: file.replace(/json$/, 'tar.xz'),
   needed: {},
 }));
-const EXTERNAL = [FIRST, SECOND].map((release) => {
+const EXTERNAL = [FIRST, SECOND, THIRD].map((release) => {
   const { path, needed } = testData(`released/${release.commit}.tar.xz`);
   return { ...release, origin: 'external', archive: path, needed };
 });
@@ -150,7 +157,7 @@ async function expectWhole(release: Release): Promise<void> {
 
 it('has a recording of each release', () => {
   expect(OWN.map(({ commit }) => commit)).toEqual(
-    expect.arrayContaining([FIRST.commit, SECOND.commit, 'ebf716f9']),
+    expect.arrayContaining([FIRST.commit, SECOND.commit, THIRD.commit]),
   );
 });
 

@@ -26,6 +26,7 @@ import {
 import { inTurns, type Cluster } from '@witan/replica';
 import {
   lossEpochOf,
+  SALTS_SINCE,
   type IssuedIdentity,
   type RotationRecord,
   type StateView,
@@ -46,12 +47,16 @@ const RECORDS_MAX = 8192;
 const ENTRY_BYTES = 37;
 /** Size of an empty CRL. */
 const LIST_BYTES = 400;
+/** More log entries than a cluster ever has. */
+const NUMBERS_PER_EPOCH = 2 ** 36;
 
 /** A version that changes whenever workloads should renew their credentials. */
 export function trustVersion(
-  view: Pick<StateView, 'generation' | 'rotations' | 'secrets'>,
+  view: Pick<StateView, 'generation' | 'rotations' | 'secrets' | 'recoveries' | 'versions'>,
 ): number {
-  return view.generation + view.rotations.records.length + view.secrets.revision;
+  // After a loss, the same count can stand for other secrets. All members must agree on the number.
+  const start = view.versions.inUse >= SALTS_SINCE ? lossEpochOf(view) * NUMBERS_PER_EPOCH : 0;
+  return start + view.generation + view.rotations.records.length + view.secrets.revision;
 }
 
 /** A revoked certificate. */
@@ -273,12 +278,9 @@ function withinBudget(issuers: readonly Issuer[], bytesMax: number): readonly Is
   return issuers.filter((issuer) => kept.has(issuer));
 }
 
-/** More log entries than a cluster ever has. */
-const LIST_NUMBERS_PER_EPOCH = 2 ** 36;
-
 /** A CRL number must increase (RFC 5280), even if a recovery has taken the log index back. */
 function listNumberOf(view: StateView): number {
-  return lossEpochOf(view) * LIST_NUMBERS_PER_EPOCH + view.appliedIndex;
+  return lossEpochOf(view) * NUMBERS_PER_EPOCH + view.appliedIndex;
 }
 
 type Keys = Pick<Cluster, 'seeds' | 'state'>;

@@ -19,7 +19,7 @@ const BYTES_PER_MS = 50_000;
 
 type Watched = Pick<
   StateView,
-  'head' | 'generation' | 'rotations' | 'secrets' | 'revocationNumber'
+  'head' | 'generation' | 'rotations' | 'secrets' | 'revocationNumber' | 'recoveries' | 'versions'
 >;
 
 /** Identifies the contents of the trust bundle. It is the same on every replica. */
