@@ -33,6 +33,8 @@ const ERRORS = {
     'the reference values file is invalid; create it with witan evidence reference-values (docs/reference-values.md)',
   CLI_FORWARDER_FAILED:
     'the forwarder pod did not start; grant the RBAC permissions in docs/kubernetes.md, or run witan in a pod of the cluster',
+  CLI_GUEST_WITHOUT_SYSTEMD:
+    'the service mesh and encrypted volumes cannot start in a guest without systemd, such as Kata’s GPU guests; annotate the pod with witan.dev/mesh: "false" and remove witan.dev/encrypted-volumes, or use another runtime class',
   CLI_GUEST_NOT_MEASURED:
     'the reference values do not cover this pod; change the pod, or measure its guest with witan evidence reference-values --into FILE',
   CLI_IMAGES_INVALID: 'the image list is invalid; pass the images.json that npm run images wrote',

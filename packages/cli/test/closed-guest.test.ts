@@ -180,6 +180,41 @@ describe('with a release', () => {
     },
   );
 
+  it.each([
+    ['a GPU class', 'kata-qemu-nvidia-gpu-snp', 'a'],
+    ['another class that starts NVRC', 'kata-own', 'nvrc.smi.srs=1'],
+  ])('generate refuses the mesh and encrypted volumes in %s', async (_, runtimeClassName, line) => {
+    const config = await desk.write('own.toml', stockConfiguration('go', 'snp'));
+    const dropIn = await kata.dropIn(`hypervisor.qemu.kernel_params = "${line}"`);
+    await kata.measure(runtimeClassName, ...TCB, ...SMALL, '--config', config, ...dropIn);
+    await kata.install('snp');
+    const resources = { requests: { storage: '1Gi' } };
+    const claim = {
+      apiVersion: 'v1',
+      kind: 'PersistentVolumeClaim',
+      metadata: { name: 'data' },
+      spec: { accessModes: ['ReadWriteOnce'], resources },
+    };
+    const stateful = await generate(
+      {
+        runtimeClassName,
+        containers: [
+          { name: 'app', image: IMAGE, volumeMounts: [{ name: 'data', mountPath: '/data' }] },
+        ],
+        volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }],
+      },
+      { 'witan.dev/encrypted-volumes': 'data' },
+      `--file=${await desk.write('claim.json', claim)}`,
+    );
+    const meshed = await generate({ runtimeClassName }, {}, '--mesh');
+    for (const { code, stderr } of [stateful, meshed]) {
+      expect([code, stderr.includes('CLI_GUEST_WITHOUT_SYSTEMD')]).toEqual([2, true]);
+    }
+    expect(
+      (await generate({ runtimeClassName }, { 'witan.dev/mesh': 'false' }, '--mesh')).code,
+    ).toBe(0);
+  });
+
   it('recognizes a node without the drop-in', async () => {
     await kata.measure(SNP_RS, ...TCB, ...SMALL, '--allow-open-default-policy');
     const [{ commandLine }] = await kata.guests();

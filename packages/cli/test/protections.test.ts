@@ -257,7 +257,7 @@ describe('what the host decides', () => {
 
   it('includes the cluster and the start, where nothing holds them', async () => {
     expect(missing(await initdata({ coordinator: {} }))).toEqual(['binding']);
-    const gateless = (await initdata()).replaceAll('"/witan/.started": {', '"/witan/.t": {');
+    const gateless = (await initdata()).replaceAll('"/witan/.started": {', '"/witan.started": {');
     expect(missing(gateless)).toEqual(['start-gate']);
   });
 
@@ -486,6 +486,7 @@ it('has every item in the manual', () => {
     ...COORDINATOR_ITEMS,
     ...WORKLOAD_ITEMS,
     ...PLATFORM_ITEMS,
+    ...LAUNCH_ITEMS,
     ...VOLUME_ITEMS,
     ...SECRET_ITEMS,
     ...TOKEN_ITEMS,

@@ -10,9 +10,9 @@ import { beforeEach, expect, it } from 'vitest';
 import { readManifest } from '../src/context.ts';
 import { readDocuments } from '../src/protections/documents.ts';
 import { missingIn, reviewOf } from '../src/protections/review.ts';
-import { WORKLOAD } from '../testing/reference-values.ts';
 import { useClusterDesk } from './support/cluster-desk.ts';
 import type { Said } from './support/desk.ts';
+import { KataScene, TCB } from './support/kata-scene.ts';
 
 const OPEN = fromUtf8(writeInitdata({ 'witan.json': '{"kind":"Workload","coordinator":{}}' }));
 const NO_POLICY = 'no guest policy: the host can run any program in the pod';
@@ -101,8 +101,15 @@ it('lacks nothing after install and generate for real hardware, in any directory
   await desk.witan(['owner', 'create', '--name', 'bob', '--out', desk.directory]);
   const owner = ['--owner', desk.path('bob.pub.pem')];
   const values = ['--reference-values', desk.path('values.json')];
-  const guest = await desk.write('guest.json', { coordinators: [WORKLOAD] });
-  const from = ['--tee', 'snp', '--reference-values-from', guest, '--image', image];
+  await (await KataScene.on(desk)).measure('kata-qemu-snp', ...TCB, '--max-vcpus', '2');
+  const from = [
+    '--tee',
+    'snp',
+    '--reference-values-from',
+    desk.path('guest.json'),
+    '--image',
+    image,
+  ];
   expect(await desk.witan(['install', ...from, ...values, ...owner])).toMatchObject({ code: 0 });
   const generate = async (command: string, ...more: readonly string[]): Promise<Said> => {
     const images = await desk.write('images.json', { [image]: { Cmd: [command] } });

@@ -36,6 +36,8 @@ const LOADER = new RegExp(
 /** Matches /dev and everything in it, except devices that the guest's kernel provides itself. */
 const HOST_DEVICE =
   /^\/dev(?:$|\/(?!(?:null|zero|full|u?random|fuse|net\/tun|sev-guest|tdx_guest)$))/;
+/** Leads to the files of another process, and so to the guest's /dev and the host's copies. */
+const PROCESS_PATH = /^\/proc\/(?:\d+|(?:thread-)?self)\/(?:task|root|cwd|fd)(?:\/|$)/;
 const TERMINATION_LOG = '/dev/termination-log';
 
 /** Witan's own containers are left out: they verify what the host gives them. */
@@ -85,7 +87,9 @@ function namesIn(text: PolicyText): readonly string[] {
 function pathsOf({ mounts, devices, terminationLog }: ContainerPolicy): readonly Found[] {
   const filled = Object.entries(mounts).flatMap(([path, mount]): readonly Found[] => {
     const { source } = mount;
-    if (typeof source === 'string' && HOST_DEVICE.test(source)) return [['device-path', path]];
+    const isOfHost = (pattern: RegExp): boolean =>
+      typeof source === 'string' && pattern.test(source);
+    if (isOfHost(HOST_DEVICE) || isOfHost(PROCESS_PATH)) return [['device-path', path]];
     if (mount.copied === undefined || path === TERMINATION_LOG) return [];
     const isToken = mount.copied === TOKEN && path.startsWith('/var/run/secrets/kubernetes.io/');
     // Mounts that the pod declares are never optional.

@@ -1,5 +1,11 @@
 /** Reads Kubernetes deployments, derives policies and initdata, and adds the initializer. */
 export { ANNOTATIONS } from './annotations.ts';
+export {
+  coordinatorProblems,
+  unmetConditions,
+  usesOfVolume,
+  type UnmetConditions,
+} from './conditions/index.ts';
 export { KubernetesError, type KubernetesErrorCode, type KubernetesErrorFields } from './errors.ts';
 export { INITDATA_ANNOTATION, hostDataOf, type CoordinatorSettings } from './initdata.ts';
 export { isLocalhostFixed } from './inject/hosts-check.ts';

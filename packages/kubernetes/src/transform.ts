@@ -31,6 +31,8 @@ import { checkContainers, isPinned, policyDocument } from './policy.ts';
 import { atInputPaths, diagnose, withPlaceholder } from './problems/diagnose.ts';
 import { attempt, stopAtFirst, type Report } from './report.ts';
 import { rewrite } from './rewrite.ts';
+import { requireConditions } from './conditions/index.ts';
+import { policyRego } from './policy/rego.ts';
 import { checkRuntimeClass } from './runtime-classes.ts';
 import { NAMES_MAX, ordinalsOf, serviceNames, type NamesOf } from './services.ts';
 import { checkStrict } from './strict.ts';
@@ -90,6 +92,7 @@ export interface DeployedWorkload {
   readonly policy: string;
   /** Whether the guest enforces a policy on host requests. */
   readonly isEnforced: boolean;
+  readonly isMeshed: boolean;
   /** Volumes whose contents the host decides. */
   readonly hostVolumes: readonly string[];
   readonly encryptedVolumes: readonly string[];
@@ -220,7 +223,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
   const policy = policyDocument({ workload: wishes.name, namespace, kind, name }, spec);
   const changing = new Set([...source.changing, ...freshVolumes(injected.hostVolumes)]);
   const agentPolicy = atInputPaths(injected, () => {
-    const rego = isEnforced ? agentPolicyOf(injected, changing) : undefined;
+    const rego = isEnforced ? checkedPolicy(injected, changing) : undefined;
     if (settings.strict === true) checkStrict(injected, rego, changing);
     return rego;
   });
@@ -256,6 +259,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
       needs: atInputPaths(injected, () => podMachine(pod)),
       policy,
       isEnforced,
+      isMeshed: wishes.mesh !== undefined,
       hostVolumes: injected.hostVolumes.map(({ volume }) => volume),
       encryptedVolumes: wishes.encryptedVolumes,
       transitKeys: wishes.transitKeys,
@@ -270,6 +274,13 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
     annotation,
     standIn,
   };
+}
+
+function checkedPolicy(draft: PodDraft, changing: ReadonlySet<string>): string {
+  const { spec, measured } = draft;
+  const pod = agentPolicyOf(draft, changing);
+  requireConditions({ pod, settings: { ...measured }, spec: spec.value }, spec.path);
+  return policyRego(pod, spec.path);
 }
 
 function secretsOf({

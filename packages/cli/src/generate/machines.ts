@@ -2,9 +2,10 @@
 import { machineSizes, MIB, stockSizing } from '@witan/kubernetes';
 import type { DeployedWorkload, Images, MachineSize, Report } from '@witan/kubernetes';
 import { CliError } from '../errors.ts';
-import { guestOf, notMeasured, valuesFor } from '../guests.ts';
+import { guestOf, notMeasured, valuesFor, type MeasuredGuest } from '../guests.ts';
 import type { Output } from '../printer.ts';
 import type { ReferenceValuesFile, WorkloadValues } from '../reference-values-file.ts';
+import { isGpuClass } from '../runtime-class.ts';
 
 /** One pod's machine. */
 export interface Machine extends MachineSize {
@@ -43,6 +44,7 @@ export function withMachines(
     if (guest !== undefined && annotation !== undefined) {
       throw notMeasured(object, 'kernel settings in a drop-in of the runtime class', annotation);
     }
+    if (file.simulated === undefined && !hasSystemd(name, guest)) refuseSystemdFeatures(workload);
     const sizing = guest?.sizing ?? stockSizing(name);
     const [size, alternative = null] = machineSizes(sizing, needs.demand);
     const fields = guest && valuesFor(guest, needs.demand, object);
@@ -70,6 +72,28 @@ export function withMachines(
       return [];
     }
   });
+}
+
+/** NVRC is the init of Kata's GPU images, and the agent that of its initrds, which have no root. */
+function hasSystemd(runtimeClass: string, guest: MeasuredGuest | undefined): boolean {
+  if (isGpuClass(runtimeClass)) return false;
+  const line = ` ${guest?.commandLine ?? 'root='}`;
+  return line.includes(' root=') && !line.includes(' nvrc.');
+}
+
+/**
+ * Only systemd makes the guest's mounts shared, which an encrypted volume needs to reach the
+ * application, and gives the agent the cgroup by which the mesh's firewall knows it.
+ */
+function refuseSystemdFeatures(workload: DeployedWorkload): void {
+  const features = [
+    ...(workload.isMeshed ? ['the service mesh'] : []),
+    ...(workload.encryptedVolumes.length > 0 ? ['encrypted volumes'] : []),
+  ];
+  if (features.length === 0) return;
+  const found = `${features.join(' and ')} in ${workload.runtimeClass}`;
+  const fields = { path: workload.object, expected: 'a guest with systemd', found };
+  throw new CliError('CLI_GUEST_WITHOUT_SYSTEMD', { fields });
 }
 
 /** Reference values without measured guests do not say which launch they belong to. */

@@ -52,7 +52,7 @@ export async function reviewGenerated(
   return { review: reviewOfUpdate(before, manifest, documents), documents };
 }
 
-/** Copies the launch records, and the initdata of Coordinators and former pods, beside the manifest. */
+/** Copies launch records and the initdata of Coordinators and former pods beside the manifest. */
 export async function writeOtherInitdata(
   { manifest, workloads, path }: Generated,
   documents: Documents,

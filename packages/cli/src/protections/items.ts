@@ -1,16 +1,20 @@
 /** The items of the list of protections that follow from a guest's initdata. */
+import { posix } from 'node:path';
 import { isObject } from '@witan/core';
 import { isLoginHostReadable, parseTransitSettings } from '@witan/keys';
 import {
+  coordinatorProblems,
   describeLostWrites,
   hostInputsOf,
-  isOwnContainer,
+  INITIALIZER_NAME,
+  isPinned,
   lostWritesOf,
-  OUTPUT_PATH,
   SANDBOX,
+  usesOfVolume,
   type HostInput,
 } from '@witan/kubernetes';
 import { describeBinding } from '../binding.ts';
+import { currentPod, isInPlace, unmetIn } from './conditions.ts';
 import { fieldsOf, type Initdata } from './documents.ts';
 
 /**
@@ -30,8 +34,12 @@ export function when(condition: boolean, level: Level, text: string): readonly S
   return condition ? [[level, text]] : [];
 }
 
+/** One missing protection for each unmet condition. */
+export function missingFor(problems: readonly string[] = [], loss: string): readonly Statement[] {
+  return problems.map((problem) => ['missing', `${loss}: ${problem}`]);
+}
+
 const OLD_TDX_KERNEL = 'WITAN_ALLOW_OLD_TDX_KERNEL=true';
-const START_GATE = `${OUTPUT_PATH}/.started`;
 
 /** For Coordinators and workloads alike. */
 const GUEST_ITEMS: Items<Initdata> = {
@@ -47,6 +55,14 @@ const GUEST_ITEMS: Items<Initdata> = {
     } as const;
     return [statements[rules.state]];
   },
+  images: (initdata) =>
+    Object.entries(currentPod(initdata)?.containers ?? {}).flatMap(([name, { image }]) =>
+      when(
+        name !== SANDBOX && !isPinned(image),
+        'missing',
+        `container ${name}: the host chooses the image behind the tag ${image}`,
+      ),
+    ),
   binding: ({ binding }) => {
     if (binding === undefined) return [['missing', 'the initdata has no valid Witan settings']];
     return [[binding.kind === 'none' ? 'missing' : 'ok', describeBinding(binding)]];
@@ -77,6 +93,10 @@ const GUEST_ITEMS: Items<Initdata> = {
 /** For Coordinators. */
 export const COORDINATOR_ITEMS: Items<Initdata> = {
   ...GUEST_ITEMS,
+  'own-containers': (initdata) => {
+    const pod = currentPod(initdata);
+    return missingFor(pod && coordinatorProblems(pod), 'not a pod that witan install writes');
+  },
   sealing: ({ settings, texts }) => {
     if (settings['sealing'] === undefined) {
       return [['ok', 'no sealing provider: only owners can unseal the cluster']];
@@ -102,21 +122,32 @@ export const COORDINATOR_ITEMS: Items<Initdata> = {
 /** For workloads. Without a policy the host controls everything, so most say nothing then. */
 export const WORKLOAD_ITEMS: Items<Initdata> = {
   ...GUEST_ITEMS,
-  'start-gate': ({ rules }) => {
-    const names = containersOf(rules).flatMap(([name, { mounts }]) =>
-      name === SANDBOX || isOwnContainer({ name }) || START_GATE in mounts ? [] : [name],
-    );
-    const text = `no start gate: ${names.join(', ')} can start though the initializer failed`;
-    return when(names.length > 0, 'missing', text);
-  },
-  'lost-writes': ({ spec }) =>
-    lostWritesOf(spec).map((one) => ['missing', describeLostWrites(one)]),
-  'encrypted-volumes': ({ settings, rules }) => {
-    const claims = [fieldsOf(settings['volumes'])['claims']].flat().filter(isObject);
-    const names = claims.map(({ name }) => String(name)).join(', ');
-    const isOn = claims.length > 0;
+  'own-containers': (initdata) => {
+    const problems = unmetIn(initdata)?.ownContainers;
+    const image = currentPod(initdata)?.containers[INITIALIZER_NAME]?.image;
     return [
-      ...when(isOn && rules?.state === 'current', 'ok', `the guest encrypts the volumes ${names}`),
+      ...missingFor(problems, 'Witan’s containers are not those that witan generate adds'),
+      ...when(problems?.length === 0, 'ok', `Witan’s containers run the image ${image}`),
+    ];
+  },
+  'start-gate': (initdata) =>
+    missingFor(unmetIn(initdata)?.startGate, 'the start gate can be bypassed'),
+  'lost-writes': (initdata) => [
+    ...lostWritesOf(initdata.spec).map((one): Statement => ['missing', describeLostWrites(one)]),
+    ...missingFor(undeclaredWrites(initdata), 'writes are lost with the pod'),
+  ],
+  'encrypted-volumes': (initdata) => {
+    const claims = claimsIn(initdata);
+    const names = claims.map(({ name }) => String(name)).join(', ');
+    const pod = currentPod(initdata);
+    const uses = listed(...claims.map(({ mounts }) => mounts)).flatMap(({ name }) =>
+      pod === undefined ? [] : usesOfVolume({ pod }, String(name)),
+    );
+    const isOn = claims.length > 0;
+    const text = `the guest encrypts the volumes ${names}, mounted at ${uses.join(', ')}`;
+    return [
+      ...missingFor(unmetIn(initdata)?.encryptedVolumes, 'data can miss its encrypted volume'),
+      ...when(isOn && isInPlace(initdata, 'encryptedVolumes'), 'ok', text),
       ...when(isOn, 'host', `the host can replay old sectors of the encrypted volumes ${names}`),
     ];
   },
@@ -140,12 +171,43 @@ export const WORKLOAD_ITEMS: Items<Initdata> = {
     const names = containersOf(rules).flatMap(([name, { logs }]) => (logs ? [name] : []));
     return when(names.length > 0, 'host', `the host reads the output of ${names.join(', ')}`);
   },
-  contents: ({ settings, rules }) => {
-    const names = Object.keys(fieldsOf(settings['contents']));
+  contents: (initdata) => {
+    const names = Object.keys(fieldsOf(initdata.settings['contents']));
     const text = `the contents of these volumes are measured: ${names.join(', ')}`;
-    return when(names.length > 0 && rules?.state === 'current', 'ok', text);
+    return [
+      ...missingFor(unmetIn(initdata)?.contents, 'a measured volume is not enforced'),
+      ...when(names.length > 0 && isInPlace(initdata, 'contents'), 'ok', text),
+    ];
   },
 };
+
+/** The encrypted volumes in a guest's settings. */
+export function claimsIn({ settings }: Initdata): readonly Readonly<Record<string, unknown>>[] {
+  return listed(fieldsOf(settings['volumes'])['claims']);
+}
+
+/** Writable copies from the host that the pod specification, which nothing enforces, hides. */
+function undeclaredWrites(initdata: Initdata): readonly string[] {
+  const { spec } = initdata;
+  const lost = new Set(lostWritesOf(spec).map(({ volume }) => volume));
+  const isDeclared = (name: unknown): boolean => {
+    const { name: _name, ...sources } =
+      listed(spec['volumes']).find((one) => one['name'] === name) ?? {};
+    const isReadOnly = listed(Object.values(sources)).some(({ readOnly }) => readOnly === true);
+    return lost.has(String(name)) || isReadOnly || 'ephemeral' in sources;
+  };
+  return Object.entries(currentPod(initdata)?.containers ?? {}).flatMap(([container, { mounts }]) =>
+    Object.entries(mounts)
+      .filter(([, { copied, optional }]) => copied !== undefined && optional !== true)
+      .filter(([, { options }]) => options.some((list) => list.endsWith('rw')))
+      .filter(([path]) => !isDeclared(mountIn(spec, container, path)?.['name']))
+      .map(([path]) => `container ${container} writes to the host’s copy at ${path}`),
+  );
+}
+
+function listed(...lists: readonly unknown[]): readonly Readonly<Record<string, unknown>>[] {
+  return lists.flat().filter(isObject);
+}
 
 function containersOf(rules: Initdata['rules']) {
   return Object.entries(rules?.pod?.containers ?? {});
@@ -172,12 +234,15 @@ function hostInputs(kind: HostInput['kind'], level: Level, text: string) {
 
 /** Names the volume at a path, where the pod declares one. */
 function volumeOf(spec: Initdata['spec'], container: string, path: string): string {
-  const listed = (...lists: readonly unknown[]) => lists.flat().filter(isObject);
+  const mount = mountIn(spec, container, path);
+  return mount === undefined ? '' : ` (volume ${String(mount['name'])})`;
+}
+
+function mountIn(spec: Initdata['spec'], container: string, path: string) {
   const { volumeMounts, volumeDevices } = fieldsOf(
     listed(spec['initContainers'], spec['containers']).find(({ name }) => name === container),
   );
-  const mount = listed(volumeMounts, volumeDevices).find(({ mountPath, devicePath }) =>
-    [path, `${path}/`].includes(String(mountPath ?? devicePath)),
+  return listed(volumeMounts, volumeDevices).find(
+    ({ mountPath, devicePath }) => posix.resolve('/', String(mountPath ?? devicePath)) === path,
   );
-  return mount === undefined ? '' : ` (volume ${String(mount['name'])})`;
 }

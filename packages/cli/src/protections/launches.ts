@@ -40,7 +40,7 @@ export const LAUNCH_ITEMS: Items<Launches> = {
     isComplete ? closed.map(({ record }) => closedBy(record)) : [['missing', NOT_CLOSED]],
   'kernel-parameters': ({ closed }) =>
     closed.flatMap(({ closure: { unknown } }) => {
-      const text = `review these kernel parameters, which Witan does not know: ${unknown.join(' ')}`;
+      const text = `review these unknown kernel parameters: ${unknown.join(' ')}`;
       return when(unknown.length > 0, 'host', text);
     }),
   acpi: ({ tee, closed, isComplete }) =>

@@ -3,8 +3,9 @@ import { isObject } from '@witan/core';
 import { isLocalhostFixed, isOwnContainer, SANDBOX, type Rules } from '@witan/kubernetes';
 import { endpointText, targetsOfCall, type Mesh, type MeshWorkload } from '@witan/manifest';
 import type { GraphEdge } from '@witan/telemetry';
+import { isInPlace, unmetIn } from './conditions.ts';
 import { fieldsOf, type Initdata } from './documents.ts';
-import { when, type Statement } from './items.ts';
+import { missingFor, when, type Statement } from './items.ts';
 
 /** A call that a manifest allows, or that an update no longer allows. */
 export interface MeshCall {
@@ -18,6 +19,14 @@ export interface MeshCall {
 
 const SIGNS = { none: ' ', added: '+', removed: '-' } as const;
 const OUTSIDE = '(outside the mesh)';
+const IN_MESH: Statement = [
+  'ok',
+  'in the mesh: traffic is mutual TLS between attested pods, but for its exceptions',
+];
+const NOT_ENFORCED: Statement = [
+  'missing',
+  'in the mesh, but no current guest policy keeps the host from bypassing it',
+];
 
 /** The calls of a manifest. */
 export function callsOf(mesh: Mesh | undefined): readonly MeshCall[] {
@@ -79,10 +88,8 @@ export function exceptionsOf(workload: MeshWorkload | undefined): readonly State
 }
 
 /** Whether the pods of one initdata document enforce what the manifest says of their workload. */
-export function membershipOf(
-  isListed: boolean,
-  { settings, rules }: Initdata,
-): readonly Statement[] {
+export function membershipOf(isListed: boolean, initdata: Initdata): readonly Statement[] {
+  const { settings, rules } = initdata;
   if (!isObject(settings['mesh'])) {
     return isListed
       ? [['missing', 'pods without the mesh hold this identity, and accept and send plaintext']]
@@ -91,11 +98,11 @@ export function membershipOf(
   if (!isListed)
     return [['missing', 'the manifest has no mesh rules for these pods to start with']];
   const probes = [settings['mesh']['probes']].flat().filter(isObject).map(probeText);
-  const isEnforced = rules?.state === 'current' && rules.pod?.mesh === true;
+  const problems = unmetIn(initdata)?.mesh ?? [];
   return [
-    isEnforced
-      ? ['ok', 'in the mesh: traffic is mutual TLS between attested pods, but for its exceptions']
-      : ['missing', 'in the mesh, but no current guest policy keeps the host from bypassing it'],
+    ...(problems.length > 0
+      ? missingFor(problems, 'the mesh can be bypassed')
+      : [isInPlace(initdata, 'mesh') ? IN_MESH : NOT_ENFORCED]),
     ...when(probes.length > 0, 'host', `anyone can trigger ${[...new Set(probes)].join(', ')}`),
   ];
 }

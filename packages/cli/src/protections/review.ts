@@ -92,7 +92,7 @@ function itemsOf(
       ...findingsOf(subject, values, documents),
       ...meshFindings(subject, of, documents.get(configurationOf(values))),
       ...formerOwnersOf(documents.get(configurationOf(values))?.binding, of),
-      ...volumeFindingsOf(subject, of),
+      ...volumeFindingsOf(subject, of, documents.get(configurationOf(values))),
       ...secretFindingsOf(subject, of),
     ];
     const known = new Set(
@@ -124,10 +124,18 @@ function findingsOf(
   const document = documents.get(configurationOf(values));
   const items = subject === COORDINATORS ? COORDINATOR_ITEMS : WORKLOAD_ITEMS;
   return [
-    ...(document === undefined ? [UNKNOWN_INITDATA] : apply(items, document)),
+    ...(document === undefined ? [UNKNOWN_INITDATA] : supported(apply(items, document))),
     ...apply(PLATFORM_ITEMS, values),
     ...(isRealHardware(values) ? apply(LAUNCH_ITEMS, launchesOf(values, documents)) : []),
   ];
+}
+
+/** Witan's programs enforce the settings, so these promise nothing if other programs run. */
+function supported(findings: readonly Finding[]): readonly Finding[] {
+  const isChanged = findings.some(
+    ({ id, level }) => id === 'own-containers' && level === 'missing',
+  );
+  return isChanged ? findings.filter(({ level }) => level !== 'ok') : findings;
 }
 
 function meshFindings(
@@ -144,9 +152,13 @@ function meshFindings(
   return apply(items, undefined);
 }
 
-function volumeFindingsOf(subject: string, manifest: Guests): readonly Finding[] {
+function volumeFindingsOf(
+  subject: string,
+  manifest: Guests,
+  document: Initdata | undefined,
+): readonly Finding[] {
   const use = volumeUseOf(manifest, subject);
-  return use === undefined ? [] : apply(VOLUME_ITEMS, use);
+  return use === undefined ? [] : apply(VOLUME_ITEMS, { ...use, document });
 }
 
 function secretFindingsOf(subject: string, manifest: Guests): readonly Finding[] {

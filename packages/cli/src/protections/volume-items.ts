@@ -1,14 +1,19 @@
-/** What a manifest itself says about encrypted volumes, whether or not the initdata is known. */
+/** What a manifest says about encrypted volumes, whether or not the initdata is known. */
 import type { Workload } from '@witan/manifest';
-import { when, type Items } from './items.ts';
+import type { Initdata } from './documents.ts';
+import { claimsIn, missingFor, when, type Items } from './items.ts';
 import type { Guests } from './subjects.ts';
 
 /** A workload with encrypted volumes, and the owners of its manifest. */
 export type VolumeUse = Pick<Workload, 'encryptedVolumes' | 'ordinals'> & Pick<Guests, 'owners'>;
 
-export const VOLUME_ITEMS: Items<VolumeUse> = {
+export const VOLUME_ITEMS: Items<VolumeUse & { readonly document: Initdata | undefined }> = {
   'volume-keys': (use) => [
     ['ok', `one pod at a time gets the keys and all data of the volumes ${volumesText(use)}`],
+    ...missingFor(
+      unusedBy(use.document, use),
+      'pods get the keys of a volume that they do not encrypt',
+    ),
     ['host', 'encrypted volumes have no rollback protection'],
   ],
   'volume-escrow': ({ owners }) =>
@@ -37,6 +42,12 @@ export function adviceOnVolumes(before: Guests | undefined, after: Guests): read
     `This update removes encrypted volumes of ${reduced.map(({ name }) => name).join(', ')}. ` +
       'The cluster keeps their keys until you run witan volume erase.',
   ];
+}
+
+function unusedBy(document: Initdata | undefined, use: VolumeUse): readonly string[] {
+  if (document === undefined) return [];
+  const names = new Set(claimsIn(document).map(({ name }) => name));
+  return use.encryptedVolumes.filter((name) => !names.has(name));
 }
 
 function covers(now: Workload, former: Workload): boolean {

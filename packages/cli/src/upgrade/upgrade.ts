@@ -120,12 +120,7 @@ export async function upgrade(
   };
   const target = await chooseTarget(context, options, simulatedTee, before);
   if (!options.allowDowngrade) refuseDowngrades(loosenedBy(manifest, withTarget(manifest, target)));
-  const running = [live.statefulSet, ...live.pods].flatMap((one) => initdataOf(one)?.bytes ?? []);
-  const added = [
-    target.installation.initdata,
-    ...launchRecordFiles(target.resolved.hardware.guests),
-  ];
-  const documents = new Map([...local, ...documentsOf([...running, ...added])]);
+  const documents = new Map([...local, ...documentsIn(live, target)]);
   const job = { steps, options, owners, live, target, slots: slotsOf(target.settings), documents };
   const plan = planOf(job, state);
   const pending = plan.filter(({ isDone }) => !isDone);
@@ -159,6 +154,13 @@ export async function upgrade(
     `${replicas} Coordinators run ${image}.\n` +
     `The active manifest is in ${path}. Use it for the next witan generate --keep.\n`;
   printer.result<'Upgrade' | 'Scale'>({ ...result, manifest: path }, text);
+}
+
+/** The initdata of the running and the new Coordinators, and the new launch records. */
+function documentsIn(live: Job['live'], { installation, resolved }: Target): Documents {
+  const running = [live.statefulSet, ...live.pods].flatMap((one) => initdataOf(one)?.bytes ?? []);
+  const records = launchRecordFiles(resolved.hardware.guests);
+  return documentsOf([...running, installation.initdata, ...records]);
 }
 
 function nameOf({ name, namespace }: Partial<Named>): Named {

@@ -19,7 +19,8 @@ export interface DirectoryCopy {
   readonly to: string;
 }
 
-const DIRECTORY = '/run/witan-sub-paths';
+/** The parent of the container's mounts. */
+export const COPY_DIRECTORY = '/run/witan-sub-paths';
 
 /**
  * For `node -e`; the arguments are pairs of paths. `fs.cpSync` fails on a link to /dev/stdout. Only
@@ -48,6 +49,14 @@ for (let at = 1; at < process.argv.length; at += 2) {
 }
 `;
 
+/** The container's command, without the paths. */
+export const COPY_COMMAND: readonly string[] = [
+  ...ownImage('initializer').entrypoint.slice(0, 1),
+  '-e',
+  COPY_SCRIPT,
+  '--',
+];
+
 /** Adds the container after `writer`, with that container's user. */
 export function addCopier(
   pod: PodDraft,
@@ -58,13 +67,13 @@ export function addCopier(
   const { env: _env, ...base } = initializerContainer(pod, COPIER_NAME, 'initializer');
   const copier: Container = {
     ...base,
-    command: [...ownImage('initializer').entrypoint.slice(0, 1), '-e', COPY_SCRIPT, '--'],
+    command: [...COPY_COMMAND],
     // The kubelet expands $(NAME) and $$ in arguments.
     args: copies.flatMap(({ from, to }) => [from.replaceAll('$', () => '$$'), to]),
-    workingDir: DIRECTORY,
+    workingDir: COPY_DIRECTORY,
     securityContext: { ...base.securityContext, ...userOf(pod, writer) },
     terminationMessagePolicy: 'FallbackToLogsOnError',
-    volumeMounts: [...volumes].map((name) => ({ name, mountPath: `${DIRECTORY}/${name}` })),
+    volumeMounts: [...volumes].map((name) => ({ name, mountPath: `${COPY_DIRECTORY}/${name}` })),
   };
   const list = (pod.spec.value.initContainers ??= []);
   list.splice(list.indexOf(writer.value) + 1, 0, copier);

@@ -36,11 +36,14 @@ interface ClaimSettings {
 }
 
 /** The volume with the sidecar's state, which only Witan's containers mount. */
-const STATE_VOLUME = 'witan-volumes';
-const STATE_DIRECTORY = '/run/witan-volumes';
+export const STATE_VOLUME = 'witan-volumes';
+export const STATE_DIRECTORY = '/run/witan-volumes';
+/** The sidecar's startup probe. */
+export const READY_COMMAND: readonly string[] = ['/usr/bin/test', '-e', `${STATE_DIRECTORY}/ready`];
 const MOUNT_VOLUME = 'witan-encrypted';
-const MOUNT_DIRECTORY = '/run/witan-mounts';
-const DEVICE_DIRECTORY = '/dev/witan';
+/** Where Witan's containers have the volumes' directories, and their devices. */
+export const MOUNT_DIRECTORY = '/run/witan-mounts';
+export const DEVICE_DIRECTORY = '/dev/witan';
 const DIRECTORIES_MAX = 32;
 const SUB_PATH_BYTES_MAX = 1024;
 /** The sidecar waits for Coordinators and formats new volumes, so the probe waits for a day. */
@@ -181,7 +184,12 @@ function earlierClaims({ template }: PodDraft): readonly Pick<ClaimSettings, 'na
 }
 
 function isReserved(volume: string): boolean {
-  return volume === STATE_VOLUME || volume.startsWith(`${MOUNT_VOLUME}-`);
+  return volume === STATE_VOLUME || isEncryptedPart(volume);
+}
+
+/** Whether a volume has the name of an `emptyDir` that the sidecar binds a directory over. */
+export function isEncryptedPart(volume: string): boolean {
+  return volume.startsWith(`${MOUNT_VOLUME}-`);
 }
 
 /** The state holds the pod's token, and an `emptyDir` that nothing is bound over loses its data. */
@@ -215,7 +223,7 @@ function addSidecar(pod: PodDraft, claims: readonly ClaimSettings[]): void {
   };
   sidecar.restartPolicy = 'Always';
   sidecar.startupProbe = {
-    exec: { command: ['/usr/bin/test', '-e', `${STATE_DIRECTORY}/ready`] },
+    exec: { command: [...READY_COMMAND] },
     periodSeconds: 1,
     timeoutSeconds: 30,
     failureThreshold: STARTUP_ATTEMPTS,

@@ -19,11 +19,19 @@ function inject({ applications, measured }: PodDraft): void {
   if (held.size === 0) return;
   for (const container of applications) {
     const mounts = optionalList(container, 'volumeMounts').map(asFields);
-    const paths = [...mounts.map(mountPathOf), ...TOKEN_PATHS];
+    const paths = mounts.map(mountPathOf);
     for (const mount of mounts.filter(({ value }) => held.has(String(value['name'])))) {
-      // The runtime cannot create a mount point in a read-only directory.
-      if (paths.some((path) => below(mountPathOf(mount), path) !== undefined)) continue;
+      if (mayStayWritable(mountPathOf(mount), paths)) continue;
       Object.assign(mount.value, { readOnly: true } satisfies Partial<VolumeMount>);
     }
   }
+}
+
+/**
+ * The runtime cannot create a mount point in a read-only directory.
+ *
+ * @param paths of all mounts of the container
+ */
+export function mayStayWritable(path: string, paths: readonly string[]): boolean {
+  return [...paths, ...TOKEN_PATHS].some((other) => below(path, other) !== undefined);
 }

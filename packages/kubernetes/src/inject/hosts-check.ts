@@ -29,8 +29,10 @@ export function checksHostsOf(pod: PodDraft, container: InputContainer): boolean
 
 /** Whether the host cannot redefine `localhost` in a container outside the mesh. */
 export function isLocalhostFixed({ containers, changing }: PodPolicy, container: string): boolean {
-  const steps = LAUNCHERS.get(containers[container]?.arguments[0]);
-  return steps?.checksHosts === true && !changing.includes('hosts');
+  const { arguments: words = [], mounts = {} } = containers[container] ?? {};
+  const hasOwnFile = Object.keys(mounts).some((path) => posix.resolve('/', path) === '/etc/hosts');
+  const steps = LAUNCHERS.get(words[0]);
+  return steps?.checksHosts === true && !hasOwnFile && !changing.includes('hosts');
 }
 
 /** The names that the kubelet writes into the file. */

@@ -11,13 +11,15 @@ import type { Container, Volume, VolumeMount } from './types.ts';
 import { addOutputGroup, initializerUser, OUTPUT_GROUP } from './users.ts';
 
 const INITDATA_VOLUME = 'witan-initdata';
-const INITDATA_DIRECTORY = '/run/witan-initdata';
+/** Where Witan's containers find the pod's initdata. */
+export const INITDATA_DIRECTORY = '/run/witan-initdata';
 const INITDATA_FILE = 'initdata';
 /** Directories where the initializer reads host-provided volumes and writes the verified copies. */
-const HOST_DIRECTORY = '/run/witan-host';
+export const HOST_DIRECTORY = '/run/witan-host';
 export const CONTENTS_DIRECTORY = '/run/witan-contents';
 const SIMULATED_VOLUME = 'witan-simulated';
-const SIMULATED_DIRECTORY = '/run/witan-simulated';
+/** Where they find the keys of simulated hardware. */
+export const SIMULATED_DIRECTORY = '/run/witan-simulated';
 
 /** Adds the initializer, its volumes, and a shared group if containers run as other users. */
 export const initializer: Injector = { containers: { [INITIALIZER_NAME]: 'initializer' }, inject };

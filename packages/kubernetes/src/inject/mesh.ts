@@ -22,9 +22,15 @@ import { rewriteProbes } from './mesh-probes.ts';
 import { variableNames } from './renewer.ts';
 
 const EMPTY_VOLUME = 'witan-empty';
-const EMPTY_FILES: readonly string[] = ['/etc/hosts', '/etc/resolv.conf'];
+/** The files through which the host could say where a name leads. */
+export const EMPTY_FILES: readonly string[] = ['/etc/hosts', '/etc/resolv.conf'];
 /** Capabilities that can change the firewall or send packets past it. */
-const FORBIDDEN: readonly string[] = ['NET_ADMIN', 'NET_RAW', 'SYS_ADMIN', 'SYS_MODULE'];
+export const FORBIDDEN_CAPABILITIES: readonly string[] = [
+  'NET_ADMIN',
+  'NET_RAW',
+  'SYS_ADMIN',
+  'SYS_MODULE',
+];
 const API_SERVER = /^kubernetes\.default(\.svc(\..+)?)?$/;
 /** The proxy starts from files, so it is slow only on a starved node. */
 const STARTUP_ATTEMPTS = 600;
@@ -83,9 +89,10 @@ function confine(pod: PodDraft, container: InputContainer): void {
     (((container.value.securityContext ??= {}).capabilities ??= {}).drop ??= []).push('NET_RAW');
   }
   const held = capabilitiesOf(mapIn(container, 'securityContext'));
-  const found = FORBIDDEN.filter((name) => held.includes(name));
+  const found = FORBIDDEN_CAPABILITIES.filter((name) => held.includes(name));
   if (found.length > 0) {
-    const expected = `an unprivileged container without ${FORBIDDEN.join(', ')} in the mesh`;
+    const names = FORBIDDEN_CAPABILITIES.join(', ');
+    const expected = `an unprivileged container without ${names} in the mesh`;
     throw invalid({ path: context.path, value: found.join(', ') }, expected);
   }
   checkGroups(pod, container);
@@ -163,13 +170,17 @@ function hostAliasesOf(spec: Located<Fields>): MeshSettings['hostAliases'] {
     }));
 }
 
-/** An alias for a virtual address would point a name at another Service, unseen by signers. */
 function aliasAddress(located: Located): string {
   const address = asText(located);
+  if (isAliasAddress(address)) return address;
+  throw invalid(located, "an IP address outside the mesh's virtual ranges");
+}
+
+/** An alias for a virtual address would point a name at another Service, unseen by signers. */
+export function isAliasAddress(address: string): boolean {
   const virtual = new BlockList();
   virtual.addSubnet('198.18.0.0', 15);
   virtual.addSubnet('fd77:6974:616e::', 48, 'ipv6');
   const family = address.includes('%') ? 0 : isIP(address);
-  if (family !== 0 && !virtual.check(address, family === 4 ? 'ipv4' : 'ipv6')) return address;
-  throw invalid(located, "an IP address outside the mesh's virtual ranges");
+  return family !== 0 && !virtual.check(address, family === 4 ? 'ipv4' : 'ipv6');
 }

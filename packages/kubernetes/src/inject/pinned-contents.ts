@@ -31,7 +31,8 @@ import { fieldValue } from '../policy/field-references.ts';
 import type { PolicySource } from '../policy/subject.ts';
 
 const NAME_CHARACTERS_MAX = 63;
-const IMPORTED = 'imported:';
+/** Starts the entry of a file that comes from a held Secret. */
+export const IMPORTED = 'imported:';
 /** What a volume with a held Secret needs, by the reason why it cannot be replaced. */
 const REMEDIES: Readonly<Record<HostVolume['reason'], string>> = {
   changing: 'a volume that is not in witan.dev/changing',

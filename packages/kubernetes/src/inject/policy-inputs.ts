@@ -12,8 +12,8 @@ import type { PodDraft } from './injector.ts';
 import { mapIn, type ConfidentialPod } from '../pods.ts';
 import { podPolicy } from '../policy/build.ts';
 import type { FindContents } from '../policy/contents.ts';
+import type { PodPolicy } from '../policy/document.ts';
 import { ownImage } from '../policy/own-images.ts';
-import { policyRego } from '../policy/rego.ts';
 import type { PolicySource } from '../policy/subject.ts';
 
 /** Image configurations by reference. */
@@ -75,15 +75,15 @@ function imageIn(images: Images, reference: Located): ImageConfiguration {
 }
 
 /**
- * The guest policy of a pod after injection.
+ * The data of a pod's guest policy, after injection.
  *
  * @param changing volumes that the host may update while the pod runs
  */
-export function agentPolicyOf({ source, own }: PodDraft, changing: ReadonlySet<string>): string {
+export function agentPolicyOf({ source, own }: PodDraft, changing: ReadonlySet<string>): PodPolicy {
   const programs = new Map([...ownContainers()].map(([name, one]) => [own.get(name)?.image, one]));
   const imageOf: PolicySource['imageOf'] = (reference) => {
     const program = programs.get(asText(reference));
     return program === undefined ? source.imageOf(reference) : ownImage(program);
   };
-  return policyRego(podPolicy({ ...source, changing, imageOf }), source.spec.path);
+  return podPolicy({ ...source, changing, imageOf });
 }

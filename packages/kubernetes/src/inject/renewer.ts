@@ -12,8 +12,9 @@ import { hasNativeSidecars } from './native-sidecars.ts';
 import { importedFiles } from './pinned-contents.ts';
 import type { Container } from './types.ts';
 
-const SOCKET = `${OUTPUT_PATH}/workload-api.sock`;
-const READY_FILE = `${OUTPUT_PATH}/ready`;
+/** The Workload API's socket, and the file that says that it serves a certificate. */
+export const SOCKET: string = `${OUTPUT_PATH}/workload-api.sock`;
+export const READY_FILE: string = `${OUTPUT_PATH}/ready`;
 /** The environment variable that the SPIFFE standard defines for clients. */
 const SOCKET_VARIABLE = 'SPIFFE_ENDPOINT_SOCKET';
 

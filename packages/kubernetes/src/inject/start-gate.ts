@@ -7,7 +7,8 @@ import { addMounts, addVolume, reserved, type Injector, type PodDraft } from './
 import type { VolumeMount } from './types.ts';
 
 /** Stays empty; only its mount point matters. */
-const GATE_VOLUME = 'witan-started';
+export const GATE_VOLUME = 'witan-started';
+export const GATE_PATH: string = `${OUTPUT_PATH}/.started`;
 
 /** Any other mount of or in the output volume is refused. */
 export const startGate: Injector = { inject };
@@ -18,7 +19,7 @@ function inject(pod: PodDraft): void {
     // runtime cannot create the container until the initializer has created that directory.
     const mounts: readonly VolumeMount[] = [
       { name: OUTPUT_VOLUME, mountPath: OUTPUT_PATH, readOnly: true },
-      { name: GATE_VOLUME, mountPath: `${OUTPUT_PATH}/.started`, readOnly: true },
+      { name: GATE_VOLUME, mountPath: GATE_PATH, readOnly: true },
     ];
     for (const mount of optionalList(container, 'volumeMounts').map(asFields)) {
       const place = posix.resolve('/', String(mount.value['mountPath']));

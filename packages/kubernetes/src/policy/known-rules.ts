@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { KubernetesError } from '../errors.ts';
 import type { PodPolicy } from './document.ts';
 import { HEAD, policyRego, readPolicyRego } from './rego.ts';
+import { isWellFormed } from './well-formed.ts';
 
 /** The rules of a `policy.rego`. */
 export interface Rules {
@@ -32,7 +33,7 @@ export function rulesOf(text: string): Rules {
   const { digest } = last;
   const pod = readPolicyRego(text)?.pod;
   if (pod === undefined) return { state: 'unknown', digest, pod };
-  if (isGenerated(text, pod)) return { state: 'current', digest, pod };
+  if (isWellFormed(pod) && isGenerated(text, pod)) return { state: 'current', digest, pod };
   return { state: OUTDATED.includes(digest) ? 'outdated' : 'unknown', digest, pod };
 }
 

@@ -21,7 +21,7 @@ export interface Closure {
   readonly warnings: readonly string[];
 }
 
-/** The kernel drops what follows 2047 characters, with `initrd=initrd` and all digits of `nr_cpus`. */
+/** The kernel keeps 2047 characters, including `initrd=initrd` and all digits of `nr_cpus`. */
 const CHARACTERS_MAX = 2030;
 const TABLE = /^"?dm[-_]mod\.create=/;
 /** Other values for what the closing parameters set. The name of a sysctl may have slashes. */
@@ -30,14 +30,15 @@ const OVERRIDE = /^(?:sysctl[./][^=]*domainname|SUSHELL=)/;
 const OTHER_ROOT = /^rootfstype(?!=(?:ext4|xfs|erofs)$)/;
 const AGENT_UNIT = 'systemd.unit=kata-containers.target';
 /** What Kata's runtimes and shipped configurations set. `checkCommandLine` checks the values. */
-const KNOWN = new RegExp(
-  String.raw`^(?:(?:agent|systemd|nvrc|i8042|kata\.extension)\.[\w.-]+(?:=[^"]*)?` +
-    String.raw`|dm-mod\.create=.*|root(?:fstype)?=.*|rootflags=(?:data=ordered,errors=remount-)?ro` +
-    String.raw`|ro|quiet|debug|tsc=reliable|no_timer_check|rcupdate\.rcu_expedited=1|noreplace-smp` +
-    String.raw`|reboot=k|panic=1|cryptomgr\.notests|net\.ifnames=0|scsi_mod\.scan=none|selinux=[01]` +
-    String.raw`|pci=(?:lastbus=0|realloc|nocrs|assign-busses)|intel_iommu=on|iommu=pt|nr_cpus=\d+` +
-    String.raw`|console=(?:hvc[01]|ttyS0)|cgroup_no_v1=all)$`,
-);
+const KNOWN: readonly RegExp[] = [
+  /^(?:agent|systemd|nvrc|i8042|kata\.extension)\.[\w.-]+(?:=[^"]*)?$/,
+  /^(?:dm-mod\.create|root|rootfstype)=/,
+  /^(?:rootflags=(?:data=ordered,errors=remount-)?)?ro$/,
+  /^pci=(?:lastbus=0|realloc|nocrs|assign-busses)$/,
+  /^(?:quiet|debug|console=(?:hvc[01]|ttyS0)|reboot=k|panic=1|nr_cpus=\d+|selinux=[01])$/,
+  /^(?:tsc=reliable|no_timer_check|rcupdate\.rcu_expedited=1|noreplace-smp|cryptomgr\.notests)$/,
+  /^(?:net\.ifnames=0|scsi_mod\.scan=none|intel_iommu=on|iommu=pt|cgroup_no_v1=all)$/,
+];
 
 /** Whether a line selects the agent's default policy, in any spelling. */
 export function namesPolicyFile(commandLine: string): boolean {
@@ -87,7 +88,9 @@ export function checkGuest(
   return {
     isClosed,
     runsAcpiCode: !NO_ACPI_CODE.every((one) => parameters.includes(one)),
-    unknown: others.filter((one) => !KNOWN.test(one) && !NO_ACPI_CODE.includes(one)),
+    unknown: others.filter(
+      (one) => !KNOWN.some((known) => known.test(one)) && !NO_ACPI_CODE.includes(one),
+    ),
     warnings,
   };
 }

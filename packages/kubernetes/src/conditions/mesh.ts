@@ -1,0 +1,59 @@
+/** No application of a meshed pod has a way around the firewall or the resolver. */
+import { isObject } from '@witan/core';
+import { MESH_GROUP } from '@witan/manifest';
+import { EMPTY_FILES, FORBIDDEN_CAPABILITIES, isAliasAddress } from '../inject/mesh.ts';
+import { EMPTY_GUEST_FILE, INITIALIZER_NAME, RENEWER_NAME } from '../names.ts';
+import type { ContainerPolicy, MountPolicy } from '../policy/document.ts';
+import { isRequired, isWritable, objectsIn, ofApplications, READ_ONLY } from './condition.ts';
+import { resolvedMounts, unless, type Guest, type Problems } from './condition.ts';
+
+/** The firewall relies on the routing of loopback addresses, on marks, and on conntrack. */
+const FIREWALL_SYSCTL =
+  /route_localnet|accept_local|forward|fwmark|conntrack_(?!.*(?:timeout|max))/;
+/** Through these, root can change the kernel's settings or move into the agent's cgroup. */
+const KERNEL_PATH = /^\/(?:proc(?:\/|$)|sys(?:\/fs)?$|sys\/fs\/cgroup(?:\/|$))/;
+
+/** None for a pod outside the mesh. */
+export function meshProblems({ pod, settings: { mesh } }: Guest): Problems {
+  if (!isObject(mesh)) return [];
+  const renewer = pod.containers[RENEWER_NAME];
+  const sysctls = Object.keys(pod.sysctls).filter((name) => FIREWALL_SYSCTL.test(name));
+  const aliases = objectsIn(mesh['hostAliases']).map(({ ip }) => String(ip));
+  return [
+    ...unless(pod.mesh === true, 'the policy lacks the rules for the mesh'),
+    ...unless(
+      renewer?.ended.includes(INITIALIZER_NAME) === true,
+      `no ${RENEWER_NAME} runs the proxy after ${INITIALIZER_NAME}`,
+    ),
+    ...sysctls.map((name) => `the pod sets the sysctl ${name}`),
+    ...aliases.filter((ip) => !isAliasAddress(ip)).map((ip) => `a host alias points to ${ip}`),
+    ...ofApplications(pod, confinementProblems),
+  ];
+}
+
+function confinementProblems(container: ContainerPolicy): Problems {
+  const { capabilities, gids, groups, moreGroups, mounts } = container;
+  const all = resolvedMounts(container);
+  const isEmpty = (path: string): boolean =>
+    mounts[path]?.source === EMPTY_GUEST_FILE &&
+    isRequired(mounts[path], READ_ONLY) &&
+    all.filter(([other]) => other === path).length === 1;
+  const kernel = all.filter(([, mount]) => isWritable(mount) && isOfKernel(mount));
+  return [
+    ...FORBIDDEN_CAPABILITIES.filter((one) => capabilities.includes(one)).map(
+      (one) => `has ${one}`,
+    ),
+    ...unless(
+      ![...gids, ...groups, ...moreGroups].includes(MESH_GROUP),
+      `is in the proxy’s group ${MESH_GROUP}`,
+    ),
+    ...unless(!container.unmasked, 'can write to /proc/sys'),
+    ...kernel.map(([path]) => `can change the guest’s kernel through ${path}`),
+    ...EMPTY_FILES.filter((path) => !isEmpty(path)).map((path) => `can get the host’s ${path}`),
+    ...unless(container.services !== 'all', 'gets the addresses of Services from the host'),
+  ];
+}
+
+function isOfKernel({ type, source }: MountPolicy): boolean {
+  return type === 'bind' ? KERNEL_PATH.test(source ?? '') : type !== undefined;
+}
