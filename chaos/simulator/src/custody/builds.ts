@@ -1,6 +1,7 @@
 /** Builds of the Coordinator: the same code, each with its own measurement and configuration. */
 import { createHash } from 'node:crypto';
 import { rootCertificates } from 'node:tls';
+import type { SnpTcb } from '@witan/attestation';
 import { toHex, utf8 } from '@witan/core';
 import type { EvidenceProvider } from '@witan/evidence';
 import { inProcessEvidenceProvider } from '@witan/tee-sim';
@@ -23,6 +24,7 @@ export interface Setup {
 /** What a guest is launched with, and how a manifest lists it. */
 export interface Build {
   readonly name: BuildName;
+  readonly slots: readonly string[];
   readonly initdata: Uint8Array;
   readonly referenceValues: object;
   readonly evidence: EvidenceProvider<'snp'>;
@@ -54,19 +56,34 @@ export function buildOf(name: BuildName, setup: Setup): Build {
 
 function make(name: BuildName, setup: Setup): Build {
   const isOwners = name !== 'unlisted';
+  return configure(name, {
+    slots: SLOTS,
+    peers: peersOf(name, setup),
+    ...(isOwners && setup.hasProvider && { sealing: SEALING }),
+    ...(isOwners && setup.hasKeeper && { floorKeeper: KEEPER }),
+  });
+}
+
+/**
+ * A build with these settings in its measured configuration.
+ *
+ * @param tcb the firmware of its node; by default that of the simulated vendor
+ */
+export function configure(
+  name: BuildName,
+  settings: { readonly slots: readonly string[]; readonly peers: readonly object[] },
+  tcb?: SnpTcb,
+): Build {
   const initdata = utf8(
     JSON.stringify({
       apiVersion: 'witan.dev/v1',
       kind: 'Coordinator',
-      slots: SLOTS,
       developmentRoots: [vendor.rootFingerprint],
-      peers: peersOf(name, setup),
-      ...(isOwners && setup.hasProvider && { sealing: SEALING }),
-      ...(isOwners && setup.hasKeeper && { floorKeeper: KEEPER }),
+      ...settings,
     }),
   );
   const hostData = createHash('sha256').update(initdata).digest();
-  const guest = { measurement: measurementOf(name), hostData };
+  const guest = { measurement: measurementOf(name), hostData, ...(tcb && { overrides: { tcb } }) };
   const provider = inProcessEvidenceProvider(vendor, guest);
   const signed = new Map<string, ReturnType<typeof provider.collect>>();
   const collect = (reportData: Uint8Array): ReturnType<typeof provider.collect> => {
@@ -75,7 +92,13 @@ function make(name: BuildName, setup: Setup): Build {
     return evidence;
   };
   const referenceValues = { ...valuesOf(name), hostData: toHex(hostData) };
-  return { name, initdata, referenceValues, evidence: { kind: 'snp', collect } };
+  return {
+    name,
+    slots: settings.slots,
+    initdata,
+    referenceValues,
+    evidence: { kind: 'snp', collect },
+  };
 }
 
 /** An entry without host data stands for the configuration that it is part of. */

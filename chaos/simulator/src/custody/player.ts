@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
+import type { OperatorsResult, OperatorsTask } from '../operators/task.ts';
 import type { CustodyResult, CustodyTask } from './names.ts';
 
 /** Starts its thread with the first run. An idle thread does not keep the process alive. */
@@ -9,11 +10,20 @@ export class CustodyPlayer {
   #worker: Worker | undefined;
 
   /** One run at a time. @throws Error if the thread fails */
-  async play(task: CustodyTask): Promise<CustodyResult> {
+  play(task: CustodyTask): Promise<CustodyResult> {
+    return this.#ask(task);
+  }
+
+  /** The same for a sequence of operator actions. */
+  operate(task: OperatorsTask): Promise<OperatorsResult> {
+    return this.#ask(task);
+  }
+
+  async #ask<Result>(task: CustodyTask | OperatorsTask): Promise<Result> {
     const worker = (this.#worker ??= new Worker(join(import.meta.dirname, 'thread-main.ts')));
     worker.ref();
     worker.postMessage(task);
-    const [result] = (await once(worker, 'message')) as [CustodyResult];
+    const [result] = (await once(worker, 'message')) as [Result];
     worker.unref();
     return result;
   }

@@ -94,7 +94,8 @@ function unseen({ world, owners }: Scene, members: readonly Guest[]): readonly s
     .map(({ name }) => `CHECKER_BLIND ${name} serves, and was not seen to hold the seed`);
 }
 
-function textOf(error: unknown): string {
+/** For a failure's line. */
+export function textOf(error: unknown): string {
   if (error instanceof CodedError) return describeError(error);
   return error instanceof Error ? (error.stack ?? error.message) : String(error);
 }

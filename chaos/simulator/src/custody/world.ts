@@ -7,7 +7,7 @@ import { describeError } from '@witan/core';
 import { incarnationIdOf, nodeCrypto, nodeRandom } from '@witan/keys';
 import { Metrics } from '@witan/telemetry';
 import { SimRandom } from '../random.ts';
-import { buildOf, SLOTS, type Build, type BuildName, type Setup } from './builds.ts';
+import { buildOf, type Build, type BuildName, type Setup } from './builds.ts';
 import { copyOf, journalOn, volumeOn, type Disk } from './disks.ts';
 import { Holders } from './holders.ts';
 import { me, Network } from './network.ts';
@@ -106,12 +106,16 @@ export class World {
   }
 
   /** Starts a process on a copy of these disks. It reaches nobody until it is connected. */
-  async launch(slot: string, build: BuildName, ...disks: readonly Disk[]): Promise<Guest> {
+  async launch(slot: string, given: BuildName | Build, ...disks: readonly Disk[]): Promise<Guest> {
+    const build = typeof given === 'string' ? buildOf(given, this.setup) : given;
     const name = `p${this.guests.length + 1}`;
-    const guest = new Guest(name, slot, buildOf(build, this.setup), copyOf(...disks));
+    const guest = new Guest(name, slot, build, copyOf(...disks));
     this.guests.push(guest);
-    this.say('host', `launches ${name} as ${slot}, build ${build}, ${guest.disk.size} journals`);
-    const peers = SLOTS.flatMap((one) => ['--peer', `${one}=${one}.invalid:7070`]);
+    this.say(
+      'host',
+      `launches ${name} as ${slot}, build ${build.name}, ${guest.disk.size} journals`,
+    );
+    const peers = build.slots.flatMap((one) => ['--peer', `${one}=${one}.invalid:7070`]);
     const paths = ['--data', `/${name}`, '--initdata', '/initdata'];
     const config = parseConfig(
       ['--slot', slot, '--listen', `${name}:7070`, ...peers, ...paths],
