@@ -18,3 +18,5 @@ export { Owner } from './stage/pods/owner.ts';
 export { readVolume, writeVolume } from './stage/pods/volumes.ts';
 export { startPodStage, type PodStageOptions, type StartedPods } from './stage/pods/start.ts';
 export type { PodStage } from './stage/pods/stage.ts';
+export { planOf } from './operators/plan.ts';
+export { playSequence } from './operators/sequence.ts';

@@ -5,6 +5,7 @@ import { clockMs } from './operation.ts';
 import { openPods } from './open-pods.ts';
 import { openProcesses, type OpenStage } from './open-stage.ts';
 import { MESH, playMesh } from './play-mesh.ts';
+import { OPERATORS, playOperators } from './play-operators.ts';
 import { DRILLS, playDrill, type Drill } from './play-drill.ts';
 import { planRun, SCENARIO_MS } from './plan.ts';
 import { blank, playScenario } from './play-scenario.ts';
@@ -20,10 +21,11 @@ const MINUTE_MS = 60_000;
 const AROUND_MS = 15_000;
 
 /** Everything that a run may play. Drills take the time that they take, and leave the rest. */
-export const PLAYABLE: readonly (Scenario | Drill | typeof MESH)[] = [
+export const PLAYABLE: readonly (Scenario | Drill | typeof MESH | typeof OPERATORS)[] = [
   ...DRILLS,
   ...SCENARIOS,
   MESH,
+  OPERATORS,
 ];
 
 /** A run that is interrupted has the scenarios that had ended. */
@@ -49,13 +51,14 @@ export async function runSuite(settings: RunSettings, onEvent: OnEvent): Promise
     try {
       if (!('drill' in scenario)) scenarios.push(await playScenario(scenario, play, onEvent));
       else if (scenario.drill === MESH.drill) scenarios.push(await playMesh(play, onEvent));
-      else scenarios.push(await playDrill(scenario, play, onEvent));
+      else if (scenario.drill !== OPERATORS.drill)
+        scenarios.push(await playDrill(scenario, play, onEvent));
+      else scenarios.push(...(await playOperators(play, onEvent)));
     } catch (error) {
       if (!signal.aborted) throw error;
     }
   }
-  const ok =
-    scenarios.length === chosen.length && scenarios.every((one) => one.verdict !== 'broken');
+  const ok = !signal.aborted && scenarios.every((one) => one.verdict !== 'broken');
   const { on: stage = 'processes' } = settings;
   const own = hasNamespaces() ? 'namespaces' : 'proxies';
   const network = stage === 'kubernetes' ? 'of the cluster' : own;
