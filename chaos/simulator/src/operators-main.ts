@@ -1,10 +1,10 @@
-/** `npm run sim -- operators`: seeded sequences of routine work on whole Coordinators (I14, I15). */
+/** `npm run sim -- operators`: seeded sequences of routine work (I14, I15). */
 import { parseArgs } from 'node:util';
 import { CustodyPlayer } from './custody/player.ts';
 import { describeRun } from './operators/task.ts';
 
-const USAGE = `Runs seeded sequences of operator actions against whole Coordinators, and checks after
-each step that the cluster serves and has every acknowledged change.
+const USAGE = `Runs seeded sequences of operator actions against whole Coordinators, and checks
+after each step that the cluster serves and has every acknowledged change.
 
 Usage: npm run sim -- operators [--seeds N] [--from S] [--steps N] [--trace]
 

@@ -22,7 +22,7 @@ function changeSecret(scene: Scene, operator: Operator): Promise<boolean> {
 function setAnyManifest(scene: Scene, operator: Operator): Promise<boolean> {
   const { random, site } = scene;
   const known = Array.from({ length: site.version + 1 }, (_, at) => at);
-  const versions = random.shuffled(known).slice(0, random.between(1, known.length)).toSorted();
+  const versions = random.shuffled(known).slice(0, random.between(1, known.length));
   return set(scene, operator, { versions, minimum: random.between(FIRST_LEVEL, site.level) });
 }
 

@@ -13,7 +13,7 @@ const WAIT = ['--wait', String(PATIENCE_MS / 1000)];
 const EXIT_WAITING = 6;
 /** How the preview of a restore says that running pods will not follow it. */
 const PODS_STAY = 'running pods will not follow';
-/** Until the others have closed their connections to a paused replica, the kernel buffers entries. */
+/** The kernel buffers entries for a paused replica until the others have disconnected. */
 const DISCONNECT_MS = 12_000;
 /** Several of the renewer's checks. */
 const WATCH_MS = 20_000;
@@ -146,7 +146,11 @@ export async function restore(turn: Turn, withManifest: boolean): Promise<void> 
   const file = await scene.write('manifest.json', manifest);
   const isTrusted = !keeps && decided.facts.has(buildFact(applied.entry));
   const command = [
-    ...['backup', 'restore', saved.path, '--key', operator.key],
+    'backup',
+    'restore',
+    saved.path,
+    '--key',
+    operator.key,
     ...(isTrusted ? [] : ['--manifest', file]),
     ...(keeps ? scene.approval : []),
   ];

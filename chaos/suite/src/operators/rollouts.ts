@@ -16,9 +16,18 @@ export async function install(
   const digest = String(site.builds.length + 1).padStart(64, '0');
   const guest = join(dirname(values), 'guest.json');
   const { stdout } = await operator.must([
-    ...['install', '--json', '--tee', 'snp', '--reference-values-from', guest],
-    ...['--image', `registry.example.com/coordinator@sha256:${digest}`],
-    ...['--replicas', String(replicas), '--reference-values', values],
+    'install',
+    '--json',
+    '--tee',
+    'snp',
+    '--reference-values-from',
+    guest,
+    '--image',
+    `registry.example.com/coordinator@sha256:${digest}`,
+    '--replicas',
+    String(replicas),
+    '--reference-values',
+    values,
     ...(from === undefined ? ['--owner', operator.publicKey] : ['--upgrade-from', from]),
   ]);
   const { hostData } = JSON.parse(stdout) as Entry;

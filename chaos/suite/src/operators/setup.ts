@@ -37,9 +37,19 @@ export async function setUp(
   await site.startAll(applied);
 
   await alice.must([
-    ...[...GENERATE, '-f', at('app.yaml'), '--out', at('made'), '--reference-values', values],
-    ...['--owner', alice.publicKey, '--recovery-owner', operators[1].publicKey],
-    ...['--recovery-threshold', '1'],
+    ...GENERATE,
+    '-f',
+    at('app.yaml'),
+    '--out',
+    at('made'),
+    '--reference-values',
+    values,
+    '--owner',
+    alice.publicKey,
+    '--recovery-owner',
+    operators[1].publicKey,
+    '--recovery-threshold',
+    '1',
   ]);
   const file = at('made/manifest.json');
   const manifest = await readFile(file, 'utf8');
@@ -76,8 +86,15 @@ async function rivalBackup(
   const operator = await enrol('stranger', directory, signal);
   const [out, backup] = [join(directory, 'stranger'), join(directory, 'stranger.backup')];
   await operator.must([
-    ...[...GENERATE, '-f', join(directory, 'app.yaml'), '--out', out],
-    ...['--reference-values', cluster.layout.referenceValues, '--owner', operator.publicKey],
+    ...GENERATE,
+    '-f',
+    join(directory, 'app.yaml'),
+    '--out',
+    out,
+    '--reference-values',
+    cluster.layout.referenceValues,
+    '--owner',
+    operator.publicKey,
   ]);
   const file = join(out, 'manifest.json');
   const document = documentOf(await readFile(file, 'utf8'));
