@@ -1,7 +1,7 @@
 /** `npm run sim -- custody`: a host with its own clusters tries to get the owners' seed (I12). */
 import { parseArgs } from 'node:util';
 import { ATTACK_NAMES, type AttackName, type CustodyResult } from './custody/names.ts';
-import { CustodyPlayer, describeFailure } from './custody/player.ts';
+import { CustodyPlayer, describeFailure } from './player.ts';
 
 const USAGE = `Runs whole Coordinators under a host that has its own clusters, retired builds and
 old disks, and checks who comes to hold each seed and each share.

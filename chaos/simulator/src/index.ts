@@ -1,5 +1,5 @@
 /** Simulation of whole clusters, and the linearizability checker. Development only. */
-export { CustodyPlayer, describeFailure } from './custody/player.ts';
+export { CustodyPlayer, describeFailure } from './player.ts';
 export { SimulatorError, type SimulatorErrorCode } from './errors.ts';
 export { checkLinearizable, type CheckOptions, type Verdict } from './linearizability/checker.ts';
 export {

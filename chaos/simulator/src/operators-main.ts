@@ -1,6 +1,6 @@
 /** `npm run sim -- operators`: seeded sequences of routine work (I14, I15). */
 import { parseArgs } from 'node:util';
-import { CustodyPlayer } from './custody/player.ts';
+import { CustodyPlayer } from './player.ts';
 import { describeRun } from './operators/task.ts';
 
 const USAGE = `Runs seeded sequences of operator actions against whole Coordinators, and checks

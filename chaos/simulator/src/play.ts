@@ -1,6 +1,6 @@
 /** Plays seeds one after another; a failing one is shrunk and reported with its replay. */
 import { execFileSync } from 'node:child_process';
-import { CustodyPlayer, describeFailure } from './custody/player.ts';
+import { CustodyPlayer, describeFailure } from './player.ts';
 import { minimise } from './minimise.ts';
 import { runSeed, type RunOptions, type RunResult } from './run.ts';
 

@@ -1,7 +1,7 @@
 /** A short run of `npm run sim -- custody`. `npm run mutants -- custody` plants bugs for it. */
 import { expect, it } from 'vitest';
 import { ATTACK_NAMES } from '../src/custody/names.ts';
-import { CustodyPlayer, describeFailure } from '../src/custody/player.ts';
+import { CustodyPlayer, describeFailure } from '../src/player.ts';
 
 const timeout = 240_000;
 const player = new CustodyPlayer();

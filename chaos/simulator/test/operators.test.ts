@@ -1,6 +1,6 @@
 /** A short run of `npm run sim -- operators`. */
 import { expect, it } from 'vitest';
-import { CustodyPlayer } from '../src/custody/player.ts';
+import { CustodyPlayer } from '../src/player.ts';
 import { describeRun } from '../src/operators/task.ts';
 
 const timeout = 240_000;

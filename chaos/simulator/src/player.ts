@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import type { OperatorsResult, OperatorsTask } from '../operators/task.ts';
-import type { CustodyResult, CustodyTask } from './names.ts';
+import type { OperatorsResult, OperatorsTask } from './operators/task.ts';
+import type { CustodyResult, CustodyTask } from './custody/names.ts';
 
 /** Starts its thread with the first run. An idle thread does not keep the process alive. */
 export class CustodyPlayer {
@@ -20,7 +20,7 @@ export class CustodyPlayer {
   }
 
   async #ask<Result>(task: CustodyTask | OperatorsTask): Promise<Result> {
-    const worker = (this.#worker ??= new Worker(join(import.meta.dirname, 'thread-main.ts')));
+    const worker = (this.#worker ??= new Worker(join(import.meta.dirname, 'player-main.ts')));
     worker.ref();
     worker.postMessage(task);
     const [result] = (await once(worker, 'message')) as [Result];
