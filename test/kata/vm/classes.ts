@@ -14,6 +14,7 @@ import { machinesOf } from './machines.ts';
 
 /** By their names in the cluster: the release's class, and options for `reference-values`. */
 const CLASSES = {
+  // Only an AMD processor makes the Go runtime pass the initdata's digest for SEV-SNP.
   'kata-qemu-snp-vm': ['kata-qemu-snp'],
   'kata-qemu-snp-open': ['kata-qemu-snp', '--allow-open-default-policy'],
   'kata-qemu-tdx': ['kata-qemu-tdx'],
@@ -130,13 +131,8 @@ export async function setUpClass(rig: Rig, name: ClassName): Promise<string> {
   const result = JSON.parse(output) as { commandLine: string; dropIn?: string };
   if (result.dropIn !== undefined) cpSync(result.dropIn, at('config.d/90-witan.toml'));
 
-  const parameter = `/sys/module/${KVM_PARAMETERS[tee]}`;
-  const script = `#!/bin/sh
-exec unshare --mount --propagation slave sh -ec '
-  mount -t tmpfs tmpfs /sys/module
-  echo Y | install -D /dev/stdin ${parameter}
-  exec ${driver} ${machines.sockets} ${original.shim} "$@"' sh "$@"
-`;
-  writeFileSync(shim, script, { mode: 0o755 });
+  const wrapper = [join(import.meta.dirname, 'shim.sh'), KVM_PARAMETERS[tee]];
+  wrapper.push(driver, machines.sockets, original.shim);
+  writeFileSync(shim, `#!/bin/sh\nexec ${wrapper.join(' ')} "$@"\n`, { mode: 0o755 });
   return result.commandLine;
 }

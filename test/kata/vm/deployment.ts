@@ -20,6 +20,8 @@ export interface Application {
 async function deploy(rig: Rig, owner: Owner, yaml: string): Promise<void> {
   const { registry } = await clusterOf(rig);
   const files = [`--file=${owner.write('app.yaml', yaml)}`, '--out=made', '--mesh'];
+  const images = owner.write('images.json', JSON.stringify(registry.configurations));
+  files.push(`--image-configurations=${images}`);
   const key = `--owner=${owner.keyFile.replace('.key.', '.pub.')}`;
   await owner.witan(['generate', ...files, key, `--namespace=${owner.cluster.namespace}`]);
   await owner.ask(['set', '--manifest=made/manifest.json', `--owner-key=${owner.keyFile}`]);
@@ -57,13 +59,15 @@ export async function withApplication(
 
 /** Saves the requests of a pod's machine. Does nothing without `--record`. */
 export async function recordMachine(
+  rig: Rig,
   owner: Owner,
   machine: Machine | undefined,
   pod: string,
   name: string,
 ): Promise<void> {
   const object = await owner.cluster.json<object>('get', 'pod', pod);
-  await machine?.recording.save(name, { object }, () =>
+  const images = (await clusterOf(rig)).registry.configurations;
+  await machine?.recording.save(name, { object, images }, () =>
     Promise.resolve(machine.read('policy.jsonl')),
   );
 }

@@ -61,7 +61,8 @@ function addHashTree(path: string): VerityImage {
     truncate -s %1M "$1.data" "$1.hash"
     truncate -s ${PARTITION_OFFSET} "$1"
     cat "$1.data" "$1.hash" >>"$1"
-    printf '2048,%d\\n,+\\n' $(($(stat -c %s "$1.data") / 512)) | sfdisk --quiet --no-tell-kernel "$1"
+    printf '2048,%d\\n,+\\n' $(($(stat -c %s "$1.data") / 512)) |
+      sfdisk --quiet --wipe-partitions never "$1" 2>/dev/null
     rm "$1.data" "$1.hash"`,
     path,
   );

@@ -33,13 +33,14 @@ const TEE_DRIVERS = {
   snp: '/sys/devices/platform/sev-guest',
   tdx: '/sys/devices/virtual/misc/tdx_guest',
 };
-/** These save time under emulation, and change nothing that the scenarios look at. */
+/** These suit an emulated processor, and change nothing that the scenarios look at. */
 const FOR_SPEED = [
   'mitigations=off',
   'cryptomgr.notests',
   'no_timer_check',
   'tsc=reliable',
   'init_on_alloc=0',
+  'agent.hotplug_timeout=120',
 ];
 const HEALTH_CHECK = { service: 'grpc.Health', method: 'Check', payload: new Uint8Array() };
 const QEMU_START_MS = 60_000;

@@ -11,7 +11,7 @@ import { REPOSITORY, step, type Rig } from '../rig.ts';
 import { missingFor } from './classes.ts';
 import { EMULATED_MS, recordMachine, withApplication } from './deployment.ts';
 
-const CLASS = 'kata-qemu-snp-vm';
+const CLASS = 'kata-qemu-tdx';
 const MIB = 1024 * 1024;
 const DISK_MIB = 256;
 const DATA = '/var/lib/postgresql/data';
@@ -120,7 +120,7 @@ export async function postgresScenario(rig: Rig): Promise<string | void> {
   return await withVolume(file, () =>
     withApplication(rig, application, async (owner, machines) => {
       const [note, started] = await step('a meshed client wrote a row', () => readRow(owner));
-      await recordMachine(owner, machines().at(-1), 'postgres-0', 'go/meshed-postgres');
+      await recordMachine(rig, owner, machines().at(-1), 'postgres-0', 'go/meshed-postgres');
       await step('it read the row from the next pod', async () => {
         const count = machines().length;
         await owner.cluster.kubectl('delete', 'pod', 'postgres-0', '--wait=false');

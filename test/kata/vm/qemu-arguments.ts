@@ -23,7 +23,8 @@ export interface Emulation {
 }
 
 const VSOCK = /^vhost-vsock-pci,.*\bguest-cid=(\d+)/;
-const TEE = /\b(sev-snp|tdx)-guest\b/;
+const TEE = /\bconfidential-guest-support=(snp|tdx)\b/;
+const TEE_OBJECT = /\b(?:sev-snp|tdx)-guest\b/;
 const HOST_DATA = /(?:\bhost-data=|"mrconfigid":")([\w+/=]+)/;
 const HARDWARE_ONLY = /^(?:accel|kernel_irqchip|confidential-guest-support)=/;
 /** Newer models have vector instructions that are slower to emulate than to do without. */
@@ -31,20 +32,20 @@ const PROCESSOR = 'Westmere';
 
 /** Reads the launch from QEMU's arguments. */
 export function launchOf(args: readonly string[]): Launch {
-  const [object = '', tee] = args.map((one) => TEE.exec(one)).find(Boolean) ?? [];
-  const contextId = args.map((one) => VSOCK.exec(one)?.[1]).find(Boolean);
+  const find = (pattern: RegExp): string | undefined =>
+    args.map((one) => pattern.exec(one)?.[1]).find(Boolean);
+  const [tee, contextId] = [find(TEE), find(VSOCK)];
   const commandLine = args[args.indexOf('-append') + 1];
-  if (object === '' || contextId === undefined || commandLine === undefined) {
+  if (tee === undefined || contextId === undefined || commandLine === undefined) {
     throw new Error(`expected a confidential VM with vsock, found: ${args.join(' ')}`);
   }
-  const encoded = args.map((one) => HOST_DATA.exec(one)?.[1]).find(Boolean) ?? '';
-  const hostData = Buffer.from(encoded, 'base64').toString('hex', 0, 32);
+  const hostData = Buffer.from(find(HOST_DATA) ?? '', 'base64').toString('hex', 0, 32);
   return { commandLine, contextId, tee: tee === 'tdx' ? 'tdx' : 'snp', hostData };
 }
 
 /** The replacement of one option, or undefined to keep it. */
 function replace(option: string, value: string, own: Emulation): readonly string[] | undefined {
-  if (option === '-bios' || (option === '-object' && TEE.test(value))) return [];
+  if (option === '-bios' || (option === '-object' && TEE_OBJECT.test(value))) return [];
   if (option === '-cpu') return [option, PROCESSOR];
   if (option === '-kernel') return [option, own.kernel, '-initrd', own.initramfs];
   if (option === '-append') return [option, [...own.parameters, value].join(' ')];

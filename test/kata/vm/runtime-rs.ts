@@ -62,6 +62,6 @@ export async function runtimeRsScenario(rig: Rig): Promise<string | void> {
         assert.doesNotMatch(log, /registry: (?!denied)/);
       },
     );
-    await recordMachine(owner, machines().at(-1), 'caller', 'runtime-rs/meshed-caller');
+    await recordMachine(rig, owner, machines().at(-1), 'caller', 'runtime-rs/meshed-caller');
   });
 }

@@ -8,7 +8,6 @@
 #define _GNU_SOURCE
 #include <err.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -42,8 +41,6 @@ static struct sock_filter rules[] = {
     LOAD(nr),
     ON_ARGUMENT(SYS_socket, 0, AF_VSOCK, SECCOMP_RET_USER_NOTIF),
     ON_ARGUMENT(SYS_connect, 2, sizeof(struct sockaddr_vm), SECCOMP_RET_USER_NOTIF),
-    // The flags with which both shims open /dev/vhost-vsock.
-    ON_ARGUMENT(SYS_openat, 2, O_RDWR | O_CLOEXEC, SECCOMP_RET_USER_NOTIF),
     // Succeeds with every context ID. The shims choose theirs at random.
     ON_ARGUMENT(SYS_ioctl, 1, VHOST_VSOCK_SET_GUEST_CID, SECCOMP_RET_ERRNO | 0),
     ON_CALL(SYS_getsockname),
@@ -79,27 +76,15 @@ static int borrow_descriptor(void) {
   return descriptor;
 }
 
-static int answer_with(int descriptor, int flags) {
+static int on_socket(void) {
+  int type = call.data.args[1], descriptor = socket(AF_UNIX, type, 0);
   if (descriptor < 0) return -errno;
-  struct seccomp_notif_addfd add = {
-      .id = call.id, .flags = SECCOMP_ADDFD_FLAG_SEND, .srcfd = descriptor, .newfd_flags = flags};
+  struct seccomp_notif_addfd add = {.id = call.id, .flags = SECCOMP_ADDFD_FLAG_SEND};
+  add.srcfd = descriptor;
+  add.newfd_flags = type & SOCK_CLOEXEC;
   int result = ioctl(listener, SECCOMP_IOCTL_NOTIF_ADDFD, &add) < 0 ? -errno : ANSWERED;
   close(descriptor);
   return result;
-}
-
-static int on_socket(void) {
-  int type = call.data.args[1];
-  return answer_with(socket(AF_UNIX, type, 0), type & SOCK_CLOEXEC);
-}
-
-static int on_open(void) {
-  static const char device[] = "/dev/vhost-vsock";
-  char path[sizeof device];
-  if (!copy(process_vm_readv, 1, path, sizeof path) || memcmp(path, device, sizeof path) != 0) {
-    return PASS_TO_KERNEL;
-  }
-  return answer_with(open("/dev/null", O_RDWR), O_CLOEXEC);
 }
 
 static int on_connect(void) {
@@ -139,7 +124,6 @@ static int on_address(void) {
 static int handle(void) {
   switch (call.data.nr) {
   case SYS_socket: return on_socket();
-  case SYS_openat: return on_open();
   case SYS_connect: return on_connect();
   default: return on_address();
   }
