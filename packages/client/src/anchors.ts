@@ -10,7 +10,6 @@ import {
   floorOf,
   verifyHighWaterMark,
   type Floor,
-  type FloorVerdict,
   type HistoryKeys,
   type HighWaterMark,
   type SeenRecovery,
@@ -19,6 +18,7 @@ import {
 } from '@witan/manifest';
 import { ClientError } from './errors.ts';
 import type { Expectations } from './options.ts';
+import { otherCluster, refuseBelow } from './refuse-below.ts';
 import { leadsTo, type RootLink } from './root-links.ts';
 import type { VerifiedPart } from './store/verified-part.ts';
 import { clusterIdFromWire } from './wire.ts';
@@ -213,40 +213,6 @@ function later(
 ): { readonly recovery?: SeenRecovery } {
   if (found === undefined || (known !== undefined && known.epoch >= found.epoch)) return {};
   return { recovery: found };
-}
-
-/**
- * @param of what was compared: the whole answer or history, or its recoveries
- * @throws ClientError for every verdict but `ok`
- */
-export function refuseBelow(
-  verdict: FloorVerdict,
-  of: 'transitions' | 'recoveries' = 'transitions',
-): void {
-  switch (verdict.kind) {
-    case 'ok':
-      return;
-    case 'other-cluster':
-      throw otherCluster(verdict.expected, verdict.found);
-    case 'fork':
-      throw new ClientError('CLIENT_HISTORY_FORKED', {
-        check: of,
-        expected: verdict.expected,
-        found: verdict.found,
-      });
-    case 'lower-epoch':
-    case 'lower-index':
-    case 'lower-generation':
-      throw new ClientError('CLIENT_BELOW_FLOOR', {
-        check: of === 'recoveries' ? `recovered-from-${verdict.kind}` : verdict.kind,
-        expected: verdict.expected,
-        found: verdict.found,
-      });
-  }
-}
-
-function otherCluster(expected: string, found: string): ClientError {
-  return new ClientError('CLIENT_OTHER_CLUSTER', { expected, found });
 }
 
 /** Accepts the pinned root, or a root reached from it by a chain of cross-signed links. */

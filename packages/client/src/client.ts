@@ -74,7 +74,7 @@ import {
 } from './rotations.ts';
 import { ConnectorPair, type HedgedRequest } from './standby.ts';
 import { fetchStatus, type ReplicaStatus } from './status.ts';
-import { recordOf, type SeenManifest } from './store/to-record.ts';
+import { recordOf, type SeenManifest } from './to-record.ts';
 import { fetchToken, fetchTokenKeys, type TokenRequest } from './tokens.ts';
 import { fetchTrust, type Trust, type TrustRequest } from './trust.ts';
 import { partToKeep } from './verify/kept-part.ts';

@@ -18,9 +18,9 @@ import {
   type Transition,
   type VerifiedHistory,
 } from '@witan/manifest';
-import { refuseBelow } from './anchors.ts';
 import { ClientError } from './errors.ts';
 import type { KnownHistory } from './known-history.ts';
+import { refuseBelow } from './refuse-below.ts';
 
 export class HistoryChain {
   readonly #hashes: Sha256Hex[];

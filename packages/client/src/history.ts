@@ -24,12 +24,13 @@ import {
   type GetHistoryResponse_Record as WireRecord,
 } from '@witan/protocol';
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import { refuseBelow, type AnswerAnchors, type Anchors } from './anchors.ts';
+import type { AnswerAnchors, Anchors } from './anchors.ts';
 import type { Attempt, Connection } from './connector.ts';
 import type { AppraisalSettings } from './coordinator-verifier.ts';
 import { ClientError } from './errors.ts';
 import { HistoryChain } from './history-chain.ts';
 import { canGoOn, type KnownHistory } from './known-history.ts';
+import { refuseBelow } from './refuse-below.ts';
 import type { VerifiedPart } from './store/verified-part.ts';
 import { markFromWire, recoveryFromWire, transitionFromWire } from './wire.ts';
 

@@ -14,10 +14,11 @@ import {
 import { UserService, WorkloadService } from '@witan/protocol';
 import { RemoteError } from '@witan/transport';
 import { followAcceptedLoss, mayBeAcceptedLoss } from './accepted-loss.ts';
-import { clusterOfAnswer, refuseBelow, type Anchors, type AnswerAnchors } from './anchors.ts';
+import { clusterOfAnswer, type Anchors, type AnswerAnchors } from './anchors.ts';
 import type { Attempt, Connection } from './connector.ts';
 import type { AppraisalSettings } from './coordinator-verifier.ts';
 import { fetchRecoveries, type AskHistory } from './history.ts';
+import { refuseBelow } from './refuse-below.ts';
 import { ruleOf, stateFieldsOf, type StateFields } from './response-rules.ts';
 import { rootLinksFromWire } from './root-links.ts';
 import { followSeeds, mayBeLaterKey } from './seed-links.ts';

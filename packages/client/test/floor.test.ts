@@ -43,7 +43,7 @@ describe('the floor (I6)', () => {
     expect(client.known.floor?.epoch).toBe(epochs(3));
   });
 
-  it('refuses a cluster that was recovered from below it and has grown past it (I7, I15)', async () => {
+  it('refuses a cluster that recovered from below it and grew past it (I7, I15)', async () => {
     const client = await stage.settled();
     const { cluster } = stage.scene;
     const transitionHash = cluster.head;

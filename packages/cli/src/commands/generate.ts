@@ -121,13 +121,8 @@ export async function generate(context: CommandContext, options: GenerateOptions
   const former = await readFormer(options);
   const keys = join(dirname(valuesPath), SIMULATED_KEYS);
   const named = [options.keep, options.config, options.lock, options.imageConfigurations];
-  const own = [
-    out,
-    join(out, 'manifest.json'),
-    valuesPath,
-    keys,
-    ...named.map((one) => one ?? out),
-  ];
+  const manifestPath = join(out, 'manifest.json');
+  const own = [out, manifestPath, valuesPath, keys, ...named.map((one) => one ?? out)];
   const files = await readDeployment({ ...options, own });
   const ownership = await readOwnership(options, former);
   const prepared = await prepare(context, options, { files, values, ownership, former, out });
@@ -141,7 +136,7 @@ export async function generate(context: CommandContext, options: GenerateOptions
   const base = await checkKeptDecisions(checked, former, values, options);
   const paths = isPrinted ? [] : await outputPaths(files, out, options.out === undefined);
   const namespace = prepared.needsNamespace ? options.namespace : undefined;
-  const written = { manifest: join(out, 'manifest.json'), deployments: paths, namespace };
+  const written = { manifest: manifestPath, deployments: paths, namespace };
   if (options.out === undefined && (await isOfOthers(written.manifest, MANIFEST_MARK))) {
     const fields = { path: written.manifest, nextStep: 'give --out another directory' };
     throw new CliError('CLI_FILE_EXISTS', { fields });

@@ -113,12 +113,7 @@ export async function set(context: CommandContext, options: SetOptions): Promise
     refuseTooFew(approvals.map(fingerprintOf), inForce);
     const pending = { where: options, manifest, approvals };
     context.printer.note(await warnOfRefusingPods(client, deployment, pending));
-    const result = await client.setManifest({
-      clusterId,
-      previousTransition,
-      manifest,
-      approvals,
-    });
+    const result = await client.setManifest({ clusterId, previousTransition, manifest, approvals });
     const header = deployment.kind === 'settled' ? deployment.recoveryHeader : undefined;
     const dealt = dealtSince(header, result.recoveryHeader);
     const directory = options.shares ?? sharesDirectory(context, options, clusterId);

@@ -12,8 +12,8 @@ import {
   type TreeHead,
   type VerifiedRecoveries,
 } from '@witan/manifest';
-import { refuseBelow } from '../anchors.ts';
 import { ClientError } from '../errors.ts';
+import { refuseBelow } from '../refuse-below.ts';
 import { leadsTo, type RootLink } from '../root-links.ts';
 import { laterPart, type VerifiedPart } from './verified-part.ts';
 

@@ -1,9 +1,9 @@
 /** Builds the record that a client saves after an operation. */
 import { isDeepStrictEqual } from 'node:util';
 import type { HighWaterMark, ValidatedManifest } from '@witan/manifest';
-import type { Expectations } from '../options.ts';
-import type { CheckedState } from '../response-guard.ts';
-import type { PinnedDeployment } from './store.ts';
+import type { Expectations } from './options.ts';
+import type { CheckedState } from './response-guard.ts';
+import type { PinnedDeployment } from './store/store.ts';
 
 /** A verified manifest, and the mark that came with it. */
 export interface SeenManifest {
