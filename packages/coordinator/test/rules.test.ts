@@ -8,7 +8,6 @@ import { nodeCrypto } from '@witan/keys';
 import { configIdOf } from '@witan/tee-sim';
 import type { CoordinatorInitdata } from '../src/initdata.ts';
 import {
-  OLD_TCB,
   OTHER_PROGRAM,
   PROGRAM,
   digestOf,
