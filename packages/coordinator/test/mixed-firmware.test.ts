@@ -70,7 +70,7 @@ it.each(UPDATES)(
   },
 );
 
-it('bootstraps with no peer below the minimum in its initdata, nor with another build (I12)', async () => {
+it('bootstraps with neither unlisted older firmware nor another build (I12)', async () => {
   const measurement = [PROGRAM, OTHER_PROGRAM].map((one) => toHex(one));
   const initdata = initdataWith([{ ...snpValues(), measurement }]);
   expect(await standing(initdata, snp, at(OLD_TCB))).toEqual(['listed', false, false]);

@@ -84,7 +84,7 @@ describe('before the first manifest', () => {
     expect(ruleOf(await judge(rules, peer(initdata)))).toBe(expected);
   });
 
-  it('a replica that is out of date bootstraps with its like and better, nothing worse', async () => {
+  it('an outdated replica bootstraps with its like and better, nothing worse', async () => {
     const initdata = initdataWith();
     const old = { collateral: { tcbStatus: 'OutOfDate', advisoryIds: ['INTEL-SA-1'] } } as const;
     const rules = rulesOf(await selfOf(tdx(initdata, old), initdata), initdata);

@@ -6,7 +6,7 @@ import { World } from '../testing/world.ts';
 
 const SLOTS = ['witan-0', 'witan-1', 'witan-2'];
 
-it('takes its log only from members that a holder of the current seed has named (I12)', async () => {
+it('takes its log only from members named by a holder of the current seed (I12)', async () => {
   let deaf = '';
   const world = new World(SLOTS, 3, {
     appraisalOf: (self) => ({ isAccepted: () => true, isTwin: () => self.incarnation !== deaf }),

@@ -137,7 +137,7 @@ it('refuses to end a term that has not begun (I14)', async () => {
   expect(cluster.status()).toMatchObject({ role: 'leader', term });
 });
 
-it('limits elections, and admits a replica, however often it is asked to step down (I14)', async () => {
+it('limits elections and admits a replica during a flood of step-downs (I14)', async () => {
   const world = await founded();
   await settled(world, world.write(leaderOf(world).node));
   const before = leaderOf(world).cluster.status().term;

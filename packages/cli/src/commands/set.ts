@@ -96,11 +96,7 @@ export async function set(context: CommandContext, options: SetOptions): Promise
     context.printer.note(describeChanges(deployment, changes) + warnUnrecoverable(manifest));
     const reviewed = showReview(context, review);
     const { clusterId } = deployment;
-    if (deployment.kind === 'settled') {
-      const { note, refusal } = await previewQuorum(client, deployment, manifest);
-      context.printer.note(note);
-      if (options.dryRun === true && refusal !== undefined) throw refusal;
-    }
+    await showQuorum(context, { client, deployment }, manifest, options);
     if (options.dryRun === true) {
       reportDryRun(reviewed, clusterId, changes);
       return;
@@ -130,6 +126,19 @@ export async function set(context: CommandContext, options: SetOptions): Promise
   } finally {
     client.close();
   }
+}
+
+/** Names the replicas that the manifest excludes. A dry run fails if the leader would refuse it. */
+async function showQuorum(
+  { printer }: CommandContext,
+  { client, deployment }: ConnectedCluster,
+  manifest: ValidatedManifest,
+  { dryRun }: SetOptions,
+): Promise<void> {
+  if (deployment.kind === 'founded') return;
+  const { note, refusal } = await previewQuorum(client, deployment, manifest);
+  printer.note(note);
+  if (dryRun === true && refusal !== undefined) throw refusal;
 }
 
 function fingerprintOf(one: OwnerKey | Approval): Sha256Hex {

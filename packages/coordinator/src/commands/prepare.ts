@@ -101,7 +101,7 @@ export function prepareOperation(
   }
 }
 
-/** Marks a command for the quorum check, unless it was applied before or owners waived the check. */
+/** Marks a command for the quorum check, unless it is a retry or owners waived the check. */
 async function prepareChange(
   operation: Operation & { kind: 'set-manifest' | 'change-slots' },
   preparing: Promise<Prepared>,

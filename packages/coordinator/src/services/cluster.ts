@@ -87,7 +87,7 @@ export function clusterService(context: ServiceContext): ServiceRegistration<Pee
   });
 }
 
-/** Lets a client appraise a member that it cannot reach, or against a manifest that is not set yet. */
+/** Lets a client appraise a member that it cannot reach, against any manifest. */
 async function evidenceOf(
   { rules, replica }: ServiceContext,
   { incarnation }: MemberReport,

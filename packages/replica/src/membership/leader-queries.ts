@@ -1,7 +1,7 @@
 /**
  * Operator requests to the leader: list members, check whether a slot may stop or a change keeps
- * the quorum, and transfer leadership. Every answer follows a ReadIndex round (I5). For both checks,
- * a member counts as reachable only if it sent messages after the request (stop-reservations.ts).
+ * the quorum, and transfer leadership. Every answer follows a ReadIndex round (I5). Both checks
+ * count a member only if it sent messages after the request (stop-reservations.ts).
  */
 import type { SlotName } from '@witan/core';
 import type { EngineStatus } from '../engine/consensus-engine.ts';
@@ -184,7 +184,7 @@ export class LeaderQueries {
     });
   }
 
-  /** The best successor: the responding voter with the longest log whose slot is not being removed. */
+  /** The responding voter with the longest log whose slot is not being removed. */
   successor(): PeerIdentity | undefined {
     const { engine, slots, liveness } = this.#options;
     const status = engine.status();

@@ -53,7 +53,7 @@ export async function podHardware(program: string, env: NodeJS.ProcessEnv): Prom
   return guestHardware(new SimulatedHost(directory, hierarchy), inputs, { overrides }, {});
 }
 
-/** The optional key `firmware.POD` of the Secret holds the pod's TCB, as after a firmware update. */
+/** The optional key `firmware.POD` of the Secret holds the pod's TCB after an update. */
 function firmwareOf(file: string): SnpOverrides {
   if (!existsSync(file)) return {};
   try {
