@@ -116,7 +116,7 @@ export async function postgresScenario(rig: Rig): Promise<string | void> {
   if (missing !== undefined) return missing;
   const yaml = yamlWith(await addImage(rig));
   const application = { namespace: 'postgres', runtimeClass: CLASS, yaml } as const;
-  const file = join(rig.directory, 'vm/volume.img');
+  const file = join(rig.directory, 'volume.img');
   return await withVolume(file, () =>
     withApplication(rig, application, async (owner, machines) => {
       const [note, started] = await step('a meshed client wrote a row', () => readRow(owner));

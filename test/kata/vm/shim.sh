@@ -11,7 +11,7 @@ mkdir -p "/sys/module/${1%/*}"
 echo Y >"/sys/module/$1"
 mount -t tmpfs tmpfs /mnt
 cp -a /dev/{fd,full,loop[0-9]*,net,null,random,urandom,zero} /mnt
-for name in kvm vhost-vsock; do cp -a /dev/null /mnt/$name; done
+for name in kvm vhost-net vhost-vsock; do cp -a /dev/null /mnt/$name; done
 mkdir /mnt/shm
 mount --move /mnt /dev
 exec "${@:2}"
