@@ -18,7 +18,7 @@ import { COPIER_NAME, INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../na
 import { OUTPUT_PATH, OUTPUT_VOLUME } from '../names.ts';
 import { SANDBOX } from '../policy/document.ts';
 import type { ContainerPolicy, MountPolicy, PodPolicy } from '../policy/document.ts';
-import { DEFAULT_PATH } from '../policy/environment.ts';
+import { DEFAULT_PATH, JOB_INDEX } from '../policy/environment.ts';
 import { ownImage } from '../policy/own-images.ts';
 import { isRequired, isVolume, ofContainer, READ_WRITE, unless } from './condition.ts';
 import type { Problems } from './condition.ts';
@@ -30,6 +30,7 @@ interface Role {
   readonly directory?: string;
   /** Entries `NAME=value`. The first list is required, the second allowed. */
   readonly variables: readonly [readonly string[], readonly (string | RegExp)[]];
+  /** Variables whose value the host sets. By default, the one that an indexed Job adds. */
   readonly fromHost?: readonly string[];
   readonly probe?: readonly string[];
   /** Besides the token, the termination log and the guest's own /sys. */
@@ -164,6 +165,7 @@ function sandboxProblems(sandbox: ContainerPolicy | undefined): Problems {
 function roleProblems(container: ContainerPolicy, role: Role): Problems {
   const { environment, fromHost, commands, mounts } = container;
   const [required, allowed] = role.variables;
+  const ofHost = role.fromHost ?? [JOB_INDEX];
   const isAllowed = (entry: unknown): boolean =>
     typeof entry === 'string' &&
     [...required, ...allowed].some((one) =>
@@ -173,7 +175,7 @@ function roleProblems(container: ContainerPolicy, role: Role): Problems {
   const variables = [
     ...environment.filter((entry) => !isAllowed(entry)).map(nameOf),
     ...required.filter((entry) => !environment.includes(entry)).map(nameOf),
-    ...fromHost.map(({ name }) => name).filter((name) => role.fromHost?.includes(name) !== true),
+    ...fromHost.map(({ name }) => name).filter((name) => !ofHost.includes(name)),
   ];
   const paths = Object.entries(mounts).filter(
     ([path, mount]) => !isUsualMount(path, mount) && !role.mayMount(path, mount),
