@@ -29,7 +29,7 @@ export interface BootFiles {
 }
 
 /** Where the first partition starts. */
-export const PARTITION_OFFSET: number = 1024 * 1024;
+const PARTITION_OFFSET = 1024 * 1024;
 /** Kata's images lack these too, and they take long under emulation. */
 const MASKED_UNITS = [
   'systemd-journald.service',
@@ -61,7 +61,8 @@ function addHashTree(path: string): VerityImage {
     truncate -s %1M "$1.data" "$1.hash"
     truncate -s ${PARTITION_OFFSET} "$1"
     cat "$1.data" "$1.hash" >>"$1"
-    printf '2048,%d\\n,+\\n' $(($(stat -c %s "$1.data") / 512)) |
+    sectors=$(($(stat -c %s "$1.data") / 512))
+    printf '2048,%d\\n%d,+\\n' $sectors $((2048 + sectors)) |
       sfdisk --quiet --wipe-partitions never "$1" 2>/dev/null
     rm "$1.data" "$1.hash"`,
     path,

@@ -18,7 +18,6 @@ const DATA = '/var/lib/postgresql/data';
 
 /** Stands in for the official image's entrypoint, with a copy in place of initdb. */
 const ENTRYPOINT = `#!/bin/sh -e
-export PGDATA=${DATA}
 [ -e $PGDATA/PG_VERSION ] || { cp -r /empty/. $PGDATA; chmod 700 $PGDATA; }
 exec postgres "$@"
 `;
@@ -39,7 +38,11 @@ async function addImage(rig: Rig): Promise<string> {
     maxBuffer: 512 * MIB,
   });
   const layer = { diffId: digestOf(tar), blob: gzipSync(tar, { level: 0 }), purpose: 'PostgreSQL' };
-  const files = [{ path: 'entrypoint', mode: 0o755, content: Buffer.from(ENTRYPOINT) }];
+  const files = [
+    { path: 'entrypoint', mode: 0o755, content: Buffer.from(ENTRYPOINT) },
+    // PostgreSQL requires the directory of its extensions.
+    { path: 'usr/lib/postgresql/17/lib/none', mode: 0o644, content: new Uint8Array() },
+  ];
   return await registry.add('registry.example.com/library/postgres', files, {
     entrypoint: ['/entrypoint'],
     path: '/usr/lib/postgresql/17/bin:/bin',
@@ -51,6 +54,8 @@ async function addImage(rig: Rig): Promise<string> {
 function yamlWith(image: string): string {
   const example = readFileSync(join(REPOSITORY, 'deploy/examples/postgres.yaml'), 'utf8')
     .replace(/image: .*/, `image: ${image}`)
+    // The official image sets this variable.
+    .replace(/^( +)env:$/m, `$&\n$1  - { name: PGDATA, value: ${DATA} }`)
     .replace(/runtimeClassName: .*/, `runtimeClassName: ${CLASS}`)
     .replace(/^( +)witan.dev\/encrypted-volumes.*/m, '$&\n$1witan.dev/logs: postgres')
     .replace(/^( +)timeoutSeconds: 10/m, '$&\n$1periodSeconds: 20')
