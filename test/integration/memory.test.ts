@@ -145,11 +145,11 @@ describe(
       baselineBytes = await residentBytesOf(replica().pid);
     });
 
-    afterEach(async ({ annotate }) => {
+    afterEach(async () => {
       try {
         await expectServed();
         const growthMib = await expectBounded();
-        await annotate(`the peak so far is ${Math.round(growthMib)} MiB above the start`);
+        process.stdout.write(`peak so far: ${Math.round(growthMib)} MiB above the start\n`);
       } finally {
         disconnect();
       }
@@ -225,7 +225,8 @@ describe(
     });
 
     it('takes unfinished and pipelined HTTP requests', async () => {
-      const head = `POST /kbs/v0/attest HTTP/1.1\r\nHost: a\r\nContent-Length: ${ATTEST_BYTES_MAX}\r\n\r\n`;
+      const length = `Content-Length: ${ATTEST_BYTES_MAX}`;
+      const head = `POST /kbs/v0/attest HTTP/1.1\r\nHost: a\r\n${length}\r\n\r\n`;
       const attest = Buffer.concat([Buffer.from(head), Buffer.alloc(ATTEST_BYTES_MAX - 1)]);
       const pipelined = 'GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(2000);
       const broker = Array.from({ length: 256 }, (_, at) => {

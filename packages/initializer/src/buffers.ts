@@ -1,4 +1,4 @@
-/** The one limit on the bytes that a sidecar buffers, on all listeners and in both directions (I10). */
+/** The one limit on what a sidecar buffers, on all listeners and in both directions (I10). */
 import type { Duplex } from 'node:stream';
 import { MemoryBudget, type Account } from '@witan/transport';
 

@@ -27,7 +27,7 @@ import { refusalOf, refuseForeignCoordinators, unacceptable } from './refusals.t
 const LARGE_TURNS = new ConcurrencyLimiter(1, undefined, Infinity);
 /** A smaller, uncompressed manifest costs little whatever it contains. */
 const SMALL_BYTES_MAX = 32 * 1024;
-/** Anybody's manifest is parsed up to this weight, so that its sender learns what is wrong with it. */
+/** Anybody's manifest is parsed up to this weight, so that its sender learns its errors. */
 const STRANGER_WEIGHT_MAX = 100_000;
 /** The first manifest of a cluster without first owners. 10,000 workloads weigh about 700,000. */
 const UNKNOWN_WEIGHT_MAX = 2_000_000;

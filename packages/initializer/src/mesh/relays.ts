@@ -156,7 +156,8 @@ export class Relays {
       caller: [edge.caller],
       isExpendable: edge.caller === OUTSIDE,
       evict: () => {
-        const detail = `slow receivers hold more than ${this.#buffers.limitBytes} bytes in the proxy`;
+        const { limitBytes } = this.#buffers;
+        const detail = `slow receivers hold more than ${limitBytes} bytes in the proxy`;
         cut({ ...edge, reason: 'overloaded', detail });
       },
     });

@@ -26,7 +26,7 @@ const TUNNELS_MAX = 1024;
 /** Tunnels of all workloads together, and of those that have no edge to this pod. */
 const ALL_TUNNELS_MAX = 2048;
 const STRANGER_TUNNELS_MAX = 128;
-/** Streams that may wait for the Coordinators, per tunnel and in all. Others are refused at once. */
+/** Streams that may wait for the Coordinators, per tunnel and in all. Others are refused. */
 const HELD_STREAMS_MAX = 256;
 const ALL_HELD_STREAMS_MAX = 4096;
 /** The host is limited because Node keeps it for the life of the stream. */
