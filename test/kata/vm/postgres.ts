@@ -25,7 +25,9 @@ exec postgres "$@"
 const CLIENT = `trap exit TERM
 ask() { psql -Atc "$1" "host=postgres user=orders dbname=postgres sslmode=require \\
   sslcert=/witan/cert.pem sslkey=/witan/key.pem"; }
-until ask 'create table if not exists notes as select md5(random()::text) as note'; do sleep 10; done
+until ask 'create table if not exists notes as select md5(random()::text) as note'; do
+  sleep 10
+done
 while :; do
   ask "select 'row', note, extract(epoch from pg_postmaster_start_time()) from notes"
   sleep 10

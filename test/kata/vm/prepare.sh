@@ -79,7 +79,8 @@ mkdir -p postgres/etc
 echo 'postgres:x:999:999::/var/lib/postgresql:/bin/sh' >postgres/etc/passwd
 extract postgres postgres <<'END'
 cd /usr/lib/postgresql/17/bin
-programs "$PWD/postgres" "$PWD/psql" "$PWD/pg_isready" "$PWD/pg_ctl" /bin/sh /bin/cp /bin/chmod /bin/sleep
+programs "$PWD/postgres" "$PWD/psql" "$PWD/pg_isready" "$PWD/pg_ctl" \
+  /bin/sh /bin/cp /bin/chmod /bin/sleep
 cp -rL --parents /etc/passwd /usr/share/postgresql/17/timezonesets /usr/share/zoneinfo/UTC /mnt
 install -d -o 999 -g 999 /mnt/empty /mnt/var/run/postgresql
 setpriv --reuid 999 --regid 999 --clear-groups ./initdb --username orders --auth trust --locale C \

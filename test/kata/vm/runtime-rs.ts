@@ -13,7 +13,8 @@ const CLASS = 'kata-qemu-tdx-runtime-rs';
 /** The registry is outside the mesh. Only the guest's own image pulls may reach it. */
 const CALLER = `trap exit TERM
 while :; do
-  echo "server: $(wget -qO- http://server/greeting), registry: $(wget -qO- http://$0/v2/ || echo denied)"
+  registry=$(wget -qO- http://$0/v2/ || echo denied)
+  echo "server: $(wget -qO- http://server/greeting), registry: $registry"
   sleep 10
 done`;
 
