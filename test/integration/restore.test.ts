@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict';
 import { createHash, X509Certificate } from 'node:crypto';
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { inflateRawSync } from 'node:zlib';
 import { beforeAll, expect, it } from 'vitest';
 import { waitForStatuses, type DevCluster } from '@witan/devcluster';
 import { nodeCrypto } from '@witan/keys';
 import { readBackup } from '@witan/manifest';
-import { inflateRawSync } from 'node:zlib';
+import { PROGRAMS } from '@witan/tee-sim';
 import { runWitan, useDeployment } from '../support/deployment.ts';
 import { recoverySteps } from '../support/recovery.ts';
 
@@ -42,7 +43,9 @@ function phase(name: string): Promise<unknown> {
 
 /** Another measured configuration, and its entry for a manifest. */
 function configured(change: object) {
-  const { layout, coordinator: program } = test.current.cluster;
+  const { layout } = test.current.cluster;
+  const program = PROGRAMS.find(({ name }) => name === 'coordinator');
+  assert.ok(program !== undefined);
   const initdataFile = write('other.initdata', { ...read(layout.initdata), ...change });
   const hostData = createHash('sha256').update(readFileSync(initdataFile)).digest('hex');
   const entry = { ...read(layout.referenceValues).coordinators[0], hostData };

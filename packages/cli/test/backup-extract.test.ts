@@ -101,7 +101,7 @@ function extract(...options: readonly string[]): Promise<Said> {
   return desk.witan(['backup', 'extract', ...files, ...options]);
 }
 
-it('writes the same objects and manifest, but only of a verified cluster or on request', async () => {
+it('writes the same objects, but only of a verified cluster or on request', async () => {
   const yaml = await installAndSave(
     '--name',
     'keys',

@@ -1,7 +1,7 @@
 /**
  * A Coordinator with measured first owners serves only a cluster whose first manifest they approved
- * (I12). The leader refuses any other first manifest, a recovery does not open a disk or backup that
- * has one, and a replica exits when it finds one in a state that it received from a peer.
+ * (I12). The leader refuses any other first manifest, a recovery does not open a disk or backup
+ * that has one, and a replica exits when it finds one in a state that it received from a peer.
  */
 import type { ClusterId, Crypto } from '@witan/core';
 import { countFirstApprovals, type FirstOwners, type Transition } from '@witan/manifest';

@@ -84,7 +84,9 @@ export async function verifyBackup(
   if (options.json === true) context.printer.note(consequences);
   context.printer.result<'BackupVerify'>(
     { ...json, sharesDecrypted: shares.length },
-    `${path} is complete, and signed by the verified cluster.\n${text}${keys}${consequences}${PODS}`,
+    `${path} is complete, and signed by the verified cluster.\n${text}${keys}` +
+      consequences +
+      PODS,
   );
 }
 

@@ -14,7 +14,7 @@ const LOST =
   '  - imported secrets\n' +
   '  - rotations of secrets and CAs: pods get the earlier values again, and cannot read what ' +
   'they encrypted with a later one\n' +
-  '  - records of encrypted volumes: a pod that has opened one since loses it, and must be deleted\n' +
+  '  - records of encrypted volumes: a pod that opened one since loses it, and must be deleted\n' +
   '  - records of certificates: they stay valid until they expire, and cannot be revoked\n';
 
 /** Where a state is in the cluster's history. */
@@ -83,8 +83,8 @@ function rootCaution({ contents }: BackupFile, pinned: PinnedDeployment | undefi
   if (contents !== undefined || pinned === undefined) return '';
   if (rotationOf(new X509Certificate(pinned.rootCertificate)) === 0) return '';
   return (
-    'Warning: this backup does not name its root CA. If it was saved before the last "rotate root ' +
-    'activate", clients and pods will reject the restored cluster.\n'
+    'Warning: this backup does not name its root CA. If it was saved before the current one was ' +
+    'activated, clients and pods will reject the restored cluster.\n'
   );
 }
 

@@ -55,9 +55,11 @@ export async function checkTarget(
     if (answer.kind === 'failed') throw answer.error;
     return answer.status;
   });
+  // A failed attestation is an answer here, and no error to report.
+  const quiet = { ...context, printer: { ...context.printer, note: () => undefined } };
   const isListedIn = async (manifest: ValidatedManifest): Promise<boolean> =>
     isDeepStrictEqual(manifest.coordinators, trusted.coordinators) ||
-    !(await statusesUnder(context, options, manifest)).some(isRefused);
+    !(await statusesUnder(quiet, options, manifest)).some(isRefused);
   refuseServing(statuses);
   const isOther = restored !== undefined && !(await isListedIn(restored));
   if (restored !== undefined) {

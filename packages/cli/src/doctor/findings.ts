@@ -77,7 +77,7 @@ function withoutSlot(own: ReplicaStatus, all: readonly ReplicaStatus[]): Finding
   return {
     check: 'phase',
     state: 'failed',
-    found: `${own.slot} cannot join: the running cluster has only the slots ${running.slots.join(', ')}`,
+    found: `${own.slot} cannot join: the cluster has only the slots ${running.slots.join(', ')}`,
     next:
       `to add its slot, run witan scale ${count}, or witan cluster scale ${count} without ` +
       'Kubernetes; otherwise stop that replica',

@@ -100,6 +100,7 @@ type Code =
   | 'KEEPER_MARK_UNKNOWN'
   | 'BELOW_KEPT_MARK';
 
+/** In one piece: a table of messages. */
 function sayings(about: {
   readonly slots: string;
   readonly expected: string;

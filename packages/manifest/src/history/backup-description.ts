@@ -1,6 +1,6 @@
 /**
  * The public description of a backup's state and of the Coordinator that saved it. It lets owners
- * preview a restore and reinstall the Coordinators without decrypting anything, and holds no secret.
+ * preview a restore and reinstall the Coordinators without any key, and holds no secret.
  */
 import { CanonicalWriter, sha256Hex, type Sha256Hex } from '@witan/core';
 import {
