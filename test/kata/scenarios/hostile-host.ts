@@ -78,6 +78,10 @@ export async function killedInitializer(rig: Rig): Promise<void> {
     if (action === 'WaitProcess witan-initializer') return { ...reply, payload: new Uint8Array() };
     return reply;
   });
+  // An honest kubelet would wait for the renewer, which waits for the gate.
+  const initContainers = [{ name: 'witan-renewer', startupProbe: null }];
+  const patch = JSON.stringify({ spec: { template: { spec: { initContainers } } } });
+  await owner.cluster.kubectl('patch', 'deployment', 'receipts', '--patch', patch);
   await step('the application was not created', async () => {
     const [joined, honest] = await until('the application', WAIT_MS, () =>
       Promise.resolve(replies),

@@ -131,7 +131,10 @@ async function checkProtection(rig: Rig, owner: Owner): Promise<void> {
   const objects = await cluster.kubectl('get', 'secrets,pods,statefulsets', '-o=json');
   assert.doesNotMatch(objects, new RegExp(`${FIRST_KEY}|${btoa(FIRST_KEY.slice(0, 15))}`));
   const { guests } = (await clusterOf(rig)).hypervisor;
-  const refusals = guests.flatMap(({ recording }) => recording.refusals);
+  // The termination message of a container with hidden output is hidden too.
+  const refusals = guests
+    .flatMap(({ recording }) => recording.refusals)
+    .filter((refusal) => !refusal.startsWith('GetDiagnosticDataRequest'));
   assert.deepEqual(refusals, [], 'the policies allow every request of an honest host');
   await assert.rejects(cluster.kubectl('exec', 'orders-0', '-c', 'api', '--', '/orders'), (error) =>
     describeError(error).includes('ExecProcessRequest is blocked by policy'),
