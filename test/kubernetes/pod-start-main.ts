@@ -12,7 +12,7 @@ import { parseArgs } from 'node:util';
 import { toYaml } from '@witan/kubernetes';
 import { Kubernetes, Owner, until } from '@witan/suite';
 
-const IMAGE = 'localhost/witan/cli:0.2.0';
+const IMAGE = 'localhost/witan/cli:0.3.0';
 const NODE = '/usr/local/bin/node';
 const TIMEOUT_MS = 90_000;
 const CONFIDENTIAL = { runtimeClassName: 'kata-qemu-snp' };

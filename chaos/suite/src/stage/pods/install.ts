@@ -73,7 +73,7 @@ function clientPod(program: string): object {
   const path = "metadata.annotations['io.katacontainers.config.hypervisor.cc_init_data']";
   const container = {
     name: program,
-    image: 'localhost/witan/cli:0.2.0',
+    image: 'localhost/witan/cli:0.3.0',
     command: [
       '/usr/local/bin/node',
       `/opt/witan/dist/simulated/${program}.js`,
