@@ -27,10 +27,9 @@ async function deploy(rig: Rig, owner: Owner, yaml: string): Promise<void> {
   await owner.ask(['set', '--manifest=made/manifest.json', `--owner-key=${owner.keyFile}`]);
   const made = owner.read('made/app.yaml');
   // A virtual machine gets all layers on one disk when it starts.
-  for (const [, image = ''] of made.matchAll(/\bimage"?: "?([^\s",]+)/g)) registry.layersOf(image);
+  for (const [, image = ''] of made.matchAll(/\bimage"?: ?"?([^\s",]+)/g)) registry.layersOf(image);
   // Probes every second would take all of an emulated processor. Their timing is not measured.
-  const slower = 'periodSeconds: 15';
-  await owner.cluster.apply(made.replaceAll(/periodSeconds: 1$/gm, slower));
+  await owner.cluster.apply(made.replaceAll(/(?<key>periodSeconds"?: ?)1\b/g, '$<key>15'));
 }
 
 /** Deploys an application, runs `body`, and removes the pods again. */
