@@ -41,7 +41,7 @@ export const SLOW: readonly string[] = [
   'packages/journal/test/{crash,damage,device-crash}.test.ts',
   'packages/kubernetes/test/{alerts,attacks,holes}.test.ts',
   'packages/kubernetes/test/images/real-registry.test.ts',
-  'packages/kubernetes/test/policy/hosts.test.ts',
+  'packages/kubernetes/test/policy/{agent-outcomes,hosts}.test.ts',
   'packages/raft-ts/test/pack.test.ts',
   'packages/tee-sim/test/{daemon,derived-keys,guests,pod,tdx-guests}.test.ts',
   'test/bench/test/**',

@@ -271,6 +271,15 @@ export const ATTACKS: readonly Attack[] = [
     },
   },
   {
+    name: 'a probe without HOSTNAME',
+    before: runs('app'),
+    request: (_pod, life) => {
+      const asked = first(life, 'ExecProcessRequest', 'app: /ready');
+      const text = JSON.stringify(asked.request).replace('"HOSTNAME=web",', '');
+      return { ...asked, request: JSON.parse(text) as Asked['request'] };
+    },
+  },
+  {
     name: "another container's probe",
     before: runs('twin'),
     request: (pod, life) => {

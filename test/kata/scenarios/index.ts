@@ -1,4 +1,5 @@
 /** The scenarios, by their names on the command line, in the order in which they run. */
+import { policyMutants } from '../policy/mutants.ts';
 import type { Scenario } from '../rig.ts';
 import { kernelParametersScenario } from '../vm/kernel-parameters.ts';
 import { postgresScenario } from '../vm/postgres.ts';
@@ -12,6 +13,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   shop: shopScenario,
   'redirected-pull': redirectedPull,
   'killed-initializer': killedInitializer,
+  'policy-mutants': policyMutants,
   'vm-kernel-parameters': kernelParametersScenario,
   'vm-runtime-rs': runtimeRsScenario,
   'vm-postgres': postgresScenario,

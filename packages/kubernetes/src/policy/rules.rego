@@ -861,7 +861,10 @@ exec["container"] := true if executing.started
 
 exec["command"] := true if input.process.Args in executing.commands
 
-exec["environment"] := true if is_environment(input.process.Env, executing)
+exec["environment"] := true if {
+	is_environment(input.process.Env, executing)
+	has_hostname(input.process.Env)
+}
 
 exec["user"] := true if {
 	is_user(input.process.User, executing)
