@@ -1,6 +1,6 @@
 /**
- * Mutated requests for a comparison with Kata's real agent. `npm run test:kata` sends those that the
- * policy allows, and records what the agent did for each class. Tests without Kata use that record.
+ * Mutated requests for a comparison with Kata's real agent. `npm run test:kata` sends those that
+ * the policy allows, and records what the agent did for each class. Other tests use that record.
  */
 import { EMPTY_GUEST_FILE } from '../src/names.ts';
 import type { PodPolicy } from '../src/policy/document.ts';

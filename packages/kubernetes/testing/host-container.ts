@@ -18,6 +18,7 @@ const MASKED =
 const READONLY = '/proc/bus /proc/fs /proc/irq /proc/sys /proc/sysrq-trigger';
 
 const POD_UID = 'd52808f4-575a-4036-b767-db84e7dcffee';
+const POD_SLICE = `kubepods-besteffort-pod${POD_UID.replaceAll('-', '_')}.slice`;
 const BUNDLES = '/run/containerd/io.containerd.runtime.v2.task/k8s.io/';
 
 const OF_SANDBOX = {
@@ -212,7 +213,7 @@ function linuxOf(
       HugepageLimits: [],
       Network: null,
     },
-    CgroupsPath: `kubepods-besteffort-pod${POD_UID.replaceAll('-', '_')}.slice:cri-containerd:${id}`,
+    CgroupsPath: `${POD_SLICE}:cri-containerd:${id}`,
     Namespaces: ['ipc', 'uts', 'mount'].map((Type) => ({ Type, Path: '' })),
     Devices: devices,
     Seccomp: null,

@@ -13,7 +13,9 @@ ip -4 route; ip -4 neighbor`;
 
 /** Waits for a program, because the agent replies before it has executed it. */
 const processScript = (program: string): string => `
-for try in $(seq 200); do file=$(grep -slx ${program} /proc/[0-9]*/comm || true); [ -z "$file" ] || break; sleep .05; done
+for try in $(seq 200); do
+  file=$(grep -slx ${program} /proc/[0-9]*/comm || true); [ -z "$file" ] || break; sleep .05
+done
 cd "\${file%/comm}/root/"; p=\${file%/comm}
 echo @credentials; grep -E '^(Uid|Gid|Groups):' $p/status
 echo @capabilities; grep ^Cap $p/status

@@ -13,7 +13,7 @@ const POLICIES = { plain: PLAIN, meshed: { ...PLAIN, mesh: true } } as const;
 const UID = 'd52808f4-575a-4036-b767-db84e7dcffee';
 const SLICE = `pod${UID.replaceAll('-', '_')}.slice`;
 
-/** Names the first container that is refused. In a path, `ID` is its own and `SANDBOX` the other. */
+/** The first container that is refused. In a path, `ID` and `SANDBOX` stand for IDs. */
 function refused(kind: keyof typeof POLICIES, sandbox: string, app = sandbox): string | undefined {
   const engine = openInBoth(POLICIES[kind]);
   const life = lifeOf(POD).filter((one) => /^(Create|Start)/.test(one.kind));
