@@ -188,8 +188,7 @@ class Wiring {
       address: config.peers.get(config.slot) ?? '',
       version: STATE_VERSION,
     };
-    const { dataDirectory } = config;
-    const reports = { dataDirectory, log, counters };
+    const reports = { dataDirectory: config.dataDirectory, log, counters };
     this.#volume = new VolumeWatch(reports, () => this.#inForce.cluster, VOLUME_POLL_INTERVAL_MS);
     const incarnation = identity.id;
     this.#storage = new SlotStorage({ directory, volume: this.#volume, incarnation, log });
@@ -222,14 +221,9 @@ class Wiring {
     });
     this.#replica = this.#createReplica(initdata, parseManifest);
     this.#inForce.follow(this.#replica);
-    this.#services = {
-      ...this.#createContext(self, parseManifest),
-      initdata: initdata.bytes,
-      firstOwners,
-    };
-    counters.observe(() => replicaGauges(this.#services, this.#volume.isWaiting));
-    counters.observe(() => sealingGauges(this.#sealing?.state()));
-    counters.observe(() => floorGauges(this.#floor?.state()));
+    const context = this.#createContext(self, parseManifest);
+    this.#services = { ...context, initdata: initdata.bytes, firstOwners };
+    this.#observeGauges();
     this.#clocks = new ClockWatch({
       cluster: () => this.#replica.cluster,
       read: (peer) => this.#network.readClock(peer),
@@ -241,6 +235,13 @@ class Wiring {
       () => this.#network.reverify(),
       () => this.#server.reverifyConnections(),
     ]);
+  }
+
+  #observeGauges(): void {
+    const { counters } = this.#options;
+    counters.observe(() => replicaGauges(this.#services, this.#volume.isWaiting));
+    counters.observe(() => sealingGauges(this.#sealing?.state()));
+    counters.observe(() => floorGauges(this.#floor?.state()));
   }
 
   async start(): Promise<CoordinatorNode> {
