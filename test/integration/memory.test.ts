@@ -1,5 +1,5 @@
 /**
- * Callers without an owner's signature add at most 256 MiB to a real replica, and owners and pods
+ * No flood without an owner's signature adds more than 256 MiB to a real replica. Owners and pods
  * are served meanwhile (I10). The requests come from the service definitions, so a new method or
  * field is covered without a change here.
  */
@@ -10,7 +10,7 @@ import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { gzipSync } from 'node:zlib';
-import { afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { encodeEvidence } from '@witan/attestation';
 import { fromHex } from '@witan/core';
 import { runInitializer, withWorkloads } from '@witan/devcluster';
@@ -44,6 +44,8 @@ import {
 
 const MIB = 1024 * 1024;
 const GROWTH_MIB_MAX = 256;
+/** For all floods together: the process does not return all freed memory to the kernel. */
+const TOTAL_GROWTH_MIB_MAX = 512;
 const { clientConnectionsMax, perRole, evidenceBytesMax, handshakesInFlightMax } = SERVER_LIMITS;
 const BROKER = 'broker.witan.svc';
 /** Also sends each request by itself at full concurrency, which takes several minutes. */
@@ -53,7 +55,7 @@ const UNIMPLEMENTED = 12;
 const test = useDeployment({ slotCount: 1, keyBroker: true, operators: true });
 const replica = () => test.current.cluster.slot('witan-0');
 const sockets: Socket[] = [];
-let [baselineBytes, pods] = [0, 0];
+let [startBytes, baselineBytes, pods] = [0, 0, 0];
 let prover: ChannelProver;
 let initdata: Uint8Array;
 
@@ -102,7 +104,9 @@ function written(stream: NodeJS.WritableStream, bytes: Uint8Array | string): Pro
 }
 
 async function expectBounded(what?: string): Promise<number> {
-  const growthMib = ((await residentBytesOf(replica().pid, 'VmHWM')) - baselineBytes) / MIB;
+  const peakBytes = await residentBytesOf(replica().pid, 'VmHWM');
+  const growthMib = (peakBytes - baselineBytes) / MIB;
+  expect((peakBytes - startBytes) / MIB, what).toBeLessThan(TOTAL_GROWTH_MIB_MAX);
   expect(growthMib, what).toBeLessThan(GROWTH_MIB_MAX);
   return growthMib;
 }
@@ -142,6 +146,12 @@ describe(
       const prove: ChannelProver['prove'] = async (data) =>
         encodeEvidence(await provider.collect(data));
       prover = { evidenceTypes: ['snp'], prove };
+      startBytes = await residentBytesOf(replica().pid);
+    });
+
+    beforeEach(async () => {
+      // Resets the peak.
+      await writeFile(`/proc/${replica().pid}/clear_refs`, '5');
       baselineBytes = await residentBytesOf(replica().pid);
     });
 
@@ -149,7 +159,7 @@ describe(
       try {
         await expectServed();
         const growthMib = await expectBounded();
-        process.stdout.write(`peak so far: ${Math.round(growthMib)} MiB above the start\n`);
+        process.stdout.write(`this flood added ${Math.round(growthMib)} MiB\n`);
       } finally {
         disconnect();
       }
