@@ -334,7 +334,7 @@ describe('a Coordinator with first owners', () => {
     await own.kill();
   });
 
-  it('exits instead of serving a stranger’s cluster that is recovered on it', async () => {
+  it('does not open a stranger’s cluster that is recovered on it', async () => {
     const both = await read(await withOwners(manifest, 'mallory'));
     const plain = (await read(test.current.manifestFile)).coordinators;
     await mkdir(path('planted'));
@@ -349,8 +349,10 @@ describe('a Coordinator with first owners', () => {
 
     const own = await launch('planted-data', initdata);
     const share = ['--share', path('planted', 'mallory.share.jwe'), '--key', key('mallory', 'key')];
-    await runWitan('recover', ...share, ...own.options, '--timeout', '5', '--wait', '5');
-    expect(await test.current.cluster.tee.wait(own.guestId)).toMatchObject({ exitCode: 1 });
-    expect(await own.log()).toContain('COORDINATOR_FIRST_OWNERS_DIFFER');
+    const said = await runWitan('recover', ...share, ...own.options, '--wait', '60');
+    expect(said.code).toBe(3);
+    expect(said.stderr).toContain('CLI_OTHER_FIRST_OWNERS');
+    expect(await own.log()).not.toContain('"phase":"serving"');
+    await own.kill();
   });
 });
