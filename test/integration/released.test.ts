@@ -182,8 +182,10 @@ function testRecording(release: (typeof RELEASES)[number]): void {
     await expectWhole(release);
   });
 
-  if (release.hasBackup === true) {
-    it('has a backup that is verified and restored (I7, I13)', async () => {
+  // No row for a release without backups.
+  it.for(release.hasBackup === true ? ['a backup'] : [])(
+    'has %s that is verified and restored (I7, I13)',
+    async () => {
       const backup = join(directory, 'cluster.backup');
       const config = ['--config-dir', join(directory, 'config')];
       expect(await runWitan('backup', 'verify', backup, ...config)).toMatchObject({ code: 0 });
@@ -207,8 +209,8 @@ function testRecording(release: (typeof RELEASES)[number]): void {
       );
       expect(restored).toMatchObject({ open: true, epoch, generation: generation + 1 });
       await expectWhole(release);
-    });
-  }
+    },
+  );
 
   const needsHistory = skipUnless(hasSources, 'this clone lacks the release commit');
   it('is upgraded in place from the release itself (I1, I3)', needsHistory, async () => {

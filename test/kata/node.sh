@@ -95,7 +95,8 @@ start kube-scheduler "${options[@]}"
 start kube-controller-manager "${options[@]}" --flex-volume-plugin-dir plugins \
   --root-ca-file server.crt --service-account-private-key-file server.key \
   --node-monitor-grace-period 10m
-start kube-proxy --kubeconfig "$KUBECONFIG" --cluster-cidr 10.244.0.0/24 --conntrack-max-per-core 0 \
+start kube-proxy --kubeconfig "$KUBECONFIG" --cluster-cidr 10.244.0.0/24 \
+  --conntrack-max-per-core 0 \
   --conntrack-tcp-timeout-established 0 --conntrack-tcp-timeout-close-wait 0
 start coredns -conf Corefile
 start kubelet --config kubelet.yaml --kubeconfig "$KUBECONFIG" --node-ip "$address"

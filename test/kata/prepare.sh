@@ -18,7 +18,8 @@ apt-get -qq install --no-install-recommends debootstrap gcc iproute2 iptables li
 
 # Separate environments, so that their dependencies cannot conflict.
 mkdir -p "$cache/bin"
-for packages in 'kubernetes-server=1.34 kubernetes-node=1.34 kubernetes-client=1.34' coredns etcd; do
+kubernetes='kubernetes-server=1.34 kubernetes-node=1.34 kubernetes-client=1.34'
+for packages in "$kubernetes" coredns etcd; do
   prefix=$cache/conda/${packages%%[-= ]*}
   # shellcheck disable=SC2086
   [ -d "$prefix" ] || micromamba create -y -q -p "$prefix" -c conda-forge $packages >/dev/null

@@ -10,5 +10,7 @@ export async function recordPod(rig: Rig, owner: Owner, pod: string, name: strin
   const { hypervisor, registry } = await clusterOf(rig);
   const { guest, recording } = hypervisor.guestOf(pod);
   const object = await owner.cluster.json<object>('get', 'pod', pod);
-  await recording.save(name, { object, images: registry.configurations }, () => guest.shell(`cat ${POLICY_LOG}`));
+  await recording.save(name, { object, images: registry.configurations }, () =>
+    guest.shell(`cat ${POLICY_LOG}`),
+  );
 }

@@ -11,7 +11,7 @@ async function pull(image: string, bundle: string): Promise<void> {
     // A kept connection would hide a firewall that blocks new ones.
     headers: { connection: 'close' },
     signal: AbortSignal.timeout(60_000),
-  }).catch((error: Error) => Promise.reject(new Error(String(error.cause ?? error.message))));
+  }).catch((error: Error) => Promise.reject(error.cause instanceof Error ? error.cause : error));
   const text = await response.text();
   if (!response.ok) throw new Error(`the registry returned ${response.status}: ${text}`);
   const lower = (JSON.parse(text) as readonly string[]).map((layer) => `/images/${layer}`);

@@ -49,7 +49,11 @@ export async function outcomeWith(rig: Rig, agent: Connection): Promise<Outcome>
 
 async function outcomeOf(rig: Rig, options: GuestOptions): Promise<Outcome> {
   const { agent, stop } = await startGuest(rig, options);
-  return agent === undefined ? 'ends' : await outcomeWith(rig, agent).finally(stop);
+  try {
+    return agent === undefined ? 'ends' : await outcomeWith(rig, agent);
+  } finally {
+    await stop();
+  }
 }
 
 export async function closedGuestScenario(rig: Rig): Promise<void> {

@@ -23,7 +23,8 @@ function listen(answer: () => Promise<string>): void {
 
 async function call(url: string): Promise<string> {
   const request = get(url, {
-    ca: own('mesh-ca'), allowPartialTrustChain: true,
+    ca: own('mesh-ca'),
+    allowPartialTrustChain: true,
     agent: false,
     signal: AbortSignal.timeout(20_000),
   });

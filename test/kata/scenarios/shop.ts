@@ -31,7 +31,7 @@ const sha256 = (value: string): string => createHash('sha256').update(value).dig
 
 /** The example with real images, a Secret for `orders`, and its emptyDir in memory. */
 async function shopYaml(registry: Registry): Promise<string> {
-  const program = readFileSync(join(import.meta.dirname, 'shop-program.ts'));
+  const program = readFileSync(join(import.meta.dirname, 'shop-main.ts'));
   const files = [
     { path: 'shop.mts', mode: 0o644, content: program },
     {
