@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import {
   Secret,
+  concatBytes,
   epoch,
   fromUtf8,
   incarnationId,
@@ -21,7 +22,7 @@ import {
   parse,
   useVersion,
 } from '@witan/state-machine/testing';
-import { nodeId } from 'raft-ts';
+import { encodeMessage, makeMessage, nodeId } from 'raft-ts';
 import { clusterOf, type ServiceContext } from '../src/services/context.ts';
 import {
   SLOTS,
@@ -134,6 +135,39 @@ describe('a thief of the former seed (I12)', () => {
     expect(world.leader()).toBeUndefined();
     const progress = world.at('witan-1').replica.recoveryProgress();
     expect(progress).toMatchObject({ best: { term: 99, seedNumber: 2 }, obstacle: { code } });
+  });
+
+  it('replaces the state of no member with a snapshot under that seed', async () => {
+    const scene = await rotated();
+    const { world, newest } = scene;
+    const member = world.live().find((node) => node !== world.leader());
+    const cluster = member?.replica.cluster;
+    if (member === undefined || cluster === undefined) throw new Error('no follower');
+    const { data, metadata } = forgedDisk(scene).state.snapshot;
+    const from = thiefAt('witan-1');
+    const to = nodeId(member.self.nodeId);
+    const confState = { ...metadata.confState, learners: [to] };
+    const snapshot = { data: new Uint8Array(), metadata: { ...metadata, confState } };
+    const message = encodeMessage(
+      makeMessage({ type: 'MsgSnap', from: nodeId(from.nodeId), to, term: 99, snapshot }),
+    );
+    const { clusterId, recoveryHash } = cluster;
+    const state = concatBytes(data, new Uint8Array(32));
+    cluster.receiveSnapshot({ clusterId, epoch: epoch(1), recoveryHash, from, message, state });
+    await world.scheduler.run(2_000, () => world.fatal.length > 0);
+    expect(cluster.state.machine.head).toBe(newest.head);
+    expect(world.fatal).toMatchObject([{ fields: { expected: 2, found: 1 } }]);
+  });
+
+  it('keeps no replica from joining before that seed is retired', async () => {
+    const { world } = await rotated();
+    for (const slot of SLOTS) {
+      world.kill(world.at(slot));
+      const { replica } = world.start(slot);
+      expect(await world.scheduler.run(20_000, () => replica.phase() === 'serving')).toBe(true);
+      await world.scheduler.run(2_000);
+    }
+    expect(world.fatal).toEqual([]);
   });
 
   it('confirms no old manifest with its shares, to obtain the current seed', async () => {

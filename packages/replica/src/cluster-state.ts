@@ -12,6 +12,7 @@ import {
 } from '@witan/core';
 import { StateMachine, type ApplyResult, type StateMachineOptions } from '@witan/state-machine';
 import type { Configuration, StateSubscriber } from './engine/consensus-engine.ts';
+import { ReplicaError } from './errors.ts';
 import type { PeerIdentity } from './identity.ts';
 import { decodeMembershipContext } from './membership/membership-context.ts';
 import type { Keyring } from './seeds/keyring.ts';
@@ -46,6 +47,8 @@ export interface ClusterStateOptions {
   readonly takeGeneration: (command: Uint8Array) => boolean;
   /** Seeds that may have been activated before an incoming snapshot was taken. */
   readonly candidates: () => readonly Secret[];
+  /** The number of the newest seed held. Absent where no leader sends snapshots. */
+  readonly activeSeed?: () => number;
   /**
    * Synchronizes the held seeds with the state, before later entries are read or sealed.
    *
@@ -109,8 +112,21 @@ export class ClusterState implements StateSubscriber<CommandOutcome> {
     this.#options.onMembers(this.members(), configuration);
   }
 
+  /**
+   * Reads a leader's snapshot. Whoever knows a previous seed can forge one under it, and its
+   * manifest would then decide who receives the active seed (I12).
+   *
+   * @throws ReplicaError REPLICA_SEED_MISSING if it is sealed under a previous seed
+   */
   *prepare(snapshot: Uint8Array): Slices {
-    this.#prepared = yield* readState(snapshot, this.#options);
+    const read = yield* readState(snapshot, this.#options);
+    const found = seedOfState(snapshot, this.#options.keyring);
+    const expected = this.#options.activeSeed?.() ?? found;
+    if (found < expected) {
+      const message = "the leader's snapshot is not sealed under the active seed";
+      throw new ReplicaError('REPLICA_SEED_MISSING', message, { fields: { expected, found } });
+    }
+    this.#prepared = read;
   }
 
   restore(index: number, configuration: Configuration, snapshot: Uint8Array): void {

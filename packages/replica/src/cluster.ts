@@ -377,12 +377,11 @@ export class Cluster implements ClusterInstance {
   /**
    * Until it has the manifest, a joining replica holds the seed but is connected to peers on any
    * firmware. It takes its log only from those that the admitting leader has appraised (I12).
+   * Being a twin is not enough: a twin may itself have joined through broken firmware.
    */
   #mayFollow({ incarnation }: PeerIdentity): boolean {
     return (
-      this.#wasMember ||
-      this.#namedMembers.some((member) => member.incarnation === incarnation) ||
-      this.#replica.appraisal.isTwin(incarnation)
+      this.#wasMember || this.#namedMembers.some((member) => member.incarnation === incarnation)
     );
   }
 
@@ -400,6 +399,7 @@ export class Cluster implements ClusterInstance {
         machine: machineOptions,
         takeGeneration: (command) => this.#rekeying.take(command),
         candidates: () => this.seeds.candidates,
+        activeSeed: () => this.seeds.current.number,
         alignSeeds: (now) => {
           if (!alignSeeds(this.seeds, generations, now)) return false;
           const { number, usableFrom } = now.rotations.seeds;

@@ -9,7 +9,6 @@ const SLOTS = ['witan-0', 'witan-1', 'witan-2'];
 it('takes its log only from members named by a holder of the current seed (I12)', async () => {
   let deaf = '';
   const world = new World(SLOTS, 3, {
-    appraisalOf: (self) => ({ isAccepted: () => true, isTwin: () => self.incarnation !== deaf }),
     isLost: (_from, to) => to.incarnation === deaf,
   });
   for (const slot of SLOTS) world.start(slot);
@@ -24,6 +23,7 @@ it('takes its log only from members named by a holder of the current seed (I12)'
   const { cluster } = joiner.replica;
   if (cluster === undefined) throw new Error('not admitted');
 
+  // Even a twin: a build on broken firmware may have given it a forged state.
   const incarnation = incarnationId('ab'.repeat(32));
   const nodeId = nodeIdOf(incarnation);
   const stranger = { slot: slotName('witan-0'), incarnation, nodeId, address: '' };
