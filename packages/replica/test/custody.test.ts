@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { clusterId, generation, sha256Hex, slotName, utf8, Secret } from '@witan/core';
 import type { Floor } from '@witan/manifest';
 import { encodeCommand, STATE_VERSION } from '@witan/state-machine';
-import { key, rotate } from '@witan/state-machine/testing';
+import { key, manifestBytes, rotate } from '@witan/state-machine/testing';
 import type { RecoveryNotice } from '../src/index.ts';
 import { RecoveryWorld, TestKeeper, THREE, ownerOf } from '../testing/recovery-world.ts';
 
@@ -117,6 +117,29 @@ describe('another build in a recovery (I12)', () => {
     await submitAt(world, ['witan-0'], oldFloor);
     expect(progressAt(world, 'witan-0')?.seed).toBe('shares');
     expectNothingAt(world, OTHER);
+  });
+
+  it('cannot block it with a manifest that no owner has approved', async () => {
+    const { world, floor } = await lost();
+    world.provider = 'right';
+    await restartAll(world);
+    const { self } = world.at(OTHER);
+    const manifest = manifestBytes({ 'workloads/web/dnsNames': ['web.example'] });
+    const none = { held: [], headers: [], shares: [], authorisations: [], opened: false };
+    const notice = { ...none, self, boundTo: floor.clusterId, promised: floor.epoch };
+    const answer = await world
+      .at('witan-0')
+      .replica.recoveryNoticed(
+        { ...notice, nextManifests: [{ manifest, approvals: [] }] },
+        self.incarnation,
+      );
+    world.kill(world.at(OTHER));
+    await world.scheduler.run(1_000);
+    world.otherBuild.clear();
+    world.revive(OTHER);
+    await world.scheduler.run(10_000);
+    expect(world.epochs()).toEqual([2, 2, 2]);
+    expect(answer.nextManifests).toEqual([]);
   });
 
   it('does not become a member by claiming that it has the seed', async () => {

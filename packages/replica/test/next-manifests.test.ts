@@ -58,3 +58,22 @@ it('blocks the recovery and names the owners until enough approvals are valid (I
   expect(known.obstacleFor(state, options)).toBeUndefined();
   expect(known.approvedFor(state, options)?.next.approvals).toEqual([valid]);
 });
+
+it('may come from another build, which cannot displace what owners submitted (I12)', () => {
+  const state = foundedState();
+  const named = (name: string) => manifestBytes({ 'workloads/web/dnsNames': [`${name}.example`] });
+  const approved = (name: string) => ({
+    manifest: named(name),
+    approvals: [approvalFor(state, named(name))],
+  });
+  const known = new NextManifests();
+  known.hear(approved('a'));
+  expect(known.approvedFor(state, options)?.manifest.bytes).toEqual(named('a'));
+  known.add({ manifest: named('b'), approvals: [] });
+  for (const name of ['c', 'd']) known.hear(approved(name));
+  expect(known.all().map(({ manifest }) => manifest)).toEqual([named('b')]);
+  expect(known.obstacleFor(state, options)?.code).toBe('APPROVALS_MISSING');
+  // An owner has approved it at a replica of the other build.
+  known.hear(approved('b'));
+  expect(known.approvedFor(state, options)?.manifest.bytes).toEqual(named('b'));
+});

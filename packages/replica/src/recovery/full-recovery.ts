@@ -248,10 +248,14 @@ export class FullRecovery {
       custody.bind(boundTo);
     }
     for (const header of notice.headers) recovery.shares.learn(header);
-    for (const next of notice.nextManifests) this.#nextManifests.add(next);
     if (notice.seed !== undefined) this.#logs.takeSeed(notice.seed);
     // Another build may be a retired one, and could alter what owners have authorised.
-    if (custody.isBoundTwin(senderOf(notice))) this.#takeShares(notice);
+    const isTrusted = custody.isBoundTwin(senderOf(notice));
+    for (const next of notice.nextManifests) {
+      if (isTrusted) this.#nextManifests.add(next);
+      else this.#nextManifests.hear(next);
+    }
+    if (isTrusted) this.#takeShares(notice);
   }
 
   #takeShares({ self, shares, authorisations }: RecoveryNotice): void {

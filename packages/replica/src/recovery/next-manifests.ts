@@ -48,18 +48,19 @@ interface ApprovalOptions extends StateMachineOptions {
 /** Collects such manifests with their approvals. */
 export class NextManifests {
   #known: readonly NextManifest[] = [];
+  #heard: readonly NextManifest[] = [];
 
-  /** Adds a manifest, or more approvals for a known one. */
-  add({ manifest, approvals }: NextManifest): void {
-    const before = this.#known.find((known) => bytesEqual(known.manifest, manifest));
-    // Not by owner: an approval that is invalid must not displace a valid one.
-    const all = [...(before?.approvals ?? []), ...approvals];
-    const distinct = new Map(all.map((one) => [one.ownerFingerprint + toHex(one.signature), one]));
-    const merged = { manifest, approvals: [...distinct.values()].slice(-APPROVALS_MAX) };
-    this.#known =
-      before === undefined
-        ? [...this.#known, merged].slice(-NEXT_MANIFESTS_MAX)
-        : this.#known.map((known) => (known === before ? merged : known));
+  /** Adds a manifest, or more approvals for a known one, from an owner or a bound twin. */
+  add(next: NextManifest): void {
+    this.#known = withNext(this.#known, next);
+  }
+
+  /**
+   * Like `add`, for any other peer, which may run on broken firmware (I12). Its valid approvals
+   * count, but its manifests neither block the recovery, nor displace others, nor are passed on.
+   */
+  hear(next: NextManifest): void {
+    this.#heard = withNext(this.#heard, next);
   }
 
   all(): readonly NextManifest[] {
@@ -68,6 +69,7 @@ export class NextManifests {
 
   clear(): void {
     this.#known = [];
+    this.#heard = [];
   }
 
   /** @returns the newest that enough owners approved as the successor of a state's manifest */
@@ -76,8 +78,9 @@ export class NextManifests {
     options: ApprovalOptions,
   ): { readonly next: NextManifest; readonly manifest: ValidatedManifest } | undefined {
     const threshold = Math.max(1, view.manifest?.updateThreshold ?? 0);
-    for (const known of this.#known.toReversed()) {
-      const next = { ...known, approvals: validApprovals(known, view, options) };
+    const candidates = this.#known.length > 0 ? this.#known : this.#heard;
+    for (const known of candidates.toReversed()) {
+      const next = { ...known, approvals: validApprovals(this.#withHeard(known), view, options) };
       if (next.approvals.length < threshold) continue;
       return unlessInvalid(() => ({ next, manifest: options.parseManifest(next.manifest) }));
     }
@@ -90,13 +93,34 @@ export class NextManifests {
     if (inForce === undefined) return undefined;
     const wanted = this.#known.findLast(({ manifest }) => !bytesEqual(manifest, inForce.bytes));
     if (wanted === undefined || this.approvedFor(view, options) !== undefined) return undefined;
-    const valid = validApprovals(wanted, view, options).map((one) => one.ownerFingerprint);
+    const approvals = validApprovals(this.#withHeard(wanted), view, options);
+    const valid = approvals.map((one) => one.ownerFingerprint);
     const missing = inForce.owners
       .filter(({ roles, fingerprint }) => roles.includes('update') && !valid.includes(fingerprint))
       .map(({ name }) => name);
     const expected = inForce.updateThreshold;
     return { code: 'APPROVALS_MISSING', expected, found: valid.length, missing };
   }
+
+  #withHeard(next: NextManifest): NextManifest {
+    const heard = this.#heard.find(({ manifest }) => bytesEqual(manifest, next.manifest));
+    if (heard === undefined || heard === next) return next;
+    return { ...next, approvals: [...heard.approvals, ...next.approvals] };
+  }
+}
+
+function withNext(
+  list: readonly NextManifest[],
+  { manifest, approvals }: NextManifest,
+): readonly NextManifest[] {
+  const before = list.find((known) => bytesEqual(known.manifest, manifest));
+  // Not by owner: an approval that is invalid must not displace a valid one.
+  const all = [...(before?.approvals ?? []), ...approvals];
+  const distinct = new Map(all.map((one) => [one.ownerFingerprint + toHex(one.signature), one]));
+  const merged = { manifest, approvals: [...distinct.values()].slice(-APPROVALS_MAX) };
+  return before === undefined
+    ? [...list, merged].slice(-NEXT_MANIFESTS_MAX)
+    : list.map((known) => (known === before ? merged : known));
 }
 
 /** One approval for each owner whom the state knows, sorted as a transition requires. */
