@@ -20,6 +20,7 @@ import { WORKLOAD } from '../testing/reference-values.ts';
 const IMAGE = `registry.example.com/app@sha256:${'1'.repeat(64)}`;
 const OWN_IMAGE = `registry.example.com/witan@sha256:${'2'.repeat(64)}`;
 const [RO, RW] = [['rbind ro rprivate'], ['rbind rprivate rw']];
+const PLAIN = 'nodev noexec nosuid';
 const FROM_HOST = { copied: 'files', options: RO };
 const COORDINATOR = {
   endpoints: [],
@@ -153,6 +154,11 @@ const EDITS: Readonly<Record<string, readonly Edit[]>> = {
     ['app mounts /x', { type: 'bind', source: '/run/kata-containers/shared', options: RO }],
     ['app mounts /x', { type: 'bind', source: '/sys/../dev', options: RO }],
     ['app mounts /witan options', ['rbind ro rprivate rw']],
+    ['app mounts /x', { type: 'bind', source: '/proc/sys', options: [`${PLAIN} rbind ro rw`] }],
+    ['app mounts /x', { type: 'cgroup', source: 'cgroup', options: [`${PLAIN} ro rw`] }],
+    ['app mounts /x', { type: 'sysfs', source: 'sysfs', options: RO }],
+    ['app mounts /data options', [`${PLAIN} rbind rslavex rw`]],
+    ['app mounts /conf options', [`${PLAIN} rbind ro`]],
     ['app capabilities +', 'CAP_NET_ADMIN'],
     ['app environment +', [{ variable: 'HOSTNAME' }]],
     ['pod annotations', { 'cdi.k8s.io/disk': 'a' }],
@@ -200,6 +206,9 @@ const EDITS: Readonly<Record<string, readonly Edit[]>> = {
     ['app capabilities +', 'NET_RAW'],
     ['app unmasked', true],
     ['app mounts /x', { type: 'bind', source: '/sys/fs/cgroup', options: RW }],
+    ...['/sys', '/sys/fs', '/proc', '/proc/sys', '/proc/1/root', '/proc/self/root/sys'].map(
+      (source): Edit => ['app mounts /x', { type: 'bind', source, options: RO }],
+    ),
     ['app mounts /etc/hosts', undefined],
     ['app mounts /etc/resolv.conf optional', true],
     ['app mounts /etc/./hosts', FROM_HOST],
@@ -251,6 +260,20 @@ it('is the check that generate applies', async () => {
     code: 'KUBERNETES_POLICY_IMPOSSIBLE',
     fields: { found: 'the pod sets the sysctl net.ipv4.conf.all.route_localnet' },
   });
+});
+
+it.each([
+  ['/var/run/app', '/run/app/data', true],
+  ['/var/run', '/run/app', true],
+  ['/run/app', '/var/run/app/data', false],
+  ['/var/run/app', '/var/run/app/data', false],
+  ['/var/run/app', '/run/apple/data', false],
+  ['/var/run', '/run', false],
+])('the host can order mounts at %s and %s: %s', async (outer, inner, isOpen) => {
+  const edits = [outer, inner].map((path): Edit => [`app mounts ${path}`, FROM_HOST]);
+  const items = itemsOf(edited(honest, edits)).join('\n');
+  expect(items.includes('missing mount-order: ')).toBe(isOpen);
+  expect(items.includes('ok encrypted-volumes: ')).toBe(!isOpen);
 });
 
 describe('Coordinators', () => {

@@ -22,5 +22,6 @@ export function unmetIn(initdata: Initdata): UnmetConditions | undefined {
 export function isInPlace(initdata: Initdata, protection: keyof UnmetConditions): boolean {
   const unmet = unmetIn(initdata);
   if (unmet === undefined) return false;
-  return [unmet.ownContainers, unmet.startGate, unmet[protection]].flat().length === 0;
+  const { ownContainers, startGate, mountOrder } = unmet;
+  return [ownContainers, startGate, mountOrder, unmet[protection]].flat().length === 0;
 }

@@ -132,6 +132,8 @@ export const WORKLOAD_ITEMS: Items<Initdata> = {
   },
   'start-gate': (initdata) =>
     missingFor(unmetIn(initdata)?.startGate, 'the start gate can be bypassed'),
+  'mount-order': (initdata) =>
+    missingFor(unmetIn(initdata)?.mountOrder, 'the host can hide a volume'),
   'lost-writes': (initdata) => [
     ...lostWritesOf(initdata.spec).map((one): Statement => ['missing', describeLostWrites(one)]),
     ...missingFor(undeclaredWrites(initdata), 'writes are lost with the pod'),

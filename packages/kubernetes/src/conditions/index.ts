@@ -8,6 +8,7 @@ import type { PodPolicy } from '../policy/document.ts';
 import { isWellFormed } from '../policy/well-formed.ts';
 import type { Guest, Problems } from './condition.ts';
 import { meshProblems } from './mesh.ts';
+import { mountOrderProblems } from './mount-order.ts';
 import { ownContainerProblems } from './own-containers.ts';
 import { startGateProblems } from './start-gate.ts';
 import { contentProblems, encryptedVolumeProblems } from './volumes.ts';
@@ -15,10 +16,11 @@ import { contentProblems, encryptedVolumeProblems } from './volumes.ts';
 export { coordinatorProblems } from './own-containers.ts';
 export { usesOfVolume } from './volumes.ts';
 
-/** The unmet conditions of a workload's protections. The others depend on the first two. */
+/** The unmet conditions of a workload's protections. The others depend on the first three. */
 export interface UnmetConditions {
   readonly ownContainers: Problems;
   readonly startGate: Problems;
+  readonly mountOrder: Problems;
   readonly mesh: Problems;
   readonly encryptedVolumes: Problems;
   readonly contents: Problems;
@@ -29,6 +31,7 @@ export function unmetConditions(guest: Guest): UnmetConditions {
   return {
     ownContainers: ownContainerProblems(guest.pod),
     startGate: startGateProblems(guest),
+    mountOrder: mountOrderProblems(guest.pod),
     mesh: meshProblems(guest),
     encryptedVolumes: encryptedVolumeProblems(guest),
     contents: contentProblems(guest),

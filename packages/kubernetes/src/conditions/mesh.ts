@@ -11,7 +11,15 @@ import { resolvedMounts, unless, type Guest, type Problems } from './condition.t
 const FIREWALL_SYSCTL =
   /route_localnet|accept_local|forward|fwmark|conntrack_(?!.*(?:timeout|max))/;
 /** Through these, root can change the kernel's settings or move into the agent's cgroup. */
-const KERNEL_PATH = /^\/(?:proc(?:\/|$)|sys(?:\/fs)?$|sys\/fs\/cgroup(?:\/|$))/;
+const KERNEL_PATH = /^\/(?:proc(?:\/|$)|sys\/fs\/cgroup(?:\/|$))/;
+/**
+ * The agent makes only the top of a recursive bind mount read-only. These paths contain further
+ * mounts, such as the cgroups and binfmt_misc, or lead to the root directory of a process.
+ */
+const ABOVE_KERNEL_MOUNTS: readonly RegExp[] = [
+  /^\/(?:sys|sys\/fs|proc|proc\/sys|proc\/sys\/fs)$/,
+  /^\/(?:proc\/(?:\d+|self|thread-self)|dev\/fd)(?:\/|$)/,
+];
 
 /** None for a pod outside the mesh. */
 export function meshProblems({ pod, settings: { mesh } }: Guest): Problems {
@@ -38,7 +46,7 @@ function confinementProblems(container: ContainerPolicy): Problems {
     mounts[path]?.source === EMPTY_GUEST_FILE &&
     isRequired(mounts[path], READ_ONLY) &&
     all.filter(([other]) => other === path).length === 1;
-  const kernel = all.filter(([, mount]) => isWritable(mount) && isOfKernel(mount));
+  const kernel = all.filter(([, mount]) => canChangeKernel(mount));
   return [
     ...FORBIDDEN_CAPABILITIES.filter((one) => capabilities.includes(one)).map(
       (one) => `has ${one}`,
@@ -54,6 +62,9 @@ function confinementProblems(container: ContainerPolicy): Problems {
   ];
 }
 
-function isOfKernel({ type, source }: MountPolicy): boolean {
-  return type === 'bind' ? KERNEL_PATH.test(source ?? '') : type !== undefined;
+function canChangeKernel(mount: MountPolicy): boolean {
+  const { type, source = '' } = mount;
+  if (type !== 'bind') return type !== undefined && isWritable(mount);
+  if (ABOVE_KERNEL_MOUNTS.some((pattern) => pattern.test(source))) return true;
+  return KERNEL_PATH.test(source) && isWritable(mount);
 }

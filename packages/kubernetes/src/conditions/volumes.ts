@@ -21,7 +21,7 @@ export function encryptedVolumeProblems(guest: Guest): Problems {
       if (memory === STATE_VOLUME) return `mounts the state of ${VOLUMES_NAME}`;
       if (!parts.includes(memory))
         return unless(!isEncryptedPart(memory), `loses its writes to ${path}`);
-      const isPropagated = options.every((list) => list.includes('rslave'));
+      const isPropagated = options.every((list) => list.split(' ').includes('rslave'));
       return unless(isPropagated, `does not receive the encrypted volume at ${path}`);
     }),
     ...unless(

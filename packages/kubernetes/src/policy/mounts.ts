@@ -30,18 +30,22 @@ const PROPAGATIONS: Readonly<Record<string, string>> = {
   Bidirectional: 'rshared',
 };
 /** On cgroup v2 containerd copies two options from the node's own mount, if it has them. */
+export const CGROUP_OPTIONS: readonly string[] = [
+  'nodev noexec nosuid relatime rw',
+  'nodev noexec nosuid nsdelegate relatime rw',
+  'memory_recursiveprot nodev noexec nosuid relatime rw',
+  'memory_recursiveprot nodev noexec nosuid nsdelegate relatime rw',
+];
+/** Read-only and writable. */
+export const SYSFS_OPTIONS: readonly string[] = [
+  'nodev noexec nosuid ro',
+  'nodev noexec nosuid rw',
+];
+/** Options of the sandbox's /etc/resolv.conf. */
+export const RESOLVER_OPTIONS = 'nodev noexec nosuid rbind ro';
 const PRIVILEGED_MOUNTS: Mounts = {
   '/sys': { type: 'sysfs', source: 'sysfs', options: ['nodev noexec nosuid rw'] },
-  '/sys/fs/cgroup': {
-    type: 'cgroup',
-    source: 'cgroup',
-    options: [
-      'nodev noexec nosuid relatime rw',
-      'nodev noexec nosuid nsdelegate relatime rw',
-      'memory_recursiveprot nodev noexec nosuid relatime rw',
-      'memory_recursiveprot nodev noexec nosuid nsdelegate relatime rw',
-    ],
-  },
+  '/sys/fs/cgroup': { type: 'cgroup', source: 'cgroup', options: CGROUP_OPTIONS },
 };
 
 /** @throws KubernetesError KUBERNETES_FIELD_INVALID for what the guest could not check */
@@ -96,11 +100,10 @@ function isPrivileged(container: Located<Fields>): boolean {
 /** Mounts of the sandbox. Since 2.1 containerd makes its /sys writable in a privileged pod. */
 export function sandboxMounts(spec: Located<Fields>): Mounts {
   const all = ['initContainers', 'containers'].flatMap((list) => optionalList(spec, list));
-  const either = ['nodev noexec nosuid ro', 'nodev noexec nosuid rw'];
   return {
-    '/etc/resolv.conf': { copied: 'resolv.conf', options: ['nodev noexec nosuid rbind ro'] },
+    '/etc/resolv.conf': { copied: 'resolv.conf', options: [RESOLVER_OPTIONS] },
     ...(all.map(asFields).some(isPrivileged) && {
-      '/sys': { type: 'sysfs', source: 'sysfs', options: either },
+      '/sys': { type: 'sysfs', source: 'sysfs', options: SYSFS_OPTIONS },
     }),
   };
 }

@@ -6,7 +6,7 @@
 import { posix } from 'node:path';
 import { isObject } from '@witan/core';
 import type { ContainerPolicy, MountPolicy, PodPolicy } from './document.ts';
-import { GUEST_PATHS } from './mounts.ts';
+import { CGROUP_OPTIONS, GUEST_PATHS, RESOLVER_OPTIONS, SYSFS_OPTIONS } from './mounts.ts';
 
 type Test = (value: unknown) => boolean;
 
@@ -46,7 +46,6 @@ const isText: Test = (text) => isString(text) || listOf(isPart)(text);
 /** The host could otherwise choose the variable's name. */
 const isEntry: Test = (text) => isText(text) && (isString(text) || matches(/=/)([text].flat()[0]));
 const BIND_OPTIONS = /^rbind (?:ro (?:rprivate|rshared|rslave)|(?:rprivate|rshared|rslave) rw)$/;
-const OTHER_OPTIONS = /^(?:memory_recursiveprot )?nodev noexec nosuid [a-z ]*r[ow]$/;
 
 const hasMountMembers: Test = objectOf({
   type: optional(matches(/^(?:bind|sysfs|cgroup)$/)),
@@ -54,12 +53,21 @@ const hasMountMembers: Test = objectOf({
   copied: optional(isString),
   memory: optional(isName),
   disk: optional(isName),
-  options: listOf((one) => matches(BIND_OPTIONS)(one) || matches(OTHER_OPTIONS)(one)),
+  options: isStrings,
   optional: optional(isBoolean),
 } satisfies Record<keyof MountPolicy, Test>);
 
+/** The host orders the words of a list, so one with both `ro` and `rw` would be writable. */
+function hasKnownOptions({ type, copied, options }: MountPolicy): boolean {
+  return options.every((list) => {
+    if (type === 'sysfs') return SYSFS_OPTIONS.includes(list);
+    if (type === 'cgroup') return CGROUP_OPTIONS.includes(list);
+    return BIND_OPTIONS.test(list) || (copied === 'resolv.conf' && list === RESOLVER_OPTIONS);
+  });
+}
+
 function isMount(value: unknown): boolean {
-  if (!hasMountMembers(value)) return false;
+  if (!hasMountMembers(value) || !hasKnownOptions(value as MountPolicy)) return false;
   const { type, source, copied, memory, disk } = value as MountPolicy;
   if ([type, copied, memory, disk].filter((one) => one !== undefined).length !== 1) return false;
   if (type !== 'bind') return source === type;
