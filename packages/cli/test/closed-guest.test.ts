@@ -257,13 +257,53 @@ describe('with a release', () => {
       expect(await levels('default-policy', change)).toEqual(['missing']);
   });
 
+  it('does not call a guest with unknown parameters closed', async () => {
+    const parameter = 'sysctl.kernel.core_pattern=|/bin/sh';
+    const dropIn = await kata.dropIn(`hypervisor.qemu.kernel_params = "${parameter}"`);
+    const { stderr } = await kata.measure(SNP_RS, ...TCB, ...SMALL, ...dropIn);
+    expect(stderr).toContain(`Warning: unknown kernel parameters (${parameter})`);
+    expect(await levels('kernel-parameters')).toEqual(['missing']);
+    expect(await levels('default-policy')).toEqual([]);
+  });
+
+  it('knows the parameters of Kata’s GPU classes', async () => {
+    const line = 'cgroup_no_v1=all pci=realloc pci=nocrs pci=assign-busses nvrc.smi.srs=1';
+    const dropIn = await kata.dropIn(`hypervisor.qemu.kernel_params = "${line}"`);
+    await kata.measure(SNP_RS, ...TCB, ...SMALL, ...dropIn);
+    expect(await levels('default-policy')).toEqual(['ok']);
+  });
+
+  it.each([
+    ['runtime-rs', stockConfiguration('runtime-rs', 'snp').replace(/\[\[hypervisor[^]*/, '')],
+    ['another image', stockConfiguration('go', 'snp').replace('-confidential.img', '.img')],
+  ])('does not close %s without the coco extension', async (_, text) => {
+    const options = [...TCB, ...SMALL, '--config', await desk.write('own.toml', text)];
+    const { code, stderr } = await kata.measure('kata-own', ...options);
+    expect([code, stderr]).toEqual([2, expect.stringContaining('attestation agent')]);
+    expect(await readdir(desk.path('.'))).not.toContain('kata-config');
+    expect((await kata.measure('kata-own', ...options, '--allow-open-default-policy')).code).toBe(
+      0,
+    );
+  });
+
+  it.each([
+    ['kata-qemu-snp', ['host']],
+    [SNP_RS, []],
+  ])('tells signers if the root image of %s needs the attestation agent', async (name, found) => {
+    await kata.measure(name, ...TCB, ...SMALL);
+    expect(await levels('attestation-agent')).toEqual(found);
+  });
+
   it('disables ACPI code on request, and names unknown parameters', async () => {
     await kata.measure(SNP_RS, ...TCB, ...SMALL);
     expect([await levels('acpi'), await levels('kernel-parameters')]).toEqual([['host'], []]);
     const dropIn = await kata.dropIn('hypervisor.qemu.kernel_params = "mitigations=off"');
     const options = [...TCB, ...SMALL, '--disable-acpi-code', '--into', desk.path('guest.json')];
     expect((await kata.measure(SNP_RS, ...options, ...dropIn)).stderr).toContain('untested');
-    expect([await levels('acpi'), await levels('kernel-parameters')]).toEqual([['ok'], ['host']]);
+    expect([await levels('acpi'), await levels('kernel-parameters')]).toEqual([
+      ['ok'],
+      ['missing'],
+    ]);
     const gpu = await kata.measure('kata-qemu-nvidia-gpu-snp', ...options);
     expect(gpu.stderr).toContain('without GPUs');
   });

@@ -137,7 +137,7 @@ export const bootFiles: (rig: Rig) => BootFiles = atMostOnce((rig) => {
   return {
     kernel: join(rig.cache, 'vm/kernel'),
     initramfs,
-    root: rootImage(rig, join(share, 'root.img')),
+    root: rootImage(rig, join(share, 'root-confidential.img')),
     extension: extensionImage(rig, join(share, 'extension.img')),
   };
 });

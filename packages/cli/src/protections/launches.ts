@@ -30,18 +30,29 @@ export interface Launches {
 const NOT_CLOSED: string =
   'no launch record shows that the guest is closed: the host can withhold the initdata ' +
   'and run any program with valid evidence';
+const NEEDS_AGENT: string =
+  'the host can apply any initdata unless the root image contains the attestation agent; ' +
+  'to confirm that it does, measure your own copy of Kata and compare the launch record';
 const ACPI_CODE: string =
   'unless the guest kernel confines ACPI code (Kata’s own does not), ' +
   'the host can read and change guest memory through unmeasured ACPI tables';
 
 /** For reference values of real hardware. */
 export const LAUNCH_ITEMS: Items<Launches> = {
-  'default-policy': ({ closed, isComplete }) =>
-    isComplete ? closed.map(({ record }) => closedBy(record)) : [['missing', NOT_CLOSED]],
+  'default-policy': ({ closed, isComplete }) => {
+    if (!isComplete) return [['missing', NOT_CLOSED]];
+    const isKnown = closed.every(({ closure }) => closure.unknown.length === 0);
+    return isKnown ? closed.map(({ record }) => closedBy(record)) : [];
+  },
   'kernel-parameters': ({ closed }) =>
     closed.flatMap(({ closure: { unknown } }) => {
-      const text = `review these unknown kernel parameters: ${unknown.join(' ')}`;
-      return when(unknown.length > 0, 'host', text);
+      const text = `unknown kernel parameters may let the host in: ${unknown.join(' ')}`;
+      return when(unknown.length > 0, 'missing', text);
+    }),
+  'attestation-agent': ({ closed }) =>
+    closed.flatMap(({ closure, record }) => {
+      const text = `${NEEDS_AGENT} sha256:${recordDigest(record)}`;
+      return when(!closure.hasCocoExtension, 'host', text);
     }),
   acpi: ({ tee, closed, isComplete }) =>
     isComplete && closed.every(({ closure }) => !closure.runsAcpiCode)

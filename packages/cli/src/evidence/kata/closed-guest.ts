@@ -16,6 +16,8 @@ export interface Closure {
   /** Whether the agent refuses every request until the initdata has been checked. */
   readonly isClosed: boolean;
   readonly runsAcpiCode: boolean;
+  /** Without it, nothing shows that the guest has an attestation agent. */
+  readonly hasCocoExtension: boolean;
   /** Parameters that neither Kata nor Witan sets. */
   readonly unknown: readonly string[];
   readonly warnings: readonly string[];
@@ -28,6 +30,7 @@ const TABLE = /^"?dm[-_]mod\.create=/;
 const OVERRIDE = /^(?:sysctl[./][^=]*domainname|SUSHELL=)/;
 /** With a file system that needs no device, such as virtiofs, `root=` names a share of the host. */
 const OTHER_ROOT = /^rootfstype(?!=(?:ext4|xfs|erofs)$)/;
+const COCO_EXTENSION = 'kata.extension.coco.';
 const AGENT_UNIT = 'systemd.unit=kata-containers.target';
 /** What Kata's runtimes and shipped configurations set. `checkCommandLine` checks the values. */
 const KNOWN: readonly RegExp[] = [
@@ -55,7 +58,7 @@ export function closingParametersFor(
   const table = parameters.find((one) => TABLE.test(one));
   return closingParameters({
     tee,
-    hasCocoExtension: commandLine.includes('kata.extension.coco.'),
+    hasCocoExtension: commandLine.includes(COCO_EXTENSION),
     verityTable: hasInitrd ? undefined : table?.replace(TABLE, '').replaceAll('"', ''),
   });
 }
@@ -88,6 +91,7 @@ export function checkGuest(
   return {
     isClosed,
     runsAcpiCode: !NO_ACPI_CODE.every((one) => parameters.includes(one)),
+    hasCocoExtension: commandLine.includes(COCO_EXTENSION),
     unknown: others.filter(
       (one) => !KNOWN.some((known) => known.test(one)) && !NO_ACPI_CODE.includes(one),
     ),

@@ -27,7 +27,7 @@ import { recordedCommandLine, withVcpus } from './recorded-line.ts';
 import { countsUpTo, rtmr2Values, snpLaunches, tdxImage, type CommandLineOf } from './registers.ts';
 import { readKataGuest, readShortText, type KataGuest, type ReleaseOptions } from './release.ts';
 import { compareRecorded, unsafe } from './safety.ts';
-import { isBefore, sizingOf } from './settings.ts';
+import { HYPERVISOR, isBefore, sizingOf, Table } from './settings.ts';
 
 /** Options as commander gives them. */
 export interface ReferenceValuesOptions extends ReleaseOptions, PlatformOptions {
@@ -51,6 +51,8 @@ interface Measured extends Pick<MeasuredGuest, 'values' | 'digestsByVcpus'> {
 
 const DEFAULT_OUT = 'guest-image.json';
 const VCPUS_MAX = 512;
+/** Kata's names for the root images and initrds that contain the attestation agent. */
+const CONFIDENTIAL_IMAGE = /-confidential\.(?:img|image|initrd)$/;
 const OPEN_POLICY: string =
   'the image’s default policy is open: a host that withholds the initdata can run any ' +
   'program with valid evidence of a Coordinator or workload, and obtain their secrets';
@@ -80,7 +82,12 @@ export async function kataReferenceValues(
   if (out !== into) await refuseExisting([out]);
   const commandLine = lineOf(1);
   const closure = checkGuest(commandLine, guest.tee, guest.initrd !== undefined);
-  const ofSettings = [...closure.warnings, ...openGuestWarnings(closure, options)];
+  if (closure.isClosed && !closure.hasCocoExtension) requireAttestationAgent(guest);
+  const ofSettings = [
+    ...closure.warnings,
+    ...unknownParameterWarnings(closure),
+    ...openGuestWarnings(closure, options),
+  ];
   const measure = guest.tee === 'snp' ? measureSnp : measureTdx;
   const { warnings: ofPlatform, ...values } = await measure(guest, lineOf, counts, options, clock);
   const kata = `${guest.version}, ${guest.runtime === 'go' ? 'Go runtime' : guest.runtime}`;
@@ -123,6 +130,28 @@ function openGuestWarnings(
   throw unsafe(
     'a command line from a node with the drop-in that is written without --command-line',
     'one without the parameters that close the guest',
+  );
+}
+
+function unknownParameterWarnings({ unknown }: Closure): readonly string[] {
+  if (unknown.length === 0) return [];
+  return [
+    `unknown kernel parameters (${unknown.join(' ')}) may let the host into the guest; ` +
+      'signers will see a missing protection',
+  ];
+}
+
+/**
+ * A guest without the attestation agent applies any initdata.
+ *
+ * @throws CliError CLI_KATA_UNSAFE
+ */
+function requireAttestationAgent(guest: KataGuest): void {
+  const image = Table.of(guest, HYPERVISOR).text(guest.initrd === undefined ? 'image' : 'initrd');
+  if (guest.runtime === 'go' && CONFIDENTIAL_IMAGE.test(image)) return;
+  throw unsafe(
+    'an attestation agent: the extension image coco, or the Go runtime with a *-confidential.img',
+    `${guest.runtime === 'go' ? image : guest.runtime} without the extension`,
   );
 }
 
