@@ -58,6 +58,10 @@ const FILES = '/etc/hosts /etc/hostname /etc/resolv.conf';
 
 /** Each has to be refused. */
 export const ATTACKS_ON_CREATION: readonly Attack[] = [
+  changing('/dev mounted over the mounts below it', ({ OCI }) => {
+    const at = OCI.Mounts.findIndex(({ destination }) => destination === '/dev');
+    OCI.Mounts.push(...OCI.Mounts.splice(at, 1));
+  }),
   ...`${USUAL} ${FILES}`.split(' ').map((place) =>
     changing(`a container without ${place}`, (request) => {
       const mount = mountAt(request, place);
