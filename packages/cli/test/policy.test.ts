@@ -60,6 +60,7 @@ describe('witan policy', () => {
     const user = { UID: 0, GID: 0, AdditionalGids: [0, 65_430], Username: '' };
     const Env = [
       'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
+      'HOSTNAME=web',
       'SPIFFE_ENDPOINT_SOCKET=unix:///witan/workload-api.sock',
     ];
     const exec = (command: string) => ({
