@@ -63,10 +63,10 @@ export async function checkRestoreAfterScale(stage: Stage): Promise<void> {
     await cluster.apply(await extract('five'));
     await cluster.ready(COORDINATORS, 5);
     const argv = ['backup', 'restore', 'shop.backup', '--key', owner.keyFile, '--accept-loss'];
-    await assert.rejects(owner.ask(argv), /CLI_RESTORE_OTHER_INSTALLATION/);
+    assert.match(await failure(owner, argv), /CLI_RESTORE_OTHER_INSTALLATION/);
     const approved = ['--manifest', 'shop/latest-manifest.json', '--owner-key', owner.keyFile];
     assert.match(await owner.ask([...argv, ...approved]), /serving in epoch 2/);
-    await assert.rejects(owner.ask(['doctor']), /witan scale 5/);
+    assert.match(await failure(owner, ['doctor']), /witan scale 5/);
     await owner.witan(['scale', '5']);
     await cluster.ready(COORDINATORS, 5);
     await owner.ask(['doctor']);
@@ -81,6 +81,13 @@ export async function checkRestoreAfterScale(stage: Stage): Promise<void> {
     assert.match(restored, /serving in epoch 3/);
     assert.match(await owner.ask(['verify']), /OWNERS GAVE UP/);
   });
+}
+
+/** The output of a command that must fail. */
+async function failure(owner: Owner, args: readonly string[]): Promise<string> {
+  const { code, stdout, stderr } = await owner.tryWitan([...args, '--endpoint', owner.endpoint]);
+  assert.notEqual(code, 0, stdout);
+  return stdout + stderr;
 }
 
 /** Waits until a running pod has logged a certificate of this generation. */

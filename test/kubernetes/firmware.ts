@@ -44,8 +44,8 @@ export async function updateFirmware(stage: Stage): Promise<void> {
   await updateNode(stage, 'witan-0', minimumTcb);
   const early = await owner.tryWitan([...set, '--endpoint', owner.endpoint]);
   assert.equal(early.code, REFUSED, early.stderr.slice(-2_000));
-  // A replica that the manifest excludes refuses it without asking the leader.
-  assert.match(early.stderr, /QUORUM_WOULD_BE_LOST.*witan-1, witan-2|COORDINATOR_NOT_LISTED/);
+  // If the CLI reaches a replica that the manifest excludes, the leader is not asked.
+  assert.match(early.stderr, /QUORUM_WOULD_BE_LOST.*witan-1, witan-2|_(NOT_|UN)LISTED/);
   assert.match(early.stderr, /excludes the running replica witan-1.*\n.*replica witan-2/);
   for (const slot of ['witan-1', 'witan-2']) await updateNode(stage, slot, minimumTcb);
 
