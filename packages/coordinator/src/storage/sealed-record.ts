@@ -32,9 +32,9 @@ import { CoordinatorError } from '../errors.ts';
 export const SEALED_RECORD_VERSION = 2;
 
 /**
- * `entries`: what the engine appended. `snapshot`: its snapshot. `claims`: see disk-metadata.ts. `keys`:
- * nothing but the list of sealing generations, which a snapshot carries too; it is the public part
- * of both, itself sealed with the seed (keyring.ts), and needed to open what follows.
+ * `entries`: what the engine appended. `snapshot`: its snapshot. `claims`: see disk-metadata.ts.
+ * `keys`: nothing but the list of sealing generations, which a snapshot carries too; it is the
+ * public part of both, itself sealed with the seed (keyring.ts), and needed to open what follows.
  */
 export type SealedRecordKind = 'entries' | 'snapshot' | 'claims' | 'keys';
 
