@@ -39,7 +39,7 @@ export const SLOW: readonly string[] = [
   'packages/floor-keeper/test/etcd.test.ts',
   'packages/initializer/test/{renew,own-cluster,reload,traefik}.test.ts',
   'packages/journal/test/{crash,damage,device-crash}.test.ts',
-  'packages/kubernetes/test/{alerts,attacks,holes}.test.ts',
+  'packages/kubernetes/test/{admission-policy,alerts,attacks,holes}.test.ts',
   'packages/kubernetes/test/images/real-registry.test.ts',
   'packages/kubernetes/test/policy/{agent-outcomes,hosts}.test.ts',
   'packages/raft-ts/test/pack.test.ts',

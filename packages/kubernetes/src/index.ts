@@ -10,6 +10,12 @@ export { KubernetesError, type KubernetesErrorCode, type KubernetesErrorFields }
 export { INITDATA_ANNOTATION, hostDataOf, type CoordinatorSettings } from './initdata.ts';
 export { isLocalhostFixed } from './inject/hosts-check.ts';
 export { isOwnContainer } from './inject/index.ts';
+export {
+  ADMISSION_POLICY,
+  ADMISSION_POLICY_MINOR,
+  ALLOW_UNPROTECTED,
+  admissionPolicy,
+} from './install/admission-policy.ts';
 export { helmChart } from './install/helm.ts';
 export { installation, type Installation } from './install/installation.ts';
 export { deployFiles } from './install/kustomize.ts';
