@@ -84,6 +84,7 @@ const WORKLOAD_FIELDS = [
   'encryptedVolumes',
   'ordinals',
   'importedSecrets',
+  'application',
 ];
 const OWNER_FIELDS = ['name', 'publicKey', 'roles'];
 const OWNER_ROLES: readonly OwnerRole[] = ['update', 'recovery', 'membership', 'auditor'];
@@ -133,6 +134,9 @@ export function* parseManifestSlices(
     (mesh ?? tokenIssuer ?? keyBroker) === undefined
       ? stateVersionOf(copy, [...workloads.values()])
       : 3;
+  const needsFourth =
+    allowQuorumLossAtGeneration !== undefined ||
+    [...workloads.values()].some(({ application }) => application !== undefined);
   yield;
   const content: ManifestContent = {
     bytes: copy,
@@ -144,7 +148,7 @@ export function* parseManifestSlices(
     tokenIssuer,
     keyBroker,
     allowQuorumLossAtGeneration,
-    stateVersion: allowQuorumLossAtGeneration === undefined ? usual : 4,
+    stateVersion: needsFourth ? 4 : usual,
     textBeside: JSON.stringify({
       ...top.value,
       workloads: undefined,
@@ -229,10 +233,12 @@ function parseWorkload(name: string, field: JsonField, parse: ParseReferenceValu
   const object = field.object(WORKLOAD_FIELDS);
   const references = object.required('referenceValues');
   const dnsNames = parseNames(object, 'dnsNames', readDnsName);
+  const application = object.optional('application');
   const entry = {
     name,
+    application: application && readLabel(application),
     referenceValues: parseReferences(references, parse),
-    text: JSON.stringify(field.value),
+    text: JSON.stringify({ ...object.value, application: undefined }),
     referenceTexts: (references.value as readonly JsonValue[]).map(identityOf),
     dnsNames,
     ipAddresses: parseNames(object, 'ipAddresses', readIpAddress, ipAddressKey),
