@@ -38,8 +38,7 @@ export async function restoreFromDisk(
       const from = genesis.members.find((member) => member.nodeId === message.from);
       if (from === undefined) continue;
       const bytes = encodeMessage(message);
-      const { clusterId, epoch, recoveryHash } = cluster;
-      reborn.replica.messagesArrived(from, { clusterId, epoch, recoveryHash }, [bytes]);
+      reborn.replica.messagesArrived(from, cluster, [bytes]);
     }
   });
 }

@@ -347,8 +347,8 @@ export class World {
     const cluster = from.replica.cluster;
     if (target?.alive !== true || cluster === undefined) return false;
     if (this.network.isCut(from, target) && this.diskRandom.chance(0.5)) return false;
-    const { clusterId, epoch, recoveryHash } = cluster;
-    const instance = { clusterId, epoch, recoveryHash };
+    const { clusterId, epoch, recoveryHash, seedDigests } = cluster;
+    const instance = { clusterId, epoch, recoveryHash, seedDigests };
     from.thread.spend(MESSAGE_MS * messages.length);
     const shares =
       messages.length > 1 && this.diskRandom.chance(0.7) ? [messages] : messages.map((m) => [m]);

@@ -1,11 +1,11 @@
 /** The lines to other replicas, over real attested channels. */
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { expect, it } from 'vitest';
-import { clusterId, epoch, Secret, slotName } from '@witan/core';
+import { clusterId, epoch, Secret, sha256Hex, slotName } from '@witan/core';
 import { createIncarnationIdentity, systemClock, type IncarnationIdentity } from '@witan/keys';
 import { PeerService } from '@witan/protocol';
 import { NO_TRANSITION } from '@witan/manifest';
-import type { ArrivedSnapshot, ClusterInstance, Genesis, PeerIdentity } from '@witan/replica';
+import type { ArrivedSnapshot, MessageOrigin, Genesis, PeerIdentity } from '@witan/replica';
 import { nodeIdOf } from '@witan/state-machine';
 import { createAttestedServer, serviceRegistration, type ChannelVerifier } from '@witan/transport';
 import type { PeerClaims } from '../src/evidence/rules.ts';
@@ -28,7 +28,8 @@ function peerOf(slot: string, { id }: IncarnationIdentity, port: number): PeerId
   return { nodeId: nodeIdOf(id), slot: slotName(slot), incarnation: id, address };
 }
 
-const CLUSTER: ClusterInstance = {
+const CLUSTER: MessageOrigin = {
+  seedDigests: [],
   clusterId: clusterId('ab'.repeat(32)),
   epoch: epoch(1),
   recoveryHash: NO_TRANSITION,
@@ -36,15 +37,19 @@ const CLUSTER: ClusterInstance = {
 
 /** A replica that takes messages and snapshots until it is closed. */
 async function serve(identity: IncarnationIdentity) {
-  let arrived: () => void = () => undefined;
-  const exchanged = new Promise<void>((resolve) => {
+  let arrived: (from: PeerIdentity) => void = () => undefined;
+  const exchanged = new Promise<PeerIdentity>((resolve) => {
     arrived = resolve;
   });
   const snapshots = Promise.withResolvers<ArrivedSnapshot>();
   let held = 0;
+  const seeds: (readonly string[])[] = [];
   const member: RaftMember = {
     ...CLUSTER,
-    receive: arrived,
+    receive: (from, _messages, digests) => {
+      seeds.push(digests);
+      arrived(from);
+    },
     refuseForeign: () => undefined,
     expectsSnapshot: () => true,
     receiveSnapshot: snapshots.resolve,
@@ -77,7 +82,7 @@ async function serve(identity: IncarnationIdentity) {
     onEvent: () => undefined,
   });
   const { port } = await server.listen({ host: '127.0.0.1', port: 0 });
-  return { server, port, exchanged, snapshot: snapshots.promise, held: () => held };
+  return { server, port, exchanged, snapshot: snapshots.promise, held: () => held, seeds };
 }
 
 /** A way to a port that breaks as when the machine behind it dies. */
@@ -108,7 +113,11 @@ async function breakable(port: number) {
 }
 
 /** A replica `witan-0` whose settings say where `witan-1` and others are. */
-function networkOf(own: IncarnationIdentity, given: Readonly<Record<string, number>>): PeerNetwork {
+function networkOf(
+  own: IncarnationIdentity,
+  given: Readonly<Record<string, number>>,
+  cluster = CLUSTER,
+): PeerNetwork {
   const addresses = Object.entries(given).map(
     ([slot, port]) => [slotName(slot), `127.0.0.1:${port}`] as const,
   );
@@ -116,7 +125,7 @@ function networkOf(own: IncarnationIdentity, given: Readonly<Record<string, numb
     self: peerOf('witan-0', own, 1),
     addresses: new Map(addresses),
     connect: attestedPeers({ identity: channelOf(own), prover, verifier: () => verifier }),
-    cluster: () => CLUSTER,
+    cluster: () => cluster,
     onLost: () => undefined,
     onEvent: () => undefined,
   });
@@ -127,6 +136,24 @@ async function sent(network: PeerNetwork, peer: PeerIdentity): Promise<void> {
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
 }
+
+it('tells the receiver of each batch which seeds its sender holds (I12)', async () => {
+  const [own, other] = [createIncarnationIdentity(), createIncarnationIdentity()];
+  const { server, port, seeds } = await serve(other);
+  const [before, after] = [[sha256Hex('01'.repeat(32))], [sha256Hex('02'.repeat(32))]];
+  const cluster = { ...CLUSTER };
+  const network = networkOf(own, { 'witan-1': port }, cluster);
+  try {
+    for (const [at, digests] of [before, before, after].entries()) {
+      cluster.seedDigests = digests;
+      await sent(network, peerOf('witan-1', other, port));
+      await expect.poll(() => seeds[at], { timeout: 30_000 }).toEqual(digests);
+    }
+  } finally {
+    network.close();
+    await server.close(0);
+  }
+});
 
 it('attests members before the first message, and again when a connection breaks', async () => {
   const [own, other] = [createIncarnationIdentity(), createIncarnationIdentity()];

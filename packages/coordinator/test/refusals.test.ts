@@ -46,7 +46,7 @@ it('each kind of refusal has a counter and a line of its own', () => {
   ]);
   expect(counters.snapshot()).toMatchObject({
     clones_refused: 1,
-    zombies_refused: 1,
+    zombies_refused: 2,
     foreign_slots_refused: 1,
     foreign_clusters_refused: 1,
     foreign_epochs_refused: 1,

@@ -13,7 +13,7 @@ import {
 } from '@witan/core';
 import { FLOOR_KEEPER_GIVEN_UP, NO_TRANSITION } from '@witan/manifest';
 import { testKey } from '@witan/manifest/testing';
-import { replayDurableLog } from '@witan/replica';
+import { SeedRing, replayDurableLog } from '@witan/replica';
 import { STATE_VERSION, StateMachine, nodeIdOf } from '@witan/state-machine';
 import {
   applyNext,
@@ -44,8 +44,8 @@ const thiefAt = (slot: string) => ({
 });
 const parsing = { parseManifest: parse, crypto: nodeCrypto };
 
-/** Two manifests, then a second seed. */
-async function rotated() {
+/** Two manifests, and a second seed that every member holds. */
+async function prepared() {
   const world = new StolenSeedWorld();
   for (const slot of SLOTS) world.start(slot);
   await world.scheduler.run(20_000, () => world.leader() !== undefined);
@@ -67,10 +67,18 @@ async function rotated() {
   await world.order(seedCommand(state()));
   const { candidate } = state().rotations.seeds;
   if (candidate === undefined) throw new Error('no next seed');
+  return { world, clusterId, first, candidate, old };
+}
+
+/** The same, with the second seed active. */
+async function rotated() {
+  const before = await prepared();
+  const { world } = before;
+  const state = () => world.leading().state.machine;
   await world.order(seedCommand(state()));
   expect(state().rotations.seeds.number).toBe(2);
   const second = copyOf(world.leading().seeds.current.seed);
-  return { world, clusterId, first, second, candidate, old, newest: state() };
+  return { ...before, second, newest: state() };
 }
 
 /** A history with the thief as its owner, which ends in a link to the real second seed. */
@@ -157,6 +165,46 @@ describe('a thief of the former seed (I12)', () => {
     await world.scheduler.run(2_000, () => world.fatal.length > 0);
     expect(cluster.state.machine.head).toBe(newest.head);
     expect(world.fatal).toMatchObject([{ fields: { expected: 2, found: 1 } }]);
+  });
+
+  it('reaches no member through a genuine replica that it has given a forged log', async () => {
+    const { world, clusterId, first } = await rotated();
+    const member = world.live().find((node) => node !== world.leader());
+    const cluster = member?.replica.cluster;
+    if (member === undefined || cluster === undefined) throw new Error('no follower');
+    const from = thiefAt('witan-1');
+    const ids = { from: nodeId(from.nodeId), to: nodeId(member.self.nodeId) };
+    const append = encodeMessage(makeMessage({ type: 'MsgApp', ...ids, term: 99 }));
+    const forged = new SeedRing(nodeCrypto, clusterId, first);
+    forged.hold(new Secret(new Uint8Array(32)));
+    cluster.receive(from, [append], forged.digests);
+    expect(cluster.status().term).toBeLessThan(99);
+    expect(world.events.at(-1)).toContain('without the active seed refused');
+    cluster.receive(from, [append], cluster.seedDigests);
+    expect(cluster.status().term).toBe(99);
+  });
+
+  it('gets no next seed through a replica that has another active seed', async () => {
+    const { world, clusterId } = await prepared();
+    const leader = world.leading();
+    const other = new SeedRing(nodeCrypto, clusterId, new Secret(new Uint8Array(32)));
+    const [seed] = leader.seeds.candidates;
+    const cluster = world.live().find((node) => node !== world.leader())?.replica.cluster;
+    if (seed === undefined || cluster === undefined) throw new Error('no next seed');
+    const deliver = ([activeDigest]: typeof leader.seedDigests) =>
+      cluster.seedRotation.delivered(
+        {
+          clusterId,
+          epoch: leader.epoch,
+          recoveryHash: leader.recoveryHash,
+          number: 2,
+          seed,
+          activeDigest,
+        },
+        leader.leader()?.incarnation ?? incarnation,
+      );
+    expect(deliver(other.digests).code).toBe('ANOTHER_SEED');
+    expect(deliver(leader.seedDigests).accepted).toBe(true);
   });
 
   it('keeps no replica from joining before that seed is retired', async () => {

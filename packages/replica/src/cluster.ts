@@ -30,7 +30,7 @@ import type { MessageSink } from './engine/message-sink.ts';
 import type { ConnectionLoss } from './engine/leader-watch.ts';
 import { RaftEngine } from './engine/raft-engine.ts';
 import type { ReusedLog } from './engine/start.ts';
-import type { ClusterInstance, PeerIdentity } from './identity.ts';
+import type { ClusterInstance, MessageOrigin, PeerIdentity } from './identity.ts';
 import { Admission } from './membership/admission.ts';
 import { ChangeLock } from './membership/change-lock.ts';
 import { Directory } from './membership/directory.ts';
@@ -80,7 +80,7 @@ export interface ClusterEntry extends ClusterInstance {
 }
 
 /** One incarnation takes part in one instance of a cluster, once (I2). */
-export class Cluster implements ClusterInstance {
+export class Cluster implements MessageOrigin {
   readonly clusterId: ClusterId;
   readonly epoch: Epoch;
   readonly recoveryHash: Sha256Hex;
@@ -206,6 +206,10 @@ export class Cluster implements ClusterInstance {
     return this.seeds.encode(false);
   }
 
+  get seedDigests(): readonly Sha256Hex[] {
+    return this.seeds.digests;
+  }
+
   get slots(): readonly SlotName[] {
     return this.state.machine.slots;
   }
@@ -276,8 +280,15 @@ export class Cluster implements ClusterInstance {
     };
   }
 
-  /** Raft messages from an attested peer that speaks for this cluster. */
-  receive(from: PeerIdentity, messages: readonly Uint8Array[]): void {
+  /**
+   * Raft messages from an attested peer that speaks for this cluster. Whoever knows a previous seed
+   * can admit a genuine replica and give it a forged log, but not the active seed (I12).
+   */
+  receive(from: PeerIdentity, messages: readonly Uint8Array[], seeds: readonly Sha256Hex[]): void {
+    if (seeds.length > 0 && !this.seeds.isSharedWith(seeds)) {
+      this.#refusals.note('seed', from);
+      return;
+    }
     if (!this.#meet(from)) return;
     this.versions.heard(from);
     for (const message of messages) this.engine.receive(from.nodeId, message);
@@ -293,9 +304,15 @@ export class Cluster implements ClusterInstance {
     if (this.#meet(from)) this.engine.receiveSnapshot(from.nodeId, message, state);
   }
 
-  /** Takes the members from a repeated admission, if its sender has the current seeds. */
-  admittedAgain(members: readonly PeerIdentity[], seed: SeedBundle): void {
+  /**
+   * Takes the members from a repeated admission, if its sender has the current seeds.
+   *
+   * @returns false if a seed rotation separates this replica from the sender
+   */
+  admittedAgain(members: readonly PeerIdentity[], seed: SeedBundle): boolean {
     if (bytesEqual(seed.expose(), this.seeds.encode().expose())) this.#namedMembers = members;
+    const { digests } = new SeedRing(this.#replica.crypto, this.clusterId, seed);
+    return this.seeds.isSharedWith(digests);
   }
 
   /** An attested replica spoke for another cluster, or for another epoch of this one. */

@@ -30,6 +30,12 @@ export interface ClusterInstance {
   readonly recoveryHash: Sha256Hex;
 }
 
+/** The cluster instance that Raft messages belong to, and the seeds that their sender holds. */
+export interface MessageOrigin extends ClusterInstance {
+  /** See `SeedRing.digests`. Empty for a release that does not send them. */
+  readonly seedDigests: readonly Sha256Hex[];
+}
+
 /** Whether both are the same. */
 export function isSameInstance(left: ClusterInstance, right: ClusterInstance): boolean {
   return (

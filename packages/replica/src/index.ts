@@ -43,6 +43,7 @@ export {
   isSameInstance,
   type Answer,
   type ClusterInstance,
+  type MessageOrigin,
   type PeerIdentity,
 } from './identity.ts';
 export type { JoinAnswer, JoinRefusal, JoinRequest } from './membership/join.ts';
@@ -86,6 +87,7 @@ export { sleep, within } from './scheduler.ts';
 export type { Scheduler } from './scheduler.ts';
 export type { KeyGenerations, Keyring } from './seeds/keyring.ts';
 export {
+  SeedRing,
   decodeSeeds,
   encodeSeeds,
   seedDigest,

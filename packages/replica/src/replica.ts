@@ -20,7 +20,12 @@ import { instanceBegunBy, refuseGenesis, type Genesis } from './discovery/genesi
 import type { PeerStatus, PeerStatusKind } from './discovery/peer-status.ts';
 import { isLed, isSuperseded, probePeers, wasReplaced } from './discovery/probe-peers.ts';
 import { ReplicaError } from './errors.ts';
-import { isSameInstance, type ClusterInstance, type PeerIdentity } from './identity.ts';
+import {
+  isSameInstance,
+  type ClusterInstance,
+  type MessageOrigin,
+  type PeerIdentity,
+} from './identity.ts';
 import {
   answerJoin,
   askToJoin,
@@ -164,10 +169,10 @@ export class Replica {
 
   messagesArrived(
     from: PeerIdentity,
-    instance: ClusterInstance,
+    origin: MessageOrigin,
     messages: readonly Uint8Array[],
   ): void {
-    if (this.#isIn(instance)) this.#cluster?.receive(from, messages);
+    if (this.#isIn(origin)) this.#cluster?.receive(from, messages, origin.seedDigests);
   }
 
   /** See `RecoveryParticipation.noticed`. */
@@ -379,7 +384,9 @@ export class Replica {
   async #admitted(answer: JoinAnswer & { readonly kind: 'admitted' }): Promise<void> {
     // Entering a cluster twice would lose term and vote (I2). A replica that is readmitted under
     // the same identity keeps its memory and continues to wait for the state.
-    if (this.#isIn(answer)) this.#cluster?.admittedAgain(answer.members, answer.seed);
+    if (this.#isIn(answer) && !this.#cluster?.admittedAgain(answer.members, answer.seed)) {
+      this.#remove('the leader has another active seed');
+    }
     if (this.#isIn(answer) || !this.#custody.mayEnter(answer.clusterId)) return;
     this.#event('admitted as a learner', { clusterId: answer.clusterId, epoch: answer.epoch });
     if (this.#hasLeft(answer)) {

@@ -29,10 +29,10 @@ it('takes its log only from members named by a holder of the current seed (I12)'
   const stranger = { slot: slotName('witan-0'), incarnation, nodeId, address: '' };
   expect(cluster.expectsSnapshot(leader.self)).toBe(true);
   expect(cluster.expectsSnapshot(stranger)).toBe(false);
-  cluster.receive(stranger, []);
+  cluster.receive(stranger, [], cluster.seedDigests);
   expect(cluster.peer(nodeId)).toBeUndefined();
-  cluster.admittedAgain([stranger], new Secret(new Uint8Array(32)));
+  expect(cluster.admittedAgain([stranger], new Secret(new Uint8Array(32)))).toBe(false);
   expect(cluster.expectsSnapshot(stranger)).toBe(false);
-  cluster.admittedAgain([stranger], cluster.seeds.encode());
+  expect(cluster.admittedAgain([stranger], cluster.seeds.encode())).toBe(true);
   expect(cluster.expectsSnapshot(stranger)).toBe(true);
 });

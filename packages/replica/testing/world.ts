@@ -34,7 +34,7 @@ import {
   type SnapshotParcel,
   type SnapshotOutcome,
   type DurableState,
-  type ClusterInstance,
+  type MessageOrigin,
 } from '@witan/replica';
 import type { SeedRotation } from '../src/seeds/seed-rotation.ts';
 import { plainKeyring } from './plain-keyring.ts';
@@ -360,15 +360,15 @@ export class World {
   #carry(
     from: PeerIdentity,
     to: PeerIdentity,
-    arrive: (node: Node | undefined, instance: ClusterInstance) => void,
+    arrive: (node: Node | undefined, instance: MessageOrigin) => void,
   ): boolean {
     const cluster = this.nodes.find((node) => node.self === from)?.replica.cluster;
     if (cluster === undefined) return false;
     const delayMs = 1 + ((this.#random.bytes(1)[0] ?? 0) % 3);
     this.scheduler.after(delayMs, () => {
-      const { clusterId, epoch, recoveryHash } = cluster;
+      const { clusterId, epoch, recoveryHash, seedDigests } = cluster;
       const node = this.#isThere(from, to) ? this.#find(to.slot, from.slot) : undefined;
-      arrive(node, { clusterId, epoch, recoveryHash });
+      arrive(node, { clusterId, epoch, recoveryHash, seedDigests });
     });
     return true;
   }

@@ -20,7 +20,7 @@ import { PeerService } from '@witan/protocol';
 import {
   LogChain,
   RaftEngine,
-  type ClusterInstance,
+  type MessageOrigin,
   type DurableLog,
   type EngineTuning,
   type PeerIdentity,
@@ -69,7 +69,8 @@ export interface ReplicaFigures {
   readonly events: readonly string[];
 }
 
-const CLUSTER: ClusterInstance = {
+const CLUSTER: MessageOrigin = {
+  seedDigests: [],
   clusterId: clusterId('be'.repeat(32)),
   epoch: epoch(1),
   recoveryHash: sha256Hex('0'.repeat(64)),

@@ -5,6 +5,7 @@ import type { CounterName, EventLog, Metrics } from '@witan/telemetry';
 const COUNTERS: ReadonlyMap<string, CounterName> = new Map([
   [REFUSAL_EVENTS.clone, 'clones_refused'],
   [REFUSAL_EVENTS.zombie, 'zombies_refused'],
+  [REFUSAL_EVENTS.seed, 'zombies_refused'],
   [REFUSAL_EVENTS.slot, 'foreign_slots_refused'],
   [REFUSAL_EVENTS.cluster, 'foreign_clusters_refused'],
   [REFUSAL_EVENTS.epoch, 'foreign_epochs_refused'],

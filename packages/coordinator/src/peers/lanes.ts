@@ -1,5 +1,5 @@
 /** The Raft streams on a connection to one peer: one per lane, each naming its cluster once. */
-import { fromHex } from '@witan/core';
+import { fromHex, type Sha256Hex } from '@witan/core';
 import type { ClusterInstance, Genesis, Lane, PeerIdentity, SeedReceipt } from '@witan/replica';
 import type { PeerConnection } from './attested-peers.ts';
 import type { Outbox } from './outbox.ts';
@@ -61,15 +61,18 @@ export function originOf(
   };
 }
 
-/** The batches of a stream. The first one identifies the sender. */
+/** The batches of a stream. The first identifies the sender; seed digests are sent on a change. */
 export async function* requestsOf(
   first: Origin,
   outbox: Outbox,
-): AsyncGenerator<{ messages: Uint8Array[] } & Partial<Origin>> {
-  let isFirst = true;
+  digestsNow: () => readonly Sha256Hex[],
+): AsyncGenerator<{ messages: Uint8Array[]; seedDigests: Uint8Array[] } & Partial<Origin>> {
+  let sent: readonly Sha256Hex[] | undefined;
   for await (const messages of outbox) {
-    yield isFirst ? { ...first, messages: [...messages] } : { messages: [...messages] };
-    isFirst = false;
+    const [before, digests] = [sent, digestsNow()];
+    sent = digests;
+    const seedDigests = digests === before ? [] : digests.map((digest) => fromHex(digest));
+    yield { ...(before === undefined && first), messages: [...messages], seedDigests };
   }
 }
 

@@ -18,7 +18,6 @@ import { PeerService, type LeadRequestSchema } from '@witan/protocol';
 import {
   isSameInstance,
   type Answer,
-  type ClusterInstance,
   type ConfirmAnswer,
   type ConfirmRequest,
   type ConnectionLoss,
@@ -26,6 +25,7 @@ import {
   type JoinAnswer,
   type JoinRequest,
   type Lane,
+  type MessageOrigin,
   type PeerCalls,
   type PeerIdentity,
   type RecoveryNotice,
@@ -76,7 +76,7 @@ export interface NetworkOptions {
   /** Opens a channel, which identifies the authenticated incarnation of the peer. */
   readonly connect: (address: string, signal: AbortSignal) => Promise<PeerConnection>;
   /** The cluster that this replica belongs to, for the first batch of a stream. */
-  readonly cluster: () => ClusterInstance | undefined;
+  readonly cluster: () => MessageOrigin | undefined;
   /** The members to stay connected to, so that an election does not wait for a handshake. */
   readonly members?: () => readonly PeerIdentity[];
   readonly onLost: (peer: PeerIdentity, loss: ConnectionLoss) => void;
@@ -325,10 +325,11 @@ export class PeerNetwork implements PeerCalls {
   }
 
   #openStream(to: PeerIdentity, line: PeerLink, lane: Lane): Outbox | undefined {
-    const first = originOf(this.#options.self, this.#options.cluster());
-    if (first === undefined) return undefined;
+    const cluster = this.#options.cluster();
+    if (cluster === undefined) return undefined;
+    const first = originOf(this.#options.self, cluster);
     const outbox = new Outbox();
-    const requests = requestsOf(first, outbox);
+    const requests = requestsOf(first, outbox, () => cluster.seedDigests);
     const responses = line.connection.stream(PeerService.method.exchange, requests);
     line.lanes[lane] = outbox;
     void this.#drain(responses, to, { line, lane, outbox });

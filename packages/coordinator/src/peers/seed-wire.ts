@@ -1,6 +1,6 @@
 /** Wire encoding of the delivery of the next seed to a member. */
 import { create } from '@bufbuild/protobuf';
-import { clusterId, epoch, fromHex, toHex } from '@witan/core';
+import { clusterId, epoch, fromHex, sha256Hex, toHex } from '@witan/core';
 import { seedFromBytes } from '@witan/keys';
 import { DeliverSeedRequestSchema, type DeliverSeedRequest } from '@witan/protocol';
 import type { SeedDelivery } from '@witan/replica';
@@ -16,6 +16,7 @@ export function seedDeliveryToWire(delivery: SeedDelivery): DeliverSeedRequest {
     opening: openingToWire(delivery.recoveryHash),
     number: BigInt(delivery.number),
     seed: Uint8Array.from(delivery.seed.expose()),
+    activeDigest: fromHex(delivery.activeDigest ?? ''),
   });
 }
 
@@ -30,5 +31,6 @@ export function seedDeliveryFromWire(wire: DeliverSeedRequest): SeedDelivery {
     recoveryHash: openingFromWire(wire.opening),
     number: toNumber(wire.number),
     seed,
+    ...(wire.activeDigest.byteLength > 0 && { activeDigest: sha256Hex(toHex(wire.activeDigest)) }),
   };
 }

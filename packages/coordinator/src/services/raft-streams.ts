@@ -2,7 +2,7 @@
  * The incoming Raft streams: one per message lane, and separate ones for snapshots. Each is
  * attributed to the identity that its channel authenticated (I1).
  */
-import type { ClusterId, Epoch } from '@witan/core';
+import { sha256Hex, toHex, type ClusterId, type Epoch, type Sha256Hex } from '@witan/core';
 import type { PeerService } from '@witan/protocol';
 import {
   isSameInstance,
@@ -18,7 +18,7 @@ import { idleScheduler } from '../scheduler.ts';
 
 /** The receiver of incoming Raft messages and snapshots. */
 export interface RaftMember extends ClusterInstance {
-  receive(from: PeerIdentity, messages: readonly Uint8Array[]): void;
+  receive(from: PeerIdentity, messages: readonly Uint8Array[], seeds: readonly Sha256Hex[]): void;
   /** Records a message from a replica of another cluster or epoch. */
   refuseForeign(from: PeerIdentity, clusterId: ClusterId, epoch: Epoch): void;
   /** Whether a snapshot from that peer would be processed. */
@@ -52,6 +52,7 @@ export function raftStreams<Claims>(
   return {
     exchange: async function* (requests, { peer }) {
       let sender: readonly [PeerIdentity, ClusterInstance] | undefined;
+      let seeds: readonly Sha256Hex[] = [];
       for await (const request of requests) {
         if (sender === undefined) {
           const from = memberFromWire(request.self);
@@ -59,10 +60,12 @@ export function raftStreams<Claims>(
           if (from.incarnation !== peer.spkiSha256) throw notYourself();
           sender = [from, lifeFromWire(request)];
         }
+        const { seedDigests } = request;
+        if (seedDigests.length > 0) seeds = seedDigests.map((bytes) => sha256Hex(toHex(bytes)));
         const [from, life] = sender;
         const found = find(life);
         if (found === undefined) member()?.refuseForeign(from, life.clusterId, life.epoch);
-        else found.receive(from, request.messages);
+        else found.receive(from, request.messages, seeds);
       }
       yield* [];
     },

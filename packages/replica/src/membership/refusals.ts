@@ -17,6 +17,8 @@ export const REFUSAL_EVENTS = {
   cluster: 'messages of another cluster refused',
   /** An attested replica speaks for another epoch of this cluster. */
   epoch: 'messages of another epoch refused',
+  /** An attested replica holds neither this replica's active seed nor its next one. */
+  seed: 'messages of a replica without the active seed refused',
   /** A joining replica does not support the cluster's state version. */
   version: 'join request with an older state version refused',
 } as const;

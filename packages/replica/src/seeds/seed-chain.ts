@@ -148,6 +148,7 @@ export class SeedRing {
   #seeds: readonly HeldSeed[];
   #usableFrom: number;
   #candidates: readonly Secret[];
+  #digests: readonly Sha256Hex[] | undefined;
 
   /** @throws ReplicaError REPLICA_SEEDS_MALFORMED */
   constructor(crypto: Pick<Crypto, 'hash'>, clusterId: ClusterId, seed: SeedBundle) {
@@ -176,6 +177,24 @@ export class SeedRing {
     return this.#candidates;
   }
 
+  /** Digests of the active seed, then of the candidates. The same array until they change. */
+  get digests(): readonly Sha256Hex[] {
+    const { number, seed } = this.current;
+    this.#digests ??= [
+      this.#digest(number, seed),
+      ...this.#candidates.map((candidate) => this.#digest(number + 1, candidate)),
+    ];
+    return this.#digests;
+  }
+
+  /**
+   * Whether a peer with these digests is on the same side of every seed rotation. Members always
+   * are, because a seed is activated only once all of them hold it as a candidate.
+   */
+  isSharedWith(digests: readonly Sha256Hex[]): boolean {
+    return this.digests.some((digest) => digests.includes(digest));
+  }
+
   /** A seed to derive from; undefined where it is not held, or retired. */
   of(number: number): Secret | undefined {
     if (number < this.#usableFrom) return undefined;
@@ -195,6 +214,7 @@ export class SeedRing {
   hold(candidate: Secret): void {
     if (this.#candidates.some((known) => known.equals(candidate))) return;
     this.#candidates = [...this.#candidates, candidate].slice(-CANDIDATES_MAX);
+    this.#digests = undefined;
   }
 
   /** The candidate that the state names. */
@@ -214,6 +234,7 @@ export class SeedRing {
     if (held === undefined) {
       this.#seeds = [...this.#seeds, { number, seed }];
       this.#candidates = [];
+      this.#digests = undefined;
     }
     return { number, seed };
   }
@@ -235,6 +256,7 @@ export class SeedRing {
   forgetLater(number: number): void {
     this.#seeds = this.#seeds.filter((held) => held.number <= number);
     this.#usableFrom = Math.min(this.#usableFrom, number);
+    this.#digests = undefined;
   }
 
   #digest(number: number, seed: Secret): Sha256Hex {

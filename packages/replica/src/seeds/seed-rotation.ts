@@ -14,6 +14,7 @@ import {
   type Crypto,
   type IncarnationId,
   type Random,
+  type Sha256Hex,
   type SlotName,
 } from '@witan/core';
 import { seedCommitment } from '@witan/manifest';
@@ -30,6 +31,8 @@ export interface SeedDelivery extends ClusterInstance {
   readonly number: number;
   /** 32 bytes. */
   readonly seed: Secret;
+  /** Digest of the sender's active seed. Absent from releases that do not send it. */
+  readonly activeDigest?: Sha256Hex | undefined;
 }
 
 /** A member's confirmation that it holds the seed, or its reason for refusing. */
@@ -93,6 +96,9 @@ export class SeedRotation {
     if (delivery.seed.byteLength !== SEED_BYTES) return refused('SEED_MALFORMED');
     // This replica has not applied that far yet; the leader retries.
     if (phase !== 'prepared' || delivery.number !== number + 1) return refused('NOT_PREPARED');
+    // The state of a replica without the leader's seed may be forged, and so may its manifest.
+    const [own] = this.#options.seeds.digests;
+    if ((delivery.activeDigest ?? own) !== own) return refused('ANOTHER_SEED');
     const digest = seedDigest(this.#options.crypto, clusterId, delivery.number, delivery.seed);
     const isHeld = members.some(({ incarnation }) => candidate?.holders.includes(incarnation));
     if (isHeld && candidate?.digest !== digest) return refused('CANDIDATE_KNOWN');
@@ -134,10 +140,11 @@ export class SeedRotation {
       peer.incarnation === self.incarnation ||
       this.#confirmed.has(`${digest}/${peer.incarnation}`) ||
       (isHolder(peer) && known?.digest === digest);
+    const delivery = { ...instance, number, seed, activeDigest: this.#options.seeds.digests[0] };
     await Promise.all(
       members
         .filter((peer) => !isConfirmed(peer))
-        .map((peer) => this.#deliver(peer, { ...instance, number, seed }, digest)),
+        .map((peer) => this.#deliver(peer, delivery, digest)),
     );
     const now = state();
     if (now.rotations.seeds.phase !== 'prepared' || !now.members.every(isConfirmed)) return;

@@ -470,6 +470,14 @@ export declare type ExchangeRequest = Message<"witan.peer.v1.ExchangeRequest"> &
    * @generated from field: bytes opening = 5;
    */
   opening: Uint8Array;
+
+  /**
+   * Digests of the sender's active seed and of its candidates for the next one. In the first batch,
+   * and whenever they change. Releases before 0.3.0 send none.
+   *
+   * @generated from field: repeated bytes seed_digests = 6;
+   */
+  seedDigests: Uint8Array[];
 };
 
 /**
@@ -1422,6 +1430,13 @@ export declare type DeliverSeedRequest = Message<"witan.peer.v1.DeliverSeedReque
    * @generated from field: bytes seed = 5;
    */
   seed: Uint8Array;
+
+  /**
+   * Digest of the sender's active seed. Empty from releases before 0.3.0.
+   *
+   * @generated from field: bytes active_digest = 6;
+   */
+  activeDigest: Uint8Array;
 };
 
 /**
