@@ -59,7 +59,13 @@ import {
   type ChangeSecretsRequest,
   type SecretList,
 } from './secrets.ts';
-import { sendManifest, type SetManifestRequest, type SetManifestResult } from './set-manifest.ts';
+import {
+  askAboutManifest,
+  sendManifest,
+  type CheckManifestRequest,
+  type SetManifestRequest,
+  type SetManifestResult,
+} from './set-manifest.ts';
 import { whileResponsive } from './stalls.ts';
 import {
   fetchRevocations,
@@ -111,6 +117,12 @@ export interface Client extends VolumeCalls {
   getFirstTransition(): Promise<Transition>;
   /** Sets a manifest. Retries with the same request key until it gets a response. */
   setManifest(request: SetManifestRequest): Promise<SetManifestResult>;
+  /**
+   * Fails as `setManifest` would, except for missing approvals and the quorum. Changes nothing.
+   *
+   * @returns what the cluster could not check, in words
+   */
+  checkManifest(request: CheckManifestRequest): Promise<readonly string[]>;
   /** Adds one owner's approval to a change. Retries with the same request key. */
   approve(request: ApproveRequest): Promise<ApproveResult>;
   /**
@@ -291,6 +303,10 @@ class CoordinatorClient implements Client {
       (attempt) => sendManifest(attempt, request, requestKey, this.#anchors, settings),
       { pins: true, manifestOf: ({ mark }) => ({ mark, manifest: request.manifest }) },
     );
+  }
+
+  checkManifest(request: CheckManifestRequest): Promise<readonly string[]> {
+    return this.#run((attempt) => askAboutManifest(attempt, request, this.#connector.settings));
   }
 
   approve(request: ApproveRequest): Promise<ApproveResult> {

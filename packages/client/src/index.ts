@@ -39,7 +39,11 @@ export type {
   ShareSubmission,
   SubmittedShare,
 } from './recovery.ts';
-export type { SetManifestRequest, SetManifestResult } from './set-manifest.ts';
+export type {
+  CheckManifestRequest,
+  SetManifestRequest,
+  SetManifestResult,
+} from './set-manifest.ts';
 export type {
   RefusedAttestation,
   ReplicaMember,
