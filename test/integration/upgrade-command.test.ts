@@ -225,6 +225,21 @@ it('does not go back to the Coordinators of outdated reference values', async ()
   expect(await witan(1, 'upgrade', ...outdated, ...both(), ...endpoints())).toContain('outdated');
 });
 
+it('lowers the minimum firmware level only with --allow-downgrade (I15)', async () => {
+  const guest = await readFile(path('guest.json'), 'utf8');
+  await writeFile(path('lower.json'), guest.replace(/"microcode":\d+/, '"microcode":1'));
+  const lower = [
+    'upgrade',
+    '--dry-run',
+    '--image',
+    IMAGE,
+    '--reference-values-from',
+    path('lower.json'),
+  ];
+  expect(await change(2, ...lower)).toMatch(/CLI_DOWNGRADE_REFUSED[^]*microcode/);
+  await change(0, ...lower, '--allow-downgrade');
+});
+
 it('applies fewer replicas only after the others have left, and after older pods', async () => {
   const keep = ['--keep', path('work', 'manifest.json'), '--any-cluster'];
   await generateAndSet('made', ...keep);

@@ -11,14 +11,16 @@ import {
   unixMillis,
   utf8,
 } from '@witan/core';
-import { FLOOR_KEEPER_GIVEN_UP, NO_TRANSITION } from '@witan/manifest';
+import { FLOOR_KEEPER_GIVEN_UP, NO_TRANSITION, approvalBytes } from '@witan/manifest';
 import { testKey } from '@witan/manifest/testing';
 import { SeedRing, replayDurableLog } from '@witan/replica';
 import { STATE_VERSION, StateMachine, nodeIdOf } from '@witan/state-machine';
 import {
   applyNext,
+  approvalOf,
   manifestBytes,
   nodeCrypto,
+  owner,
   parse,
   useVersion,
 } from '@witan/state-machine/testing';
@@ -260,4 +262,27 @@ it('offers owners no new cluster whose seed its sender has chosen (I12)', async 
     expect(replica.phase()).toBe('joining');
     expect(() => clusterOf({ replica } as ServiceContext)).toThrow('has no state yet');
   }
+});
+
+it('stays sealed if the recovered state cannot take the approved manifest (I13)', async () => {
+  const { world, second, newest: state } = await rotated();
+  const manifest = manifestBytes({ 'workloads/web/dnsNames': ['web.example'] });
+  const { clusterId, head: previousTransition } = state;
+  const subject = { clusterId, previousTransition, manifestDigest: parse(manifest).digest };
+  const nextManifest = { manifest, approvals: [approvalOf(owner, approvalBytes(subject))] };
+  world.stolen = { seed: second, clusterId };
+  const survivor = world.at('witan-0');
+  for (const slot of SLOTS.slice(1)) world.kill(world.at(slot));
+  await world.scheduler.run(8_000);
+  const share = new Secret(utf8('a share'));
+  survivor.replica.submitShare({
+    share,
+    floor: state.floor(),
+    acceptMissing: slots.slice(1),
+    nextManifest,
+  });
+  // This world's replicas can make no command from a manifest.
+  await world.scheduler.run(20_000);
+  expect(survivor.replica.recoveryProgress()?.obstacle).toEqual({ code: 'MANIFEST_REFUSED' });
+  expect(world.leader()).toBeUndefined();
 });
