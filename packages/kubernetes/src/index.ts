@@ -76,6 +76,7 @@ export {
 export * from './images/index.ts';
 export { readConfig, type WorkloadRule } from './adapt/config.ts';
 export { markHeld, type SecretRule } from './held/secrets.ts';
+export { placeholderIn, SOPS, type Placeholder } from './checks/placeholders.ts';
 export { secretKeysIn, type SecretKey } from './held/values.ts';
 export { imagesOfDeployment, imageUses, withImages } from './adapt/image-uses.ts';
 export { selectPods } from './adapt/select.ts';

@@ -49,6 +49,8 @@ export interface TransformSettings extends InjectionSettings {
   readonly namespace: string;
   /** `name:port` of the key broker; undefined if the Coordinators have none. */
   readonly keyBroker?: string | undefined;
+  /** The guests' kernel command lines by runtime class, as far as they are known. */
+  readonly commandLines?: ReadonlyMap<string, string> | undefined;
   /** Takes the place of every confidential runtime class. */
   readonly runtimeClassName?: string;
   /** The configuration of every image; a missing one is an error. Undefined: no guest policies. */

@@ -237,6 +237,7 @@ async function prepare(
   const settingsWith = (binding: BindingSettings): TransformSettings => ({
     images,
     keyBroker: keyBrokerEndpoint(options, values),
+    commandLines: new Map(values.guests?.map((one) => [one.runtimeClass, one.commandLine])),
     strict: options.strict === true,
     mesh: options.mesh === true,
     formerMesh: former?.mesh,

@@ -2,16 +2,20 @@
 import {
   locatorOf,
   markHeld,
+  placeholderIn,
   readConfig,
   readSources,
   secretKeysIn,
+  SOPS,
   type SecretKey,
 } from '@witan/kubernetes';
 import { CliError } from '../errors.ts';
 import { readText } from '../files.ts';
 import { readDeployment } from '../generate/deployment-files.ts';
+import type { Printer } from '../printer.ts';
 import { Problems } from '../problems.ts';
 import { unknownName } from '../unknown-name.ts';
+import { unresolved, valueNotes } from './value-checks.ts';
 import type { ValueOptions, Values } from './values.ts';
 
 /**
@@ -22,8 +26,12 @@ export async function readKubernetesValues(
   file: readonly string[],
   options: ValueOptions,
   wanted: string | readonly string[] | undefined,
+  printer?: Pick<Printer, 'note'>,
 ): Promise<Values> {
   const keys = chosen(await readKeys(file, options), wanted);
+  for (const { name, placeholder } of keys) {
+    if (placeholder?.isCertain === true) throw unresolved(name, placeholder);
+  }
   const malformed = keys.find(({ isValid }) => !isValid);
   if (malformed !== undefined) {
     const message = 'a value in data is not base64; encode it, or move it to stringData';
@@ -33,6 +41,9 @@ export async function readKubernetesValues(
     if (own.some(({ value }) => value.byteLength > 0)) continue;
     const message = 'the Secret has only empty values; use the input of witan generate';
     throw new CliError('CLI_USAGE', message, { fields: { secret } });
+  }
+  for (const { name, value, placeholder } of keys) {
+    for (const note of valueNotes(`The value of ${name}`, value, placeholder)) printer?.note(note);
   }
   return new Map(keys.map(({ name, value }) => [name, value]));
 }
@@ -51,6 +62,9 @@ async function readKeys(
   const read = readSources(files, problems.report);
   const sources = markHeld(read, config?.secrets ?? [], namespace, problems.report);
   const keys = secretKeysIn(sources, namespace, problems.report);
+  // A dotenv file, or a document whose kind is encrypted too, has no Secret to name.
+  const encrypted = files.find((one) => placeholderIn(one.text) === SOPS);
+  if (encrypted !== undefined && keys.length === 0) throw unresolved(encrypted.name, SOPS);
   problems.throwIfAny(locatorOf(sources));
   return keys;
 }

@@ -60,7 +60,7 @@ export async function readValues(
     throw wrongOption({ option: '--file', expected: 'no --from-file', found: 'both' });
   }
   const { readKubernetesValues } = await import('./kubernetes-values.ts');
-  const values = await readKubernetesValues(file, options, wanted);
+  const values = await readKubernetesValues(file, options, wanted, context.printer);
   checkLimits(values);
   return values;
 }
@@ -87,9 +87,8 @@ async function readValue(
     const message = 'the value is empty, so nothing was sent; check the file or pipe';
     throw new CliError('CLI_USAGE', message, { fields: { name } });
   }
-  if (value.indexOf(0x0a) === value.byteLength - 1) {
-    printer.note('The value ends with a newline, which is stored as part of it.\n');
-  }
+  const { checkSingleValue } = await import('./value-checks.ts');
+  for (const note of checkSingleValue(name, value)) printer.note(note);
   return value;
 }
 

@@ -1,5 +1,6 @@
 /** Warnings about a deployment's files that do not stop `generate`. */
 import { ANNOTATIONS } from '../annotations.ts';
+import { runChecks } from '../checks/index.ts';
 import { field, keyPath } from '../fields.ts';
 import { secretsIn, type FoundSecret } from '../held/secrets.ts';
 import type { PodSpec } from '../inject/types.ts';
@@ -12,17 +13,11 @@ import { helmHooksOf, isFromHelm, isHelmTest, isPostRendered } from '../helm.ts'
 import { withoutEmptyFields } from '../empty-fields.ts';
 import { copiedClaims, unsupportedDevices } from './devices.ts';
 import { misplacedAnnotations } from './misplaced.ts';
-import { autoscaledMembers, blockedEgress, defaultLimits, relatedIn } from './related.ts';
+import { defaultLimits, relatedIn } from './related.ts';
 import { injectionRequests } from './webhooks.ts';
 import { attempt } from '../report.ts';
 
-const POD_CHECKS = [
-  injectionRequests,
-  blockedEgress,
-  defaultLimits,
-  autoscaledMembers,
-  copiedClaims,
-];
+const POD_CHECKS = [injectionRequests, defaultLimits, copiedClaims];
 
 /** A warning about a field. */
 export interface Warning {
@@ -57,6 +52,7 @@ export function inspectDeployment(
       ...pods.flatMap((pod) =>
         POD_CHECKS.flatMap((check) => attempt(ignore, () => check(pod, related)) ?? []),
       ),
+      ...runChecks(objects, namespace, pods, workloads),
       ...renderedSecrets(objects, namespace, workloads),
     ],
     withoutNamespace: open.map(namespaceWarning),
