@@ -77,7 +77,7 @@ function isFollowOn(
         isWithin(path, one) ||
         (isWithin(one, volumes) && volumeOf(one) === volumeOf(path)) ||
         // An annotation or a device may describe a volume that has been replaced.
-        (isOfStorage(one) && isWithin(path, annotations.path)) ||
+        (isOfStorage(one) && (path === spec.path || isWithin(path, annotations.path))) ||
         (isWithin(one, volumes) && path.includes('.volumeDevices')),
     )
   );
