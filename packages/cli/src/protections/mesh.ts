@@ -10,7 +10,7 @@ import { missingFor, when, type Statement } from './items.ts';
 /** A call that a manifest allows, or that an update no longer allows. */
 export interface MeshCall {
   readonly from: string;
-  /** `SERVICE.NAMESPACE:PORT`, or `*:PORT` for any pod address. */
+  /** `SERVICE.NAMESPACE:PORT`, `*:PORT` for any pod address, or `*:*` for any port too. */
   readonly name: string;
   /** `WORKLOAD:PORT` of each workload that can answer. */
   readonly to: readonly string[];
@@ -18,6 +18,7 @@ export interface MeshCall {
 }
 
 const SIGNS = { none: ' ', added: '+', removed: '-' } as const;
+const ANY_PORT = '*:*';
 const OUTSIDE = '(outside the mesh)';
 const IN_MESH: Statement = [
   'ok',
@@ -31,11 +32,29 @@ const NOT_ENFORCED: Statement = [
 /** The calls of a manifest. */
 export function callsOf(mesh: Mesh | undefined): readonly MeshCall[] {
   if (mesh === undefined) return [];
-  return [...mesh.workloads.values()].flatMap(({ name: from, calls, callsPods }) =>
+  const listed = [...mesh.workloads.values()].flatMap(({ name: from, calls, callsPods }) =>
     [
       ...calls.map((call) => [endpointText(call), targetsOfCall(mesh, call)] as const),
       ...callsPods.map((call) => [`*:${call.port}`, [call]] as const),
     ].map(([name, to]): MeshCall => ({ from, name, to: to.map(endpointText), change: 'none' })),
+  );
+  const open = [...openApplications(mesh)].map(([from, names]): MeshCall => ({
+    from,
+    name: ANY_PORT,
+    to: names.map((name) => `${name}:*`),
+    change: 'none',
+  }));
+  return [...open, ...listed];
+}
+
+/** The workloads that may call each other at any port, by a description of their application. */
+function openApplications({ workloads }: Mesh): ReadonlyMap<string, readonly string[]> {
+  const open = [...workloads.values()].filter(({ applicationCalls }) => applicationCalls === 'any');
+  const groups = Map.groupBy(open, ({ application }) =>
+    application === undefined ? 'the unnamed application' : `application ${application}`,
+  );
+  return new Map(
+    [...groups].map(([title, all]) => [title, all.map(({ name }) => name).toSorted()]),
   );
 }
 
@@ -64,6 +83,10 @@ export function describeCalls(calls: readonly MeshCall[]): string {
 }
 
 function callText({ from, name, to }: MeshCall): string {
+  if (name === ANY_PORT) {
+    const workloads = to.map((one) => one.slice(0, -':*'.length)).join(', ');
+    return `in ${from}, these may call each other at any port: ${workloads}`;
+  }
   return `${from} may call ${name}, served by ${to.join(', ')}`;
 }
 
@@ -130,7 +153,11 @@ function probeText(probe: unknown): string {
 /** One edge for each pair of workloads, and for each exception that leads in or out. */
 export function graphOf(mesh: Mesh | undefined): readonly GraphEdge[] {
   if (mesh === undefined) return [];
-  return [...mesh.workloads.values()].flatMap((workload) => {
+  // A node for the application avoids an edge for every pair of its workloads.
+  const open = [...openApplications(mesh)].flatMap(([title, names]) =>
+    names.map((from) => ({ from, to: `(all of ${title})`, isException: false })),
+  );
+  const listed = [...mesh.workloads.values()].flatMap((workload) => {
     const { name, calls, callsPods, ingress, egress, udpIn, udpOut } = workload;
     const targets = [...calls.flatMap((call) => targetsOfCall(mesh, call)), ...callsPods];
     const outside = [...egress.map(endpointText), ...udpOut.map((port) => `UDP port ${port}`)];
@@ -145,4 +172,5 @@ export function graphOf(mesh: Mesh | undefined): readonly GraphEdge[] {
       ...outside.map((to) => ({ from: name, to, isException: true })),
     ];
   });
+  return [...open, ...listed];
 }

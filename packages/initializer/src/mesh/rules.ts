@@ -40,6 +40,10 @@ export function portAt(route: MeshRoute, peer: Peer): number | undefined {
   return route.targets.find(({ name }) => name === peer.workload)?.port;
 }
 
+function isApplicationPort(port: number): boolean {
+  return port >= 1 && port <= 65_535 && !isReservedMeshPort(port);
+}
+
 /** The rules of one version of the manifest. */
 export class Rules {
   readonly workload: string;
@@ -47,6 +51,7 @@ export class Rules {
   readonly #egressNames: EgressNames;
   readonly #destinations: ReadonlyMap<number, MeshDestination>;
   readonly #callers: ReadonlyMap<string, MeshView['callers'][number]>;
+  readonly #applicationPeers: ReadonlySet<string>;
 
   constructor(view: MeshView, egressNames: EgressNames) {
     this.workload = view.workload;
@@ -54,6 +59,7 @@ export class Rules {
     this.#egressNames = egressNames;
     this.#destinations = new Map(view.destinations.map((one) => [one.address, one]));
     this.#callers = new Map(view.callers.map((one) => [one.workload, one]));
+    this.#applicationPeers = new Set(view.applicationPeers);
   }
 
   route({ address, port }: Endpoint): Route {
@@ -77,7 +83,8 @@ export class Rules {
   /** The caller's virtual address number, or undefined if it may not connect to the port. */
   callerAddress(workload: string, port: number): number | undefined {
     const caller = this.#callers.get(workload);
-    return caller?.ports.includes(port) && !isReservedMeshPort(port) ? caller.address : undefined;
+    const isAllowed = this.#applicationPeers.has(workload) || caller?.ports.includes(port) === true;
+    return isAllowed && isApplicationPort(port) ? caller?.address : undefined;
   }
 
   /** Whether a workload may connect to any of this pod's ports. */
@@ -141,13 +148,15 @@ export class Rules {
     const { service, ordinal, lookup, lookupGives, publishNotReady } = destination;
     const target = `${service}:${port}`;
     const entry = destination.ports.find((one) => one.port === port);
-    if (entry === undefined) {
-      return this.#denied(target, 'the Service has no such port', `witan.dev/calls: ${target}`);
+    // The name of a headless Service stands for pod addresses, at any port.
+    const pods = destination.isHeadless ? destination.workloads : [];
+    const targets = entry?.isAllowed
+      ? entry.targets
+      : this.#podTargets(port).filter(({ name }) => pods.includes(name));
+    if (targets.length === 0) {
+      const detail = entry ? 'no edge in the manifest' : 'the Service has no such port';
+      return this.#denied(target, detail, `witan.dev/calls: ${target}`);
     }
-    if (!entry.isAllowed) {
-      return this.#denied(target, 'no edge in the manifest', `witan.dev/calls: ${target}`);
-    }
-    const { targets } = entry;
     const tunnelPorts =
       lookupGives === 'pods' ? [...new Set(targets.map((to) => to.port))] : [port];
     const needsReady = !publishNotReady && ordinal === undefined && lookupGives === 'pods';
@@ -163,14 +172,22 @@ export class Rules {
   }
 
   #addressRoute(address: string, port: number): Route {
-    const call = this.#view.callsPods.find((one) => one.port === port);
-    if (call !== undefined && isRoutable(address)) {
-      const peer = { targets: [call], ordinal: undefined, needsReady: false };
-      const target = `${call.name}:${port}`;
+    const targets = this.#podTargets(port);
+    const [first, second] = targets;
+    if (first !== undefined && isRoutable(address)) {
+      const peer = { targets, ordinal: undefined, needsReady: false };
+      const target = `${second === undefined ? first.name : '*'}:${port}`;
       return { kind: 'mesh', target, lookup: address, tunnelPorts: [port], ...peer };
     }
     const detail = 'the program connected to an address instead of a name';
     return this.#denied(`${address}:${port}`, detail, `witan.dev/calls-pods: WORKLOAD:${port}`);
+  }
+
+  /** The workloads that may answer at a port of a pod address. */
+  #podTargets(port: number): readonly MeshEndpoint[] {
+    if (!isApplicationPort(port)) return [];
+    const listed = this.#view.callsPods.filter((one) => one.port === port).map(({ name }) => name);
+    return [...new Set([...listed, ...this.#applicationPeers])].map((name) => ({ name, port }));
   }
 
   #denied(target: string, detail: string, text: string): Route {

@@ -4,12 +4,14 @@ import type { Mesh, MeshEndpoint, MeshService, MeshWorkload } from '@witan/manif
 import { objectDraftOf, type Drafts } from '../drafts.ts';
 import { invalid, type Fields, type Located } from '../fields.ts';
 import type { KubernetesObject } from '../objects.ts';
-import { isBuiltIn, textIn } from '../pods.ts';
+import { isBuiltIn } from '../pods.ts';
 import type { FindContents } from '../policy/contents.ts';
 import { attempt, type Report } from '../report.ts';
 import type { SourceDocument } from '../yaml-source.ts';
 import { addressAllocator, type AddressOf } from './addresses.ts';
 import { checkPort, type MeshWishes } from './annotations.ts';
+import { applicationRule, withApplicationCalls } from './application-calls.ts';
+import type { ApplicationCallInputs } from './application-calls.ts';
 import { proposeCalls, serviceOf, serviceVariables, type Services } from './proposals.ts';
 import { isBehind, planService, readService, twinOf } from './services.ts';
 import type { FoundService, NamedPod, PlannedService } from './services.ts';
@@ -20,12 +22,10 @@ export interface Candidate extends NamedPod {
 }
 
 /** The deployment around the pods. */
-export interface MeshInputs {
+export interface MeshInputs extends ApplicationCallInputs {
   readonly objects: readonly KubernetesObject[];
   readonly namespace: string;
   readonly contentsIn: (namespace: string) => FindContents;
-  /** The mesh of the active manifest. */
-  readonly former: Mesh | undefined;
   readonly drafts: Drafts;
   readonly report: Report;
 }
@@ -60,7 +60,7 @@ export function planMesh(candidates: readonly Candidate[], inputs: MeshInputs): 
     const findCovered = coveredServices(known);
     const context = { ...inputs, services, names, addressOf, findCovered, warnings };
     const workloads = new Map(members.map((one) => [one.name, workloadOf(one, context)]));
-    return { ...known, workloads };
+    return withApplicationCalls({ ...known, workloads }, inputs, warnings);
   });
   return { mesh, twins, warnings };
 }
@@ -82,7 +82,7 @@ function planServices(
     if (service.isTwin || behind.length === 0) return;
     const planned = planService(service, behind);
     services.set(planned.name, planned);
-    warnings.push(...warningsOf(service, behind, candidates));
+    warnings.push(...warningsOf(service, candidates));
     if (planned.headless === undefined || planned.headless === service.name) return;
     const existing = byName.get(`${planned.headless}.${service.namespace}`);
     const fields = twinOf(service, existing);
@@ -93,21 +93,10 @@ function planServices(
   return { services, twins };
 }
 
-function warningsOf(
-  service: FoundService,
-  behind: readonly Member[],
-  candidates: readonly Candidate[],
-): readonly string[] {
+function warningsOf(service: FoundService, candidates: readonly Candidate[]): readonly string[] {
   const title = `Service ${service.namespace}/${service.name}`;
-  const type = textIn(service.spec, 'type') ?? '';
-  const isClosed = behind.every(({ wishes }) => wishes.ingress.length === 0);
   const outside = candidates.filter(({ wishes, pod }) => !wishes && isBehind(service, pod));
-  return [
-    ...(['NodePort', 'LoadBalancer'].includes(type) && isClosed
-      ? [`${title} is a ${type}, but its pods refuse outside callers; see witan.dev/ingress`]
-      : []),
-    ...outside.map(({ name }) => `${title} also selects ${name}, which the mesh cannot call`),
-  ];
+  return outside.map(({ name }) => `${title} also selects ${name}, which the mesh cannot call`);
 }
 
 interface Context extends MeshInputs {
@@ -130,7 +119,7 @@ function workloadOf(member: Member, context: Context): MeshWorkload {
     (call) => !calls.has(endpointText(call)),
   );
   if (wishes.allowsProposals) for (const call of proposed) calls.set(endpointText(call), call);
-  else if (proposed.length > 0) {
+  else if (proposed.length > 0 && applicationRule(context) !== 'any') {
     const list = proposed.map((call) => endpointText(call).replace(`.${namespace}:`, ':'));
     context.warnings.push(
       `workload ${name} names Services that it may not call; to allow them, add ` +
@@ -138,7 +127,7 @@ function workloadOf(member: Member, context: Context): MeshWorkload {
     );
   }
   const callsPods = wishes.callsPods.flatMap(
-    (call) => attempt(report, () => resolvePodCall(call, wishes, names)) ?? [],
+    (call) => attempt(report, () => resolvePodCall(call, names)) ?? [],
   );
   const egress = wishes.egress.flatMap(
     (entry) => attempt(report, () => checkEgress(entry, namespace, context)) ?? [],
@@ -146,7 +135,8 @@ function workloadOf(member: Member, context: Context): MeshWorkload {
   context.warnings.push(...missingVariables(member, context));
   const { ingress, firewall } = wishes;
   const rules = { calls: [...calls.values()], callsPods, ingress, egress, ...firewall };
-  return { name, namespace, address: context.addressOf(name), ...rules };
+  const unset = { application: undefined, applicationCalls: undefined, observed: [] };
+  return { name, namespace, address: context.addressOf(name), ...rules, ...unset };
 }
 
 function checkEgress(
@@ -190,14 +180,10 @@ function resolveCall(
 
 function resolvePodCall(
   { value, path }: Located<MeshEndpoint>,
-  { callsPods }: MeshWishes,
   names: ReadonlySet<string>,
 ): MeshEndpoint {
   const given = { path, value: endpointText(value) };
   if (!names.has(value.name)) throw invalid(given, 'a workload in the mesh');
-  if (callsPods.some((one) => one.value.port === value.port && one.value.name !== value.name)) {
-    throw invalid(given, 'one workload for each port');
-  }
   return { name: value.name, port: checkPort(given, value.port) };
 }
 

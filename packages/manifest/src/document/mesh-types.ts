@@ -42,8 +42,17 @@ export interface MeshWorkload extends MeshFirewall {
   readonly address: AddressId;
   /** Services that it may call, each as `NAME.NAMESPACE` with one of the Service's ports. */
   readonly calls: readonly MeshEndpoint[];
-  /** Workloads that it may call at any pod address. A port belongs to only one of them. */
+  /** Workloads that it may call at any pod address, or by the name of a headless Service. */
   readonly callsPods: readonly MeshEndpoint[];
+  /** From the workload's entry in the manifest. Undefined in an excerpt, which has only one. */
+  readonly application: string | undefined;
+  /**
+   * `any`: it and the application's other workloads with this value may call each other at any
+   * port. `listed`: owners have replaced that with exact calls, but the Services' names resolve.
+   */
+  readonly applicationCalls: 'any' | 'listed' | undefined;
+  /** The entries of `calls` and `callsPods` that come from observed traffic. Updates keep them. */
+  readonly observed: readonly MeshEndpoint[];
   readonly ingress: readonly MeshIngress[];
   /** Host names or wildcards outside the mesh that it may connect to. */
   readonly egress: readonly MeshEndpoint[];
@@ -107,6 +116,8 @@ export interface MeshDestination {
   /** Whether the Service is headless, in which case its name stands for its members, if any. */
   readonly isHeadless: boolean;
   readonly publishNotReady: boolean;
+  /** The workloads whose pods the name stands for. */
+  readonly workloads: readonly string[];
   /** All ports of the Service. The pod may only call those with `isAllowed`. */
   readonly ports: readonly (MeshServicePort & { readonly isAllowed: boolean })[];
 }
@@ -123,10 +134,12 @@ export interface MeshCaller {
 export interface MeshView extends MeshFirewall {
   readonly workload: string;
   readonly clusterDomain: string;
-  /** The Services that the pod calls or belongs to, each followed by its members. */
+  /** The Services whose names the pod knows, each followed by its members. */
   readonly destinations: readonly MeshDestination[];
-  /** A connection to this port at any other address must reach this workload. */
+  /** A connection to any other address must reach one of the workloads listed for its port. */
   readonly callsPods: readonly MeshEndpoint[];
+  /** The workloads that the pod may call, and that may call it, at any port. */
+  readonly applicationPeers: readonly string[];
   readonly callers: readonly MeshCaller[];
   readonly ingress: readonly MeshIngress[];
   readonly egress: readonly MeshEndpoint[];

@@ -24,6 +24,8 @@ const WORKLOAD_FIELDS = [
   'address',
   'calls',
   'callsPods',
+  'applicationCalls',
+  'observed',
   'ingress',
   'egress',
   'udpIn',
@@ -36,6 +38,8 @@ const PORT_MAX = 65_535;
 const ENDPOINT = /^([^:]{1,253}):([1-9][0-9]{0,4})$/;
 const MEMBER = /-(0|[1-9][0-9]{0,8})$/;
 
+type Entry = Pick<MeshWorkload, 'application'>;
+
 /** What the parts of one section are checked against. */
 interface Scope {
   readonly workloads: ReadonlySet<string>;
@@ -45,19 +49,19 @@ interface Scope {
 /** Parses a section that is a document of its own. @throws ManifestError */
 export function readMesh(bytes: Uint8Array): Mesh {
   checkSize(bytes.byteLength);
-  return parseMesh(readDocument(bytes), () => true);
+  return parseMesh(readDocument(bytes), () => ({ application: undefined }));
 }
 
 /**
- * @param isWorkload whether the manifest has a workload of this name
+ * @param entryOf the manifest's workload of this name, if there is one
  * @throws ManifestError
  */
-export function parseMesh(field: JsonField, isWorkload: (name: string) => boolean): Mesh {
+export function parseMesh(field: JsonField, entryOf: (name: string) => Entry | undefined): Mesh {
   const section = field.object(['clusterDomain', 'workloads', 'services']);
   checkSize(utf8(JSON.stringify(field.value)).byteLength);
   const entries = section.required('workloads').object().entries(limits.WORKLOADS_MAX);
   for (const [name, entry] of entries) {
-    if (!isLabel(name) || !isWorkload(name))
+    if (!isLabel(name) || entryOf(name) === undefined)
       throw entry.invalid('a workload of the manifest', name);
   }
   const scope: Scope = { workloads: new Set(entries.map(([name]) => name)), addresses: new Set() };
@@ -65,11 +69,23 @@ export function parseMesh(field: JsonField, isWorkload: (name: string) => boolea
   const services = new Map(listed.map(([name, entry]) => [name, parseService(name, entry, scope)]));
   const clusterDomain = readDomain(section.field('clusterDomain', DEFAULT_CLUSTER_DOMAIN));
   const known = { ...scope, services, findCovered: coveredServices({ services, clusterDomain }) };
-  return {
-    clusterDomain,
-    services,
-    workloads: new Map(entries.map(([name, entry]) => [name, parseWorkload(name, entry, known)])),
-  };
+  const workloads = new Map(
+    entries.map(([name, entry]) => [
+      name,
+      { ...parseWorkload(name, entry, known), application: entryOf(name)?.application },
+    ]),
+  );
+  return { clusterDomain, services, workloads };
+}
+
+/** Whether the mesh has something that Witan 0.2.0 rejects, and so needs state version 4. */
+export function hasLaterFields({ workloads }: Mesh): boolean {
+  return [...workloads.values()].some(
+    ({ applicationCalls, observed, callsPods }) =>
+      applicationCalls !== undefined ||
+      observed.length > 0 ||
+      new Set(callsPods.map(portOf)).size < callsPods.length,
+  );
 }
 
 /** Parses `NAME:PORT`; undefined if the text has another form. The name is not checked. */
@@ -159,7 +175,7 @@ function parseWorkload(
   name: string,
   field: JsonField,
   scope: Scope & { readonly services: Mesh['services']; readonly findCovered: FindCovered },
-): MeshWorkload {
+): Omit<MeshWorkload, keyof Entry> {
   const { services, findCovered } = scope;
   const workload = field.object(WORKLOAD_FIELDS);
   const namespace = readLabel(workload.required('namespace'));
@@ -174,12 +190,20 @@ function parseWorkload(
     if (covered === undefined) return egress;
     throw item.invalid(`a destination outside the mesh; this covers the Service ${covered}`);
   };
+  const calls = listOf(workload, 'calls', readCall, endpointText);
+  const callsPods = listOf(
+    workload,
+    'callsPods',
+    (item) => readWorkloadPort(item, scope),
+    endpointText,
+  );
   return {
     name,
     namespace,
     address: readAddress(workload, scope),
-    calls: listOf(workload, 'calls', readCall, endpointText),
-    callsPods: listOf(workload, 'callsPods', (item) => readWorkloadPort(item, scope), portOf),
+    calls,
+    callsPods,
+    ...parseApplicationCalls(workload, [...calls, ...callsPods]),
     ingress: listOf(workload, 'ingress', parseIngress, portOf),
     egress: listOf(workload, 'egress', readEgress, endpointText),
     udpIn: listOf(workload, 'udpIn', readPort, String),
@@ -187,6 +211,23 @@ function parseWorkload(
     metrics: workload.field('metrics', false).boolean(),
     evidence: workload.field('evidence', false).boolean(),
   };
+}
+
+function parseApplicationCalls(
+  workload: JsonFields,
+  calls: readonly MeshEndpoint[],
+): Pick<MeshWorkload, 'applicationCalls' | 'observed'> {
+  const allowed = new Set(calls.map(endpointText));
+  const readObserved = (item: JsonField): MeshEndpoint =>
+    readEndpoint(item, 'an entry of calls or callsPods', (one) => allowed.has(endpointText(one)));
+  const observed = listOf(workload, 'observed', readObserved, endpointText);
+  const given = workload.optional('applicationCalls');
+  if (given === undefined) return { applicationCalls: undefined, observed };
+  const applicationCalls = given.string();
+  if (applicationCalls !== 'any' && applicationCalls !== 'listed') {
+    throw given.invalid('any or listed');
+  }
+  return { applicationCalls, observed };
 }
 
 function parseIngress(field: JsonField): MeshIngress {

@@ -31,7 +31,7 @@ import {
 import { ROOT_PATH, type JsonValue } from './json.ts';
 import { parseBrokerSecrets, parseKeyBroker } from './key-broker.ts';
 import * as limits from '../limits.ts';
-import { parseMesh } from './mesh.ts';
+import { hasLaterFields, parseMesh } from './mesh.ts';
 import {
   ipAddressKey,
   isLabel,
@@ -124,7 +124,7 @@ export function* parseManifestSlices(
   const owners = parseOwners(top.required('owners'), crypto);
   const workloads = yield* parseWorkloads(top.required('workloads'), parseReferenceValues);
   const section = top.optional('mesh');
-  const mesh = section && parseMesh(section, (name) => workloads.has(name));
+  const mesh = section && parseMesh(section, (name) => workloads.get(name));
   const tokenIssuer = parseTokenIssuer(top);
   const keyBroker = parseKeyBroker(top, [...workloads.values()]);
   const allowQuorumLossAtGeneration = top
@@ -136,6 +136,7 @@ export function* parseManifestSlices(
       : 3;
   const needsFourth =
     allowQuorumLossAtGeneration !== undefined ||
+    (mesh !== undefined && hasLaterFields(mesh)) ||
     [...workloads.values()].some(({ application }) => application !== undefined);
   yield;
   const content: ManifestContent = {

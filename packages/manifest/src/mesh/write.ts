@@ -18,6 +18,8 @@ function workloadJson(workload: MeshWorkload): JsonObject {
     address: workload.address,
     calls: workload.calls.map(endpointText),
     callsPods: workload.callsPods.map(endpointText),
+    applicationCalls: workload.applicationCalls,
+    observed: workload.observed.map(endpointText),
     ingress: workload.ingress.map(({ port, mode }) => ({ port, mode })),
     egress: workload.egress.map(endpointText),
     udpIn: workload.udpIn,
