@@ -1,6 +1,7 @@
 /** What a pod's policy leaves to the host in the application's containers. */
 import { isOwnContainer } from './inject/index.ts';
-import { withoutLauncher } from './inject/launcher.ts';
+import { withoutLauncher } from './launcher/command.ts';
+import { boundVolumeOf, isFileChecked } from './launcher/files.ts';
 import {
   SANDBOX,
   type ContainerPolicy,
@@ -41,11 +42,11 @@ const PROCESS_PATH = /^\/proc\/(?:\d+|(?:thread-)?self)\/(?:task|root|cwd|fd)(?:
 const TERMINATION_LOG = '/dev/termination-log';
 
 /** Witan's own containers are left out: they verify what the host gives them. */
-export function hostInputsOf({ containers }: PodPolicy): readonly HostInput[] {
+export function hostInputsOf({ containers, changing }: PodPolicy): readonly HostInput[] {
   return Object.entries(containers)
     .filter(([name]) => name !== SANDBOX && !isOwnContainer({ name }))
     .flatMap(([container, policy]) =>
-      [...variablesOf(policy), ...pathsOf(policy)].map(([kind, name]) => ({
+      [...variablesOf(policy), ...pathsOf(policy, changing)].map(([kind, name]) => ({
         kind,
         container,
         name,
@@ -53,11 +54,16 @@ export function hostInputsOf({ containers }: PodPolicy): readonly HostInput[] {
     );
 }
 
+/** Whether the pattern of a variable's values lets the host choose any text. */
+export function isFreeForm(form: string): boolean {
+  return !RESTRICTED.test(form);
+}
+
 type Found = readonly [kind: HostInput['kind'], name: string];
 
 function variablesOf(policy: ContainerPolicy): readonly Found[] {
   const { fromHost, environment } = policy;
-  const free = new Set(fromHost.flatMap(({ name, form }) => (RESTRICTED.test(form) ? [] : name)));
+  const free = new Set(fromHost.flatMap(({ name, form }) => (isFreeForm(form) ? name : [])));
   const isFree = (name: string): boolean => free.has(name);
   const commands: readonly (readonly PolicyText[])[] = [policy.arguments, ...policy.commands];
   // Even a value of a restricted form, such as a node's name, can name a program.
@@ -84,13 +90,16 @@ function namesIn(text: PolicyText): readonly string[] {
   return text.flatMap((part) => (typeof part === 'string' ? [] : [part.variable]));
 }
 
-function pathsOf({ mounts, devices, terminationLog }: ContainerPolicy): readonly Found[] {
+function pathsOf(policy: ContainerPolicy, changing: readonly string[]): readonly Found[] {
+  const { mounts, devices, terminationLog } = policy;
   const filled = Object.entries(mounts).flatMap(([path, mount]): readonly Found[] => {
+    if (boundVolumeOf(mount) !== undefined) return [];
     const { source } = mount;
     const isOfHost = (pattern: RegExp): boolean =>
       typeof source === 'string' && pattern.test(source);
     if (isOfHost(HOST_DEVICE) || isOfHost(PROCESS_PATH)) return [['device-path', path]];
     if (mount.copied === undefined || path === TERMINATION_LOG) return [];
+    if (isFileChecked(policy, path, changing)) return [];
     const isToken = mount.copied === TOKEN && path.startsWith('/var/run/secrets/kubernetes.io/');
     // Mounts that the pod declares are never optional.
     const isOfImage = mount.optional === true && !isToken && path !== terminationLog;

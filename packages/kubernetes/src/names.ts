@@ -14,19 +14,6 @@ export const OUTPUT_VOLUME: string = 'witan';
 /** Its mount path in every container. */
 export const OUTPUT_PATH: string = '/witan';
 
-/** What a launcher does before it runs a container's program. */
-export interface LauncherSteps {
-  readonly checksHosts: boolean;
-  readonly discardsOutput: boolean;
-}
-
-/** The launchers that the initializer writes, by path. */
-export const LAUNCHERS: ReadonlyMap<unknown, LauncherSteps> = new Map([
-  ['/witan/.discard-output', { checksHosts: false, discardsOutput: true }],
-  ['/witan/.check-hosts', { checksHosts: true, discardsOutput: false }],
-  ['/witan/.check-hosts-discard-output', { checksHosts: true, discardsOutput: true }],
-]);
-
 /** Name prefix of host-provided volumes that only the initializer mounts. */
 export const HOST_PREFIX: string = 'witan-host-';
 

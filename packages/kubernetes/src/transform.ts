@@ -55,6 +55,8 @@ export interface TransformSettings extends InjectionSettings {
   readonly runtimeClassName?: string;
   /** The configuration of every image; a missing one is an error. Undefined: no guest policies. */
   readonly images?: Images | undefined;
+  /** Without guest policies: the configurations of the images that `imagesForLauncher` names. */
+  readonly entrypoints?: Images | undefined;
   /** Rejects host-controlled code and files that the owner has not explicitly allowed. */
   readonly strict?: boolean;
   /** Puts every confidential pod in the service mesh, unless it opts out. */
@@ -215,7 +217,8 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
   const wishes = readWishes(pod, settings.mesh);
   const { namespace, name, object } = pod;
   const { kind } = object;
-  const source = sourceOf(pod, wishes, known.contentsIn(namespace), settings.images);
+  const configurations = settings.images ?? settings.entrypoints;
+  const source = sourceOf(pod, wishes, known.contentsIn(namespace), configurations);
   const isEnforced = settings.images !== undefined;
   const inputs = { settings, wishes, source, isEnforced, findClaim: known.claimsIn(namespace) };
   const findHeld = known.findHeldIn(namespace);

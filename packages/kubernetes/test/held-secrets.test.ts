@@ -111,9 +111,7 @@ describe('a held Secret', () => {
   });
 
   it.each<readonly [string, Parts]>([
-    ['a file instead of the variable', { container: variable('password') }],
-    ['a file instead of the variable', { container: { envFrom: [{ secretRef: { name: 'db' } }] } }],
-    ['a mounted directory', { container: { volumeMounts: [{ ...MOUNT, subPath: 'password' }] } }],
+    ['a mounted directory', { container: { volumeMounts: [{ ...MOUNT, subPath: 'unknown' }] } }],
     ['not in witan.dev/changing', { annotations: { 'witan.dev/changing': '*' } }],
     ['without tokens', { volume: { projected: { sources: [{ secret: { name: 'db' } }, token] } } }],
     ['only pods read', { secret: { type: 'kubernetes.io/dockerconfigjson' } }],

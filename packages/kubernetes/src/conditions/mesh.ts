@@ -2,6 +2,7 @@
 import { isObject } from '@witan/core';
 import { MESH_GROUP } from '@witan/manifest';
 import { EMPTY_FILES, FORBIDDEN_CAPABILITIES, isAliasAddress } from '../inject/mesh.ts';
+import { boundVolumeOf } from '../launcher/files.ts';
 import { EMPTY_GUEST_FILE, INITIALIZER_NAME, RENEWER_NAME } from '../names.ts';
 import type { ContainerPolicy, MountPolicy } from '../policy/document.ts';
 import { isRequired, isWritable, objectsIn, ofApplications, READ_ONLY } from './condition.ts';
@@ -65,6 +66,7 @@ function confinementProblems(container: ContainerPolicy): Problems {
 function canChangeKernel(mount: MountPolicy): boolean {
   const { type, source = '' } = mount;
   if (type !== 'bind') return type !== undefined && isWritable(mount);
+  if (boundVolumeOf(mount) !== undefined) return false;
   if (ABOVE_KERNEL_MOUNTS.some((pattern) => pattern.test(source))) return true;
   return KERNEL_PATH.test(source) && isWritable(mount);
 }

@@ -11,7 +11,7 @@ import { launcher } from './launcher.ts';
 import { mesh } from './mesh.ts';
 import { optionalObjects } from './optional-objects.ts';
 import { renewer } from './renewer.ts';
-import { hostVariables } from './secret-variables.ts';
+import { protectedVariables } from './secret-variables.ts';
 import { startGate } from './start-gate.ts';
 import { subPaths } from './sub-paths.ts';
 import { transit } from './transit.ts';
@@ -20,10 +20,10 @@ import type { Container, PodSpec } from './types.ts';
 /** All injectors, in the order in which they run. */
 export const INJECTORS: readonly Injector[] = [
   optionalObjects,
-  hostVariables,
+  protectedVariables,
   imageSettings,
-  launcher,
   subPaths,
+  launcher,
   pinnedContents,
   heldMounts,
   startGate,
