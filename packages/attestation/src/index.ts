@@ -29,6 +29,7 @@ export * from './snp/reference-values.ts';
 export * from './snp/report.ts';
 export * from './snp/roots.ts';
 export * from './snp/tcb.ts';
+export { DER_TAG, DerReader, contextTag } from './der/reader.ts';
 export * from './x509/algorithm.ts';
 export * from './x509/certificate.ts';
 export * from './x509/crl.ts';

@@ -6,6 +6,7 @@ import { byteLengthOf, concatBytes, utf8 } from './bytes.ts';
 /** Bytes in DER. */
 export type Der = Uint8Array<ArrayBuffer>;
 
+const OBJECT_IDENTIFIER = 0x06;
 const UTC_TIME = 0x17;
 const GENERALIZED_TIME = 0x18;
 
@@ -17,6 +18,17 @@ const GENERALIZED_TIME = 0x18;
 export function tlv(tag: number, ...parts: readonly Uint8Array[]): Der {
   const byteLength = byteLengthOf(parts);
   return concatBytes(Uint8Array.of(tag, ...lengthOctets(byteLength)), ...parts);
+}
+
+/** Encodes an OBJECT IDENTIFIER, given in dotted form (X.690 section 8.19). */
+export function objectIdentifier(dotted: string): Der {
+  const [first = 0n, second = 0n, ...rest] = dotted.split('.').map(BigInt);
+  const octets = [first * 40n + second, ...rest].flatMap((arc) => {
+    const groups = [Number(arc & 0x7fn)];
+    for (let left = arc >> 7n; left > 0n; left >>= 7n) groups.unshift(Number(left & 0x7fn) | 0x80);
+    return groups;
+  });
+  return tlv(OBJECT_IDENTIFIER, Uint8Array.from(octets));
 }
 
 /** Encodes UTCTime or GeneralizedTime, depending on the year (RFC 5280 section 4.1.2.5). */

@@ -1,44 +1,19 @@
-/**
- * DER encoding of certificate names and extensions, with the criticality that RFC 5280 requires.
- * Constant parts are encoded once with @peculiar/asn1-x509. Variable parts are encoded here,
- * because building schema objects takes longer than signing the certificate.
- */
+/** DER encoding of certificate names and extensions, with the criticality that RFC 5280 requires. */
 import { createHash, sign, type KeyObject } from 'node:crypto';
 import { isIPv6 } from 'node:net';
-import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
-import {
-  AlgorithmIdentifier,
-  AttributeValue,
-  BasicConstraints,
-  CRLNumber,
-  ExtendedKeyUsage,
-  Extension,
-  GeneralName,
-  KeyUsage,
-  KeyUsageFlags,
-  id_ce_basicConstraints,
-  id_ce_cRLNumber,
-  id_ce_extKeyUsage,
-  id_ce_keyUsage,
-  id_kp_clientAuth,
-  id_kp_serverAuth,
-} from '@peculiar/asn1-x509';
-import { tlv, utf8, type Der } from '@witan/core';
+import { fromHex, objectIdentifier, tlv, utf8, type Der } from '@witan/core';
 import { COMMENT_OID, ORGANIZATION, SIMULATED_ORGANIZATION } from './marker-names.ts';
-
-/** @param value an object with an ASN.1 schema */
-export function encode(value: object): Der {
-  return new Uint8Array(AsnConvert.serialize(value));
-}
 
 /** Identifier octets (X.690 section 8.1.2). */
 const TAGS = {
+  boolean: 0x01,
   integer: 0x02,
   bitString: 0x03,
   octetString: 0x04,
   objectIdentifier: 0x06,
   utf8String: 0x0c,
   printableString: 0x13,
+  ia5String: 0x16,
   sequence: 0x30,
   set: 0x31,
   /** Base of context-specific tags; add the tag number. */
@@ -56,52 +31,58 @@ export function tagged(tagNumber: number, part: Uint8Array): Der {
   return tlv(TAGS.constructed + tagNumber, part);
 }
 
-/** @param value a number from 0 to 127, or the DER content bytes of a positive integer */
+/** @param value a whole number from 0, or the DER content bytes of a positive integer */
 export function integer(value: number | Uint8Array): Der {
-  return tlv(TAGS.integer, typeof value === 'number' ? Uint8Array.of(value) : value);
+  if (typeof value !== 'number') return tlv(TAGS.integer, value);
+  const hex = value.toString(16);
+  const whole = hex.length % 2 === 0 ? hex : `0${hex}`;
+  return tlv(TAGS.integer, fromHex(whole >= '8' ? `00${whole}` : whole));
 }
 
 /** ECDSA with SHA-256 (RFC 5758 section 3.2), the only signature in use. */
-export const ECDSA_WITH_SHA256: Der = encode(
-  new AlgorithmIdentifier({ algorithm: '1.2.840.10045.4.3.2' }),
-);
+export const ECDSA_WITH_SHA256: Der = sequence(objectIdentifier('1.2.840.10045.4.3.2'));
 
-/** Attribute type of an organization's name. */
-export const ORGANIZATION_OID = '2.5.4.10';
 /** Attribute types, by the last arc of their OID 2.5.4.x (RFC 5280 appendix A.1). */
 const COMMON_NAME = 3;
 const ORGANIZATION_NAME = 10;
 const ORGANIZATIONAL_UNIT = 11;
 /** Extensions, by the last arc of their OID 2.5.29.x (RFC 5280 section 4.2.1). */
 const SUBJECT_KEY_ID = 14;
+const KEY_USAGE = 15;
 const ALTERNATIVE_NAMES = 17;
+const BASIC_CONSTRAINTS = 19;
+const CRL_NUMBER = 20;
 const AUTHORITY_KEY_ID = 35;
+const EXTENDED_KEY_USAGE = 37;
 
-/** @param value an object with an ASN.1 schema */
-export function extension(extnID: string, critical: boolean, value: object): Der {
-  const extnValue = new OctetString(AsnConvert.serialize(value));
-  return encode(new Extension({ extnID, critical, extnValue }));
-}
+const TRUE = tlv(TAGS.boolean, Uint8Array.of(0xff));
+/** Key usages as BIT STRING contents: the number of unused bits, then the bits. */
+const DIGITAL_SIGNATURE = Uint8Array.of(7, 0b1000_0000);
+const CERTIFICATE_AND_CRL_SIGNING = Uint8Array.of(1, 0b0000_0110);
+const SERVER_AUTH = objectIdentifier('1.3.6.1.5.5.7.3.1');
+const CLIENT_AUTH = objectIdentifier('1.3.6.1.5.5.7.3.2');
 
 /** Extensions of a certificate for TLS clients and servers that may sign nothing else. */
-export const TLS_EXTENSIONS: readonly Der[] = leafExtensions([id_kp_serverAuth, id_kp_clientAuth]);
+export const TLS_EXTENSIONS: readonly Der[] = leafExtensions(SERVER_AUTH, CLIENT_AUTH);
 
 /** The same for a TLS server only. */
-export const TLS_SERVER_EXTENSIONS: readonly Der[] = leafExtensions([id_kp_serverAuth]);
+export const TLS_SERVER_EXTENSIONS: readonly Der[] = leafExtensions(SERVER_AUTH);
 
-function leafExtensions(purposes: readonly string[]): readonly Der[] {
+function leafExtensions(...purposes: readonly Der[]): readonly Der[] {
   return [
-    extension(id_ce_basicConstraints, true, new BasicConstraints({ cA: false })),
-    extension(id_ce_keyUsage, true, new KeyUsage(KeyUsageFlags.digitalSignature)),
-    extension(id_ce_extKeyUsage, false, new ExtendedKeyUsage([...purposes])),
+    extension(BASIC_CONSTRAINTS, sequence(), 'critical'),
+    extension(KEY_USAGE, tlv(TAGS.bitString, DIGITAL_SIGNATURE), 'critical'),
+    extension(EXTENDED_KEY_USAGE, sequence(...purposes)),
   ];
 }
 
 /** The marker of a simulated cluster (I11). */
-export const SIMULATED_EXTENSION: Der = extension(
-  COMMENT_OID,
-  false,
-  new AttributeValue({ ia5String: 'simulated TEE: no hardware protects this cluster' }),
+export const SIMULATED_EXTENSION: Der = sequence(
+  objectIdentifier(COMMENT_OID),
+  tlv(
+    TAGS.octetString,
+    tlv(TAGS.ia5String, utf8('simulated TEE: no hardware protects this cluster')),
+  ),
 );
 
 /**
@@ -110,34 +91,32 @@ export const SIMULATED_EXTENSION: Der = extension(
  * @param pathLength CAs that may follow below; undefined sets no limit
  */
 export function caExtensions(pathLength: number | undefined): readonly Der[] {
-  const limit = pathLength === undefined ? {} : { pathLenConstraint: pathLength };
-  const usages = KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign;
+  const limit = pathLength === undefined ? [] : [integer(pathLength)];
   return [
-    extension(id_ce_basicConstraints, true, new BasicConstraints({ cA: true, ...limit })),
-    extension(id_ce_keyUsage, true, new KeyUsage(usages)),
+    extension(BASIC_CONSTRAINTS, sequence(TRUE, ...limit), 'critical'),
+    extension(KEY_USAGE, tlv(TAGS.bitString, CERTIFICATE_AND_CRL_SIGNING), 'critical'),
   ];
 }
 
-/** An extension that is not critical. */
-function usualExtension(last: number, value: Der): Der {
+function extension(last: number, value: Der, critical?: 'critical'): Der {
   const id = tlv(TAGS.objectIdentifier, Uint8Array.of(0x55, 0x1d, last));
-  return sequence(id, tlv(TAGS.octetString, value));
+  return sequence(id, ...(critical === undefined ? [] : [TRUE]), tlv(TAGS.octetString, value));
 }
 
 /** Key identifiers of subject and issuer. */
 export function keyIdentifiers(subjectKeyId: Uint8Array, issuerKeyId: Uint8Array): readonly Der[] {
   const subject = tlv(TAGS.octetString, subjectKeyId);
-  return [usualExtension(SUBJECT_KEY_ID, subject), authorityKeyId(issuerKeyId)];
+  return [extension(SUBJECT_KEY_ID, subject), authorityKeyId(issuerKeyId)];
 }
 
 /** The authority key identifier extension. */
 export function authorityKeyId(issuerKeyId: Uint8Array): Der {
-  return usualExtension(AUTHORITY_KEY_ID, sequence(tlv(TAGS.plain, issuerKeyId)));
+  return extension(AUTHORITY_KEY_ID, sequence(tlv(TAGS.plain, issuerKeyId)));
 }
 
 /** @param number a whole number from 0 */
 export function crlNumber(number: number): Der {
-  return extension(id_ce_cRLNumber, false, new CRLNumber(number));
+  return extension(CRL_NUMBER, integer(number));
 }
 
 /** The subject alternative name (SAN) extension of a workload (RFC 5280 section 4.2.1.6). */
@@ -149,14 +128,20 @@ export function alternativeNames(
   const names = [
     ...(uri === undefined ? [] : [tlv(TAGS.plain + 6, utf8(uri))]),
     ...dnsNames.map((name) => tlv(TAGS.plain + 2, utf8(name))),
-    ...ipAddresses.map((address) => encode(new GeneralName({ iPAddress: plainAddress(address) }))),
+    ...ipAddresses.map((address) => tlv(TAGS.plain + 7, addressBytes(address))),
   ];
-  return usualExtension(ALTERNATIVE_NAMES, sequence(...names));
+  return extension(ALTERNATIVE_NAMES, sequence(...names));
 }
 
-/** Rewrites an IPv6 address without an embedded IPv4 part, which the library misparses. */
-function plainAddress(address: string): string {
-  return isIPv6(address) ? new URL(`http://[${address}]`).hostname.slice(1, -1) : address;
+function addressBytes(address: string): Uint8Array {
+  if (!isIPv6(address)) return Uint8Array.from(address.split('.'), Number);
+  // The URL parser rewrites an embedded IPv4 address as hexadecimal groups.
+  const [head = [], tail = []] = new URL(`http://[${address}]`).hostname
+    .slice(1, -1)
+    .split('::')
+    .map((half) => half.split(':').filter(Boolean));
+  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill(''), ...tail];
+  return fromHex(groups.map((group) => group.padStart(4, '0')).join(''));
 }
 
 /** The leftmost 160 bits of SHA-256 of the public key bits (RFC 7093 section 2, method 1). */

@@ -41,7 +41,6 @@ import {
   signedObject,
   SIMULATED_EXTENSION,
   subjectName,
-  encode,
   integer,
   sequence,
   tagged,
@@ -134,7 +133,7 @@ export function loadCertificateAuthority(
     simulated: marks(read),
     signer: {
       key: privateKey,
-      name: encode(read.parts.subject),
+      name: read.subject,
       keyId: keyIdOf(spkiOf(privateKey)),
     },
   };
@@ -177,12 +176,12 @@ export function createCrossCertificate(
   later: Uint8Array,
   request: CommonRequest,
 ): Der {
-  const { certificate, parts } = readCertificate(later);
+  const { certificate, subject } = readCertificate(later);
   const spki = spkiOf(certificate.publicKey);
   return sign(earlier.signer, earlier.validity, {
     ...request,
     simulated: request.simulated || earlier.simulated,
-    subject: encode(parts.subject),
+    subject,
     spki,
     extensions: [...caExtensions(1), ...keyIdentifiers(keyIdOf(spki), earlier.signer.keyId)],
   });

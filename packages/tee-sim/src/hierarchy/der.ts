@@ -5,7 +5,7 @@
  */
 import { derTime, tlv, type Der } from '@witan/core';
 
-export type { Der } from '@witan/core';
+export { objectIdentifier, type Der } from '@witan/core';
 
 export function sequence(...parts: readonly Uint8Array[]): Der {
   return tlv(0x30, ...parts);
@@ -22,19 +22,6 @@ export function integer(value: number): Der {
   for (let rest = value; rest > 0; rest = Math.floor(rest / 256)) octets.unshift(rest % 256);
   if ((octets[0] ?? 0x80) >= 0x80) octets.unshift(0);
   return tlv(0x02, Uint8Array.from(octets));
-}
-
-export function objectIdentifier(dotted: string): Der {
-  const [first = 0, second = 0, ...rest] = dotted.split('.').map(Number);
-  const octets = [first * 40 + second];
-  for (const arc of rest) {
-    const groups = [arc % 128];
-    for (let left = Math.floor(arc / 128); left > 0; left = Math.floor(left / 128)) {
-      groups.unshift((left % 128) | 0x80);
-    }
-    octets.push(...groups);
-  }
-  return tlv(0x06, Uint8Array.from(octets));
 }
 
 const ascii = (text: string): Uint8Array => new TextEncoder().encode(text);
