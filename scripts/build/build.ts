@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { bundle } from './bundle.ts';
+import { bundleAll } from './bundle.ts';
 import { sdkDeclarations } from './declarations.ts';
 import { NOTICES_FILE, noticesOf } from './notices.ts';
 import { PACKAGE_FILE, PROGRAMS_FILE, programsOf } from './programs.ts';
@@ -33,7 +33,7 @@ export async function buildInto(root: string, out: string): Promise<BuildResult>
     rmSync(join(out, name), { recursive: true, force: true });
   }
   mkdirSync(out, { recursive: true });
-  const metafile = await bundle(root, out);
+  const metafile = await bundleAll(root, out);
   if (digestOf(out) !== before) rmSync(join(out, IMAGES_FILE), { force: true });
   const written: Readonly<Record<string, string>> = {
     'sdk/index.d.ts': types,

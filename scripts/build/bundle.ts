@@ -1,17 +1,54 @@
 /**
- * Bundles the programs and the SDK with everything that they load, outside packages included, so
- * that neither a package nor an image needs node_modules. Code that several programs load is in
- * chunks; a chunk never holds a module that one of its programs does not reach.
+ * Bundles the programs and the SDK with all their dependencies, so that neither a package nor an
+ * image needs node_modules.
  */
-import { relative } from 'node:path';
-import { build, type Metafile } from 'esbuild';
+import { join, relative } from 'node:path';
+import { build, buildSync, type Metafile, type Plugin } from 'esbuild';
 import { commitOf } from '../../packages/devcluster/src/commit.ts';
-import { ENTRIES } from './entries.ts';
+import { ENTRIES, TEE_ENTRIES } from './entries.ts';
 import { etcd3Protocol } from './etcd3.ts';
 
-/** Packages in CommonJS call `require` for what Node brings. */
-const BANNER = `import { createRequire as nodeCreateRequire } from 'node:module';
+/** CommonJS packages call `require` for Node's own modules. */
+const REQUIRE = `import { createRequire as nodeCreateRequire } from 'node:module';
 const require = nodeCreateRequire(import.meta.url);`;
+
+/** grpc-js loads its protobuf parser only for channelz and ORCA, which Witan does not use. */
+const withoutProtoLoader: Plugin = {
+  name: 'without-proto-loader',
+  setup(bundler) {
+    bundler.onResolve({ filter: /^@grpc\/proto-loader$/ }, ({ path, importer }) =>
+      /[\\/]grpc-js[\\/]/.test(importer) ? { path, namespace: 'omitted' } : undefined,
+    );
+    bundler.onLoad({ filter: /^/, namespace: 'omitted' }, () => ({ contents: '' }));
+  },
+};
+
+/** Starts every file. `inject` would keep every module that an index file exports. */
+function banner(): string {
+  const entryPoints = [join(import.meta.dirname, 'node-20/globals.ts')];
+  const options = { bundle: true, minify: true, write: false, platform: 'node' } as const;
+  const { outputFiles } = buildSync({ ...options, entryPoints, format: 'iife', tsconfigRaw: {} });
+  return `${REQUIRE}\n${outputFiles[0]?.text}`;
+}
+
+/**
+ * Bundles each TEE program by itself, so that it has only the code that it uses. The other programs
+ * share chunks.
+ */
+export async function bundleAll(
+  root: string,
+  out: string,
+  entries: Readonly<Record<string, string>> = ENTRIES,
+): Promise<Metafile> {
+  const groups = Map.groupBy(Object.entries(entries), ([name]) => name in TEE_ENTRIES && name);
+  const all: Metafile = { inputs: {}, outputs: {} };
+  for (const group of groups.values()) {
+    const { inputs, outputs } = await bundle(root, out, Object.fromEntries(group));
+    Object.assign(all.inputs, inputs);
+    Object.assign(all.outputs, outputs);
+  }
+  return all;
+}
 
 /**
  * @param root the repository
@@ -35,10 +72,9 @@ export async function bundle(
     format: 'esm',
     platform: 'node',
     target: 'node20',
-    banner: { js: BANNER },
+    banner: { js: banner() },
     define: { BUNDLED_COMMIT: JSON.stringify(commitOf(root)) },
-    inject: ['scripts/build/node-20/globals.ts'],
-    plugins: [etcd3Protocol],
+    plugins: [etcd3Protocol, withoutProtoLoader],
     alias: {
       'node:module': './scripts/build/node-20/module.ts',
       // The same parser; the one for Node looks up an environment variable for every token.

@@ -4,9 +4,8 @@
  * loads.
  */
 
-/** Programs on real hardware, and the command line. */
-const SHIPPED = {
-  'bin/witan': 'packages/devcluster/src/main.ts',
+/** The programs that run in a TEE on real hardware. */
+export const TEE_ENTRIES = {
   'bin/witan-coordinator': 'packages/coordinator/src/main.ts',
   'bin/witan-initializer': 'packages/initializer/src/main.ts',
 } as const;
@@ -32,7 +31,8 @@ export const SDK_ENTRY = 'packages/client/src/sdk.ts';
 
 /** Every entry of the bundle. */
 export const ENTRIES: Readonly<Record<string, string>> = {
-  ...SHIPPED,
+  'bin/witan': 'packages/devcluster/src/main.ts',
+  ...TEE_ENTRIES,
   ...SIMULATED,
   ...HELPERS,
   'sdk/index': SDK_ENTRY,

@@ -18,7 +18,7 @@ import type * as FloorKeeperPackage from '@witan/floor-keeper';
 import { EtcdCluster, isEtcdInstalled } from '@witan/floor-keeper/testing';
 import { skipUnless } from '@witan/testkit/needs';
 import { buildInto } from '../../scripts/build/build.ts';
-import { bundle } from '../../scripts/build/bundle.ts';
+import { bundle, bundleAll } from '../../scripts/build/bundle.ts';
 import { ENTRIES } from '../../scripts/build/entries.ts';
 import { noticesOf } from '../../scripts/build/notices.ts';
 import { programsOf } from '../../scripts/build/programs.ts';
@@ -117,7 +117,7 @@ describe('the build', () => {
   });
 
   it('keeps the simulated TEE out of programs for real hardware (I11)', async () => {
-    const sound = await bundle(ROOT, join(folder, 'sound'));
+    const sound = await bundleAll(ROOT, join(folder, 'sound'));
     const { coordinator, initializer, ...others } = programsOf(sound);
     expect(coordinator?.files).toContain('bin/witan-coordinator.js');
     expect(initializer?.files).toContain('bin/witan-initializer.js');
@@ -125,7 +125,7 @@ describe('the build', () => {
     for (const program of ['coordinator', 'initializer']) {
       const planted = `packages/tee-sim/src/guests/${program}.ts`;
       const entries = { ...ENTRIES, [`bin/witan-${program}`]: planted };
-      const metafile = await bundle(ROOT, join(folder, 'planted'), entries);
+      const metafile = await bundleAll(ROOT, join(folder, 'planted'), entries);
       expect(() => programsOf(metafile)).toThrow(`the ${program} for real hardware contains`);
     }
   });
