@@ -1,6 +1,6 @@
 /** The context passed to every command: environment, options and output. */
 import { stat } from 'node:fs/promises';
-import { parseReferenceValues, type ReferenceValues } from '@witan/attestation';
+import type { ReferenceValues } from '@witan/attestation';
 import {
   createClient,
   fileFloorStore,
@@ -12,8 +12,9 @@ import {
   type PinnedDeployment,
 } from '@witan/client';
 import { clusterId, describeError } from '@witan/core';
-import { nodeCrypto, systemClock } from '@witan/keys';
-import { parseManifest, type ValidatedManifest } from '@witan/manifest';
+import { systemClock } from '@witan/keys';
+import type { ValidatedManifest } from '@witan/manifest';
+import { parseManifestFile } from './applications/file.ts';
 import { findTarget, settingsDirectory } from './contexts/find.ts';
 import { attemptNotes } from './attempt-notes.ts';
 import { tellOutage } from './outage.ts';
@@ -42,6 +43,8 @@ export interface CommandContext {
   readonly signal: AbortSignal;
   /** Prompts for a secret without echo; absent if there is no terminal. */
   readonly askSecret?: (question: string) => Promise<string>;
+  /** Asks a question on the terminal; absent if there is none. */
+  readonly ask?: (question: string) => Promise<string>;
   /** Resolves `kubernetes:` endpoints to pods. */
   readonly kubernetes: KubernetesPods;
   /** The pinned cluster that the command expects, for use in error messages. */
@@ -87,8 +90,9 @@ export async function readManifest(path: string): Promise<ValidatedManifest> {
   return parseStored(await readNormalized(path, 'manifest'));
 }
 
+/** Also takes an application file, as a manifest with that application alone. */
 export function parseStored(bytes: Uint8Array): ValidatedManifest {
-  return parseManifest(bytes, { parseReferenceValues, crypto: nodeCrypto });
+  return parseManifestFile(bytes).manifest;
 }
 
 /**

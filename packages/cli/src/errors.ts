@@ -5,6 +5,19 @@ const ERRORS = {
   CLI_NO_FLOOR_KEEPER:
     'these Coordinators have no floor keeper; configure floorKeeper in their initdata (docs/floor-keeper.md)',
   CLI_USAGE: 'invalid usage; see --help',
+  CLI_APPLICATION_CLASH:
+    'a name or secret is already in use outside this application; choose another one (docs/applications.md)',
+  CLI_APPLICATION_DROPPED:
+    'the manifest lacks applications of the active one; save the active manifest with witan manifest and edit that, or remove them with witan application remove',
+  CLI_APPLICATION_UNKNOWN: 'no application has this name; list them with witan application list',
+  CLI_APPROVALS_PENDING:
+    'other owners must approve the change; they can run the same command, or witan approve --proposal ID',
+  CLI_CALL_NOT_ALLOWED:
+    'the Service does not allow calls from this application; add the application to its annotation witan.dev/callers, and set that first',
+  CLI_MANIFEST_NOT_RETAINED:
+    'the cluster keeps only its last 64 manifests, and this machine has no copy; run the command where that generation or the next one was set, or choose a later generation',
+  CLI_REMOVAL_DECLINED:
+    'the removal was not confirmed, and nothing was sent; to keep those workloads, generate with --application NAME',
   CLI_BACKUP_FOREIGN:
     'the backup is not signed by the verified cluster; use a backup that was taken after the last seed rotation (docs/backup.md)',
   CLI_BACKUP_ROOT_OUTDATED:

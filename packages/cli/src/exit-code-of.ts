@@ -48,6 +48,7 @@ export function exitCodeOf(error: unknown): number {
     if (refusals.includes(error.code)) return EXIT_REFUSED;
     if (error.code === 'CLI_TRANSITION_STALE') return EXIT_CONFLICT;
     if (error.code === 'CLI_MANIFEST_NOT_ACTIVE') return EXIT_CONFLICT;
+    if (error.code === 'CLI_APPROVALS_PENDING') return EXIT_WAITING;
     if (error.code === 'CLI_NOT_KEPT') return EXIT_NOT_KEPT;
     if (error.code === 'CLI_STOP_UNSAFE') return EXIT_UNSAFE;
     if (error.code === 'CLI_RECOVERY_WAITING' || error.code === 'CLI_UPGRADE_WAITING')
@@ -61,6 +62,8 @@ export function exitCodeOf(error: unknown): number {
       'CLI_DEPLOYMENT_REJECTED',
       'CLI_OLD_PODS_RUNNING',
       'CLI_RECREATE_REQUIRED',
+      'CLI_MANIFEST_NOT_RETAINED',
+      'CLI_REMOVAL_DECLINED',
       'CLI_NO_PODS',
       'CLI_OUTPUT_OUTDATED',
       'CLI_SLOTS_PENDING',

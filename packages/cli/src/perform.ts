@@ -19,7 +19,7 @@ export async function perform(
   given: JsonOption,
   options: PerformOptions,
 ): Promise<number> {
-  const { kind, env, stdout, stderr, askSecret } = options;
+  const { kind, env, stdout, stderr, askSecret, ask } = options;
   const signal = options.signal ?? new AbortController().signal;
   const say = { kind, stdout, stderr, colours: options.colours === true };
   let printer = createPrinter({ ...say, format: 'text' });
@@ -32,7 +32,7 @@ export async function perform(
     const format = formatOf(given);
     const yaml = format === 'yaml' ? await import('@witan/kubernetes/yaml') : {};
     printer = createPrinter({ ...say, format, ...yaml });
-    const asked = askSecret === undefined ? {} : { askSecret };
+    const asked = { ...(askSecret && { askSecret }), ...(ask && { ask }) };
     await body({ env, printer, signal, kubernetes, heldTo, clients, ...asked });
     for (const client of clients) {
       if (client.changed !== 'nothing')

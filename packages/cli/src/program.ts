@@ -94,12 +94,15 @@ function addSet(program: Command, run: RunCommand): void {
   const command = withCluster(
     program
       .command('set')
-      .description('set the first manifest, or replace the active one')
-      .requiredOption('--manifest <file>', 'the manifest to set')
+      .description('set the first manifest, update one application, or replace the manifest')
+      .requiredOption('--manifest <file>', 'the manifest or application file to set')
+      .option('--application <name>', 'fail unless the file was generated for this application')
       .option('--owner-key <file>', 'private key of an owner who approves it (repeatable)', list)
       .option('--approval <file>', 'approval file from witan approve --out (repeatable)', list)
       .option(...INITDATA)
       .option('--previous <hash>', 'fail unless the latest transition has this hash')
+      .option('--propose', 'submit these approvals now; other owners add theirs later')
+      .option('-y, --yes', 'do not ask on a terminal before removing workloads')
       .option('--allow-no-updates', 'accept a manifest that can never be updated')
       .option('--dry-run', 'show what would change, and send nothing; needs no keys')
       .option(
@@ -115,7 +118,10 @@ function addSet(program: Command, run: RunCommand): void {
 }
 
 function addReaders(program: Command, run: RunCommand): void {
-  const expected = ['--manifest <file>', 'the expected active manifest'] as const;
+  const expected = [
+    '--manifest <file>',
+    'the expected active manifest, or application file',
+  ] as const;
   const verifyCommand = withCluster(
     program
       .command('verify')
@@ -163,7 +169,8 @@ function addReaders(program: Command, run: RunCommand): void {
   const manifestCommand = withCluster(
     program
       .command('manifest')
-      .description('print the active manifest, for example for witan generate --keep')
+      .description('print the active manifest, or that of an earlier generation')
+      .option('--generation <number>', 'print this generation, verified against the history')
       .option(...expected),
   );
   finish(manifestCommand, 'witan manifest --endpoint witan-0:7070 > manifest-in-force.json').action(

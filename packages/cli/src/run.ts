@@ -2,6 +2,7 @@
 import { CommanderError, createProgram, type ExtraCommands } from './program.ts';
 import type { RunCommand } from './options.ts';
 import { addCompletion } from './completion/add-completion.ts';
+import { addApplications } from './applications/add-applications.ts';
 import { addAudit } from './commands/audit-group.ts';
 import { addApprovals } from './commands/approve-group.ts';
 import { addContext } from './commands/context-group.ts';
@@ -61,6 +62,8 @@ export interface RunOptions {
   readonly signal?: AbortSignal;
   /** See `CommandContext`. */
   readonly askSecret?: (question: string) => Promise<string>;
+  /** Asks a question on the terminal; absent if there is none. */
+  readonly ask?: (question: string) => Promise<string>;
   /** Whether standard error is a terminal that shows colours. Default false. */
   readonly colours?: boolean;
 }
@@ -76,6 +79,7 @@ export async function run(options: RunOptions): Promise<number> {
   };
   const program = createProgram(runCommand, options.commit);
   addEvidence(program, runCommand, { provider: options.evidenceProvider });
+  addApplications(program, runCommand);
   addAudit(program, runCommand);
   addApprovals(program, runCommand);
   addCluster(program, runCommand);

@@ -43,7 +43,7 @@ import { waitUntilKept, type KeptState } from './floor-wait.ts';
 import { checkFirstOwners, fetchFirstTransition } from './first-manifest.ts';
 import { askAsOwner, askAsWorkload, fetchHistory, type FetchedHistory } from './history.ts';
 import { fetchIdentities, IDENTITIES_MAX, type RecordedIdentity } from './identities.ts';
-import { fetchManifests, type ManifestsOfHistory } from './manifests.ts';
+import { fetchManifests, type GenerationRange, type ManifestsOfHistory } from './manifests.ts';
 import type { ClientOptions, Expectations } from './options.ts';
 import {
   fetchRecoveryHeader,
@@ -66,6 +66,7 @@ import {
   type SetManifestRequest,
   type SetManifestResult,
 } from './set-manifest.ts';
+import type { ExpectedPart } from './verify/facts.ts';
 import { whileResponsive } from './stalls.ts';
 import {
   fetchRevocations,
@@ -112,7 +113,7 @@ export interface Client extends VolumeCalls {
   /** The whole history. @throws ClientError CLIENT_NO_MANIFEST before the first manifest */
   getHistory(): Promise<FetchedHistory>;
   /** The manifests that the cluster retains, newest first, verified against the history. */
-  getManifests(): Promise<readonly ValidatedManifest[]>;
+  getManifests(range?: GenerationRange): Promise<readonly ValidatedManifest[]>;
   /** The transition of generation 1, whose approvals tell whose cluster this is (I12). */
   getFirstTransition(): Promise<Transition>;
   /** Sets a manifest. Retries with the same request key until it gets a response. */
@@ -187,7 +188,7 @@ export interface Client extends VolumeCalls {
   /** Asks every endpoint for its own status, in parallel. */
   getStatus(): Promise<readonly EndpointStatus[]>;
   /** Attests every endpoint and checks the whole deployment. Stores the result if it passes. */
-  verify(expectedManifest?: ValidatedManifest): Promise<VerifyReport>;
+  verify(expectedManifest?: ValidatedManifest | ExpectedPart): Promise<VerifyReport>;
   /** Closes the connection that is reused between calls. */
   close(): void;
 }
@@ -282,12 +283,13 @@ class CoordinatorClient implements Client {
     return fetched;
   }
 
-  getManifests(): Promise<readonly ValidatedManifest[]> {
+  getManifests({ from, to }: GenerationRange = {}): Promise<readonly ValidatedManifest[]> {
     const { settings } = this.#connector;
     return this.#run(async (attempt) => {
       const { history } = await fetchHistory(attempt, this.#anchors, settings);
       const found: ManifestsOfHistory = new Map();
-      await fetchManifests(attempt, history, found, settings);
+      const hashes = history.hashes.slice(0, to);
+      await fetchManifests(attempt, { hashes }, found, settings, undefined, from);
       return [...found.values()];
     });
   }
@@ -473,7 +475,7 @@ class CoordinatorClient implements Client {
     }));
   }
 
-  async verify(expectedManifest?: ValidatedManifest): Promise<VerifyReport> {
+  async verify(expectedManifest?: ValidatedManifest | ExpectedPart): Promise<VerifyReport> {
     await this.#recallOnce();
     const states: CheckedState[] = [];
     const runAt: RunAt = async (endpoint, operation) => {

@@ -39,6 +39,8 @@ export type {
   ShareSubmission,
   SubmittedShare,
 } from './recovery.ts';
+export type { GenerationRange } from './manifests.ts';
+export type { ExpectedPart } from './verify/facts.ts';
 export type {
   CheckManifestRequest,
   SetManifestRequest,

@@ -86,3 +86,4 @@ export { PLACEHOLDER_IMAGE, withPlaceholder } from './problems/diagnose.ts';
 export { locatorOf, type Locate } from './problems/locate.ts';
 export type { Position, Report } from './report.ts';
 export { keyBrokerEndpointOf } from './install/key-broker.ts';
+export { addressAllocator } from './mesh/addresses.ts';

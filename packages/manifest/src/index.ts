@@ -12,7 +12,7 @@ export { diffManifests, type ManifestChange } from './document/diff.ts';
 export type { JsonArray, JsonObject, JsonValue } from './document/json.ts';
 export { privateMemberOf } from './document/jwk.ts';
 export { manifestDigest, parseManifest, type ParseOptions } from './document/parse.ts';
-export { isDnsName, isWildcard } from './document/names.ts';
+export { ipAddressKey, isDnsName, isLabel, isWildcard } from './document/names.ts';
 export { dnsNamesOf, hasOrdinal, SINGLE_ORDINAL } from './document/instances.ts';
 export { manifestFor } from './document/excerpt.ts';
 export * from './document/remember.ts';

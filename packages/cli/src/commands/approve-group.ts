@@ -22,7 +22,8 @@ export function addApprovals(program: Command, run: RunCommand): void {
       program
         .command('approve')
         .description('approve a change as one owner; it takes effect once enough owners approve')
-        .option('--manifest <file>', 'new manifest to approve')
+        .option('--manifest <file>', 'new manifest or application file to approve')
+        .option('-y, --yes', 'do not ask on a terminal before removing workloads')
         .option('--proposal <id>', 'pending change to approve, by its id in witan approvals')
         .option('--key <file>', 'private key of the owner, as PEM or JWK')
         .option('--owner <name>', 'owner who signs with another program; use with --prepare')

@@ -31,14 +31,20 @@ export function addGenerate(program: Command, run: RunCommand): void {
     .option('--config <file>', 'YAML file with default options and settings for workloads')
     .option('--check', 'write no file; exit with code 1 if one would change')
     .option('--dry-run', 'write nothing; show what would change in the manifest')
+    .option(
+      '--application <name>',
+      'application of these workloads; witan set replaces only its own',
+    )
+    .option('--adopt', 'take over workloads of no application, or of one that was removed')
+    .option('--share-secret <name>', 'secret that another application also uses (repeatable)', list)
     .option('--keep <manifest>', 'manifest in force, whose reference values and owners stay valid')
     .option(
       '--upgrade-done',
-      'with --keep: drop replaced reference values, because no old pod runs any more',
+      'with --keep or --application: drop replaced reference values, because no old pod runs any more',
     )
     .option(
       '--allow-downgrade',
-      'with --keep: allow a retired build, a removed owner, or looser platform requirements',
+      'allow a retired build, a removed owner, or looser platform requirements',
     )
     .option('--threshold <n>', 'number of owners who must approve an update (default: 1)')
     .option(
@@ -108,7 +114,7 @@ export function addGenerate(program: Command, run: RunCommand): void {
     .option('--mesh', 'put all confidential pods in the service mesh (needs Kubernetes 1.29)')
     .option('--strict', 'refuse images and volumes that the host could replace');
   const example =
-    'witan generate -f shop.yaml --reference-values values.json --owner alice.pub.pem --out made';
+    'witan generate -f shop.yaml --application shop --reference-values values.json --owner alice.pub.pem --out made';
   finish(command, example).action((options: GenerateOptions & JsonOption) =>
     run(options, async (context) => {
       const { generate } = await import('./generate.ts');

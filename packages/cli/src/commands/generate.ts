@@ -15,7 +15,7 @@ import {
 } from '@witan/kubernetes';
 import type { Mesh, ValidatedManifest } from '@witan/manifest';
 import { CliError, missingOption, wrongOption } from '../errors.ts';
-import { parseStored, type CommandContext } from '../context.ts';
+import type { CommandContext } from '../context.ts';
 import { exists, writeOutput } from '../files.ts';
 import {
   chooseBinding,
@@ -34,8 +34,8 @@ import {
   secretFields,
   withFormer,
   type FormerManifest,
-  type FormerOptions,
 } from '../generate/former-manifest.ts';
+import { completeManifest, type ApplicationOptions } from '../generate/application.ts';
 import { checkOutputs } from '../generate/check.ts';
 import { findingsOf, type FindingOptions } from '../generate/findings.ts';
 import { importNotes, refuseLosingValues } from '../generate/held-secrets.ts';
@@ -46,7 +46,6 @@ import {
   keyBrokerWarnings,
   type KeyBrokerOptions,
 } from '../generate/key-broker.ts';
-import { checkKeptDecisions } from '../generate/kept-decisions.ts';
 import { streamOf, writeOutputs, type Outputs } from '../generate/outputs.ts';
 import { selectWorkloads, type SelectionOptions } from '../generate/selection.ts';
 import { machineToJson, withMachines, type SizedWorkload } from '../generate/machines.ts';
@@ -72,7 +71,7 @@ import { Problems } from '../problems.ts';
 export interface GenerateOptions
   extends
     OwnerOptions,
-    FormerOptions,
+    ApplicationOptions,
     ImageSourceOptions,
     BindingOptions,
     KeyBrokerOptions,
@@ -130,10 +129,10 @@ export async function generate(context: CommandContext, options: GenerateOptions
   const issuer = options.tokenIssuer ?? former?.tokenIssuer;
   const keyBroker = keyBrokerSection(keyBrokerEndpoint(options, values), workloads);
   const update = { former, isDone: options.upgradeDone, mesh: deployment.mesh, issuer, keyBroker };
-  const manifest = manifestText(values, workloads, ownership, update);
+  const draft = manifestText(values, workloads, ownership, update);
   // Validate the manifest as `set` does before writing anything.
-  const checked = parseStored(utf8(manifest));
-  const base = await checkKeptDecisions(checked, former, values, options);
+  const completed = await completeManifest(draft, former, values, options);
+  const { text: manifest, own: checked, merged, base } = completed;
   const paths = isPrinted ? [] : await outputPaths(files, out, options.out === undefined);
   const namespace = prepared.needsNamespace ? options.namespace : undefined;
   const written = { manifest: manifestPath, deployments: paths, namespace };
@@ -141,14 +140,14 @@ export async function generate(context: CommandContext, options: GenerateOptions
     const fields = { path: written.manifest, nextStep: 'give --out another directory' };
     throw new CliError('CLI_FILE_EXISTS', { fields });
   }
-  const made = { ...deployment, manifest: checked, path: written.manifest, valuesPath, values };
+  const made = { ...deployment, manifest: merged, path: written.manifest, valuesPath, values };
   const { review, documents } = await reviewGenerated(made, options, former?.text);
   const shown = isPrinted ? withResultAsNote(context) : context;
   // With JSON output, the list appears only in the result.
   const show = context.printer.format === 'json' ? withReview : showReview;
   const warnings = [
     ...prepared.warnings,
-    ...formerPrograms(checked, values),
+    ...formerPrograms(merged, values, options),
     ...keyBrokerWarnings(keyBroker),
   ];
   const outputs: Outputs = {
@@ -409,11 +408,13 @@ function warningsOf(
 function formerPrograms(
   { coordinators, workloads }: ValidatedManifest,
   values: ReferenceValuesFile,
+  { application }: GenerateOptions,
 ): readonly string[] {
+  const own = [...workloads.values()].filter((one) => one.application === application);
   const current = values.guests === undefined ? values.workloads.length : 1;
   const kept = [
-    ['Coordinators', coordinators.length - values.coordinators.length] as const,
-    ...[...workloads.values()].map(
+    ['Coordinators', application ? 0 : coordinators.length - values.coordinators.length] as const,
+    ...own.map(
       ({ name, referenceValues }) =>
         [`workload ${name}`, referenceValues.length - current] as const,
     ),

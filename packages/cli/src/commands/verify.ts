@@ -2,12 +2,14 @@
 import type {
   Client,
   EndpointStatus,
+  ExpectedPart,
   FloorKeeperView,
   FollowedLog,
   VerifyCheck,
   VerifyReport,
 } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
+import { onlyApplication } from '../applications/parts.ts';
 import { parseStored, type CommandContext } from '../context.ts';
 import { describeKeeper, newestKeeper } from '../floor-text.ts';
 import { countKinds, describeCounts, headToJson, leafToJson, rowOfLeaf } from '../leaves.ts';
@@ -46,9 +48,10 @@ export interface VerifyOptions extends TrustOptions, Pick<DocumentOptions, 'init
 export async function verify(context: CommandContext, options: VerifyOptions): Promise<void> {
   const documents = await readDocuments(options);
   const trust = await trusted(context, options);
-  const { client, expected, pinned } = trust;
+  const { client, expected, application, pinned } = trust;
   const known = expected ?? (pinned === undefined ? undefined : parseStored(pinned.manifest));
-  const { checked, statuses, inForce } = await ask(client, expected, known);
+  const { checked, statuses, ...found } = await ask(client, application?.part ?? expected, known);
+  const inForce = found.inForce && onlyApplication(found.inForce, application?.name);
   const listed =
     inForce === undefined
       ? NO_MANIFEST
@@ -115,7 +118,7 @@ interface ReplicaResponses {
 /** Closes the client. @param known the expected manifest, or else the one that was seen last */
 async function ask(
   client: Client,
-  expected: ValidatedManifest | undefined,
+  expected: ValidatedManifest | ExpectedPart | undefined,
   known: ValidatedManifest | undefined,
 ): Promise<ReplicaResponses> {
   try {

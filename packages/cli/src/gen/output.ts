@@ -3,6 +3,14 @@ import type { Json } from '../printer.ts';
 
 /** The definitions of the schema, by name. */
 export interface Output {
+  readonly ApplicationList: { readonly "ok": boolean; readonly "simulated": boolean; readonly "clusterId": string; readonly "generation": number; readonly "applications": readonly ({ readonly "name": string; readonly "workloads": readonly (string)[]; readonly "services": readonly (string)[]; readonly "rollingOut": readonly (string)[] })[]; readonly "unnamed": readonly (string)[] };
+
+  readonly Rollback: Output['Set'];
+
+  readonly ApplicationRetire: Output['Set'];
+
+  readonly ApplicationRemove: Output['Set'];
+
   readonly Approvals: { readonly "ok": boolean; readonly "transitionHash"?: string | undefined; readonly "changes": readonly ({ readonly "id": string; readonly "kind": string; readonly "manifestDigest"?: string | undefined; readonly "slots"?: readonly (string)[] | undefined; readonly "number"?: number | undefined; readonly "step"?: string | undefined; readonly "change"?: string | undefined; readonly "count": number; readonly "needed": number; readonly "approvals": readonly ({ readonly "owner": string; readonly "expires": string; readonly "expired": boolean })[]; readonly "missing": readonly (string)[]; readonly "withdrawnBy": readonly (string)[] })[] };
 
   readonly Approve: { readonly "protections"?: Output['Protections'] | undefined; readonly "ok": boolean; readonly "prepared"?: string | undefined; readonly "summary"?: string | undefined; readonly "owner"?: string | undefined; readonly "proposal"?: string | undefined; readonly "clusterId"?: string | undefined; readonly "manifestDigest"?: string | undefined; readonly "slots"?: readonly (string)[] | undefined; readonly "number"?: number | undefined; readonly "step"?: string | undefined; readonly "change"?: string | undefined; readonly "inEffect"?: boolean | undefined; readonly "count"?: number | undefined; readonly "needed"?: number | undefined; readonly "secrets"?: readonly (Output['SecretVersion'])[] | undefined; readonly "sent"?: boolean | undefined; readonly "written"?: string | undefined; readonly "withdrawn"?: boolean | undefined; readonly "isNew"?: boolean | undefined; readonly "voidUntil"?: string | undefined };

@@ -19,6 +19,7 @@ const OF_ONE_RUN: ReadonlySet<string> = new Set([
   'upgrade-done',
   'refuse-retired',
   'allow-downgrade',
+  'adopt',
   'output',
   'json',
 ]);
