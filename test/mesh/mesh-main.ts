@@ -8,10 +8,18 @@ import { CHANGES } from './scenarios/changes.ts';
 import { EXCEPTIONS } from './scenarios/exceptions.ts';
 import { FAILURES } from './scenarios/failures.ts';
 import { HOSTILE_HOST } from './scenarios/hostile-host.ts';
+import { KUBERNETES } from './scenarios/kubernetes.ts';
 import { PROGRAMS } from './scenarios/programs.ts';
 import { Stage, type Scenario } from './stage.ts';
 
-const SCENARIOS = { ...PROGRAMS, ...HOSTILE_HOST, ...FAILURES, ...EXCEPTIONS, ...CHANGES };
+const SCENARIOS = {
+  ...PROGRAMS,
+  ...KUBERNETES,
+  ...HOSTILE_HOST,
+  ...FAILURES,
+  ...EXCEPTIONS,
+  ...CHANGES,
+};
 const ALWAYS_NEEDED = ['ip', 'ss', 'nft', 'nsenter', 'setpriv', 'socat', 'tcpdump', 'curl'];
 const USAGE = `Usage: npm run test:mesh -- [SCENARIO...]
 

@@ -19,6 +19,7 @@ export interface WorkloadPlan {
   readonly callsPods?: readonly string[];
   readonly ingress?: readonly { readonly port: number; readonly mode: 'open' | 'tls' }[];
   readonly egress?: readonly string[];
+  readonly udpNames?: readonly string[];
   /** In both the manifest and the measured settings. */
   readonly firewall?: object;
   /** Only in the measured settings. */
@@ -35,6 +36,10 @@ export interface ServicePlan {
   /** Makes it the headless Service of a StatefulSet with this many members. */
   readonly members?: number;
   readonly publishNotReady?: boolean;
+  /** Makes callers use this address instead of a headless twin; see `Host.forward`. */
+  readonly clusterIp?: string;
+  /** The only member that it selects. */
+  readonly ordinal?: number;
 }
 
 /** The workloads and Services of a manifest. */
@@ -189,10 +194,10 @@ export class Stage {
 
   /** Resets the host's DNS to the truth. */
   publish(): void {
-    for (const [name, { ports }] of Object.entries(this.#plan.services ?? {})) {
+    for (const [name, { ports, clusterIp }] of Object.entries(this.#plan.services ?? {})) {
       const workloads = Object.values(ports).map((target) => target.split(':')[0]);
       const pods = this.pods.filter((pod) => workloads.includes(this.#pods.get(pod)));
-      this.point(name, ...pods.flatMap(({ addresses }) => addresses));
+      this.point(name, ...(clusterIp ? [clusterIp] : pods.flatMap(({ addresses }) => addresses)));
       for (const pod of pods) this.point(`${pod.name}.${name}`, ...pod.addresses);
     }
   }
@@ -207,8 +212,7 @@ export class Stage {
   /** Deletes the pods and records of a scenario. */
   async clear(): Promise<void> {
     for (const pod of this.pods) await this.deletePod(pod);
-    this.host.records.clear();
-    this.host.questions.clear();
+    this.host.clear();
   }
 
   #initdata(workload: string, build: string): Uint8Array {
@@ -236,6 +240,7 @@ export class Stage {
         callsPods: plan.callsPods,
         ingress: plan.ingress,
         egress: plan.egress,
+        udpNames: plan.udpNames,
         ...plan.firewall,
       })),
       services: Object.fromEntries(
@@ -247,11 +252,14 @@ export class Stage {
     };
   }
 
-  #service(name: string, { ports, members, publishNotReady }: ServicePlan): object {
+  #service(name: string, plan: ServicePlan): object {
+    const { ports, members, publishNotReady, clusterIp, ordinal } = plan;
+    const twin = clusterIp === undefined ? `${name}-pods` : undefined;
     const workload = workloadOf(ports);
     return {
       address: this.#address(`service ${name}`),
-      headless: members === undefined ? `${name}-pods` : name,
+      headless: members === undefined ? twin : name,
+      ordinal,
       publishNotReady,
       ports: Object.entries(ports).map(([port, target]) => ({
         name: `p${port}`,

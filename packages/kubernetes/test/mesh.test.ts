@@ -156,7 +156,7 @@ describe('the mesh section', () => {
     ['8080/open', '"8080"', 'PORT/tls or PORT/open'],
     ['8080/open', '8080/open, 8080/tls', 'one mode'],
     ['ingress: 8080/open', 'udp-out: "53"', 'answers DNS'],
-    ['ingress: 8080/open', 'egress: 10.0.0.1:443', 'a host name'],
+    ['ingress: 8080/open', 'egress: 10.0.0:443', 'a host name'],
     ['ingress: 8080/open', 'egress: "*.cluster.local:6379"', 'witan.dev/calls'],
     ['ingress: 8080/open', 'calls-pods: other:1', 'a workload in the mesh'],
     ['ingress: 8080/open', 'mesh: "false"', 'no mesh settings'],

@@ -89,7 +89,7 @@ describe('the mesh section', () => {
     [['workloads', 'web', 'callers'], [], 'UNKNOWN_FIELD'],
     [[...db, 'headless'], 'db-witan', 'BAD_VALUE'],
     [[...db, 'members', 0, 'name'], 'db-01', 'BAD_VALUE'],
-    [[...db, 'members', 0, 'workload'], 'web', 'BAD_VALUE'],
+    [[...db, 'members', 0, 'workload'], 'nobody', 'BAD_VALUE'],
     [[...db, 'ports', 0, 'targets'], [], 'EMPTY_LIST'],
     [[...db, 'ports', 0, 'targets'], ['db:1', 'db:2'], 'DUPLICATE_VALUE'],
     [[...db, 'ports', 0, 'port'], 8008, 'DUPLICATE_VALUE'],

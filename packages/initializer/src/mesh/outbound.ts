@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SocketChannel, StreamChannel } from './channel.ts';
 import { dial } from './dial.ts';
-import { Hints, type Lookup } from './hints.ts';
+import type { Hints } from './hints.ts';
 import type { Peer } from './peer-verifier.ts';
 import { portAt, type MeshRoute, type Route } from './rules.ts';
 import type { Endpoint } from './socket-options.ts';
@@ -33,9 +33,9 @@ export class Outbound {
   /** The end of each address's penalty. */
   readonly #penalties = new Map<string, number>();
 
-  constructor(context: ProxyContext, lookUp: Lookup) {
+  constructor(context: ProxyContext, hints: Hints) {
     this.#context = context;
-    this.#hints = new Hints(lookUp);
+    this.#hints = hints;
     this.tunnels = new TunnelPool(context);
   }
 
@@ -70,11 +70,11 @@ export class Outbound {
 
   async #leaveMesh(
     application: SocketChannel,
-    { name, port }: Route & { kind: 'egress' },
+    { name, port, lookups }: Route & { kind: 'egress' },
     edge: Edge,
   ): Promise<void> {
     const { state, relays, telemetry } = this.#context;
-    const addresses = await this.#hints.addresses(name, false);
+    const addresses = await this.#hints.firstOf(lookups);
     const socket = await dial(addresses.slice(0, EGRESS_ATTEMPTS_MAX), port);
     if (socket === undefined) {
       const detail = addresses.length === 0 ? 'the name has no address' : 'no server accepted it';
@@ -110,7 +110,7 @@ export class Outbound {
   }
 
   async #openAt(endpoint: Endpoint, route: MeshRoute): Promise<Opened | Failure> {
-    const tunnel = await this.tunnels.get(endpoint);
+    const tunnel = await this.tunnels.get(endpoint, route.isClusterIp);
     if (!(tunnel instanceof ClientTunnel)) {
       this.#penalize(endpoint.address);
       return tunnel;

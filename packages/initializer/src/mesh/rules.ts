@@ -1,13 +1,16 @@
 /** Decides which connections the manifest allows, and explains how to allow the others. */
+import { isIP } from 'node:net';
 import {
   isReservedMeshPort,
   type MeshDestination,
   type MeshEndpoint,
   type MeshIngress,
+  type MeshSettings,
   type MeshView,
 } from '@witan/manifest';
 import { isRoutable, virtualNumber } from './addresses.ts';
-import { covers, type EgressNames } from './egress-names.ts';
+import type { EgressNames } from './egress-names.ts';
+import { EgressRules, type Egress } from './egress/rules.ts';
 import type { Peer } from './peer-verifier.ts';
 import type { Endpoint } from './socket-options.ts';
 import { OUTSIDE, type Denial } from './telemetry.ts';
@@ -19,6 +22,8 @@ export interface MeshRoute {
   readonly target: string;
   /** The name or address to look up. The result is only a hint. */
   readonly lookup: string;
+  /** Whether the node forwards the result to a pod of its choice. */
+  readonly isClusterIp: boolean;
   /** The ports at which to open a tunnel. */
   readonly tunnelPorts: readonly number[];
   /** The workloads that may answer, each with its port. */
@@ -31,7 +36,7 @@ export interface MeshRoute {
 /** What to do with a connection that an application opened. */
 export type Route =
   | MeshRoute
-  | ({ readonly kind: 'egress'; readonly target: string } & MeshEndpoint)
+  | ({ readonly kind: 'egress'; readonly target: string } & MeshEndpoint & Pick<Egress, 'lookups'>)
   | ({ readonly kind: 'denied' } & Denial);
 
 /** The port to request from a peer, or undefined if the route does not lead to that peer. */
@@ -49,14 +54,20 @@ export class Rules {
   readonly workload: string;
   readonly #view: MeshView;
   readonly #egressNames: EgressNames;
+  readonly #egress: EgressRules;
   readonly #destinations: ReadonlyMap<number, MeshDestination>;
   readonly #callers: ReadonlyMap<string, MeshView['callers'][number]>;
   readonly #applicationPeers: ReadonlySet<string>;
 
-  constructor(view: MeshView, egressNames: EgressNames) {
+  constructor(
+    view: MeshView,
+    egressNames: EgressNames,
+    hostAliases: MeshSettings['hostAliases'] = [],
+  ) {
     this.workload = view.workload;
     this.#view = view;
     this.#egressNames = egressNames;
+    this.#egress = new EgressRules(view, hostAliases);
     this.#destinations = new Map(view.destinations.map((one) => [one.address, one]));
     this.#callers = new Map(view.callers.map((one) => [one.workload, one]));
     this.#applicationPeers = new Set(view.applicationPeers);
@@ -73,10 +84,14 @@ export class Rules {
     return this.#denied(`${address}:${port}`, detail, `witan.dev/calls: SERVICE:${port}`);
   }
 
+  /** @param name a host name or an address */
   egressRoute(name: string, port: number): Route {
     const target = `${name}:${port}`;
-    const entry = this.#view.egress.find((one) => one.port === port && covers(one, name));
-    if (entry !== undefined) return { kind: 'egress', target: `${entry.name}:${port}`, name, port };
+    const found = isIP(name) ? this.#egress.toAddress(name, port) : this.#egress.toName(name, port);
+    if (found !== undefined) {
+      const { entry, lookups } = found;
+      return { kind: 'egress', target: `${entry.name}:${port}`, name, port, lookups };
+    }
     return this.#denied(target, 'no egress entry', `witan.dev/egress: ${target}`);
   }
 
@@ -159,11 +174,12 @@ export class Rules {
     }
     const tunnelPorts =
       lookupGives === 'pods' ? [...new Set(targets.map((to) => to.port))] : [port];
-    const needsReady = !publishNotReady && ordinal === undefined && lookupGives === 'pods';
+    const needsReady = !publishNotReady && !destination.isMember && lookupGives === 'pods';
     return {
       kind: 'mesh',
       target,
       lookup: `${lookup}.`,
+      isClusterIp: lookupGives === 'cluster-ip',
       tunnelPorts,
       targets,
       ordinal,
@@ -172,15 +188,20 @@ export class Rules {
   }
 
   #addressRoute(address: string, port: number): Route {
+    // The host assigns the addresses of pods, so it must not turn a listed call into egress.
+    const isListed = this.#view.callsPods.some((one) => one.port === port);
+    if (!isListed && this.#egress.toAddress(address, port)) return this.egressRoute(address, port);
     const targets = this.#podTargets(port);
     const [first, second] = targets;
     if (first !== undefined && isRoutable(address)) {
-      const peer = { targets, ordinal: undefined, needsReady: false };
+      const peer = { targets, ordinal: undefined, needsReady: false, isClusterIp: false };
       const target = `${second === undefined ? first.name : '*'}:${port}`;
       return { kind: 'mesh', target, lookup: address, tunnelPorts: [port], ...peer };
     }
     const detail = 'the program connected to an address instead of a name';
-    return this.#denied(`${address}:${port}`, detail, `witan.dev/calls-pods: WORKLOAD:${port}`);
+    const egress = `witan.dev/egress: ${isIP(address) === 6 ? `[${address}]` : address}:${port}`;
+    const either = `witan.dev/calls-pods: WORKLOAD:${port}" or "${egress}`;
+    return this.#denied(`${address}:${port}`, detail, either);
   }
 
   /** The workloads that may answer at a port of a pod address. */

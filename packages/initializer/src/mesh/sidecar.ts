@@ -1,4 +1,5 @@
 /** Starts the proxy and the resolver on the ports that the firewall redirects to. */
+import type { Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { MESH_PORTS, type MeshSettings } from '@witan/manifest';
@@ -7,6 +8,9 @@ import type { LiveCredentials } from '../live-credentials.ts';
 import { ownAddresses, type Family } from './addresses.ts';
 import { dialApplication } from './dial.ts';
 import { createTcpResolver, createUdpResolver } from './dns-server.ts';
+import { recordsAtHost } from './egress/records.ts';
+import { UdpRelay } from './egress/udp-relay.ts';
+import { UDP_RELAY_PORT } from './firewall-rules.ts';
 import { lookUpAtHost } from './hints.ts';
 import { Proxy } from './proxy.ts';
 import { libc, originalDestination, type Endpoint } from './socket-options.ts';
@@ -29,7 +33,8 @@ export async function startSidecar(
   credentials: LiveCredentials,
   stderr: (text: string) => void,
 ): Promise<Sidecar> {
-  const network = { lookUp: lookUpAtHost, dialApplication, ownAddresses };
+  const lookups = { lookUp: lookUpAtHost, lookUpRecords: recordsAtHost() };
+  const network = { ...lookups, dialApplication, ownAddresses };
   const proxy = new Proxy({ settings, credentials, stderr, ...network });
   const listeners: { close(): unknown }[] = [];
   const close = (): void => {
@@ -60,10 +65,7 @@ export async function startSidecar(
       }
       await listen(inbound, MESH_PORTS.inbound, any);
       await listen(createTcpResolver(proxy.answer), MESH_PORTS.dns, loopback);
-      const udp = createUdpResolver(proxy.answer, family).bind(MESH_PORTS.dns, loopback);
-      listeners.push(udp);
-      await once(udp, 'listening');
-      udp.on('error', ({ message }) => proxy.telemetry.log(`DNS: ${message}`));
+      await listenUdp(family, settings, proxy, listeners);
       families.push(family);
     }
     // Last, because `/ready` tells the kubelet to start the applications.
@@ -83,6 +85,28 @@ export async function startSidecar(
   }
   proxy.telemetry.log('the proxy is ready');
   return { drain: () => proxy.drain(), close };
+}
+
+/** Starts the resolver, and a relay for each port that the pod may send UDP to. */
+async function listenUdp(
+  family: Family,
+  { udpOut }: MeshSettings,
+  proxy: Proxy,
+  listeners: { close(): unknown }[],
+): Promise<void> {
+  const [loopback, any] = ADDRESSES[family];
+  const bind = async (socket: UdpSocket, port: number, host: string): Promise<void> => {
+    await once(socket.bind(port, host), 'listening');
+    socket.on('error', ({ message }) => proxy.telemetry.log(`UDP port ${port}: ${message}`));
+  };
+  const resolver = createUdpResolver(proxy.answer, family);
+  listeners.push(resolver);
+  await bind(resolver, MESH_PORTS.dns, loopback);
+  for (const [index, port] of udpOut.entries()) {
+    const relay = new UdpRelay(family, port, proxy.routeUdp);
+    listeners.push(relay);
+    await bind(relay.socket, UDP_RELAY_PORT + index, any);
+  }
 }
 
 /** A server for connections that the firewall has redirected. */

@@ -21,6 +21,7 @@ import { skipUnless } from '@witan/testkit/needs';
 import type { LiveCredentials, PodCredentials } from '../../src/live-credentials.ts';
 import { virtualAddress } from '../../src/mesh/addresses.ts';
 import { dial } from '../../src/mesh/dial.ts';
+import type { LookUpRecords } from '../../src/mesh/egress/records.ts';
 import { Proxy } from '../../src/mesh/proxy.ts';
 import type { RelayLimits } from '../../src/mesh/relays.ts';
 import { wasReset } from '../../src/mesh/socket-options.ts';
@@ -140,6 +141,7 @@ export class TestPod implements LiveCredentials {
   serial: Uint8Array;
   log = '';
   renewNow: () => Promise<void> = () => Promise.resolve();
+  lookUpRecords: LookUpRecords = () => Promise.resolve(undefined);
   /** The port of the application. */
   application = 0;
   readonly #listeners = new Set<(next: PodCredentials) => void>();
@@ -170,6 +172,7 @@ export class TestPod implements LiveCredentials {
       credentials: this,
       stderr: (text) => (this.log += text),
       lookUp: () => Promise.resolve(['127.0.0.1']),
+      lookUpRecords: (question) => this.lookUpRecords(question),
       dialApplication: () => dial(['127.0.0.1'], this.application),
       ownAddresses: () => ['10.0.0.1'],
       ...(more.limits && { limits: more.limits }),

@@ -1,6 +1,7 @@
 /** Resolves a reference to a Service or a container port to the ports of pods in the mesh. */
 import type { Fields, Located } from '../fields.ts';
-import { isBehind, readService } from '../mesh/services.ts';
+import { selectorOf } from '../mesh/selection.ts';
+import { readService } from '../mesh/services.ts';
 import { mapIn } from '../pods.ts';
 import { containersOf, mapsAt } from './deployment.ts';
 import type { CheckedDeployment, CheckedPod, NamedObject } from './deployment.ts';
@@ -48,11 +49,14 @@ export function podPort(target: CheckedPod, port: unknown, protocol = 'TCP'): re
 
 /** The pods in the mesh that a Service selects. */
 export function podsBehind(
-  { pods }: CheckedDeployment,
+  { pods, objects }: CheckedDeployment,
   service: NamedObject,
 ): readonly CheckedPod[] {
-  const found = readService(service, service.namespace);
-  return pods.filter(({ pod, mesh }) => mesh !== undefined && isBehind(found, pod));
+  const named = pods.map((one) => ({ name: one.workload.name, pod: one.pod, one }));
+  const near = objects.filter(({ namespace }) => namespace === service.namespace);
+  const select = selectorOf(named, near, service.namespace);
+  const { behind } = select(readService(service, service.namespace));
+  return behind.map(({ one }) => one).filter(({ mesh }) => mesh !== undefined);
 }
 
 /** The pods' ports behind some entries of a Service's `ports`. */

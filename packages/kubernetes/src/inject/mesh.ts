@@ -8,14 +8,15 @@ import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { isObject } from '@witan/core';
 import { MESH_GROUP, MESH_LIST_MAX, MESH_NODE_OPTIONS, MESH_PORTS } from '@witan/manifest';
-import type { MeshSettings } from '@witan/manifest';
+import { isLabel, type MeshEndpoint, type MeshSettings } from '@witan/manifest';
 import { asFields, asText, field, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import { earlierSettings } from '../guest-texts.ts';
 import { checkPort, MESH_ANNOTATIONS, type MeshWishes } from '../mesh/annotations.ts';
 import { EMPTY_GUEST_FILE, INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../names.ts';
-import { isBuiltIn, mapIn, textIn } from '../pods.ts';
+import { mapIn } from '../pods.ts';
 import { capabilitiesOf, numberIn, refuseNodeNamespaces, usersOf } from '../policy/security.ts';
+import { hasMembers, subdomainOf } from '../services.ts';
 import { addMounts, addVariables, addVolume, reserved } from './injector.ts';
 import type { Injector, InputContainer, PodDraft } from './injector.ts';
 import { rewriteProbes } from './mesh-probes.ts';
@@ -31,7 +32,8 @@ export const FORBIDDEN_CAPABILITIES: readonly string[] = [
   'SYS_ADMIN',
   'SYS_MODULE',
 ];
-const API_SERVER = /^kubernetes\.default(\.svc(\..+)?)?$/;
+/** Set with or without an egress entry, so that adding one restarts no pod. */
+const API_SERVER = { name: 'kubernetes.default.svc', port: 443 };
 /** The proxy starts from files, so it is slow only on a starved node. */
 const STARTUP_ATTEMPTS = 600;
 
@@ -60,14 +62,20 @@ function inject(pod: PodDraft): void {
     addServiceVariables(pod, container, wishes);
   }
   equipOwnContainers(pod);
+  const templated = { object: { top: pod.object }, template: pod.template };
+  const subdomain = subdomainOf(templated);
   pod.measured.mesh = {
     ...wishes.firewall,
     hostAliases: hostAliasesOf(pod.spec),
+    ...(subdomain !== undefined && isLabel(subdomain) && { subdomain }),
     probes: rewriteProbes(pod, isObject(earlier) ? earlier['probes'] : undefined),
   };
-  const isStatefulSet = pod.source.kind === 'StatefulSet';
-  if (isStatefulSet && isBuiltIn(textIn(pod.object, 'apiVersion') ?? '')) {
-    pod.measured.ordinals = true;
+  if (hasMembers(templated)) pod.measured.ordinals = true;
+  else if (pod.source.isIndexed === true && subdomain !== undefined) {
+    pod.warnings.push(
+      `its pods have no names below ${subdomain} in the mesh; that needs an Indexed Job with a ` +
+        `fixed name, at most ${MESH_LIST_MAX} completions and no encrypted volumes`,
+    );
   }
 }
 
@@ -126,7 +134,8 @@ function checkGroups({ spec, source, isEnforced }: PodDraft, container: InputCon
 function addServiceVariables(pod: PodDraft, container: InputContainer, wishes: MeshWishes): void {
   const services = [
     ...wishes.templateCalls.filter(({ name }) => !name.includes('.')),
-    ...wishes.egress.map(({ value }) => value).filter(({ name }) => API_SERVER.test(name)),
+    ...wishes.egress.map(({ value }) => value).filter(isApiServerElsewhere),
+    API_SERVER,
   ];
   const taken = new Set(variableNames(container, pod.source.contents));
   const added = services.flatMap(({ name: host, port }) => {
@@ -134,10 +143,15 @@ function addServiceVariables(pod: PodDraft, container: InputContainer, wishes: M
     const variables = [
       { name: `${prefix}_SERVICE_HOST`, value: host },
       { name: `${prefix}_SERVICE_PORT`, value: String(port) },
+      ...(prefix === 'KUBERNETES' ? [{ name: 'KUBERNETES_PORT_443_TCP_ADDR', value: host }] : []),
     ];
     return variables.filter(({ name }) => !taken.has(name) && taken.add(name));
   });
   if (added.length > 0) container.value.env = [...added, ...(container.value.env ?? [])];
+}
+
+function isApiServerElsewhere({ name, port }: MeshEndpoint): boolean {
+  return /^kubernetes\.default(\.svc(\..+)?)?$/.test(name) && port !== API_SERVER.port;
 }
 
 function equipOwnContainers({ own }: PodDraft): void {

@@ -1,5 +1,10 @@
 /** Derives the manifest's `mesh` section from a deployment's Services and annotations. */
-import { coveredServices, DEFAULT_CLUSTER_DOMAIN, endpointText } from '@witan/manifest';
+import {
+  addressRangeOf,
+  coveredServices,
+  DEFAULT_CLUSTER_DOMAIN,
+  endpointText,
+} from '@witan/manifest';
 import type { Mesh, MeshEndpoint, MeshService, MeshWorkload } from '@witan/manifest';
 import { objectDraftOf, type Drafts } from '../drafts.ts';
 import { invalid, type Fields, type Located } from '../fields.ts';
@@ -12,8 +17,11 @@ import { addressAllocator, type AddressOf } from './addresses.ts';
 import { checkPort, type MeshWishes } from './annotations.ts';
 import { applicationRule, withApplicationCalls } from './application-calls.ts';
 import type { ApplicationCallInputs } from './application-calls.ts';
+import { aliasOf, findService, leadsOutside, outsideAdvice } from './outside-services.ts';
+import { udpServiceNames, withExternalNames } from './outside-services.ts';
 import { proposeCalls, serviceOf, serviceVariables, type Services } from './proposals.ts';
-import { isBehind, planService, readService, twinOf } from './services.ts';
+import { selectorOf, type Selection } from './selection.ts';
+import { planService, readService, twinOf } from './services.ts';
 import type { FoundService, NamedPod, PlannedService } from './services.ts';
 
 /** A confidential pod, with its settings if it is in the mesh. */
@@ -39,6 +47,14 @@ export interface MeshPlan {
   readonly warnings: readonly string[];
 }
 
+interface PlannedServices {
+  readonly services: Services;
+  /** All Services in the files. */
+  readonly found: readonly FoundService[];
+  /** Those that lead to something else than pods. */
+  readonly outside: readonly FoundService[];
+}
+
 type Member = Candidate & { readonly wishes: MeshWishes };
 
 /** Updates the drafts of the twin Services that an earlier run added. */
@@ -49,7 +65,8 @@ export function planMesh(candidates: readonly Candidate[], inputs: MeshInputs): 
     .filter(({ name, wishes }) => wishes === undefined && former?.workloads.has(name) === true)
     .map(({ name }) => `workload ${name} leaves the mesh; its running pods lose all connections`);
   if (members.length === 0) return { mesh: undefined, twins: [], warnings };
-  const { services, twins } = planServices(candidates, members, inputs, warnings);
+  const { twins, ...planned } = planServices(candidates, members, inputs, warnings);
+  const { services } = planned;
   const addressOf = addressAllocator(former);
   const names = new Set(members.map(({ name }) => name));
   const mesh = attempt(report, (): Mesh => {
@@ -58,7 +75,7 @@ export function planMesh(candidates: readonly Candidate[], inputs: MeshInputs): 
       services: new Map([...services].map(([name, one]) => [name, withAddresses(one, addressOf)])),
     };
     const findCovered = coveredServices(known);
-    const context = { ...inputs, services, names, addressOf, findCovered, warnings };
+    const context = { ...inputs, ...planned, names, addressOf, findCovered, warnings };
     const workloads = new Map(members.map((one) => [one.name, workloadOf(one, context)]));
     return withApplicationCalls({ ...known, workloads }, inputs, warnings);
   });
@@ -70,19 +87,26 @@ function planServices(
   members: readonly Member[],
   { objects, namespace, drafts, report }: MeshInputs,
   warnings: string[],
-): { readonly services: Services; readonly twins: MeshPlan['twins'] } {
+): PlannedServices & Pick<MeshPlan, 'twins'> {
   const found = objects
     .filter(({ kind, apiVersion }) => kind === 'Service' && isBuiltIn(apiVersion))
     .flatMap((object) => attempt(report, () => readService(object, namespace)) ?? []);
   const byName = new Map(found.map((one) => [`${one.name}.${one.namespace}`, one]));
   const services = new Map<string, PlannedService>();
   const twins: MeshPlan['twins'][number][] = [];
+  const select = selectorOf(candidates, objects, namespace);
+  const called = Map.groupBy(
+    members.flatMap(({ pod, wishes }) => wishes.calls.map(({ value }) => ({ ...value, pod }))),
+    ({ name, pod }) => serviceOf(byName, name, pod.namespace),
+  );
   const plan = (service: FoundService): void => {
-    const behind = members.filter(({ pod }) => isBehind(service, pod));
+    const selection = select(service);
+    const behind = selection.behind.filter(({ wishes }) => wishes !== undefined);
     if (service.isTwin || behind.length === 0) return;
-    const planned = planService(service, behind);
+    const ports = (called.get(service) ?? []).map(({ port }) => port);
+    const planned = planService(service, { ...selection, behind }, ports);
     services.set(planned.name, planned);
-    warnings.push(...warningsOf(service, candidates));
+    warnings.push(...warningsOf(service, selection));
     if (planned.headless === undefined || planned.headless === service.name) return;
     const existing = byName.get(`${planned.headless}.${service.namespace}`);
     const fields = twinOf(service, existing);
@@ -90,17 +114,33 @@ function planServices(
     else Object.assign(objectDraftOf(existing.object, drafts).value, { spec: fields['spec'] });
   };
   for (const service of byName.values()) attempt(report, () => plan(service));
-  return { services, twins };
+  const outside = found.filter((service) => {
+    const name = `${service.name}.${service.namespace}`;
+    if (services.has(name) || !attempt(report, () => leadsOutside(service))) return false;
+    const alias = aliasOf(service, services);
+    if (alias !== undefined) services.set(name, alias);
+    return alias === undefined;
+  });
+  return { services, found, outside, twins };
 }
 
-function warningsOf(service: FoundService, candidates: readonly Candidate[]): readonly string[] {
-  const title = `Service ${service.namespace}/${service.name}`;
-  const outside = candidates.filter(({ wishes, pod }) => !wishes && isBehind(service, pod));
-  return outside.map(({ name }) => `${title} also selects ${name}, which the mesh cannot call`);
+function warningsOf(
+  { name, namespace }: FoundService,
+  { behind, roles }: Selection<Candidate>,
+): readonly string[] {
+  const title = `Service ${namespace}/${name}`;
+  const namesOf = (isMeshed: boolean): readonly string[] =>
+    behind.filter(({ wishes }) => (wishes !== undefined) === isMeshed).map((one) => one.name);
+  const byRole =
+    `${title} selects the label ${roles.join(', ')}, which is not attested; ` +
+    `the host can choose any pod of ${namesOf(true).join(', ')} for it`;
+  return [
+    ...(roles.length > 0 ? [byRole] : []),
+    ...namesOf(false).map((other) => `${title} also selects ${other}, which the mesh cannot call`),
+  ];
 }
 
-interface Context extends MeshInputs {
-  readonly services: Services;
+interface Context extends MeshInputs, PlannedServices {
   readonly names: ReadonlySet<string>;
   readonly addressOf: AddressOf;
   readonly findCovered: ReturnType<typeof coveredServices>;
@@ -112,7 +152,7 @@ function workloadOf(member: Member, context: Context): MeshWorkload {
   const { services, names, report } = context;
   const { namespace } = pod;
   const listed = wishes.calls.flatMap(
-    (call) => attempt(report, () => resolveCall(call, namespace, services)) ?? [],
+    (call) => attempt(report, () => resolveCall(call, namespace, context)) ?? [],
   );
   const calls = new Map(listed.map((call) => [endpointText(call), call]));
   const proposed = proposeCalls(member, services, context.contentsIn(namespace)).filter(
@@ -129,21 +169,31 @@ function workloadOf(member: Member, context: Context): MeshWorkload {
   const callsPods = wishes.callsPods.flatMap(
     (call) => attempt(report, () => resolvePodCall(call, names)) ?? [],
   );
-  const egress = wishes.egress.flatMap(
-    (entry) => attempt(report, () => checkEgress(entry, namespace, context)) ?? [],
+  const egress = withExternalNames(
+    wishes.egress.flatMap((one) => attempt(report, () => checkEgress(one, member, context)) ?? []),
+    context.outside,
+  );
+  // The name of a Service that the pod calls resolves anyway.
+  const byPort = attempt(report, () => udpServiceNames(context.found, wishes.firewall.udpOut));
+  const udpNames = [...new Set([...wishes.udpNames, ...(byPort ?? [])])].filter(
+    (host) => !listed.some((call) => `${call.name}.svc` === host),
   );
   context.warnings.push(...missingVariables(member, context));
   const { ingress, firewall } = wishes;
-  const rules = { calls: [...calls.values()], callsPods, ingress, egress, ...firewall };
+  const rules = { calls: [...calls.values()], callsPods, ingress, egress, udpNames, ...firewall };
   const unset = { application: undefined, applicationCalls: undefined, observed: [] };
   return { name, namespace, address: context.addressOf(name), ...rules, ...unset };
 }
 
 function checkEgress(
   { value, path }: Located<MeshEndpoint>,
-  namespace: string,
+  { pod: { namespace }, wishes }: Member,
   { findCovered }: Context,
 ): MeshEndpoint {
+  if (addressRangeOf(value.name) && wishes.callsPods.some((one) => one.value.port === value.port)) {
+    const expected = `a host name, because witan.dev/calls-pods has port ${value.port} of every address`;
+    throw invalid({ path, value: endpointText(value) }, expected);
+  }
   const covered = findCovered(value, namespace);
   if (covered === undefined) return value;
   const expected = `a destination outside the mesh; the Service ${covered} needs witan.dev/calls`;
@@ -165,9 +215,11 @@ function missingVariables({ name, pod, wishes }: Member, context: Context): read
 function resolveCall(
   { value, path }: Located<MeshEndpoint>,
   namespace: string,
-  services: Services,
+  { services, outside }: Context,
 ): MeshEndpoint {
   const given = { path, value: endpointText(value) };
+  const other = findService(outside, value.name, namespace);
+  if (other !== undefined) throw invalid(given, outsideAdvice(other, value.port));
   const service = serviceOf(services, value.name, namespace);
   if (service === undefined) {
     const expected = 'a Service in the files that selects pods in the mesh, or witan.dev/egress';

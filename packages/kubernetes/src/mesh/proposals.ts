@@ -13,11 +13,11 @@ const ADDRESS = /(\/\/|@|=|^|(?<![\w./-]))([a-z0-9][a-z0-9.-]{0,252})(?::([0-9]{
 const SERVICE_VARIABLE = /\b([A-Z][A-Z0-9_]{0,62})_SERVICE_HOST\b/g;
 
 /** The Service that a name means in a namespace, with or without `.svc` and the cluster domain. */
-export function serviceOf(
-  services: Services,
+export function serviceOf<Service>(
+  services: ReadonlyMap<string, Service>,
   name: string,
   namespace: string,
-): PlannedService | undefined {
+): Service | undefined {
   const short = name.replace(/^([^.]+\.[^.]+)\.svc(\..+)?$/, '$1');
   return services.get(short.includes('.') ? short : `${short}.${namespace}`);
 }

@@ -54,8 +54,10 @@ export interface MeshWorkload extends MeshFirewall {
   /** The entries of `calls` and `callsPods` that come from observed traffic. Updates keep them. */
   readonly observed: readonly MeshEndpoint[];
   readonly ingress: readonly MeshIngress[];
-  /** Host names or wildcards outside the mesh that it may connect to. */
+  /** Host names, wildcards, addresses or address ranges outside the mesh that it may connect to. */
   readonly egress: readonly MeshEndpoint[];
+  /** Further host names or wildcards that resolve, so that it can use them with `udpOut`. */
+  readonly udpNames: readonly string[];
 }
 
 /** A TCP port of a Service. */
@@ -67,12 +69,12 @@ export interface MeshServicePort {
   readonly targets: readonly MeshEndpoint[];
 }
 
-/** A StatefulSet member that has its own name under a headless Service. */
+/** A pod that has its own name under a headless Service. */
 export interface MeshMember {
   /** The pod's name, such as `db-0`. */
   readonly name: string;
-  /** The number at the end of the name. */
-  readonly ordinal: number;
+  /** The number at the end of the name; undefined if all pods of the workload have this name. */
+  readonly ordinal: number | undefined;
   readonly workload: string;
   readonly address: AddressId;
 }
@@ -84,11 +86,13 @@ export interface MeshService {
   readonly address: AddressId;
   /**
    * The headless Service in the same namespace that lists its pods; its own name if it is headless.
-   * Undefined with session affinity: the proxy then connects to the cluster IP.
+   * Undefined if only the node knows which pod is meant: the proxy then connects to the cluster IP.
    */
   readonly headless: string | undefined;
   /** Whether pods that are not ready accept its connections. */
   readonly publishNotReady: boolean;
+  /** Set if it selects one member: the peer's certificate must have this ordinal. */
+  readonly ordinal: number | undefined;
   readonly ports: readonly MeshServicePort[];
   readonly members: readonly MeshMember[];
 }
@@ -100,11 +104,12 @@ export interface Mesh {
   readonly services: ReadonlyMap<string, MeshService>;
 }
 
-/** A Service or StatefulSet member as one pod sees it. */
+/** A Service, or one of its members, as one pod sees it. */
 export interface MeshDestination {
   /** `NAME.NAMESPACE` of the Service, for logs and metrics. */
   readonly service: string;
-  /** Set for a StatefulSet member: the peer's certificate must have this ordinal. */
+  readonly isMember: boolean;
+  /** If set, the peer's certificate must have this ordinal. */
   readonly ordinal: number | undefined;
   /** Every name that resolves to it in this pod, the fully qualified one first. No final dot. */
   readonly names: readonly string[];
@@ -133,6 +138,7 @@ export interface MeshCaller {
 /** The rules of one pod. Whatever they do not list is denied. */
 export interface MeshView extends MeshFirewall {
   readonly workload: string;
+  readonly namespace: string;
   readonly clusterDomain: string;
   /** The Services whose names the pod knows, each followed by its members. */
   readonly destinations: readonly MeshDestination[];
@@ -143,4 +149,5 @@ export interface MeshView extends MeshFirewall {
   readonly callers: readonly MeshCaller[];
   readonly ingress: readonly MeshIngress[];
   readonly egress: readonly MeshEndpoint[];
+  readonly udpNames: readonly string[];
 }

@@ -1,8 +1,8 @@
 /** Parses and validates a `mesh` section: a manifest's, or the excerpt that a pod receives. */
 import { itemPath, utf8, type JsonField, type JsonFields } from '@witan/core';
 import { checkUnique, readDocument } from './field.ts';
-import { coveredServices, type FindCovered } from './mesh-names.ts';
-import { isDnsName, isLabel, isWildcard, readLabel } from './names.ts';
+import { coveredServices, isEgressName, type FindCovered } from './mesh-names.ts';
+import { isDnsName, isLabel, isWildcard, readDnsName, readLabel } from './names.ts';
 import { ManifestError } from '../errors.ts';
 import * as limits from '../limits.ts';
 import type {
@@ -30,12 +30,13 @@ const WORKLOAD_FIELDS = [
   'egress',
   'udpIn',
   'udpOut',
+  'udpNames',
   'metrics',
   'evidence',
 ];
-const SERVICE_FIELDS = ['address', 'headless', 'publishNotReady', 'ports', 'members'];
+const SERVICE_FIELDS = ['address', 'headless', 'publishNotReady', 'ordinal', 'ports', 'members'];
 const PORT_MAX = 65_535;
-const ENDPOINT = /^([^:]{1,253}):([1-9][0-9]{0,4})$/;
+const ENDPOINT = /^([^:]{1,253}|\[[0-9a-f:/]{2,43}\]):([1-9][0-9]{0,4})$/;
 const MEMBER = /-(0|[1-9][0-9]{0,8})$/;
 
 type Entry = Pick<MeshWorkload, 'application'>;
@@ -79,13 +80,27 @@ export function parseMesh(field: JsonField, entryOf: (name: string) => Entry | u
 }
 
 /** Whether the mesh has something that Witan 0.2.0 rejects, and so needs state version 4. */
-export function hasLaterFields({ workloads }: Mesh): boolean {
-  return [...workloads.values()].some(
-    ({ applicationCalls, observed, callsPods }) =>
-      applicationCalls !== undefined ||
-      observed.length > 0 ||
-      new Set(callsPods.map(portOf)).size < callsPods.length,
+export function hasLaterFields({ workloads, services }: Mesh): boolean {
+  const hasLaterService = [...services.values()].some(
+    (one) => one.ordinal !== undefined || firstVersionMembers(one).length < one.members.length,
   );
+  return (
+    hasLaterService ||
+    [...workloads.values()].some(
+      ({ applicationCalls, observed, callsPods, egress, udpNames }) =>
+        udpNames.length > 0 ||
+        egress.some(({ name }) => !isDnsName(name)) ||
+        applicationCalls !== undefined ||
+        observed.length > 0 ||
+        new Set(callsPods.map(portOf)).size < callsPods.length,
+    )
+  );
+}
+
+/** The members that Witan 0.2.0 accepts: they have an ordinal, and serve a port. */
+export function firstVersionMembers({ members, ports }: MeshService): readonly MeshMember[] {
+  const behind = new Set(ports.flatMap(({ targets }) => targets.map(({ name }) => name)));
+  return members.filter(({ ordinal, workload }) => ordinal !== undefined && behind.has(workload));
 }
 
 /** Parses `NAME:PORT`; undefined if the text has another form. The name is not checked. */
@@ -125,13 +140,12 @@ function parseService(name: string, field: JsonField, scope: Scope): MeshService
   const named = service.optional('headless');
   const headless = named && readLabel(named);
   const ports = listOf(service, 'ports', (item) => parsePort(item, scope), portOf);
-  const behind = new Set(ports.flatMap(({ targets }) => targets.map((target) => target.name)));
   const members = listOf(
     service,
     'members',
     (item) => {
       if (headless !== labels[0]) throw item.invalid('members only in a headless Service');
-      return parseMember(item, behind, scope);
+      return parseMember(item, scope);
     },
     (member) => member.name,
   );
@@ -140,6 +154,7 @@ function parseService(name: string, field: JsonField, scope: Scope): MeshService
     address: readAddress(service, scope),
     headless,
     publishNotReady: service.field('publishNotReady', false).boolean(),
+    ordinal: service.optional('ordinal')?.integer(0, limits.ORDINAL_MAX),
     ports,
     members,
   };
@@ -161,14 +176,15 @@ function parsePort(field: JsonField, scope: Scope): MeshServicePort {
   };
 }
 
-function parseMember(field: JsonField, behind: ReadonlySet<string>, scope: Scope): MeshMember {
-  const member = field.object(['name', 'workload', 'address']);
+function parseMember(field: JsonField, scope: Scope): MeshMember {
+  const member = field.object(['name', 'workload', 'address', 'anyPod']);
   const [name, workload] = [member.required('name'), member.required('workload')];
-  const ordinal = ordinalOf(name.string());
-  if (ordinal === undefined) throw name.invalid('a pod name such as db-0');
-  if (!behind.has(workload.string())) throw workload.invalid('a workload behind the Service');
+  const isAnyPod = member.field('anyPod', false).boolean();
+  const ordinal = isAnyPod ? undefined : ordinalOf(name.string());
+  if (ordinal === undefined && !isAnyPod) throw name.invalid('a pod name such as db-0');
+  if (!scope.workloads.has(workload.string())) throw workload.invalid('a workload in the mesh');
   const address = readAddress(member, scope);
-  return { name: name.string(), ordinal, workload: workload.string(), address };
+  return { name: readLabel(name), ordinal, workload: workload.string(), address };
 }
 
 function parseWorkload(
@@ -184,8 +200,8 @@ function parseWorkload(
       (services.get(call.name)?.ports ?? []).some(({ port }) => port === call.port),
     );
   const readEgress = (item: JsonField): MeshEndpoint => {
-    const expected = 'NAME:PORT with a host name or a wildcard';
-    const egress = readEndpoint(item, expected, ({ name }) => isDnsName(name));
+    const expected = 'NAME:PORT with a host name, a wildcard, an address or an address range';
+    const egress = readEndpoint(item, expected, ({ name }) => isEgressName(name));
     const covered = findCovered(egress, namespace);
     if (covered === undefined) return egress;
     throw item.invalid(`a destination outside the mesh; this covers the Service ${covered}`);
@@ -208,6 +224,7 @@ function parseWorkload(
     egress: listOf(workload, 'egress', readEgress, endpointText),
     udpIn: listOf(workload, 'udpIn', readPort, String),
     udpOut: listOf(workload, 'udpOut', readPort, String),
+    udpNames: listOf(workload, 'udpNames', readDnsName, String),
     metrics: workload.field('metrics', false).boolean(),
     evidence: workload.field('evidence', false).boolean(),
   };

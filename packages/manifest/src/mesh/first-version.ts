@@ -1,17 +1,21 @@
 /** The mesh as Witan 0.2.0 can read it. Its pods and replicas reject every later field. */
-import { endpointText } from '../document/mesh.ts';
+import { endpointText, firstVersionMembers } from '../document/mesh.ts';
 import type { Mesh, MeshEndpoint, MeshWorkload } from '../document/mesh-types.ts';
+import { isDnsName } from '../document/names.ts';
 import { MESH_LIST_MAX } from '../limits.ts';
 import { applicationServices } from './application.ts';
 
 /**
  * Allows no more than the mesh does. Calls within an application become calls to its Services.
  *
- * @param mesh the excerpt of one workload
+ * @param mesh the excerpt of the workload `own`
  */
-export function asFirstVersion(mesh: Mesh): Mesh {
+export function asFirstVersion(mesh: Mesh, own: string): Mesh {
   const lower = (workload: MeshWorkload): MeshWorkload => {
-    const all = [...workload.calls, ...applicationServices(mesh, workload)];
+    // Such a pod would not check which member answers.
+    const all = [...workload.calls, ...applicationServices(mesh, workload)].filter(
+      ({ name }) => workload.name !== own || mesh.services.get(name)?.ordinal === undefined,
+    );
     const calls = [...new Map(all.map((call) => [endpointText(call), call])).values()];
     return {
       ...workload,
@@ -19,10 +23,16 @@ export function asFirstVersion(mesh: Mesh): Mesh {
       callsPods: onePerPort(workload.callsPods),
       applicationCalls: undefined,
       observed: [],
+      egress: workload.egress.filter(({ name }) => isDnsName(name)),
+      udpNames: [],
     };
   };
   const workloads = new Map([...mesh.workloads].map(([name, one]) => [name, lower(one)]));
-  return { ...mesh, workloads };
+  const services = [...mesh.services].map(
+    ([name, one]) =>
+      [name, { ...one, ordinal: undefined, members: firstVersionMembers(one) }] as const,
+  );
+  return { ...mesh, workloads, services: new Map(services) };
 }
 
 function onePerPort(calls: readonly MeshEndpoint[]): readonly MeshEndpoint[] {

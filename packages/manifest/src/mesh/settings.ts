@@ -1,6 +1,7 @@
 /** The measured settings of a pod in the mesh, and the ports and group that its proxy uses. */
 import type { JsonField } from '@witan/core';
 import type { MeshFirewall } from '../document/mesh-types.ts';
+import { readLabel } from '../document/names.ts';
 
 /** The primary group of Witan's own containers. The firewall lets only this group leave the pod. */
 export const MESH_GROUP: number = 15006;
@@ -46,16 +47,20 @@ export type MeshProbe = {
 /** The `mesh` entry of a pod's `witan.json`. Its presence puts the pod in the mesh. */
 export interface MeshSettings extends MeshFirewall {
   readonly hostAliases: readonly { readonly ip: string; readonly hostnames: readonly string[] }[];
+  /** Follows the hostname in the pod's fully qualified name. */
+  readonly subdomain?: string;
   readonly probes: readonly MeshProbe[];
 }
 
+const FIELDS = ['udpIn', 'udpOut', 'evidence', 'metrics', 'hostAliases', 'subdomain', 'probes'];
 const ITEMS_MAX = 256;
 const INT32_MAX = 0x7fff_ffff;
 const DNS_PORT = 53;
 
 /** Reads the settings. Every field is optional. Throws what `field` was created to throw. */
 export function readMeshSettings(field: JsonField): MeshSettings {
-  const fields = field.object(['udpIn', 'udpOut', 'evidence', 'metrics', 'hostAliases', 'probes']);
+  const fields = field.object(FIELDS);
+  const subdomain = fields.optional('subdomain');
   const list = (name: string): readonly JsonField[] => fields.field(name, []).list(0, ITEMS_MAX);
   return {
     udpIn: list('udpIn').map(readUdpPort),
@@ -67,6 +72,7 @@ export function readMeshSettings(field: JsonField): MeshSettings {
       const names = alias.field('hostnames', []).list(0, ITEMS_MAX);
       return { ip: alias.required('ip').string(), hostnames: names.map((name) => name.string()) };
     }),
+    ...(subdomain && { subdomain: readLabel(subdomain) }),
     probes: list('probes').map(readProbe),
   };
 }

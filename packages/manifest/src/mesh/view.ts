@@ -16,6 +16,10 @@ import { applicationServices, mayCallAnyPort, shareNames } from './application.t
 import { asFirstVersion } from './first-version.ts';
 import { meshJson } from './write.ts';
 
+export { addressRangeOf, egressCovers, isEgressName } from '../document/mesh-names.ts';
+export { qualifiedNames } from '../document/mesh-names.ts';
+export { isLabel } from '../document/names.ts';
+
 /** The format of excerpts that this build reads. Pods of Witan 0.2.0 read version 0. */
 export const MESH_VERSION: number = 1;
 
@@ -32,9 +36,10 @@ export function meshViewOf(mesh: Mesh | undefined, workload: string): MeshView {
   if (mesh === undefined || own === undefined) {
     const none = { destinations: [], callsPods: [], callers: [], ingress: [], egress: [] };
     const clusterDomain = DEFAULT_CLUSTER_DOMAIN;
-    return { workload, clusterDomain, applicationPeers: [], ...none, ...CLOSED };
+    const names = { workload, namespace: '', clusterDomain };
+    return { ...names, applicationPeers: [], udpNames: [], ...none, ...CLOSED };
   }
-  const { callsPods, ingress, egress, udpIn, udpOut, metrics, evidence } = own;
+  const { namespace, callsPods, ingress, egress, udpIn, udpOut, udpNames, metrics, evidence } = own;
   const { clusterDomain } = mesh;
   const caller = { ...own, calls: [...own.calls, ...applicationServices(mesh, own)] };
   const destinations = servicesOf(mesh, own).flatMap((one) => destinationsOf(one, caller, mesh));
@@ -42,8 +47,8 @@ export function meshViewOf(mesh: Mesh | undefined, workload: string): MeshView {
     .filter((other) => mayCallAnyPort(own, other))
     .map(({ name }) => name);
   const calls = { destinations, callsPods, applicationPeers, callers: callersOf(mesh, own) };
-  const exceptions = { ingress, egress, udpIn, udpOut, metrics, evidence };
-  return { workload, clusterDomain, ...calls, ...exceptions };
+  const exceptions = { ingress, egress, udpIn, udpOut, udpNames, metrics, evidence };
+  return { workload, namespace, clusterDomain, ...calls, ...exceptions };
 }
 
 /**
@@ -75,11 +80,13 @@ export function meshExcerpt(
     const isCaller = calls.length + callsPods.length > 0 || mayCallAnyPort(own, other);
     if (other === own) workloads.set(workload, { ...own, observed: [] });
     else if (named.has(other.name) || isCaller) {
-      workloads.set(other.name, { ...other, ...rules, ...CLOSED });
+      workloads.set(other.name, { ...other, ...rules, udpNames: [], ...CLOSED });
     }
   }
   const excerpt = { ...mesh, workloads, services: new Map(services.map((one) => [one.name, one])) };
-  return utf8(JSON.stringify(meshJson(version === 0 ? asFirstVersion(excerpt) : excerpt)));
+  return utf8(
+    JSON.stringify(meshJson(version === 0 ? asFirstVersion(excerpt, workload) : excerpt)),
+  );
 }
 
 /** The workloads that a Service selects. */
@@ -145,7 +152,8 @@ function destinationsOf(
   }));
   const whole: MeshDestination = {
     service: name,
-    ordinal: undefined,
+    isMember: false,
+    ordinal: service.ordinal,
     names: namesOf(''),
     address: service.address,
     lookup: `${headless ?? short}.${suffix}`,
@@ -157,6 +165,7 @@ function destinationsOf(
   };
   const members = service.members.map((member): MeshDestination => ({
     ...whole,
+    isMember: true,
     ordinal: member.ordinal,
     names: namesOf(`${member.name}.`),
     address: member.address,

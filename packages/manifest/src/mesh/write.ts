@@ -24,6 +24,7 @@ function workloadJson(workload: MeshWorkload): JsonObject {
     egress: workload.egress.map(endpointText),
     udpIn: workload.udpIn,
     udpOut: workload.udpOut,
+    udpNames: workload.udpNames,
     metrics: workload.metrics,
     evidence: workload.evidence,
   });
@@ -34,10 +35,13 @@ function serviceJson(service: MeshService): JsonObject {
     address: service.address,
     headless: service.headless,
     publishNotReady: service.publishNotReady,
+    ordinal: service.ordinal,
     ports: service.ports.map(({ name, port, targets }) =>
       withoutDefaults({ name, port, targets: targets.map(endpointText) }),
     ),
-    members: service.members.map(({ name, workload, address }) => ({ name, workload, address })),
+    members: service.members.map(({ name, workload, address, ordinal }) =>
+      withoutDefaults({ name, workload, address, anyPod: ordinal === undefined }),
+    ),
   });
 }
 
