@@ -9,7 +9,7 @@ import { openSigners } from '../owner-keys/signer.ts';
 import type { CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import type { Change } from './change.ts';
-import { secondsOf, signAs, type Signed, type SigningOptions } from './signing.ts';
+import { secondsOf, signAs, summaryPathOf, type Signed, type SigningOptions } from './signing.ts';
 
 /** Options shared by these commands. */
 export interface CollectOptions extends Omit<SigningOptions, 'key'> {
@@ -98,9 +98,11 @@ export function reportPrepared(
   { path, owner }: Signed & { readonly kind: 'prepared' },
   { proposal }: Pick<Change, 'proposal'>,
 ): void {
+  const bytes =
+    path === '-' ? 'the printed bytes' : `the bytes of ${path}, which ${path}.txt explains`;
   printer.result<'Approve'>(
-    { ok: true, prepared: path, summary: `${path}.txt`, owner: owner.name, proposal },
-    `${owner.name} must sign the bytes of ${path}, which ${path}.txt explains.\nThen rerun ` +
+    { ok: true, prepared: path, summary: summaryPathOf(path), owner: owner.name, proposal },
+    `${owner.name} must sign ${bytes}.\nThen rerun ` +
       `with --prepare ${path} --attach SIGNATURE. Nothing was sent.\n`,
   );
 }
