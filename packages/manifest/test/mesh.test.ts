@@ -76,7 +76,7 @@ describe('the mesh section', () => {
     [['workloads', 'web', 'observed'], ['db.shop:8008'], 'BAD_VALUE'],
     [['workloads', 'web', 'callsPods'], ['nobody:1'], 'BAD_VALUE'],
     [['workloads', 'web', 'egress'], ['*.com:443'], 'BAD_VALUE'],
-    [['workloads', 'web', 'egress'], ['10.0.0.0/8:443'], 'BAD_VALUE'],
+    [['workloads', 'web', 'egress'], ['10.0.0.0/33:443'], 'BAD_VALUE'],
     [['workloads', 'web', 'egress'], ['example.com:65536'], 'BAD_VALUE'],
     [['workloads', 'batch', 'egress'], ['*.svc.cluster.local:5432'], 'BAD_VALUE'],
     [['workloads', 'batch', 'egress'], ['*.db.shop:5432'], 'BAD_VALUE'],
