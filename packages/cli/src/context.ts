@@ -161,7 +161,8 @@ async function firstContact(
 ): Promise<Pick<ClientOptions, 'firstOwners'>> {
   const { manifest, initdata } = options;
   // A pipe, as from the shell's <(…), cannot be read a second time.
-  if (typeof manifest !== 'string' || !(await stat(manifest)).isFile()) return {};
+  if (typeof manifest !== 'string') return {};
+  if (manifest !== '-' && !(await stat(manifest)).isFile()) return {};
   const { bindingsOf } = await import('./binding-files.ts');
   const bindings = await bindingsOf(await readManifest(manifest), { manifest, initdata });
   const firstOwners = [...bindings.values()].find((one) => one.firstOwners)?.firstOwners;

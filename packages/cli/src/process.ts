@@ -24,6 +24,8 @@ export async function runProcess(
     argv: process.argv.slice(2),
     env: process.env,
     stdout: (text) => process.stdout.write(text),
+    stdoutBytes: (bytes) => process.stdout.write(bytes),
+    isOutputTerminal: process.stdout.isTTY,
     stderr: (text) => process.stderr.write(text),
     signal: stop.signal,
     ...(process.stdin.isTTY ? { askSecret } : {}),

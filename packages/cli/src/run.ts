@@ -1,4 +1,5 @@
 /** The command line as a function: arguments in, exit code out. */
+import type { Readable } from 'node:stream';
 import { CommanderError, createProgram, type ExtraCommands } from './program.ts';
 import type { RunCommand } from './options.ts';
 import { addCompletion } from './completion/add-completion.ts';
@@ -50,6 +51,12 @@ export interface RunOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly stdout: (text: string) => void;
   readonly stderr: (text: string) => void;
+  /** Read for a file named `-`. Default: that of the process. */
+  readonly stdin?: Readable;
+  /** Writes a file named `-`. Default: `stdout`, which is right only for text. */
+  readonly stdoutBytes?: (bytes: Uint8Array) => void;
+  /** Whether standard output is a terminal. Default false. */
+  readonly isOutputTerminal?: boolean;
   /** Adds commands that only development has. */
   readonly extraCommands?: ExtraCommands;
   /** Where `evidence collect` has evidence from. Default: this machine. */
@@ -73,9 +80,10 @@ export async function run(options: RunOptions): Promise<number> {
   const { argv, stdout, stderr } = options;
   let code = EXIT_OK;
   let kind = 'Error';
+  let parsed: Command | undefined;
   const runCommand: RunCommand = async (given, body) => {
     const { perform } = await import('./perform.ts');
-    code = await perform(body, given, { ...options, kind });
+    code = await perform(body, given, { ...options, kind, command: parsed });
   };
   const program = createProgram(runCommand, options.commit);
   addEvidence(program, runCommand, { provider: options.evidenceProvider });
@@ -102,6 +110,7 @@ export async function run(options: RunOptions): Promise<number> {
   options.extraCommands?.(program, runCommand);
   program.hook('preAction', (_, command) => {
     kind = kindOf(command);
+    parsed = command;
   });
   speakThrough(program, stdout, stderr);
   try {
