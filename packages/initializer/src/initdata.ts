@@ -19,7 +19,7 @@ import {
   type ClusterBinding,
   type MeshSettings,
 } from '@witan/manifest';
-import { importedIn, type ContentAccess, type ExpectedContents } from './contents.ts';
+import { importedIn, linkIn, type ContentAccess, type ExpectedContents } from './contents.ts';
 import { InitializerError } from './errors.ts';
 import { readPodVolumes, type PodVolumes } from './volumes/claims.ts';
 
@@ -142,7 +142,7 @@ function digestOf(key: string, digest: JsonField): string {
   if (
     isInside &&
     typeof value === 'string' &&
-    (DIGEST.test(value) || isHeldName(importedIn(value) ?? ''))
+    (DIGEST.test(value) || linkIn(value) !== undefined || isHeldName(importedIn(value) ?? ''))
   )
     return value;
   throw digest.invalid('a path in the volume with its digest');

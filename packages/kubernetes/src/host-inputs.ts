@@ -16,11 +16,19 @@ export interface HostInput {
    * `command`: a variable of the host's choice is part of a command. `loader`: such a value is in a
    * variable that makes programs load code. `variable`: any other value of the host.
    * `image-volume`: a `VOLUME` of the image, which the host fills over the image's files.
+   * `checked-file`: a file of the host that the launcher compares with a measured one.
    * `files`: any other path that the host fills. `device`: a block device.
    * `device-path`: a `hostPath` in the guest's /dev, where the host attaches disks and consoles.
    */
   readonly kind:
-    'command' | 'loader' | 'variable' | 'image-volume' | 'files' | 'device' | 'device-path';
+    | 'command'
+    | 'loader'
+    | 'variable'
+    | 'image-volume'
+    | 'checked-file'
+    | 'files'
+    | 'device'
+    | 'device-path';
   readonly container: string;
   /** The name of a variable, or a path in the container. */
   readonly name: string;
@@ -99,7 +107,7 @@ function pathsOf(policy: ContainerPolicy, changing: readonly string[]): readonly
       typeof source === 'string' && pattern.test(source);
     if (isOfHost(HOST_DEVICE) || isOfHost(PROCESS_PATH)) return [['device-path', path]];
     if (mount.copied === undefined || path === TERMINATION_LOG) return [];
-    if (isFileChecked(policy, path, changing)) return [];
+    if (isFileChecked(policy, path, changing)) return [['checked-file', path]];
     const isToken = mount.copied === TOKEN && path.startsWith('/var/run/secrets/kubernetes.io/');
     // Mounts that the pod declares are never optional.
     const isOfImage = mount.optional === true && !isToken && path !== terminationLog;

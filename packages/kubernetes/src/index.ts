@@ -75,6 +75,8 @@ export {
 } from './transform.ts';
 export * from './images/index.ts';
 export { readConfig, type WorkloadRule } from './adapt/config.ts';
+export { holdAll } from './held/hold-all.ts';
+export { imagesForLauncher } from './launcher/entrypoints.ts';
 export { markHeld, type SecretRule } from './held/secrets.ts';
 export { placeholderIn, SOPS, type Placeholder } from './checks/placeholders.ts';
 export { secretKeysIn, type SecretKey } from './held/values.ts';

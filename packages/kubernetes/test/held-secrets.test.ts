@@ -105,7 +105,6 @@ describe('a held Secret', () => {
   const variable = (key: string): object => ({
     env: [{ name: 'VAR', valueFrom: { secretKeyRef: { name: 'db', key } } }],
   });
-  const token = { serviceAccountToken: { path: 'token' } };
   const named = (name: string, key = 'witan.dev/held'): object => ({
     metadata: { name, annotations: { [key]: 'true' } },
   });
@@ -113,7 +112,6 @@ describe('a held Secret', () => {
   it.each<readonly [string, Parts]>([
     ['a mounted directory', { container: { volumeMounts: [{ ...MOUNT, subPath: 'unknown' }] } }],
     ['not in witan.dev/changing', { annotations: { 'witan.dev/changing': '*' } }],
-    ['without tokens', { volume: { projected: { sources: [{ secret: { name: 'db' } }, token] } } }],
     ['only pods read', { secret: { type: 'kubernetes.io/dockerconfigjson' } }],
     [
       'type Opaque',

@@ -192,13 +192,19 @@ describe('a single file', () => {
   const held = deployment({ volumeMounts: [mount('password')] }, 'true', { volumes });
   const isBound = (path: string) => /^\/proc\/self\/root\/.*\/witan-file-\w+\/file$/.test(path);
   const hostFiles = (pod: PodPolicy): readonly string[] =>
-    hostInputsOf(pod).flatMap(({ name }) => (name.startsWith('/etc/') ? name : []));
+    hostInputsOf(pod).flatMap(({ kind, name }) =>
+      name.startsWith('/etc/') ? `${kind} ${name}` : [],
+    );
 
-  it('of a ConfigMap is checked before every process, without a hostPath volume', async () => {
+  it('of a ConfigMap is checked before every process in a pod that forbids root', async () => {
     const { yaml, app, pod, files, warnings } = generated(measured, { images, strict: true });
     expect(files).toEqual([{ file: expect.stringMatching(/^sha256:/) as string }]);
     expect(app.command).toContain('--file=/etc/app.conf');
-    expect([warnings, hostFiles(pod), yaml.includes('hostPath')]).toEqual(['', [], false]);
+    expect([warnings, hostFiles(pod), yaml.includes('hostPath')]).toEqual([
+      '',
+      ['checked-file /etc/app.conf'],
+      false,
+    ]);
     await expectToRun(measured);
   });
 
@@ -209,6 +215,15 @@ describe('a single file', () => {
     ['"/witan-files/etc/app.conf"', '"/elsewhere"'],
   ])('is reported as the host’s after an edit of %s', (before, after) => {
     expect(problemsAfter(measured, before, after)).toContain('files /etc/app.conf');
+  });
+
+  it('of a ConfigMap is bound from the guest’s memory in other pods', async () => {
+    const text = deployment({ volumeMounts: [mount('app.conf')] }, 'true', { volumes });
+    const { pod, files, warnings } = generated(text, { images, strict: true });
+    expect(files).toEqual([{ file: expect.stringMatching(/^sha256:/) as string }]);
+    expect(pod.containers['app']?.mounts['/etc/app.conf']?.source).toSatisfy(isBound);
+    expect([warnings, hostFiles(pod)]).toEqual(['', []]);
+    await expectToRun(text);
   });
 
   it('of a held Secret is bound from the guest’s memory, also in the mesh', async () => {
@@ -263,6 +278,28 @@ describe('a single file', () => {
     expect(problemsAfter(ofEmptyDir('a.conf'), /("witan-file-\w+)\/file"/, '$1"')).toContain(
       'unexpected path',
     );
+  });
+});
+
+describe('a projected volume with a token', () => {
+  it('holds its Secret, and links to the token, which the host may update', async () => {
+    const sources = [{ serviceAccountToken: { path: 'auth/token' } }, { secret: { name: 'db' } }];
+    const volumeMounts = [{ name: 'login', mountPath: '/login' }];
+    const text = deployment({ volumeMounts }, 'true', {
+      volumes: [{ name: 'login', projected: { sources } }],
+    });
+    const { files, pod } = generated(text, { images, strict: true });
+    expect(files).toEqual([
+      {
+        'auth/token': 'link:/witan-links/witan-link-login/auth/token',
+        password: 'imported:default/db/password',
+        user: 'imported:default/db/user',
+      },
+    ]);
+    expect(pod.changing).toContain('witan-link-login');
+    const name = '/witan-links/witan-link-login';
+    expect(hostInputsOf(pod)).toContainEqual({ kind: 'files', container: 'app', name });
+    await expectToRun(text);
   });
 });
 

@@ -31,7 +31,7 @@ export function placeholderProblems({ pod, settings }: Guest): Problems {
     const hasValues =
       isRequired(mount, READ_ONLY) &&
       within.length === 1 &&
-      keys.every(({ secret, key }) => Object.hasOwn(files, `${secret}/${key}`));
+      keys.every(({ secret, key }) => isValue(files[`${secret}/${key}`]));
     const unfilled = names.filter((name) =>
       commands.some((words) => parseLaunch(words)?.variables.includes(name) !== true),
     );
@@ -83,6 +83,11 @@ export function boundFileProblems({ pod, settings }: Guest): Problems {
     );
   return [
     ...writers,
+    ...Object.keys(isObject(settings['contents']) ? settings['contents'] : {})
+      .filter(
+        (name) => name.startsWith(FILE_PREFIX) && !isValue(filesOf(settings, name)[FILE_NAME]),
+      )
+      .map((name) => `the volume ${name} has no verified file`),
     ...ofContainer(COPIER_NAME, unless(targets.every(isPlain), 'copies to an unexpected path')),
     ...ofApplications(pod, (container) =>
       resolvedMounts(container)
@@ -96,6 +101,11 @@ function filesOf(settings: Guest['settings'], volume: string | undefined): Guest
   const { contents } = settings;
   const files = isObject(contents) && volume !== undefined ? contents[volume] : undefined;
   return isObject(files) ? files : {};
+}
+
+/** Unlike a link, which leads to a file of the host. */
+function isValue(entry: unknown): boolean {
+  return typeof entry === 'string' && !entry.startsWith('link:');
 }
 
 function hasHeldFile(files: Guest['settings']): boolean {

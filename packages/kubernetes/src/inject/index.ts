@@ -9,6 +9,7 @@ import { initializer } from './initializer.ts';
 import { reserved, type Injector, type InputContainer, type PodDraft } from './injector.ts';
 import { launcher } from './launcher.ts';
 import { mesh } from './mesh.ts';
+import { mixedProjections } from './mixed-projections.ts';
 import { optionalObjects } from './optional-objects.ts';
 import { renewer } from './renewer.ts';
 import { protectedVariables } from './secret-variables.ts';
@@ -24,6 +25,7 @@ export const INJECTORS: readonly Injector[] = [
   imageSettings,
   subPaths,
   launcher,
+  mixedProjections,
   pinnedContents,
   heldMounts,
   startGate,

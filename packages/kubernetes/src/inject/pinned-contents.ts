@@ -25,7 +25,7 @@ import { addVolume, type Injector, type PodDraft } from './injector.ts';
 import type { Volume } from './types.ts';
 import { FILE_PREFIX, hasVerifiedCopy } from '../launcher/files.ts';
 import { HOST_PREFIX } from '../names.ts';
-import { textIn } from '../pods.ts';
+import { mapIn, textIn } from '../pods.ts';
 import type { ContentKind } from '../policy/contents.ts';
 import { fieldValue } from '../policy/field-references.ts';
 import type { PolicySource } from '../policy/subject.ts';
@@ -33,15 +33,19 @@ import type { PolicySource } from '../policy/subject.ts';
 const NAME_CHARACTERS_MAX = 63;
 /** Starts the entry of a file that comes from a held Secret. */
 export const IMPORTED = 'imported:';
+/** Starts the name of a volume with the files that mixed-projections.ts has moved. */
+export const LINKED_PREFIX = 'witan-link-';
+/** The directory in which such volumes are mounted. */
+export const LINKED_PATH = '/witan-links';
 /** What a volume with a held Secret needs, by the reason why it cannot be replaced. */
 const REMEDIES: Readonly<Record<HostVolume['reason'], string>> = {
   changing: 'a volume that is not in witan.dev/changing',
   missing: 'all objects and keys of the volume in the files',
-  unknowable: 'a volume without tokens or runtime fields, with a name of up to 52 characters',
+  unknowable: 'a volume with a name of up to 52 characters',
   'sub-path': 'a mounted directory, or a subPath that names a key of an object in the files',
 };
 
-/** By volume and path: a digest, or `imported:NAME` for a key of a held Secret. */
+/** By volume and path: a digest, `imported:NAME` for a key of a held Secret, or `link:TARGET`. */
 export type PinnedContents = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
 /** File modes by path, by volume. */
@@ -82,14 +86,36 @@ export const pinnedContents: Injector = { inject };
  * @returns false, and adds nothing, if the files do not determine the volume's contents
  */
 export function addMeasuredVolume(pod: PodDraft, volume: Volume): boolean {
-  const located = { value: volume as Fields, path: pod.spec.path };
-  if (typeof contentsOf(located, sourceOf(pod)) === 'string') return false;
+  if (!isMeasurable(pod, { value: volume, path: pod.spec.path })) return false;
   const moved = HOST_PREFIX + volume.name;
   const isMoved = optionalList(pod.spec, 'volumes').some(
     (one) => textIn(asFields(one), 'name') === moved,
   );
   addVolume(pod, isMoved ? { ...volume, name: moved } : volume);
   return true;
+}
+
+/** Whether the files determine the contents of a volume, or of one source of a projected volume. */
+export function isMeasurable(pod: PodDraft, volume: Located<Fields>): boolean {
+  return typeof contentsOf(volume, sourceOf(pod)) !== 'string';
+}
+
+/** The paths that one source of a projected volume names. */
+export function listedPaths(part: Located<Fields>): readonly string[] {
+  return Object.keys(part.value)
+    .map((kind) => mapIn(part, kind))
+    .flatMap((source) => [source, ...optionalList(source, 'items').map(asFields)])
+    .flatMap((item) => textIn(item, 'path') ?? [])
+    .map((path) => posix.normalize(path));
+}
+
+function linksTo(volume: Located<Fields> | undefined): Readonly<Record<string, string>> {
+  if (volume === undefined) return {};
+  const parts = optionalList(mapIn(volume, 'projected'), 'sources').map(asFields);
+  const directory = `${LINKED_PATH}/${String(volume.value['name'])}`;
+  return Object.fromEntries(
+    parts.flatMap(listedPaths).map((path) => [path, `link:${directory}/${path}`]),
+  );
 }
 
 function sourceOf({ source, findHeld, settings, isEnforced }: PodDraft): Source {
@@ -127,7 +153,7 @@ function inject(pod: PodDraft): void {
           `Secret later, list the volume in ${ANNOTATIONS.changing}`,
       );
     }
-    contents[name] = digestsOf(name, found);
+    contents[name] = { ...linksTo(byName.get(LINKED_PREFIX + name)), ...digestsOf(name, found) };
     measured.modes = { ...measured.modes, [name]: copyModes(pod, original, found) };
     wanted.push({ name, emptyDir: { medium: 'Memory' } });
     added.push({ ...original.value, name: HOST_PREFIX + name });

@@ -69,7 +69,7 @@ function volumesWithParts(pod: PodDraft): readonly UsedVolume[] {
 
 /**
  * Each directory becomes a volume with only its files, which can then be measured. A single file
- * cannot be a volume, so it keeps the volume's original name unless it is held.
+ * cannot be a volume, so it is protected in another way.
  */
 function splitFiles(pod: PodDraft, volume: Located<Fields>, uses: readonly VolumeUse[]): void {
   const name = String(volume.value['name']);

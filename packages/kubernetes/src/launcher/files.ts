@@ -60,8 +60,8 @@ export function hasVerifiedCopy(
 }
 
 /**
- * Whether the launcher checks the host's file before every process of the container, and the host
- * cannot replace the file afterwards.
+ * Whether the launcher checks the host's file before every process of the container, and the policy
+ * refuses further copies of it.
  *
  * @param changing the names that the host may copy again while the pod runs
  */

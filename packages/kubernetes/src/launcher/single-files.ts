@@ -1,9 +1,10 @@
 /**
  * Protects a single file that a container mounts with `subPath`, which Kata copies from the host.
  *
- * The launcher checks a measured file in place, so its pod needs no privileges. A held file, or one
- * from an `emptyDir`, exists only in the guest. It is mounted through a `hostPath` volume, which
- * Kata resolves there.
+ * The container gets a trusted copy in the guest's memory instead, through a `hostPath` volume that
+ * Kata resolves in the guest. Pod Security forbids such volumes, so in a pod that has none so far, a
+ * measured file stays the host's copy, and the launcher compares the two. That is weaker: a write
+ * that the agent has already begun can land after the comparison.
  */
 import { posix } from 'node:path';
 import { asFields, field, optionalList, type Fields, type Located } from '../fields.ts';
@@ -34,10 +35,11 @@ export function protectFile(
   const isHeld = heldInVolume({ ...volume, value: source }, pod.findHeld).length > 0;
   const name = fileVolumeName(String(volume.value['name']), subPath);
   if (!(isHeld || pod.isEnforced) || !addMeasuredVolume(pod, { name, ...source })) return false;
+  const isCompared = !isHeld && pod.settings.simulated === undefined && hasNoHostPath(pod);
   for (const use of uses) {
     const mountPath = FILES_PATH + mountPathOf(use.mount);
     addMounts(use.container.value, { name, mountPath, readOnly: true });
-    if (!isHeld) continue;
+    if (isCompared) continue;
     use.mount.value.readOnly = true;
     bindFile(pod, use, name);
   }
@@ -55,11 +57,16 @@ export function bindFile(pod: PodDraft, use: VolumeUse, volume: string): void {
   const name = volume.replace(FILE_PREFIX, BIND_PREFIX);
   addVolume(pod, { name, hostPath: { path: guestPathOf(volume) } });
   remount(use, name);
-  if (!initializerUser(pod).runAsNonRoot) return;
+  if (!hasNoHostPath(pod)) return;
   pod.warnings.push(
     `the file ${mountPathOf(use.mount)} needs a hostPath volume, which the Pod Security levels ` +
       'baseline and restricted refuse; in such a namespace, mount a directory instead',
   );
+}
+
+/** An initializer that is root has one for the guest's configfs. */
+function hasNoHostPath(pod: PodDraft): boolean {
+  return initializerUser(pod).runAsNonRoot;
 }
 
 /** A volume or projection with only this file; undefined if the files do not show one. */
