@@ -1,5 +1,6 @@
 /** The options of `witan generate` that choose the confidential pods and their settings. */
 import {
+  holdAll,
   KubernetesError,
   markHeld,
   parseSelector,
@@ -24,6 +25,19 @@ export interface SelectionOptions {
   /** From the configuration file. */
   readonly rules?: readonly WorkloadRule[];
   readonly secretRules?: readonly SecretRule[];
+  /** Holds all Secrets that can be held. */
+  readonly holdSecrets?: boolean;
+}
+
+/** Marks the Secrets to hold. The warnings name those that `--hold-secrets` leaves to the host. */
+export function selectSecrets(
+  given: readonly Source[],
+  options: SelectionOptions & { readonly namespace: string },
+  problems: Problems,
+): { readonly sources: readonly Source[]; readonly warnings: readonly string[] } {
+  const { secretRules = [], holdSecrets = false, namespace } = options;
+  const sources = markHeld(given, secretRules, namespace, problems.report);
+  return holdSecrets ? holdAll(sources, namespace) : { sources, warnings: [] };
 }
 
 /** @throws CliError CLI_USAGE */
@@ -34,7 +48,7 @@ export function selectWorkloads(
   problems: Problems,
 ): readonly Source[] {
   const { runtimeClass, namespace } = options;
-  const sources = markHeld(given, options.secretRules ?? [], namespace, problems.report);
+  const { sources } = selectSecrets(given, options, problems);
   const ofOptions = rulesOfOptions(options);
   const rules = [...ofOptions, ...(options.rules ?? [])];
   // With a selection, the same options work for real and for simulated hardware.

@@ -21,6 +21,8 @@ export interface ValueOptions {
   readonly file?: readonly string[];
   /** The configuration file of `witan generate`, which marks Secrets as held. */
   readonly config?: string;
+  /** Holds the same Secrets as this option of `witan generate`. */
+  readonly holdSecrets?: boolean;
   readonly namespace?: string;
   /** The salt that owners who approve separately share. */
   readonly saltFile?: string;
