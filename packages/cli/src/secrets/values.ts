@@ -11,7 +11,8 @@ import {
 } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
 import { CliError, missingOption, wrongOption } from '../errors.ts';
-import { exists, readInput, readStream, readText, writeOutput } from '../files.ts';
+import { exists, readInput, readText, writeOutput } from '../files.ts';
+import { requireUnusedInput } from '../stdio/streams.ts';
 
 /** Where the values come from. */
 export interface ValueOptions {
@@ -73,10 +74,9 @@ async function readValue(
   path: string | undefined,
 ): Promise<Uint8Array> {
   let value: Uint8Array;
-  if (path !== undefined && path !== '-') {
-    value = await readInput(path, WHAT, IMPORTED_VALUE_BYTES_MAX);
-  } else if (askSecret === undefined) {
-    value = await readStream(process.stdin, 'standard input', WHAT, IMPORTED_VALUE_BYTES_MAX);
+  if (path === undefined) requireUnusedInput('--from-file');
+  if (askSecret === undefined || (path !== undefined && path !== '-')) {
+    value = await readInput(path ?? '-', WHAT, IMPORTED_VALUE_BYTES_MAX);
   } else {
     const typed = await askSecret(`Value of ${name}: `);
     if (typed !== (await askSecret('Repeat the value: '))) {
