@@ -22,6 +22,8 @@ import {
   type WithdrawRequest,
 } from './approvals.ts';
 import { fetchBackup, sendBackup, type SavedBackup } from './backup.ts';
+import { fetchCalls, sendCalls } from './calls.ts';
+import type { CallReport, ListCallsRequest, ObservedCalls } from './calls.ts';
 import {
   askCanStop,
   askStepDown,
@@ -138,6 +140,10 @@ export interface Client extends VolumeCalls {
   issueCredentials(request: CredentialsRequest): Promise<Credentials>;
   /** For initializers: a JWT-SVID, which the caller validates with its trust bundle. */
   issueToken(request: TokenRequest): Promise<string>;
+  /** For proxies of the mesh: reports calls that they carried or denied. */
+  reportCalls(report: CallReport): Promise<void>;
+  /** The calls that proxies have reported. Needs the signature of an owner. */
+  listCalls(request: ListCallsRequest): Promise<ObservedCalls>;
   /** The keys that validate JWT-SVIDs, as DER SubjectPublicKeyInfo, the signing key first. */
   getTokenKeys(): Promise<readonly Uint8Array[]>;
   /** Looks up certificates by serial number (32 hex digits each, any number of them). */
@@ -347,6 +353,14 @@ class CoordinatorClient implements Client {
   issueToken(request: TokenRequest): Promise<string> {
     const keep = { pins: true, otherFloor: request.floor };
     return this.#runAsWorkload((attempt) => fetchToken(attempt, request, this.#anchors), keep);
+  }
+
+  reportCalls(report: CallReport): Promise<void> {
+    return this.#runAsWorkload((attempt) => sendCalls(attempt, report, this.#anchors));
+  }
+
+  listCalls(request: ListCallsRequest): Promise<ObservedCalls> {
+    return this.#runPinned((attempt) => fetchCalls(attempt, request));
   }
 
   getTokenKeys(): Promise<readonly Uint8Array[]> {

@@ -61,6 +61,10 @@ export interface TransformSettings extends InjectionSettings {
   readonly strict?: boolean;
   /** Puts every confidential pod in the service mesh, unless it opts out. */
   readonly mesh?: boolean;
+  /** The application that all pods belong to. */
+  readonly application?: string | undefined;
+  /** Lets the meshed pods call each other, unless owners have tightened their rules. */
+  readonly applicationCalls?: boolean | undefined;
   /** The mesh of the active manifest, whose virtual addresses are kept. */
   readonly formerMesh?: Mesh | undefined;
   /** The imported secrets that the active manifest grants. */
@@ -181,7 +185,7 @@ export function transformDeployment(
   const candidates = prepared.length === confidential.length ? prepared : [];
   const { contentsIn } = known;
   const inputs = { objects, namespace, contentsIn, former: settings.formerMesh, drafts, report };
-  const plan = planMesh(candidates, inputs);
+  const plan = planMesh(candidates, { ...settings, ...inputs });
   const files = sources.map((one) => rewriteFile(one, prepared, { drafts, ...plan }, report));
   return {
     files,

@@ -23,6 +23,8 @@ export { withdrawnWorkloads } from './document/withdrawn.ts';
 export { coveredServices } from './document/mesh-names.ts';
 export * from './document/mesh-types.ts';
 export { DEFAULT_CLUSTER_DOMAIN, endpointText, parseEndpoint, readMesh } from './document/mesh.ts';
+export * from './mesh/application.ts';
+export * from './mesh/observed-calls.ts';
 export * from './mesh/settings.ts';
 export * from './mesh/view.ts';
 export * from './mesh/write.ts';

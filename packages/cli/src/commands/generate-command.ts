@@ -112,6 +112,11 @@ export function addGenerate(program: Command, run: RunCommand): void {
     )
     .option('--token-issuer <url>', 'issuer of JWT-SVIDs, or "" for none (default: that of --keep)')
     .option('--mesh', 'put all confidential pods in the service mesh (needs Kubernetes 1.29)')
+    .option(
+      '--application-calls',
+      'let the meshed pods call each other at any port, until witan calls tighten',
+    )
+    .option('--no-application-calls', 'allow only the calls that annotations list')
     .option('--strict', 'refuse images and volumes that the host could replace');
   const example =
     'witan generate -f shop.yaml --application shop --reference-values values.json --owner alice.pub.pem --out made';

@@ -98,6 +98,8 @@ export interface GenerateOptions
   /** Refuses what would be left to the host. */
   readonly strict?: boolean;
   readonly mesh?: boolean;
+  /** Lets the meshed workloads call each other, until `witan calls tighten`. */
+  readonly applicationCalls?: boolean;
   /** The registry that this build's images were pushed to. */
   readonly registry?: string;
   readonly coordinatorEndpoint?: readonly string[];
@@ -239,6 +241,8 @@ async function prepare(
     commandLines: new Map(values.guests?.map((one) => [one.runtimeClass, one.commandLine])),
     strict: options.strict === true,
     mesh: options.mesh === true,
+    application: options.application,
+    applicationCalls: options.applicationCalls,
     formerMesh: former?.mesh,
     formerHeld: Object.values(former?.workloads ?? {}).flatMap((one) => one.importedSecrets ?? []),
     kubernetesMinor: options.kubernetes === undefined ? undefined : minorOf(options.kubernetes),
