@@ -84,7 +84,13 @@ import {
 import { ConnectorPair, type HedgedRequest } from './standby.ts';
 import { fetchStatus, type ReplicaStatus } from './status.ts';
 import { recordOf, type SeenManifest } from './to-record.ts';
-import { fetchToken, fetchTokenKeys, type TokenRequest } from './tokens.ts';
+import {
+  fetchToken,
+  fetchTokenKeys,
+  type TokenKeys,
+  type TokenPair,
+  type TokenRequest,
+} from './tokens.ts';
 import { fetchTrust, type Trust, type TrustRequest } from './trust.ts';
 import { partToKeep } from './verify/kept-part.ts';
 import type { VerifyReport } from './verify/report.ts';
@@ -144,6 +150,10 @@ export interface Client extends VolumeCalls {
   reportCalls(report: CallReport): Promise<void>;
   /** The calls that proxies have reported. Needs the signature of an owner. */
   listCalls(request: ListCallsRequest): Promise<ObservedCalls>;
+  /** As `issueToken`, with a second token that is signed with RS256. */
+  issueTokenPair(request: TokenRequest): Promise<TokenPair>;
+  /** The keys that validate JWT-SVIDs of both algorithms. */
+  getAllTokenKeys(): Promise<TokenKeys>;
   /** The keys that validate JWT-SVIDs, as DER SubjectPublicKeyInfo, the signing key first. */
   getTokenKeys(): Promise<readonly Uint8Array[]>;
   /** Looks up certificates by serial number (32 hex digits each, any number of them). */
@@ -350,21 +360,25 @@ class CoordinatorClient implements Client {
     return credentials;
   }
 
-  issueToken(request: TokenRequest): Promise<string> {
+  async issueToken(request: TokenRequest): Promise<string> {
+    return (await this.#issueToken(request, false)).token;
+  }
+
+  issueTokenPair(request: TokenRequest): Promise<TokenPair> {
+    return this.#issueToken(request, true);
+  }
+
+  #issueToken(request: TokenRequest, withRsa: boolean): Promise<TokenPair> {
     const keep = { pins: true, otherFloor: request.floor };
-    return this.#runAsWorkload((attempt) => fetchToken(attempt, request, this.#anchors), keep);
+    return this.#runAsWorkload((one) => fetchToken(one, request, this.#anchors, withRsa), keep);
   }
 
-  reportCalls(report: CallReport): Promise<void> {
-    return this.#runAsWorkload((attempt) => sendCalls(attempt, report, this.#anchors));
+  async getTokenKeys(): Promise<readonly Uint8Array[]> {
+    return (await this.#runPinned((attempt) => fetchTokenKeys(attempt))).p256;
   }
 
-  listCalls(request: ListCallsRequest): Promise<ObservedCalls> {
-    return this.#runPinned((attempt) => fetchCalls(attempt, request));
-  }
-
-  getTokenKeys(): Promise<readonly Uint8Array[]> {
-    return this.#runPinned(fetchTokenKeys);
+  getAllTokenKeys(): Promise<TokenKeys> {
+    return this.#runPinned((attempt) => fetchTokenKeys(attempt, true));
   }
 
   async getIdentities(serials: readonly string[]): Promise<readonly RecordedIdentity[]> {
