@@ -21,6 +21,7 @@ import {
 } from '@witan/manifest';
 import { importedIn, linkIn, type ContentAccess, type ExpectedContents } from './contents.ts';
 import { InitializerError } from './errors.ts';
+import { readTokenFiles, type TokenFile } from './tokens/files.ts';
 import { readPodVolumes, type PodVolumes } from './volumes/claims.ts';
 
 const ENDPOINTS_MAX = 64;
@@ -44,6 +45,7 @@ export interface WorkloadInitdata extends ClusterBinding {
   /** The expected contents of volumes. */
   readonly contents: ExpectedContents;
   readonly modes: NonNullable<ContentAccess['modes']>;
+  readonly tokenFiles: readonly TokenFile[];
   /** Absent in a pod without encrypted volumes. */
   readonly volumes?: PodVolumes;
 }
@@ -95,6 +97,7 @@ export function parseWorkloadInitdata(bytes: Uint8Array): WorkloadInitdata {
     developmentRoots: [...developmentRootsOf(coordinators), ...roots.map((root) => root.string())],
     ...binding,
     ...(volumes && { volumes: readPodVolumes(volumes, binding) }),
+    tokenFiles: readTokenFiles(settings.field('tokenFiles', [])),
     contents: byFile(settings.field('contents', {}), digestOf),
     modes: byFile(settings.field('modes', {}), modeOf),
   };
