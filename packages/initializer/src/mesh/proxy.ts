@@ -141,11 +141,12 @@ export class Proxy {
 
   #derive(credentials: PodCredentials): { readonly state: State; readonly zone: Zone } {
     const view = credentials.mesh;
-    const { hostAliases, subdomain } = this.#options.settings;
+    const { hostAliases, subdomain, searches } = this.#options.settings;
     const zone = new Zone(view, {
       hostname: hostname().toLowerCase(),
       ordinal: credentials.ordinal,
       subdomain,
+      searches,
       hostAliases,
       ownAddresses: this.#options.ownAddresses,
       egressNames: this.#egressNames,

@@ -33,6 +33,7 @@ const SRV_PREFIX = /^_[a-z0-9-]{1,32}\._(tcp|udp|tls)\./;
 export interface ZoneOptions {
   readonly hostname: string;
   readonly subdomain?: string | undefined;
+  readonly searches?: readonly string[] | undefined;
   readonly ordinal: number | undefined;
   readonly hostAliases: MeshSettings['hostAliases'];
   /** The pod's real addresses, at most one of each family. */
@@ -85,7 +86,7 @@ export class Zone {
   /** @returns undefined if the name does not exist */
   answer({ name, type }: Question): readonly DnsRecord[] | undefined {
     const fixed = this.#fixedAddresses(name);
-    const host = fixed === undefined ? this.#hostOf(name) : undefined;
+    const host = fixed === undefined ? (this.#hostOf(name) ?? this.#search(name)) : undefined;
     const addresses = fixed ?? host?.targets.flatMap((target) => this.#addressesOf(target));
     const others = this.#services.get(name) ?? this.#pointer(name);
     if (addresses === undefined && others === undefined) return undefined;
@@ -181,6 +182,15 @@ export class Zone {
     const [lookup] = this.#egress.lookupsOf(name) ?? [];
     if (lookup === undefined) return this.#fallbacks.get(name);
     return { name: lookup.replace(/\.$/, ''), targets: [this.#options.egressNames.numberOf(name)] };
+  }
+
+  /** Ignores wildcards, which would send the short name of every Service to the host. */
+  #search(name: string): Host | undefined {
+    const candidates = (this.#options.searches ?? []).map((domain) => `${name}.${domain}`);
+    const found = candidates.find(
+      (one) => this.#hosts.has(one) || this.#egress.names.includes(one),
+    );
+    return found === undefined ? undefined : this.#hostOf(found);
   }
 
   /** A virtual address is reachable only if the pod has a route for its family. */
