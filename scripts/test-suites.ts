@@ -31,7 +31,7 @@ export const SLOW: readonly string[] = [
   'chaos/suite/test/{command,disk,etcd,namespaces,planted,proxies,work}.test.ts',
   'packages/attestation/test/{azure,snp,tdx}-robustness.test.ts',
   'packages/cli/test/{completion-shells,deploy,evidence-vtpm,generate-binding}.test.ts',
-  'packages/cli/test/{kubernetes,process-ends,recover,signers,softhsm}.test.ts',
+  'packages/cli/test/{kubernetes,pages,process-ends,recover,signers,softhsm}.test.ts',
   'packages/cli/test/generate.test.ts',
   'packages/client/test/{approved-builds,not-served,verify-again}.test.ts',
   'packages/coordinator/test/{ending,large-state,real-vault,seed-rotation}.test.ts',

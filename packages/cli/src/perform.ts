@@ -40,7 +40,7 @@ export async function perform(
   try {
     const format = formatOf(given);
     const yaml = format === 'yaml' ? await import('@witan/kubernetes/yaml') : {};
-    printer = createPrinter({ ...say, format, ...yaml });
+    printer = createPrinter({ ...say, format, verbose: given.verbose, ...yaml });
     const asked = { ...(askSecret && { askSecret }), ...(ask && { ask }) };
     const users = streamUsers(command === undefined ? [] : fileParametersOf(command));
     streams.inputUser = users.input;

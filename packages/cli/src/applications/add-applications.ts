@@ -1,6 +1,6 @@
 /** The options of `witan application` and `witan rollback`, for commander. */
 import type { Command } from 'commander';
-import { finish, INITDATA, list, MANIFEST, withCluster } from '../options.ts';
+import { finish, INITDATA, list, MANIFEST, VERBOSE, withCluster } from '../options.ts';
 import type { JsonOption, RunCommand } from '../options.ts';
 import type { RollbackOptions } from './update.ts';
 
@@ -55,6 +55,7 @@ function withChange(command: Command): Command {
       .option('--previous <hash>', 'fail unless the latest transition has this hash')
       .option('--dry-run', 'show what would change, and send nothing; needs no keys')
       .option(...INITDATA)
+      .option(...VERBOSE)
       .option(...MANIFEST),
   );
 }

@@ -1,6 +1,6 @@
 /** The options of `witan generate`, for commander. */
 import type { Command } from 'commander';
-import { CONFIG_DIR, finish, type JsonOption, list, type RunCommand } from '../options.ts';
+import { CONFIG_DIR, finish, type JsonOption, list, type RunCommand, VERBOSE } from '../options.ts';
 import type { GenerateOptions } from './generate.ts';
 
 /** Adds the command. In one piece: a list of options. */
@@ -117,6 +117,7 @@ export function addGenerate(program: Command, run: RunCommand): void {
       'let the meshed pods call each other at any port, until witan calls tighten',
     )
     .option('--no-application-calls', 'allow only the calls that annotations list')
+    .option(...VERBOSE)
     .option('--strict', 'refuse images and volumes that the host could replace');
   const example =
     'witan generate -f shop.yaml --application shop --reference-values values.json --owner alice.pub.pem --out made';

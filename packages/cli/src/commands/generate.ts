@@ -54,6 +54,7 @@ import { readOwnership, type OwnerOptions, type Ownership } from '../generate/ow
 import { reportDryRun } from '../generate/dry-run.ts';
 import { describePolicies, describeResult, type Written } from '../generate/report.ts';
 import { reviewGenerated, writeOtherInitdata } from '../generate/review.ts';
+import { shortWarnings } from '../generate/short-warnings.ts';
 import { showReview, withReview } from '../protections/review.ts';
 import { SIMULATED_KEYS } from '../install/file-names.ts';
 import { writeBase } from '../manifest-base.ts';
@@ -172,7 +173,8 @@ export async function generate(context: CommandContext, options: GenerateOptions
     await writeBase(written.manifest, base);
     await writeOutput({ path: written.manifest, content: manifest });
   }
-  for (const line of warnings) context.printer.note(`${line}\n`);
+  const printed = context.printer.isVerbose ? warnings : shortWarnings(warnings);
+  for (const line of printed) context.printer.note(`${line}\n`);
   if (options.check === true) {
     await checkOutputs(outputs, { path: written.manifest, bytes: utf8(manifest) });
     const result = { ok: true, manifest: written.manifest, deployments: paths, warnings };

@@ -20,11 +20,11 @@ import { inCluster } from '../protections/cluster-items.ts';
 import { readDocuments, type DocumentOptions } from '../protections/documents.ts';
 import { attestedReplicas } from '../protections/replicas.ts';
 import {
-  describeReview,
   inOrder,
   missingIn,
   qualificationOf,
   reviewOf,
+  reviewText,
   reviewToJson,
   type Review,
 } from '../protections/review.ts';
@@ -39,6 +39,8 @@ export interface VerifyOptions extends TrustOptions, Pick<DocumentOptions, 'init
   readonly verbose?: boolean;
   /** Writes an HTML report to this file. */
   readonly report?: string;
+  /** Whether the report compares pods with the manifest; see `ApplicationOptions`. */
+  readonly pods?: boolean;
 }
 
 /**
@@ -72,14 +74,19 @@ export async function verify(context: CommandContext, options: VerifyOptions): P
   };
   const isPinned = first && checked.ok;
   const verbose = options.verbose === true;
+  const protections = reviewText(context.printer, review);
   context.printer.result<'Verify'>(
     json,
-    describe(report, { isPinned, nameOf, verbose, workloads, keeper, review }),
+    describe(report, { isPinned, nameOf, verbose, workloads, keeper, review, protections }),
   );
   if (options.report !== undefined) {
     // Loaded lazily, because most runs write no report.
     const { verdictPage } = await import('./verdict-page.ts');
+    const { diagnoseActive } = await import('../doctor/applications.ts');
+    const all = checked.ok ? await diagnoseActive(context, options, client, statuses) : undefined;
+    const { name = '' } = application ?? {};
     const page = verdictPage(report, {
+      findings: all?.findings.filter((one) => name === '' || (one.application ?? name) === name),
       manifest: inForce ?? known,
       documents,
       nameOf,
@@ -175,11 +182,13 @@ interface ReportExtras {
   readonly workloads: readonly Enforcement[];
   readonly keeper: FloorKeeperView | undefined;
   readonly review: Review;
+  /** The review as text. */
+  readonly protections: string;
 }
 
 function describe(
   report: VerifyReport,
-  { isPinned, nameOf, verbose, workloads, keeper, review }: ReportExtras,
+  { isPinned, nameOf, verbose, workloads, keeper, review, protections }: ReportExtras,
 ): string {
   const head = [
     ['cluster', report.clusterId ?? 'unknown'],
@@ -202,7 +211,7 @@ function describe(
     `${report.simulated ? SIMULATED_WARNING : ''}${table(head)}\n` +
     `Replicas\n${table(replicas)}\n${recoveries}Checks\n${table(report.checks.map(rowOf))}\n` +
     `${workloads.length === 0 ? '' : `Workloads\n${table(describeEnforcement(workloads))}\n`}` +
-    `${describeReview(review)}\n${describeLog(report.log, verbose)}${note}${verdict}.\n`
+    `${protections}\n${describeLog(report.log, verbose)}${note}${verdict}.\n`
   );
 }
 

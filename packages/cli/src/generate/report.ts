@@ -25,14 +25,13 @@ export function describeResult(
     `${dnsNames.length + ipAddresses.length} names`,
     describeSecrets([...rest.secrets, ...rest.importedSecrets]),
     `${hostData.slice(0, 16)}…`,
+    describeMachine(rest.machine),
   ]);
-  const machines = workloads.map(({ name, machine }) => [`  ${name}`, describeMachine(machine)]);
   const files = deployments.map((path) => `deployment  ${path}\n`).join('');
   const where = namespace === undefined ? '' : `--namespace ${namespace} `;
   const apply = where + deployments.map((path) => `-f ${path}`).join(' ');
   return (
     `${workloads.length} confidential workloads\n${table(rows)}` +
-    `virtual machines\n${table(machines)}` +
     `manifest    ${manifest}\n${files}${describeOwners(ownership)}` +
     `Next: witan set --manifest ${manifest} --owner-key KEY --endpoint HOST:PORT\n` +
     (deployments.length === 0 ? '' : `Then: kubectl apply ${apply}\n`)
