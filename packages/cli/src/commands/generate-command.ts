@@ -118,6 +118,7 @@ export function addGenerate(program: Command, run: RunCommand): void {
     )
     .option('--no-application-calls', 'allow only the calls that annotations list')
     .option(...VERBOSE)
+    .option('--hold-secrets', 'keep the values of all Secrets from the host; see witan secret set')
     .option('--strict', 'refuse images and volumes that the host could replace');
   const example =
     'witan generate -f shop.yaml --application shop --reference-values values.json --owner alice.pub.pem --out made';

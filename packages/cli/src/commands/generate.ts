@@ -47,7 +47,7 @@ import {
   type KeyBrokerOptions,
 } from '../generate/key-broker.ts';
 import { streamOf, writeOutputs, type Outputs } from '../generate/outputs.ts';
-import { selectWorkloads, type SelectionOptions } from '../generate/selection.ts';
+import { selectSecrets, selectWorkloads, type SelectionOptions } from '../generate/selection.ts';
 import { machineToJson, withMachines, type SizedWorkload } from '../generate/machines.ts';
 import { meshSection } from '../generate/mesh.ts';
 import { readOwnership, type OwnerOptions, type Ownership } from '../generate/owners.ts';
@@ -234,11 +234,13 @@ async function prepare(
     initializerImage: await initializerImageOf(context, options, values),
   };
   const read = readSources(input.files, problems.report);
-  const selected = selectWorkloads(read, { ...options, namespace }, values, problems);
+  const secrets = selectSecrets(read, { ...options, namespace }, problems);
+  const selected = selectWorkloads(secrets.sources, { ...options, namespace }, values, problems);
   const pinned = await pinImages(context, selected, named, values, problems.report);
   const { sources, images, initializerImage } = pinned;
   const settingsWith = (binding: BindingSettings): TransformSettings => ({
     images,
+    entrypoints: pinned.entrypoints,
     keyBroker: keyBrokerEndpoint(options, values),
     commandLines: new Map(values.guests?.map((one) => [one.runtimeClass, one.commandLine])),
     strict: options.strict === true,
@@ -271,6 +273,7 @@ async function prepare(
   problems.throwIfAny(locate);
   const warnings = [
     ...warningsOf(deployment, values, initializerImage, former),
+    ...secrets.warnings,
     ...findings.lines,
     ...workloads.flatMap(({ machine }) => machine.warnings),
     ...binding.warnings,

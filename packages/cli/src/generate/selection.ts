@@ -42,13 +42,12 @@ export function selectSecrets(
 
 /** @throws CliError CLI_USAGE */
 export function selectWorkloads(
-  given: readonly Source[],
+  sources: readonly Source[],
   options: SelectionOptions & { readonly namespace: string },
   { simulated }: ReferenceValuesFile,
   problems: Problems,
 ): readonly Source[] {
   const { runtimeClass, namespace } = options;
-  const { sources } = selectSecrets(given, options, problems);
   const ofOptions = rulesOfOptions(options);
   const rules = [...ofOptions, ...(options.rules ?? [])];
   // With a selection, the same options work for real and for simulated hardware.
