@@ -9,9 +9,9 @@ import { connect as connectTcp, type Socket } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { createIncarnationIdentity, systemClock } from '@witan/keys';
 import { SERVER_LIMITS, type ChannelProver } from '@witan/transport';
-import { clientTlsOptions } from '../../packages/transport/src/danger-tls.ts';
-import { exchange } from '../../packages/transport/src/exchange.ts';
-import { FrameSocket } from '../../packages/transport/src/frame-socket.ts';
+import { clientTlsOptions } from '../../packages/transport/src/handshake/danger-tls.ts';
+import { exchange } from '../../packages/transport/src/handshake/exchange.ts';
+import { FrameSocket } from '../../packages/transport/src/handshake/frame-socket.ts';
 
 const { tlsKeyPem, tlsCertificatePem, spkiDer } = createIncarnationIdentity();
 const identity = { privateKeyPem: tlsKeyPem, certificatePem: tlsCertificatePem, spkiDer };

@@ -11,7 +11,7 @@ import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { MANIFEST_BYTES_MAX } from '@witan/manifest';
 import * as protocol from '@witan/protocol';
 import { SERVER_LIMITS } from '@witan/transport';
-import { REQUEST_ELEMENTS_MAX } from '../../packages/transport/src/call-guard.ts';
+import { REQUEST_ELEMENTS_MAX } from '../../packages/transport/src/server/call-guard.ts';
 
 /** Leaves room for the other fields. */
 const FILL_BYTES = SERVER_LIMITS.perRole.client.messageBytesMax - 4096;

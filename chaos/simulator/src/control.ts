@@ -5,10 +5,10 @@
  * The real driver has no way to do this, so that the state is fed to it as messages of its peers.
  */
 import { makeMessage, encodeMessage, nodeId, type Message } from 'raft-ts';
-import type { DurableView } from './disk.ts';
-import { readBack } from './disk.ts';
-import type { SimProcess } from './process.ts';
-import type { World } from './world.ts';
+import type { DurableView } from './cluster/disk.ts';
+import { readBack } from './cluster/disk.ts';
+import type { SimProcess } from './cluster/process.ts';
+import type { World } from './cluster/world.ts';
 
 /** The context of votes in a leadership transfer, which are not refused under a lease. */
 const TRANSFER = new TextEncoder().encode('CampaignTransfer');

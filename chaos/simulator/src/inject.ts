@@ -1,11 +1,11 @@
 /** Carries out a schedule of faults. What cannot happen in the current state does nothing. */
-import type { DiskFate, Fault, Trouble } from './faults.ts';
-import type { SimProcess } from './process.ts';
+import type { DiskFate, Fault, Trouble } from './cluster/faults.ts';
+import type { SimProcess } from './cluster/process.ts';
 import { restoreFromDisk } from './control.ts';
-import type { DiskTrouble } from './disk.ts';
-import { breakLines } from './lines.ts';
-import type { Cut, Noise } from './network.ts';
-import type { World } from './world.ts';
+import type { DiskTrouble } from './cluster/disk.ts';
+import { breakLines } from './cluster/connections.ts';
+import type { Cut, Noise } from './cluster/network.ts';
+import type { World } from './cluster/world.ts';
 
 /** How long a replaced process that came back stays apart from the others, in milliseconds. */
 const APART_MS = 4_000;

@@ -2,16 +2,16 @@
 import { describeError } from '@witan/core';
 import { DEFAULT_TUNING, type EngineTuning } from '@witan/replica';
 import { SimulatorError } from './errors.ts';
-import { drawFaults, type Fault } from './faults.ts';
+import { drawFaults, type Fault } from './cluster/faults.ts';
 import { Injector } from './inject.ts';
-import { check, termAt } from './invariants.ts';
+import { check, termAt } from './cluster/invariants.ts';
 import { checkLinearizable } from './linearizability/checker.ts';
 import { kvModel } from './linearizability/history.ts';
 import { SimRandom } from './random.ts';
 import { isOfRecoveries, playRecoveries } from './recoveries.ts';
-import { drawCosts, handOverMs, type Costs } from './work.ts';
+import { drawCosts, handOverMs, type Costs } from './cluster/work.ts';
 import { BURST, Workload } from './workload.ts';
-import { World } from './world.ts';
+import { World } from './cluster/world.ts';
 
 /** What to play. */
 export interface RunOptions {

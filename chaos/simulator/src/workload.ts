@@ -5,12 +5,12 @@
  */
 import { ReplicaError } from '@witan/replica';
 import type { KvInput, Operation } from './linearizability/history.ts';
-import { check } from './invariants.ts';
-import type { SimProcess } from './process.ts';
+import { check } from './cluster/invariants.ts';
+import type { SimProcess } from './cluster/process.ts';
 import type { SimRandom } from './random.ts';
-import { encodeInput } from './register.ts';
-import type { Costs } from './work.ts';
-import type { World } from './world.ts';
+import { encodeInput } from './cluster/register.ts';
+import type { Costs } from './cluster/work.ts';
+import type { World } from './cluster/world.ts';
 
 const OPERATION_MS = 2_000;
 const GIVE_UP_MS = 4_000;

@@ -1,6 +1,6 @@
 /** One thread for each simulated process: what it does holds up whatever else comes due there. */
 import { expect, it } from 'vitest';
-import { Thread } from '../src/thread.ts';
+import { Thread } from '../src/cluster/thread.ts';
 import { Timeline } from '../src/timeline.ts';
 
 /** Notes when and in which order things ran. */

@@ -1,7 +1,7 @@
 /** Work takes time: a fault that only a busy thread shows is planted, and must be found. */
 import { expect, it } from 'vitest';
 import { runSeed, type RunResult } from '../src/run.ts';
-import { drawCosts } from '../src/work.ts';
+import { drawCosts } from '../src/cluster/work.ts';
 
 const LONG_MS = 300_000;
 const EVENTS = 8_000;

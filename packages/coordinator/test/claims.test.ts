@@ -2,7 +2,7 @@
 import { generation, sha256Hex, slotName } from '@witan/core';
 import { expect, it } from 'vitest';
 import { WRAPPED_BYTES_MAX } from '../src/sealing/envelope.ts';
-import { decodeClaims, encodeClaims, type DiskClaims } from '../src/storage/claims.ts';
+import { decodeClaims, encodeClaims, type DiskClaims } from '../src/storage/disk-metadata.ts';
 
 it('reads back the largest seed that a provider may wrap', () => {
   const claims: DiskClaims = {

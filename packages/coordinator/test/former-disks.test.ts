@@ -19,7 +19,7 @@ import { SealingGenerations, createSeed, nodeCrypto, type Seed } from '@witan/ke
 import { NO_TRANSITION } from '@witan/manifest';
 import { LogChain, encodeDurableRecord } from '@witan/replica';
 import { nodeId } from 'raft-ts';
-import { JOURNALS_MAX, formerDisks } from '../src/recovery/former-disks.ts';
+import { JOURNALS_MAX, formerDisks } from '../src/recovery/previous-journals.ts';
 import { openDataDirectory } from '../src/storage/data-directory.ts';
 import { SealedLog } from '../src/storage/durable-log.ts';
 import { createKeyring } from '../src/storage/keyring.ts';

@@ -27,7 +27,7 @@ import {
 import type { RecoveryHeader } from '@witan/manifest';
 import { LogChain, encodeDurableRecord, encodeSeeds, type HashParts } from '@witan/replica';
 import { encodeSnapshot, nodeId, type Entry } from 'raft-ts';
-import { configurationDigest, type DiskClaims } from '../src/storage/claims.ts';
+import { configurationDigest, type DiskClaims } from '../src/storage/disk-metadata.ts';
 import { DiskMetadataWriter } from '../src/storage/disk-metadata-writer.ts';
 import { SealedLog } from '../src/storage/durable-log.ts';
 import { readFormerLog, readSummaryUnverified } from '../src/storage/former-log.ts';

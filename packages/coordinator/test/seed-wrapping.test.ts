@@ -17,7 +17,7 @@ import { CoordinatorError } from '../src/errors.ts';
 import { parseInitdata } from '../src/initdata.ts';
 import type { ProviderState, SealingBinding, SealingProvider } from '../src/sealing/envelope.ts';
 import { SeedWrapping, seedWrappingOf } from '../src/sealing/seed-wrapping.ts';
-import { decodeClaims, encodeClaims, type DiskClaims } from '../src/storage/claims.ts';
+import { decodeClaims, encodeClaims, type DiskClaims } from '../src/storage/disk-metadata.ts';
 import { DiskMetadataWriter } from '../src/storage/disk-metadata-writer.ts';
 import { SealedLog } from '../src/storage/durable-log.ts';
 import { useScratch } from './support/scratch.ts';

@@ -32,7 +32,7 @@ export {
   type HttpFetchOptions,
   type HttpRequest,
 } from './endorsements/net/http.ts';
-export type { RateLimiterOptions } from './endorsements/net/pace.ts';
+export type { RateLimiterOptions } from './endorsements/net/rate-limiter.ts';
 export * from './endorsements/request.ts';
 export { VENDOR_URLS, type BaseUrls } from './endorsements/sources.ts';
 export {

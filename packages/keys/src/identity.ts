@@ -5,9 +5,9 @@
  */
 import { X509Certificate, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { incarnationId, unixMillis, type IncarnationId, type Secret } from '@witan/core';
-import { randomSerial } from './certificate-fields.ts';
-import { plainName } from './certificate-parts.ts';
-import { selfSignedTls } from './certificates.ts';
+import { randomSerial } from './x509/certificate-fields.ts';
+import { plainName } from './x509/certificate-parts.ts';
+import { selfSignedTls } from './x509/certificates.ts';
 import { systemClock } from './node-crypto.ts';
 import { privateKeyPemOf } from './owner-keys.ts';
 import { spkiFingerprint, spkiOf } from './p256.ts';

@@ -26,14 +26,14 @@ export {
   type SecretOwner,
 } from './derivations.ts';
 export { isP256Spki, signP256, spkiFingerprint, spkiOf, verifyP256 } from './p256.ts';
-export { spkiOfCertificate } from './read-certificate.ts';
-export { SEAL_VERSION, parseSealHeader, type SealHeader } from './seal-header.ts';
+export { spkiOfCertificate } from './x509/read-certificate.ts';
+export { SEAL_VERSION, parseSealHeader, type SealHeader } from './sealing/seal-header.ts';
 export {
   GENERATIONS_MAX,
   GENERATION_ENTROPY_BYTES,
   SealingGenerations,
   type NumberedSeed,
-} from './sealing-generations.ts';
+} from './sealing/sealing-generations.ts';
 export {
   SEAL_AAD_BYTES_MAX,
   SEAL_OVERHEAD_BYTES,
@@ -44,7 +44,7 @@ export {
   type SealerOptions,
   type Unsealer,
   type UnsealerOptions,
-} from './sealing.ts';
+} from './sealing/sealing.ts';
 export {
   generateOwnerKeyPair,
   loadOwnerPrivateKey,
@@ -69,7 +69,7 @@ export {
   randomSerial,
   workloadSpiffeId,
   type Validity,
-} from './certificate-fields.ts';
+} from './x509/certificate-fields.ts';
 export {
   createCrossCertificate,
   createFloorKeeperCa,
@@ -85,12 +85,12 @@ export {
   type LeafCertificateRequest,
   type MeshCaCertificateRequest,
   type RootCertificateRequest,
-} from './certificates.ts';
+} from './x509/certificates.ts';
 export {
   createRevocationList,
   type RevocationListRequest,
   type RevokedCertificate,
-} from './revocation-list.ts';
+} from './x509/revocation-list.ts';
 export {
   decodeRecoveryHeaderUnverified,
   dealShares,
@@ -120,8 +120,8 @@ export {
 } from './recovery/share-file.ts';
 export * from './jwt-svid.ts';
 export * from './key-broker.ts';
-export * from './marker-names.ts';
-export { isSimulatedCertificate } from './simulated-marker.ts';
+export * from './x509/marker-names.ts';
+export { isSimulatedCertificate } from './x509/simulated-marker.ts';
 export {
   parseTransitSettings,
   type SettingRefusal,
@@ -135,6 +135,6 @@ export {
   incarnationIdOf,
   type IncarnationIdentity,
 } from './identity.ts';
-export { workloadIdentityOf, type WorkloadIdentity } from './workload-identity.ts';
+export { workloadIdentityOf, type WorkloadIdentity } from './x509/workload-identity.ts';
 export * from './volume-disk.ts';
 export * from './volume-label.ts';

@@ -23,7 +23,7 @@ import {
   type Sealer,
   type Unsealer,
 } from '@witan/keys';
-import { NonceCounter } from '../src/sealing.ts';
+import { NonceCounter } from '../src/sealing/sealing.ts';
 
 const CLUSTER = clusterId('c1'.repeat(32));
 const OTHER_CLUSTER = clusterId('c2'.repeat(32));

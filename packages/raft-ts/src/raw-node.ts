@@ -5,7 +5,7 @@
 import { encodeConfChange, encodeConfChangeV2 } from './codec.ts';
 import type { Config } from './config.ts';
 import { Core } from './core.ts';
-import { ordinaryCampaign, startCampaign } from './election.ts';
+import { ordinaryCampaign, startCampaign } from './protocol/election.ts';
 import { assert } from './errors.ts';
 import {
   asConfChangeV2,
@@ -13,7 +13,7 @@ import {
   type ConfChange,
   type ConfChangeV2,
 } from './membership/conf-change.ts';
-import { readIndex } from './read-index.ts';
+import { readIndex } from './protocol/read-index.ts';
 import {
   storageAppendMessage,
   storageAppendResponse,
@@ -22,13 +22,13 @@ import {
   type Ready,
   type SoftState,
 } from './ready.ts';
-import { applyConfChange } from './reconfigure.ts';
-import { becomeFollower } from './roles.ts';
-import { reportSnapshot, reportUnreachable } from './snapshot.ts';
+import { applyConfChange } from './protocol/reconfigure.ts';
+import { becomeFollower } from './protocol/roles.ts';
+import { reportSnapshot, reportUnreachable } from './protocol/snapshot.ts';
 import { basicStatusOf, statusOf, type BasicStatus, type Status } from './status.ts';
-import { announceCommit, sendDueAppends } from './send-append.ts';
-import { step, stepChecked } from './step.ts';
-import { tick } from './ticks.ts';
+import { announceCommit, sendDueAppends } from './protocol/send-append.ts';
+import { step, stepChecked } from './protocol/step.ts';
+import { tick } from './protocol/ticks.ts';
 import { trace } from './trace.ts';
 import {
   NO_NODE,

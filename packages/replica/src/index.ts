@@ -14,7 +14,7 @@ export type {
   StateSubscriber,
   WaitOptions,
 } from './engine/consensus-engine.ts';
-export type { DurableLog } from './engine/durable-log.ts';
+export type { DurableLog } from './engine/storage/durable-log.ts';
 export {
   DURABLE_RECORD_VERSION,
   decodeDurableRecord,
@@ -24,9 +24,9 @@ export {
   type DurableRecord,
   type DurableState,
   type LogMark,
-} from './engine/durable-records.ts';
-export { inTurns } from './engine/in-turns.ts';
-export { LINK_BYTES, LogChain, type HashParts } from './engine/log-chain.ts';
+} from './engine/storage/durable-records.ts';
+export { inTurns } from './engine/in-slices.ts';
+export { LINK_BYTES, LogChain, type HashParts } from './engine/storage/log-chain.ts';
 export type {
   Lane,
   MessageSink,

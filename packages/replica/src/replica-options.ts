@@ -3,7 +3,7 @@ import type { ClusterId, Crypto, Epoch, Random, Secret, SlotName } from '@witan/
 import type { StateMachineOptions } from '@witan/state-machine';
 import type { Cluster } from './cluster.ts';
 import type { PeerAppraisal } from './custody-types.ts';
-import type { DurableLog } from './engine/durable-log.ts';
+import type { DurableLog } from './engine/storage/durable-log.ts';
 import type { EngineTuning } from './engine/tuning.ts';
 import type { PeerIdentity } from './identity.ts';
 import type { PeerCalls, PeerSending } from './peer-calls.ts';

@@ -15,7 +15,7 @@ import type { ValidatedManifest } from '@witan/manifest';
 import { Cluster, type ClusterEntry } from './cluster.ts';
 import { Custody } from './custody.ts';
 import { decide, type Waiting } from './discovery/decide.ts';
-import { createGenesis, deliverGenesis } from './discovery/founding.ts';
+import { createGenesis, deliverGenesis } from './discovery/bootstrap.ts';
 import { instanceBegunBy, refuseGenesis, type Genesis } from './discovery/genesis.ts';
 import type { PeerStatus, PeerStatusKind } from './discovery/peer-status.ts';
 import { isLed, isSuperseded, probePeers, wasReplaced } from './discovery/probe-peers.ts';

@@ -2,9 +2,9 @@
 import type { Entry, Snapshot } from 'raft-ts';
 import { expect, test } from 'vitest';
 import { VirtualScheduler } from '@witan/testkit';
-import { Compactor } from '../src/engine/compactor.ts';
-import { BOOTSTRAP_INDEX, EngineStorage } from '../src/engine/engine-storage.ts';
-import { LogChain, NO_HASH } from '../src/engine/log-chain.ts';
+import { Compactor } from '../src/engine/storage/compactor.ts';
+import { BOOTSTRAP_INDEX, EngineStorage } from '../src/engine/storage/engine-storage.ts';
+import { LogChain, NO_HASH } from '../src/engine/storage/log-chain.ts';
 import { ONE_VOTER } from './engines.ts';
 
 const LIMITS = { snapshotEntries: 1000, snapshotBytes: 1e9, keepEntries: 50, keepBytes: 10_000 };

@@ -2,10 +2,10 @@
 import { beforeEach, expect, it } from 'vitest';
 import { LocalAppendThread, makeMessage, type Entry, type Snapshot } from 'raft-ts';
 import { RecordingDisk, VirtualScheduler } from '@witan/testkit';
-import { AppendWorker } from '../src/engine/append-worker.ts';
-import { replayDurableLog } from '../src/engine/durable-records.ts';
-import { EngineStorage } from '../src/engine/engine-storage.ts';
-import { NO_HASH } from '../src/engine/log-chain.ts';
+import { AppendWorker } from '../src/engine/storage/append-worker.ts';
+import { replayDurableLog } from '../src/engine/storage/durable-records.ts';
+import { EngineStorage } from '../src/engine/storage/engine-storage.ts';
+import { NO_HASH } from '../src/engine/storage/log-chain.ts';
 import { ONE_VOTER } from './engines.ts';
 
 let applied: number;

@@ -5,7 +5,7 @@ import { encodeConfChangeV2, encodeMessage, makeMessage, nodeId, type Entry } fr
 import { LogChain, RaftEngine, replayDurableLog } from '@witan/replica';
 import { RecordingDisk, RecordingSubscriber, VirtualScheduler, messageSink } from '@witan/testkit';
 import { encodeEnvelope } from '../src/engine/envelope.ts';
-import { joinLink, LINK_BYTES } from '../src/engine/log-chain.ts';
+import { joinLink, LINK_BYTES } from '../src/engine/storage/log-chain.ts';
 import type { RaftEngineOptions } from '../src/engine/options.ts';
 
 type Id = ReturnType<typeof nodeId>;

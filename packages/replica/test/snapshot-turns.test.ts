@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Slices } from '@witan/core';
-import { EngineStorage } from '../src/engine/engine-storage.ts';
+import { EngineStorage } from '../src/engine/storage/engine-storage.ts';
 import { ONE_VOTER } from './engines.ts';
 
 /** A state of 20 slices, each of which takes a whole turn. */

@@ -22,8 +22,8 @@ export {
   type AttestedConnection,
   type ConnectOptions,
   type StreamingMethod,
-} from './client.ts';
-export type { CallOptions, ResponseStream } from './client-calls.ts';
+} from './client/client.ts';
+export type { CallOptions, ResponseStream } from './client/calls.ts';
 export {
   PublicError,
   RemoteError,
@@ -45,26 +45,26 @@ export {
   standaloneReportData,
   type ChannelReportDataParts,
   type Direction,
-} from './report-data.ts';
-export { resolveAddress } from './address.ts';
+} from './handshake/report-data.ts';
+export { resolveAddress } from './client/address.ts';
 export {
   createAttestedServer,
   type AttestedServer,
   type AttestedServerOptions,
   type ListenAddress,
   type ServerConnection,
-} from './server.ts';
+} from './server/server.ts';
 export {
   serviceRegistration,
   type CallContext,
   type Handler,
   type Handlers,
   type ServiceRegistration,
-} from './services.ts';
+} from './server/services.ts';
 export { isPacked, packManifest, unpackManifest } from './manifest-wire.ts';
-export { callerOf, chooseEvicted, networkOf, type Caller } from './fair-share.ts';
-export { MemoryBudget, type Account } from './memory-budget.ts';
+export { callerOf, chooseEvicted, networkOf, type Caller } from './server/fair-share.ts';
+export { MemoryBudget, type Account } from './server/memory-budget.ts';
 export { serveWithoutPipelining } from './pipelining.ts';
-export { meterCalls } from './call-meter.ts';
-export { ConcurrencyLimiter } from './turns.ts';
-export { RETRY_AFTER_MS_MAX, RetrySchedule } from './retry-schedule.ts';
+export { meterCalls } from './server/call-meter.ts';
+export { ConcurrencyLimiter } from './admission/concurrency-limiter.ts';
+export { RETRY_AFTER_MS_MAX, RetrySchedule } from './admission/retry-schedule.ts';

@@ -4,7 +4,7 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { ConcurrencyLimiter, RETRY_AFTER_MS_MAX, RetrySchedule } from '../src/index.ts';
-import { watchSaturation } from '../src/saturation.ts';
+import { watchSaturation } from '../src/admission/saturation.ts';
 import { closeAll, codeOf, serve } from './support/fixture.ts';
 import { prover } from './support/hardware.ts';
 

@@ -1,8 +1,8 @@
 /** Attacks with genuine evidence in the wrong place: none may pass for what it is not (I1). */
 import { afterEach, describe, expect, it } from 'vitest';
-import { decodeVerdict } from '../src/verdict.ts';
-import type { Frame } from '../src/frames.ts';
-import { decodeHello } from '../src/hello.ts';
+import { decodeVerdict } from '../src/handshake/verdict.ts';
+import type { Frame } from '../src/handshake/frames.ts';
+import { decodeHello } from '../src/handshake/hello.ts';
 import type { Role, TransportError } from '../src/index.ts';
 import {
   attackClients,
@@ -129,7 +129,7 @@ describe('a server', () => {
     const { answer } = await proveTo(fixture, async ({ hellos, evidenceFor }) => {
       const shown = decodeHello(hellos[1].payload);
       const { end } = { end: helloOf('replica', { ...shown, evidenceTypes: ['weak'] }) };
-      const { encodeHello } = await import('../src/hello.ts');
+      const { encodeHello } = await import('../src/handshake/hello.ts');
       const changed: Frame = { type: 'hello', payload: encodeHello(end) };
       return evidenceFor({ hellos: [hellos[0], changed] });
     });

@@ -1,8 +1,8 @@
 /** Attacks on the frames of the exchange and behind it (I10). */
 import { connect as connectHttp2, type ClientHttp2Session } from 'node:http2';
 import { afterEach, describe, expect, it } from 'vitest';
-import { encodeHello } from '../src/hello.ts';
-import { decodeVerdict } from '../src/verdict.ts';
+import { encodeHello } from '../src/handshake/hello.ts';
+import { decodeVerdict } from '../src/handshake/verdict.ts';
 import { attackServer, helloOf, type RawEnd } from './support/attacker.ts';
 import { closeAll, codeOf, serve, type Fixture } from './support/fixture.ts';
 import { prover, verifier } from './support/hardware.ts';

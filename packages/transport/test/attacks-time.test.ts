@@ -3,11 +3,11 @@ import { once } from 'node:events';
 import { connect as connectTcp } from 'node:net';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Clock, UnixMillis } from '@witan/core';
-import type { StoredVerification } from '../src/exchange.ts';
-import { encodeFrame } from '../src/frames.ts';
-import { encodeHello } from '../src/hello.ts';
+import type { StoredVerification } from '../src/handshake/exchange.ts';
+import { encodeFrame } from '../src/handshake/frames.ts';
+import { encodeHello } from '../src/handshake/hello.ts';
 import { SERVER_LIMITS } from '../src/limits.ts';
-import { Trust } from '../src/trust.ts';
+import { Trust } from '../src/handshake/peer-trust.ts';
 import {
   attackClients,
   attackServer,

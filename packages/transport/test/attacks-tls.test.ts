@@ -82,7 +82,7 @@ describe('TLS', () => {
   it('refuses to attest over a resumed session, should TLS ever make one', async () => {
     const fixture = await serve();
     const identity = makeIdentity();
-    const { refuseWeakSession, clientTlsOptions } = await import('../src/danger-tls.ts');
+    const { refuseWeakSession, clientTlsOptions } = await import('../src/handshake/danger-tls.ts');
     const found: unknown[] = [];
     const server = await attackClients(
       identity,

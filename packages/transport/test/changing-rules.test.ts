@@ -4,7 +4,7 @@
  */
 import { afterEach, expect, it, vi } from 'vitest';
 import { PeerService } from '@witan/protocol';
-import type * as Exchange from '../src/exchange.ts';
+import type * as Exchange from '../src/handshake/exchange.ts';
 import { serviceRegistration } from '../src/index.ts';
 import { Steps } from '../testing/steps.ts';
 import { prover, verifier } from './support/hardware.ts';
@@ -12,7 +12,7 @@ import { prover, verifier } from './support/hardware.ts';
 const LONG_MS = 120_000;
 
 afterEach(() => {
-  vi.doUnmock('../src/exchange.ts');
+  vi.doUnmock('../src/handshake/exchange.ts');
   vi.resetModules();
 });
 
@@ -95,7 +95,7 @@ it(
 
 it('notices a server that does not judge again', { timeout: LONG_MS }, async () => {
   vi.resetModules();
-  vi.doMock('../src/exchange.ts', async (importOriginal) => ({
+  vi.doMock('../src/handshake/exchange.ts', async (importOriginal) => ({
     ...(await importOriginal<typeof Exchange>()),
     reverifyPeer: (result: unknown) => Promise.resolve(result),
   }));

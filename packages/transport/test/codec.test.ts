@@ -2,10 +2,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { concatBytes, toHex } from '@witan/core';
-import { FrameParser, encodeFrame, type Frame } from '../src/frames.ts';
-import { decodeHello, encodeHello, type Hello } from '../src/hello.ts';
+import { FrameParser, encodeFrame, type Frame } from '../src/handshake/frames.ts';
+import { decodeHello, encodeHello, type Hello } from '../src/handshake/hello.ts';
 import { TransportError, channelReportData, standaloneReportData } from '../src/index.ts';
-import { decodeVerdict, encodeVerdict, verdictOf, type Verdict } from '../src/verdict.ts';
+import { decodeVerdict, encodeVerdict, verdictOf, type Verdict } from '../src/handshake/verdict.ts';
 
 const LIMITS = { helloBytesMax: 200, evidenceBytesMax: 300 };
 

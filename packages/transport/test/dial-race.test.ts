@@ -1,6 +1,6 @@
 /** Racing connects, in virtual time. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { raceDials, type RacedDial } from '../src/dial-race.ts';
+import { raceDials, type RacedDial } from '../src/client/dial-race.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

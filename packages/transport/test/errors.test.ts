@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Metadata } from '@grpc/grpc-js';
 import { ERROR_TRAILER, fromWireError, toWireError } from '../src/call-errors.ts';
 import { InvariantViolation } from '@witan/core';
-import { asTransportError, askVerifier } from '../src/exchange.ts';
+import { asTransportError, askVerifier } from '../src/handshake/exchange.ts';
 import { PublicError, type RemoteError } from '../src/index.ts';
 import { clock } from './support/hardware.ts';
 

@@ -7,10 +7,10 @@ import { create, fromBinary, toBinary, type DescMessage } from '@bufbuild/protob
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ApproveRequestSchema, SubmitShareRequestSchema, UserService } from '@witan/protocol';
-import { REQUEST_ELEMENTS_MAX } from '../src/call-guard.ts';
+import { REQUEST_ELEMENTS_MAX } from '../src/server/call-guard.ts';
 import { MemoryBudget, serveWithoutPipelining, serviceRegistration } from '../src/index.ts';
-import { countElements } from '../src/message-elements.ts';
-import { MessageReader } from '../src/message-reader.ts';
+import { countElements } from '../src/server/message-elements.ts';
+import { MessageReader } from '../src/server/message-reader.ts';
 import { attackServer, helloOf } from './support/attacker.ts';
 import { closeAll, codeOf, serve, userHandlers } from './support/fixture.ts';
 import { makeIdentity } from './support/identity.ts';

@@ -1,6 +1,6 @@
 /** Who waits, in which order, and that nobody can keep a turn from others (I10). */
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { ConcurrencyLimiter } from '../src/turns.ts';
+import { ConcurrencyLimiter } from '../src/admission/concurrency-limiter.ts';
 
 afterEach(() => void vi.useRealTimers());
 

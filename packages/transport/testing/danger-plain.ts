@@ -5,10 +5,10 @@
  */
 import { Client, Server, ServerCredentials, credentials } from '@grpc/grpc-js';
 import type { AttestedPeer, CloseReason } from '../src/channel.ts';
-import type { AttestedConnection } from '../src/client.ts';
-import { callStream, callUnary, type CallChannel } from '../src/client-calls.ts';
-import { addService } from '../src/grpc-service.ts';
-import type { ServiceRegistration } from '../src/services.ts';
+import type { AttestedConnection } from '../src/client/client.ts';
+import { callStream, callUnary, type CallChannel } from '../src/client/calls.ts';
+import { addService } from '../src/server/grpc-service.ts';
+import type { ServiceRegistration } from '../src/server/services.ts';
 
 const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 const CONNECT_MS = 3_000;

@@ -4,7 +4,7 @@ import type { Mutant } from './mutant.ts';
 export const STORAGE_AND_READ_MUTANTS: readonly Mutant[] = [
   {
     name: 'aba-guard-ignored',
-    file: 'src/step.ts',
+    file: 'src/protocol/step.ts',
     from: "  } else if (type === 'MsgStorageAppendResp' && message.snapshot !== undefined) {\n",
     to:
       "  } else if (type === 'MsgStorageAppendResp' && message.index !== 0) {\n" +
@@ -85,14 +85,14 @@ export const STORAGE_AND_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-before-own-commit',
-    file: 'src/read-index.ts',
+    file: 'src/protocol/read-index.ts',
     from: '  if (!hasCommittedInTerm(core)) return core.reads.postpone(request);\n',
     to: '',
     breaks: 'a new leader answers reads after it has committed in its term (etcd issue 7331)',
   },
   {
     name: 'read-without-quorum',
-    file: 'src/read-index.ts',
+    file: 'src/protocol/read-index.ts',
     from: "if (alone || core.config.readOnly === 'lease-based') {",
     to: 'if (true) {',
     breaks: 'a read is confirmed by a quorum (I5)',
@@ -106,7 +106,7 @@ export const STORAGE_AND_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'reads-survive-a-change-of-term',
-    file: 'src/roles.ts',
+    file: 'src/protocol/roles.ts',
     from: '  core.uncommittedBytes = 0;\n  core.reads.reset();\n',
     to: '  core.uncommittedBytes = 0;\n',
     breaks: 'reads of an earlier leadership are forgotten (I5)',

@@ -10,7 +10,7 @@ import {
 import { recoveryBytes, type FirstOwners } from '@witan/manifest';
 import { activeSeedOf, type RecoveryPorts } from '@witan/replica';
 import { isForeign } from '../first-owners.ts';
-import { formerDisks, type FormerDisksOptions } from './former-disks.ts';
+import { formerDisks, type FormerDisksOptions } from './previous-journals.ts';
 import { CollectedShares } from './collected-shares.ts';
 
 /** Inputs of `recoveryPorts`. */

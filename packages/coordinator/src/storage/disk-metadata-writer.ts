@@ -1,7 +1,7 @@
-/** Keeps a disk's plaintext metadata in sync with the applied state. See claims.ts. */
+/** Keeps a disk's plaintext metadata in sync with the applied state. See disk-metadata.ts. */
 import { encodeRecoveryHeader } from '@witan/manifest';
 import type { GivenShares, MemberRecord, StateView } from '@witan/state-machine';
-import type { DiskClaims } from './claims.ts';
+import type { DiskClaims } from './disk-metadata.ts';
 import type { SealedLog } from './durable-log.ts';
 
 /** The parts of the state that go into the disk's metadata. */

@@ -22,7 +22,7 @@ import {
 import { createSealer, type SealingGenerations } from '@witan/keys';
 import { inTurns, markOfDurableRecord, type DurableLog, type LogMark } from '@witan/replica';
 import { nodeScheduler } from '../scheduler.ts';
-import { encodeClaims, type DiskClaims } from './claims.ts';
+import { encodeClaims, type DiskClaims } from './disk-metadata.ts';
 import { encodeOwner } from './journal-owner.ts';
 import { anySeedOf, sealGenerations } from './keyring.ts';
 import { sealPieces, sealRecord, type SealedRecordKind } from './sealed-record.ts';

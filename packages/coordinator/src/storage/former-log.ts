@@ -25,7 +25,7 @@ import {
   type SeedBundle,
 } from '@witan/replica';
 import { nodeScheduler } from '../scheduler.ts';
-import { decodeClaims, type DiskClaims } from './claims.ts';
+import { decodeClaims, type DiskClaims } from './disk-metadata.ts';
 import { decodeOwner, type JournalOwner } from './journal-owner.ts';
 import { anySeedOf, generationsOf, openGenerations, seedsOf } from './keyring.ts';
 import { openSealedRecord, readHeadUnverified, unreadable } from './sealed-record.ts';

@@ -32,7 +32,7 @@ import { CoordinatorError } from '../errors.ts';
 export const SEALED_RECORD_VERSION = 2;
 
 /**
- * `entries`: what the engine appended. `snapshot`: its snapshot. `claims`: see claims.ts. `keys`:
+ * `entries`: what the engine appended. `snapshot`: its snapshot. `claims`: see disk-metadata.ts. `keys`:
  * nothing but the list of sealing generations, which a snapshot carries too; it is the public part
  * of both, itself sealed with the seed (keyring.ts), and needed to open what follows.
  */

@@ -5,7 +5,7 @@ import type { HeldItem } from './cache/memory.ts';
 import { decodeBundle, encodeBundle, type ManifestEntry } from './bundle.ts';
 import { digestOf } from './content.ts';
 import { EndorsementsError } from './errors.ts';
-import type { EndorsementCache } from './keeper.ts';
+import type { EndorsementCache } from './endorsement-cache.ts';
 import { BUNDLE_BYTES_MAX } from './limits.ts';
 import { ENDORSEMENT_KINDS, type EndorsementKind } from './request.ts';
 import { refuseRollback } from './verify/item.ts';

@@ -16,7 +16,7 @@ import {
 import type { Scheduler } from '../scheduler.ts';
 import type { Configuration, StateSubscriber } from './consensus-engine.ts';
 import { decodeEnvelope, type Envelope } from './envelope.ts';
-import { goOn, inTurns, SLICE_MS } from './in-turns.ts';
+import { goOn, inTurns, SLICE_MS } from './in-slices.ts';
 import type { Proposer } from './proposer.ts';
 import { Waiters } from './waiters.ts';
 

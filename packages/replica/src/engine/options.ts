@@ -8,9 +8,9 @@ import {
 } from 'raft-ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { Configuration, MembershipChange, StateSubscriber } from './consensus-engine.ts';
-import type { DurableLog } from './durable-log.ts';
-import type { Bootstrap } from './engine-storage.ts';
-import type { LogChain } from './log-chain.ts';
+import type { DurableLog } from './storage/durable-log.ts';
+import type { Bootstrap } from './storage/engine-storage.ts';
+import type { LogChain } from './storage/log-chain.ts';
 import type { MessageSink } from './message-sink.ts';
 import type { ReusedLog } from './start.ts';
 import type { EngineTuning } from './tuning.ts';

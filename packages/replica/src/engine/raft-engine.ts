@@ -18,10 +18,10 @@ import {
   type Ready,
 } from 'raft-ts';
 import { stopped } from '../errors.ts';
-import { AppendWorker } from './append-worker.ts';
+import { AppendWorker } from './storage/append-worker.ts';
 import { Applier } from './applier.ts';
 import { CommitAnnouncer } from './commit-announcer.ts';
-import { Compactor } from './compactor.ts';
+import { Compactor } from './storage/compactor.ts';
 import type {
   Applied,
   ConsensusEngine,
@@ -29,8 +29,8 @@ import type {
   MembershipChange,
   WaitOptions,
 } from './consensus-engine.ts';
-import { durableStateOf, type DurableState } from './durable-records.ts';
-import { EngineStorage } from './engine-storage.ts';
+import { durableStateOf, type DurableState } from './storage/durable-records.ts';
+import { EngineStorage } from './storage/engine-storage.ts';
 import { encodeEnvelope } from './envelope.ts';
 import {
   followerTimeoutTicks,
@@ -38,7 +38,7 @@ import {
   rankAfter,
   type ConnectionLoss,
 } from './leader-watch.ts';
-import { Mailer } from './mailer.ts';
+import { Mailer } from './message-sender.ts';
 import { confChangeOf, raftConfigOf, type RaftEngineOptions } from './options.ts';
 import { PeerContact } from './peer-contact.ts';
 import { Proposer, busy, notLeader } from './proposer.ts';

@@ -2,8 +2,8 @@
 import { assert, bytesEqual } from '@witan/core';
 import { NO_NODE, type ConfState, type Entry, type Snapshot } from 'raft-ts';
 import type { Applier } from './applier.ts';
-import type { LogMark } from './durable-records.ts';
-import { BOOTSTRAP_INDEX, type EngineStorage } from './engine-storage.ts';
+import type { LogMark } from './storage/durable-records.ts';
+import { BOOTSTRAP_INDEX, type EngineStorage } from './storage/engine-storage.ts';
 import { confStateOf, type RaftEngineOptions } from './options.ts';
 
 /** Generous timeout for applying a whole log, in milliseconds. */

@@ -47,7 +47,7 @@ import {
   type RecoveryReport,
 } from './decide-recovery.ts';
 import { keeperObstacle, type KeeperReading } from './floor-keeper.ts';
-import { HeldLogs, type KnownSeed } from './held-logs.ts';
+import { HeldLogs, type KnownSeed } from './recoverable-logs.ts';
 import { NextManifests, type NextManifest, type SetManifest } from './next-manifests.ts';
 import type {
   BackupLog,

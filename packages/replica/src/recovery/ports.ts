@@ -6,7 +6,7 @@ import type { ClusterId, Epoch, IncarnationId, Secret, Sha256Hex, SlotName } fro
 import type { Recovery, SignedRecovery } from '@witan/manifest';
 import type { StateView } from '@witan/state-machine';
 import type { CustodyRefusal, CustodyRules, Receiver } from '../custody-types.ts';
-import type { DurableState } from '../engine/durable-records.ts';
+import type { DurableState } from '../engine/storage/durable-records.ts';
 import type { Answer, PeerIdentity } from '../identity.ts';
 import type { Keyring } from '../seeds/keyring.ts';
 import type { SeedBundle } from '../seeds/seed-chain.ts';

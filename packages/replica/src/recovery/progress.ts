@@ -11,7 +11,7 @@ import {
   type RecoveryObstacle,
   type RecoveryReport,
 } from './decide-recovery.ts';
-import type { KnownSeed } from './held-logs.ts';
+import type { KnownSeed } from './recoverable-logs.ts';
 import type { RecoveryNotice, SeedSource, ShareCount } from './ports.ts';
 
 /** A point-in-time view of a full recovery. */

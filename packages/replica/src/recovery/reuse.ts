@@ -19,9 +19,9 @@ import {
   type ReadState,
 } from '../cluster-state.ts';
 import type { ConsensusEngine } from '../engine/consensus-engine.ts';
-import type { DurableState, LogMark } from '../engine/durable-records.ts';
-import { inTurns } from '../engine/in-turns.ts';
-import { splitLink, type LogChain } from '../engine/log-chain.ts';
+import type { DurableState, LogMark } from '../engine/storage/durable-records.ts';
+import { inTurns } from '../engine/in-slices.ts';
+import { splitLink, type LogChain } from '../engine/storage/log-chain.ts';
 import type { ReusedLog } from '../engine/start.ts';
 import { ReplicaError } from '../errors.ts';
 import type { Answer, PeerIdentity } from '../identity.ts';

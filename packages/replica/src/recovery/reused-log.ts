@@ -5,9 +5,9 @@
  * that of the last confirmed entry, and the membership comes from the log.
  */
 import { assert, joinPieces, type Slices } from '@witan/core';
-import type { DurableState, LogMark } from '../engine/durable-records.ts';
+import type { DurableState, LogMark } from '../engine/storage/durable-records.ts';
 import { decodeEnvelope } from '../engine/envelope.ts';
-import { LogChain, withLink, type HashParts } from '../engine/log-chain.ts';
+import { LogChain, withLink, type HashParts } from '../engine/storage/log-chain.ts';
 import type { ReusedLog } from '../engine/start.ts';
 
 /** Maximum number of marks in one request. */

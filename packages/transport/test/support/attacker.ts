@@ -13,11 +13,20 @@ import {
   type TlsOptions,
 } from 'node:tls';
 import type { ChannelIdentity, Role } from '../../src/index.ts';
-import { CHANNEL_ALPN, clientTlsOptions, serverTlsOptions } from '../../src/danger-tls.ts';
-import { FrameParser, encodeFrame, type Frame, type FrameType } from '../../src/frames.ts';
-import { decodeHello, encodeHello, type Hello } from '../../src/hello.ts';
-import { channelReportData, sha256, type Direction } from '../../src/report-data.ts';
-import { encodeVerdict, type Verdict } from '../../src/verdict.ts';
+import {
+  CHANNEL_ALPN,
+  clientTlsOptions,
+  serverTlsOptions,
+} from '../../src/handshake/danger-tls.ts';
+import {
+  FrameParser,
+  encodeFrame,
+  type Frame,
+  type FrameType,
+} from '../../src/handshake/frames.ts';
+import { decodeHello, encodeHello, type Hello } from '../../src/handshake/hello.ts';
+import { channelReportData, sha256, type Direction } from '../../src/handshake/report-data.ts';
+import { encodeVerdict, type Verdict } from '../../src/handshake/verdict.ts';
 
 const LOOSE = { helloBytesMax: 1 << 20, evidenceBytesMax: 1 << 24 };
 

@@ -4,7 +4,7 @@ import { requireValid, type Acquirer } from '../acquire.ts';
 import type { Content } from '../content.ts';
 import { EndorsementsError } from '../errors.ts';
 import type { OnEndorsementEvent } from '../events.ts';
-import type { EndorsementCache } from '../keeper.ts';
+import type { EndorsementCache } from '../endorsement-cache.ts';
 import { keyOf, type EndorsementRequest } from '../request.ts';
 import { isOlder, verifyItem } from '../verify/item.ts';
 import type { Trust, VerifiedItem } from '../verify/trust.ts';

@@ -8,7 +8,7 @@ import { retryAfterMs } from '@witan/downloads';
 import { EndorsementsError } from '../errors.ts';
 import type { Source } from '../sources.ts';
 import type { HttpAnswer, HttpFetch } from './http.ts';
-import { pause, type RateLimiter } from './pace.ts';
+import { pause, type RateLimiter } from './rate-limiter.ts';
 import type { Timer } from './timer.ts';
 
 /** Retry and timeout settings. */

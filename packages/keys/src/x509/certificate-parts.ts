@@ -1,0 +1,187 @@
+/** DER encoding of certificate names and extensions, with the criticality of RFC 5280. */
+import { createHash, sign, type KeyObject } from 'node:crypto';
+import { isIPv6 } from 'node:net';
+import { fromHex, objectIdentifier, tlv, utf8, type Der } from '@witan/core';
+import { COMMENT_OID, ORGANIZATION, SIMULATED_ORGANIZATION } from './marker-names.ts';
+
+/** Identifier octets (X.690 section 8.1.2). */
+const TAGS = {
+  boolean: 0x01,
+  integer: 0x02,
+  bitString: 0x03,
+  octetString: 0x04,
+  objectIdentifier: 0x06,
+  utf8String: 0x0c,
+  printableString: 0x13,
+  ia5String: 0x16,
+  sequence: 0x30,
+  set: 0x31,
+  /** Base of context-specific tags; add the tag number. */
+  plain: 0x80,
+  constructed: 0xa0,
+} as const;
+
+/** A SEQUENCE of already encoded parts. */
+export function sequence(...parts: readonly Uint8Array[]): Der {
+  return tlv(TAGS.sequence, ...parts);
+}
+
+/** A part under an explicit context-specific tag. */
+export function tagged(tagNumber: number, part: Uint8Array): Der {
+  return tlv(TAGS.constructed + tagNumber, part);
+}
+
+/** @param value a whole number from 0, or the DER content bytes of a positive integer */
+export function integer(value: number | Uint8Array): Der {
+  if (typeof value !== 'number') return tlv(TAGS.integer, value);
+  const hex = value.toString(16);
+  const whole = hex.length % 2 === 0 ? hex : `0${hex}`;
+  return tlv(TAGS.integer, fromHex(whole >= '8' ? `00${whole}` : whole));
+}
+
+/** ECDSA with SHA-256 (RFC 5758 section 3.2), the only signature in use. */
+export const ECDSA_WITH_SHA256: Der = sequence(objectIdentifier('1.2.840.10045.4.3.2'));
+
+/** Attribute types, by the last arc of their OID 2.5.4.x (RFC 5280 appendix A.1). */
+const COMMON_NAME = 3;
+const ORGANIZATION_NAME = 10;
+const ORGANIZATIONAL_UNIT = 11;
+/** Extensions, by the last arc of their OID 2.5.29.x (RFC 5280 section 4.2.1). */
+const SUBJECT_KEY_ID = 14;
+const KEY_USAGE = 15;
+const ALTERNATIVE_NAMES = 17;
+const BASIC_CONSTRAINTS = 19;
+const CRL_NUMBER = 20;
+const AUTHORITY_KEY_ID = 35;
+const EXTENDED_KEY_USAGE = 37;
+
+const TRUE = tlv(TAGS.boolean, Uint8Array.of(0xff));
+/** Key usages as BIT STRING contents: the number of unused bits, then the bits. */
+const DIGITAL_SIGNATURE = Uint8Array.of(7, 0b1000_0000);
+const CERTIFICATE_AND_CRL_SIGNING = Uint8Array.of(1, 0b0000_0110);
+const SERVER_AUTH = objectIdentifier('1.3.6.1.5.5.7.3.1');
+const CLIENT_AUTH = objectIdentifier('1.3.6.1.5.5.7.3.2');
+
+/** Extensions of a certificate for TLS clients and servers that may sign nothing else. */
+export const TLS_EXTENSIONS: readonly Der[] = leafExtensions(SERVER_AUTH, CLIENT_AUTH);
+
+/** The same for a TLS server only. */
+export const TLS_SERVER_EXTENSIONS: readonly Der[] = leafExtensions(SERVER_AUTH);
+
+function leafExtensions(...purposes: readonly Der[]): readonly Der[] {
+  return [
+    extension(BASIC_CONSTRAINTS, sequence(), 'critical'),
+    extension(KEY_USAGE, tlv(TAGS.bitString, DIGITAL_SIGNATURE), 'critical'),
+    extension(EXTENDED_KEY_USAGE, sequence(...purposes)),
+  ];
+}
+
+/** The marker of a simulated cluster (I11). */
+export const SIMULATED_EXTENSION: Der = sequence(
+  objectIdentifier(COMMENT_OID),
+  tlv(
+    TAGS.octetString,
+    tlv(TAGS.ia5String, utf8('simulated TEE: no hardware protects this cluster')),
+  ),
+);
+
+/**
+ * Extensions of a CA certificate.
+ *
+ * @param pathLength CAs that may follow below; undefined sets no limit
+ */
+export function caExtensions(pathLength: number | undefined): readonly Der[] {
+  const limit = pathLength === undefined ? [] : [integer(pathLength)];
+  return [
+    extension(BASIC_CONSTRAINTS, sequence(TRUE, ...limit), 'critical'),
+    extension(KEY_USAGE, tlv(TAGS.bitString, CERTIFICATE_AND_CRL_SIGNING), 'critical'),
+  ];
+}
+
+function extension(last: number, value: Der, critical?: 'critical'): Der {
+  const id = tlv(TAGS.objectIdentifier, Uint8Array.of(0x55, 0x1d, last));
+  return sequence(id, ...(critical === undefined ? [] : [TRUE]), tlv(TAGS.octetString, value));
+}
+
+/** Key identifiers of subject and issuer. */
+export function keyIdentifiers(subjectKeyId: Uint8Array, issuerKeyId: Uint8Array): readonly Der[] {
+  const subject = tlv(TAGS.octetString, subjectKeyId);
+  return [extension(SUBJECT_KEY_ID, subject), authorityKeyId(issuerKeyId)];
+}
+
+/** The authority key identifier extension. */
+export function authorityKeyId(issuerKeyId: Uint8Array): Der {
+  return extension(AUTHORITY_KEY_ID, sequence(tlv(TAGS.plain, issuerKeyId)));
+}
+
+/** @param number a whole number from 0 */
+export function crlNumber(number: number): Der {
+  return extension(CRL_NUMBER, integer(number));
+}
+
+/** The subject alternative name (SAN) extension of a workload (RFC 5280 section 4.2.1.6). */
+export function alternativeNames(
+  uri: string | undefined,
+  dnsNames: readonly string[],
+  ipAddresses: readonly string[],
+): Der {
+  const names = [
+    ...(uri === undefined ? [] : [tlv(TAGS.plain + 6, utf8(uri))]),
+    ...dnsNames.map((name) => tlv(TAGS.plain + 2, utf8(name))),
+    ...ipAddresses.map((address) => tlv(TAGS.plain + 7, addressBytes(address))),
+  ];
+  return extension(ALTERNATIVE_NAMES, sequence(...names));
+}
+
+function addressBytes(address: string): Uint8Array {
+  if (!isIPv6(address)) return Uint8Array.from(address.split('.'), Number);
+  // The URL parser rewrites an embedded IPv4 address as hexadecimal groups.
+  const [head = [], tail = []] = new URL(`http://[${address}]`).hostname
+    .slice(1, -1)
+    .split('::')
+    .map((half) => half.split(':').filter(Boolean));
+  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill(''), ...tail];
+  return fromHex(groups.map((group) => group.padStart(4, '0')).join(''));
+}
+
+/** The leftmost 160 bits of SHA-256 of the public key bits (RFC 7093 section 2, method 1). */
+export function keyIdOf(p256Spki: Uint8Array): Uint8Array {
+  const point = p256Spki.subarray(-65);
+  return Uint8Array.from(createHash('sha256').update(point).digest().subarray(0, 20));
+}
+
+/** A subject, with the organization that tells whether the cluster is simulated (I11). */
+export function subjectName(commonName: string, simulated: boolean, unit?: string): Der {
+  const organization = simulated ? SIMULATED_ORGANIZATION : ORGANIZATION;
+  return sequence(
+    attribute(ORGANIZATION_NAME, organization),
+    ...(unit === undefined ? [] : [attribute(ORGANIZATIONAL_UNIT, unit)]),
+    attribute(COMMON_NAME, commonName),
+  );
+}
+
+/** A name without an organization, for certificates that carry no trust. */
+export function plainName(commonName: string): Der {
+  return sequence(attribute(COMMON_NAME, commonName));
+}
+
+const PRINTABLE = /^[A-Za-z0-9 '()+,\-./:=?]*$/;
+
+/** Uses the narrowest string type that can hold the text (RFC 5280 section 4.1.2.4). */
+function attribute(last: number, text: string): Der {
+  const type = tlv(TAGS.objectIdentifier, Uint8Array.of(0x55, 0x04, last));
+  const form = PRINTABLE.test(text) ? TAGS.printableString : TAGS.utf8String;
+  return tlv(TAGS.set, sequence(type, tlv(form, utf8(text))));
+}
+
+/** First byte of a BIT STRING of whole bytes. */
+const NO_UNUSED_BITS: Uint8Array = Uint8Array.of(0);
+
+/**
+ * Signs a TBSCertificate or TBSCertList with ECDSA and SHA-256 (RFC 5280 sections 4.1.1 and 5.1.1).
+ */
+export function signedObject(contents: Uint8Array, key: KeyObject): Der {
+  const signature = sign('sha256', contents, { key, dsaEncoding: 'der' });
+  const bits = tlv(TAGS.bitString, NO_UNUSED_BITS, signature);
+  return sequence(contents, ECDSA_WITH_SHA256, bits);
+}

@@ -1,0 +1,126 @@
+/**
+ * Bounds the memory of the calls of clients and workloads, from decoding to the response (I10).
+ * Replicas run the same measured code as this one, and their calls do not pass through here.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { DescMessage } from '@bufbuild/protobuf';
+import { CALL_BYTES, RESPONSE_COPIES } from './call-meter.ts';
+import { malformedRequest, PublicError } from '../errors.ts';
+import type { Account, MemoryBudget } from './memory-budget.ts';
+import { countElements } from './message-elements.ts';
+import { ConcurrencyLimiter } from '../admission/concurrency-limiter.ts';
+
+/** Twice the longest list that a request may have. */
+export const REQUEST_ELEMENTS_MAX: number = 8_192;
+const ELEMENT_BYTES = 256;
+/** Handlers of clients build responses of megabytes, which are counted only once encoded. */
+const CLIENT_HANDLERS_MAX = 8;
+/** A handler that takes longer is waiting for a quorum, and makes way for the next. */
+const CLIENT_TURN_MS = 500;
+/** Smaller responses never wait. */
+const LARGE_RESPONSE_BYTES = 64 * 1024;
+/** Large responses to workloads wait while they would fill more of the budget than this. */
+const WORKLOAD_SHARE = 0.75;
+const ROOM_WAIT_MS = 2_000;
+const ROOM_POLL_MS = 50;
+const RETRY_AFTER_MS = 1_000;
+
+/** The guard of one connection. */
+export interface CallGuard {
+  readonly account: Account;
+  /** Runs a unary handler. `work` decodes the request. @throws PublicError */
+  serve<Value>(
+    schema: DescMessage,
+    request: Uint8Array,
+    signal: AbortSignal,
+    work: () => Promise<Value>,
+  ): Promise<Value>;
+  /**
+   * Sends a response. Many workloads start at once, and would evict each other if their large
+   * responses did not wait for room.
+   */
+  respond(encode: () => Buffer, send: (response: Buffer) => void): Promise<void>;
+}
+
+/** @returns the number of elements @throws PublicError REQUEST_MALFORMED, REQUEST_TOO_COMPLEX */
+export function checkElements(schema: DescMessage, request: Uint8Array): number {
+  let count: number;
+  try {
+    count = countElements(schema, request, REQUEST_ELEMENTS_MAX);
+  } catch (cause) {
+    throw malformedRequest(cause);
+  }
+  if (count <= REQUEST_ELEMENTS_MAX) return count;
+  const fields = { expected: `at most ${REQUEST_ELEMENTS_MAX} values`, found: 'more' };
+  const message = 'the request has too many fields or list items';
+  throw new PublicError('INVALID_ARGUMENT', 'REQUEST_TOO_COMPLEX', message, fields);
+}
+
+/** The state that the guards of one server share. */
+export class CallGuards {
+  readonly #memory: MemoryBudget;
+  readonly #clients = new ConcurrencyLimiter(CLIENT_HANDLERS_MAX, undefined, CLIENT_TURN_MS);
+  /** The requests of all running handlers. A handler can outlast its connection and account. */
+  #runningBytes = 0;
+
+  constructor(memory: MemoryBudget) {
+    this.#memory = memory;
+  }
+
+  /** @param source identifies the caller in the queue of clients */
+  guardOf(role: 'client' | 'initializer', source: string, account: Account): CallGuard {
+    return {
+      account,
+      serve: (schema, request, signal, work) => {
+        const run = (): ReturnType<typeof work> => this.#run(account, schema, request, work);
+        return role === 'client' ? this.#clients.run(source, signal, run) : run();
+      },
+      respond: async (encode, send) => {
+        let bytes = 0;
+        if (role === 'initializer') bytes = this.#trySend(encode(), send);
+        else send(encode());
+        if (bytes === 0) return;
+        const deadlineMs = performance.now() + ROOM_WAIT_MS;
+        while (!this.#hasRoom(bytes) && performance.now() < deadlineMs) await sleep(ROOM_POLL_MS);
+        // Encoded again, because the waiting copy would be as large as the room that it waits for.
+        send(encode());
+      },
+    };
+  }
+
+  /** @returns 0 if the response was sent, otherwise its size */
+  #trySend(response: Buffer, send: (response: Buffer) => void): number {
+    const bytes = response.length;
+    if (bytes >= LARGE_RESPONSE_BYTES && !this.#hasRoom(bytes)) return bytes;
+    send(response);
+    return 0;
+  }
+
+  #hasRoom(responseBytes: number): boolean {
+    const { usedBytes, limitBytes } = this.#memory;
+    return usedBytes + responseBytes * RESPONSE_COPIES <= limitBytes * WORKLOAD_SHARE;
+  }
+
+  async #run<Value>(
+    account: Account,
+    schema: DescMessage,
+    request: Uint8Array,
+    work: () => Promise<Value>,
+  ): Promise<Value> {
+    const decodedBytes = request.byteLength + checkElements(schema, request) * ELEMENT_BYTES;
+    const bytes = CALL_BYTES + decodedBytes;
+    // Twice the budget, so that calls on open connections alone do not reach it.
+    if (this.#runningBytes + bytes > 2 * this.#memory.limitBytes) {
+      const fields = { retryAfterMs: RETRY_AFTER_MS };
+      throw new PublicError('RESOURCE_EXHAUSTED', 'OVERLOADED', 'too many requests', fields);
+    }
+    this.#runningBytes += bytes;
+    account.add(decodedBytes);
+    try {
+      return await work();
+    } finally {
+      this.#runningBytes -= bytes;
+      account.add(-decodedBytes);
+    }
+  }
+}
