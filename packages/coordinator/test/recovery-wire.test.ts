@@ -18,7 +18,7 @@ import {
   type DeliverReopeningRequest,
   type RecoveryNotice as WireNotice,
 } from '@witan/protocol';
-import type { Genesis, HeldState, RecoveryNotice, Reopening } from '@witan/replica';
+import type { Genesis, LogExtent, RecoveryNotice, Reopening } from '@witan/replica';
 import { nodeIdOf } from '@witan/state-machine';
 import {
   AUTHORISATIONS_MAX,
@@ -36,7 +36,7 @@ const incarnation = incarnationId('ab'.repeat(32));
 const slot = slotName('witan-0');
 const self = { nodeId: nodeIdOf(incarnation), slot, incarnation, address: 'host:1' };
 
-const held: HeldState = {
+const held: LogExtent = {
   incarnation,
   clusterId: CLUSTER,
   epoch: epoch(2),

@@ -3,8 +3,6 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { X509Certificate, generateKeyPairSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import 'reflect-metadata';
-import { AsnConvert } from '@peculiar/asn1-schema';
-import { Certificate } from '@peculiar/asn1-x509';
 import * as x509 from '@peculiar/x509';
 import { describe, expect, it } from 'vitest';
 import { clusterId, fromBase64, generation, sha256Hex, toHex, unixMillis } from '@witan/core';
@@ -162,9 +160,7 @@ describe('the mark of a simulated cluster', () => {
   it('leaves every identifier short enough for Go, which takes arcs of 31 bits', () => {
     const made = [root(0, true).certificateDer, mesh(0, true).certificateDer, leaf({}, true)];
     const arcs = made.flatMap((der) =>
-      (AsnConvert.parse(der, Certificate).tbsCertificate.extensions ?? []).flatMap(({ extnID }) =>
-        extnID.split('.').map(Number),
-      ),
+      new x509.X509Certificate(der).extensions.flatMap(({ type }) => type.split('.').map(Number)),
     );
     expect(arcs.length).toBeGreaterThan(50);
     expect(arcs.filter((arc) => !(arc < 2 ** 31))).toEqual([]);

@@ -57,7 +57,7 @@ export type { ShareAuthorisation } from './recovery/authorisations.ts';
 export {
   decideRecovery,
   type Authorisation,
-  type HeldState,
+  type LogExtent,
   type RecoveryDecision,
   type RecoveryObstacle,
   type Voter,

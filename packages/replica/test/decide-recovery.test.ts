@@ -13,7 +13,7 @@ import {
   decideRecovery,
   nextEpoch,
   type Authorisation,
-  type HeldState,
+  type LogExtent,
   type RecoveryFacts,
   type RecoveryReport,
   type Voter,
@@ -35,7 +35,7 @@ function voter(slot: number, life = 0): Voter {
 
 const lastVoters = [voter(0), voter(1), voter(2)];
 
-function held(slot: number, change: Partial<HeldState> = {}): HeldState {
+function held(slot: number, change: Partial<LogExtent> = {}): LogExtent {
   return {
     incarnation: voter(slot).incarnation,
     clusterId: cluster,
@@ -52,7 +52,7 @@ function held(slot: number, change: Partial<HeldState> = {}): HeldState {
 }
 
 /** A successor of each slot, with what its disk holds. */
-function report(slot: number, ...states: HeldState[]): RecoveryReport {
+function report(slot: number, ...states: LogExtent[]): RecoveryReport {
   const { slot: name, incarnation } = voter(slot, 9);
   const self = { slot: name, incarnation, nodeId: nodeIdOf(incarnation), address: 'localhost:1' };
   return { self, held: states, promised: epoch(2) };
@@ -216,7 +216,7 @@ describe('a log under a former seed', () => {
 });
 
 describe('a step that put a seed into force', () => {
-  const bestOf = (...states: readonly Partial<HeldState>[]): HeldState | undefined =>
+  const bestOf = (...states: readonly Partial<LogExtent>[]): LogExtent | undefined =>
     decide({ reports: states.map((state, slot) => report(slot, held(slot, state))) }).best;
 
   it('does not go before a later term where nobody had applied it (I3)', () => {
@@ -276,7 +276,7 @@ describe('whatever a majority held', () => {
 
 describe('who has promised what', () => {
   it('is part of the opening: all promise the epoch that begins, above every one before', () => {
-    const at = (promised: number, slot: number, ...states: HeldState[]): RecoveryReport => ({
+    const at = (promised: number, slot: number, ...states: LogExtent[]): RecoveryReport => ({
       ...report(slot, ...states),
       promised: epoch(promised),
     });
@@ -331,7 +331,7 @@ describe('an epoch that was opened twice', () => {
     const openings = [first.recoveryHash, second.recoveryHash];
     const reports = [report(0, held(0, first)), report(1, held(1, second)), report(2)];
     expect(obstacle({ reports })).toEqual({ code: 'OPENINGS_DIFFER', openings });
-    const alone = (slot: number, life: object): HeldState =>
+    const alone = (slot: number, life: object): LogExtent =>
       held(slot, { ...life, voters: [voter(slot)] });
     const both = [report(0, alone(0, first)), report(1, alone(1, second)), report(2)];
     expect(obstacle({ reports: both })).toEqual({ code: 'OPENINGS_DIFFER', openings });
@@ -344,7 +344,7 @@ describe('an accepted loss (I6)', () => {
   const accepting = (owner: number, change: Partial<Authorisation> = {}) =>
     authorisation(owner, { floor: seen, acceptMissing, ...change });
   const authorisations = [accepting(0), accepting(1)];
-  const all = (change: Partial<HeldState>, promised = 2) =>
+  const all = (change: Partial<LogExtent>, promised = 2) =>
     [0, 1, 2].map((slot) => ({ ...report(slot, held(slot, change)), promised: epoch(promised) }));
 
   it('opens the named state below the floors, and is recorded', () => {

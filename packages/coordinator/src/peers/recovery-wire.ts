@@ -28,7 +28,7 @@ import {
   RecoveryNoticeSchema,
   RecoveryNotice_SeedSource,
   type Authorisation as WireAuthorisation,
-  type HeldState as WireHeldState,
+  type LogExtent as WireHeldState,
   type HeldState_Voter,
   type RecoveryNotice as WireNotice,
   type ApprovedManifest,
@@ -36,7 +36,7 @@ import {
 import {
   NEXT_MANIFESTS_MAX,
   type Authorisation,
-  type HeldState,
+  type LogExtent,
   type NextManifest,
   type RecoveryNotice,
   type SeedSource,
@@ -170,7 +170,7 @@ function noticedSeed(wire: WireNotice): RecoveryNotice['seed'] {
   };
 }
 
-function heldToWire(held: HeldState): WireHeldState {
+function heldToWire(held: LogExtent): WireHeldState {
   return create(HeldStateSchema, {
     incarnation: fromHex(held.incarnation),
     clusterId: fromHex(held.clusterId),
@@ -187,7 +187,7 @@ function heldToWire(held: HeldState): WireHeldState {
   });
 }
 
-function heldFromWire(wire: WireHeldState): HeldState {
+function heldFromWire(wire: WireHeldState): LogExtent {
   return {
     incarnation: incarnationId(toHex(wire.incarnation)),
     clusterId: clusterId(toHex(wire.clusterId)),

@@ -12,7 +12,7 @@ import {
 } from '@witan/core';
 import { journalExists } from '@witan/journal';
 import { NO_TRANSITION } from '@witan/manifest';
-import type { ClaimedLog, FormerDisks, OpenedLog, HeldState, SeedBundle } from '@witan/replica';
+import type { ClaimedLog, FormerDisks, OpenedLog, LogExtent, SeedBundle } from '@witan/replica';
 import { readFormerLog, readSummaryUnverified, type DiskSummary } from '../storage/former-log.ts';
 import { createKeyring } from '../storage/keyring.ts';
 
@@ -84,7 +84,7 @@ function furthestFirst({ summary: left }: Journal, { summary: right }: Journal):
 }
 
 function claimedLog({ claims, mark, ...owner }: DiskSummary): ClaimedLog {
-  const held: HeldState = {
+  const held: LogExtent = {
     ...owner,
     // Only available in the encrypted state.
     recoveryHash: NO_TRANSITION,

@@ -5,8 +5,8 @@
 import { encodeMessage, type Message, type NodeId, type Snapshot } from 'raft-ts';
 import type { Lane, MessageSink, SnapshotOutcome, SnapshotTransfer } from './message-sink.ts';
 
-/** Dependencies of `Mailer`. */
-export interface MailerOptions {
+/** Dependencies of `MessageSender`. */
+export interface MessageSenderOptions {
   readonly sink: MessageSink;
   /** Called when a node is unreachable. */
   readonly onUnreachable: (to: NodeId) => void;
@@ -17,12 +17,12 @@ export interface MailerOptions {
 const NO_STATE = new Uint8Array(0);
 
 /** Batches messages by receiver and lane. */
-export class Mailer {
-  readonly #options: MailerOptions;
+export class MessageSender {
+  readonly #options: MessageSenderOptions;
   readonly #waiting = new Map<NodeId, Record<Lane, Uint8Array[]>>();
   readonly #transfers = new Map<NodeId, SnapshotTransfer>();
 
-  constructor(options: MailerOptions) {
+  constructor(options: MessageSenderOptions) {
     this.#options = options;
   }
 

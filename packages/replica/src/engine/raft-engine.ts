@@ -38,7 +38,7 @@ import {
   rankAfter,
   type ConnectionLoss,
 } from './leader-watch.ts';
-import { Mailer } from './message-sender.ts';
+import { MessageSender } from './message-sender.ts';
 import { confChangeOf, raftConfigOf, type RaftEngineOptions } from './options.ts';
 import { PeerContact } from './peer-contact.ts';
 import { Proposer, busy, notLeader } from './proposer.ts';
@@ -57,7 +57,7 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
   readonly #reads: ReadBarrier;
   readonly #applier: Applier<Outcome>;
   readonly #proposer: Proposer<Outcome>;
-  readonly #mailer: Mailer;
+  readonly #sender: MessageSender;
   readonly #leaderWatch: LeaderWatch;
   readonly #commits: CommitAnnouncer;
   readonly #compactor: Compactor;
@@ -125,7 +125,7 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
       waitersMax,
     });
     this.#compactor = this.#createCompactor();
-    this.#mailer = this.#createMailer();
+    this.#sender = this.#createSender();
     this.#leaderWatch = this.#createLeaderWatch();
     this.#commits = new CommitAnnouncer(options.scheduler, this.#tuning.commitLingerMs, () => {
       this.#enter(() => this.#node.announceCommit());
@@ -240,7 +240,7 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
     this.#reads.stop();
     this.#applier.stop();
     this.#proposer.stop();
-    this.#mailer.cancelSnapshots();
+    this.#sender.cancelSnapshots();
     this.#leaderWatch.stop();
     this.#listeners.clear();
     return Promise.resolve();
@@ -278,7 +278,7 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
         break;
       }
       if (this.#storage.isMaking) this.#wantPump();
-      this.#mailer.flush();
+      this.#sender.flush();
       this.#commits.look(this.#node);
     } catch (error) {
       this.#options.fatal(error);
@@ -299,7 +299,7 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
     for (const read of ready.readStates) this.#reads.confirmed(read.requestContext, read.index);
     for (const message of ready.messages) {
       // Messages to peers come first, and are sent before the disk write starts.
-      if (message.to === LocalAppendThread) this.#mailer.flush();
+      if (message.to === LocalAppendThread) this.#sender.flush();
       this.#route(message);
     }
   }
@@ -308,7 +308,7 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
     if (message.to === LocalAppendThread) this.#append.enqueue(message);
     else if (message.to === LocalApplyThread) this.#applier.enqueue(message);
     else if (message.to === this.#options.nodeId) this.#node.step(message);
-    else this.#mailer.post(message);
+    else this.#sender.post(message);
   }
 
   #receive(from: number, bytes: Uint8Array, complete: (message: Message) => Message | undefined) {
@@ -351,8 +351,8 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
     });
   }
 
-  #createMailer(): Mailer {
-    return new Mailer({
+  #createSender(): MessageSender {
+    return new MessageSender({
       sink: this.#options.sink,
       onUnreachable: (to) => this.#node.reportUnreachable(to),
       onSnapshotSent: (to, arrived) => this.#enter(() => this.#node.reportSnapshot(to, arrived)),
@@ -406,7 +406,7 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
     if (lead !== 0) this.#reads.leaderFound();
     if (this.#wasLeader && !leads) {
       this.#proposer.leadershipLost();
-      this.#mailer.cancelSnapshots();
+      this.#sender.cancelSnapshots();
     }
     this.#wasLeader = leads;
   }

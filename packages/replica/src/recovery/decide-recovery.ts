@@ -38,7 +38,7 @@ export interface Voter {
 }
 
 /** The extent of one incarnation's log, on its slot's disk or still in its memory. */
-export interface HeldState {
+export interface LogExtent {
   /** The incarnation that wrote the log. */
   readonly incarnation: IncarnationId;
   readonly clusterId: ClusterId;
@@ -63,7 +63,7 @@ export interface HeldState {
 /** The report of one replica that takes part in the recovery. */
 export interface RecoveryReport {
   readonly self: PeerIdentity;
-  readonly held: readonly HeldState[];
+  readonly held: readonly LogExtent[];
   /**
    * The replica accepts no genesis of a lower epoch from now on, so it cannot later acquire state
    * that it has not reported. This is the promise of Paxos phase 1.
@@ -140,7 +140,7 @@ export interface Opening {
   readonly kind: 'open';
   /** The epoch that begins. */
   readonly epoch: Epoch;
-  readonly best: HeldState;
+  readonly best: LogExtent;
   /** The slot that starts the epoch: the first by name among those with the best state. */
   readonly at: SlotName;
   /** The new epoch's first voters, ascending by slot. */
@@ -157,7 +157,7 @@ export type RecoveryDecision =
   | {
       readonly kind: 'wait';
       readonly obstacle: RecoveryObstacle;
-      readonly best: HeldState | undefined;
+      readonly best: LogExtent | undefined;
     };
 
 /** The epoch that would begin now: above every one that a replica holds or has promised. */
@@ -195,7 +195,7 @@ export function decideRecovery(facts: RecoveryFacts): RecoveryDecision {
 }
 
 function open(
-  best: HeldState,
+  best: LogExtent,
   owners: readonly Sha256Hex[],
   facts: RecoveryFacts,
 ): RecoveryDecision {
@@ -230,7 +230,7 @@ function open(
  * Whether a threshold of the owners who accept a loss has seen or named this epoch. Otherwise a
  * clone that keeps their shares could repeat the loss later, and roll back the restored cluster.
  */
-function mayLoseEpoch(epoch: number, best: HeldState, facts: RecoveryFacts): boolean {
+function mayLoseEpoch(epoch: number, best: LogExtent, facts: RecoveryFacts): boolean {
   const authorisations = facts.authorisations.filter(
     ({ floor, acceptMissing }) =>
       epoch <= Math.max(best.epoch, floor?.epoch ?? 0) ||
@@ -240,7 +240,7 @@ function mayLoseEpoch(epoch: number, best: HeldState, facts: RecoveryFacts): boo
 }
 
 /** Sorts logs by epoch, then by Raft's up-to-date rule, most recent first. */
-export function furthestFirst(left: HeldState, right: HeldState): number {
+export function furthestFirst(left: LogExtent, right: LogExtent): number {
   return right.epoch - left.epoch || right.term - left.term || right.index - left.index;
 }
 
@@ -250,7 +250,7 @@ export function furthestFirst(left: HeldState, right: HeldState): number {
  * to be more recent was forged by a host that knows the previous seed. A step that no replica
  * applied proves nothing: a later term may have overwritten it (I3).
  */
-export function electable(held: readonly HeldState[]): readonly HeldState[] {
+export function electable(held: readonly LogExtent[]): readonly LogExtent[] {
   const committed = Math.max(1, ...held.map(({ appliedSeed = 1 }) => appliedSeed));
   return held.filter(({ seedNumber = 1 }) => seedNumber >= committed);
 }
@@ -259,8 +259,8 @@ export function electable(held: readonly HeldState[]): readonly HeldState[] {
  * The most recent state of each instance of the last epoch, best first. There are several only if
  * partitioned replicas started the same epoch.
  */
-function bestOfEachOpening(held: readonly HeldState[]): readonly HeldState[] {
-  const best = new Map<Sha256Hex, HeldState>();
+function bestOfEachOpening(held: readonly LogExtent[]): readonly LogExtent[] {
+  const best = new Map<Sha256Hex, LogExtent>();
   const ordered = electable(held).toSorted(furthestFirst);
   for (const state of ordered) {
     const isOfLastEpoch = state.epoch === ordered[0]?.epoch;
@@ -282,14 +282,14 @@ function bySlot(left: PeerIdentity, right: PeerIdentity): number {
  * answers, because every committed entry was stored by such a majority.
  */
 export function absentSlots(
-  best: HeldState,
+  best: LogExtent,
   reports: readonly RecoveryReport[],
 ): readonly SlotName[] {
   const isAbsent = ({ slot, incarnation }: Voter): boolean => {
     const report = reports.find(({ self }) => self.slot === slot);
     // The voter itself answered, so it never accepted anything that it does not hold.
     if (report?.self.incarnation === incarnation) return false;
-    const isItsState = (item: HeldState): boolean =>
+    const isItsState = (item: LogExtent): boolean =>
       item.incarnation === incarnation &&
       item.epoch === best.epoch &&
       item.recoveryHash === best.recoveryHash;
@@ -304,7 +304,7 @@ export function absentSlots(
 }
 
 /** Absent, and not given up. */
-function missingSlots(best: HeldState, facts: RecoveryFacts): readonly SlotName[] {
+function missingSlots(best: LogExtent, facts: RecoveryFacts): readonly SlotName[] {
   return absentSlots(best, facts.reports).filter((slot) => !isGivenUp(slot, facts));
 }
 
@@ -319,7 +319,7 @@ export function isGivenUp(
 
 /** The recovered state must not be older than any owner's floor (I6). */
 function belowFloor(
-  best: HeldState,
+  best: LogExtent,
   authorisations: readonly Authorisation[],
 ): RecoveryObstacle | undefined {
   const mark = {

@@ -47,7 +47,7 @@ import {
   type RecoveryReport,
 } from './decide-recovery.ts';
 import { keeperObstacle, type KeeperReading } from './floor-keeper.ts';
-import { HeldLogs, type KnownSeed } from './recoverable-logs.ts';
+import { RecoverableLogs, type KnownSeed } from './recoverable-logs.ts';
 import { NextManifests, type NextManifest, type SetManifest } from './next-manifests.ts';
 import type {
   BackupLog,
@@ -59,7 +59,7 @@ import type {
   ShareSubmission,
 } from './ports.ts';
 import { progressOf, type RecoveryProgress } from './progress.ts';
-import { sealReopened, type HeldLog, type ReplayOptions } from './replay.ts';
+import { sealReopened, type RecoverableLog, type ReplayOptions } from './replay.ts';
 
 /** Dependencies of `FullRecovery`. */
 export interface FullRecoveryOptions extends ReplayOptions {
@@ -87,7 +87,7 @@ const FOREIGN: RecoveryObstacle = { code: 'FIRST_OWNERS_DIFFER' };
 /** Exchanges replica states and owner authorisations, and unseals the cluster. */
 export class FullRecovery {
   readonly #options: FullRecoveryOptions;
-  readonly #logs: HeldLogs;
+  readonly #logs: RecoverableLogs;
   readonly #authorisations = new Authorisations();
   readonly #nextManifests = new NextManifests();
   /** The last notice from each peer, for status reports. */
@@ -103,7 +103,7 @@ export class FullRecovery {
 
   constructor(options: FullRecoveryOptions) {
     this.#options = options;
-    this.#logs = new HeldLogs(options);
+    this.#logs = new RecoverableLogs(options);
   }
 
   /** The lowest epoch whose genesis may still be accepted. */
@@ -331,7 +331,7 @@ export class FullRecovery {
     return { ...rules, isConfirmed: this.#isConfirmed(log, reading) };
   }
 
-  #isConfirmed({ machine, seed }: HeldLog, reading: KeeperReading | undefined): boolean {
+  #isConfirmed({ machine, seed }: RecoverableLog, reading: KeeperReading | undefined): boolean {
     const authorised = this.#authorised(seed);
     const keeper = isGivenUp(FLOOR_KEEPER_GIVEN_UP, authorised) ? undefined : reading;
     return isConfirmed(machine, { ...authorised, keeper }, this.#options.crypto);
@@ -435,13 +435,13 @@ export class FullRecovery {
   }
 
   /** Why recovering this state would lose changes. */
-  #loss({ isBackup, machine, held }: HeldLog): RecoveryObstacle | undefined {
+  #loss({ isBackup, machine, held }: RecoverableLog): RecoveryObstacle | undefined {
     if (isBackup) return { code: 'STATE_MISSING', slots: [changesAfter(held)] };
     return forkedFloor(machine, this.#authorisations.all(), this.#options.crypto);
   }
 
   /** Why an unconfirmed state may be forged and must not be recovered at all. */
-  #doubt(log: HeldLog, reading: KeeperReading | undefined): RecoveryObstacle | undefined {
+  #doubt(log: RecoverableLog, reading: KeeperReading | undefined): RecoveryObstacle | undefined {
     if (reading?.kind === 'kept') {
       return { code: 'BELOW_KEPT_MARK', kept: reading.kept, found: log.machine.floor() };
     }
@@ -453,7 +453,7 @@ export class FullRecovery {
 
   /** Even if owners have overridden the keeper, it still shows which epochs are taken. */
   #keeperObstacle(
-    log: HeldLog,
+    log: RecoverableLog,
     reading: KeeperReading | undefined,
     isGivenUp: boolean,
   ): RecoveryObstacle | undefined {
@@ -471,7 +471,7 @@ export class FullRecovery {
 
   async #reopen(
     opening: Opening,
-    log: HeldLog,
+    log: RecoverableLog,
     { source, isKeeperGivenUp, isUnconfirmed, next }: HowOpened,
   ): Promise<Genesis | RecoveryObstacle> {
     const { self, recovery: ports, openKeyring, setManifest, crypto, onEvent } = this.#options;

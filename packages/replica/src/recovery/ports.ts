@@ -11,7 +11,7 @@ import type { Answer, PeerIdentity } from '../identity.ts';
 import type { Keyring } from '../seeds/keyring.ts';
 import type { SeedBundle } from '../seeds/seed-chain.ts';
 import type { ShareAuthorisation } from './authorisations.ts';
-import type { Authorisation, HeldState } from './decide-recovery.ts';
+import type { Authorisation, LogExtent } from './decide-recovery.ts';
 import type { ReadFloorKeeper } from './floor-keeper.ts';
 import type { NextManifest } from './next-manifests.ts';
 
@@ -100,7 +100,7 @@ export interface BackupLog {
 
 /** A disk's plaintext metadata. The host controls it, so it is informational only. */
 export interface ClaimedLog {
-  readonly held: HeldState;
+  readonly held: LogExtent;
   /** Empty where there is none. */
   readonly header: Uint8Array;
 }
@@ -169,7 +169,7 @@ export interface RecoveryNotice {
   readonly boundTo?: ClusterId | undefined;
   /** Whether `held` was read with the seed; otherwise it is what the disk claims. */
   readonly opened: boolean;
-  readonly held: readonly HeldState[];
+  readonly held: readonly LogExtent[];
   readonly headers: readonly Uint8Array[];
   readonly shares: readonly Secret[];
   readonly authorisations: readonly ShareAuthorisation[];

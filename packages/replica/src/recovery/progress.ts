@@ -6,7 +6,7 @@ import {
   electable,
   furthestFirst,
   type Authorisation,
-  type HeldState,
+  type LogExtent,
   type RecoveryDecision,
   type RecoveryObstacle,
   type RecoveryReport,
@@ -27,7 +27,7 @@ export interface RecoveryProgress {
   readonly expected: readonly SlotName[];
   /** Those of them that have answered with their state. */
   readonly answered: readonly SlotName[];
-  readonly best: HeldState | undefined;
+  readonly best: LogExtent | undefined;
   /** Whether `best` was read with the seed; otherwise it is what disks claim. */
   readonly verified: boolean;
   /** Slots that owners give up, with the owners who said so. */
@@ -45,7 +45,7 @@ export interface KnownOfRecovery {
   readonly seed: KnownSeed | undefined;
   readonly boundTo: ClusterId | undefined;
   readonly self: PeerIdentity;
-  readonly held: readonly HeldState[];
+  readonly held: readonly LogExtent[];
   readonly notices: readonly RecoveryNotice[];
   readonly authorisations: readonly Authorisation[];
   /** Undefined where this replica cannot decide, because it has no seed. */
@@ -84,7 +84,7 @@ export function progressOf(known: KnownOfRecovery): RecoveryProgress {
 
 function obstacleOf(
   { share, seed, decision }: KnownOfRecovery,
-  best: HeldState | undefined,
+  best: LogExtent | undefined,
   absent: readonly SlotName[],
 ): RecoveryObstacle | undefined {
   if (decision !== undefined) return decision.kind === 'wait' ? decision.obstacle : undefined;

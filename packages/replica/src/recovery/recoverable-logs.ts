@@ -11,7 +11,7 @@ import {
   unnumbered,
   type SeedBundle,
 } from '../seeds/seed-chain.ts';
-import { electable, furthestFirst, type HeldState } from './decide-recovery.ts';
+import { electable, furthestFirst, type LogExtent } from './decide-recovery.ts';
 import type {
   BackupLog,
   ClaimedLog,
@@ -21,7 +21,7 @@ import type {
   RecoveryPorts,
   SeedSource,
 } from './ports.ts';
-import { replayFormerLog, type HeldLog, type ReplayOptions } from './replay.ts';
+import { replayFormerLog, type RecoverableLog, type ReplayOptions } from './replay.ts';
 
 /** Seeds that decrypt a log of this replica, or of the peer that sent them. */
 export interface KnownSeed {
@@ -33,18 +33,18 @@ export interface KnownSeed {
 /** Maximum number of additional candidate seeds, any of which may be the newest. */
 const OTHERS_MAX = 6;
 
-/** Dependencies of `HeldLogs`. */
-export interface HeldLogsOptions extends ReplayOptions {
+/** Dependencies of `RecoverableLogs`. */
+export interface RecoverableLogsOptions extends ReplayOptions {
   readonly recovery: RecoveryPorts;
   readonly custody: RecoveryCustody;
 }
 
 /** Decrypts and stores the logs that this replica reports. */
-export class HeldLogs {
-  readonly #options: HeldLogsOptions;
+export class RecoverableLogs {
+  readonly #options: RecoverableLogsOptions;
   #claims: readonly ClaimedLog[] | undefined;
-  #logs: readonly HeldLog[] = [];
-  #memory: HeldLog | undefined;
+  #logs: readonly RecoverableLog[] = [];
+  #memory: RecoverableLog | undefined;
   #backup: BackupLog | undefined;
   #seed: KnownSeed | undefined;
   /** Whether the disks were read with that seed. */
@@ -57,7 +57,7 @@ export class HeldLogs {
   /** Raised when the seed is set or cleared, so that a slower read is discarded. */
   #revision = 0;
 
-  constructor(options: HeldLogsOptions) {
+  constructor(options: RecoverableLogsOptions) {
     this.#options = options;
   }
 
@@ -118,19 +118,19 @@ export class HeldLogs {
   }
 
   /** The states to report: decrypted if possible, otherwise from the disks' unverified metadata. */
-  held(): readonly HeldState[] {
+  held(): readonly LogExtent[] {
     if (this.seed !== undefined) return this.#all().map(({ held }) => held);
     return this.#claimed().map(({ held }) => held);
   }
 
-  find(state: HeldState): HeldLog | undefined {
+  find(state: LogExtent): RecoverableLog | undefined {
     return this.#all().find(
       ({ held }) => held.recoveryHash === state.recoveryHash && furthestFirst(held, state) === 0,
     );
   }
 
   /** The most recent log; undefined until the seed is available. */
-  furthest(): HeldLog | undefined {
+  furthest(): RecoverableLog | undefined {
     return furthestOf(this.#all());
   }
 
@@ -153,7 +153,7 @@ export class HeldLogs {
     return [...(this.#claims ?? []), ...(this.#backup === undefined ? [] : [this.#backup.claim])];
   }
 
-  #all(): readonly HeldLog[] {
+  #all(): readonly RecoverableLog[] {
     return this.#memory === undefined ? this.#logs : [this.#memory, ...this.#logs];
   }
 
@@ -200,7 +200,7 @@ export class HeldLogs {
     }
   }
 
-  #keep(logs: readonly HeldLog[]): void {
+  #keep(logs: readonly RecoverableLog[]): void {
     this.#logs = logs;
     this.#opened = true;
     // The sealed state has the header too, whatever a disk says in the clear.
@@ -220,18 +220,18 @@ export class HeldLogs {
     return encodeSeeds({ seeds, usableFrom, candidates: [...candidates, ...more] });
   }
 
-  #learnHeader({ shares: { header } }: HeldLog['machine']): void {
+  #learnHeader({ shares: { header } }: RecoverableLog['machine']): void {
     if (header !== undefined) this.#options.recovery.shares.learn(encodeRecoveryHeader(header));
   }
 
-  async #read(seed: SeedBundle, clusterId: ClusterId): Promise<readonly HeldLog[]> {
+  async #read(seed: SeedBundle, clusterId: ClusterId): Promise<readonly RecoverableLog[]> {
     const { recovery: ports, onEvent, crypto } = this.#options;
     const disks = await ports.disks.open(seed);
     const backup = this.#backup?.open(seed);
     const former = backup === undefined ? disks : [...disks, backup];
     const options = {
       ...this.#options,
-      onSeedMissing: (machine: HeldLog['machine']) => {
+      onSeedMissing: (machine: RecoverableLog['machine']) => {
         this.#learnHeader(machine);
       },
     };
@@ -262,7 +262,7 @@ export class HeldLogs {
 }
 
 /** The log that could have been elected over the others. */
-function furthestOf<Log extends { readonly held: HeldState }>(
+function furthestOf<Log extends { readonly held: LogExtent }>(
   logs: readonly Log[],
 ): Log | undefined {
   const states = electable(logs.map(({ held }) => held)).toSorted(furthestFirst);

@@ -20,7 +20,7 @@ import type { Scheduler } from '../scheduler.ts';
 import type { Keyring } from '../seeds/keyring.ts';
 import { SeedRing, type SeedBundle } from '../seeds/seed-chain.ts';
 import { alignSeeds } from '../seeds/seed-rotation.ts';
-import type { HeldState, Voter } from './decide-recovery.ts';
+import type { LogExtent, Voter } from './decide-recovery.ts';
 import type { OpenedLog } from './ports.ts';
 
 /** Dependencies of replay. */
@@ -33,8 +33,8 @@ export interface ReplayOptions {
 }
 
 /** A log, opened and replayed to its end. */
-export interface HeldLog {
-  readonly held: HeldState;
+export interface RecoverableLog {
+  readonly held: LogExtent;
   readonly machine: StateMachine;
   /** Knows every generation of sealing keys up to the end of the log. */
   readonly keyring: Keyring;
@@ -55,7 +55,7 @@ export interface HeldLog {
  * @throws ReplicaError REPLICA_RECORDS_UNREADABLE for a log without the state it starts from;
  *   CodedError for a state or entry that no replica of the cluster wrote
  */
-export function replayFormerLog(former: OpenedLog, options: ReplayOptions): HeldLog {
+export function replayFormerLog(former: OpenedLog, options: ReplayOptions): RecoverableLog {
   const { keyring, state: durable, clusterId, epoch, incarnation, seed } = former;
   const { snapshot, mark } = durable;
   if (snapshot === undefined || mark === undefined) {
@@ -84,7 +84,7 @@ export function replayFormerLog(former: OpenedLog, options: ReplayOptions): Held
   const voters = isBackup
     ? machine.slots.map((slot) => ({ slot, incarnation }))
     : votersOf(machine, machine.configuration.voters);
-  const held: HeldState = {
+  const held: LogExtent = {
     incarnation,
     clusterId,
     epoch,
@@ -124,7 +124,7 @@ function checkSeeds(machine: StateMachine, options: ReplayOptions): void {
 
 /** The state that the next epoch starts with, sealed under that epoch's keys (I7, I8). */
 export function sealReopened(
-  log: HeldLog,
+  log: RecoverableLog,
   machine: StateMachine,
   keyring: Keyring,
   options: ReplayOptions,

@@ -1152,9 +1152,9 @@ export declare type RecoveryNotice = Message<"witan.peer.v1.RecoveryNotice"> & {
   /**
    * The states that the sender can answer with.
    *
-   * @generated from field: repeated witan.peer.v1.HeldState held = 3;
+   * @generated from field: repeated witan.peer.v1.LogExtent held = 3;
    */
-  held: HeldState[];
+  held: LogExtent[];
 
   /**
    * Recovery headers, as packages/keys encodes them.
@@ -1269,9 +1269,9 @@ export declare const RecoveryNotice_SeedSourceSchema: GenEnum<RecoveryNotice_See
 /**
  * How far the log of one incarnation reaches.
  *
- * @generated from message witan.peer.v1.HeldState
+ * @generated from message witan.peer.v1.LogExtent
  */
-export declare type HeldState = Message<"witan.peer.v1.HeldState"> & {
+export declare type LogExtent = Message<"witan.peer.v1.LogExtent"> & {
   /**
    * Whose log it is.
    *
@@ -1331,14 +1331,14 @@ export declare type HeldState = Message<"witan.peer.v1.HeldState"> & {
   /**
    * Voters of the last configuration.
    *
-   * @generated from field: repeated witan.peer.v1.HeldState.Voter voters = 9;
+   * @generated from field: repeated witan.peer.v1.LogExtent.Voter voters = 9;
    */
   voters: HeldState_Voter[];
 
   /**
    * The outgoing half of a joint one.
    *
-   * @generated from field: repeated witan.peer.v1.HeldState.Voter voters_outgoing = 10;
+   * @generated from field: repeated witan.peer.v1.LogExtent.Voter voters_outgoing = 10;
    */
   votersOutgoing: HeldState_Voter[];
 
@@ -1358,17 +1358,17 @@ export declare type HeldState = Message<"witan.peer.v1.HeldState"> & {
 };
 
 /**
- * Describes the message witan.peer.v1.HeldState.
+ * Describes the message witan.peer.v1.LogExtent.
  * Use `create(HeldStateSchema)` to create a new message.
  */
-export declare const HeldStateSchema: GenMessage<HeldState>;
+export declare const HeldStateSchema: GenMessage<LogExtent>;
 
 /**
  * A voter of a configuration.
  *
- * @generated from message witan.peer.v1.HeldState.Voter
+ * @generated from message witan.peer.v1.LogExtent.Voter
  */
-export declare type HeldState_Voter = Message<"witan.peer.v1.HeldState.Voter"> & {
+export declare type HeldState_Voter = Message<"witan.peer.v1.LogExtent.Voter"> & {
   /**
    * Its slot.
    *
@@ -1385,7 +1385,7 @@ export declare type HeldState_Voter = Message<"witan.peer.v1.HeldState.Voter"> &
 };
 
 /**
- * Describes the message witan.peer.v1.HeldState.Voter.
+ * Describes the message witan.peer.v1.LogExtent.Voter.
  * Use `create(HeldState_VoterSchema)` to create a new message.
  */
 export declare const HeldState_VoterSchema: GenMessage<HeldState_Voter>;

@@ -239,14 +239,14 @@ export const RecoveryNotice_SeedSource = /*@__PURE__*/
   tsEnum(RecoveryNotice_SeedSourceSchema);
 
 /**
- * Describes the message witan.peer.v1.HeldState.
+ * Describes the message witan.peer.v1.LogExtent.
  * Use `create(HeldStateSchema)` to create a new message.
  */
 export const HeldStateSchema = /*@__PURE__*/
   messageDesc(file_witan_peer_v1_peer, 24);
 
 /**
- * Describes the message witan.peer.v1.HeldState.Voter.
+ * Describes the message witan.peer.v1.LogExtent.Voter.
  * Use `create(HeldState_VoterSchema)` to create a new message.
  */
 export const HeldState_VoterSchema = /*@__PURE__*/
