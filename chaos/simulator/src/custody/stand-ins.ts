@@ -8,8 +8,8 @@ import { registerHooks } from 'node:module';
 
 /** The replaced functions, by the file that exports them. */
 const REPLACED = {
-  'transport/src/client.ts': ['connectAttested'],
-  'transport/src/server.ts': ['createAttestedServer'],
+  'transport/src/client/client.ts': ['connectAttested'],
+  'transport/src/server/server.ts': ['createAttestedServer'],
   'journal/src/open.ts': ['openJournal', 'journalExists'],
   'journal/src/room.ts': ['roomAt'],
   'journal/src/device/volume.ts': ['openDeviceVolume'],
