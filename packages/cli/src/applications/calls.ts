@@ -1,8 +1,6 @@
 /** Calls from one application to the Services of another, which take effect if it allows them. */
-import { endpointText, type MeshWorkload, type ValidatedManifest } from '@witan/manifest';
+import { endpointText, type ValidatedManifest } from '@witan/manifest';
 import { CliError } from '../errors.ts';
-
-type Caller = MeshWorkload & { readonly externalCalls?: MeshWorkload['calls'] };
 
 /** A call that a workload asks for, and that the mesh does not allow. */
 interface BlockedCall {
@@ -15,29 +13,26 @@ interface BlockedCall {
 
 function blockedCalls(manifest: ValidatedManifest | undefined): readonly BlockedCall[] {
   const mesh = manifest?.mesh;
-  return [...(mesh?.workloads.values() ?? [])].flatMap(
-    ({ name, calls, externalCalls = [] }: Caller) => {
-      const allowed = new Set(calls.map(endpointText));
-      const application = manifest?.workloads.get(name)?.application ?? '*';
-      return externalCalls
-        .filter((call) => !allowed.has(endpointText(call)))
-        .map((call) => {
-          const service = mesh?.services.get(call.name);
-          const hasPort = service?.ports.some(({ port }) => port === call.port) === true;
-          const reason = hasPort
-            ? `the annotation witan.dev/callers of that Service does not list ${application}`
-            : `the mesh has no such ${service === undefined ? 'Service' : 'port'}`;
-          return { call: endpointText(call), workload: name, reason, isRefused: hasPort };
-        });
-    },
-  );
+  return [...(mesh?.workloads.values() ?? [])].flatMap(({ name, calls, externalCalls = [] }) => {
+    const allowed = new Set(calls.map(endpointText));
+    const application = manifest?.workloads.get(name)?.application ?? '*';
+    return externalCalls
+      .filter((call) => !allowed.has(endpointText(call)))
+      .map((call) => {
+        const service = mesh?.services.get(call.name);
+        const hasPort = service?.ports.some(({ port }) => port === call.port) === true;
+        const reason = hasPort
+          ? `the annotation witan.dev/callers of that Service does not list ${application}`
+          : `the mesh has no such ${service === undefined ? 'Service' : 'port'}`;
+        return { call: endpointText(call), workload: name, reason, isRefused: hasPort };
+      });
+  });
 }
 
 /** @throws CliError CLI_CALL_NOT_ALLOWED for a new call to a Service that does not allow it */
 export function refuseForbiddenCalls(active: ValidatedManifest, next: ValidatedManifest): void {
   for (const { call, workload, reason, isRefused } of blockedCalls(next)) {
-    const caller: Caller | undefined = active.mesh?.workloads.get(workload);
-    const before = caller?.externalCalls ?? [];
+    const before = active.mesh?.workloads.get(workload)?.externalCalls ?? [];
     if (!isRefused || before.some((one) => endpointText(one) === call)) continue;
     throw new CliError('CLI_CALL_NOT_ALLOWED', { fields: { workload, call, reason } });
   }

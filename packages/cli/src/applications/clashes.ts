@@ -1,14 +1,7 @@
 /** Keeps an application from taking over the names, secrets and volumes of another one. */
 import { ipAddressKey, type ValidatedManifest, type Workload } from '@witan/manifest';
 import { CliError } from '../errors.ts';
-import {
-  applicationOfService,
-  contentsOf,
-  initdataIn,
-  ownerText,
-  type Part,
-  type WorkloadJson,
-} from './parts.ts';
+import { contentsOf, initdataIn, ownerText, type Part, type WorkloadJson } from './parts.ts';
 
 /** The exceptions that an owner has asked for. */
 export interface ClashOptions {
@@ -62,9 +55,7 @@ export function refuseTakenNames(
     if (!adopt && !isSamePod(now, other)) throw clash(`workload ${name}`, undefined, ADOPT);
   }
   for (const name of part.services.keys()) {
-    const other = services.has(name)
-      ? { application: applicationOfService(active, name) }
-      : undefined;
+    const other = services.get(name);
     if (other === undefined || other.application === application) continue;
     const targets = active.mesh?.services.get(name)?.ports.flatMap((port) => port.targets) ?? [];
     const isAdopted = targets.every((target) => part.workloads.has(target.name));

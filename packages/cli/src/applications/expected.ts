@@ -1,8 +1,7 @@
 /** Compares an application file with the active manifest, for `witan verify`. */
 import type { ExpectedPart } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
-import { CliError } from '../errors.ts';
-import { withApplication } from './merge.ts';
+import { isActive } from './merge.ts';
 import { otherSettings, partOf } from './parts.ts';
 
 /**
@@ -17,18 +16,10 @@ export function expectedApplication(
   isPinned: boolean,
 ): ExpectedPart {
   const part = partOf(source, application);
-  const isActiveIn = (active: ValidatedManifest): boolean => {
-    try {
-      return withApplication(active, application, { part, source }) === active;
-    } catch (error) {
-      if (error instanceof CliError) return false;
-      throw error;
-    }
-  };
   return {
     name: `application ${application}`,
     differencesFrom: (active) => [
-      ...(isActiveIn(active) ? [] : [`application ${application}`]),
+      ...(isActive(active, application, part) ? [] : [`application ${application}`]),
       ...(isPinned ? [] : otherSettings(active, source)),
     ],
   };

@@ -42,7 +42,7 @@ export function parseManifestFile(bytes: Uint8Array): ManifestFile {
   const { application: name, ...rest } = JSON.parse(fromUtf8(bytes)) as Record<string, unknown>;
   const application = checkApplicationName(name, 'application');
   const manifest = parse(utf8(formatManifest(rest)));
-  const entries = [...manifest.workloads.values()];
+  const entries = [...manifest.workloads.values(), ...(manifest.mesh?.services.values() ?? [])];
   const other = entries.find((one) => one.application !== application);
   if (other === undefined) return { manifest, application };
   const expected = `only workloads and Services with "application": "${application}"`;

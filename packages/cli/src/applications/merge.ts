@@ -35,8 +35,22 @@ export function withApplication(
   const needsBroker = [...part.workloads.values()].some((one) => 'brokerSecrets' in one);
   const keyBroker = active.keyBroker ?? (needsBroker ? source?.keyBroker : undefined);
   const settings = { ...before.settings, ...(keyBroker && { keyBroker }) };
-  const carried = withCarried(part, before, options.upgradeDone);
+  const carried = withCarried(
+    withTightenedCalls(part, partOf(active, application)),
+    before,
+    options.upgradeDone,
+  );
   return replace(active, application, { ...before, ...carried, settings }, options);
+}
+
+/** Whether merging this part would change nothing. */
+export function isActive(active: ValidatedManifest, application: string, part: Part): boolean {
+  try {
+    return withApplication(active, application, { part }) === active;
+  } catch (error) {
+    if (error instanceof CliError) return false;
+    throw error;
+  }
 }
 
 /**
@@ -141,6 +155,32 @@ function withCarried(part: Part, active: Part, isDone: boolean | undefined): Par
   return { ...part, workloads: new Map(workloads), meshWorkloads: new Map(meshWorkloads) };
 }
 
+/** Once owners have tightened an application's calls, only `witan calls open` undoes it (I15). */
+function withTightenedCalls(part: Part, active: Part): Part {
+  const formers = [...active.meshWorkloads.values()];
+  const isTightened = formers.some(({ applicationCalls }) => applicationCalls === 'listed');
+  const isServed = (call: string): boolean => {
+    const [name = '', port] = call.split(':');
+    return part.services.get(name)?.ports?.some((one) => String(one.port) === port) === true;
+  };
+  const meshWorkloads = [...part.meshWorkloads].map(([name, now]) => {
+    const observed = active.meshWorkloads.get(name)?.observed ?? [];
+    const calls = observed.filter(isServed);
+    const callsPods = observed.filter((call) => part.meshWorkloads.has(call.split(':')[0] ?? ''));
+    const kept = unions(now, { calls, callsPods, observed: [...calls, ...callsPods] });
+    return [name, { ...now, ...kept, ...(isTightened && { applicationCalls: 'listed' }) }] as const;
+  });
+  return { ...part, meshWorkloads: new Map(meshWorkloads) };
+}
+
+/** Each of these lists after the entry's list of that name, unless both are empty. */
+function unions(entry: Fields, lists: Fields): Fields {
+  const joined = Object.entries(lists).map(
+    ([key, more]) => [key, [...new Set([entry[key] ?? [], more ?? []].flat())]] as const,
+  );
+  return Object.fromEntries(joined.filter(([, list]) => list.length > 0));
+}
+
 /** Addresses, and the kinds and versions of secrets, which a deployment cannot express. */
 function ownersEdits(now: WorkloadJson, before: WorkloadJson): Partial<WorkloadJson> {
   const secrets = now.secrets?.map((grant) => {
@@ -158,9 +198,7 @@ function ownersEdits(now: WorkloadJson, before: WorkloadJson): Partial<WorkloadJ
 
 /** Old pods keep their firewall, and get no rules if the manifest hides its exceptions. */
 function firewallOfBoth(now: MeshWorkloadJson, before: MeshWorkloadJson): Fields {
-  const ports = ['udpIn', 'udpOut']
-    .map((key) => [key, [...new Set([now[key] ?? [], before[key] ?? []].flat())]] as const)
-    .filter(([, list]) => list.length > 0);
+  const ports = unions(now, { udpIn: before['udpIn'], udpOut: before['udpOut'] });
   const flags = ['metrics', 'evidence'].filter((key) => before[key] === true);
-  return { ...Object.fromEntries(ports), ...Object.fromEntries(flags.map((key) => [key, true])) };
+  return { ...ports, ...Object.fromEntries(flags.map((key) => [key, true])) };
 }

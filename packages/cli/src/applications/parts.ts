@@ -28,6 +28,8 @@ export interface SecretJson extends Fields {
 
 /** An entry of `mesh.workloads`. */
 export interface MeshWorkloadJson extends Fields {
+  readonly applicationCalls?: string;
+  readonly observed?: readonly string[];
   readonly address: number;
 }
 
@@ -35,6 +37,7 @@ export interface MeshWorkloadJson extends Fields {
 export interface ServiceJson extends Fields {
   readonly application?: string;
   readonly address: number;
+  readonly ports?: readonly { readonly port: number }[];
   readonly members?: readonly { readonly name: string; readonly address: number }[];
 }
 
@@ -120,9 +123,7 @@ export function partOf(manifest: ValidatedManifest, application: string | undefi
   return {
     workloads,
     meshWorkloads: new Map([...all.meshWorkloads].filter(([name]) => workloads.has(name))),
-    services: new Map(
-      [...all.services].filter(([name]) => applicationOfService(manifest, name) === application),
-    ),
+    services: new Map([...all.services].filter(([, one]) => one.application === application)),
   };
 }
 
@@ -187,12 +188,4 @@ export function changedApplications(
 ): readonly (string | undefined)[] {
   const names = new Set([undefined, ...applicationsOf(before), ...applicationsOf(after)]);
   return [...names].filter((name) => !isDeepStrictEqual(partOf(before, name), partOf(after, name)));
-}
-
-/** A Service belongs to the application of its pods. */
-export function applicationOfService(
-  { mesh, workloads }: ValidatedManifest,
-  name: string,
-): string | undefined {
-  return workloads.get(mesh?.services.get(name)?.ports[0]?.targets[0]?.name ?? '')?.application;
 }

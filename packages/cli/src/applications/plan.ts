@@ -10,7 +10,7 @@ import { adviceOnCalls, refuseForbiddenCalls } from './calls.ts';
 import { ADOPT, adviceOnOverlaps, clash } from './clashes.ts';
 import type { ManifestFile } from './file.ts';
 import { manifestsBefore, openHistory } from './history.ts';
-import { withApplication, withNamedApplications } from './merge.ts';
+import { isActive, withApplication, withNamedApplications } from './merge.ts';
 import { applicationsOf, changedApplications, otherSettings, ownerText } from './parts.ts';
 import { partOf, revisionOf } from './parts.ts';
 
@@ -68,7 +68,8 @@ export async function planFile(target: Target, file: ManifestFile, path: string)
   const part = partOf(source, application);
   const revision = revisionOf(partOf(active, application));
   const builtOn = base?.builtOn ?? [];
-  const isCurrent = builtOn.length === 0 || [revisionOf(part), ...builtOn].includes(revision);
+  const isCurrent =
+    builtOn.length === 0 || builtOn.includes(revision) || isActive(active, application, part);
   if (!isCurrent && target.options.previous === undefined) {
     const fields = { application, latestTransition: deployment.transitionHash };
     throw new CliError('CLI_TRANSITION_STALE', STALE, { fields });

@@ -8,7 +8,7 @@ import { unknownName } from '../unknown-name.ts';
 import { adviceOnCalls } from './calls.ts';
 import { readManifestFile } from './file.ts';
 import { generationIn, manifestAt, openHistory, type ManifestHistory } from './history.ts';
-import { withApplication } from './merge.ts';
+import { isActive, withApplication } from './merge.ts';
 import { applicationsOf, initdataIn, NO_PART, partOf, revisionOf, type Part } from './parts.ts';
 import { checkApplication, checkedPlan, planFile } from './plan.ts';
 import type { FileOptions, Plan, Target } from './plan.ts';
@@ -51,7 +51,7 @@ export async function retireApplication(
     const now = existingPart(active, application);
     const isOwn = file?.application === application;
     const part = isOwn ? partOf(file.manifest, application) : newestPods(now);
-    if (revisionOf(part) !== revisionOf(now)) {
+    if (!isActive(active, application, part)) {
       const message = 'the application was updated again, so its pods were not retired';
       throw new CliError('CLI_TRANSITION_STALE', message, { fields: { application } });
     }
@@ -105,7 +105,7 @@ function change(
   });
 }
 
-/** Skips the updates of other applications, and those that only retired old pods. */
+/** Skips the updates of other applications, and those that only retired pods or tightened calls. */
 async function previousGeneration(
   history: ManifestHistory,
   { manifest: active, mark }: SettledDeployment,
@@ -115,7 +115,8 @@ async function previousGeneration(
   const revision = revisionOf(now);
   for (let generation = mark.generation - 1; generation >= 1; generation -= 1) {
     const part = partOf(await manifestAt(history, generation), application);
-    if (part.workloads.size > 0 && revisionOf(part) !== revision) return generation;
+    const isOther = part.workloads.size > 0 && revisionOf(part) !== revision;
+    if (isOther && !isActive(active, application, newestPods(part))) return generation;
     if (part.workloads.size === 0 && now.workloads.size > 0) break;
   }
   existingPart(active, application);

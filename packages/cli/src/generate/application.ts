@@ -89,6 +89,7 @@ function applicationFile(
     ...contents,
     settings: { ...contents.settings, ...ofCluster },
     workloads: named(contents.workloads),
+    services: named(contents.services),
   });
   return formatManifest({ application, ...document });
 }

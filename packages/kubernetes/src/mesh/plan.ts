@@ -17,6 +17,7 @@ import { addressAllocator, type AddressOf } from './addresses.ts';
 import { checkPort, type MeshWishes } from './annotations.ts';
 import { applicationRule, withApplicationCalls } from './application-calls.ts';
 import type { ApplicationCallInputs } from './application-calls.ts';
+import { callersOf, externalCall } from './other-applications.ts';
 import { aliasOf, findService, leadsOutside, outsideAdvice } from './outside-services.ts';
 import { udpServiceNames, withExternalNames } from './outside-services.ts';
 import { proposeCalls, serviceOf, serviceVariables, type Services } from './proposals.ts';
@@ -105,7 +106,8 @@ function planServices(
     if (service.isTwin || behind.length === 0) return;
     const ports = (called.get(service) ?? []).map(({ port }) => port);
     const planned = planService(service, { ...selection, behind }, ports);
-    services.set(planned.name, planned);
+    const callers = callersOf(service);
+    services.set(planned.name, { ...planned, ...(callers.length > 0 && { callers }) });
     warnings.push(...warningsOf(service, selection));
     if (planned.headless === undefined || planned.headless === service.name) return;
     const existing = byName.get(`${planned.headless}.${service.namespace}`);
@@ -151,9 +153,11 @@ function workloadOf(member: Member, context: Context): MeshWorkload {
   const { name, pod, wishes } = member;
   const { services, names, report } = context;
   const { namespace } = pod;
-  const listed = wishes.calls.flatMap(
-    (call) => attempt(report, () => resolveCall(call, namespace, context)) ?? [],
-  );
+  const external = wishes.calls.flatMap(({ value }) => externalCall(value, context) ?? []);
+  const externalCalls = [...new Map(external.map((call) => [endpointText(call), call])).values()];
+  const listed = wishes.calls
+    .filter(({ value }) => externalCall(value, context) === undefined)
+    .flatMap((call) => attempt(report, () => resolveCall(call, namespace, context)) ?? []);
   const calls = new Map(listed.map((call) => [endpointText(call), call]));
   const proposed = proposeCalls(member, services, context.contentsIn(namespace)).filter(
     (call) => !calls.has(endpointText(call)),
@@ -182,7 +186,14 @@ function workloadOf(member: Member, context: Context): MeshWorkload {
   const { ingress, firewall } = wishes;
   const rules = { calls: [...calls.values()], callsPods, ingress, egress, udpNames, ...firewall };
   const unset = { application: undefined, applicationCalls: undefined, observed: [] };
-  return { name, namespace, address: context.addressOf(name), ...rules, ...unset };
+  return {
+    name,
+    namespace,
+    address: context.addressOf(name),
+    ...rules,
+    ...unset,
+    ...(externalCalls.length > 0 && { externalCalls }),
+  };
 }
 
 function checkEgress(
@@ -222,7 +233,9 @@ function resolveCall(
   if (other !== undefined) throw invalid(given, outsideAdvice(other, value.port));
   const service = serviceOf(services, value.name, namespace);
   if (service === undefined) {
-    const expected = 'a Service in the files that selects pods in the mesh, or witan.dev/egress';
+    const expected =
+      'a Service in the files that selects pods in the mesh, or witan.dev/egress; with ' +
+      '--application, also SERVICE.NAMESPACE:PORT of another application';
     throw invalid(given, expected);
   }
   const ports = service.ports.map(({ port }) => port);

@@ -42,6 +42,11 @@ export interface MeshWorkload extends MeshFirewall {
   readonly address: AddressId;
   /** Services that it may call, each as `NAME.NAMESPACE` with one of the Service's ports. */
   readonly calls: readonly MeshEndpoint[];
+  /**
+   * Calls to the Services of other applications. Those that the Service allows are also in `calls`;
+   * the others have no effect.
+   */
+  readonly externalCalls?: readonly MeshEndpoint[];
   /** Workloads that it may call at any pod address, or by the name of a headless Service. */
   readonly callsPods: readonly MeshEndpoint[];
   /** From the workload's entry in the manifest. Undefined in an excerpt, which has only one. */
@@ -83,6 +88,9 @@ export interface MeshMember {
 export interface MeshService {
   /** `NAME.NAMESPACE`. */
   readonly name: string;
+  readonly application?: string | undefined;
+  /** The applications whose `externalCalls` it allows; `*` stands for every workload. */
+  readonly callers?: readonly string[];
   readonly address: AddressId;
   /**
    * The headless Service in the same namespace that lists its pods; its own name if it is headless.

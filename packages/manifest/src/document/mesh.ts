@@ -23,6 +23,7 @@ const WORKLOAD_FIELDS = [
   'namespace',
   'address',
   'calls',
+  'externalCalls',
   'callsPods',
   'applicationCalls',
   'observed',
@@ -34,7 +35,16 @@ const WORKLOAD_FIELDS = [
   'metrics',
   'evidence',
 ];
-const SERVICE_FIELDS = ['address', 'headless', 'publishNotReady', 'ordinal', 'ports', 'members'];
+const SERVICE_FIELDS = [
+  'address',
+  'headless',
+  'publishNotReady',
+  'ordinal',
+  'ports',
+  'members',
+  'application',
+  'callers',
+];
 const PORT_MAX = 65_535;
 const ENDPOINT = /^([^:]{1,253}|\[[0-9a-f:/]{2,43}\]):([1-9][0-9]{0,4})$/;
 const MEMBER = /-(0|[1-9][0-9]{0,8})$/;
@@ -71,26 +81,59 @@ export function parseMesh(field: JsonField, entryOf: (name: string) => Entry | u
   const clusterDomain = readDomain(section.field('clusterDomain', DEFAULT_CLUSTER_DOMAIN));
   const known = { ...scope, services, findCovered: coveredServices({ services, clusterDomain }) };
   const workloads = new Map(
-    entries.map(([name, entry]) => [
-      name,
-      { ...parseWorkload(name, entry, known), application: entryOf(name)?.application },
-    ]),
+    entries.map(([name, entry]) => {
+      const { application } = entryOf(name) ?? {};
+      const workload = { ...parseWorkload(name, entry, known), application };
+      return [name, withExternalCalls(workload, entry.object(), services)];
+    }),
   );
   return { clusterDomain, services, workloads };
+}
+
+/** A call to another application counts only while its Service allows it. */
+function withExternalCalls(
+  workload: MeshWorkload,
+  fields: JsonFields,
+  services: Mesh['services'],
+): MeshWorkload {
+  const own = new Set(workload.calls.map(endpointText));
+  const readCall = (item: JsonField): MeshEndpoint =>
+    readEndpoint(
+      item,
+      'NAME.NAMESPACE:PORT that is not in calls',
+      (call) => isServiceName(call.name) && !own.has(endpointText(call)),
+    );
+  const externalCalls = listOf(fields, 'externalCalls', readCall, endpointText);
+  if (fields.optional('externalCalls') === undefined) return workload;
+  // A pod receives both lists as one.
+  fields.required('externalCalls').list(0, limits.MESH_LIST_MAX - own.size);
+  const allowed = externalCalls.filter(({ name, port }) => {
+    const { callers = [], ports = [] } = services.get(name) ?? {};
+    const isCaller = callers.some((one) => one === '*' || one === workload.application);
+    return isCaller && ports.some((one) => one.port === port);
+  });
+  return { ...workload, calls: [...workload.calls, ...allowed], externalCalls };
+}
+
+function isServiceName(name: string): boolean {
+  const labels = name.split('.');
+  return labels.length === 2 && labels.every(isLabel);
 }
 
 /** Whether the mesh has something that Witan 0.2.0 rejects, and so needs state version 4. */
 export function hasLaterFields({ workloads, services }: Mesh): boolean {
   const hasLaterService = [...services.values()].some(
-    (one) => one.ordinal !== undefined || firstVersionMembers(one).length < one.members.length,
+    (one) =>
+      (one.ordinal ?? one.application ?? one.callers) !== undefined ||
+      firstVersionMembers(one).length < one.members.length,
   );
   return (
     hasLaterService ||
     [...workloads.values()].some(
-      ({ applicationCalls, observed, callsPods, egress, udpNames }) =>
+      ({ applicationCalls, externalCalls, observed, callsPods, egress, udpNames }) =>
         udpNames.length > 0 ||
         egress.some(({ name }) => !isDnsName(name)) ||
-        applicationCalls !== undefined ||
+        (applicationCalls ?? externalCalls) !== undefined ||
         observed.length > 0 ||
         new Set(callsPods.map(portOf)).size < callsPods.length,
     )
@@ -134,9 +177,10 @@ function readDomain(field: JsonField): string {
 }
 
 function parseService(name: string, field: JsonField, scope: Scope): MeshService {
-  const labels = name.split('.');
-  if (labels.length !== 2 || !labels.every(isLabel)) throw field.invalid('NAME.NAMESPACE', name);
+  if (!isServiceName(name)) throw field.invalid('NAME.NAMESPACE', name);
   const service = field.object(SERVICE_FIELDS);
+  const application = service.optional('application');
+  const readCaller = (item: JsonField): string => (item.value === '*' ? '*' : readLabel(item));
   const named = service.optional('headless');
   const headless = named && readLabel(named);
   const ports = listOf(service, 'ports', (item) => parsePort(item, scope), portOf);
@@ -144,13 +188,15 @@ function parseService(name: string, field: JsonField, scope: Scope): MeshService
     service,
     'members',
     (item) => {
-      if (headless !== labels[0]) throw item.invalid('members only in a headless Service');
+      if (headless !== name.split('.')[0]) throw item.invalid('members only in a headless Service');
       return parseMember(item, scope);
     },
     (member) => member.name,
   );
   return {
     name,
+    ...(application && { application: readLabel(application) }),
+    ...(service.optional('callers') && { callers: listOf(service, 'callers', readCaller, String) }),
     address: readAddress(service, scope),
     headless,
     publishNotReady: service.field('publishNotReady', false).boolean(),

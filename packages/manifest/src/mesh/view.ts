@@ -78,12 +78,15 @@ export function meshExcerpt(
     const applicationCalls = shareNames(own, other) ? other.applicationCalls : undefined;
     const rules = { calls, callsPods, applicationCalls, observed: [], ingress: [], egress: [] };
     const isCaller = calls.length + callsPods.length > 0 || mayCallAnyPort(own, other);
-    if (other === own) workloads.set(workload, { ...own, observed: [] });
+    if (other === own) workloads.set(workload, { ...own, observed: [], externalCalls: [] });
     else if (named.has(other.name) || isCaller) {
-      workloads.set(other.name, { ...other, ...rules, udpNames: [], ...CLOSED });
+      workloads.set(other.name, { ...other, ...rules, externalCalls: [], udpNames: [], ...CLOSED });
     }
   }
-  const excerpt = { ...mesh, workloads, services: new Map(services.map((one) => [one.name, one])) };
+  const unnamed = services.map(
+    (one) => [one.name, { ...one, application: undefined, callers: [] }] as const,
+  );
+  const excerpt = { ...mesh, workloads, services: new Map(unnamed) };
   return utf8(
     JSON.stringify(meshJson(version === 0 ? asFirstVersion(excerpt, workload) : excerpt)),
   );

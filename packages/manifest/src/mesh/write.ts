@@ -13,10 +13,12 @@ export function meshJson({ clusterDomain, workloads, services }: Mesh): JsonObje
 }
 
 function workloadJson(workload: MeshWorkload): JsonObject {
+  const externalCalls = workload.externalCalls?.map(endpointText) ?? [];
   return withoutDefaults({
     namespace: workload.namespace,
     address: workload.address,
-    calls: workload.calls.map(endpointText),
+    calls: workload.calls.map(endpointText).filter((call) => !externalCalls.includes(call)),
+    externalCalls,
     callsPods: workload.callsPods.map(endpointText),
     applicationCalls: workload.applicationCalls,
     observed: workload.observed.map(endpointText),
@@ -32,6 +34,8 @@ function workloadJson(workload: MeshWorkload): JsonObject {
 
 function serviceJson(service: MeshService): JsonObject {
   return withoutDefaults({
+    application: service.application,
+    callers: service.callers,
     address: service.address,
     headless: service.headless,
     publishNotReady: service.publishNotReady,
