@@ -24,7 +24,7 @@ export const ADOPT: string = `${RENAME}, or pass --adopt to take over its secret
 const SHARE = 'use another secret, or pass --share-secret NAME if both applications need it';
 const NEXT_STEPS: Readonly<Record<Claim['kind'], string>> = {
   'DNS name': 'rename the Service, or change the annotation witan.dev/dns-names',
-  'IP address': 'change the annotation witan.dev/ip-addresses',
+  'IP address': 'change the annotation witan.dev/dns-names',
   'shared secret': SHARE,
   'imported secret': SHARE,
 };
