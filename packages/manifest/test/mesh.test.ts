@@ -9,6 +9,7 @@ import {
   readMesh,
   type Mesh,
 } from '../src/index.ts';
+import { hasLaterFields } from '../src/document/mesh.ts';
 import { bytesOf, codeOf, draftManifest, edited, parse, testKey } from '../testing/index.ts';
 
 const SECTION = {
@@ -55,6 +56,19 @@ function changed(path: readonly (string | number)[], value: unknown): unknown {
 }
 
 describe('the mesh section', () => {
+  it.each<[readonly (string | number)[], unknown]>([
+    [['services', 'cache.infra', 'ordinal'], 0],
+    [['services', 'db.shop', 'members', 0, 'anyPod'], true],
+    [['services', 'db.shop', 'members', 0, 'workload'], 'web'],
+    [['workloads', 'web', 'egress'], ['10.0.0.0/8:443']],
+    [['workloads', 'web', 'udpNames'], ['time.example.com']],
+  ])('with %j set to %j is too new for 0.2.0, whose pods do not get it', (path, value) => {
+    const mesh = read(changed(path, value));
+    expect([hasLaterFields(MESH), hasLaterFields(mesh)]).toEqual([false, true]);
+    expect(hasLaterFields(readMesh(meshExcerpt(mesh, 'web')))).toBe(true);
+    expect(hasLaterFields(readMesh(meshExcerpt(mesh, 'web', 0)))).toBe(false);
+  });
+
   it('is written as it was read', () => {
     expect(meshJson(MESH)).toEqual(SECTION);
   });

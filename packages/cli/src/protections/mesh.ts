@@ -14,6 +14,8 @@ export interface MeshCall {
   readonly name: string;
   /** `WORKLOAD:PORT` of each workload that can answer. */
   readonly to: readonly string[];
+  /** Set if only the member with this ordinal can answer. */
+  readonly ordinal?: number;
   readonly change: 'none' | 'added' | 'removed';
 }
 
@@ -34,9 +36,13 @@ export function callsOf(mesh: Mesh | undefined): readonly MeshCall[] {
   if (mesh === undefined) return [];
   const listed = [...mesh.workloads.values()].flatMap(({ name: from, calls, callsPods }) =>
     [
-      ...calls.map((call) => [endpointText(call), targetsOfCall(mesh, call)] as const),
-      ...callsPods.map((call) => [`*:${call.port}`, [call]] as const),
-    ].map(([name, to]): MeshCall => ({ from, name, to: to.map(endpointText), change: 'none' })),
+      ...calls.map((call) => {
+        const { ordinal } = mesh.services.get(call.name) ?? {};
+        const to = targetsOfCall(mesh, call);
+        return { name: endpointText(call), to, ...(ordinal !== undefined && { ordinal }) };
+      }),
+      ...callsPods.map((call) => ({ name: `*:${call.port}`, to: [call] })),
+    ].map((one): MeshCall => ({ from, ...one, to: one.to.map(endpointText), change: 'none' })),
   );
   const open = [...openApplications(mesh)].map(([from, names]): MeshCall => ({
     from,
@@ -82,18 +88,19 @@ export function describeCalls(calls: readonly MeshCall[]): string {
   return `Calls in the mesh (all others are denied)\n${lines.join('')}`;
 }
 
-function callText({ from, name, to }: MeshCall): string {
+function callText({ from, name, to, ordinal }: MeshCall): string {
   if (name === ANY_PORT) {
     const workloads = to.map((one) => one.slice(0, -':*'.length)).join(', ');
     return `in ${from}, these may call each other at any port: ${workloads}`;
   }
-  return `${from} may call ${name}, served by ${to.join(', ')}`;
+  const member = ordinal === undefined ? '' : ` (only ordinal ${ordinal})`;
+  return `${from} may call ${name}, served by ${to.join(', ')}${member}`;
 }
 
 /** Every way in or out of a workload's pods that is not mutual TLS between attested pods. */
 export function exceptionsOf(workload: MeshWorkload | undefined): readonly Statement[] {
   if (workload === undefined) return [];
-  const { ingress, egress, udpIn, udpOut, metrics, evidence } = workload;
+  const { ingress, egress, udpIn, udpOut, udpNames, metrics, evidence } = workload;
   return [
     ...ingress.map(({ port, mode }) =>
       mode === 'tls'
@@ -105,6 +112,7 @@ export function exceptionsOf(workload: MeshWorkload | undefined): readonly State
     ),
     ...udpIn.map((port) => `anyone can send unprotected UDP to port ${port}`),
     ...udpOut.map((port) => `may send unprotected UDP to port ${port} of any address`),
+    ...udpNames.map((name) => `may look up ${name} at the host, to send it unprotected UDP`),
     ...(metrics ? ["anyone can read the proxy's metrics, which name its peers"] : []),
     ...(evidence ? ['application containers can request evidence of the pod on port 8006'] : []),
   ].map((text) => ['host', text]);
