@@ -184,6 +184,7 @@ async function attachTo(
   what: ToSign,
 ): Promise<Signed> {
   const text = decodeTextFile(await readInput(prepared, 'prepared file')) ?? '';
+  const given = await readNormalized(signatureFile, 'signature');
   const parsed = parseSigningInput(utf8(unwrapToken(text)));
   const isSame =
     parsed !== undefined &&
@@ -199,10 +200,7 @@ async function attachTo(
   if (owner === undefined || !mayApprove(owner, inForce, what)) {
     throw notAnOwner(prepared, inForce, what, header.owner);
   }
-  const signature = readForeignSignature(
-    owner.keyKind,
-    await readNormalized(signatureFile, 'signature'),
-  );
+  const signature = readForeignSignature(owner.keyKind, given);
   if (!isJwsValid({ header, signature }, owner, what.content, nodeCrypto)) {
     const expected = `a signature by ${owner.name} (${header.algorithm}) over ${prepared}`;
     const fields = { path: signatureFile, expected, found: 'another signature' };

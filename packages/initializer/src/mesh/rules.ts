@@ -9,6 +9,7 @@ import {
   type MeshView,
 } from '@witan/manifest';
 import { isRoutable, virtualNumber } from './addresses.ts';
+import { advise, egressAdvice, nameAdvice, podAdvice } from './advice.ts';
 import type { EgressNames } from './egress-names.ts';
 import { EgressRules, type Egress } from './egress/rules.ts';
 import type { Peer } from './peer-verifier.ts';
@@ -38,6 +39,9 @@ export type Route =
   | MeshRoute
   | ({ readonly kind: 'egress'; readonly target: string } & MeshEndpoint & Pick<Egress, 'lookups'>)
   | ({ readonly kind: 'denied' } & Denial);
+
+const MOVE_THE_CALLER =
+  'put the caller in the mesh, unless anyone may use this port, even the host';
 
 /** The port to request from a peer, or undefined if the route does not lead to that peer. */
 export function portAt(route: MeshRoute, peer: Peer): number | undefined {
@@ -81,7 +85,7 @@ export class Rules {
     const name = this.#egressNames.nameOf(number);
     if (name !== undefined) return this.egressRoute(name, port);
     const detail = 'the address belongs to no Service that this workload calls';
-    return this.#denied(`${address}:${port}`, detail, `witan.dev/calls: SERVICE:${port}`);
+    return this.#denied(`${address}:${port}`, detail, ['witan.dev/calls: SERVICE:PORT']);
   }
 
   /** @param name a host name or an address */
@@ -92,7 +96,7 @@ export class Rules {
       const { entry, lookups } = found;
       return { kind: 'egress', target: `${entry.name}:${port}`, name, port, lookups };
     }
-    return this.#denied(target, 'no egress entry', `witan.dev/egress: ${target}`);
+    return this.#denied(target, 'no egress entry', egressAdvice(name, port));
   }
 
   /** The caller's virtual address number, or undefined if it may not connect to the port. */
@@ -123,39 +127,34 @@ export class Rules {
         .filter(({ targets }) => targets.some((to) => `${to.name}:${to.port}` === target))
         .map((one) => `witan.dev/calls: ${service}:${one.port}`),
     );
-    const annotation = { text: call ?? `witan.dev/calls-pods: ${target}`, workload: caller };
-    return { ...denial, detail: 'no edge in the manifest', annotation };
+    const choices = call === undefined ? podAdvice(this.workload, port) : [call];
+    return { ...denial, detail: 'no edge in the manifest', ...advise(caller, choices) };
   }
 
   /** Explains why a caller without a valid mesh certificate may not connect to a port. */
   outsideDenial(port: number, detail: string): Denial {
     const { workload } = this;
-    const annotation = { text: `witan.dev/ingress: ${port}/open`, workload };
+    const canOpen = !isReservedMeshPort(port) && this.ingressMode(port) === undefined;
     return {
       direction: 'inbound',
       reason: 'not_authenticated',
       caller: OUTSIDE,
       target: `${workload}:${port}`,
-      detail,
-      ...(!isReservedMeshPort(port) && { annotation }),
+      detail: canOpen ? `${detail}; ${MOVE_THE_CALLER}` : detail,
+      ...advise(workload, canOpen ? [`witan.dev/ingress: ${port}/open`] : []),
     };
   }
 
   /** Explains why a name does not resolve. */
   nameDenial(name: string): Denial {
     const { workload, clusterDomain } = this.#view;
-    const service = name.replace(`.svc.${clusterDomain}`, '').replace(/\.svc$/, '');
-    const calls = `witan.dev/calls: ${service.split('.').slice(-2).join('.')}:PORT`;
-    const egress = `witan.dev/egress: ${name}:PORT`;
-    const isService = service !== name || !name.includes('.');
-    const either = name.split('.').length === 2 ? `${calls}" or "${egress}` : egress;
     return {
       direction: 'outbound',
       reason: 'unknown_name',
       caller: workload,
       target: name,
       detail: 'the name is not in the manifest entry of this workload',
-      annotation: { text: isService ? calls : either, workload },
+      ...advise(workload, nameAdvice(name, clusterDomain)),
     };
   }
 
@@ -170,7 +169,8 @@ export class Rules {
       : this.#podTargets(port).filter(({ name }) => pods.includes(name));
     if (targets.length === 0) {
       const detail = entry ? 'no edge in the manifest' : 'the Service has no such port';
-      return this.#denied(target, detail, `witan.dev/calls: ${target}`);
+      const ofPods = pods.slice(0, 1).flatMap((workload) => podAdvice(workload, port));
+      return this.#denied(target, detail, entry ? [`witan.dev/calls: ${target}`] : ofPods);
     }
     const tunnelPorts =
       lookupGives === 'pods' ? [...new Set(targets.map((to) => to.port))] : [port];
@@ -199,9 +199,8 @@ export class Rules {
       return { kind: 'mesh', target, lookup: address, tunnelPorts: [port], ...peer };
     }
     const detail = 'the program connected to an address instead of a name';
-    const egress = `witan.dev/egress: ${isIP(address) === 6 ? `[${address}]` : address}:${port}`;
-    const either = `witan.dev/calls-pods: WORKLOAD:${port}" or "${egress}`;
-    return this.#denied(`${address}:${port}`, detail, either);
+    const ofPods = isRoutable(address) ? podAdvice('WORKLOAD', port) : [];
+    return this.#denied(`${address}:${port}`, detail, [...ofPods, ...egressAdvice(address, port)]);
   }
 
   /** The workloads that may answer at a port of a pod address. */
@@ -211,9 +210,9 @@ export class Rules {
     return [...new Set([...listed, ...this.#applicationPeers])].map((name) => ({ name, port }));
   }
 
-  #denied(target: string, detail: string, text: string): Route {
+  #denied(target: string, detail: string, choices: readonly string[]): Route {
     const { workload } = this;
     const denial = { direction: 'outbound', reason: 'no_edge', caller: workload } as const;
-    return { kind: 'denied', ...denial, target, detail, annotation: { text, workload } };
+    return { kind: 'denied', ...denial, target, detail, ...advise(workload, choices) };
   }
 }
