@@ -54,6 +54,8 @@ export const ANNOTATIONS: FeatureAnnotations & {
   readonly renewer: string;
   /** Names of the keys for Vault's auto-unseal, comma separated. */
   readonly transitKeys: string;
+  /** JWT-SVIDs to keep in files, as `NAME=AUDIENCE` or `NAME:RS256=AUDIENCE`, comma separated. */
+  readonly tokenFiles: string;
   /** CPU and memory of the initializer, such as `cpu=500m,memory=384Mi`. */
   readonly initializerResources: string;
   /** The same for the renewer. */
@@ -75,6 +77,7 @@ export const ANNOTATIONS: FeatureAnnotations & {
   checkHosts: 'witan.dev/check-hosts',
   renewer: 'witan.dev/renewer',
   transitKeys: 'witan.dev/transit-keys',
+  tokenFiles: 'witan.dev/token-files',
   initializerResources: 'witan.dev/initializer-resources',
   renewerResources: 'witan.dev/renewer-resources',
   encryptedVolumes: 'witan.dev/encrypted-volumes',
