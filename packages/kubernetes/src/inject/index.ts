@@ -15,6 +15,7 @@ import { renewer } from './renewer.ts';
 import { protectedVariables } from './secret-variables.ts';
 import { startGate } from './start-gate.ts';
 import { subPaths } from './sub-paths.ts';
+import { tokenFiles } from './token-files.ts';
 import { transit } from './transit.ts';
 import type { Container, PodSpec } from './types.ts';
 
@@ -32,6 +33,7 @@ export const INJECTORS: readonly Injector[] = [
   initializer,
   renewer,
   transit,
+  tokenFiles,
   encryptedVolumes,
   mesh,
 ];
