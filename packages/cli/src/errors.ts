@@ -12,6 +12,8 @@ const ERRORS = {
   CLI_APPLICATION_UNKNOWN: 'no application has this name; list them with witan application list',
   CLI_APPROVALS_PENDING:
     'other owners must approve the change; they can run the same command, or witan approve --proposal ID',
+  CLI_CALLS_INCOMPLETE:
+    'some calls may not have been reported; wait until every workload has run on this version of Witan and all replicas are up, or give --allow-incomplete',
   CLI_CALL_NOT_ALLOWED:
     'the Service does not allow calls from this application; add the application to its annotation witan.dev/callers, and set that first',
   CLI_MANIFEST_NOT_RETAINED:

@@ -4,6 +4,7 @@ import { CommanderError, createProgram, type ExtraCommands } from './program.ts'
 import type { RunCommand } from './options.ts';
 import { addCompletion } from './completion/add-completion.ts';
 import { addApplications } from './applications/add-applications.ts';
+import { addCalls } from './calls/add-calls.ts';
 import { addAudit } from './commands/audit-group.ts';
 import { addApprovals } from './commands/approve-group.ts';
 import { addContext } from './commands/context-group.ts';
@@ -88,6 +89,7 @@ export async function run(options: RunOptions): Promise<number> {
   const program = createProgram(runCommand, options.commit);
   addEvidence(program, runCommand, { provider: options.evidenceProvider });
   addApplications(program, runCommand);
+  addCalls(program, runCommand);
   addAudit(program, runCommand);
   addApprovals(program, runCommand);
   addCluster(program, runCommand);

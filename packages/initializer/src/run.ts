@@ -216,7 +216,7 @@ async function obtain(task: Task, shutdown: Shutdown): Promise<number> {
     if (live !== undefined && task.initdata.mesh !== undefined) {
       // Loaded on demand, so that pods outside the mesh use no memory for it.
       const { startSidecar } = await import('./mesh/sidecar.ts');
-      sidecar = await startSidecar(task.initdata.mesh, live, stderr);
+      sidecar = await startSidecar(task.initdata.mesh, live, task);
       shutdown.waitFor(sidecar.drain);
     }
     const first = await retry(task, (timeoutMs) => session.start(written, timeoutMs));
@@ -226,8 +226,8 @@ async function obtain(task: Task, shutdown: Shutdown): Promise<number> {
     if (settings.renew !== 'no') await session.keepRenewed(first, isRenewer);
     return EXIT_OK;
   } finally {
-    sidecar?.close();
     session.disconnect();
+    await sidecar?.close();
   }
 }
 

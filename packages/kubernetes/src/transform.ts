@@ -20,6 +20,8 @@ import { inject } from './inject/index.ts';
 import type { InjectionSettings, PodDraft } from './inject/injector.ts';
 import { guestComponentsOf, pullAccountsOf } from './key-broker.ts';
 import { describeLostWrites, lostWritesOf } from './lost-writes.ts';
+import { moveRulesToObject } from './mesh/rule-annotations.ts';
+import { servicePorts, withServiceLinks, type FindPort } from './mesh/service-links.ts';
 import { planMesh, type Candidate, type MeshPlan } from './mesh/plan.ts';
 import { objectsOf, type KubernetesObject } from './objects.ts';
 import { importedFiles, type HostVolume } from './inject/pinned-contents.ts';
@@ -166,6 +168,7 @@ export function transformDeployment(
   const knownFrom = (some: readonly KubernetesObject[]): Known => ({
     claimsIn: claimsOf(some, namespace, drafts),
     namesOf: serviceNames(some, namespace),
+    portOf: servicePorts(some, namespace),
     pullAccounts: pullAccountsOf(some, namespace),
     contentsIn: contentsOf(some, namespace),
     findHeldIn,
@@ -201,6 +204,7 @@ export function transformDeployment(
 /** Information about a pod from the deployment's other objects. */
 interface Known {
   readonly namesOf: NamesOf;
+  readonly portOf: FindPort;
   readonly pullAccounts: ReadonlySet<string>;
   readonly claimsIn: (namespace: string) => FindClaim;
   readonly contentsIn: (namespace: string) => FindContents;
@@ -218,7 +222,7 @@ interface Prepared extends Candidate {
 function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings): Prepared {
   fillEmptyValues(pod.spec.value);
   const images = checkContainers(pod.spec, settings.simulated === undefined);
-  const wishes = readWishes(pod, settings.mesh);
+  const wishes = withServiceLinks(readWishes(pod, settings.mesh), pod, known);
   const { namespace, name, object } = pod;
   const { kind } = object;
   const configurations = settings.images ?? settings.entrypoints;
@@ -227,6 +231,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
   const inputs = { settings, wishes, source, isEnforced, findClaim: known.claimsIn(namespace) };
   const findHeld = known.findHeldIn(namespace);
   const injected = inject({ object: object.top, template: pod.template, findHeld, ...inputs });
+  moveRulesToObject(pod);
   const spec = injected.spec.value;
   spec.runtimeClassName = settings.runtimeClassName ?? pod.runtimeClass;
   const policy = policyDocument({ workload: wishes.name, namespace, kind, name }, spec);

@@ -85,7 +85,7 @@ export async function submit(
   context: CommandContext,
   options: UpdateOptions,
   file: ManifestFile | undefined,
-  planFor: (target: Target) => Promise<Plan>,
+  planFor: (target: Target & Pick<Attempt, 'signers'>) => Promise<Plan>,
 ): Promise<Updated> {
   if (file !== undefined && file.application === undefined)
     refuseLockout(file.manifest, options.allowNoUpdates);

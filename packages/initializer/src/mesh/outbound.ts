@@ -8,7 +8,7 @@ import type { Peer } from './peer-verifier.ts';
 import { portAt, type MeshRoute, type Route } from './rules.ts';
 import type { Endpoint } from './socket-options.ts';
 import type { ProxyContext } from './state.ts';
-import type { Denial, Edge } from './telemetry.ts';
+import { endpointOf, type Denial, type Edge } from './telemetry.ts';
 import { ClientTunnel, TunnelPool, type Failure } from './tunnel-client.ts';
 
 /** How long a connection is held while pods renew their certificates. */
@@ -51,14 +51,22 @@ export class Outbound {
     }
     const edge: Edge = { direction: 'outbound', caller: rules.workload, target: route.target };
     if (!relays.admit(application, edge)) return;
+    // A call to a name is needed even if its server is down. An address must answer to be known.
+    const isToPod = route.kind === 'mesh' && route.lookup === destination.address;
+    const kind = route.kind === 'mesh' ? 'service' : 'egress';
+    if (!isToPod) telemetry.report({ kind, ...endpointOf(route.target) });
     if (route.kind === 'egress') return await this.#leaveMesh(application, route, edge);
     const opened = await this.#open(route, socket);
     if (!('channel' in opened)) {
+      if (isToPod && opened.reason === 'wrong_peer') {
+        telemetry.report({ kind: 'connection', name: destination.address, port: destination.port });
+      }
       const annotation = { text: `witan.dev/calls: ${route.target}`, workload: rules.workload };
       telemetry.deny({ ...edge, ...opened, ...(opened.reason === 'no_edge' && { annotation }) });
       return application.abort();
     }
     const { channel, peer, port } = opened;
+    if (isToPod) telemetry.report({ kind: 'pod', name: peer.workload, port });
     const check = (): Denial | undefined => {
       const now = state().rules.route(destination);
       if (now.kind === 'mesh' && portAt(now, peer) === port) return undefined;

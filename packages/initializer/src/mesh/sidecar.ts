@@ -5,6 +5,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { MESH_PORTS, type MeshSettings } from '@witan/manifest';
 import { InitializerError } from '../errors.ts';
 import type { LiveCredentials } from '../live-credentials.ts';
+import type { Pod } from '../session.ts';
 import { ownAddresses, type Family } from './addresses.ts';
 import { dialApplication } from './dial.ts';
 import { createTcpResolver, createUdpResolver } from './dns-server.ts';
@@ -13,6 +14,7 @@ import { UdpRelay } from './egress/udp-relay.ts';
 import { UDP_RELAY_PORT } from './firewall-rules.ts';
 import { lookUpAtHost } from './hints.ts';
 import { Proxy } from './proxy.ts';
+import { startReporter } from './reports/pod-reporter.ts';
 import { libc, originalDestination, type Endpoint } from './socket-options.ts';
 import { createMetricsServer, createStatusServer } from './status-server.ts';
 import type { Telemetry } from './telemetry.ts';
@@ -24,22 +26,26 @@ const ADDRESSES = { 4: ['127.0.0.1', '0.0.0.0'], 6: ['::1', '::'] } as const;
 export interface Sidecar {
   /** Waits until no connection is left. */
   readonly drain: () => Promise<void>;
-  readonly close: () => void;
+  /** Resets all connections, and reports the last calls. */
+  readonly close: () => Promise<void>;
 }
 
 /** @throws InitializerError INITIALIZER_MESH_FAILED */
 export async function startSidecar(
   settings: MeshSettings,
   credentials: LiveCredentials,
-  stderr: (text: string) => void,
+  pod: Pod,
 ): Promise<Sidecar> {
+  const reporter = startReporter(pod, credentials);
   const lookups = { lookUp: lookUpAtHost, lookUpRecords: recordsAtHost() };
   const network = { ...lookups, dialApplication, ownAddresses };
-  const proxy = new Proxy({ settings, credentials, stderr, ...network });
+  const proxy = new Proxy({ settings, credentials, stderr: pod.stderr, ...network });
+  proxy.telemetry.report = reporter.record;
   const listeners: { close(): unknown }[] = [];
-  const close = (): void => {
+  const close = (): Promise<void> => {
     for (const listener of listeners) listener.close();
     proxy.close();
+    return reporter.close();
   };
   const listen = async (server: Server, port: number, host: string): Promise<void> => {
     listeners.push(server.listen({ port, host, ipv6Only: host === '::', backlog: BACKLOG }));
@@ -77,7 +83,7 @@ export async function startSidecar(
       await listen(createStatusServer(proxy.probes), MESH_PORTS.status, any);
     }
   } catch (cause) {
-    close();
+    await close();
     const message =
       'the proxy cannot start; it needs the Node version of the initializer image, ' +
       'and no other program may use its ports';

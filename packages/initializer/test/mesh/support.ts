@@ -16,7 +16,7 @@ import {
   spkiOf,
   type CertificateAuthority,
 } from '@witan/keys';
-import { meshViewOf, readMesh, type MeshView } from '@witan/manifest';
+import { meshViewOf, readMesh, type MeshView, type ReportedCall } from '@witan/manifest';
 import { skipUnless } from '@witan/testkit/needs';
 import type { LiveCredentials, PodCredentials } from '../../src/live-credentials.ts';
 import { virtualAddress } from '../../src/mesh/addresses.ts';
@@ -140,6 +140,7 @@ export class TestPod implements LiveCredentials {
   current: PodCredentials;
   serial: Uint8Array;
   log = '';
+  readonly reported: ReportedCall[] = [];
   renewNow: () => Promise<void> = () => Promise.resolve();
   lookUpRecords: LookUpRecords = () => Promise.resolve(undefined);
   /** The port of the application. */
@@ -177,6 +178,7 @@ export class TestPod implements LiveCredentials {
       ownAddresses: () => ['10.0.0.1'],
       ...(more.limits && { limits: more.limits }),
     });
+    this.proxy.telemetry.report = (call) => this.reported.push(call);
     onTestFinished(() => this.proxy.close());
   }
 
@@ -197,9 +199,12 @@ export class TestPod implements LiveCredentials {
     this.change({ chainPem, keyPem, ...authority.trust() });
   }
 
-  /** Connects to a virtual address, as an application would. */
-  async connect(address: number, port: number): Promise<Socket> {
-    const destination = { address: virtualAddress(address, 4), port };
+  /** Connects to a virtual address or a real one, as an application would. */
+  async connect(address: number | string, port: number): Promise<Socket> {
+    const destination = {
+      address: typeof address === 'string' ? address : virtualAddress(address, 4),
+      port,
+    };
     const outbound = await listen(
       (socket) => void this.proxy.outbound.accept(socket, destination),
       true,

@@ -42,7 +42,7 @@ const DNS_PORT = 53;
 /** The mesh settings of one workload. Names are as the owner wrote them. */
 export interface MeshWishes {
   readonly calls: readonly Located<MeshEndpoint>[];
-  /** The calls in the pod template, which also get environment variables. */
+  /** The Services that get environment variables, such as the calls in the pod template. */
   readonly templateCalls: readonly MeshEndpoint[];
   readonly allowsProposals: boolean;
   readonly callsPods: readonly Located<MeshEndpoint>[];
