@@ -6,11 +6,13 @@ import { step, type Scenario } from '../kata/rig.ts';
 import { CACHE, exitWith, isolate, play, print, RUN_OPTIONS, RUN_USAGE } from '../kata/runner.ts';
 import { APPLICATIONS, select } from './applications/index.ts';
 import { runControl } from './control.ts';
+import { runSimulated } from './mesh.ts';
 import type { Site } from './release.ts';
 import { CHARTS_DIRECTORY, missingFor, PREPARE_IMAGES } from './sources.ts';
 
 const SCENARIOS: Readonly<Record<string, Scenario<Site>>> = {
   control: runControl,
+  mesh: runSimulated,
 };
 
 const USAGE = `Usage: npm run test:charts -- [options]

@@ -4,7 +4,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describeError } from '@witan/core';
-import type { Kubernetes } from '@witan/suite';
+import { Kubernetes } from '@witan/suite';
 import type { Registry } from '../kata/registry.ts';
 import { step, type Workspace } from '../kata/rig.ts';
 import { print } from '../kata/runner.ts';
@@ -33,13 +33,13 @@ const CLIENT: Image = {
   files: { 'client.mts': 'client-main.ts' },
   entrypoint: ['/usr/local/bin/node', '/client.mts'],
 };
-/** Enough for the claims of one release and its Coordinators. */
-const VOLUMES = 10;
+/** Enough for all charts together. */
+const CLAIMS = 10;
 
 /** The node has no provisioner, so claims are bound to directories. */
-async function addVolumes({ directory }: Site, cluster: Kubernetes): Promise<void> {
+export async function addVolumes({ directory }: Site, count: number): Promise<void> {
   const node = { key: 'kubernetes.io/os', operator: 'Exists' };
-  const items = Array.from({ length: VOLUMES }, () => {
+  const items = Array.from({ length: count }, () => {
     const name = randomUUID();
     const path = join(directory, 'volumes', name);
     mkdirSync(path, { recursive: true });
@@ -51,7 +51,7 @@ async function addVolumes({ directory }: Site, cluster: Kubernetes): Promise<voi
     };
     return { apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name }, spec };
   });
-  await cluster.apply(JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+  await new Kubernetes('default').apply(JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
 }
 
 /** See above. Its name is `shop`, and its secrets are new. */
@@ -83,7 +83,7 @@ export class Release implements Setup {
     const { namespace } = this.#cluster;
     const applications = [...this.applications];
     await serveImages(registry, cache, [CLIENT, ...applications.flatMap(([, one]) => one.images)]);
-    await addVolumes(this.#site, this.#cluster);
+    await addVolumes(this.#site, CLAIMS);
     const chart = join(directory, 'releases', namespace);
     cpSync(join(import.meta.dirname, 'shop'), chart, { recursive: true });
     const dependencies = applications.map(([name]) => ({ name, version: '*' }));

@@ -6,12 +6,16 @@ import { findRelease, protocolsOf } from './release.ts';
 import { CACHE, exitWith, isolate, play, print, RUN_OPTIONS, RUN_USAGE } from './runner.ts';
 import { SCENARIOS } from './scenarios/index.ts';
 
+const CHARTS = 'nats,valkey,postgres,prometheus';
+
 const USAGE = `Usage: npm run test:kata -- [options]
 
   --kata DIR        Kata's binaries and units, laid out as in a release; default: $WITAN_TEST_KATA
   --only NAME,...   only these scenarios: ${Object.keys(SCENARIOS).join(', ')}
   --record DIR      write the requests of the scenarios' pods there, for replay without Kata
   --charts DIR      the public charts for the scenario charts; default: ${CHARTS_DIRECTORY}
+  --only-charts NAME,...
+                    the charts of that scenario; default: ${CHARTS}
 ${RUN_USAGE}`;
 
 const OPTIONS = {
@@ -19,6 +23,7 @@ const OPTIONS = {
   only: { type: 'string', default: Object.keys(SCENARIOS).join(',') },
   record: { type: 'string' },
   charts: { type: 'string', default: CHARTS_DIRECTORY },
+  'only-charts': { type: 'string', default: CHARTS },
   ...RUN_OPTIONS,
 } as const;
 
@@ -46,8 +51,9 @@ async function main(): Promise<number> {
     ]);
   }
   const record = values.record === undefined ? undefined : resolve(values.record);
-  const [protocols, charts] = [protocolsOf(release), resolve(values.charts)];
-  const rig = { release, protocols, cache: CACHE, directory: values.inside, record, charts };
+  const protocols = protocolsOf(release);
+  const charts = { charts: resolve(values.charts), applications: values['only-charts'].split(',') };
+  const rig = { release, protocols, cache: CACHE, directory: values.inside, record, ...charts };
   const chosen = Object.entries(SCENARIOS).filter(([name]) => names.includes(name));
   return await play(rig, chosen, values);
 }

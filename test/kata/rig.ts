@@ -21,6 +21,8 @@ export interface Rig extends Workspace {
   readonly protocols: Registry;
   /** The directory with the public charts. */
   readonly charts: string;
+  /** The names of those that the scenario `charts` installs. */
+  readonly applications: readonly string[];
   /** Where recorded requests go; undefined without `--record`. */
   readonly record: string | undefined;
 }

@@ -11,8 +11,7 @@ export const miniflux: Application = {
   needs: ['postgres', 'traefik'],
   images: [
     { name: 'docker.io/miniflux/miniflux', layer: 'miniflux', entrypoint: ['miniflux'] },
-    // For the chart's test, which does not run.
-    { name: 'docker.io/curlimages/curl', entrypoint: ['false'] },
+    { name: 'docker.io/curlimages/curl', layer: 'curl', entrypoint: ['curl'] },
   ],
   values: ({ secret }) => ({
     postgresql: { enabled: false },
@@ -35,7 +34,7 @@ export const miniflux: Application = {
     livenessProbe: PATIENT,
   }),
   metric: { query: 'go_goroutines{job="miniflux"}', pods: 1 },
-  claim: 'the user that a hook created wrote a row through the Ingress',
+  claim: 'the user that a hook created wrote a row through the Ingress, and the CronJobs ran',
   check: async (shop) => {
     const create = (password: string, title: string): Promise<string> => {
       const headers = { authorization: `Basic ${btoa(`admin:${password}`)}` };
@@ -46,5 +45,11 @@ export const miniflux: Application = {
     const sql = `SELECT title FROM categories WHERE id = ${id}`;
     assert.equal(await query(shop, await superuserPassword(shop), 'miniflux', sql), title);
     await assert.rejects(create('wrong', randomUUID()), /status 401/);
+    for (const name of ['refresh-feeds', 'cleanup-tasks']) {
+      const job = `${name}-${id}`;
+      await shop.cluster.kubectl('create', 'job', job, `--from=cronjob/shop-miniflux-${name}`);
+      const succeeded = ['get', 'job', job, '-o=jsonpath={.status.succeeded}'];
+      await eventually(async () => assert.equal(await shop.cluster.kubectl(...succeeded), '1'));
+    }
   },
 };

@@ -21,7 +21,7 @@ apt=(-qq -o APT::Sandbox::User=root -o Dir::Etc::SourceList="$work/list"
   -o Dir::State::status="$cache/root/var/lib/dpkg/status")
 apt-get "${apt[@]}" update
 apt-get "${apt[@]}" install --download-only --no-install-recommends \
-  busybox-static postgresql-17 valkey-server >/dev/null
+  busybox-static curl postgresql-17 valkey-server >/dev/null
 # The dependencies of these are only web assets and service files.
 (cd archives && apt-get "${apt[@]}" download etcd-client etcd-server miniflux nats-server \
   prometheus prometheus-postgres-exporter prometheus-redis-exporter)
@@ -58,6 +58,7 @@ layer base 'programs /bin/bash
   ln -s /bin/busybox usr/bin/env
   printf "%s\n" root:x:0:0::/:/bin/sh postgres:x:999:999::/:/bin/sh >etc/passwd
   printf "%s\n" root:x:0: postgres:x:999: >etc/group'
+layer curl 'programs /usr/bin/curl'
 layer etcd 'programs /usr/bin/etcd /usr/bin/etcdctl'
 layer miniflux 'programs /usr/bin/miniflux'
 layer nats 'programs /usr/sbin/nats-server'

@@ -4,6 +4,7 @@ import type { Scenario } from '../rig.ts';
 import { kernelParametersScenario } from '../vm/kernel-parameters.ts';
 import { postgresScenario } from '../vm/postgres.ts';
 import { runtimeRsScenario } from '../vm/runtime-rs.ts';
+import { chartsScenario } from './charts.ts';
 import { closedGuestScenario } from './closed-guest.ts';
 import { killedInitializer, redirectedPull } from './hostile-host.ts';
 import { shopScenario } from './shop.ts';
@@ -14,6 +15,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'redirected-pull': redirectedPull,
   'killed-initializer': killedInitializer,
   'policy-mutants': policyMutants,
+  charts: chartsScenario,
   'vm-kernel-parameters': kernelParametersScenario,
   'vm-runtime-rs': runtimeRsScenario,
   'vm-postgres': postgresScenario,
