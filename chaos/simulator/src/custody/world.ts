@@ -211,7 +211,7 @@ export class World {
     nodeRandom.bytes = (byteLength) => {
       const bytes = this.#random.bytes(byteLength);
       const drawer = byteLength === SEED_BYTES ? (new Error('draw').stack ?? '') : '';
-      if (drawer.includes('/discovery/founding.ts')) holders.founded(bytes);
+      if (drawer.includes('/discovery/bootstrap.ts')) holders.founded(bytes);
       if (drawer.includes('/seeds/seed-rotation.ts')) holders.drawn(myself(), bytes);
       return bytes;
     };

@@ -101,7 +101,10 @@ export async function recoverOldDisks(given: Turn): Promise<void> {
   const { scene, random } = given;
   const turn = { ...given, operator: scene.author };
   const [old, acceptsLoss] = [random.pick(scene.disks), random.chance(0.5)];
-  if (old === undefined || isScaling(scene)) return await recover(given);
+  if (old === undefined || isScaling(scene)) {
+    await scene.catchUp(given.operator);
+    return await recover(given);
+  }
   await scene.catchUp(turn.operator);
   const lost = Object.keys(difference(scene.decided.facts, old.decided.facts));
   await scene.site.stop(scene.site.slots, 'SIGKILL');
