@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { inspect, parseArgs } from 'node:util';
 import { startCapture } from './host.ts';
 import { enterNamespaces, findProgram } from './machine.ts';
+import { APPLICATIONS } from './scenarios/applications.ts';
 import { CHANGES } from './scenarios/changes.ts';
 import { EXCEPTIONS } from './scenarios/exceptions.ts';
 import { FAILURES } from './scenarios/failures.ts';
@@ -19,6 +20,7 @@ const SCENARIOS = {
   ...FAILURES,
   ...EXCEPTIONS,
   ...CHANGES,
+  ...APPLICATIONS,
 };
 const ALWAYS_NEEDED = ['ip', 'ss', 'nft', 'nsenter', 'setpriv', 'socat', 'tcpdump', 'curl'];
 const USAGE = `Usage: npm run test:mesh -- [SCENARIO...]

@@ -14,6 +14,10 @@ const DOMAIN = `${NAMESPACE}.svc.cluster.local`;
 
 /** A workload's entry in the manifest's `mesh` section, and its measured settings. */
 export interface WorkloadPlan {
+  /** A scenario must remove its applications, because later plans leave them in the manifest. */
+  readonly application?: string;
+  /** `SERVICE:PORT` of other applications. */
+  readonly externalCalls?: readonly string[];
   /** `SERVICE:PORT`. */
   readonly calls?: readonly string[];
   readonly callsPods?: readonly string[];
@@ -31,6 +35,8 @@ export interface WorkloadPlan {
 
 /** A Service. */
 export interface ServicePlan {
+  readonly application?: string;
+  readonly callers?: readonly string[];
   /** The target of each port, as `WORKLOAD:PORT`. */
   readonly ports: Readonly<Record<number, string>>;
   /** Makes it the headless Service of a StatefulSet with this many members. */
@@ -145,7 +151,8 @@ export class Stage {
       workloads: Record<string, { referenceValues: object[] }>;
     };
     const values = manifest.workloads['orders']?.referenceValues ?? [];
-    const workloads = mapValues(plan.workloads, ({ builds = ['v1'] }, name) => ({
+    const workloads = mapValues(plan.workloads, ({ application, builds = ['v1'] }, name) => ({
+      application,
       referenceValues: builds.flatMap((build) => {
         const hostData = createHash('sha256').update(this.#initdata(name, build)).digest('hex');
         return values.map((one) => ({ ...one, hostData }));
@@ -237,6 +244,7 @@ export class Stage {
         namespace: NAMESPACE,
         address: this.#address(name),
         calls: plan.calls?.map((call) => call.replace(':', `.${NAMESPACE}:`)),
+        externalCalls: plan.externalCalls?.map((call) => call.replace(':', `.${NAMESPACE}:`)),
         callsPods: plan.callsPods,
         ingress: plan.ingress,
         egress: plan.egress,
@@ -257,6 +265,8 @@ export class Stage {
     const twin = clusterIp === undefined ? `${name}-pods` : undefined;
     const workload = workloadOf(ports);
     return {
+      application: plan.application,
+      callers: plan.callers,
       address: this.#address(`service ${name}`),
       headless: members === undefined ? twin : name,
       ordinal,
