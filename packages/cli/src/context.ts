@@ -169,12 +169,17 @@ async function firstContact(
   return firstOwners === undefined ? {} : { firstOwners };
 }
 
-/** Makes a client that reports what it does on standard error. */
+/**
+ * Makes a client that reports what it does on standard error.
+ *
+ * @param store where it pins the cluster; default: the configuration directory
+ */
 export async function connect(
   context: CommandContext,
   options: ClusterOptions,
   coordinators: readonly ReferenceValues[],
   expected?: Expectations,
+  store: FloorStore = storeOf(context, options),
 ): Promise<Client> {
   const { developmentRootsOf, endorsementSettings, openEndorsements } =
     await import('@witan/evidence');
@@ -197,7 +202,7 @@ export async function connect(
     locate: (endpoint: string) => context.kubernetes.locate(endpoint),
     coordinators,
     ...(source === undefined ? {} : { endorsements: source }),
-    store: storeOf(context, options),
+    store,
     timeoutMs: timeoutMsOf(options),
     signal: context.signal,
     ...(expected === undefined ? await firstContact(options) : { expected }),
@@ -205,7 +210,8 @@ export async function connect(
       if (event.kind === 'attempt-failed') context.kubernetes.failed(event.endpoint, event.error);
       // The command itself reports these failures when it times out.
       if (event.kind === 'slow') {
-        tellOutage(note, clientOptions, event.ended).catch(() => undefined);
+        const opened = context.kubernetes.tunnelsOpened();
+        tellOutage(note, clientOptions, event.ended, opened).catch(() => undefined);
       } else tell(event);
     },
   };

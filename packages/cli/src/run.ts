@@ -20,8 +20,8 @@ import { addSecret } from './commands/secret-group.ts';
 import { addVolume } from './commands/volume-group.ts';
 import { addEvidence } from './evidence/add-evidence.ts';
 import type { ProviderOf } from './evidence/collect.ts';
-import type { RunWitan } from './deploy/steps.ts';
-import { addDeploy } from './install/add-deploy.ts';
+import { addDeploy } from './deploy/add-deploy.ts';
+import { addHelm } from './helm/add-helm.ts';
 import { addInstall } from './install/add-install.ts';
 import { addRecover } from './recovery/add-recover.ts';
 import { EXIT_OK, EXIT_USAGE } from './exit-codes.ts';
@@ -105,9 +105,11 @@ export async function run(options: RunOptions): Promise<number> {
   addBackup(program, runCommand, options.simulatedTee);
   addEndorsements(program, runCommand);
   addInstall(program, runCommand, options.simulatedTee);
-  const runWitan: RunWitan = (given, output) => run({ ...options, argv: given, ...output });
-  addDeploy(program, runCommand, runWitan);
-  addUpgrade(program, runCommand, runWitan, options.simulatedTee);
+  addHelm(program, runCommand);
+  // There, --version names the version of a chart.
+  if (argv[0] === 'helm') program.enablePositionalOptions();
+  addDeploy(program, runCommand);
+  addUpgrade(program, runCommand, options.simulatedTee);
   addCompletion(program, runCommand);
   options.extraCommands?.(program, runCommand);
   program.hook('preAction', (_, command) => {

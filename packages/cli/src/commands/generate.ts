@@ -6,10 +6,12 @@ import {
   isPinned,
   locatorOf,
   readSources,
+  secretKeysIn,
   transformDeployment,
   type CoordinatorSettings,
   type DeployedWorkload,
   type DeploymentFile,
+  type SecretKey,
   type TransformedDeployment,
   type TransformSettings,
 } from '@witan/kubernetes';
@@ -36,9 +38,10 @@ import {
   type FormerManifest,
 } from '../generate/former-manifest.ts';
 import { completeManifest, type ApplicationOptions } from '../generate/application.ts';
+import { applyNotes, type ApplyOptions } from '../generate/apply-notes.ts';
 import { checkOutputs } from '../generate/check.ts';
 import { findingsOf, type FindingOptions } from '../generate/findings.ts';
-import { importNotes, refuseLosingValues } from '../generate/held-secrets.ts';
+import { refuseLosingValues } from '../generate/held-secrets.ts';
 import { pinImages, type ImageSourceOptions } from '../generate/image-source.ts';
 import {
   keyBrokerEndpoint,
@@ -56,7 +59,7 @@ import { describePolicies, describeResult, type Written } from '../generate/repo
 import { reviewGenerated, writeOtherInitdata } from '../generate/review.ts';
 import { shortWarnings } from '../generate/short-warnings.ts';
 import { showReview, withReview } from '../protections/review.ts';
-import { SIMULATED_KEYS } from '../install/file-names.ts';
+import { REFERENCE_VALUES, SIMULATED_KEYS } from '../install/file-names.ts';
 import { writeBase } from '../manifest-base.ts';
 import { formatManifest } from '../manifest-text.ts';
 import { readImages } from '../images-file.ts';
@@ -77,8 +80,11 @@ export interface GenerateOptions
     BindingOptions,
     KeyBrokerOptions,
     SelectionOptions,
+    ApplyOptions,
     FindingOptions {
   readonly file: readonly string[];
+  /** Takes the place of `file`. The result is then returned, and not written. */
+  readonly input?: readonly DeploymentFile[];
   readonly recursive?: boolean;
   /** Issuer of JWT-SVIDs; empty for none. Default: that of the active manifest. */
   readonly tokenIssuer?: string;
@@ -106,28 +112,45 @@ export interface GenerateOptions
   readonly coordinatorEndpoint?: readonly string[];
 }
 
+/** What `generate` has made, for the commands that go on with it. */
+export interface GenerateResult {
+  /** The directory with the manifest and the initdata. */
+  readonly out: string;
+  /** Path of the manifest or application file. */
+  readonly manifest: string;
+  /** The whole manifest, with the other applications of `keep`. */
+  readonly merged: ValidatedManifest;
+  readonly files: readonly DeploymentFile[];
+  /** The paths to which they were written. */
+  readonly deployments: readonly string[];
+  readonly workloads: readonly DeployedWorkload[];
+  /** The held keys, with the values that they had in the input. */
+  readonly held: readonly SecretKey[];
+  /** Whether the pods need the Secret of a simulated TEE. */
+  readonly simulated: boolean;
+}
+
 const DEFAULT_LIFETIME_SECONDS = 86_400;
 /** Every manifest names its version. */
 const MANIFEST_MARK = 'witan.dev/v1';
-/** The file that `witan install` writes. */
-const REFERENCE_VALUES = 'witan-reference-values.json';
 /** Placeholder for an unknown image; no image has this digest. */
 const UNKNOWN_IMAGE = `ghcr.io/witan/initializer@sha256:${'0'.repeat(64)}`;
 
 /** @throws CliError, ProblemsError, KeysError, ManifestError; nothing is written then */
-export async function generate(context: CommandContext, options: GenerateOptions): Promise<void> {
+export async function generate(
+  context: CommandContext,
+  options: GenerateOptions,
+): Promise<GenerateResult> {
   const isPrinted = options.out === '-';
   const out = await outputDirectory(context, options);
   const valuesPath = await referenceValuesPath(options);
   const values = await readReferenceValues(valuesPath);
   const former = await readFormer(options);
-  const keys = join(dirname(valuesPath), SIMULATED_KEYS);
-  const named = [options.keep, options.config, options.lock, options.imageConfigurations];
   const manifestPath = join(out, 'manifest.json');
-  const own = [out, manifestPath, valuesPath, keys, ...named.map((one) => one ?? out)];
-  const files = await readDeployment({ ...options, own });
+  const files = await readInputFiles(options, out, valuesPath);
+  const input = { files: options.input ?? files, values, former, out };
   const ownership = await readOwnership(options, former);
-  const prepared = await prepare(context, options, { files, values, ownership, former, out });
+  const prepared = await prepare(context, options, { ...input, ownership });
   const { deployment, workloads } = prepared;
   const issuer = options.tokenIssuer ?? former?.tokenIssuer;
   const keyBroker = keyBrokerSection(keyBrokerEndpoint(options, values), workloads);
@@ -182,6 +205,34 @@ export async function generate(context: CommandContext, options: GenerateOptions
   } else if (options.dryRun === true) await reportDryRun(show(shown, review), written, checked);
   else report(show(shown, review), { ...prepared, values, ownership, written, out, warnings });
   if (isPrinted) context.printer.raw(streamOf(deployment.files.map(({ text }) => text)));
+  const simulated = values.simulated !== undefined;
+  return {
+    ...written,
+    out,
+    merged,
+    files: deployment.files,
+    workloads,
+    held: prepared.held,
+    simulated,
+  };
+}
+
+/** Skips Witan's own files in directories. */
+function readInputFiles(
+  options: GenerateOptions,
+  out: string,
+  valuesPath: string,
+): ReturnType<typeof readDeployment> {
+  const keys = join(dirname(valuesPath), SIMULATED_KEYS);
+  const named = [options.keep, options.config, options.lock, options.imageConfigurations];
+  const own = [
+    out,
+    join(out, 'manifest.json'),
+    valuesPath,
+    keys,
+    ...named.map((one) => one ?? out),
+  ];
+  return readDeployment({ ...options, own });
 }
 
 /** The directory of the manifest. @throws CliError CLI_USAGE */
@@ -216,6 +267,7 @@ interface Input extends Omit<BindingInput, 'transform'> {
 /** A deployment without problems. */
 interface Prepared extends Pick<Outcome, 'deployment' | 'workloads' | 'warnings'> {
   readonly lock: Outputs['lock'];
+  readonly held: readonly SecretKey[];
   /** Whether a pod names no namespace. kubectl rejects `--namespace` for objects in others. */
   readonly needsNamespace: boolean;
 }
@@ -275,6 +327,7 @@ async function prepare(
     ...warningsOf(deployment, values, initializerImage, former),
     ...secrets.warnings,
     ...findings.lines,
+    ...applyNotes(deployment, values, former, options),
     ...workloads.flatMap(({ machine }) => machine.warnings),
     ...binding.warnings,
   ];
@@ -283,6 +336,7 @@ async function prepare(
     workloads,
     warnings,
     lock: pinned.lock,
+    held: secretKeysIn(sources, namespace, () => undefined).filter(({ isHeld }) => isHeld),
     needsNamespace: findings.needsNamespace,
   };
 }
@@ -402,7 +456,6 @@ function warningsOf(
     ...workloads.flatMap(({ object, warnings }) => warnings.map((line) => `${object}: ${line}`)),
     ...meshWarnings,
     ...secretWarnings,
-    ...importNotes(workloads),
     ...dropped.map((name) => `workload ${name} of the former manifest is not in the new one`),
     ...(initializerImage === undefined
       ? [

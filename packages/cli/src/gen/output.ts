@@ -65,6 +65,18 @@ export interface Output {
 
   readonly Dashboard: { readonly "ok": boolean; readonly "url": string };
 
+  readonly Helm: { readonly "ok": boolean; readonly "release": string; readonly "namespace": string; readonly "application"?: string | undefined; readonly "dryRun"?: boolean | undefined; readonly "revision"?: number | undefined; readonly "generation"?: number | undefined; readonly "oldPods"?: readonly (string)[] | undefined; readonly "protections"?: Output['Protections'] | undefined };
+
+  readonly HelmInstall: Output['Helm'];
+
+  readonly HelmUpgrade: Output['Helm'];
+
+  readonly HelmRollback: Output['Helm'];
+
+  readonly HelmUninstall: Output['Helm'];
+
+  readonly HelmTest: Output['Helm'];
+
   readonly Deploy: { readonly "protections"?: Output['Protections'] | undefined; readonly "ok": boolean; readonly "folder": string; readonly "manifest": string; readonly "ownerKey"?: string | undefined; readonly "dryRun"?: boolean | undefined; readonly "serverChecked"?: boolean | undefined; readonly "deployments"?: readonly (string)[] | undefined; readonly "changes"?: readonly (Output['Change'])[] | undefined };
 
   readonly DevDown: { readonly "ok": boolean; readonly "directory": string };
@@ -135,7 +147,7 @@ export interface Output {
 
   readonly Holders: { readonly "workload": string; readonly "measurement": string; readonly "certificates": number; readonly "keys": number; readonly "generations": readonly (number)[]; readonly "validUntil": string };
 
-  readonly Install: { readonly "ok": boolean; readonly "simulated"?: boolean | undefined; readonly "referenceValues": string; readonly "hostData"?: string | undefined; readonly "yaml"?: string | undefined; readonly "overlay"?: string | undefined; readonly "chart"?: string | undefined; readonly "forgotten"?: number | undefined };
+  readonly Install: { readonly "clusterId"?: string | undefined; readonly "context"?: string | undefined; readonly "ownerKey"?: string | undefined; readonly "ok": boolean; readonly "simulated"?: boolean | undefined; readonly "referenceValues": string; readonly "hostData"?: string | undefined; readonly "yaml"?: string | undefined; readonly "overlay"?: string | undefined; readonly "chart"?: string | undefined; readonly "forgotten"?: number | undefined };
 
   readonly Leaf: { readonly "number": number; readonly "index": number; readonly "epoch": number; readonly "generation": number; readonly "timeMs": number; readonly "kind": string; readonly "time": string };
 

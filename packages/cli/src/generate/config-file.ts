@@ -37,7 +37,7 @@ const TAKES_PATH = /<(?:file|dir|manifest)>/;
  * @throws CliError CLI_FILE_UNREADABLE; ProblemsError
  */
 export async function withConfigFile(
-  command: Command,
+  command: Pick<Command, 'options' | 'getOptionValueSource'>,
   given: GenerateOptions,
 ): Promise<GenerateOptions> {
   const { config: name } = given;

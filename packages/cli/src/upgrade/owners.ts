@@ -68,19 +68,26 @@ export class Owners {
   }
 
   /** Each call finds the pods again, because the previous step may have replaced them. */
-  async withCluster<Value>(use: (state: ClusterState) => Promise<Value>): Promise<Value> {
+  async withNewTunnels<Value>(use: (context: CommandContext) => Promise<Value>): Promise<Value> {
     const { env, signal, printer } = this.#context;
     const kubernetes = new KubernetesPods(env, signal, (text) => printer.note(text));
-    let client: Client | undefined;
+    kubernetes.kubeContext = this.#context.kubernetes.kubeContext;
+    const clients: Client[] = [];
     try {
-      ({ client } = await trusted({ ...this.#context, kubernetes, clients: [] }, this.#options));
+      return await use({ ...this.#context, kubernetes, clients });
+    } finally {
+      for (const client of clients) client.close();
+      kubernetes.close();
+    }
+  }
+
+  withCluster<Value>(use: (state: ClusterState) => Promise<Value>): Promise<Value> {
+    return this.withNewTunnels(async (context) => {
+      const { client } = await trusted(context, this.#options);
       const deployment = await client.getDeployment();
       if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
       return await use({ client, deployment, members: await client.getMembers() });
-    } finally {
-      client?.close();
-      kubernetes.close();
-    }
+    });
   }
 
   /** Opens the keys once. @throws CliError CLI_KEY_NOT_AN_OWNER; KeysError */

@@ -20,6 +20,8 @@ export interface Selection {
   readonly runtimeClass: string | undefined;
   /** For selected pods if `runtimeClass` is undefined. */
   readonly defaultRuntimeClass: string | undefined;
+  /** Whether rules also select a chart's test pods, which otherwise stay outside. */
+  readonly selectsTests?: boolean;
   /** Later rules override earlier ones. */
   readonly rules: readonly WorkloadRule[];
 }
@@ -58,8 +60,7 @@ function changesOf(
   const spec = mapIn(template, 'spec');
   const own = textIn(spec, 'runtimeClassName');
   const wasConfidential = own?.startsWith(RUNTIME_CLASS_PREFIX) === true;
-  // Rules do not select a chart's test pods, whose only job is to reach the release from outside.
-  if (!wasConfidential && isHelmTest(object)) return [];
+  if (!wasConfidential && selection.selectsTests !== true && isHelmTest(object)) return [];
   const subject = subjectOf(object, found, selection.namespace);
   const rules = selection.rules.filter(({ matches }) => matches(subject));
   const isSelected = rules.findLast((one) => one.confidential !== undefined)?.confidential === true;

@@ -32,11 +32,16 @@ export interface Findings {
   readonly withoutNamespace: readonly (Warning & { readonly isFromHelm: boolean })[];
 }
 
-/** Skips malformed objects, which the transformation reports. */
+/**
+ * Skips malformed objects, which the transformation reports.
+ *
+ * @param isForHelm whether Helm will install exactly these objects, and run their hooks
+ */
 export function inspectDeployment(
   sources: readonly Source[],
   namespace: string,
   workloads: readonly DeployedWorkload[],
+  isForHelm: boolean = false,
 ): Findings {
   const ignore = (): undefined => undefined;
   const objects = objectsOf(withoutEmptyFields(sources), ignore);
@@ -44,16 +49,17 @@ export function inspectDeployment(
   const confidential = new Set(pods.map(({ object }) => object));
   const open = pods.filter(({ object }) => !field(mapIn(object.top, 'metadata'), 'namespace'));
   const related = relatedIn(objects, namespace);
+  const rendered = isForHelm ? [] : objects;
   return {
     warnings: [
       ...misplacedAnnotations(objects, pods),
-      ...objects.flatMap((object) => hookWarning(object, confidential.has(object))),
+      ...rendered.flatMap((object) => hookWarning(object, confidential.has(object))),
       ...pods.flatMap(unsupportedDevices),
       ...pods.flatMap((pod) =>
         POD_CHECKS.flatMap((check) => attempt(ignore, () => check(pod, related)) ?? []),
       ),
       ...runChecks(objects, namespace, pods, workloads),
-      ...renderedSecrets(objects, namespace, workloads),
+      ...renderedSecrets(rendered, namespace, workloads),
     ],
     withoutNamespace: open.map(namespaceWarning),
   };
