@@ -7,19 +7,33 @@ import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { Client } from '@witan/client';
 import { describeError } from '@witan/core';
-import { MANIFEST_BYTES_MAX, type ValidatedManifest } from '@witan/manifest';
+import { nodeCrypto } from '@witan/keys';
+import { MANIFEST_BYTES_MAX, manifestDigest, type ValidatedManifest } from '@witan/manifest';
 import { parseStored, type ClusterOptions, type CommandContext } from '../context.ts';
 import { settingsDirectory } from '../contexts/find.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
+import type { ManifestBytes } from './parts.ts';
 
-/** The manifests of a verified history, each read when it is first needed. */
+/** The manifests of a verified history, each read when it is needed. */
 export interface ManifestHistory {
   /** The transition hash of each generation, from the first. */
   readonly hashes: readonly string[];
-  /** @returns undefined if neither the cluster nor this machine has it */
-  readonly find: (generation: number) => Promise<ValidatedManifest | undefined>;
+  /**
+   * Does not parse a stored copy, which takes far longer than reading it.
+   * @returns undefined if neither the cluster nor this machine has it
+   */
+  readonly read: (generation: number) => Promise<ManifestBytes | undefined>;
 }
+
+/** A manifest and its place in the history. */
+export interface EarlierManifest<Manifest> {
+  readonly generation: number;
+  readonly manifest: Manifest;
+}
+
+/** Bounds the time of a check that reads earlier manifests. */
+const SEARCHED_MAX = 256;
 
 /** @throws ClientError */
 export async function openHistory(
@@ -28,27 +42,34 @@ export async function openHistory(
   client: Client,
 ): Promise<ManifestHistory> {
   const { transitions, hashes } = (await client.getHistory()).history;
-  const find = async (generation: number): Promise<ValidatedManifest | undefined> => {
+  const read = async (generation: number): Promise<ManifestBytes | undefined> => {
     const digest = transitions[generation - 1]?.manifestDigest;
     if (digest === undefined) return undefined;
-    const stored = await readStored(pathOf(context, options, digest));
-    if (stored?.digest === digest) return stored;
+    const bytes = await readStored(pathOf(context, options, digest));
+    if (bytes !== undefined && manifestDigest(bytes, nodeCrypto) === digest) return { bytes };
     const [fetched] = await client.getManifests({ from: generation, to: generation });
     return fetched?.digest === digest ? fetched : undefined;
   };
-  return { hashes, find };
+  return { hashes, read };
 }
 
 /** @throws CliError CLI_MANIFEST_NOT_RETAINED; ClientError */
+export async function bytesAt(
+  { hashes, read }: ManifestHistory,
+  generation: number,
+): Promise<ManifestBytes> {
+  const manifest = await read(generation);
+  if (manifest !== undefined) return manifest;
+  const fields = { generation, latest: hashes.length };
+  throw new CliError('CLI_MANIFEST_NOT_RETAINED', { fields });
+}
+
+/** As `bytesAt`, parsed. */
 export async function manifestAt(
-  { hashes, find }: ManifestHistory,
+  history: ManifestHistory,
   generation: number,
 ): Promise<ValidatedManifest> {
-  const manifest = await find(generation);
-  if (manifest !== undefined) return manifest;
-  throw new CliError('CLI_MANIFEST_NOT_RETAINED', {
-    fields: { generation, latest: hashes.length },
-  });
+  return parseStored((await bytesAt(history, generation)).bytes);
 }
 
 /** @throws CliError CLI_USAGE unless the history has this generation */
@@ -58,19 +79,28 @@ export function generationIn({ hashes }: ManifestHistory, option: string, text: 
   throw wrongOption({ option, expected, found: text.slice(0, 80) });
 }
 
-/** The manifests before a generation, newest first, up to the first one that nobody has. */
-export async function* manifestsBefore(
-  { find }: ManifestHistory,
+/** The latest manifests before a generation, newest first, until one is not available. */
+export async function* bytesBefore(
+  { read }: ManifestHistory,
   end: number,
-): AsyncGenerator<{ readonly generation: number; readonly manifest: ValidatedManifest }> {
-  for (let generation = end - 1; generation >= 1; generation -= 1) {
-    const manifest = await find(generation);
+): AsyncGenerator<EarlierManifest<ManifestBytes>> {
+  for (let generation = end - 1; generation >= Math.max(1, end - SEARCHED_MAX); generation -= 1) {
+    const manifest = await read(generation);
     if (manifest === undefined) return;
     yield { generation, manifest };
   }
 }
 
-/** A failure is only reported, because the change has already taken effect. */
+/** As `bytesBefore`, parsed. */
+export async function* manifestsBefore(
+  history: ManifestHistory,
+  end: number,
+): AsyncGenerator<EarlierManifest<ValidatedManifest>> {
+  for await (const { generation, manifest } of bytesBefore(history, end))
+    yield { generation, manifest: parseStored(manifest.bytes) };
+}
+
+/** A failure is only reported, because the cluster has the manifest too. */
 export async function storeManifest(
   context: CommandContext,
   options: ClusterOptions,
@@ -88,8 +118,8 @@ function pathOf(context: CommandContext, options: ClusterOptions, digest: string
 }
 
 /** A missing or damaged file is no error, because the cluster may still have the manifest. */
-async function readStored(path: string): Promise<ValidatedManifest | undefined> {
+async function readStored(path: string): Promise<Uint8Array | undefined> {
   return await readFile(path)
-    .then((packed) => parseStored(gunzipSync(packed, { maxOutputLength: MANIFEST_BYTES_MAX })))
+    .then((packed) => gunzipSync(packed, { maxOutputLength: MANIFEST_BYTES_MAX }))
     .catch(() => undefined);
 }

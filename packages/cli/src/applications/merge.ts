@@ -64,17 +64,23 @@ export function withNamedApplications(
   next: ValidatedManifest,
   options: ClashOptions = {},
 ): ValidatedManifest {
-  const listed = new Set(applicationsOf(next));
-  const missing = applicationsOf(active).filter((name) => !listed.has(name));
-  if (missing.length === 0) return next;
-  if (listed.size > 0) {
-    throw new CliError('CLI_APPLICATION_DROPPED', { fields: { applications: missing.join(', ') } });
+  if (applicationsOf(next).length > 0 || applicationsOf(active).length === 0) {
+    refuseDropping(active, next);
+    return next;
   }
   const [before, given] = [contentsOf(active), contentsOf(next)];
   const keyBroker = next.keyBroker ?? active.keyBroker;
   const settings = { ...given.settings, ...(keyBroker && { keyBroker }) };
   const meshSettings = { ...before.meshSettings, ...given.meshSettings };
   return replace(active, undefined, { ...given, settings, meshSettings }, options);
+}
+
+/** @throws CliError CLI_APPLICATION_DROPPED if a whole manifest lacks an active application */
+export function refuseDropping(active: ValidatedManifest, next: ValidatedManifest): void {
+  const listed = new Set(applicationsOf(next));
+  const missing = applicationsOf(active).filter((name) => !listed.has(name));
+  if (missing.length === 0) return;
+  throw new CliError('CLI_APPLICATION_DROPPED', { fields: { applications: missing.join(', ') } });
 }
 
 /** @param next the new settings, and the new part of the application alone */

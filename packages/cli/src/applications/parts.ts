@@ -82,9 +82,12 @@ const NOT_IN_REVISION: ReadonlySet<string> = new Set([
   'evidence',
 ]);
 
-const parsed = new WeakMap<ValidatedManifest, Contents>();
+/** A manifest that was validated now, or when it was set. */
+export type ManifestBytes = Pick<ValidatedManifest, 'bytes'>;
 
-export function contentsOf(manifest: ValidatedManifest): Contents {
+const parsed = new WeakMap<ManifestBytes, Contents>();
+
+export function contentsOf(manifest: ManifestBytes): Contents {
   const known = parsed.get(manifest);
   if (known !== undefined) return known;
   const { workloads, mesh, ...settings } = JSON.parse(fromUtf8(manifest.bytes)) as Document;
@@ -115,7 +118,7 @@ export function documentOf(contents: Contents): Fields {
 }
 
 /** @param application undefined for the workloads that belong to none */
-export function partOf(manifest: ValidatedManifest, application: string | undefined): Part {
+export function partOf(manifest: ManifestBytes, application: string | undefined): Part {
   const all = contentsOf(manifest);
   const workloads = new Map(
     [...all.workloads].filter(([, one]) => one.application === application),

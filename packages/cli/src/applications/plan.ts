@@ -9,10 +9,10 @@ import { loosenedBy, measurementsOf, refuseDowngrades } from '../protections/dow
 import { adviceOnCalls, refuseForbiddenCalls } from './calls.ts';
 import { ADOPT, adviceOnOverlaps, clash } from './clashes.ts';
 import type { ManifestFile } from './file.ts';
-import { manifestsBefore, openHistory } from './history.ts';
+import { bytesBefore, manifestsBefore, openHistory } from './history.ts';
 import { isActive, withApplication, withNamedApplications } from './merge.ts';
 import { applicationsOf, changedApplications, otherSettings, ownerText } from './parts.ts';
-import { partOf, revisionOf } from './parts.ts';
+import { contentsOf, partOf, revisionOf, type ManifestBytes, type WorkloadJson } from './parts.ts';
 
 /** A cluster, and the command that is about to change it. */
 export interface Target<State extends Deployment = Deployment> {
@@ -133,18 +133,22 @@ async function refuseReverting(
   { context, options, client, deployment }: Target<SettledDeployment>,
   next: ValidatedManifest,
 ): Promise<void> {
-  const isAsIn = (manifest: ValidatedManifest, name: string): boolean =>
+  const isAsIn = (manifest: ManifestBytes, name: string): boolean =>
     isDeepStrictEqual(partOf(manifest, name), partOf(next, name));
   const changed = applicationsOf(next).filter((name) => !isAsIn(deployment.manifest, name));
   if (changed.length === 0) return;
   const history = await openHistory(context, options, client);
-  for await (const earlier of manifestsBefore(history, deployment.mark.generation)) {
+  for await (const earlier of bytesBefore(history, deployment.mark.generation)) {
     const application = changed.find((name) => isAsIn(earlier.manifest, name));
     if (application === undefined) continue;
     const message =
       'the manifest would return an application to an earlier generation; save the active one ' +
-      'with witan manifest and edit that, or use witan rollback';
-    const fields = { application, generation: earlier.generation };
+      'with witan manifest and edit that, use witan rollback, or insist with --previous';
+    const fields = {
+      application,
+      generation: earlier.generation,
+      latestTransition: deployment.transitionHash,
+    };
     throw new CliError('CLI_TRANSITION_STALE', message, { fields });
   }
 }
@@ -154,32 +158,29 @@ async function refuseInheriting(
   { context, options, client, deployment }: Target<SettledDeployment>,
   next: ValidatedManifest,
 ): Promise<void> {
-  const hasKeys = ({ secrets, encryptedVolumes, transitKeys }: Workload): boolean =>
-    secrets.length + encryptedVolumes.length + transitKeys.length > 0;
-  const added = [...next.workloads.values()].filter(
-    (one) =>
-      hasKeys(one) && !hasKeys(deployment.manifest.workloads.get(one.name) ?? withoutKeys(one)),
+  const active = contentsOf(deployment.manifest).workloads;
+  const open = new Map(
+    [...contentsOf(next).workloads].filter(
+      ([name, now]) => hasKeys(now) && !hasKeys(active.get(name)),
+    ),
   );
-  const open = new Set(added);
   if (open.size === 0) return;
   const history = await openHistory(context, options, client);
-  for await (const { generation, manifest } of manifestsBefore(
-    history,
-    deployment.mark.generation,
-  )) {
-    for (const workload of open) {
-      const former = manifest.workloads.get(workload.name);
-      if (former === undefined || !hasKeys(former)) continue;
-      open.delete(workload);
-      if (former.application === workload.application) continue;
-      throw clash(`workload ${former.name} of generation ${generation}`, former.application, ADOPT);
+  for await (const { generation, manifest } of bytesBefore(history, deployment.mark.generation)) {
+    for (const [name, { application }] of open) {
+      const former = contentsOf(manifest).workloads.get(name);
+      if (!hasKeys(former)) continue;
+      open.delete(name);
+      if (former?.application === application) continue;
+      throw clash(`workload ${name} of generation ${generation}`, former?.application, ADOPT);
     }
     if (open.size === 0) return;
   }
 }
 
-function withoutKeys(workload: Workload): Workload {
-  return { ...workload, secrets: [], encryptedVolumes: [], transitKeys: [] };
+function hasKeys(workload: WorkloadJson | undefined): boolean {
+  const lists = ['secrets', 'encryptedVolumes', 'transitKeys'].map((key) => workload?.[key] ?? []);
+  return lists.flat().length > 0;
 }
 
 /**

@@ -1,18 +1,17 @@
 /** The changes of one application, as typed functions. They print no result. */
-import type { SettledDeployment } from '@witan/client';
-import { ClientError } from '@witan/client';
+import { ClientError, type SettledDeployment } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import { submit, type UpdateOptions, type Updated } from '../approvals/submit.ts';
 import type { CommandContext } from '../context.ts';
+import { CliError } from '../errors.ts';
 import { unknownName } from '../unknown-name.ts';
 import { adviceOnCalls } from './calls.ts';
 import { readManifestFile } from './file.ts';
-import { generationIn, manifestAt, openHistory, type ManifestHistory } from './history.ts';
+import { bytesAt, generationIn, manifestAt, openHistory, type ManifestHistory } from './history.ts';
 import { isActive, withApplication } from './merge.ts';
 import { applicationsOf, initdataIn, NO_PART, partOf, revisionOf, type Part } from './parts.ts';
 import { checkApplication, checkedPlan, planFile } from './plan.ts';
 import type { FileOptions, Plan, Target } from './plan.ts';
-import { CliError } from '../errors.ts';
 
 export type { UpdateOptions, Updated };
 
@@ -114,7 +113,7 @@ async function previousGeneration(
   const now = partOf(active, application);
   const revision = revisionOf(now);
   for (let generation = mark.generation - 1; generation >= 1; generation -= 1) {
-    const part = partOf(await manifestAt(history, generation), application);
+    const part = partOf(await bytesAt(history, generation), application);
     const isOther = part.workloads.size > 0 && revisionOf(part) !== revision;
     if (isOther && !isActive(active, application, newestPods(part))) return generation;
     if (part.workloads.size === 0 && now.workloads.size > 0) break;
