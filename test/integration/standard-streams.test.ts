@@ -68,7 +68,7 @@ const COMPANIONS: readonly (readonly [RegExp, string])[] = [
   [/^backup /, '<file> backup'],
   [/^backup save /, '<file> another-backup'],
   [/^backup restore --(key|share|owner-key)/, '--accept-loss true'],
-  [/^(recover|backup restore) --owner-key/, '--manifest next.json'],
+  [/^backup restore --owner-key/, '--manifest next.json'],
   [/^backup extract /, '--out extracted'],
   [
     /^install /,
@@ -84,6 +84,7 @@ const NOT_REACHED = new RegExp(
     'cluster (?:remove|confirm) --(?:owner-key|prepare|attach)',
     'approve --(?:from-file|file|config|salt-file)',
     'approvals --out',
+    'recover --owner-key',
     'backup extract --(?:settings|reference-values-from)',
     'evidence verify --event-log',
     'floor identity --reference-values',
