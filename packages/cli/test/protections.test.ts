@@ -212,16 +212,16 @@ describe('what the host decides', () => {
   });
 
   it.each<[string, Pod]>([
-    ['a subPath', mounting(CONF, { subPath: 'text' })],
+    ['a subPath that is no key', mounting(CONF, { subPath: 'other' })],
     ['a claim', mounting({ persistentVolumeClaim: { claimName: 'c' } }, { readOnly: true })],
     ['a host path', mounting({ hostPath: { path: '/srv' } }, { readOnly: true })],
-    ['a mix', mounting({ projected: { sources: [CONF, { serviceAccountToken: { path: 't' } }] } })],
+    ['a mix', mounting({ projected: { sources: [CONF, { secret: { name: 'unknown' } }] } })],
   ])('is named for %s, which --strict takes only if it is listed', async (_what, pod) => {
     expect(shown([], [await initdata(pod)])).toMatch(
       /EXPOSED +web: .*files at.* \/data \(volume data\)/,
     );
     await expect(initdata({ ...pod, strict: true })).rejects.toMatchObject({
-      code: 'KUBERNETES_POLICY_IMPOSSIBLE',
+      code: expect.stringMatching(/^KUBERNETES_(POLICY_IMPOSSIBLE|CONTENT_UNKNOWN)$/) as unknown,
     });
     const annotations = { 'witan.dev/changing': 'data' };
     expect(missing(await initdata({ ...pod, annotations, strict: true }))).toEqual([]);

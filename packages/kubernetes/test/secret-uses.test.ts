@@ -49,7 +49,7 @@ function generated(text: string, settings: Partial<TransformSettings> = { images
   expect(transform(yaml, settings).yaml).toBe(yaml);
   const { initdata = new Uint8Array(), warnings = [], importedSecrets } = workloads[0] ?? {};
   const entries = readInitdata(initdata);
-  const { spec } = parseAllDocuments(yaml)[0]?.toJS() as { spec: PodSpec };
+  const { spec } = (parseAllDocuments(yaml)[0]?.toJS() ?? {}) as { spec: PodSpec };
   const measured = JSON.parse(entries.get('witan.json') ?? '') as { contents?: object };
   const pod = readPolicyRego(entries.get('policy.rego') ?? '')?.pod as PodPolicy;
   const files = Object.values(measured.contents ?? {}) as object[];
@@ -129,7 +129,10 @@ describe('a variable from a Secret', () => {
     expect(pod.containers['app']?.environment).toEqual(
       expect.arrayContaining(['user=guest', `password=${PLACEHOLDER}`]),
     );
-    expect(files.map(Object.keys).toSorted()).toEqual([['db/password'], ['db/user']]);
+    expect(files.map((one) => Object.keys(one).join()).toSorted()).toEqual([
+      'db/password',
+      'db/user',
+    ]);
     const replaced = generated(deployment({ envFrom, env: [{ name: 'password', value: 'none' }] }));
     expect(replaced.files).toEqual([]);
     const env = [{ name: 'password', value: '$(password)!' }];

@@ -45,8 +45,8 @@ function inject(pod: PodDraft): void {
 function injectInto(pod: PodDraft, container: InputContainer, keys: readonly string[]): void {
   const [isMain, isHook] = [keys.length === 0, keys[0] === 'lifecycle'];
   const owner = keys.reduce<Located<Fields>>((parent, key) => mapIn(parent, key), container);
-  const wordsIn = (key: string): string[] => optionalList(owner, key).map((item) => asText(item));
-  const before = wordsIn('command');
+  const before = optionalList(owner, 'command').map((item) => asText(item));
+  const args = optionalList(owner, 'args').map(({ value }) => String(value));
   // Kubernetes treats an empty `command` like a missing one.
   const own = parseLaunch(before)?.isFromImage === true ? [] : withoutLauncher(before);
   const variables = variablesToFill(container);
@@ -58,7 +58,7 @@ function injectInto(pod: PodDraft, container: InputContainer, keys: readonly str
     discardsOutput: pod.isEnforced && !pod.source.logs.has(container.value.name),
     files: filesToCheck(container),
     variables: [...variables.keys()],
-    fillsArguments: [...own, ...wordsIn('args')].map(expanded).some(hasPlaceholder),
+    fillsArguments: [...own, ...args].map(expanded).some(hasPlaceholder),
   };
   const start = launcherWords(steps, own.length === 0).map((word) =>
     isHook ? word : escaped(word),

@@ -13,7 +13,6 @@ import { keysIn, placeholderOf, variablesToFill } from '../launcher/placeholders
 import { VARIABLES_PATH, VARIABLES_PREFIX, type SecretKeyName } from '../launcher/placeholders.ts';
 import { HOST_PREFIX } from '../names.ts';
 import { textIn } from '../pods.ts';
-import { mountPathOf } from './volume-uses.ts';
 import { addMounts, reserved } from './injector.ts';
 import type { Injector, InputContainer, PodDraft } from './injector.ts';
 import { addMeasuredVolume } from './pinned-contents.ts';
@@ -101,7 +100,7 @@ function isRedefined(
 /** A container gets only its own keys. Containers with the same keys share a volume. */
 function mountKeys(pod: PodDraft, container: InputContainer, keys: readonly SecretKeyName[]): void {
   const mounts = optionalList(container, 'volumeMounts').map(asFields);
-  const taken = mounts.find((mount) => mountPathOf(mount) === VARIABLES_PATH);
+  const taken = mounts.find(({ value }) => value['mountPath'] === VARIABLES_PATH);
   if (taken !== undefined && !String(taken.value['name']).startsWith(VARIABLES_PREFIX)) {
     throw reserved(taken, 'a mount that Witan makes', `a volume at ${VARIABLES_PATH}`);
   }

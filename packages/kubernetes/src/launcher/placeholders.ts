@@ -3,7 +3,6 @@
  * copies it wherever `$(NAME)` refers to the variable, and the launcher replaces it in the guest.
  */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
-import { textIn } from '../pods.ts';
 import { expandStatic } from '../policy/expansion.ts';
 
 /** Where the launcher reads the values, each from the file SECRET/KEY. */
@@ -39,8 +38,10 @@ export function keysIn(text: string): readonly SecretKeyName[] {
 export function variablesToFill(container: Located<Fields>): ReadonlyMap<string, string> {
   const values = new Map<string, string>();
   for (const entry of optionalList(container, 'env').map(asFields)) {
-    const name = textIn(entry, 'name') ?? '';
-    const value = expandStatic(textIn(entry, 'value') ?? '', (other) => values.get(other));
+    const { name, value: text } = entry.value;
+    if (typeof name !== 'string') continue;
+    // The policy and the API server report values that are not strings.
+    const value = typeof text === 'string' ? expandStatic(text, (other) => values.get(other)) : '';
     if (hasPlaceholder(value)) values.set(name, value);
     else values.delete(name);
   }
