@@ -7,6 +7,7 @@ import { runtimeRsScenario } from '../vm/runtime-rs.ts';
 import { chartsScenario } from './charts.ts';
 import { closedGuestScenario } from './closed-guest.ts';
 import { killedInitializer, redirectedPull } from './hostile-host.ts';
+import { secretUsesScenario } from './secret-uses.ts';
 import { shopScenario } from './shop.ts';
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -14,6 +15,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   shop: shopScenario,
   'redirected-pull': redirectedPull,
   'killed-initializer': killedInitializer,
+  'secret-uses': secretUsesScenario,
   'policy-mutants': policyMutants,
   charts: chartsScenario,
   'vm-kernel-parameters': kernelParametersScenario,
