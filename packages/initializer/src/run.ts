@@ -8,6 +8,7 @@ import { configDigestFor, readConfigDigestUnverified } from '@witan/attestation'
 import { backoffMs, ClientError, isTrustFailure, pause } from '@witan/client';
 import { bytesEqual, CodedError, explainError, toHex } from '@witan/core';
 import { nodeRandom, systemClock } from '@witan/keys';
+import { MESH_RESOLVER_FILE } from '@witan/manifest';
 import { standaloneReportData } from '@witan/transport';
 import {
   allowsOldTdxKernel,
@@ -221,7 +222,7 @@ async function obtain(task: Task, shutdown: Shutdown): Promise<number> {
     }
     const first = await retry(task, (timeoutMs) => session.start(written, timeoutMs));
     if (typeof first === 'number') return isRenewer && signal.aborted ? EXIT_OK : first;
-    if (!isRenewer) await finish(settings);
+    if (!isRenewer) await finish(task);
     if (!(await waitForFiles(settings, signal, stderr))) return EXIT_GAVE_UP;
     if (settings.renew !== 'no') await session.keepRenewed(first, isRenewer);
     return EXIT_OK;
@@ -260,7 +261,8 @@ async function retry(
 }
 
 /** The last steps of a successful initialization. Application containers can start afterwards. */
-async function finish(settings: Settings): Promise<void> {
+async function finish({ settings, initdata }: Task): Promise<void> {
+  if (initdata.mesh) await writeOutput(placeOf(settings), [{ ...MESH_RESOLVER_FILE, mode: 0o444 }]);
   if (settings.launcher) await writeOutput(placeOf(settings), launcherFiles());
   await openGate(settings.outputDirectory);
 }

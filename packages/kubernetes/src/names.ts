@@ -21,8 +21,8 @@ export const HOST_PREFIX: string = 'witan-host-';
 export const TWIN_LABEL: string = 'witan.dev/headless-for';
 
 /**
- * Mounted at `/etc/hosts` and `/etc/resolv.conf` in the mesh. Both Kata runtimes bind a path below
- * `/proc` from the guest instead of copying it from the host; runtime-rs drops `/dev/null`. This
- * one holds an empty line unless the pod sets that sysctl. Files in `/sys` report a wrong size.
+ * Mounted at `/etc/hosts` in the mesh. Both Kata runtimes bind a path below `/proc` from the guest
+ * instead of copying it from the host; runtime-rs drops `/dev/null`. This one holds an empty line
+ * unless the pod sets that sysctl. Files in `/sys` report a wrong size.
  */
 export const EMPTY_GUEST_FILE: string = '/proc/sys/net/ipv4/ip_local_reserved_ports';

@@ -226,7 +226,8 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
   const { namespace, name, object } = pod;
   const { kind } = object;
   const configurations = settings.images ?? settings.entrypoints;
-  const source = sourceOf(pod, wishes, known.contentsIn(namespace), configurations);
+  const domain = settings.formerMesh?.clusterDomain;
+  const source = sourceOf(pod, wishes, known.contentsIn(namespace), configurations, domain);
   const isEnforced = settings.images !== undefined;
   const inputs = { settings, wishes, source, isEnforced, findClaim: known.claimsIn(namespace) };
   const findHeld = known.findHeldIn(namespace);

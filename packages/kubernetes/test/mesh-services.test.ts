@@ -126,6 +126,13 @@ it.each([
   expect([...mesh.services.values()].map((one) => one.headless)).toEqual([undefined, 'all-witan']);
 });
 
+it('a Service for the pods of the same node has no twin', () => {
+  const main = service('main', { selector: { app: 'db' }, internalTrafficPolicy: 'Local' });
+  expect(generate(DB, main).mesh.services.get('main.default')).toMatchObject({
+    headless: undefined,
+  });
+});
+
 describe('the names of pods', () => {
   const job = (spec: object, annotations = {}): object =>
     workload('Job', 'train', {

@@ -127,7 +127,10 @@ async function outside(stage: Stage): Promise<void> {
     await ranged.logged(`denied ranged -> ${target}`);
   }
   const dig = (question: string): Promise<string> => named.run(`dig +short ${question}`);
-  assert.equal(await dig('_mongodb._tcp.shop.db.example.com SRV'), '0 1 8443 a.db.example.com.');
+  // Like PyMongo. dnspython needs a name server in /etc/resolv.conf.
+  const srv = `dns.resolver.resolve("_mongodb._tcp.shop.db.example.com", "SRV")`;
+  const found = await named.run(`/usr/bin/python3 -c 'import dns.resolver; print(*${srv})'`);
+  assert.equal(found, '0 1 8443 a.db.example.com.');
   assert.equal(await dig('shop.db.example.com TXT'), '"replicaSet=shop"');
   assert.equal(await dig(`${MARKER}.example.com TXT _a._tcp.${MARKER}.example.com SRV`), '');
   assert.ok(![...questions].some((name) => name.includes('ledger')));

@@ -30,8 +30,8 @@ export function fileVolumeName(volume: string, subPath: string): string {
 }
 
 /** The path of a volume's file in the guest, outside all containers. */
-export function guestPathOf(volume: string): string {
-  return `${GUEST_VOLUMES}/${volume}/${FILE_NAME}`;
+export function guestPathOf(volume: string, file: string = FILE_NAME): string {
+  return `${GUEST_VOLUMES}/${volume}/${file}`;
 }
 
 /** The volume whose file a mount binds, if any. */

@@ -62,7 +62,10 @@ export function planService(
   const { name, namespace, spec } = service;
   const isHeadless = textIn(spec, 'clusterIP') === 'None';
   // A twin would not follow these, so the node has to choose the pod.
-  const needsClusterIp = isDynamic || textIn(spec, 'sessionAffinity') === 'ClientIP';
+  const needsClusterIp =
+    isDynamic ||
+    textIn(spec, 'sessionAffinity') === 'ClientIP' ||
+    textIn(spec, 'internalTrafficPolicy') === 'Local';
   const listed = optionalList(spec, 'ports')
     .map(asFields)
     .filter(isTcp)

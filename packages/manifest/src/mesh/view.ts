@@ -16,10 +16,6 @@ import { applicationServices, mayCallAnyPort, shareNames } from './application.t
 import { asFirstVersion } from './first-version.ts';
 import { meshJson } from './write.ts';
 
-export { addressRangeOf, egressCovers, isEgressName } from '../document/mesh-names.ts';
-export { qualifiedNames } from '../document/mesh-names.ts';
-export { isLabel } from '../document/names.ts';
-
 /** The format of excerpts that this build reads. Pods of Witan 0.2.0 read version 0. */
 export const MESH_VERSION: number = 1;
 
