@@ -6,12 +6,16 @@ import { withClient } from '../commands/cluster.ts';
 import type { CommandContext } from '../context.ts';
 import { openSigners } from '../owner-keys/signer.ts';
 import { SIMULATED_WARNING, table } from '../printer.ts';
+import { storedKeys } from '../workspace/stored.ts';
 import { readCalls } from './read.ts';
 import { gapsIn, openCalls, tightenCalls, workloadsOf, type TightenOptions } from './update.ts';
 
 /** @throws CliError, ClientError */
 export async function list(context: CommandContext, options: TightenOptions): Promise<void> {
-  const signers = await openSigners(context, options.ownerKey ?? []);
+  const signers = await openSigners(
+    context,
+    options.ownerKey ?? (await storedKeys(context, options)),
+  );
   const { deployment, observed } = await withClient(context, options, async (client) => {
     const found = await client.getDeployment();
     if (found.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');

@@ -40,6 +40,7 @@ import { describeReview, showReview } from '../protections/review.ts';
 import { contentOfProposal } from '../secrets/proposal.ts';
 import type { ValueOptions } from '../secrets/values.ts';
 import { nearestNames, unknownName } from '../unknown-name.ts';
+import { withStoredInitdata } from '../workspace/stored.ts';
 import { withClient } from './cluster.ts';
 
 export interface ApproveOptions extends ClusterOptions, SigningOptions, ValueOptions {
@@ -64,7 +65,8 @@ const WITHDRAWN_ELSEWHERE = '30d';
 type Manifest = ValidatedManifest;
 
 /** @throws CliError, ManifestError, KeysError before anything is sent; ClientError afterwards */
-export async function approve(context: CommandContext, options: ApproveOptions): Promise<void> {
+export async function approve(context: CommandContext, given: ApproveOptions): Promise<void> {
+  const options = await withStoredInitdata(context, given);
   const file =
     options.manifest === undefined ? undefined : await readManifestFile(options.manifest);
   const manifest = file?.manifest;

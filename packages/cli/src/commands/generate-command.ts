@@ -16,7 +16,7 @@ export function addGenerate(program: Command, run: RunCommand): void {
     .option('-R, --recursive', 'also read subdirectories')
     .option(
       '--reference-values <file>',
-      'expected measurements (default: witan-reference-values.json)',
+      'expected measurements (default: witan-reference-values.json, else those of the context)',
     )
     .option('--owner <file>', 'public key of an owner (repeatable)', list)
     .option(

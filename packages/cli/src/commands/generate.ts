@@ -71,6 +71,7 @@ import {
 import { minorOf } from '../kubernetes-version.ts';
 import { SIMULATED_WARNING, type Output } from '../printer.ts';
 import { Problems } from '../problems.ts';
+import { storedReferenceValues } from '../workspace/stored.ts';
 
 export interface GenerateOptions
   extends
@@ -88,7 +89,7 @@ export interface GenerateOptions
   readonly recursive?: boolean;
   /** Issuer of JWT-SVIDs; empty for none. Default: that of the active manifest. */
   readonly tokenIssuer?: string;
-  /** Default: `witan-reference-values.json`, if it exists. */
+  /** Default: `witan-reference-values.json` if it exists, else those of the context. */
   readonly referenceValues?: string;
   /** Writes nothing. */
   readonly dryRun?: boolean;
@@ -143,7 +144,7 @@ export async function generate(
 ): Promise<GenerateResult> {
   const isPrinted = options.out === '-';
   const out = await outputDirectory(context, options);
-  const valuesPath = await referenceValuesPath(options);
+  const valuesPath = await referenceValuesPath(context, options);
   const values = await readReferenceValues(valuesPath);
   const former = await readFormer(options);
   const manifestPath = join(out, 'manifest.json');
@@ -395,9 +396,15 @@ function endpointsIn({ coordinatorEndpoint }: GenerateOptions): readonly string[
   throw wrongOption(fields);
 }
 
-async function referenceValuesPath({ referenceValues }: GenerateOptions): Promise<string> {
+async function referenceValuesPath(
+  context: CommandContext,
+  options: GenerateOptions,
+): Promise<string> {
+  const { referenceValues } = options;
   if (referenceValues !== undefined) return referenceValues;
   if (await exists(REFERENCE_VALUES)) return REFERENCE_VALUES;
+  const stored = await storedReferenceValues(context, options);
+  if (stored !== undefined) return stored;
   const expected = `a file, or ${REFERENCE_VALUES} here; witan install writes it`;
   const fields = { option: '--reference-values', expected, found: 'nothing' };
   throw missingOption(fields);

@@ -47,7 +47,11 @@ function pathOf({ workspace }: Session, { namespace, release }: Helm): string {
 }
 
 /** @throws CliError CLI_HELM_BUSY, CLI_HELM_FAILED, CLI_KUBECTL_FAILED */
-export async function startRun(session: Session, helm: Helm, isDryRun: boolean): Promise<Start> {
+export async function startRun(
+  session: Session,
+  helm: Helm,
+  { isDryRun, isRollback = false }: { readonly isDryRun: boolean; readonly isRollback?: boolean },
+): Promise<Start> {
   const saved = await readFile(pathOf(session, helm), 'utf8')
     .then((text) => JSON.parse(text) as Progress)
     .catch(() => undefined);
@@ -62,7 +66,10 @@ export async function startRun(session: Session, helm: Helm, isDryRun: boolean):
   }
   const last = history.at(-1);
   const isOwn = saved && last && (await isMadeBy(session, helm, saved, last));
-  if (isOwn === true && last !== undefined && last.status !== 'deployed' && !isDryRun) {
+  if (isOwn === true && last !== undefined && last.status !== 'deployed') {
+    // A rollback needs the interrupted upgrade, in order to delete the objects that it has added.
+    if (isDryRun || (isRollback && saved?.target === undefined))
+      return { history, unfinished: saved, isApplied: false };
     session.steps.noteOnce(`Removing revision ${last.revision}, which was interrupted.`);
     await session.steps.kubectl(deletion(session, helm, last));
     return { history: history.slice(0, -1), unfinished: saved, isApplied: false };

@@ -12,8 +12,7 @@ import { switchToRecreate } from '../deploy/strategy.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { storeInitdata } from '../workspace/initdata.ts';
 import { wordsOf } from './arguments.ts';
-import type { Revision } from './client.ts';
-import { progressFor, startRun, tracked } from './progress.ts';
+import { progressFor, startRun, tracked, type Start } from './progress.ts';
 import { readRecord } from './record.ts';
 import { isHook, settle, withRelease, type Invocation, type ReleaseJob } from './release.ts';
 
@@ -25,10 +24,12 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
     const { session, helm, given, options, isDryRun } = job;
     const { steps } = session;
     const { release, namespace } = helm;
-    const start = await startRun(session, helm, isDryRun);
+    const start = await startRun(session, helm, { isDryRun, isRollback: true });
     const begun = progressFor(start, `rollback ${given.operands[1] ?? '0'}`);
-    const target = begun.target ?? chooseTarget(job, start.history);
-    const isApplied = start.isApplied && begun === start.unfinished;
+    const target = begun.target ?? chooseTarget(job, start);
+    const last = start.history.at(-1);
+    const isCurrent = last?.revision === target && last.status === 'deployed';
+    const isApplied = isCurrent || (start.isApplied && begun === start.unfinished);
     const record = await readRecord(helm, session.active, target);
     if (record === undefined)
       throw new CliError('CLI_HELM_REVISION_UNSIGNED', { fields: { release, revision: target } });
@@ -41,7 +42,11 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
     await storeInitdata(session.workspace.directory, objects);
     const regular = objects.filter((one) => !isHook(one));
     const plan = await planChanges(steps, isApplied ? [] : regular, options.recreate === true);
-    steps.noteOnce(`Release ${namespace}/${release} returns to revision ${target}.`);
+    const reason = start.history.length === 1 ? ', because it has no earlier one' : '';
+    const what = isCurrent
+      ? `stays at revision ${target}${reason}`
+      : `returns to revision ${target}`;
+    steps.noteOnce(`Release ${namespace}/${release} ${what}.`);
     const { allowDowngrade = false } = options;
     const signing = { ...signingOptions(session), to: String(record.generation), allowDowngrade };
     if (isDryRun) {
@@ -73,21 +78,27 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
   });
 }
 
-/** Unlike Helm, skips revisions that failed. @throws CliError CLI_USAGE */
-function chooseTarget({ helm, given }: ReleaseJob, history: readonly Revision[]): number {
-  const fields = { release: helm.release, namespace: helm.namespace };
-  if (history.length === 0)
-    throw new CliError('CLI_USAGE', 'the release does not exist', { fields });
+/**
+ * By default, the revision before the last change. Unlike Helm, it skips revisions that failed. It
+ * is the current one if an upgrade stopped before it reached Helm, or if there is no other.
+ *
+ * @throws CliError CLI_USAGE
+ */
+function chooseTarget({ helm, given }: ReleaseJob, start: Start): number {
+  const { history, unfinished, isApplied } = start;
   const [, wanted = '0'] = given.operands;
-  if (wanted !== '0') {
+  const usable = history.filter(({ status }) => ['superseded', 'deployed'].includes(status));
+  const [previous, current] = [usable.at(-2), usable.at(-1)];
+  if (wanted !== '0' && history.length > 0) {
     const found = history.find(({ revision }) => String(revision) === wanted);
     if (found !== undefined) return found.revision;
     const expected = `one of ${history.map(({ revision }) => revision).join(', ')}`;
     throw wrongOption({ option: 'REVISION', expected, found: wanted.slice(0, 20) });
   }
-  const earlier = history.slice(0, -1);
-  const previous = earlier.findLast(({ status }) => ['superseded', 'deployed'].includes(status));
-  if (previous !== undefined) return previous.revision;
-  const message = 'the release has no earlier revision; witan helm uninstall removes it';
-  throw new CliError('CLI_USAGE', message, { fields });
+  if (current === undefined) {
+    const fields = { release: helm.release, namespace: helm.namespace };
+    throw new CliError('CLI_USAGE', 'no revision of this release was ever deployed', { fields });
+  }
+  const isUnfinished = current !== history.at(-1) || (unfinished !== undefined && !isApplied);
+  return (isUnfinished ? current : (previous ?? current)).revision;
 }

@@ -84,7 +84,7 @@ export async function helmUpgrade(context: CommandContext, invocation: Invocatio
 async function prepare(job: ReleaseJob, verb: string): Promise<Prepared> {
   const { session, helm, given, options, scratch } = job;
   const { steps, active, workspace } = session;
-  const start = await startRun(session, helm, job.isDryRun);
+  const start = await startRun(session, helm, job);
   const live = start.history.at(-1)?.status === 'uninstalled' ? [] : start.history;
   checkVerb(job, verb, live.length > 0, start.isApplied);
   const current = live.findLast(({ status }) => status === 'deployed') ?? live.at(-1);

@@ -8,6 +8,7 @@ import {
 } from '@witan/client';
 import { epoch, fromUtf8, slotName, utf8 } from '@witan/core';
 import { approvalRule, type ValidatedManifest } from '@witan/manifest';
+import { storeManifest } from '../applications/history.ts';
 import { manifestChange, slotChange, type Change } from '../approvals/change.ts';
 import { sendEach } from '../approvals/one-by-one.ts';
 import { secondsOf } from '../approvals/signing.ts';
@@ -119,6 +120,7 @@ export class Owners {
     const path = join(this.#options.out, 'proposed-manifest.json');
     await writeOutput({ path, content: next.bytes });
     this.review(state, next, documents);
+    for (const one of [manifest, next]) await storeManifest(this.#context, this.#options, one);
     const change = manifestChange({ clusterId, previousTransition }, next, manifest);
     await this.#approve(state, change, `witan approve --manifest ${shellWord(path)} --key KEY`);
   }

@@ -8,6 +8,7 @@ import type { ClusterOptions, CommandContext } from '../context.ts';
 import { readContexts, type NamedCluster } from '../contexts/file.ts';
 import { settingsDirectory } from '../contexts/find.ts';
 import { exists } from '../files.ts';
+import { REFERENCE_VALUES } from '../install/file-names.ts';
 
 type Environment = Pick<CommandContext, 'env'>;
 
@@ -56,6 +57,16 @@ export async function storedKeys(
 ): Promise<readonly string[]> {
   const directory = await selectedDirectory(context, options);
   return directory === undefined ? [] : await keysIn(directory);
+}
+
+/** The reference values that are stored with the selected context, if any. */
+export async function storedReferenceValues(
+  context: Environment,
+  options: ClusterOptions,
+): Promise<string | undefined> {
+  const directory = await selectedDirectory(context, options);
+  const path = directory && join(directory, REFERENCE_VALUES);
+  return path !== undefined && (await exists(path)) ? path : undefined;
 }
 
 /** The options, with the selected context's directory among those that hold initdata. */
