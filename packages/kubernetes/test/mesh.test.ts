@@ -112,22 +112,6 @@ describe('the mesh section', () => {
     expect(transform(custom, MESH).mesh?.services.get('db.default')?.members).toEqual([]);
   });
 
-  it('proposes calls from arguments, and allows them with "auto"', () => {
-    expect(made.meshWarnings).toEqual([expect.stringContaining('add "cache:6379" to')]);
-    expect(sectionOf(SHOP.replace('db:5432', 'auto'))).toMatchObject({
-      workloads: { web: { calls: ['cache.default:6379'] } },
-    });
-  });
-
-  it('warns of a Service variable that the pod will not get', () => {
-    const using = SHOP.replace('--cache=redis://cache:6379/0', '$(CACHE_SERVICE_HOST)');
-    const warningsWith = (calls: string) => transform(using.replace('db:5432', calls), MESH);
-    expect(warningsWith('auto').meshWarnings).toEqual([
-      expect.stringContaining('uses CACHE_SERVICE_HOST'),
-    ]);
-    expect(warningsWith('cache:6379').meshWarnings).toEqual([]);
-  });
-
   it('takes calls from the object without changing the pod', () => {
     const annotated = '  name: web\n  annotations: {witan.dev/calls: cache.default.svc:6379}\n';
     const { mesh, workloads } = transform(SHOP.replace('  name: web\n', annotated), MESH);

@@ -15,7 +15,7 @@ export interface ApplicationCallInputs {
 }
 
 /** The value of `applicationCalls` for all workloads of the deployment. */
-export function applicationRule(inputs: ApplicationCallInputs): MeshWorkload['applicationCalls'] {
+function applicationRule(inputs: ApplicationCallInputs): MeshWorkload['applicationCalls'] {
   const isTightened = [...(inputs.former?.workloads.values() ?? [])].some(
     (one) => one.application === inputs.application && one.applicationCalls === 'listed',
   );
@@ -38,7 +38,7 @@ export function withApplicationCalls(
           '"witan calls tighten" adds those that it makes',
       );
     }
-    const observed = before?.observed ?? [];
+    const observed = applicationCalls === 'listed' ? (before?.observed ?? []) : [];
     const services = observed.filter((call) => targetsOfCall(mesh, call).length > 0);
     const pods = observed.filter((call) => mesh.workloads.has(call.name));
     return [
@@ -55,6 +55,7 @@ export function withApplicationCalls(
   return { ...mesh, workloads: new Map(workloads) };
 }
 
-function union(...lists: readonly (readonly MeshEndpoint[])[]): readonly MeshEndpoint[] {
+/** The distinct calls of several lists. */
+export function union(...lists: readonly (readonly MeshEndpoint[])[]): readonly MeshEndpoint[] {
   return [...new Map(lists.flat().map((call) => [endpointText(call), call])).values()];
 }

@@ -15,12 +15,13 @@ import { attempt, type Report } from '../report.ts';
 import type { SourceDocument } from '../yaml-source.ts';
 import { addressAllocator, type AddressOf } from './addresses.ts';
 import { checkPort, type MeshWishes } from './annotations.ts';
-import { applicationRule, withApplicationCalls } from './application-calls.ts';
+import { withApplicationCalls } from './application-calls.ts';
 import type { ApplicationCallInputs } from './application-calls.ts';
+import { withProposedCalls } from './missing-calls.ts';
 import { callersOf, externalCall } from './other-applications.ts';
 import { aliasOf, findService, leadsOutside, outsideAdvice } from './outside-services.ts';
 import { udpServiceNames, withExternalNames } from './outside-services.ts';
-import { proposeCalls, serviceOf, serviceVariables, type Services } from './proposals.ts';
+import { serviceOf, servicesNamed, type Services } from './proposals.ts';
 import { selectorOf, type Selection } from './selection.ts';
 import { planService, readService, twinOf } from './services.ts';
 import type { FoundService, NamedPod, PlannedService } from './services.ts';
@@ -78,7 +79,8 @@ export function planMesh(candidates: readonly Candidate[], inputs: MeshInputs): 
     const findCovered = coveredServices(known);
     const context = { ...inputs, ...planned, names, addressOf, findCovered, warnings };
     const workloads = new Map(members.map((one) => [one.name, workloadOf(one, context)]));
-    return withApplicationCalls({ ...known, workloads }, inputs, warnings);
+    const listed = withApplicationCalls({ ...known, workloads }, inputs, warnings);
+    return withProposedCalls(listed, { ...context, members });
   });
   return { mesh, twins, warnings };
 }
@@ -86,7 +88,7 @@ export function planMesh(candidates: readonly Candidate[], inputs: MeshInputs): 
 function planServices(
   candidates: readonly Candidate[],
   members: readonly Member[],
-  { objects, namespace, drafts, report }: MeshInputs,
+  { objects, namespace, contentsIn, drafts, report }: MeshInputs,
   warnings: string[],
 ): PlannedServices & Pick<MeshPlan, 'twins'> {
   const found = objects
@@ -97,8 +99,8 @@ function planServices(
   const twins: MeshPlan['twins'][number][] = [];
   const select = selectorOf(candidates, objects, namespace);
   const called = Map.groupBy(
-    members.flatMap(({ pod, wishes }) => wishes.calls.map(({ value }) => ({ ...value, pod }))),
-    ({ name, pod }) => serviceOf(byName, name, pod.namespace),
+    members.flatMap((one) => attempt(report, () => portsCalled(one, byName, contentsIn)) ?? []),
+    ({ service }) => service,
   );
   const plan = (service: FoundService): void => {
     const selection = select(service);
@@ -126,6 +128,27 @@ function planServices(
   return { services, found, outside, twins };
 }
 
+/** A headless Service gets every port at which it is called, even if no pod declares it. */
+function portsCalled(
+  member: Member,
+  services: ReadonlyMap<string, FoundService>,
+  contentsIn: MeshInputs['contentsIn'],
+): readonly { readonly service: FoundService | undefined; readonly port: number }[] {
+  const { pod, wishes } = member;
+  const named = wishes.allowsProposals
+    ? servicesNamed(member, services, contentsIn(pod.namespace))
+    : [];
+  return [
+    ...wishes.calls.map(({ value: { name, port } }) => ({
+      service: serviceOf(services, name, pod.namespace),
+      port,
+    })),
+    ...named.flatMap(({ found, port }) =>
+      port === undefined ? [] : { service: found.service, port },
+    ),
+  ];
+}
+
 function warningsOf(
   { name, namespace }: FoundService,
   { behind, roles }: Selection<Candidate>,
@@ -151,7 +174,7 @@ interface Context extends MeshInputs, PlannedServices {
 
 function workloadOf(member: Member, context: Context): MeshWorkload {
   const { name, pod, wishes } = member;
-  const { services, names, report } = context;
+  const { names, report } = context;
   const { namespace } = pod;
   const external = wishes.calls.flatMap(({ value }) => externalCall(value, context) ?? []);
   const externalCalls = [...new Map(external.map((call) => [endpointText(call), call])).values()];
@@ -159,17 +182,6 @@ function workloadOf(member: Member, context: Context): MeshWorkload {
     .filter(({ value }) => externalCall(value, context) === undefined)
     .flatMap((call) => attempt(report, () => resolveCall(call, namespace, context)) ?? []);
   const calls = new Map(listed.map((call) => [endpointText(call), call]));
-  const proposed = proposeCalls(member, services, context.contentsIn(namespace)).filter(
-    (call) => !calls.has(endpointText(call)),
-  );
-  if (wishes.allowsProposals) for (const call of proposed) calls.set(endpointText(call), call);
-  else if (proposed.length > 0 && applicationRule(context) !== 'any') {
-    const list = proposed.map((call) => endpointText(call).replace(`.${namespace}:`, ':'));
-    context.warnings.push(
-      `workload ${name} names Services that it may not call; to allow them, add ` +
-        `"${list.join(', ')}" to its annotation witan.dev/calls`,
-    );
-  }
   const callsPods = wishes.callsPods.flatMap(
     (call) => attempt(report, () => resolvePodCall(call, names)) ?? [],
   );
@@ -182,7 +194,6 @@ function workloadOf(member: Member, context: Context): MeshWorkload {
   const udpNames = [...new Set([...wishes.udpNames, ...(byPort ?? [])])].filter(
     (host) => !listed.some((call) => `${call.name}.svc` === host),
   );
-  context.warnings.push(...missingVariables(member, context));
   const { ingress, firewall } = wishes;
   const rules = { calls: [...calls.values()], callsPods, ingress, egress, udpNames, ...firewall };
   const unset = { application: undefined, applicationCalls: undefined, observed: [] };
@@ -209,18 +220,6 @@ function checkEgress(
   if (covered === undefined) return value;
   const expected = `a destination outside the mesh; the Service ${covered} needs witan.dev/calls`;
   throw invalid({ path, value: endpointText(value) }, expected);
-}
-
-/** The mesh turns service links off, and sets their variables only for the template's calls. */
-function missingVariables({ name, pod, wishes }: Member, context: Context): readonly string[] {
-  return [...serviceVariables(pod, context.contentsIn(pod.namespace))]
-    .filter(([, host]) => context.services.has(`${host}.${pod.namespace}`))
-    .filter(([, host]) => !wishes.templateCalls.some((call) => call.name === host))
-    .map(
-      ([variable, host]) =>
-        `workload ${name} uses ${variable}, which the mesh sets only if witan.dev/calls on the ` +
-        `pod template lists ${host}:PORT`,
-    );
 }
 
 function resolveCall(
