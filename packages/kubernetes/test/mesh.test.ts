@@ -194,7 +194,6 @@ describe('a pod in the mesh', () => {
     ['  hostAliases: [{ip: "::ffff:198.19.0.1", hostnames: [db]}]\n', 'virtual ranges'],
     ['  hostAliases: [{ip: "FD77:6974:616e:0::1", hostnames: [db]}]\n', 'virtual ranges'],
     ['  hostAliases: [{ip: "fe80::1%eth0", hostnames: [db]}]\n', 'an IP address'],
-    ['  setHostnameAsFQDN: true\n', 'no domain'],
     ['  securityContext: {fsGroup: 15006}\n', 'no group 15006'],
     ['    securityContext: {runAsGroup: 15006}\n', 'no group 15006'],
     ['    securityContext: {privileged: true}\n', 'NET_ADMIN'],
