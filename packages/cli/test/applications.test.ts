@@ -322,6 +322,9 @@ describe('rollback', () => {
     // That generation still accepted the pods that it replaced.
     expect(await sign('rollback', 'shop', '--to', '2')).toMatchObject(OK);
     expect(podsOf('orders')).toEqual(second);
+    const listed = await read('application', 'history', 'shop', '--json');
+    const transitions = [1, 2, 3, 5, 6, 7, 8].map((generation) => ({ generation }));
+    expect(JSON.parse(listed.stdout)).toMatchObject({ transitions });
     expect(await sign('rollback', 'blog', '--to', '1')).toMatchObject({ code: 2 });
     expect(await sign('rollback', 'blog', '--to', '99')).toMatchObject(failing(2, '1 to 8'));
   });

@@ -16,6 +16,17 @@ export function addApplications(program: Command, run: RunCommand): void {
     (options: RollbackOptions & JsonOption) =>
       run(options, async (context) => (await import('./commands.ts')).list(context, options)),
   );
+  const historyCommand = group
+    .command('history')
+    .description('list the generations that changed an application')
+    .argument('<application>', 'name of the application')
+    .option(...MANIFEST);
+  finish(withCluster(historyCommand), 'witan application history shop').action(
+    (application: string, options: RollbackOptions & JsonOption) =>
+      run(options, async (context) =>
+        (await import('../commands/history.ts')).history(context, { ...options, application }),
+      ),
+  );
   const addChange = (command: Command, verb: 'remove' | 'retire' | 'rollback', words: string) =>
     finish(withChange(command), `witan ${words} shop --owner-key alice.key.pem`).action(
       (name: string, options: RollbackOptions & JsonOption) =>

@@ -4,6 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { Client } from '@witan/client';
 import { describeError } from '@witan/core';
@@ -13,7 +14,7 @@ import { parseStored, type ClusterOptions, type CommandContext } from '../contex
 import { settingsDirectory } from '../contexts/find.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
-import type { ManifestBytes } from './parts.ts';
+import { NO_PART, partOf, type ManifestBytes, type Part } from './parts.ts';
 
 /** The manifests of a verified history, each read when it is needed. */
 export interface ManifestHistory {
@@ -98,6 +99,26 @@ export async function* manifestsBefore(
 ): AsyncGenerator<EarlierManifest<ValidatedManifest>> {
   for await (const { generation, manifest } of bytesBefore(history, end))
     yield { generation, manifest: parseStored(manifest.bytes) };
+}
+
+/**
+ * The generations that changed an application.
+ * @returns also the oldest generation whose manifest is available; earlier ones are unknown
+ */
+export async function generationsOf(
+  { hashes, read }: ManifestHistory,
+  application: string,
+): Promise<{ readonly changed: ReadonlySet<number>; readonly oldest: number }> {
+  const changed = new Set<number>();
+  let later: Part | undefined;
+  for (let generation = hashes.length; generation >= 0; generation -= 1) {
+    const manifest = await read(generation);
+    if (manifest === undefined && generation > 0) return { changed, oldest: generation + 1 };
+    const part = manifest === undefined ? NO_PART : partOf(manifest, application);
+    if (later !== undefined && !isDeepStrictEqual(part, later)) changed.add(generation + 1);
+    later = part;
+  }
+  return { changed, oldest: 1 };
 }
 
 /** A failure is only reported, because the cluster has the manifest too. */
