@@ -33,7 +33,8 @@ export interface PageOverview {
 }
 
 /** Text, or an element with its classes and children. Pages insert text as text. */
-export type PageNode = string | readonly [tag: string, classes: string, ...children: PageNode[]];
+export type PageNode = string | PageElement;
+type PageElement = readonly [string, string, ...PageNode[]];
 
 /** The first line of a page in a simulated cluster (I11). */
 export const SIMULATED_BANNER: string = 'SIMULATED TEE: no hardware protects this cluster.';

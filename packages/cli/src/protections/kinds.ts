@@ -85,11 +85,7 @@ const EXPOSED: readonly Row[] = [
   ['acpi', 'ACPI code', 'use a kernel that confines it, or measure with --disable-acpi-code'],
   ['devices', 'block devices', ENCRYPT],
   ['gpu', 'GPUs', 'attest the GPUs in the application'],
-  [
-    'sealed-variables',
-    'sealed variables',
-    'make the program refuse a value that is still sealed',
-  ],
+  ['sealed-variables', 'sealed variables', 'make the program refuse a value that is still sealed'],
   [
     'mesh',
     'traffic outside the mesh',
@@ -131,7 +127,7 @@ const SEVERITIES: readonly Severity[] = ['missing', 'exposed', 'minor', 'ok'];
 
 /** An id that is not listed comes first in the highest severity of its level. */
 export function kindOf({ id, level, text }: Protection): Omit<Kind, 'items'> & { rank: number } {
-  const highest = level === 'host' ? 'exposed' : level;
+  const highest: Severity = level === 'host' ? 'exposed' : level;
   for (const severity of level === 'host' ? (['minor', highest] as const) : [highest]) {
     const rank = ROWS[severity].findIndex(
       ([known, , , pattern]) => known === id && (pattern?.test(text) ?? true),
