@@ -42,6 +42,13 @@ const PODS = [
 ] as const;
 const NO_PODS = ['--no-pods', 'do not read the pods'] as const;
 
+/** For the commands that show denied calls. */
+const CALLS_KEY = [
+  '--owner-key <file>',
+  'key of an owner, to show denied calls (default: the key of the context)',
+] as const;
+const NO_CALLS = ['--no-calls', 'do not show denied calls'] as const;
+
 /** The whole command line. `commitOf` is called only to print the version. */
 export function createProgram(run: RunCommand, commitOf?: () => string): Command {
   const program = new Command('witan');
@@ -205,6 +212,8 @@ function addDoctor(program: Command, run: RunCommand): void {
       .option(...INITDATA)
       .option(...PODS)
       .option(...NO_PODS)
+      .option(...CALLS_KEY)
+      .option(...NO_CALLS)
       .option(...REFERENCE_VALUES),
   );
   finish(command, 'witan doctor --endpoint witan-0:7070,witan-1:7070').action(
@@ -224,6 +233,8 @@ function addDashboard(program: Command, run: RunCommand): void {
       .option(...INITDATA)
       .option(...PODS)
       .option(...NO_PODS)
+      .option(...CALLS_KEY)
+      .option(...NO_CALLS)
       .option('--port <port>', 'port on 127.0.0.1; 0 for any free port', '7071'),
   );
   finish(command, 'witan dashboard --endpoint kubernetes:shop').action(

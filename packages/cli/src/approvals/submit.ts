@@ -161,9 +161,10 @@ async function carryOut(attempt: Attempt, plan: Plan): Promise<Updated> {
   const diff = active === undefined ? 'First manifest of this cluster.\n' : describeDiff(changes);
   context.printer.note(diff + warnUnrecoverable(manifest));
   showReview(context, review);
-  await showQuorum(attempt, manifest);
+  const refusal = await showQuorum(attempt, manifest);
   if (options.dryRun === true) {
     await rehearseUpdate(attempt, manifest, keys);
+    if (refusal !== undefined) throw refusal;
     return { ...dryRunOf(deployment, changes), manifest, review };
   }
   await confirmRemoval(attempt, plan);
@@ -249,15 +250,15 @@ async function rehearseUpdate(
   });
 }
 
-/** Names the replicas that the manifest excludes. A dry run fails if the leader would refuse it. */
+/** Names the replicas that the manifest excludes. @returns the leader's likely refusal */
 async function showQuorum(
-  { context, options, client, deployment }: Attempt,
+  { context, client, deployment }: Attempt,
   manifest: ValidatedManifest,
-): Promise<void> {
-  if (deployment.kind === 'founded') return;
+): Promise<CliError | undefined> {
+  if (deployment.kind === 'founded') return undefined;
   const { note, refusal } = await previewQuorum(client, deployment, manifest);
   context.printer.note(note);
-  if (options.dryRun === true && refusal !== undefined) throw refusal;
+  return refusal;
 }
 
 /** A second approval of one owner adds nothing, and would only make the request longer. */

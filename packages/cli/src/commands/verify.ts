@@ -29,6 +29,7 @@ import {
   type Review,
 } from '../protections/review.ts';
 import { describeRecoveries, ownerNames, recoveriesToJson } from '../recoveries.ts';
+import { withStoredInitdata } from '../workspace/stored.ts';
 import { requireVerified, trusted, type TrustOptions } from './trust.ts';
 
 /** Options of `witan verify`. */
@@ -48,7 +49,7 @@ export interface VerifyOptions extends TrustOptions, Pick<DocumentOptions, 'init
  *   printed
  */
 export async function verify(context: CommandContext, options: VerifyOptions): Promise<void> {
-  const documents = await readDocuments(options);
+  const documents = await readDocuments(await withStoredInitdata(context, options));
   const trust = await trusted(context, options);
   const { client, expected, application, pinned } = trust;
   const known = expected ?? (pinned === undefined ? undefined : parseStored(pinned.manifest));
@@ -83,7 +84,9 @@ export async function verify(context: CommandContext, options: VerifyOptions): P
     // Loaded lazily, because most runs write no report.
     const { verdictPage } = await import('./verdict-page.ts');
     const { diagnoseActive } = await import('../doctor/applications.ts');
-    const all = checked.ok ? await diagnoseActive(context, options, client, statuses) : undefined;
+    const all = checked.ok
+      ? await diagnoseActive(context, options, { client, answers: statuses })
+      : undefined;
     const { name = '' } = application ?? {};
     const page = verdictPage(report, {
       findings: all?.findings.filter((one) => name === '' || (one.application ?? name) === name),

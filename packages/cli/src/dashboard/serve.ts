@@ -6,9 +6,11 @@ import type { CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { trusted, type TrustOptions } from '../commands/trust.ts';
 import { surroundingsOf, type ApplicationOptions } from '../doctor/applications.ts';
+import { ownerKeyOf, type CallOptions } from '../doctor/calls.ts';
 import { stateOf } from './state.ts';
 
-export interface DashboardOptions extends TrustOptions, Omit<ApplicationOptions, 'manifest'> {
+export interface DashboardOptions
+  extends TrustOptions, CallOptions, Omit<ApplicationOptions, 'manifest'> {
   readonly port: string;
 }
 
@@ -28,7 +30,12 @@ export async function dashboard(context: CommandContext, options: DashboardOptio
   if (!Number.isInteger(port) || port < 0 || port > 65_535) {
     throw wrongOption({ option: '--port', expected: '0 to 65535', found: options.port });
   }
-  const surroundings = cached(SURROUNDINGS_FRESH_MS, () => surroundingsOf(context, options));
+  const openKey = ownerKeyOf(context, options);
+  const surroundings = cached(SURROUNDINGS_FRESH_MS, () =>
+    surroundingsOf(context, options, openKey),
+  );
+  // A passphrase or a wrong option is dealt with now, and not when the page is first opened.
+  await openKey?.();
   await surroundings();
   const { client } = await trusted(context, options);
   const server = dashboardServer(async () => stateOf(client, await surroundings()));

@@ -8,6 +8,8 @@ import { findTarget } from '../contexts/find.ts';
 import { isKubernetesEndpoint } from '../kubernetes/pods.ts';
 import { stepOf } from '../next-steps.ts';
 import { readDocuments, type DocumentOptions, type Documents } from '../protections/documents.ts';
+import { withStoredInitdata } from '../workspace/stored.ts';
+import { callFindings, type OpenKey } from './calls.ts';
 import type { Finding } from './findings.ts';
 import { readPods, type LivePods } from './kubernetes.ts';
 import { workloadWith } from './origins.ts';
@@ -27,6 +29,8 @@ export interface Surroundings {
   readonly endpoints: readonly string[];
   /** Absent if Kubernetes is not asked. */
   readonly readPods?: (namespaces: readonly string[]) => Promise<LivePods>;
+  /** Absent if denied calls are not shown. */
+  readonly openKey?: OpenKey | undefined;
 }
 
 /** The findings, and the initdata that was found in files and pods. */
@@ -39,12 +43,14 @@ export interface ApplicationDiagnosis {
 export async function surroundingsOf(
   context: CommandContext,
   options: ApplicationOptions,
+  openKey?: OpenKey,
 ): Promise<Surroundings> {
   const target = await findTarget(context, options);
   const asksKubernetes = options.pods ?? target.endpoints.some(isKubernetesEndpoint);
   let pods: Promise<LivePods> | undefined;
   return {
-    documents: await readDocuments(options),
+    openKey,
+    documents: await readDocuments(await withStoredInitdata(context, options)),
     endpoints: await endpointsOf(context, options),
     ...(asksKubernetes && { readPods: (namespaces) => (pods ??= readPods(context, namespaces)) }),
   };
@@ -54,14 +60,21 @@ export async function surroundingsOf(
 export async function diagnoseActive(
   context: CommandContext,
   options: ApplicationOptions,
-  client: Client,
-  answers: readonly EndpointStatus[],
+  {
+    client,
+    answers,
+    openKey,
+  }: {
+    readonly client: Client;
+    readonly answers: readonly EndpointStatus[];
+    readonly openKey?: OpenKey | undefined;
+  },
 ): Promise<{ readonly findings: readonly Finding[]; readonly applications?: readonly string[] }> {
   try {
     const deployment = await client.getDeployment();
     if (deployment.kind === 'founded') return { findings: [] };
     const statuses = answers.flatMap((one) => (one.kind === 'ok' ? [one.status] : []));
-    const surroundings = await surroundingsOf(context, options);
+    const surroundings = await surroundingsOf(context, options, openKey);
     const { findings } = await diagnoseApplications(client, deployment, statuses, surroundings);
     const workloads = [...deployment.manifest.workloads.values()];
     return { findings, applications: workloads.flatMap(({ application }) => application ?? []) };
@@ -85,10 +98,12 @@ export async function diagnoseApplications(
   const namespaces = [...active.workloads.values()].flatMap(
     (one) => namespaceOf(one, active) ?? [],
   );
-  const [live, pending, secrets] = await Promise.all([
+  const { openKey } = surroundings;
+  const [live, pending, secrets, calls = []] = await Promise.all([
     attempt('pods', surroundings.readPods?.([...new Set(namespaces)])),
     attempt('approvals', readPending(client)),
     attempt('secrets', client.listSecrets()),
+    attempt('calls', openKey && callFindings(client, deployment, openKey)),
   ]);
   const pods = activePods(live?.pods ?? []);
   const ofPods = pods.flatMap(({ initdata }) =>
@@ -119,6 +134,7 @@ export async function diagnoseApplications(
   const findings = [
     ...compared,
     ...refusalFindings(others, manifests),
+    ...calls,
     ...(secrets === undefined ? [] : secretFindings(secrets, active)),
     ...approvalFindings(changes, active, proposed),
     ...skipped,
@@ -136,8 +152,8 @@ function notCompared(surroundings: Surroundings): readonly Finding[] {
 function skip(check: string, error: unknown): readonly Finding[] {
   if (!(error instanceof CodedError)) throw error;
   if (error instanceof ClientError && error.fields['status'] === 'UNIMPLEMENTED') return [];
-  const found = `not checked: ${describeError(error)}`;
-  return [{ check, state: 'warning', found, next: stepOf(error) }];
+  const found = `cannot check ${check}: ${describeError(error)}`;
+  return [{ check: 'skipped', state: 'warning', found, next: stepOf(error) }];
 }
 
 async function readPending(client: Client): Promise<{

@@ -12,11 +12,12 @@ import { appraiseMembers, type MemberAppraisal } from '../member-appraisal.ts';
 import { stepOf } from '../next-steps.ts';
 import { table } from '../printer.ts';
 import { diagnoseActive, type ApplicationOptions } from './applications.ts';
+import { ownerKeyOf, type CallOptions } from './calls.ts';
 import { findingsOf, unreachable, type Finding } from './findings.ts';
 import { firmwareFindings } from './firmware.ts';
 
 /** Options of `witan doctor`. */
-export type DoctorOptions = StatusOptions & ApplicationOptions;
+export type DoctorOptions = StatusOptions & ApplicationOptions & CallOptions;
 
 const PROBE_MS = 3_000;
 
@@ -103,7 +104,11 @@ async function diagnoseCluster(
       );
       if (!isServing) return { findings };
       const firmware = await diagnoseFirmware(context, options, client);
-      const pods = await diagnoseActive(context, options, client, answers);
+      const pods = await diagnoseActive(context, options, {
+        client,
+        answers,
+        openKey: ownerKeyOf(context, options),
+      });
       return {
         ...firmware,
         ...pods,

@@ -1,6 +1,6 @@
 /** The options of `witan upgrade` and `witan scale`, for commander. */
 import type { Command } from 'commander';
-import { CONFIG_DIR, finish, INITDATA, list, MANIFEST } from '../options.ts';
+import { CONFIG_DIR, finish, INITDATA, VERBOSE, list, MANIFEST } from '../options.ts';
 import type { JsonOption, RunCommand } from '../options.ts';
 import type { SimulatedTee } from '../run.ts';
 import type { GivenOptions } from './upgrade.ts';
@@ -72,6 +72,7 @@ function withCommon(command: Command): Command {
       'directory for the manifests and the YAML (default: witan-upgrade, or one of the context)',
     )
     .option(...INITDATA)
+    .option(...VERBOSE)
     .option('--skip-pod-check', 'continue although some pods may refuse the new Coordinators')
     .option(...MANIFEST)
     .option(
