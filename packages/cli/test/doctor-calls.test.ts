@@ -21,7 +21,8 @@ it('lists denied calls by application, and asks for them only with an owner’s 
   const listCalls = vi.fn<Client['listCalls']>(() =>
     Promise.resolve({ calls, sinceMs: 0, missingSlots: [] }),
   );
-  const context = { env: { WITAN_CONFIG_HOME: desk.path('config') } } as unknown as CommandContext;
+  const env = { WITAN_CONFIG_HOME: desk.path('config') };
+  const context = { env, heldTo: {} } as unknown as CommandContext;
   const findingsWith = async (options: Parameters<typeof ownerKeyOf>[1]) => {
     const openKey = ownerKeyOf(context, options);
     const cluster = { clusterId: 'c'.repeat(64) as ClusterId, manifest };

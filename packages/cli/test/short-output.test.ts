@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describeDiff, withoutRepeats } from '../src/approvals/changes.ts';
 import { summarizeReview } from '../src/protections/describe.ts';
 import { kindOf } from '../src/protections/kinds.ts';
 import type { Protection, Review } from '../src/protections/list.ts';
@@ -127,4 +128,18 @@ it('has a remedy for every missing protection in the manual', () => {
   expect(ids.length).toBeGreaterThan(30);
   const item = { level: 'missing', text: '', subjects: [], isNew: false } as const;
   expect(ids.filter((id) => kindOf({ ...item, id }).remedy === '')).toEqual([]);
+});
+
+it('abbreviates only what added workloads repeat', () => {
+  const added = (name: string, measurement: string, dnsNames: readonly string[]) => {
+    const after = { referenceValues: [{ measurement, hostData: name }], dnsNames };
+    return { kind: 'added', path: `workloads.${name}`, after } as const;
+  };
+  const names = ['b', 'b.shop', 'b.shop.svc', 'b.shop.svc.cluster.local', 'bank.example'];
+  const changes = [added('a', '1', []), added('b', '1', names), added('c', '2', names.slice(1))];
+  const [, a, b, c] = describeDiff(withoutRepeats(changes)).split('\n');
+  expect(a).toContain('"measurement":"1"');
+  expect(b).toContain('as in workloads.a');
+  expect(b).toContain('["bank.example","b[.shop[.svc[.cluster.local]]]"]');
+  expect(c).toContain(JSON.stringify(changes[2]?.after));
 });

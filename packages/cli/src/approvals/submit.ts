@@ -28,8 +28,9 @@ import { openSigners, type Signer } from '../owner-keys/signer.ts';
 import { readDocuments } from '../protections/documents.ts';
 import { showReview, type Review } from '../protections/review.ts';
 import { sharesDirectory } from '../share-files.ts';
+import { storedKeys, withStoredInitdata } from '../workspace/stored.ts';
 import { manifestChange } from './change.ts';
-import { describeDiff, refuseLockout } from './changes.ts';
+import { describeDiff, refuseLockout, withoutRepeats } from './changes.ts';
 import { sendEach } from './one-by-one.ts';
 import { dryRunOf, pendingOf, setOf, unchangedOf, type Outcome } from './outcomes.ts';
 import { secondsOf } from './signing.ts';
@@ -48,7 +49,7 @@ export interface UpdateOptions extends ClusterOptions {
   readonly allowNoUpdates?: boolean;
   /** Further directories with initdata. */
   readonly initdata?: readonly string[];
-  /** Shows what would change, sends nothing, and needs no keys. */
+  /** Runs every check and shows the change, but makes none. Needs no keys. */
   readonly dryRun?: boolean;
   /** Does not ask before workloads are removed. */
   readonly yes?: boolean;
@@ -83,15 +84,17 @@ const WAITING = '7d';
  */
 export async function submit(
   context: CommandContext,
-  options: UpdateOptions,
+  asked: UpdateOptions,
   file: ManifestFile | undefined,
   planFor: (target: Target & Pick<Attempt, 'signers'>) => Promise<Plan>,
 ): Promise<Updated> {
+  const options = await withStoredInitdata(context, asked);
   if (file !== undefined && file.application === undefined)
     refuseLockout(file.manifest, options.allowNoUpdates);
   const pinned = await pinnedDeployment(context, options);
   const given = await readApprovals(options.approval ?? []);
-  const signers = await openSigners(context, options.ownerKey ?? []);
+  const keys = options.ownerKey ?? (given.length > 0 ? [] : await storedKeys(context, options));
+  const signers = await openSigners(context, keys);
   // Check the keys before connecting; they are checked again against the active manifest.
   const known = pinned === undefined ? file?.manifest : parseStored(pinned.manifest);
   if (known !== undefined) checkSigners({ options, signers, given }, known);
@@ -158,7 +161,8 @@ async function carryOut(attempt: Attempt, plan: Plan): Promise<Updated> {
     return { ...unchangedOf(deployment), manifest, review };
   }
   const changes = active === undefined ? [] : diffManifests(active, manifest);
-  const diff = active === undefined ? 'First manifest of this cluster.\n' : describeDiff(changes);
+  const shown = context.printer.isVerbose ? changes : withoutRepeats(changes);
+  const diff = active === undefined ? 'First manifest of this cluster.\n' : describeDiff(shown);
   context.printer.note(diff + warnUnrecoverable(manifest));
   showReview(context, review);
   const refusal = await showQuorum(attempt, manifest);

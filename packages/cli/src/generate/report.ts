@@ -4,6 +4,9 @@ import { table } from '../printer.ts';
 import { describeMachine, type SizedWorkload } from './machines.ts';
 import type { Owner, Ownership } from './owners.ts';
 
+/** A longer list of secrets is only counted in the table. */
+const SECRETS_CHARS_MAX = 32;
+
 /** Files that were written. */
 export interface Written {
   readonly manifest: string;
@@ -22,7 +25,7 @@ export function describeResult(
   const rows = workloads.map(({ name, object, dnsNames, ipAddresses, hostData, ...rest }) => [
     `  ${name}`,
     object,
-    `${dnsNames.length + ipAddresses.length} names`,
+    counted(dnsNames.length + ipAddresses.length, 'name'),
     describeSecrets([...rest.secrets, ...rest.importedSecrets]),
     `${hostData.slice(0, 16)}…`,
     describeMachine(rest.machine),
@@ -67,5 +70,11 @@ function describeOwners({ owners, thresholds }: Ownership): string {
 }
 
 function describeSecrets(names: readonly string[]): string {
-  return names.length === 0 ? 'no secrets' : `secrets: ${names.join(', ')}`;
+  if (names.length === 0) return 'no secrets';
+  const list = names.join(', ');
+  return list.length > SECRETS_CHARS_MAX ? counted(names.length, 'secret') : `secrets: ${list}`;
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }

@@ -9,6 +9,7 @@ const REPEATED: readonly RegExp[] = [
   /the host sees the environment variables/,
   /are measured; if the chart generates them/,
   /sets runAsUser only/,
+  /which may be a hash of a held Secret/,
   /are lost with a confidential pod/,
 ];
 

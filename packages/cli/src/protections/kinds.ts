@@ -21,7 +21,6 @@ export interface Kind {
 type Row = readonly [id: string, label: string, remedy: string, text?: RegExp];
 
 const AGAIN = 'generate again with this release, roll out, and retire the old pods';
-const HOLD = 'hold the Secrets in Witan with --hold-secrets';
 const ENCRYPT = 'set the annotation witan.dev/encrypted-volumes';
 const ONLY_TOKEN =
   /^container [\w-]+: [a-z ]+ \/var\/run\/secrets\/kubernetes\.io\/serviceaccount$/;
@@ -79,8 +78,17 @@ const MISSING: readonly Row[] = [
 ];
 
 const EXPOSED: readonly Row[] = [
-  ['files', 'files from the host', `${HOLD}, and encrypt claims with witan.dev/encrypted-volumes`],
-  ['variables', 'variables from the host', HOLD],
+  [
+    'files',
+    'files from the host',
+    'for a Secret, use --hold-secrets; for a claim, witan.dev/encrypted-volumes',
+  ],
+  [
+    'variables',
+    'variables from the host',
+    'for a Secret, use --hold-secrets; treat pod fields such as the address as untrusted',
+  ],
+  ['checked-files', 'single files', 'mount the volume as a directory'],
   ['attestation-agent', 'attestation agent', 'compare the launch record'],
   ['acpi', 'ACPI code', 'use a kernel that confines it, or measure with --disable-acpi-code'],
   ['devices', 'block devices', ENCRYPT],

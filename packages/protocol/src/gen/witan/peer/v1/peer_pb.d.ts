@@ -1333,14 +1333,14 @@ export declare type LogExtent = Message<"witan.peer.v1.LogExtent"> & {
    *
    * @generated from field: repeated witan.peer.v1.LogExtent.Voter voters = 9;
    */
-  voters: HeldState_Voter[];
+  voters: LogExtent_Voter[];
 
   /**
    * The outgoing half of a joint one.
    *
    * @generated from field: repeated witan.peer.v1.LogExtent.Voter voters_outgoing = 10;
    */
-  votersOutgoing: HeldState_Voter[];
+  votersOutgoing: LogExtent_Voter[];
 
   /**
    * Number of the seed in force at its end; 0 and 1 for the founding's.
@@ -1359,16 +1359,16 @@ export declare type LogExtent = Message<"witan.peer.v1.LogExtent"> & {
 
 /**
  * Describes the message witan.peer.v1.LogExtent.
- * Use `create(HeldStateSchema)` to create a new message.
+ * Use `create(LogExtentSchema)` to create a new message.
  */
-export declare const HeldStateSchema: GenMessage<LogExtent>;
+export declare const LogExtentSchema: GenMessage<LogExtent>;
 
 /**
  * A voter of a configuration.
  *
  * @generated from message witan.peer.v1.LogExtent.Voter
  */
-export declare type HeldState_Voter = Message<"witan.peer.v1.LogExtent.Voter"> & {
+export declare type LogExtent_Voter = Message<"witan.peer.v1.LogExtent.Voter"> & {
   /**
    * Its slot.
    *
@@ -1386,9 +1386,9 @@ export declare type HeldState_Voter = Message<"witan.peer.v1.LogExtent.Voter"> &
 
 /**
  * Describes the message witan.peer.v1.LogExtent.Voter.
- * Use `create(HeldState_VoterSchema)` to create a new message.
+ * Use `create(LogExtent_VoterSchema)` to create a new message.
  */
-export declare const HeldState_VoterSchema: GenMessage<HeldState_Voter>;
+export declare const LogExtent_VoterSchema: GenMessage<LogExtent_Voter>;
 
 /**
  * The next seed of a cluster.
