@@ -5,6 +5,8 @@ import type { Json } from '../printer.ts';
 export interface Output {
   readonly CallList: { readonly "ok": boolean; readonly "simulated": boolean; readonly "clusterId": string; readonly "since": string; readonly "carried": readonly ({ readonly "workload": string; readonly "kind": string; readonly "target": string })[]; readonly "denied": readonly ({ readonly "workload": string; readonly "kind": "connection" | "lookup" | "ingress"; readonly "target": string; readonly "reported": string; readonly "fix": string })[]; readonly "gaps": readonly (string)[] };
 
+  readonly ApplicationHistory: Output['History'];
+
   readonly ApplicationList: { readonly "ok": boolean; readonly "simulated": boolean; readonly "clusterId": string; readonly "generation": number; readonly "applications": readonly ({ readonly "name": string; readonly "workloads": readonly (string)[]; readonly "services": readonly (string)[]; readonly "rollingOut": readonly (string)[] })[]; readonly "unnamed": readonly (string)[] };
 
   readonly Rollback: Output['Set'];
