@@ -5,6 +5,7 @@ import { inspect, parseArgs } from 'node:util';
 import { startCapture } from './host.ts';
 import { enterNamespaces, findProgram } from './machine.ts';
 import { APPLICATIONS } from './scenarios/applications.ts';
+import { CALLS } from './scenarios/calls.ts';
 import { CHANGES } from './scenarios/changes.ts';
 import { EXCEPTIONS } from './scenarios/exceptions.ts';
 import { FAILURES } from './scenarios/failures.ts';
@@ -19,6 +20,7 @@ const SCENARIOS = {
   ...HOSTILE_HOST,
   ...FAILURES,
   ...EXCEPTIONS,
+  ...CALLS,
   ...CHANGES,
   ...APPLICATIONS,
 };

@@ -21,6 +21,8 @@ export interface WorkloadPlan {
   /** `SERVICE:PORT`. */
   readonly calls?: readonly string[];
   readonly callsPods?: readonly string[];
+  /** Gives it the rule for its whole application. */
+  readonly callsAny?: boolean;
   readonly ingress?: readonly { readonly port: number; readonly mode: 'open' | 'tls' }[];
   readonly egress?: readonly string[];
   readonly udpNames?: readonly string[];
@@ -246,6 +248,7 @@ export class Stage {
         calls: plan.calls?.map((call) => call.replace(':', `.${NAMESPACE}:`)),
         externalCalls: plan.externalCalls?.map((call) => call.replace(':', `.${NAMESPACE}:`)),
         callsPods: plan.callsPods,
+        applicationCalls: plan.callsAny === true ? 'any' : undefined,
         ingress: plan.ingress,
         egress: plan.egress,
         udpNames: plan.udpNames,

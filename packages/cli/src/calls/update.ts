@@ -39,9 +39,7 @@ export function tightenCalls(context: CommandContext, options: TightenOptions): 
     await sleep(Math.max(0, reportedAtMs - performance.now()));
     const observed = await readCalls(client, signers, deployment);
     const gaps = gapsIn(observed, workloads);
-    if (gaps.length > 0 && options.allowIncomplete !== true) {
-      throw new CliError('CLI_CALLS_INCOMPLETE', { fields: { found: gaps.join('; ') } });
-    }
+    if (options.allowIncomplete !== true) requireComplete(gaps);
     const kinds = ['service', 'pod', ...(options.addDenied === true ? ['connection'] : [])];
     const calls = observed.calls.filter(({ kind }) => kinds.includes(kind));
     const since = new Date(observed.sinceMs).toISOString();
@@ -62,6 +60,12 @@ export function openCalls(context: CommandContext, options: TightenOptions): Pro
     const manifest = opened(deployment.manifest, application);
     return await Promise.resolve({ manifest, application, advice: [] });
   });
+}
+
+/** @throws CliError CLI_CALLS_INCOMPLETE unless there are no gaps */
+export function requireComplete(gaps: readonly string[]): void {
+  if (gaps.length === 0) return;
+  throw new CliError('CLI_CALLS_INCOMPLETE', { fields: { found: gaps.join('; ') } });
 }
 
 /** The reasons why the calls of these workloads may be incomplete. */
