@@ -373,6 +373,14 @@ class CoordinatorClient implements Client {
     return this.#runAsWorkload((one) => fetchToken(one, request, this.#anchors, withRsa), keep);
   }
 
+  reportCalls(report: CallReport): Promise<void> {
+    return this.#runAsWorkload((attempt) => sendCalls(attempt, report, this.#anchors));
+  }
+
+  listCalls(request: ListCallsRequest): Promise<ObservedCalls> {
+    return this.#runPinned((attempt) => fetchCalls(attempt, request));
+  }
+
   async getTokenKeys(): Promise<readonly Uint8Array[]> {
     return (await this.#runPinned((attempt) => fetchTokenKeys(attempt))).p256;
   }
