@@ -98,6 +98,7 @@ it.each([
   [call('connection', 'db.default', 9187), '"witan.dev/calls: db.default:9187" to web, or run'],
   [call('connection', 'db.default', 1), 'a port that the Service has: 5432, 9187'],
   [call('connection', 'fd00::5', 443), '"witan.dev/egress: [fd00::5]:443"'],
+  [call('connection', '198.18.0.21', 80), 'restore the rule'],
   [call('lookup', 'api.example.com', 0), '"witan.dev/egress: api.example.com:PORT"'],
   [call('lookup', 'a??b', 0), 'it is not a host name'],
   [call('ingress', '', 8080), '"witan.dev/ingress: 8080/open"'],

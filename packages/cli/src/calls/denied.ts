@@ -20,6 +20,8 @@ export interface DeniedCall {
 }
 
 const DNS_PORT = 53;
+/** A program keeps such an address after its name has stopped resolving. */
+const VIRTUAL_ADDRESS = /^(?:198\.1[89]\.\d+\.\d+|fd77:6974:616e:[0-9a-f:]+)$/;
 
 export function deniedCalls(mesh: Mesh, calls: readonly ObservedCall[]): readonly DeniedCall[] {
   return [...Map.groupBy(calls, ({ workload }) => workload)].flatMap(([workload, own]) => {
@@ -90,6 +92,7 @@ function connectionFix(
 ): string | undefined {
   if (isReservedMeshPort(port) || port === DNS_PORT)
     return 'use another port; the mesh reserves it';
+  if (VIRTUAL_ADDRESS.test(name)) return 'restore the rule for the name that had this address';
   const destination = view.destinations.find(({ service }) => service === name);
   const service = mesh.services.get(name);
   const pods = [
