@@ -18,7 +18,7 @@ import {
 import { dirname, join } from 'node:path';
 import { InitializerError } from './errors.ts';
 
-/** By volume and path: a digest, `imported:NAME` for a file from a Coordinator, or `link:TARGET`. */
+/** By volume and path: a digest, `imported:NAME` for a held key, or `link:TARGET`. */
 export type ExpectedContents = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
 /** Permissions of the copies. */

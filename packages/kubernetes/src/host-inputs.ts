@@ -1,7 +1,7 @@
 /** What a pod's policy leaves to the host in the application's containers. */
 import { isOwnContainer } from './inject/index.ts';
-import { withoutLauncher } from './launcher/command.ts';
-import { boundVolumeOf, isFileChecked } from './launcher/files.ts';
+import { parseLaunch, withoutLauncher } from './launcher/command.ts';
+import { boundVolumeOf, FILE_PREFIX, FILES_PATH } from './launcher/files.ts';
 import {
   SANDBOX,
   type ContainerPolicy,
@@ -114,4 +114,26 @@ function pathsOf(policy: ContainerPolicy, changing: readonly string[]): readonly
     return [[isOfImage ? 'image-volume' : 'files', path]];
   });
   return [...filled, ...devices.map((path): Found => ['device', path])];
+}
+
+/**
+ * Whether the launcher checks the host's file before every process of the container, and the policy
+ * refuses further copies of it.
+ *
+ * @param changing the names that the host may copy again while the pod runs
+ */
+function isFileChecked(
+  { arguments: words, commands, mounts }: ContainerPolicy,
+  path: string,
+  changing: readonly string[],
+): boolean {
+  const copy = mounts[FILES_PATH + path];
+  const others = Object.keys(mounts).filter((other) => other.startsWith(`${FILES_PATH}${path}/`));
+  return (
+    [words, ...commands].every((command) => parseLaunch(command)?.files.includes(path)) &&
+    copy?.memory?.startsWith(FILE_PREFIX) === true &&
+    copy.optional !== true &&
+    others.length === 0 &&
+    !changing.includes(mounts[path]?.copied ?? '')
+  );
 }

@@ -76,7 +76,7 @@ export {
 export * from './images/index.ts';
 export { readConfig, type WorkloadRule } from './adapt/config.ts';
 export { holdAll } from './held/hold-all.ts';
-export { imagesForLauncher } from './launcher/entrypoints.ts';
+export { imagesForLauncher } from './held/entrypoints.ts';
 export { markHeld, type SecretRule } from './held/secrets.ts';
 export { placeholderIn, SOPS, type Placeholder } from './checks/placeholders.ts';
 export { secretKeysIn, type SecretKey } from './held/values.ts';

@@ -7,7 +7,7 @@ import { holdAll } from '../src/held/hold-all.ts';
 import { hostInputsOf, knownImages, readSources, transformDeployment } from '../src/index.ts';
 import type { TransformSettings } from '../src/index.ts';
 import type { Container, PodSpec } from '../src/inject/types.ts';
-import { imagesForLauncher } from '../src/launcher/entrypoints.ts';
+import { imagesForLauncher } from '../src/held/entrypoints.ts';
 import type { PodPolicy } from '../src/policy/document.ts';
 import { readPolicyRego } from '../src/policy/rego.ts';
 import { advising, IMAGE, SETTINGS, transform } from './support/deployments.ts';

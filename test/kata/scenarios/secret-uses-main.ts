@@ -1,4 +1,4 @@
-/** The application of the scenario `secret-uses`. It prints digests, because the host reads logs. */
+/** The application of the scenario `secret-uses`. It prints only digests of its values. */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 

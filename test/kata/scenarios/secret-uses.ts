@@ -1,4 +1,4 @@
-/** Secrets and ConfigMaps in variables, commands and single files, with a host that changes them. */
+/** Secrets and ConfigMaps in variables, commands and single files, which the host changes. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';

@@ -7,7 +7,7 @@ import type { DeploymentFile, SecretKey } from '@witan/kubernetes';
 import { isImportable } from '../deploy/secrets.ts';
 import { CliError } from '../errors.ts';
 import { fieldsOf } from '../protections/documents.ts';
-import { planHeldValues } from '../secrets/rendered-values.ts';
+import { generatedValueWarnings } from '../secrets/rendered-values.ts';
 import type { Values } from '../secrets/values.ts';
 import type { Inputs } from './record.ts';
 
@@ -59,7 +59,7 @@ export function planImport({ names, offline, inCluster, stored, before }: HeldSo
   const [kept, exposed]: [string[], string[]] = [[], []];
   const [first, second] = offline;
   const rendered = new Map([...first].filter(([name]) => names.includes(name)));
-  const { warnings } = planHeldValues(rendered, second, [...stored.keys()]);
+  const warnings = generatedValueWarnings(rendered, second, [...stored.keys()]);
   for (const [name, value] of rendered) {
     const again = second.get(name) ?? new Uint8Array();
     const [current, known] = [stored.get(name), before[name]];

@@ -1,8 +1,9 @@
 /** Finds where a pod uses Secrets: in volumes and in environment variables. */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
-import { keysIn, variablesToFill } from '../launcher/placeholders.ts';
+import { hasPlaceholder, keysIn } from '../launcher/placeholders.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { FindContents } from '../policy/contents.ts';
+import { expandStatic } from '../policy/expansion.ts';
 import type { FindHeld } from './secrets.ts';
 
 /** An environment variable whose value comes from a Secret. */
@@ -16,7 +17,7 @@ export interface SecretVariable {
   readonly entry?: Record<string, unknown>;
 }
 
-/** The variables of a container that come from `secretKeyRef`, or last in `envFrom` from a Secret. */
+/** The variables of a container that come from `secretKeyRef`, or from a Secret in `envFrom`. */
 export function secretVariables(
   container: Located<Fields>,
   contents: FindContents,
@@ -72,4 +73,18 @@ export function heldInPod(
     ...items('volumes').flatMap((volume) => heldInVolume(volume, findHeld)),
     ...variables.flatMap(({ secret, key }) => findHeld(secret)?.get(key) ?? []),
   ];
+}
+
+/** The variables of a container that have placeholders once the kubelet has expanded them. */
+export function variablesToFill(container: Located<Fields>): ReadonlyMap<string, string> {
+  const values = new Map<string, string>();
+  for (const entry of optionalList(container, 'env').map(asFields)) {
+    const { name, value: text } = entry.value;
+    if (typeof name !== 'string') continue;
+    // The policy and the API server report values that are not strings.
+    const value = typeof text === 'string' ? expandStatic(text, (other) => values.get(other)) : '';
+    if (hasPlaceholder(value)) values.set(name, value);
+    else values.delete(name);
+  }
+  return values;
 }

@@ -37,8 +37,8 @@ function copy(from, to, isTop) {
     fs.mkdirSync(to, { recursive: true });
     for (const name of fs.readdirSync(from)) copy(from + '/' + name, to + '/' + name, false);
   } else if (isTop || !(found.isFile() || found.isSymbolicLink())) {
-    const advice = found.isFile() ? 'list it in ${ANNOTATIONS.subPathFiles}' : 'it cannot be copied';
-    console.error(from + ' is no directory; ' + advice);
+    const advice = 'is a file; list it in ${ANNOTATIONS.subPathFiles}';
+    console.error(from, found.isFile() ? advice : 'is a link or special file and cannot be copied');
     process.exit(1);
   } else if (found.isFile()) fs.copyFileSync(from, to);
   else fs.symlinkSync(fs.readlinkSync(from), to);

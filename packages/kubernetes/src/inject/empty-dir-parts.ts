@@ -6,7 +6,7 @@
 import { posix } from 'node:path';
 import { asFields, invalid, optionalList, type Fields, type Located } from '../fields.ts';
 import { FILE_NAME, fileVolumeName } from '../launcher/files.ts';
-import { bindFile } from '../launcher/single-files.ts';
+import { bindFile } from './single-files.ts';
 import type { DirectoryCopy } from './directory-copier.ts';
 import { addMounts, addVolume, type InputContainer, type PodDraft } from './injector.ts';
 import type { Container, VolumeMount } from './types.ts';
@@ -114,8 +114,8 @@ function isCopiedFile(
   const hasParts = uses.some((use) => below(subPath, use.subPath) !== undefined);
   if (hasParts) return false;
   const warning = isCopied
-    ? `${subPath} in volume ${volume} is mounted as a copy, so containers that mount the directory ` +
-      'above it do not share later changes with it'
+    ? `${subPath} in volume ${volume} is mounted as a copy, so containers that mount the ` +
+      'directory above it do not share later changes with it'
     : `if ${subPath} in volume ${volume} is a file, the pod will not work: only init containers ` +
       `that end before it is mounted can create it; mount the volume without subPath`;
   if ((!isCopied || inside.length > 0) && !pod.warnings.includes(warning))

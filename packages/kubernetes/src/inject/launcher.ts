@@ -3,7 +3,7 @@
  * then replaces itself with the program:
  *
  * - It checks the container's /etc/hosts; see hosts-check.ts.
- * - It checks files that are mounted with `subPath`; see launcher/single-files.ts.
+ * - It checks files that are mounted with `subPath`; see single-files.ts.
  * - It fills in the values of Secrets; see secret-variables.ts.
  * - It redirects hidden output to /dev/null. Kata's agent answers a refused read with no bytes,
  *   both runtimes treat that as the end of the stream, and the container's pipe would fill up.
@@ -13,15 +13,16 @@
 import { isDeepStrictEqual } from 'node:util';
 import { asText, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
+import { variablesToFill } from '../held/uses.ts';
 import { entrypointOf } from '../images/configuration.ts';
 import { launcherWords, parseLaunch, withoutLauncher } from '../launcher/command.ts';
-import { filesToCheck } from '../launcher/files.ts';
-import { hasPlaceholder, variablesToFill } from '../launcher/placeholders.ts';
+import { hasPlaceholder } from '../launcher/placeholders.ts';
 import { mapIn } from '../pods.ts';
 import { expandStatic } from '../policy/expansion.ts';
 import type { PolicySource } from '../policy/subject.ts';
 import { checksHostsOf } from './hosts-check.ts';
 import type { Injector, InputContainer, PodDraft } from './injector.ts';
+import { filesToCheck } from './volume-uses.ts';
 
 /** Fields of a container that can have a `command` that runs beside its main process. */
 const EXEC_PATHS: readonly (readonly string[])[] = [

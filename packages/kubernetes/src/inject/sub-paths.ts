@@ -6,7 +6,7 @@
 import { posix } from 'node:path';
 import { asFields, asText, field, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
-import { protectFile } from '../launcher/single-files.ts';
+import { protectFile } from './single-files.ts';
 import { COPIER_NAME, HOST_PREFIX } from '../names.ts';
 import { mapIn, textIn } from '../pods.ts';
 import { addCopier, earlierCopies } from './directory-copier.ts';

@@ -4,10 +4,6 @@
  * file with it.
  */
 import { createHash } from 'node:crypto';
-import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
-import { mountPathOf } from '../inject/volume-uses.ts';
-import type { ContainerPolicy, MountPolicy } from '../policy/document.ts';
-import { parseLaunch } from './command.ts';
 
 /** Starts the name of such a volume. */
 export const FILE_PREFIX = 'witan-file-';
@@ -35,48 +31,12 @@ export function guestPathOf(volume: string, file: string = FILE_NAME): string {
 }
 
 /** The volume whose file a mount binds, if any. */
-export function boundVolumeOf({ type, source = '' }: MountPolicy): string | undefined {
+export function boundVolumeOf({
+  type,
+  source = '',
+}: {
+  readonly type?: string;
+  readonly source?: string;
+}): string | undefined {
   return type === 'bind' ? GUEST_FILE.exec(source)?.[1] : undefined;
-}
-
-/** The paths of a container's files from the host that have a verified copy. */
-export function filesToCheck(container: Located<Fields>): readonly string[] {
-  const mounts = optionalList(container, 'volumeMounts').map(asFields);
-  return mounts.filter((mount) => hasVerifiedCopy(mount, mounts)).map(mountPathOf);
-}
-
-/** Whether a mount is such a file. @param mounts all mounts of its container */
-export function hasVerifiedCopy(
-  mount: Located<Fields>,
-  mounts: readonly Located<Fields>[],
-): boolean {
-  const isCopy = (one: Located<Fields>): boolean =>
-    String(one.value['name']).startsWith(FILE_PREFIX);
-  return (
-    Boolean(mount.value['subPath'] || mount.value['subPathExpr']) &&
-    !isCopy(mount) &&
-    mounts.some((one) => isCopy(one) && mountPathOf(one) === FILES_PATH + mountPathOf(mount))
-  );
-}
-
-/**
- * Whether the launcher checks the host's file before every process of the container, and the policy
- * refuses further copies of it.
- *
- * @param changing the names that the host may copy again while the pod runs
- */
-export function isFileChecked(
-  { arguments: words, commands, mounts }: ContainerPolicy,
-  path: string,
-  changing: readonly string[],
-): boolean {
-  const copy = mounts[FILES_PATH + path];
-  const others = Object.keys(mounts).filter((other) => other.startsWith(`${FILES_PATH}${path}/`));
-  return (
-    [words, ...commands].every((command) => parseLaunch(command)?.files.includes(path)) &&
-    copy?.memory?.startsWith(FILE_PREFIX) === true &&
-    copy.optional !== true &&
-    others.length === 0 &&
-    !changing.includes(mounts[path]?.copied ?? '')
-  );
 }

@@ -2,20 +2,26 @@
  * Protects a single file that a container mounts with `subPath`, which Kata copies from the host.
  *
  * The container gets a trusted copy in the guest's memory instead, through a `hostPath` volume that
- * Kata resolves in the guest. Pod Security forbids such volumes, so in a pod that has none so far, a
- * measured file stays the host's copy, and the launcher compares the two. That is weaker: a write
+ * Kata resolves in the guest. Pod Security forbids such volumes. So in a pod that has none so far,
+ * a measured file stays the host's copy, and the launcher compares the two. That is weaker: a write
  * that the agent has already begun can land after the comparison.
  */
 import { posix } from 'node:path';
 import { asFields, field, optionalList, type Fields, type Located } from '../fields.ts';
 import { heldInVolume } from '../held/uses.ts';
-import { addMounts, addVolume, type PodDraft } from '../inject/injector.ts';
-import { addMeasuredVolume } from '../inject/pinned-contents.ts';
-import { initializerUser } from '../inject/users.ts';
-import { mountPathOf, remount, type VolumeUse } from '../inject/volume-uses.ts';
+import { addMounts, addVolume, type PodDraft } from './injector.ts';
+import { addMeasuredVolume } from './pinned-contents.ts';
+import { initializerUser } from './users.ts';
+import { mountPathOf, remount, type VolumeUse } from './volume-uses.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { FindContents } from '../policy/contents.ts';
-import { FILE_NAME, FILE_PREFIX, FILES_PATH, fileVolumeName, guestPathOf } from './files.ts';
+import {
+  FILE_NAME,
+  FILE_PREFIX,
+  FILES_PATH,
+  fileVolumeName,
+  guestPathOf,
+} from '../launcher/files.ts';
 
 const BIND_PREFIX = 'witan-bind-';
 

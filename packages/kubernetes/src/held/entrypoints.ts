@@ -1,14 +1,13 @@
 /** Even without a guest policy, the launcher needs the entrypoints of some images. */
 import { asFields, optionalList } from '../fields.ts';
-import { heldIn, secretsIn } from '../held/secrets.ts';
-import { secretVariables } from '../held/uses.ts';
+import { parseLaunch } from '../launcher/command.ts';
 import { objectsOf } from '../objects.ts';
 import { findPods, textIn } from '../pods.ts';
 import { contentsOf } from '../policy/contents.ts';
 import { attempt } from '../report.ts';
 import type { Source } from '../yaml-source.ts';
-import { parseLaunch } from './command.ts';
-import { variablesToFill } from './placeholders.ts';
+import { heldIn, secretsIn } from './secrets.ts';
+import { secretVariables, variablesToFill } from './uses.ts';
 
 /** The images of the containers that have a held variable and no command of their own. */
 export function imagesForLauncher(
