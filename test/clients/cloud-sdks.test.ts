@@ -3,7 +3,7 @@
  * validates them with the files of `witan jwks`. The tests build on each other.
  */
 import { execFile, spawnSync } from 'node:child_process';
-import { createHash, createPublicKey, verify, type JsonWebKey } from 'node:crypto';
+import { createHash, createPublicKey, verify } from 'node:crypto';
 import { once } from 'node:events';
 import { readFile, stat } from 'node:fs/promises';
 import { createServer, type Server } from 'node:https';
@@ -40,7 +40,7 @@ describe('cloud SDKs', skipUnless(hasSdks, 'python3 lacks botocore or azure-iden
   async function validate(token: string | null, cloud: (typeof CLOUDS)[number]): Promise<string> {
     const [header = '', payload = '', signature = ''] = (token ?? '').split('.');
     const { keys } = JSON.parse(await readFile(path('public/jwks.json'), 'utf8')) as {
-      keys: JsonWebKey[];
+      keys: Record<string, string>[];
     };
     const jwk = keys.find(({ kid }) => kid === decode(header)['kid']) ?? {};
     const key = createPublicKey({ key: jwk, format: 'jwk' });
@@ -127,7 +127,7 @@ describe('cloud SDKs', skipUnless(hasSdks, 'python3 lacks botocore or azure-iden
     await pod.stop();
   });
 
-  it('log in with the files that exist when the application starts, and with the next', async () => {
+  it('log in with the first tokens, and with the refreshed ones', async () => {
     const ids = [await login(AWS), await login(AZURE)];
     const file = join(pod.directory, 'tokens/azure');
     const first = await readFile(file, 'utf8');
@@ -138,7 +138,9 @@ describe('cloud SDKs', skipUnless(hasSdks, 'python3 lacks botocore or azure-iden
 
   it('have no token once the workload is removed', async () => {
     await setManifest(test, { orders: null });
-    await eventually(() => expect(stat(join(pod.directory, 'tokens/aws'))).rejects.toThrow());
+    await eventually(() =>
+      expect(stat(join(pod.directory, 'tokens/aws'))).rejects.toThrow('ENOENT'),
+    );
     await expect(login(AWS)).rejects.toThrow('tokens/aws');
   }, 120_000);
 });

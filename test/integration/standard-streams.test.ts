@@ -66,6 +66,7 @@ const COMPANIONS: readonly (readonly [RegExp, string])[] = [
   [/^secret set --config/, `--file ${EXAMPLE}`],
   [/^secret set --(from-file|salt-file)/, '--owner-key alice.pem'],
   [/^backup /, '<file> backup'],
+  [/^calls /, '--owner-key alice.pem'],
   [/^backup save /, '<file> another-backup'],
   [/^backup restore --(key|share|owner-key)/, '--accept-loss true'],
   [/^backup restore --owner-key/, '--manifest next.json'],
@@ -84,6 +85,7 @@ const NOT_REACHED = new RegExp(
     'cluster (?:remove|confirm) --(?:owner-key|prepare|attach)',
     'approve --(?:from-file|file|config|salt-file)',
     'approvals --out',
+    'install --owner-key',
     'recover --owner-key',
     'backup extract --(?:settings|reference-values-from)',
     'evidence verify --event-log',
@@ -162,7 +164,8 @@ beforeAll(async () => {
     'root-ca --out root.pem',
     'owner create --name bob',
     'evidence collect --out evidence.bin',
-    `evidence reference-values kata --runtime-class kata-qemu-snp --max-vcpus 2 ${TCB} --out guest.json`,
+    'evidence reference-values kata --runtime-class kata-qemu-snp --max-vcpus 2 ' +
+      `${TCB} --out guest.json`,
     'receipt get --generation 1 --out receipt',
     'share get --all --out shares',
     'share open --share shares/alice.share.jwe --key alice.pem --out alice.share',
@@ -229,5 +232,6 @@ it.each([
 
 it('sets a manifest from standard input, which it reads several times', async () => {
   await succeed('set --manifest - --owner-key alice.pem', await readFile('next.json'));
-  await succeed('verify --manifest -', await readFile('next.json'));
+  const verified = await witan('verify --manifest -', await readFile('next.json'));
+  expect(verified).toMatchObject({ code: 0, isRead: true });
 });

@@ -30,7 +30,7 @@ import type { Sidecar } from './mesh/sidecar.ts';
 import { OwnCluster } from './own-cluster.ts';
 import type { Held } from './renew.ts';
 import { ATTEMPT_MS, clientFor, placeOf, Session, type Task } from './session.ts';
-import { INITIALIZER_USAGE, parseSettings, type Settings } from './settings.ts';
+import { INITIALIZER_USAGE, parseSettings } from './settings.ts';
 import { TokenSource } from './token-source.ts';
 import { isRefused } from './tokens/cache.ts';
 import { TokenFiles } from './tokens/files.ts';

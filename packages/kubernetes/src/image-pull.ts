@@ -1,6 +1,6 @@
 /**
- * The table `[image]` of `cdh.toml`, with which the guest pulls images. The table replaces all image
- * settings of the kernel command line, so it has to repeat them.
+ * The table `[image]` of `cdh.toml`, with which the guest pulls images. The table replaces all
+ * image settings of the kernel command line, so it has to repeat them.
  */
 import { X509Certificate } from 'node:crypto';
 import { textList } from '@witan/core';

@@ -127,7 +127,7 @@ export function guestComponentsOf(
   return { texts, brokerSecrets, warnings };
 }
 
-/** `cdh.toml` must name a key broker client. This is the one that the guest uses without the file. */
+/** `cdh.toml` must name a key broker client. This is the guest's default. */
 function defaultClient(kernel: KernelParameters): string {
   const [name, url = ''] = (kernel.get('agent.aa_kbc_params') ?? 'offline_fs_kbc').split('::');
   return tomlTable('kbc', { name, url });

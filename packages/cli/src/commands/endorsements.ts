@@ -59,7 +59,7 @@ export async function endorsementsExport(
 ): Promise<void> {
   const requests = requestsOf(options);
   await refuseExisting([options.out]);
-  const evidence = [];
+  const evidence: ReturnType<typeof hardwareEvidence>[] = [];
   for (const path of options.for ?? []) {
     evidence.push(hardwareEvidence((await readEvidenceFile(path)).evidence));
   }

@@ -207,7 +207,8 @@ export async function writeObjects(
     await writeFiles(helm, helmChart(made.settings, VERSION));
     // Helm takes a bare name for a chart in a repository.
     const chart = shellWord(isAbsolute(helm) || helm.startsWith('.') ? helm : `./${helm}`);
-    const apply = `helm upgrade --install ${name} ${chart} --namespace ${namespace} --create-namespace`;
+    const place = `--namespace ${namespace} --create-namespace`;
+    const apply = `helm upgrade --install ${name} ${chart} ${place}`;
     return { apply, fields: { chart: helm }, text: `${apply}\n` };
   }
   if (kustomize !== undefined) {

@@ -11,7 +11,6 @@ const BYTE_ORDER_MARKS: readonly (readonly [hex: string, encoding: string])[] = 
 ];
 const UTF8_MARK = 'efbbbf';
 /** ASCII text in UTF-16 without a byte-order mark, read as Latin-1. */
-// oxlint-disable-next-line no-control-regex -- zero bytes are what it looks for
 const UNMARKED_UTF16 = /^(?:(?:[\t\n\r -~]\0){2,}|(?:\0[\t\n\r -~]){2,})$/;
 
 /** The error for a value that another tool has yet to replace. It never quotes the value. */

@@ -61,6 +61,6 @@ export function writeStandardOutput(content: Uint8Array | string, isPrivate: boo
 /** @throws CliError CLI_USAGE if standard output is a terminal */
 export function refuseTerminal(kind: 'confidential' | 'binary'): void {
   if (CURRENT.getStore()?.isTerminal !== true) return;
-  const message = `the output is ${kind}, so it is not printed on a terminal; name a file or use a pipe`;
+  const message = `the output is ${kind}, so a terminal cannot show it; name a file or use a pipe`;
   throw new CliError('CLI_USAGE', message);
 }

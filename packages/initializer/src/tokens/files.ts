@@ -1,12 +1,11 @@
 /** Keeps JWT-SVIDs in files, for cloud SDKs that read a web identity token from a path. */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pause } from '@witan/client';
+import { pause, type Client } from '@witan/client';
 import { explainError, type JsonField } from '@witan/core';
 import { validateJwtSvid } from '@witan/keys';
 import { removeFile, writeOutput, type OutputPlace } from '../files.ts';
 import { readIdentity } from '../identity.ts';
-import type { TokenSource } from '../token-source.ts';
 import { isRefused } from './cache.ts';
 
 /** One file in the directory `tokens`. */
@@ -14,6 +13,12 @@ export interface TokenFile {
   readonly name: string;
   readonly audience: string;
   readonly algorithm: 'ES256' | 'RS256';
+}
+
+/** Requests tokens from a Coordinator. */
+interface Source {
+  issue(audiences: readonly string[]): Promise<string>;
+  issueRsa(audiences: readonly string[]): ReturnType<Client['issueTokenPair']>;
 }
 
 const FILES_MAX = 16;
@@ -35,15 +40,11 @@ export function readTokenFiles(field: JsonField): readonly TokenFile[] {
 export class TokenFiles {
   readonly #files: readonly TokenFile[];
   readonly #output: OutputPlace;
-  readonly #source: Pick<TokenSource, 'issue' | 'issueRsa'>;
+  readonly #source: Source;
   /** When the files are due, in Unix milliseconds. */
   #refreshAt = 0;
 
-  constructor(
-    files: readonly TokenFile[],
-    output: OutputPlace,
-    source: Pick<TokenSource, 'issue' | 'issueRsa'>,
-  ) {
+  constructor(files: readonly TokenFile[], output: OutputPlace, source: Source) {
     this.#files = files;
     this.#output = output;
     this.#source = source;

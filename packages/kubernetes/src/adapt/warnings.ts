@@ -15,15 +15,11 @@ import { copiedClaims, unsupportedDevices } from './devices.ts';
 import { misplacedAnnotations } from './misplaced.ts';
 import { defaultLimits, relatedIn } from './related.ts';
 import { injectionRequests } from './webhooks.ts';
-import { attempt } from '../report.ts';
+import { attempt, type Warning } from '../report.ts';
 
 const POD_CHECKS = [injectionRequests, defaultLimits, copiedClaims];
 
-/** A warning about a field. */
-export interface Warning {
-  readonly path: string;
-  readonly text: string;
-}
+export type { Warning };
 
 /** What a deployment's files get wrong or leave open. */
 export interface Findings {

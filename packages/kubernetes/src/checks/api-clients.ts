@@ -1,5 +1,5 @@
 /** Finds pods in the mesh that have Kubernetes API permissions but may not reach the API server. */
-import type { Warning } from '../adapt/warnings.ts';
+import type { Warning } from '../report.ts';
 import { optionalList } from '../fields.ts';
 import { MESH_ANNOTATIONS } from '../mesh/annotations.ts';
 import { mapIn, textIn } from '../pods.ts';

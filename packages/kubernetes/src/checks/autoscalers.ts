@@ -1,5 +1,5 @@
 /** Finds autoscalers that would create pods which cannot start. */
-import type { Warning } from '../adapt/warnings.ts';
+import type { Warning } from '../report.ts';
 import { keyPath } from '../fields.ts';
 import { mapIn, textIn } from '../pods.ts';
 import { numberIn } from '../policy/security.ts';
@@ -22,8 +22,9 @@ export function exceededReplicas({ objects, pods }: CheckedDeployment): readonly
     const reference = mapIn(spec, 'scaleTargetRef').value;
     return fromEach(targetsOf(pods, scaler.namespace, reference), (target) => {
       const problem = problemOf(target, most, key);
-      const text = `${target.title} can scale to ${most} pods with the autoscaler ${scaler.name}, but `;
-      return problem === undefined ? [] : [{ path: keyPath(spec.path, key), text: text + problem }];
+      const start = `${target.title} can scale to ${most} pods with the autoscaler ${scaler.name}`;
+      const path = keyPath(spec.path, key);
+      return problem === undefined ? [] : [{ path, text: `${start}, but ${problem}` }];
     });
   });
 }

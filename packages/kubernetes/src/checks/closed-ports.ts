@@ -1,6 +1,6 @@
 /** Names the ports to which outside traffic is sent, but which the mesh keeps closed. */
 import { isReservedMeshPort, MESH_PORTS } from '@witan/manifest';
-import type { Warning } from '../adapt/warnings.ts';
+import type { Warning } from '../report.ts';
 import { MESH_ANNOTATIONS } from '../mesh/annotations.ts';
 import { exposedTraffic, routedTraffic } from './backends.ts';
 import type { CheckedDeployment } from './deployment.ts';

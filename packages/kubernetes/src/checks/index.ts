@@ -1,5 +1,5 @@
 /** Checks for settings that `generate` accepts, but with which an application would not work. */
-import type { Warning } from '../adapt/warnings.ts';
+import type { Warning } from '../report.ts';
 import { blockedApiClients } from './api-clients.ts';
 import { exceededReplicas, resizedPods } from './autoscalers.ts';
 import { closedPorts } from './closed-ports.ts';

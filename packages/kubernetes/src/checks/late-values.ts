@@ -1,5 +1,5 @@
 /** Names the Secrets and ConfigMaps whose values are filled in after `generate` has read them. */
-import type { Warning } from '../adapt/warnings.ts';
+import type { Warning } from '../report.ts';
 import { ANNOTATIONS } from '../annotations.ts';
 import { clip } from '../errors.ts';
 import type { Fields, Located } from '../fields.ts';

@@ -1,5 +1,5 @@
 /** Finds settings that keep Witan's containers from resolving or reaching the Coordinators. */
-import type { Warning } from '../adapt/warnings.ts';
+import type { Warning } from '../report.ts';
 import { keyPath, optionalList, type Fields, type Located } from '../fields.ts';
 import { KEY_BROKER_PORT } from '../install/key-broker.ts';
 import { GRPC_PORT } from '../install/settings.ts';
@@ -74,8 +74,8 @@ function restrictsEgress(spec: Located<Fields>): boolean {
 }
 
 /**
- * The destinations need not be in the files, so only ports are compared. A rule without ports counts
- * unless it is limited to selected pods of the policy's own namespace.
+ * The destinations need not be in the files, so only ports are compared. A rule without ports
+ * counts unless it is limited to selected pods of the policy's own namespace.
  */
 function allows(rule: Located<Fields>, need: Need): boolean {
   const ports = mapsAt(rule, 'ports[]');

@@ -1,5 +1,5 @@
 /** Finds pods in the files that are outside the mesh and name one of its Services. */
-import type { Warning } from '../adapt/warnings.ts';
+import type { Warning } from '../report.ts';
 import { optionalList, type Fields, type Located } from '../fields.ts';
 import { mapIn, templatesOf } from '../pods.ts';
 import { containersOf, fromEach, mapsAt } from './deployment.ts';

@@ -55,12 +55,7 @@ const binding = (subject: object, role = 'view'): object =>
   object('ClusterRoleBinding', 'b', { roleRef: { name: role }, subjects: [subject] });
 const ACCOUNT = { kind: 'ServiceAccount', name: 'default', namespace: 'default' };
 
-type Case = readonly [
-  says: string,
-  others: readonly object[],
-  own?: Annotations,
-  container?: object,
-];
+type Case = [says: string, others: readonly object[], own?: Annotations, container?: object];
 
 const CLOSED: readonly Case[] = [
   ['Ingress o needs port 8080 of Deployment web', ingress({ name: 'http' })],

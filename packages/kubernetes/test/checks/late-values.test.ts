@@ -25,7 +25,7 @@ const FLUX = object('Kustomization.kustomize.toolkit.fluxcd.io', 'k', { spec: { 
 const SEALED_SECRET = object('SealedSecret.bitnami.com', 'login', { spec: {} });
 const SCRIPT = 'set -e\nexec app "${PORT}"\n';
 
-it.each<readonly [string, ...(readonly object[])]>([
+it.each<[string, ...object[]]>([
   ['SOPS', secret(ENC)],
   ['SOPS', encoded(ENC)],
   ['SOPS', encoded(base64(`A=${ENC}\nsops_mac=${ENC}\n`))],
@@ -93,7 +93,7 @@ it('names a document that SOPS has encrypted as a whole', () => {
   ]);
 });
 
-it.each<readonly [string, object, object?]>([
+it.each<[string, object, object?]>([
   ['an ordinary value', secret('vault:8200 <b> $$ ref+1')],
   ['a script', secret(SCRIPT)],
   ["a program's own template", map('port: ${PORT}')],
