@@ -1,6 +1,8 @@
-/** Warnings about held values that a chart generates only in part. */
+/** Values that a chart generates survive an upgrade, and values that the user changes do not. */
+import type { SecretStatus } from '@witan/client';
 import { utf8 } from '@witan/core';
 import { describe, expect, it } from 'vitest';
+import { planImport, type HeldSources } from '../src/helm/held.ts';
 import { generatedValueWarnings } from '../src/secrets/rendered-values.ts';
 
 const valuesOf = (texts: Readonly<Record<string, string>>): Map<string, Uint8Array> =>
@@ -10,6 +12,25 @@ const pem = (body: string): string => `-----BEGIN KEY-----\n${body}\n-----END KE
 describe('the held values of a chart', () => {
   const first = { password: 'q8Zk31mPxa', key: pem('AAAA'), token: 'changed-by-user' };
   const second = { password: 'Lw0cT7bnRe', key: pem('BBBB'), token: 'changed-by-user' };
+
+  it('are imported once if they are generated, and again when the user changes them', () => {
+    const names = Object.keys(first);
+    const run = (token: string, earlier: Pick<HeldSources, 'stored' | 'before'>) => {
+      const offline = [valuesOf({ ...first, token }), valuesOf({ ...second, token })] as const;
+      return planImport({ names, offline, inCluster: new Map(), ...earlier });
+    };
+    const installed = run('one', { stored: new Map(), before: {} });
+    expect([...installed.values.keys()]).toEqual(names);
+    const status = { version: 1 } as SecretStatus;
+    const earlier = {
+      stored: new Map(names.map((name) => [name, status])),
+      before: Object.fromEntries(
+        [...installed.digests].map(([name, digest]) => [name, { digest, version: 1 }]),
+      ),
+    };
+    expect(run('one', earlier).values).toEqual(new Map());
+    expect(run('two', earlier).values).toEqual(valuesOf({ token: 'two' }));
+  });
 
   it('get no warning if each is either generated or supplied', () => {
     for (const stored of [[], Object.keys(first)]) {

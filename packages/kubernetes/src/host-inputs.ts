@@ -2,6 +2,7 @@
 import { isOwnContainer } from './inject/index.ts';
 import { parseLaunch, withoutLauncher } from './launcher/command.ts';
 import { boundVolumeOf, FILE_PREFIX, FILES_PATH } from './launcher/files.ts';
+import { RESOLVER_SOURCE } from './mesh/name-files.ts';
 import {
   SANDBOX,
   type ContainerPolicy,
@@ -101,8 +102,9 @@ function namesIn(text: PolicyText): readonly string[] {
 function pathsOf(policy: ContainerPolicy, changing: readonly string[]): readonly Found[] {
   const { mounts, devices, terminationLog } = policy;
   const filled = Object.entries(mounts).flatMap(([path, mount]): readonly Found[] => {
-    if (boundVolumeOf(mount) !== undefined) return [];
     const { source } = mount;
+    // Witan's containers write these files, in the guest's memory.
+    if (boundVolumeOf(mount) !== undefined || source === RESOLVER_SOURCE) return [];
     const isOfHost = (pattern: RegExp): boolean =>
       typeof source === 'string' && pattern.test(source);
     if (isOfHost(HOST_DEVICE) || isOfHost(PROCESS_PATH)) return [['device-path', path]];
