@@ -78,7 +78,7 @@ export { readConfig, type WorkloadRule } from './adapt/config.ts';
 export { holdAll } from './held/hold-all.ts';
 export { imagesForLauncher } from './held/entrypoints.ts';
 export { markHeld, type SecretRule } from './held/secrets.ts';
-export { placeholderIn, SOPS, type Placeholder } from './checks/placeholders.ts';
+export { placeholderIn, SOPS, type Placeholder } from './held/placeholders.ts';
 export { secretKeysIn, type SecretKey } from './held/values.ts';
 export { imagesOfDeployment, imageUses, withImages } from './adapt/image-uses.ts';
 export { selectPods } from './adapt/select.ts';

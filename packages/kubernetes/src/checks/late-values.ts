@@ -8,8 +8,8 @@ import { HOST_PREFIX } from '../names.ts';
 import { mapIn, textIn } from '../pods.ts';
 import { containersOf, fromEach, mapsAt } from './deployment.ts';
 import type { CheckedDeployment, CheckedPod, NamedObject } from './deployment.ts';
-import { KATA_SEALED, placeholdersOf, SOPS, VARIABLE_IN_LINE } from './placeholders.ts';
-import type { Placeholder } from './placeholders.ts';
+import { KATA_SEALED, placeholdersOf, SOPS, VARIABLE_IN_LINE } from '../held/placeholders.ts';
+import type { Placeholder } from '../held/placeholders.ts';
 
 /** A pod's reference to a Secret or ConfigMap. */
 interface Use {

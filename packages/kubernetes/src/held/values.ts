@@ -1,6 +1,6 @@
 /** The values that `witan secret set` imports from Kubernetes Secrets. */
 import { heldName } from '@witan/manifest';
-import { placeholdersOf, type Placeholder } from '../checks/placeholders.ts';
+import { placeholdersOf, type Placeholder } from './placeholders.ts';
 import { objectsOf } from '../objects.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { Report } from '../report.ts';

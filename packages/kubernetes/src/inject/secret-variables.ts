@@ -4,7 +4,7 @@
  * like any other, and from which the launcher reads the value.
  */
 import { createHash } from 'node:crypto';
-import { placeholderIn } from '../checks/placeholders.ts';
+import { placeholderIn } from '../held/placeholders.ts';
 import { KubernetesError, clip } from '../errors.ts';
 import { asFields, optionalList } from '../fields.ts';
 import { HELD_ANNOTATION } from '../held/secrets.ts';
