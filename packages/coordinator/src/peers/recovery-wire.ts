@@ -28,7 +28,7 @@ import {
   RecoveryNoticeSchema,
   RecoveryNotice_SeedSource,
   type Authorisation as WireAuthorisation,
-  type LogExtent as WireHeldState,
+  type HeldState as WireHeldState,
   type HeldState_Voter,
   type RecoveryNotice as WireNotice,
   type ApprovedManifest,

@@ -1152,9 +1152,9 @@ export declare type RecoveryNotice = Message<"witan.peer.v1.RecoveryNotice"> & {
   /**
    * The states that the sender can answer with.
    *
-   * @generated from field: repeated witan.peer.v1.LogExtent held = 3;
+   * @generated from field: repeated witan.peer.v1.HeldState held = 3;
    */
-  held: LogExtent[];
+  held: HeldState[];
 
   /**
    * Recovery headers, as packages/keys encodes them.
@@ -1269,9 +1269,9 @@ export declare const RecoveryNotice_SeedSourceSchema: GenEnum<RecoveryNotice_See
 /**
  * How far the log of one incarnation reaches.
  *
- * @generated from message witan.peer.v1.LogExtent
+ * @generated from message witan.peer.v1.HeldState
  */
-export declare type LogExtent = Message<"witan.peer.v1.LogExtent"> & {
+export declare type HeldState = Message<"witan.peer.v1.HeldState"> & {
   /**
    * Whose log it is.
    *
@@ -1331,16 +1331,16 @@ export declare type LogExtent = Message<"witan.peer.v1.LogExtent"> & {
   /**
    * Voters of the last configuration.
    *
-   * @generated from field: repeated witan.peer.v1.LogExtent.Voter voters = 9;
+   * @generated from field: repeated witan.peer.v1.HeldState.Voter voters = 9;
    */
-  voters: LogExtent_Voter[];
+  voters: HeldState_Voter[];
 
   /**
    * The outgoing half of a joint one.
    *
-   * @generated from field: repeated witan.peer.v1.LogExtent.Voter voters_outgoing = 10;
+   * @generated from field: repeated witan.peer.v1.HeldState.Voter voters_outgoing = 10;
    */
-  votersOutgoing: LogExtent_Voter[];
+  votersOutgoing: HeldState_Voter[];
 
   /**
    * Number of the seed in force at its end; 0 and 1 for the founding's.
@@ -1358,17 +1358,17 @@ export declare type LogExtent = Message<"witan.peer.v1.LogExtent"> & {
 };
 
 /**
- * Describes the message witan.peer.v1.LogExtent.
- * Use `create(LogExtentSchema)` to create a new message.
+ * Describes the message witan.peer.v1.HeldState.
+ * Use `create(HeldStateSchema)` to create a new message.
  */
-export declare const LogExtentSchema: GenMessage<LogExtent>;
+export declare const HeldStateSchema: GenMessage<HeldState>;
 
 /**
  * A voter of a configuration.
  *
- * @generated from message witan.peer.v1.LogExtent.Voter
+ * @generated from message witan.peer.v1.HeldState.Voter
  */
-export declare type LogExtent_Voter = Message<"witan.peer.v1.LogExtent.Voter"> & {
+export declare type HeldState_Voter = Message<"witan.peer.v1.HeldState.Voter"> & {
   /**
    * Its slot.
    *
@@ -1385,10 +1385,10 @@ export declare type LogExtent_Voter = Message<"witan.peer.v1.LogExtent.Voter"> &
 };
 
 /**
- * Describes the message witan.peer.v1.LogExtent.Voter.
- * Use `create(LogExtent_VoterSchema)` to create a new message.
+ * Describes the message witan.peer.v1.HeldState.Voter.
+ * Use `create(HeldState_VoterSchema)` to create a new message.
  */
-export declare const LogExtent_VoterSchema: GenMessage<LogExtent_Voter>;
+export declare const HeldState_VoterSchema: GenMessage<HeldState_Voter>;
 
 /**
  * The next seed of a cluster.
