@@ -164,6 +164,10 @@ it('says which earlier cluster a refused one was held to, and the way out', () =
   const text = describeHeld(refused, held as PinnedDeployment);
   expect(text).toContain('witan-0:7070');
   expect(text).toContain('--cluster new');
+  // For an owner who has missed an upgrade.
+  expect(text).toContain('witan verify --manifest');
+  const mismatch = new ClientError('CLIENT_PIN_MISMATCH');
+  expect(describeHeld(mismatch, held as PinnedDeployment)).not.toContain('upgraded');
   const away = new ClientError('CLIENT_UNREACHABLE');
   expect(describeHeld(away, held as PinnedDeployment)).toBe('');
   expect(describeHeld(refused, undefined)).toBe('');

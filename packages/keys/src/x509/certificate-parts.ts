@@ -1,42 +1,29 @@
 /** DER encoding of certificate names and extensions, with the criticality of RFC 5280. */
 import { createHash, sign, type KeyObject } from 'node:crypto';
 import { isIPv6 } from 'node:net';
+import { DER_TAG, contextTag } from '@witan/attestation';
 import { fromHex, objectIdentifier, tlv, utf8, type Der } from '@witan/core';
 import { COMMENT_OID, ORGANIZATION, SIMULATED_ORGANIZATION } from './marker-names.ts';
 
-/** Identifier octets (X.690 section 8.1.2). */
-const TAGS = {
-  boolean: 0x01,
-  integer: 0x02,
-  bitString: 0x03,
-  octetString: 0x04,
-  objectIdentifier: 0x06,
-  utf8String: 0x0c,
-  printableString: 0x13,
-  ia5String: 0x16,
-  sequence: 0x30,
-  set: 0x31,
-  /** Base of context-specific tags; add the tag number. */
-  plain: 0x80,
-  constructed: 0xa0,
-} as const;
+/** Base of primitive context-specific tags; add the tag number. */
+const PRIMITIVE_CONTEXT = 0x80;
 
 /** A SEQUENCE of already encoded parts. */
 export function sequence(...parts: readonly Uint8Array[]): Der {
-  return tlv(TAGS.sequence, ...parts);
+  return tlv(DER_TAG.sequence, ...parts);
 }
 
 /** A part under an explicit context-specific tag. */
 export function tagged(tagNumber: number, part: Uint8Array): Der {
-  return tlv(TAGS.constructed + tagNumber, part);
+  return tlv(contextTag(tagNumber), part);
 }
 
 /** @param value a whole number from 0, or the DER content bytes of a positive integer */
 export function integer(value: number | Uint8Array): Der {
-  if (typeof value !== 'number') return tlv(TAGS.integer, value);
+  if (typeof value !== 'number') return tlv(DER_TAG.integer, value);
   const hex = value.toString(16);
   const whole = hex.length % 2 === 0 ? hex : `0${hex}`;
-  return tlv(TAGS.integer, fromHex(whole >= '8' ? `00${whole}` : whole));
+  return tlv(DER_TAG.integer, fromHex(whole >= '8' ? `00${whole}` : whole));
 }
 
 /** ECDSA with SHA-256 (RFC 5758 section 3.2), the only signature in use. */
@@ -55,7 +42,7 @@ const CRL_NUMBER = 20;
 const AUTHORITY_KEY_ID = 35;
 const EXTENDED_KEY_USAGE = 37;
 
-const TRUE = tlv(TAGS.boolean, Uint8Array.of(0xff));
+const TRUE = tlv(DER_TAG.boolean, Uint8Array.of(0xff));
 /** Key usages as BIT STRING contents: the number of unused bits, then the bits. */
 const DIGITAL_SIGNATURE = Uint8Array.of(7, 0b1000_0000);
 const CERTIFICATE_AND_CRL_SIGNING = Uint8Array.of(1, 0b0000_0110);
@@ -71,7 +58,7 @@ export const TLS_SERVER_EXTENSIONS: readonly Der[] = leafExtensions(SERVER_AUTH)
 function leafExtensions(...purposes: readonly Der[]): readonly Der[] {
   return [
     extension(BASIC_CONSTRAINTS, sequence(), 'critical'),
-    extension(KEY_USAGE, tlv(TAGS.bitString, DIGITAL_SIGNATURE), 'critical'),
+    extension(KEY_USAGE, tlv(DER_TAG.bitString, DIGITAL_SIGNATURE), 'critical'),
     extension(EXTENDED_KEY_USAGE, sequence(...purposes)),
   ];
 }
@@ -80,8 +67,8 @@ function leafExtensions(...purposes: readonly Der[]): readonly Der[] {
 export const SIMULATED_EXTENSION: Der = sequence(
   objectIdentifier(COMMENT_OID),
   tlv(
-    TAGS.octetString,
-    tlv(TAGS.ia5String, utf8('simulated TEE: no hardware protects this cluster')),
+    DER_TAG.octetString,
+    tlv(DER_TAG.ia5String, utf8('simulated TEE: no hardware protects this cluster')),
   ),
 );
 
@@ -94,24 +81,24 @@ export function caExtensions(pathLength: number | undefined): readonly Der[] {
   const limit = pathLength === undefined ? [] : [integer(pathLength)];
   return [
     extension(BASIC_CONSTRAINTS, sequence(TRUE, ...limit), 'critical'),
-    extension(KEY_USAGE, tlv(TAGS.bitString, CERTIFICATE_AND_CRL_SIGNING), 'critical'),
+    extension(KEY_USAGE, tlv(DER_TAG.bitString, CERTIFICATE_AND_CRL_SIGNING), 'critical'),
   ];
 }
 
 function extension(last: number, value: Der, critical?: 'critical'): Der {
-  const id = tlv(TAGS.objectIdentifier, Uint8Array.of(0x55, 0x1d, last));
-  return sequence(id, ...(critical === undefined ? [] : [TRUE]), tlv(TAGS.octetString, value));
+  const id = tlv(DER_TAG.oid, Uint8Array.of(0x55, 0x1d, last));
+  return sequence(id, ...(critical === undefined ? [] : [TRUE]), tlv(DER_TAG.octetString, value));
 }
 
 /** Key identifiers of subject and issuer. */
 export function keyIdentifiers(subjectKeyId: Uint8Array, issuerKeyId: Uint8Array): readonly Der[] {
-  const subject = tlv(TAGS.octetString, subjectKeyId);
+  const subject = tlv(DER_TAG.octetString, subjectKeyId);
   return [extension(SUBJECT_KEY_ID, subject), authorityKeyId(issuerKeyId)];
 }
 
 /** The authority key identifier extension. */
 export function authorityKeyId(issuerKeyId: Uint8Array): Der {
-  return extension(AUTHORITY_KEY_ID, sequence(tlv(TAGS.plain, issuerKeyId)));
+  return extension(AUTHORITY_KEY_ID, sequence(tlv(PRIMITIVE_CONTEXT, issuerKeyId)));
 }
 
 /** @param number a whole number from 0 */
@@ -126,9 +113,9 @@ export function alternativeNames(
   ipAddresses: readonly string[],
 ): Der {
   const names = [
-    ...(uri === undefined ? [] : [tlv(TAGS.plain + 6, utf8(uri))]),
-    ...dnsNames.map((name) => tlv(TAGS.plain + 2, utf8(name))),
-    ...ipAddresses.map((address) => tlv(TAGS.plain + 7, addressBytes(address))),
+    ...(uri === undefined ? [] : [tlv(PRIMITIVE_CONTEXT + 6, utf8(uri))]),
+    ...dnsNames.map((name) => tlv(PRIMITIVE_CONTEXT + 2, utf8(name))),
+    ...ipAddresses.map((address) => tlv(PRIMITIVE_CONTEXT + 7, addressBytes(address))),
   ];
   return extension(ALTERNATIVE_NAMES, sequence(...names));
 }
@@ -169,9 +156,9 @@ const PRINTABLE = /^[A-Za-z0-9 '()+,\-./:=?]*$/;
 
 /** Uses the narrowest string type that can hold the text (RFC 5280 section 4.1.2.4). */
 function attribute(last: number, text: string): Der {
-  const type = tlv(TAGS.objectIdentifier, Uint8Array.of(0x55, 0x04, last));
-  const form = PRINTABLE.test(text) ? TAGS.printableString : TAGS.utf8String;
-  return tlv(TAGS.set, sequence(type, tlv(form, utf8(text))));
+  const type = tlv(DER_TAG.oid, Uint8Array.of(0x55, 0x04, last));
+  const form = PRINTABLE.test(text) ? DER_TAG.printableString : DER_TAG.utf8String;
+  return tlv(DER_TAG.set, sequence(type, tlv(form, utf8(text))));
 }
 
 /** First byte of a BIT STRING of whole bytes. */
@@ -182,6 +169,6 @@ const NO_UNUSED_BITS: Uint8Array = Uint8Array.of(0);
  */
 export function signedObject(contents: Uint8Array, key: KeyObject): Der {
   const signature = sign('sha256', contents, { key, dsaEncoding: 'der' });
-  const bits = tlv(TAGS.bitString, NO_UNUSED_BITS, signature);
+  const bits = tlv(DER_TAG.bitString, NO_UNUSED_BITS, signature);
   return sequence(contents, ECDSA_WITH_SHA256, bits);
 }
