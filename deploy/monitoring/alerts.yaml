@@ -78,7 +78,8 @@ spec:
             summary: A replaced replica came back.
             description: >-
               A process went on after its successor had taken its slot: a node that was cut off or
-              paused, or a host that plays back. The log names the slot.
+              paused, or a host that plays back. A replica without the active seed also counts.
+              The log names the slot and the cause.
         - alert: WitanMeshAuthorityExpires
           expr: >-
             min by (namespace, job) (witan_mesh_ca_expiry_timestamp_seconds) - time()

@@ -179,7 +179,7 @@ export const METRICS = {
   },
   zombies_refused: {
     kind: 'counter',
-    help: 'Messages and join requests rejected from replaced incarnations.',
+    help: 'Replicas refused because they were replaced or lack the active seed.',
   },
 } as const;
 
