@@ -3,11 +3,12 @@
  * from each package's error table, the other reference pages (scripts/reference), and the output
  * of `witan install` in deploy/. `--baseline` also records proto/ as the version that later changes
  * must not break; use it at a release, or state a reason. `--policy` also compiles rules.rego,
- * which needs `opa`.
+ * which needs `opa`, and `--launcher` the launcher, which needs gcc.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { deployFiles } from '@witan/kubernetes';
+import { LAUNCHER_MODULE, launcherModule } from './build/launcher.ts';
 import { errorsPage } from './gates/error-codes.ts';
 import { runTool } from './gates/gate.ts';
 import { referencePages } from './reference/pages.ts';
@@ -28,6 +29,7 @@ if (process.argv.includes('--baseline')) buf('build', '-o', 'baseline.binpb');
 if (process.argv.includes('--policy')) {
   await import('../packages/kubernetes/testing/compile-rules-main.ts');
 }
+if (process.argv.includes('--launcher')) writeFileSync(LAUNCHER_MODULE, launcherModule());
 writeFileSync(join(root, 'docs/errors.md'), errorsPage(root));
 for (const [path, text] of referencePages(root)) writeFileSync(join(root, path), text);
 for (const [path, text] of Object.entries(deployFiles())) {

@@ -66,13 +66,23 @@ export async function startPod(
   workload: string,
   ...args: readonly string[]
 ): Promise<RunningPod> {
+  return await startPodWith(test, workload, await test.current.initdata(workload), args);
+}
+
+/** The same with other initdata. */
+export async function startPodWith(
+  test: DeploymentUnderTest,
+  workload: string,
+  initdata: Uint8Array,
+  args: readonly string[],
+): Promise<RunningPod> {
   const { cluster } = test.current;
   const directory = await mkdtemp(join(test.directory, `${workload}-`));
   const [socket, log] = [join(directory, 'api.sock'), `${directory}.log`];
   const { guestId } = await cluster.tee.launch({
     tee: 'snp',
     program: 'initializer',
-    initdata: await test.current.initdata(workload),
+    initdata,
     chip: `chip-${workload}`,
     args: ['--renew', '--workload-api', socket, ...args],
     env: { WITAN_ENDPOINTS: cluster.endpoints.join(','), WITAN_OUTPUT: directory },

@@ -4,6 +4,8 @@ import type { ImageTarget } from './images.ts';
 
 const BYTES_MAX = 512;
 const RECORDS: readonly DnsRecord[] = [
+  { type: 'CNAME', target: 'db.shop.svc.cluster.local' },
+  { type: 'TXT', texts: ['replicaSet=shop', ''] },
   { type: 'A', address: '198.18.0.1' },
   { type: 'AAAA', address: 'fd77:6974:616e::1' },
   { type: 'SRV', target: 'db-0.db.shop.svc.cluster.local', port: 5432 },
@@ -24,14 +26,18 @@ function run(bytes: Uint8Array): string | undefined {
     name = question.name;
     return Array.from({ length: question.type % 8 }, () => RECORDS).flat();
   };
-  const response = respond(message, answer, BYTES_MAX);
+  const responses: Buffer[] = [];
+  respond(message, answer, BYTES_MAX, (one) => responses.push(one));
+  const [response] = responses;
   // Names go into the log, so they must not contain control characters.
   if (name !== undefined && !/^[a-z0-9_.-]{0,253}$/.test(name))
     return 'the name is not a host name';
   if (response === undefined) return name === undefined ? undefined : 'a question has no response';
   if (response.length > BYTES_MAX) return 'the response is too long';
   if (response.readUInt16BE(0) !== message.readUInt16BE(0)) return 'the response has another ID';
-  return respond(response, answer, BYTES_MAX) === undefined ? undefined : 'a response is answered';
+  return respond(response, answer, BYTES_MAX, () => undefined)
+    ? 'a response is answered'
+    : undefined;
 }
 
 export function dnsTargets(): readonly ImageTarget[] {

@@ -91,7 +91,7 @@ it('the report names measurements, firmware levels, images and thresholds', asyn
   expect(page).toContain(measurement);
   expect(page).toContain(/[\w./-]+@sha256:[0-9a-f]{64}/.exec(initdata)?.[0]);
   expect(page).toMatch(/bootloader \d+, tee \d+, snp \d+, microcode \d+/);
-  expect(page).toContain('<td>Update the manifest</td><td>1 of 1</td>');
+  expect(page).toMatch(/>Update the manifest<\/td><td [^>]*>1 of 1</);
 });
 
 describe('witan root-ca', () => {

@@ -326,6 +326,10 @@ describe('a Coordinator with first owners', () => {
     const said = await set(await withOwners(manifest, 'mallory', 'alice'), 'mallory', own.options);
     expect(said.code).not.toBe(0);
     expect(said.stderr).toContain('FIRST_OWNERS_DIFFER');
+    const dry = [...own.options, '--dry-run'];
+    const preview = await set(await withOwners(manifest, 'mallory', 'alice'), 'mallory', dry);
+    expect(preview.stderr).toContain('FIRST_OWNERS_DIFFER');
+    await mustSet(manifest, 'alice', dry);
     await mustSet(manifest, 'alice', own.options);
     expect(await start('of-owned', 'owned', own.endpoint)).toMatchObject(STARTED);
     // Later manifests follow the manifest in force.

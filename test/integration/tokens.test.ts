@@ -2,14 +2,14 @@
  * JWT-SVIDs and transit keys on a real cluster. Pods are attested clients in this process. The
  * tests build on each other; test/clients has the same with go-spiffe and Vault.
  */
-import { generateKeyPairSync } from 'node:crypto';
+import { createPublicKey, generateKeyPairSync, verify } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createClient, type Client } from '@witan/client';
 import { makeHardware, type Launch } from '@witan/client/testing';
 import { refusalOf } from '@witan/coordinator/testing';
 import { epoch, generation } from '@witan/core';
-import { coordinatorValues, filesBelow } from '@witan/devcluster';
+import { allServe, coordinatorValues, filesBelow, waitForStatuses } from '@witan/devcluster';
 import { validateJwtSvid, type TokenKeySet } from '@witan/keys';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { rotate, setManifest, witan } from '../clients/support.ts';
@@ -34,6 +34,25 @@ async function claimsOf(token: string): Promise<object> {
   const keySet = (await jsonIn(path('public', 'jwks.json'))) as TokenKeySet;
   const trustDomain = `witan-${String(clusterId).slice(0, 16)}`;
   return (await validateJwtSvid(token, { keySet, trustDomain, audience: 'db' })).claims;
+}
+
+/** An RS256 token from each replica. */
+const rsaTokens = (): Promise<string[]> =>
+  Promise.all(pods.map(async (pod) => (await pod.issueTokenPair(REQUEST)).rsaToken));
+
+/** For each token, whether a freshly exported RSA key validates it. */
+async function areValid(all: readonly string[]): Promise<readonly boolean[]> {
+  await witan(test, 'jwks', '--out', path('public'));
+  const { keys } = (await jsonIn(path('public', 'jwks.json'))) as TokenKeySet;
+  const rsa = keys.filter(({ alg }) => alg === 'RS256');
+  return all.map((token) => {
+    const at = token.lastIndexOf('.');
+    const [signed, signature] = [Buffer.from(token.slice(0, at)), token.slice(at + 1)];
+    return rsa.some((key) => {
+      const publicKey = createPublicKey({ key, format: 'jwk' });
+      return verify('sha256', signed, publicKey, Buffer.from(signature, 'base64url'));
+    });
+  });
 }
 
 /** The transit keys as hex, after checking that all replicas give the same. */
@@ -78,6 +97,7 @@ it('takes issuer and lifetime from the manifest, and marks the simulation (I11)'
   expect(await jsonIn(path('public', '.well-known/openid-configuration'))).toMatchObject({
     issuer: ISSUER,
     jwks_uri: `${ISSUER}/jwks.json`,
+    id_token_signing_alg_values_supported: ['ES256', 'RS256'],
     ...marked,
   });
 });
@@ -126,18 +146,23 @@ it('rotates the token key with an overlap, and keeps a transit key beyond its se
   await list('unseal');
   const { unseal = '' } = await transitKeys();
   const [old = ''] = await tokens();
+  const oldRsa = await rsaTokens();
   await rotate(test, 'seed', 'prepare');
   await rotate(test, 'seed', 'activate');
+  expect(await areValid(oldRsa)).toEqual([true, true, true]);
   await rotate(test, 'root', 'prepare');
   await rotate(test, 'root', 'activate', '--force');
   const [next = ''] = await tokens();
   for (const token of [old, next]) await claimsOf(token);
+  const nextRsa = await rsaTokens();
+  expect(await areValid([...oldRsa, ...nextRsa])).not.toContain(false);
   await rotate(test, 'root', 'retire', '--force');
   await expect(claimsOf(old)).rejects.toMatchObject({ code: 'KEYS_TOKEN_INVALID' });
   // The new manifest also replaces the mesh CA.
   await list('unseal', 'next');
   await rotate(test, 'seed', 'retire');
   await claimsOf(next);
+  expect(await areValid([...oldRsa, ...nextRsa])).toEqual([false, false, false, true, true, true]);
   const keys = await transitKeys();
   expect(keys).toEqual({ unseal, next: expect.not.stringMatching(unseal) as unknown });
 
@@ -146,6 +171,19 @@ it('rotates the token key with an overlap, and keeps a transit key beyond its se
   const all = Buffer.concat(contents.map((one) => Buffer.from(one)));
   const forms = Object.values(keys).flatMap((hex) => [hex, Buffer.from(hex, 'hex')]);
   expect([files.length > 6, forms.filter((form) => all.includes(form))]).toEqual([true, []]);
+});
+
+it('keeps the RSA key through a full recovery (I8)', async () => {
+  const before = await rsaTokens();
+  const { cluster, ownerKeyFile } = test.current;
+  await witan(test, 'share', 'get', '--all', '--out', path('shares'));
+  for (const { slot } of cluster.slots) await cluster.killSlot(slot);
+  for (const { slot } of cluster.slots) await cluster.startSlot(slot);
+  const isSealed = ({ phase }: { phase: string }): boolean => phase === 'sealed';
+  await waitForStatuses(cluster, 'sealed', (all) => all.filter(isSealed).length === pods.length);
+  await witan(test, 'recover', '--share', path('shares', 'alice.share.jwe'), '--key', ownerKeyFile);
+  await waitForStatuses(cluster, 'all serve', (all) => allServe(cluster, all));
+  expect(await areValid([...before, ...(await rsaTokens())])).not.toContain(false);
 });
 
 it('issues no token at any replica once a removal is acknowledged (I5)', async () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Kubernetes, run, until } from '@witan/suite';
 import { Hypervisor } from './hypervisor.ts';
 import { PAUSE_IMAGE, startRegistry, type Registry } from './registry.ts';
-import { atMostOnce, NODE_ADDRESS, step, type Rig } from './rig.ts';
+import { atMostOnce, NODE_ADDRESS, step, type Rig, type Workspace } from './rig.ts';
 import { vmHandlers } from './vm/classes.ts';
 
 /** A runtime handler of containerd. It gets a RuntimeClass of the same name. */
@@ -25,7 +25,11 @@ export const NATIVE_CLASS = 'kata-qemu-snp';
 /** Long enough for a busy machine. */
 export const WAIT_MS = 420_000;
 
-function containerdConfiguration(rig: Rig, node: string, handlers: readonly Handler[]): string {
+function containerdConfiguration(
+  cache: string,
+  node: string,
+  handlers: readonly Handler[],
+): string {
   const cri = "plugins.'io.containerd.cri.v1";
   // The annotations are those that kata-deploy configures.
   const runtimes = handlers.map(
@@ -47,7 +51,7 @@ registry = { config_path = "${node}/hosts" }
 use_local_image_pull = true
 [${cri}.runtime']
 restrict_oom_score_adj = true
-cni = { bin_dirs = ["${rig.cache}/debian/usr/lib/cni"], conf_dir = "${node}/cni" }
+cni = { bin_dirs = ["${cache}/debian/usr/lib/cni"], conf_dir = "${node}/cni" }
 ${runtimes.join('')}`;
 }
 
@@ -66,19 +70,21 @@ function kubeconfig(node: string): object {
   };
 }
 
-async function start(rig: Rig): Promise<Cluster> {
-  const node = join(rig.directory, 'node');
+/** Starts the node, with runc and these handlers, and returns its registry. */
+export async function startNode(
+  workspace: Workspace,
+  handlers: readonly Handler[],
+): Promise<Registry> {
+  const node = join(workspace.directory, 'node');
   mkdirSync(node);
-  const hypervisor = new Hypervisor(rig);
-  const handlers: readonly Handler[] = [
-    { name: NATIVE_CLASS, shim: rig.release.shim, configuration: hypervisor.configuration },
-    ...vmHandlers(rig),
-  ];
-  writeFileSync(join(node, 'containerd.toml'), containerdConfiguration(rig, node, handlers));
+  writeFileSync(
+    join(node, 'containerd.toml'),
+    containerdConfiguration(workspace.cache, node, handlers),
+  );
   writeFileSync(join(node, 'kubeconfig'), JSON.stringify(kubeconfig(node)));
   process.env['KUBECONFIG'] = join(node, 'kubeconfig');
   await run(join(import.meta.dirname, 'node.sh'), [node, NODE_ADDRESS], { timeoutMs: WAIT_MS });
-  const registry = await startRegistry(rig);
+  const registry = await startRegistry(workspace);
   const kubernetes = new Kubernetes('default');
   const items = handlers.map(({ name }) => {
     return {
@@ -88,10 +94,20 @@ async function start(rig: Rig): Promise<Cluster> {
       handler: name,
     };
   });
-  await kubernetes.apply(JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+  if (items.length > 0)
+    await kubernetes.apply(JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
   const isReady = async (): Promise<true | undefined> =>
     /\bReady\b/.test(await kubernetes.kubectl('get', 'nodes')) || undefined;
   await until(`a ready node; see the logs in ${node}`, WAIT_MS, isReady, 1_000);
+  return registry;
+}
+
+async function start(rig: Rig): Promise<Cluster> {
+  const hypervisor = new Hypervisor(rig);
+  const registry = await startNode(rig, [
+    { name: NATIVE_CLASS, shim: rig.release.shim, configuration: hypervisor.configuration },
+    ...vmHandlers(rig),
+  ]);
   return { hypervisor, registry };
 }
 

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { JsonObject } from '@bufbuild/protobuf';
 import { AGENT, callGuest, codecOf, systemdCgroup } from './agent.ts';
+import { EphemeralDisks } from './disks.ts';
 import { closedGuest, startGuest, type Guest } from './guest.ts';
 import { Recording } from './recording.ts';
 import type { Rig } from './rig.ts';
@@ -120,8 +121,11 @@ export class Hypervisor {
     const interceptor = this.interceptor(pod);
     const forward = (call: Call): Promise<Reply> =>
       recording.note(call, callGuest(rig, guest, call));
+    const disks = new EphemeralDisks(rig, network);
     const relay = serve(this.#relayPath(id), async (sent) => {
-      const call = sent.method === 'CreateContainer' ? this.#withSystemdCgroup(sent) : sent;
+      if (disks.isCopyOfDisk(sent)) return { code: 0, message: '', payload: new Uint8Array() };
+      const isCreation = sent.method === 'CreateContainer';
+      const call = isCreation ? await disks.attach(this.#withSystemdCgroup(sent)) : sent;
       return await (interceptor?.(call, forward) ?? forward(call));
     });
     this.guests.push({ pod, guest, recording });

@@ -1,81 +1,31 @@
 /** `npm run test:kata`: runs Witan's pods on Kata's real shim and agent. See docs/kata-tests.md. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { homedir, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { describeError } from '@witan/core';
+import { CHARTS_DIRECTORY, PREPARE_IMAGES } from '../charts/sources.ts';
 import { findRelease, protocolsOf } from './release.ts';
-import { REPOSITORY, type Rig } from './rig.ts';
+import { CACHE, exitWith, isolate, play, print, RUN_OPTIONS, RUN_USAGE } from './runner.ts';
 import { SCENARIOS } from './scenarios/index.ts';
+
+const CHARTS = 'nats,valkey,postgres,prometheus';
 
 const USAGE = `Usage: npm run test:kata -- [options]
 
   --kata DIR        Kata's binaries and units, laid out as in a release; default: $WITAN_TEST_KATA
   --only NAME,...   only these scenarios: ${Object.keys(SCENARIOS).join(', ')}
   --record DIR      write the requests of the scenarios' pods there, for replay without Kata
-  --no-build        use the images that are in dist
-  --keep            keep the directory with the logs
-  --hold            after the last scenario, keep the cluster running until interrupted
-`;
+  --charts DIR      the public charts for the scenario charts; default: ${CHARTS_DIRECTORY}
+  --only-charts NAME,...
+                    the charts of that scenario; default: ${CHARTS}
+${RUN_USAGE}`;
 
 const OPTIONS = {
   kata: { type: 'string', default: process.env['WITAN_TEST_KATA'] ?? '' },
   only: { type: 'string', default: Object.keys(SCENARIOS).join(',') },
   record: { type: 'string' },
-  'no-build': { type: 'boolean', default: false },
-  keep: { type: 'boolean', default: false },
-  hold: { type: 'boolean', default: false },
-  /** Set by this program when it starts itself in the test's namespaces. */
-  inside: { type: 'string' },
-  help: { type: 'boolean', default: false },
+  charts: { type: 'string', default: CHARTS_DIRECTORY },
+  'only-charts': { type: 'string', default: CHARTS },
+  ...RUN_OPTIONS,
 } as const;
-
-const CACHE = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'witan/kata');
-const print = (text: string): void => void process.stdout.write(`${text}\n`);
-
-async function exitCodeOf(command: string, ...args: readonly string[]): Promise<number> {
-  const child = spawn(command, args, { stdio: 'inherit' });
-  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => child.kill('SIGTERM'));
-  const [code] = (await once(child, 'exit')) as [number | null];
-  return code ?? 1;
-}
-
-async function play(rig: Rig, names: readonly string[]): Promise<number> {
-  const counts = { passed: 0, failed: 0, skipped: 0 };
-  for (const [name, scenario] of Object.entries(SCENARIOS)) {
-    if (!names.includes(name)) continue;
-    print(name);
-    try {
-      const reason = await scenario(rig);
-      if (typeof reason === 'string') print(`SKIPPED ${name}: ${reason}`);
-      counts[typeof reason === 'string' ? 'skipped' : 'passed'] += 1;
-    } catch (error) {
-      counts.failed += 1;
-      print(`FAILED ${name}: ${describeError(error)}`);
-    }
-  }
-  print(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);
-  return counts.failed === 0 ? 0 : 1;
-}
-
-/** Installs the packages, builds the images, and runs this program again in new namespaces. */
-async function isolate(names: readonly string[], keeps: boolean, builds: boolean): Promise<number> {
-  const script = (name: string): string => join(import.meta.dirname, name);
-  if ((await exitCodeOf(script('prepare.sh'), CACHE)) !== 0) return 2;
-  const needsVm = names.some((name) => name.startsWith('vm-'));
-  if (needsVm && (await exitCodeOf(script('vm/prepare.sh'), CACHE)) !== 0) return 2;
-  const images = join(REPOSITORY, 'scripts/images/images-main.ts');
-  if (builds && (await exitCodeOf(process.execPath, images)) !== 0) return 2;
-  const directory = mkdtempSync(join(tmpdir(), 'witan-kata-'));
-  process.env['PATH'] = `${CACHE}/bin:${process.env['PATH']}:/usr/sbin`;
-  const command = [...process.argv, `--inside=${directory}`];
-  const code = await exitCodeOf(script('isolate.sh'), directory, ...command);
-  if (keeps || code !== 0) process.stderr.write(`The logs are in ${directory}\n`);
-  else rmSync(directory, { recursive: true, force: true });
-  return code;
-}
 
 async function main(): Promise<number> {
   const { values } = parseArgs({ options: OPTIONS });
@@ -93,20 +43,19 @@ async function main(): Promise<number> {
   }
   const release = findRelease(values.kata);
   if (typeof release === 'string') throw new Error(`${release}; see docs/kata-tests.md`);
-  if (process.getuid?.() !== 0) throw new Error('this test creates namespaces; run it as root');
-  if (values.inside === undefined) return await isolate(names, values.keep, !values['no-build']);
+  if (values.inside === undefined) {
+    const needsVm = names.some((name) => name.startsWith('vm-'));
+    return await isolate(values, [
+      ...(needsVm ? [join(import.meta.dirname, 'vm/prepare.sh')] : []),
+      ...(names.includes('charts') ? [PREPARE_IMAGES] : []),
+    ]);
+  }
   const record = values.record === undefined ? undefined : resolve(values.record);
   const protocols = protocolsOf(release);
-  const rig = { release, protocols, cache: CACHE, directory: values.inside, record };
-  const code = await play(rig, names);
-  if (values.hold) await new Promise(() => setInterval(() => undefined, 60_000));
-  return code;
+  const charts = { charts: resolve(values.charts), applications: values['only-charts'].split(',') };
+  const rig = { release, protocols, cache: CACHE, directory: values.inside, record, ...charts };
+  const chosen = Object.entries(SCENARIOS).filter(([name]) => names.includes(name));
+  return await play(rig, chosen, values);
 }
 
-// Servers and guests end with the namespaces.
-process.exit(
-  await main().catch((error: unknown) => {
-    process.stderr.write(`test:kata: ${describeError(error)}\n`);
-    return 2;
-  }),
-);
+await exitWith('test:kata', main);

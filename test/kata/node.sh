@@ -76,6 +76,8 @@ failSwapOn: false
 runtimeRequestTimeout: 20m
 volumePluginDir: $directory/plugins
 imageGCHighThresholdPercent: 100
+featureGates: { KubeletCrashLoopBackOffMax: true }
+crashLoopBackOff: { maxContainerRestartPeriod: 20s }
 evictionHard: { memory.available: 100Mi }
 END
 

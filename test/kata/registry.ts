@@ -11,8 +11,8 @@ import { simulatedInstallFiles, type InstallFiles } from '@witan/tee-sim';
 import { digestOf, layerCache, makeLayer, type Layer } from '../../scripts/images/layer.ts';
 import { assembleImage, type ImageContent } from '../../scripts/images/layout.ts';
 import type { TarEntry } from '../../scripts/images/tar.ts';
-import { guestLayer } from './guest-root.ts';
-import { NODE_ADDRESS, REPOSITORY, type Rig } from './rig.ts';
+import { compile } from './guest-root.ts';
+import { NODE_ADDRESS, REPOSITORY, type Workspace } from './rig.ts';
 
 export const PAUSE_IMAGE = 'registry.test/pause:1';
 export const REGISTRY_URL: string = `http://${NODE_ADDRESS}:5000`;
@@ -37,13 +37,13 @@ export class Registry {
   readonly configurations: Record<string, unknown> = {};
   /** While this is set, guests' pulls are redirected to that URL. */
   redirect: string | undefined;
-  readonly #rig: Rig;
+  readonly #workspace: Workspace;
   readonly #blobs = new Map<string, Uint8Array>();
   /** Manifest digests, by repository without its registry. */
   readonly #digests = new Map<string, string>();
 
-  constructor(rig: Rig, hardware: InstallFiles) {
-    this.#rig = rig;
+  constructor(workspace: Workspace, hardware: InstallFiles) {
+    this.#workspace = workspace;
     this.hardware = hardware;
     const { images } = JSON.parse(readFileSync(join(DIST, 'images.json'), 'utf8')) as {
       readonly images: Readonly<Record<string, { readonly digest: string }>>;
@@ -71,7 +71,7 @@ export class Registry {
     files: readonly TarEntry[],
     content: Pick<ImageContent, 'entrypoint'> & Partial<ImageContent>,
   ): Promise<string> {
-    const own = await makeLayer(name, files, layerCache(join(this.#rig.directory, 'blobs')));
+    const own = await makeLayer(name, files, layerCache(join(this.#workspace.directory, 'blobs')));
     const defaults = { title: name, version: '1', licence: 'Apache-2.0', user: '0:0' };
     const { manifest, blobs } = assembleImage(name, '1', {
       ...defaults,
@@ -146,7 +146,7 @@ export class Registry {
   }
 
   #directory(name: string, fill: (directory: string) => void): string {
-    const directory = join(this.#rig.directory, 'layers', name);
+    const directory = join(this.#workspace.directory, 'layers', name);
     if (existsSync(directory)) return name;
     mkdirSync(directory, { recursive: true });
     fill(directory);
@@ -155,9 +155,11 @@ export class Registry {
 }
 
 /** Listens on the node's address, which exists only in the test's network namespace. */
-export async function startRegistry(rig: Rig): Promise<Registry> {
-  const registry = new Registry(rig, await simulatedInstallFiles({}));
-  const content = readFileSync(join(guestLayer(rig), 'pause_bundle/rootfs/pause'));
+export async function startRegistry(workspace: Workspace): Promise<Registry> {
+  const registry = new Registry(workspace, await simulatedInstallFiles({}));
+  const pause = join(workspace.directory, 'pause');
+  compile('guest/pause.c', pause);
+  const content = readFileSync(pause);
   await registry.add('registry.test/pause', [{ path: 'pause', mode: 0o755, content }], {
     entrypoint: ['/pause'],
     user: '65535:65535',

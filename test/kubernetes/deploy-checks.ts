@@ -56,7 +56,7 @@ async function deploy(
   assert.match(output, expected);
   assert.equal(/^Verified/m.test(output), exitCode === 0, output);
   const isRefused = /CLI_(DEPLOYMENT_REJECTED|RECREATE_REQUIRED|OLD_PODS_RUNNING)/.test(output);
-  assert.equal(output.includes('$ witan set'), !isRefused, output);
+  assert.equal(/^Protections/m.test(stderr) && !more.includes('--dry-run'), !isRefused, output);
 }
 
 async function checkFailures(owner: Owner): Promise<void> {

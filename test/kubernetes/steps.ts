@@ -1,6 +1,7 @@
 /** The steps of the test, in their order. */
 import { join } from 'node:path';
 import { prepareCoordinators, runTemplate, type NodePower } from '@witan/suite';
+import { checkApplications } from './applications.ts';
 import { checkBackup, checkRestoreAfterScale } from './backup.ts';
 import { buildOf, nextBuild, type Build } from './builds.ts';
 import { checkDeploy } from './deploy-checks.ts';
@@ -82,6 +83,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   reapply: plain(checkReapply),
   chart: { run: checkChart },
   'post-render': { run: checkPostRenderer },
+  applications: { run: checkApplications },
   deploy: plain(checkDeploy),
   secrets: plain(checkHeldSecrets),
   mesh: plain(checkMesh),

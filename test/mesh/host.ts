@@ -2,7 +2,11 @@
 import { once } from 'node:events';
 import { rmSync, statSync } from 'node:fs';
 import { familyOf } from '../../packages/initializer/src/mesh/addresses.ts';
-import { DNS_TYPE, type Answerer } from '../../packages/initializer/src/mesh/dns-message.ts';
+import {
+  DNS_TYPE,
+  type Answerer,
+  type DnsRecord,
+} from '../../packages/initializer/src/mesh/dns-message.ts';
 import {
   createTcpResolver,
   createUdpResolver,
@@ -17,6 +21,8 @@ export const MARKER = 'plaintext-marker-7f3a';
 export class Host {
   /** The addresses of each fully qualified name. */
   readonly records = new Map<string, readonly string[]>();
+  /** Records of other types. */
+  readonly otherRecords = new Map<string, readonly DnsRecord[]>();
   /** Every name that was looked up. */
   readonly questions = new Set<string>();
 
@@ -34,16 +40,35 @@ export class Host {
     const host = new Host();
     const answer: Answerer = ({ name, type }) => {
       host.questions.add(name);
-      return host.records
+      const addresses = host.records
         .get(name)
-        ?.map((address) => ({ type: familyOf(address) === 4 ? 'A' : 'AAAA', address }) as const)
-        .filter((record) => DNS_TYPE[record.type] === type);
+        ?.map((address): DnsRecord => ({ type: familyOf(address) === 4 ? 'A' : 'AAAA', address }));
+      const records = addresses ?? host.otherRecords.get(name);
+      return records?.filter((record) => DNS_TYPE[record.type] === type);
     };
     for (const address of [HOST_IPV4, HOST_IPV6]) {
       await once(createTcpResolver(answer).listen(53, address), 'listening');
       await once(createUdpResolver(answer, familyOf(address)).bind(53, address), 'listening');
     }
     return host;
+  }
+
+  /** Sends new connections to each cluster IP to an `ADDRESS:PORT`, as kube-proxy does. */
+  forward(targets: Readonly<Record<string, string>>): void {
+    const rules = Object.entries(targets).map(
+      ([clusterIp, target]) => `ip daddr ${clusterIp} meta l4proto { tcp, udp } dnat to ${target};`,
+    );
+    shell(`echo ${Number(rules.length > 0)} > /proc/sys/net/ipv4/ip_forward
+      nft 'table ip services; flush table ip services; table ip services {
+        chain before { type nat hook prerouting priority -100; ${rules.join(' ')} }
+        chain after { type nat hook postrouting priority 100; ct status dnat masquerade; }
+      }'`);
+  }
+
+  /** Forgets the records, lookups and cluster IPs of a scenario. */
+  clear(): void {
+    for (const one of [this.records, this.otherRecords, this.questions]) one.clear();
+    this.forward({});
   }
 }
 

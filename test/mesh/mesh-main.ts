@@ -4,14 +4,26 @@ import { join } from 'node:path';
 import { inspect, parseArgs } from 'node:util';
 import { startCapture } from './host.ts';
 import { enterNamespaces, findProgram } from './machine.ts';
+import { APPLICATIONS } from './scenarios/applications.ts';
+import { CALLS } from './scenarios/calls.ts';
 import { CHANGES } from './scenarios/changes.ts';
 import { EXCEPTIONS } from './scenarios/exceptions.ts';
 import { FAILURES } from './scenarios/failures.ts';
 import { HOSTILE_HOST } from './scenarios/hostile-host.ts';
+import { KUBERNETES } from './scenarios/kubernetes.ts';
 import { PROGRAMS } from './scenarios/programs.ts';
 import { Stage, type Scenario } from './stage.ts';
 
-const SCENARIOS = { ...PROGRAMS, ...HOSTILE_HOST, ...FAILURES, ...EXCEPTIONS, ...CHANGES };
+const SCENARIOS = {
+  ...PROGRAMS,
+  ...KUBERNETES,
+  ...HOSTILE_HOST,
+  ...FAILURES,
+  ...EXCEPTIONS,
+  ...CALLS,
+  ...CHANGES,
+  ...APPLICATIONS,
+};
 const ALWAYS_NEEDED = ['ip', 'ss', 'nft', 'nsenter', 'setpriv', 'socat', 'tcpdump', 'curl'];
 const USAGE = `Usage: npm run test:mesh -- [SCENARIO...]
 

@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DevCluster } from '@witan/devcluster';
 import { EMPTY_GUEST_FILE } from '@witan/kubernetes';
-import { MESH_GROUP, MESH_NODE_OPTIONS, MESH_PORTS } from '@witan/manifest';
+import { MESH_GROUP, MESH_NODE_OPTIONS, MESH_PORTS, MESH_RESOLVER_FILE } from '@witan/manifest';
 import type { GuestExit, GuestStatus } from '@witan/tee-sim';
 import { HOST_IPV4, HOST_IPV6 } from './host.ts';
 import { Program, shell, until, type Result } from './machine.ts';
@@ -135,7 +135,9 @@ export class Pod {
     assert.ok(this.isGateOpen, `the start gate of ${this.name} is closed`);
     const identity = user === 'root' ? [] : ['--reuid=65534', '--regid=65534', '--clear-groups'];
     const limits = ['setpriv', '--bounding-set=-net_admin,-net_raw', ...identity];
-    const resolver = this.#options.isMeshed ? EMPTY_GUEST_FILE : this.#hostResolver;
+    const resolver = this.#options.isMeshed
+      ? join(this.output, MESH_RESOLVER_FILE.name)
+      : this.#hostResolver;
     const inside = ['bash', '-ec', `cd ${this.directory}\n${script}`];
     const program = new Program([...this.#enter(resolver), ...limits, ...inside]);
     this.#programs.push(program);

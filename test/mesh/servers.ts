@@ -1,7 +1,9 @@
 /** Starts unmodified servers in pods. */
+import { once } from 'node:events';
 import { realpathSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { dirname, join } from 'node:path';
-import { MARKER } from './host.ts';
+import { HOST_IPV4, MARKER } from './host.ts';
 import { findProgram, until, type Program } from './machine.ts';
 import type { Pod } from './pod.ts';
 
@@ -41,6 +43,13 @@ export function startNginx(pod: Pod): Promise<Program> {
     }`,
   );
   return pod.serve(8080, 'exec nginx -p . -e stderr -c nginx.conf');
+}
+
+/** Runs a web server on the host. */
+export async function withOutsideServer(use: () => Promise<void>): Promise<void> {
+  const server = createServer((_request, response) => response.end('outside'));
+  await once(server.listen(8443, HOST_IPV4), 'listening');
+  await use().finally(() => server.close().closeAllConnections());
 }
 
 /** A command of PostgreSQL with its full path. */

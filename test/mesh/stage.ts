@@ -14,11 +14,18 @@ const DOMAIN = `${NAMESPACE}.svc.cluster.local`;
 
 /** A workload's entry in the manifest's `mesh` section, and its measured settings. */
 export interface WorkloadPlan {
+  /** A scenario must remove its applications, because later plans leave them in the manifest. */
+  readonly application?: string;
+  /** `SERVICE:PORT` of other applications. */
+  readonly externalCalls?: readonly string[];
   /** `SERVICE:PORT`. */
   readonly calls?: readonly string[];
   readonly callsPods?: readonly string[];
+  /** Gives it the rule for its whole application. */
+  readonly callsAny?: boolean;
   readonly ingress?: readonly { readonly port: number; readonly mode: 'open' | 'tls' }[];
   readonly egress?: readonly string[];
+  readonly udpNames?: readonly string[];
   /** In both the manifest and the measured settings. */
   readonly firewall?: object;
   /** Only in the measured settings. */
@@ -30,11 +37,17 @@ export interface WorkloadPlan {
 
 /** A Service. */
 export interface ServicePlan {
+  readonly application?: string;
+  readonly callers?: readonly string[];
   /** The target of each port, as `WORKLOAD:PORT`. */
   readonly ports: Readonly<Record<number, string>>;
   /** Makes it the headless Service of a StatefulSet with this many members. */
   readonly members?: number;
   readonly publishNotReady?: boolean;
+  /** Makes callers use this address instead of a headless twin; see `Host.forward`. */
+  readonly clusterIp?: string;
+  /** The only member that it selects. */
+  readonly ordinal?: number;
 }
 
 /** The workloads and Services of a manifest. */
@@ -140,7 +153,8 @@ export class Stage {
       workloads: Record<string, { referenceValues: object[] }>;
     };
     const values = manifest.workloads['orders']?.referenceValues ?? [];
-    const workloads = mapValues(plan.workloads, ({ builds = ['v1'] }, name) => ({
+    const workloads = mapValues(plan.workloads, ({ application, builds = ['v1'] }, name) => ({
+      application,
       referenceValues: builds.flatMap((build) => {
         const hostData = createHash('sha256').update(this.#initdata(name, build)).digest('hex');
         return values.map((one) => ({ ...one, hostData }));
@@ -189,10 +203,10 @@ export class Stage {
 
   /** Resets the host's DNS to the truth. */
   publish(): void {
-    for (const [name, { ports }] of Object.entries(this.#plan.services ?? {})) {
+    for (const [name, { ports, clusterIp }] of Object.entries(this.#plan.services ?? {})) {
       const workloads = Object.values(ports).map((target) => target.split(':')[0]);
       const pods = this.pods.filter((pod) => workloads.includes(this.#pods.get(pod)));
-      this.point(name, ...pods.flatMap(({ addresses }) => addresses));
+      this.point(name, ...(clusterIp ? [clusterIp] : pods.flatMap(({ addresses }) => addresses)));
       for (const pod of pods) this.point(`${pod.name}.${name}`, ...pod.addresses);
     }
   }
@@ -207,8 +221,7 @@ export class Stage {
   /** Deletes the pods and records of a scenario. */
   async clear(): Promise<void> {
     for (const pod of this.pods) await this.deletePod(pod);
-    this.host.records.clear();
-    this.host.questions.clear();
+    this.host.clear();
   }
 
   #initdata(workload: string, build: string): Uint8Array {
@@ -233,9 +246,12 @@ export class Stage {
         namespace: NAMESPACE,
         address: this.#address(name),
         calls: plan.calls?.map((call) => call.replace(':', `.${NAMESPACE}:`)),
+        externalCalls: plan.externalCalls?.map((call) => call.replace(':', `.${NAMESPACE}:`)),
         callsPods: plan.callsPods,
+        applicationCalls: plan.callsAny === true ? 'any' : undefined,
         ingress: plan.ingress,
         egress: plan.egress,
+        udpNames: plan.udpNames,
         ...plan.firewall,
       })),
       services: Object.fromEntries(
@@ -247,11 +263,16 @@ export class Stage {
     };
   }
 
-  #service(name: string, { ports, members, publishNotReady }: ServicePlan): object {
+  #service(name: string, plan: ServicePlan): object {
+    const { ports, members, publishNotReady, clusterIp, ordinal } = plan;
+    const twin = clusterIp === undefined ? `${name}-pods` : undefined;
     const workload = workloadOf(ports);
     return {
+      application: plan.application,
+      callers: plan.callers,
       address: this.#address(`service ${name}`),
-      headless: members === undefined ? `${name}-pods` : name,
+      headless: members === undefined ? twin : name,
+      ordinal,
       publishNotReady,
       ports: Object.entries(ports).map(([port, target]) => ({
         name: `p${port}`,

@@ -134,6 +134,11 @@ function describeCheck({ code, expected, found }: Check): string {
   return parts.length === 0 ? code : `${code} (${parts.join(', ')})`;
 }
 
+/** What to do about a failed check, if its own text does not say it. */
+export function refusalStep(code: AttestationErrorCode): string | undefined {
+  return NEXT_STEPS[code];
+}
+
 function withNextStep(code: AttestationErrorCode, text: string): string {
   const step = NEXT_STEPS[code];
   return step === undefined ? text : `${text}. Next: ${step}`;

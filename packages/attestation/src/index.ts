@@ -15,7 +15,7 @@ export {
   readConfigDigestUnverified,
   wantedConfigDigest,
 } from './config-digest.ts';
-export { describeRefusal, failedCheckCodes, measurementHint } from './describe.ts';
+export { describeRefusal, failedCheckCodes, measurementHint, refusalStep } from './describe.ts';
 export * from './errors.ts';
 export * from './evidence.ts';
 export * from './limits.ts';

@@ -1,6 +1,6 @@
 /** The context passed to every command: environment, options and output. */
 import { stat } from 'node:fs/promises';
-import { parseReferenceValues, type ReferenceValues } from '@witan/attestation';
+import type { ReferenceValues } from '@witan/attestation';
 import {
   createClient,
   fileFloorStore,
@@ -12,8 +12,9 @@ import {
   type PinnedDeployment,
 } from '@witan/client';
 import { clusterId, describeError } from '@witan/core';
-import { nodeCrypto, systemClock } from '@witan/keys';
-import { parseManifest, type ValidatedManifest } from '@witan/manifest';
+import { systemClock } from '@witan/keys';
+import type { ValidatedManifest } from '@witan/manifest';
+import { parseManifestFile } from './applications/file.ts';
 import { findTarget, settingsDirectory } from './contexts/find.ts';
 import { attemptNotes } from './attempt-notes.ts';
 import { tellOutage } from './outage.ts';
@@ -42,6 +43,8 @@ export interface CommandContext {
   readonly signal: AbortSignal;
   /** Prompts for a secret without echo; absent if there is no terminal. */
   readonly askSecret?: (question: string) => Promise<string>;
+  /** Asks a question on the terminal; absent if there is none. */
+  readonly ask?: (question: string) => Promise<string>;
   /** Resolves `kubernetes:` endpoints to pods. */
   readonly kubernetes: KubernetesPods;
   /** The pinned cluster that the command expects, for use in error messages. */
@@ -87,8 +90,9 @@ export async function readManifest(path: string): Promise<ValidatedManifest> {
   return parseStored(await readNormalized(path, 'manifest'));
 }
 
+/** Also takes an application file, as a manifest with that application alone. */
 export function parseStored(bytes: Uint8Array): ValidatedManifest {
-  return parseManifest(bytes, { parseReferenceValues, crypto: nodeCrypto });
+  return parseManifestFile(bytes).manifest;
 }
 
 /**
@@ -157,19 +161,25 @@ async function firstContact(
 ): Promise<Pick<ClientOptions, 'firstOwners'>> {
   const { manifest, initdata } = options;
   // A pipe, as from the shell's <(…), cannot be read a second time.
-  if (typeof manifest !== 'string' || !(await stat(manifest)).isFile()) return {};
+  if (typeof manifest !== 'string') return {};
+  if (manifest !== '-' && !(await stat(manifest)).isFile()) return {};
   const { bindingsOf } = await import('./binding-files.ts');
   const bindings = await bindingsOf(await readManifest(manifest), { manifest, initdata });
   const firstOwners = [...bindings.values()].find((one) => one.firstOwners)?.firstOwners;
   return firstOwners === undefined ? {} : { firstOwners };
 }
 
-/** Makes a client that reports what it does on standard error. */
+/**
+ * Makes a client that reports what it does on standard error.
+ *
+ * @param store where it pins the cluster; default: the configuration directory
+ */
 export async function connect(
   context: CommandContext,
   options: ClusterOptions,
   coordinators: readonly ReferenceValues[],
   expected?: Expectations,
+  store: FloorStore = storeOf(context, options),
 ): Promise<Client> {
   const { developmentRootsOf, endorsementSettings, openEndorsements } =
     await import('@witan/evidence');
@@ -192,7 +202,7 @@ export async function connect(
     locate: (endpoint: string) => context.kubernetes.locate(endpoint),
     coordinators,
     ...(source === undefined ? {} : { endorsements: source }),
-    store: storeOf(context, options),
+    store,
     timeoutMs: timeoutMsOf(options),
     signal: context.signal,
     ...(expected === undefined ? await firstContact(options) : { expected }),
@@ -200,7 +210,8 @@ export async function connect(
       if (event.kind === 'attempt-failed') context.kubernetes.failed(event.endpoint, event.error);
       // The command itself reports these failures when it times out.
       if (event.kind === 'slow') {
-        tellOutage(note, clientOptions, event.ended).catch(() => undefined);
+        const opened = context.kubernetes.tunnelsOpened();
+        tellOutage(note, clientOptions, event.ended, opened).catch(() => undefined);
       } else tell(event);
     },
   };

@@ -5,6 +5,21 @@ const ERRORS = {
   CLI_NO_FLOOR_KEEPER:
     'these Coordinators have no floor keeper; configure floorKeeper in their initdata (docs/floor-keeper.md)',
   CLI_USAGE: 'invalid usage; see --help',
+  CLI_APPLICATION_CLASH:
+    'a name or secret is already in use outside this application; choose another one (docs/applications.md)',
+  CLI_APPLICATION_DROPPED:
+    'the manifest lacks applications of the active one; save the active manifest with witan manifest and edit that, or remove them with witan application remove',
+  CLI_APPLICATION_UNKNOWN: 'no application has this name; list them with witan application list',
+  CLI_APPROVALS_PENDING:
+    'other owners must approve the change; they can run the same command, or witan approve --proposal ID',
+  CLI_CALLS_INCOMPLETE:
+    'some calls may not have been reported; wait until every workload has run on this version of Witan and all replicas are up, or give --allow-incomplete',
+  CLI_CALL_NOT_ALLOWED:
+    'the Service does not allow calls from this application; add the application to its annotation witan.dev/callers, and set that first',
+  CLI_MANIFEST_NOT_RETAINED:
+    'the cluster keeps only its last 64 manifests, and this machine has no copy; run the command where that generation or the next one was set, or choose a later generation',
+  CLI_REMOVAL_DECLINED:
+    'the removal was not confirmed, and nothing was sent; to keep those workloads, generate with --application NAME',
   CLI_BACKUP_FOREIGN:
     'the backup is not signed by the verified cluster; use a backup that was taken after the last seed rotation (docs/backup.md)',
   CLI_BACKUP_ROOT_OUTDATED:
@@ -37,6 +52,22 @@ const ERRORS = {
     'the service mesh and encrypted volumes cannot start in a guest without systemd, such as Kata’s GPU guests; annotate the pod with witan.dev/mesh: "false" and remove witan.dev/encrypted-volumes, or use another runtime class',
   CLI_GUEST_NOT_MEASURED:
     'the reference values do not cover this pod; change the pod, or measure its guest with witan evidence reference-values --into FILE',
+  CLI_HELM_MISSING: 'cannot start Helm; install Helm 3.13 or later, and put it on PATH',
+  CLI_HELM_FAILED: 'Helm failed; fix the error above, and rerun the command',
+  CLI_HELM_BUSY:
+    'Helm is changing this release; wait for it, or, if it was killed, delete its revision with the command that the message names',
+  CLI_HELM_VALUES_UNAVAILABLE:
+    'the previous values cannot be reused, because no current owner has signed them or your key cannot decrypt them; pass all values with --values and --set, or pass --reset-values',
+  CLI_HELM_REVISION_UNSIGNED:
+    'no current owner has installed this revision with witan helm, so nothing was changed; install its chart and values with witan helm upgrade',
+  CLI_HELD_VALUE_EXPOSED:
+    'the chart copies a held value into an object that the host reads, so nothing was changed; make the chart take it from the Secret, or exclude that Secret in the --config file',
+  CLI_NOT_INSTALLED:
+    'kubectl finds no Coordinators; install them with witan install --apply, or pass --reference-values',
+  CLI_CLUSTER_NOT_OWNED:
+    'the active manifest does not go back to one that your key approved; get the manifest from another owner, and run witan verify --manifest FILE first',
+  CLI_REFERENCE_VALUES_UNAVAILABLE:
+    'the cluster has no valid copy of the reference values; rerun witan install --apply on a machine that has them, or pass --reference-values',
   CLI_IMAGES_INVALID: 'the image list is invalid; pass the images.json that npm run images wrote',
   CLI_KATA_INVALID:
     'a file or setting of the Kata release is invalid; correct the setting with --drop-in, or see docs/reference-values.md',

@@ -33,6 +33,8 @@ export function exitCodeOf(error: unknown): number {
   if (error instanceof CliError) {
     const refusals: readonly string[] = [
       'CLI_VERIFICATION_FAILED',
+      'CLI_CLUSTER_NOT_OWNED',
+      'CLI_HELM_REVISION_UNSIGNED',
       'CLI_SHARE_MISMATCH',
       'CLI_BACKUP_FOREIGN',
       'CLI_BACKUP_ROOT_OUTDATED',
@@ -48,6 +50,8 @@ export function exitCodeOf(error: unknown): number {
     if (refusals.includes(error.code)) return EXIT_REFUSED;
     if (error.code === 'CLI_TRANSITION_STALE') return EXIT_CONFLICT;
     if (error.code === 'CLI_MANIFEST_NOT_ACTIVE') return EXIT_CONFLICT;
+    if (error.code === 'CLI_APPROVALS_PENDING') return EXIT_WAITING;
+    if (error.code === 'CLI_HELM_BUSY') return EXIT_CONFLICT;
     if (error.code === 'CLI_NOT_KEPT') return EXIT_NOT_KEPT;
     if (error.code === 'CLI_STOP_UNSAFE') return EXIT_UNSAFE;
     if (error.code === 'CLI_RECOVERY_WAITING' || error.code === 'CLI_UPGRADE_WAITING')
@@ -58,9 +62,13 @@ export function exitCodeOf(error: unknown): number {
       'CLI_NO_SHARES',
       'CLI_FORWARDER_FAILED',
       'CLI_KUBECTL_FAILED',
+      'CLI_HELM_FAILED',
+      'CLI_REFERENCE_VALUES_UNAVAILABLE',
       'CLI_DEPLOYMENT_REJECTED',
       'CLI_OLD_PODS_RUNNING',
       'CLI_RECREATE_REQUIRED',
+      'CLI_MANIFEST_NOT_RETAINED',
+      'CLI_REMOVAL_DECLINED',
       'CLI_NO_PODS',
       'CLI_OUTPUT_OUTDATED',
       'CLI_SLOTS_PENDING',

@@ -1,4 +1,4 @@
-/** Reads input files and writes output files atomically. */
+/** Reads input files and writes output files atomically. `-` is standard input or output. */
 import { isUtf8 } from 'node:buffer';
 import { createReadStream, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { mkdir, open, readFile, rename, rm, stat } from 'node:fs/promises';
@@ -6,6 +6,7 @@ import { dirname } from 'node:path';
 import type { Readable } from 'node:stream';
 import { decodeTextFile, normalizeTextFile } from '@witan/core';
 import { CliError } from './errors.ts';
+import { STANDARD_STREAM, standardInput, writeStandardOutput } from './stdio/streams.ts';
 
 const MIB = 1024 * 1024;
 const INPUT_BYTES_MAX: number = 16 * MIB;
@@ -17,6 +18,10 @@ export async function readInput(
   bytesMax: number = INPUT_BYTES_MAX,
 ): Promise<Uint8Array> {
   try {
+    if (path === STANDARD_STREAM) {
+      const name = 'standard input';
+      return await standardInput((stream) => readStream(stream, name, what, bytesMax));
+    }
     const status = await stat(path);
     // A pipe, as from the shell's <(…), has no size beforehand.
     if (!status.isFile()) return await readStream(createReadStream(path), path, what, bytesMax);
@@ -95,8 +100,9 @@ function placeOf(bytes: Uint8Array): string {
   return 'at the end';
 }
 
-/** Whether anything exists at the path. */
+/** Whether anything exists at the path. Standard input always does. */
 export async function exists(path: string): Promise<boolean> {
+  if (path === STANDARD_STREAM) return true;
   return await stat(path).then(
     () => true,
     () => false,
@@ -113,7 +119,7 @@ export interface Output {
 /** Refuses before anything is written. @throws CliError CLI_FILE_EXISTS */
 export async function refuseExisting(paths: readonly string[]): Promise<void> {
   for (const path of paths) {
-    if (await exists(path)) {
+    if (path !== STANDARD_STREAM && (await exists(path))) {
       throw new CliError('CLI_FILE_EXISTS', { fields: { path } });
     }
   }
@@ -121,6 +127,10 @@ export async function refuseExisting(paths: readonly string[]): Promise<void> {
 
 /** Writes a temporary file, syncs it and renames it. @throws CliError CLI_FILE_NOT_WRITTEN */
 export async function writeOutput({ path, content, mode = 0o644 }: Output): Promise<void> {
+  if (path === STANDARD_STREAM) {
+    writeStandardOutput(content, (mode & 0o044) === 0);
+    return;
+  }
   const temporary = temporaryFor(path);
   try {
     await mkdir(dirname(path), { recursive: true });

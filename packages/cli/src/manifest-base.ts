@@ -11,12 +11,21 @@ import { exists, readText, writeOutput } from './files.ts';
 export interface ManifestBase {
   /** Digest of the manifest that the file describes. */
   readonly manifest: Sha256Hex;
-  /** Digests of the kept manifest, then of those that it was built on, newest first. */
+  /**
+   * Digests of the kept manifest, then of those that it was built on, newest first. For an
+   * application file, the application's revisions in them; empty without `--keep`.
+   */
   readonly builtOn: readonly Sha256Hex[];
   /** Whether `--allow-downgrade` was given. */
   readonly allowDowngrade: boolean;
   /** Whether the reference values have the guest images of the kept manifest. */
   readonly sameGuestImages: boolean;
+  /** For an application file: the measurements of all pod sizes in the reference values. */
+  readonly guestImages?: readonly string[];
+  /** For an application file: the options that take effect when it is merged. */
+  readonly upgradeDone?: boolean;
+  readonly adopt?: boolean;
+  readonly shareSecret?: readonly string[];
 }
 
 /** More runs of `generate` than anybody makes between two updates. */
@@ -36,12 +45,23 @@ export async function readBase(manifestPath: string): Promise<ManifestBase | und
   const damaged = (): CliError => wrongOption({ option: path, expected, found: 'another content' });
   try {
     const top = new JsonField(JSON.parse(text), '', damaged).object();
-    const builtOn = top.field('builtOn').list(1, BUILT_ON_MAX);
+    const builtOn = top.field('builtOn').list(0, BUILT_ON_MAX);
+    const texts = (name: string): readonly string[] =>
+      top
+        .field(name, [])
+        .list(0, Number.MAX_SAFE_INTEGER)
+        .map((item) => item.string());
     return {
       manifest: sha256Hex(top.field('manifest').string()),
       builtOn: builtOn.map((digest) => sha256Hex(digest.string())),
       allowDowngrade: top.field('allowDowngrade').value === true,
       sameGuestImages: top.field('sameGuestImages').value === true,
+      ...(top.optional('upgradeDone') && {
+        guestImages: texts('guestImages'),
+        upgradeDone: top.field('upgradeDone').value === true,
+        adopt: top.field('adopt').value === true,
+        shareSecret: texts('shareSecret'),
+      }),
     };
   } catch (error) {
     throw error instanceof CodedError || error instanceof SyntaxError ? damaged() : error;

@@ -15,6 +15,8 @@ export type RunCommand = (
 export interface JsonOption {
   readonly json?: boolean;
   readonly output?: string;
+  /** Only some commands have it; see `VERBOSE`. */
+  readonly verbose?: boolean;
 }
 
 /** Gives a command what all commands have: output, exit codes and an example in its help. */
@@ -51,6 +53,9 @@ export const INITDATA: readonly [string, string, typeof list] = [
   'also look for initdata here, such as in an earlier --out of generate (repeatable)',
   list,
 ];
+
+/** For commands that print the list of protections. */
+export const VERBOSE = ['--verbose', 'list every protection, call and warning'] as const;
 
 /** Collects an option that may be given several times. */
 export function list(value: string, before: readonly string[] | undefined): readonly string[] {

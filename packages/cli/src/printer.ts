@@ -26,6 +26,8 @@ const API_VERSION = 'witan.dev/v1';
 /** The output interface of a command. */
 export interface Printer {
   readonly format: OutputFormat;
+  /** Whether to print long lists in full. */
+  readonly isVerbose: boolean;
   /** Prints the result in the selected format. `Kind` names its definition in the schema. */
   result<Kind extends keyof Output = never>(value: NoInfer<Output[Kind]>, text: string): void;
   /** Prints a document for another program, byte for byte. */
@@ -62,6 +64,7 @@ function toJson(value: unknown): string {
 /** Options of a printer. */
 export interface PrinterOptions {
   readonly format: OutputFormat;
+  readonly verbose?: boolean | undefined;
   /** Kind of the result, such as `ClusterMembers`; included in machine-readable output. */
   readonly kind: string;
   readonly stdout: (text: string) => void;
@@ -82,6 +85,7 @@ export function createPrinter(options: PrinterOptions): Printer {
   let answered = false;
   return {
     format,
+    isVerbose: options.verbose === true || format === 'wide',
     result: (value: object, text: string) => {
       answered = true;
       if (format === 'text' || format === 'wide') stdout(forTerminal(text));

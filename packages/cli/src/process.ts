@@ -24,9 +24,12 @@ export async function runProcess(
     argv: process.argv.slice(2),
     env: process.env,
     stdout: (text) => process.stdout.write(text),
+    stdoutBytes: (bytes) => process.stdout.write(bytes),
+    isOutputTerminal: process.stdout.isTTY,
     stderr: (text) => process.stderr.write(text),
     signal: stop.signal,
     ...(process.stdin.isTTY ? { askSecret } : {}),
+    ...(process.stdin.isTTY && process.stderr.isTTY ? { ask } : {}),
     colours: showsColours(process.stderr, process.env),
   });
 }
@@ -37,6 +40,17 @@ export function showsColours(
   env: Readonly<Record<string, string | undefined>>,
 ): boolean {
   return stream.isTTY === true && (env['NO_COLOR'] ?? '') === '' && env['TERM'] !== 'dumb';
+}
+
+/** End of input and Ctrl-C give an empty answer. */
+async function ask(question: string): Promise<string> {
+  const line = createInterface({ input: process.stdin, output: process.stderr });
+  const closed = new Promise<string>((resolve) => line.once('close', () => resolve('')));
+  try {
+    return await Promise.race([closed, line.question(question).catch(() => '')]);
+  } finally {
+    line.close();
+  }
 }
 
 /** Prompts without echo. */

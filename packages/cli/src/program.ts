@@ -10,6 +10,7 @@ import type { SetOptions } from './commands/set.ts';
 import type { StatusOptions } from './commands/status.ts';
 import type { VerifyOptions } from './commands/verify.ts';
 import type { DashboardOptions } from './dashboard/serve.ts';
+import type { DoctorOptions } from './doctor/doctor.ts';
 import { EXIT_CODES_HELP } from './exit-codes.ts';
 import {
   finish,
@@ -18,6 +19,7 @@ import {
   list,
   MANIFEST,
   type RunCommand,
+  VERBOSE,
   withCluster,
 } from './options.ts';
 import { VERSION } from './version.ts';
@@ -32,6 +34,20 @@ const REFERENCE_VALUES = [
   '--reference-values <file>',
   'trust these Coordinators; for use before the first manifest',
 ] as const;
+
+/** For the commands that compare pods with the manifest. */
+const PODS = [
+  '--pods',
+  'read the pods with kubectl (default: if the endpoint is kubernetes:NAMESPACE)',
+] as const;
+const NO_PODS = ['--no-pods', 'do not read the pods'] as const;
+
+/** For the commands that show denied calls. */
+const CALLS_KEY = [
+  '--owner-key <file>',
+  'key of an owner, to show denied calls (default: the key of the context)',
+] as const;
+const NO_CALLS = ['--no-calls', 'do not show denied calls'] as const;
 
 /** The whole command line. `commitOf` is called only to print the version. */
 export function createProgram(run: RunCommand, commitOf?: () => string): Command {
@@ -94,14 +110,18 @@ function addSet(program: Command, run: RunCommand): void {
   const command = withCluster(
     program
       .command('set')
-      .description('set the first manifest, or replace the active one')
-      .requiredOption('--manifest <file>', 'the manifest to set')
+      .description('set the first manifest, update one application, or replace the manifest')
+      .requiredOption('--manifest <file>', 'the manifest or application file to set')
+      .option('--application <name>', 'fail unless the file was generated for this application')
       .option('--owner-key <file>', 'private key of an owner who approves it (repeatable)', list)
       .option('--approval <file>', 'approval file from witan approve --out (repeatable)', list)
       .option(...INITDATA)
+      .option(...VERBOSE)
       .option('--previous <hash>', 'fail unless the latest transition has this hash')
+      .option('--propose', 'submit these approvals now; other owners add theirs later')
+      .option('-y, --yes', 'do not ask on a terminal before removing workloads')
       .option('--allow-no-updates', 'accept a manifest that can never be updated')
-      .option('--dry-run', 'show what would change, and send nothing; needs no keys')
+      .option('--dry-run', 'run every check and show the change, but make none; needs no keys')
       .option(
         '--shares <dir>',
         'where to write new recovery shares (default: below the configuration directory)',
@@ -115,7 +135,10 @@ function addSet(program: Command, run: RunCommand): void {
 }
 
 function addReaders(program: Command, run: RunCommand): void {
-  const expected = ['--manifest <file>', 'the expected active manifest'] as const;
+  const expected = [
+    '--manifest <file>',
+    'the expected active manifest, or application file',
+  ] as const;
   const verifyCommand = withCluster(
     program
       .command('verify')
@@ -123,8 +146,13 @@ function addReaders(program: Command, run: RunCommand): void {
       .option(...expected)
       .option(...INITDATA)
       .option('--strict', 'exit with code 3 if a protection is missing')
-      .option('--verbose', 'also list the audit log entries added since the last verification')
-      .option('--report <file>', 'also write an HTML report'),
+      .option(
+        '--verbose',
+        'list every protection, and the audit log entries since the last verification',
+      )
+      .option('--report <file>', 'also write an HTML report')
+      .option(...PODS)
+      .option(...NO_PODS),
   );
   finish(verifyCommand, 'witan verify --manifest manifest.json --endpoint witan-0:7070').action(
     (options: VerifyOptions & JsonOption) =>
@@ -163,7 +191,8 @@ function addReaders(program: Command, run: RunCommand): void {
   const manifestCommand = withCluster(
     program
       .command('manifest')
-      .description('print the active manifest, for example for witan generate --keep')
+      .description('print the active manifest, or that of an earlier generation')
+      .option('--generation <number>', 'print this generation, verified against the history')
       .option(...expected),
   );
   finish(manifestCommand, 'witan manifest --endpoint witan-0:7070 > manifest-in-force.json').action(
@@ -178,12 +207,17 @@ function addDoctor(program: Command, run: RunCommand): void {
   const command = withCluster(
     program
       .command('doctor')
-      .description('diagnose connection, trust and health problems')
+      .description('diagnose the cluster, and explain refused and unprotected pods')
       .option(...MANIFEST)
+      .option(...INITDATA)
+      .option(...PODS)
+      .option(...NO_PODS)
+      .option(...CALLS_KEY)
+      .option(...NO_CALLS)
       .option(...REFERENCE_VALUES),
   );
   finish(command, 'witan doctor --endpoint witan-0:7070,witan-1:7070').action(
-    (options: StatusOptions & JsonOption) =>
+    (options: DoctorOptions & JsonOption) =>
       run(options, async (context) =>
         (await import('./doctor/doctor.ts')).doctor(context, options),
       ),
@@ -196,6 +230,11 @@ function addDashboard(program: Command, run: RunCommand): void {
       .command('dashboard')
       .description('serve a live dashboard on localhost')
       .option(...MANIFEST)
+      .option(...INITDATA)
+      .option(...PODS)
+      .option(...NO_PODS)
+      .option(...CALLS_KEY)
+      .option(...NO_CALLS)
       .option('--port <port>', 'port on 127.0.0.1; 0 for any free port', '7071'),
   );
   finish(command, 'witan dashboard --endpoint kubernetes:shop').action(

@@ -63,7 +63,12 @@ const WORKLOAD_ENTRIES_MAX = 16;
 
 /** @throws CliError CLI_FILE_UNREADABLE, CLI_REFERENCE_VALUES_INVALID */
 export async function readReferenceValues(path: string): Promise<ReferenceValuesFile> {
-  const document = await readValuesObject(path);
+  return parseReferenceValuesFile(await readText(path, 'reference values'));
+}
+
+/** @throws CliError CLI_REFERENCE_VALUES_INVALID */
+export function parseReferenceValuesFile(text: string): ReferenceValuesFile {
+  const document = objectIn(text);
   const unknown = Object.keys(document).find((name) => !FIELDS.includes(name));
   if (unknown !== undefined) throw invalidValues(unknown, `one of ${FIELDS.join(', ')}`, unknown);
   const {
@@ -162,7 +167,10 @@ function workloadsIn(value: unknown): readonly WorkloadValues[] {
 
 /** The object in a file, unchecked. @throws CliError as `readReferenceValues` */
 export async function readValuesObject(path: string): Promise<Readonly<Record<string, unknown>>> {
-  const text = await readText(path, 'reference values');
+  return objectIn(await readText(path, 'reference values'));
+}
+
+function objectIn(text: string): Readonly<Record<string, unknown>> {
   try {
     const value: unknown = JSON.parse(text);
     if (isObject(value)) return value;

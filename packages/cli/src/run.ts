@@ -1,7 +1,10 @@
 /** The command line as a function: arguments in, exit code out. */
+import type { Readable } from 'node:stream';
 import { CommanderError, createProgram, type ExtraCommands } from './program.ts';
 import type { RunCommand } from './options.ts';
 import { addCompletion } from './completion/add-completion.ts';
+import { addApplications } from './applications/add-applications.ts';
+import { addCalls } from './calls/add-calls.ts';
 import { addAudit } from './commands/audit-group.ts';
 import { addApprovals } from './commands/approve-group.ts';
 import { addContext } from './commands/context-group.ts';
@@ -17,8 +20,8 @@ import { addSecret } from './commands/secret-group.ts';
 import { addVolume } from './commands/volume-group.ts';
 import { addEvidence } from './evidence/add-evidence.ts';
 import type { ProviderOf } from './evidence/collect.ts';
-import type { RunWitan } from './deploy/steps.ts';
-import { addDeploy } from './install/add-deploy.ts';
+import { addDeploy } from './deploy/add-deploy.ts';
+import { addHelm } from './helm/add-helm.ts';
 import { addInstall } from './install/add-install.ts';
 import { addRecover } from './recovery/add-recover.ts';
 import { EXIT_OK, EXIT_USAGE } from './exit-codes.ts';
@@ -49,6 +52,12 @@ export interface RunOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly stdout: (text: string) => void;
   readonly stderr: (text: string) => void;
+  /** Read for a file named `-`. Default: that of the process. */
+  readonly stdin?: Readable;
+  /** Writes a file named `-`. Default: `stdout`, which is right only for text. */
+  readonly stdoutBytes?: (bytes: Uint8Array) => void;
+  /** Whether standard output is a terminal. Default false. */
+  readonly isOutputTerminal?: boolean;
   /** Adds commands that only development has. */
   readonly extraCommands?: ExtraCommands;
   /** Where `evidence collect` has evidence from. Default: this machine. */
@@ -61,6 +70,8 @@ export interface RunOptions {
   readonly signal?: AbortSignal;
   /** See `CommandContext`. */
   readonly askSecret?: (question: string) => Promise<string>;
+  /** Asks a question on the terminal; absent if there is none. */
+  readonly ask?: (question: string) => Promise<string>;
   /** Whether standard error is a terminal that shows colours. Default false. */
   readonly colours?: boolean;
 }
@@ -70,12 +81,15 @@ export async function run(options: RunOptions): Promise<number> {
   const { argv, stdout, stderr } = options;
   let code = EXIT_OK;
   let kind = 'Error';
+  let parsed: Command | undefined;
   const runCommand: RunCommand = async (given, body) => {
     const { perform } = await import('./perform.ts');
-    code = await perform(body, given, { ...options, kind });
+    code = await perform(body, given, { ...options, kind, command: parsed });
   };
   const program = createProgram(runCommand, options.commit);
   addEvidence(program, runCommand, { provider: options.evidenceProvider });
+  addApplications(program, runCommand);
+  addCalls(program, runCommand);
   addAudit(program, runCommand);
   addApprovals(program, runCommand);
   addCluster(program, runCommand);
@@ -91,13 +105,16 @@ export async function run(options: RunOptions): Promise<number> {
   addBackup(program, runCommand, options.simulatedTee);
   addEndorsements(program, runCommand);
   addInstall(program, runCommand, options.simulatedTee);
-  const runWitan: RunWitan = (given, output) => run({ ...options, argv: given, ...output });
-  addDeploy(program, runCommand, runWitan);
-  addUpgrade(program, runCommand, runWitan, options.simulatedTee);
+  addHelm(program, runCommand);
+  // There, --version names the version of a chart.
+  if (argv[0] === 'helm') program.enablePositionalOptions();
+  addDeploy(program, runCommand);
+  addUpgrade(program, runCommand, options.simulatedTee);
   addCompletion(program, runCommand);
   options.extraCommands?.(program, runCommand);
   program.hook('preAction', (_, command) => {
     kind = kindOf(command);
+    parsed = command;
   });
   speakThrough(program, stdout, stderr);
   try {

@@ -279,9 +279,11 @@ describe('verify', () => {
         web  UNKNOWN POLICY  web, web.shop.svc, 10.0.0.1, fd00::1
 
       Protections
-        MISSING  Coordinators, web: initdata not found, policy unknown; give --initdata DIR
         MISSING  Coordinators, web: simulated hardware, which protects nothing
+                 Fix: use SEV-SNP or TDX hardware for real data.
+        MISSING  Coordinators, web: initdata not found, policy unknown; give --initdata DIR
         MISSING  Coordinators, web: minimum TCB is zero: vulnerable firmware is accepted
+                 Fix: set the firmware level of your platform in the reference values.
         host     all pods: the host controls network, DNS, clock, and whether pods run
         ok       Coordinators: attested 3 of 3 replicas
 

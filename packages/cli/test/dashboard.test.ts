@@ -47,7 +47,7 @@ describe('the dashboard', () => {
     const state = await stateOf(test.scene.client());
     expect(state.replicas).toHaveLength(3);
     expect(state.clusterId).toBe(test.scene.cluster.clusterId);
-    expect(state.facts).toMatchObject({ generation: '1', workloads: 'web' });
+    expect(state.facts).toMatchObject({ generation: '1', workloads: '1' });
     expect(state.history).toMatchObject([{ generation: '1', 'approved by': 'alice' }]);
     expect(state.problem).toBe('');
   });

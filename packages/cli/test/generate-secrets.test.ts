@@ -76,3 +76,22 @@ it('imports neither invalid base64 nor the emptied Secret of another namespace',
     .replace('db-value', '""');
   await expect(read(secret('db') + emptied)).rejects.toThrow('only empty values');
 });
+
+it('holds all Secrets with one option, also in variables, and imports the same keys', async () => {
+  const env = [{ name: 'KEY', valueFrom: { secretKeyRef: { name: 'other', key: 'key' } } }];
+  const unset = secret('unset').replace('unset-value', '""');
+  const containers = [{ ...spec.containers[0], env }];
+  const text = deployment('web', { ...spec, containers }) + secret('db') + secret('other') + unset;
+  for (const more of [[], ['--no-policy']]) {
+    const { warnings, stderr } = await scene.generate(text, '--hold-secrets', ...more);
+    expect(warnings.join(), stderr).toContain('secret set: default/db/key, default/other/key');
+    const made = await readFile(scene.desk.path('made/in.yaml'), 'utf8');
+    expect(made).not.toContain('-value');
+    expect(made).toMatch(/--variable=KEY\W+--from-image/);
+  }
+  const read = (name: string) =>
+    readKubernetesValues([scene.desk.path(name)], { holdSecrets: true }, undefined);
+  const names = ['db', 'other', 'unset'].map((name) => `default/${name}/key`);
+  expect([...(await read('in.yaml')).keys()]).toEqual(names);
+  await expect(read('made/in.yaml')).rejects.toThrow('only empty values');
+});

@@ -79,13 +79,9 @@ describe('generate', () => {
     expect(said.code).toBe(0);
     expect(desk.plain(said.stdout)).toMatchInlineSnapshot(`
       "3 confidential workloads
-        storefront  Deployment shop/storefront  3 names  no secrets         SHORT
-        orders      StatefulSet shop/orders     8 names  secrets: database  SHORT
-        receipts    Deployment shop/receipts    1 names  no secrets         SHORT
-      virtual machines
-        storefront  3 vCPUs (2 without Witan’s containers), 2752 MiB
-        orders      1 vCPU, 2048 MiB
-        receipts    1 vCPU, 2048 MiB
+        storefront  Deployment shop/storefront  3 names  no secrets         SHORT  3 vCPUs (2 without Witan’s containers), 2752 MiB
+        orders      StatefulSet shop/orders     8 names  secrets: database  SHORT  1 vCPU, 2048 MiB
+        receipts    Deployment shop/receipts    1 name   no secrets         SHORT  1 vCPU, 2048 MiB
       manifest    DESK/made/manifest.json
       deployment  DESK/made/shop.yaml
       updates     1 of alice

@@ -97,3 +97,18 @@ it('reports a missing protection for a mesh without guest policies', async () =>
   );
   expect(stdout).toContain('no current guest policy keeps the host from bypassing it');
 });
+
+it('shows signers that a Service now selects another member', async () => {
+  const selecting = (member: string): string =>
+    deployment('web', {}, { pod: { annotations: { 'witan.dev/calls': 'db:5432' } } }) +
+    deployment('db')
+      .replace('Deployment', 'StatefulSet')
+      .replace('\nspec:\n', '\nspec:\n  replicas: 2\n') +
+    SERVICE.replace('app: db', `statefulset.kubernetes.io/pod-name: ${member}`);
+  await generate(selecting('db-0'), '--mesh');
+  const { calls } = await update(selecting('db-1'), '--mesh');
+  expect(calls).toMatchObject([
+    { ordinal: 1, change: 'added' },
+    { ordinal: 0, change: 'removed' },
+  ]);
+});

@@ -212,16 +212,16 @@ describe('what the host decides', () => {
   });
 
   it.each<[string, Pod]>([
-    ['a subPath', mounting(CONF, { subPath: 'text' })],
+    ['a subPath that is no key', mounting(CONF, { subPath: 'other' })],
     ['a claim', mounting({ persistentVolumeClaim: { claimName: 'c' } }, { readOnly: true })],
     ['a host path', mounting({ hostPath: { path: '/srv' } }, { readOnly: true })],
-    ['a mix', mounting({ projected: { sources: [CONF, { serviceAccountToken: { path: 't' } }] } })],
+    ['a mix', mounting({ projected: { sources: [CONF, { secret: { name: 'unknown' } }] } })],
   ])('is named for %s, which --strict takes only if it is listed', async (_what, pod) => {
     expect(shown([], [await initdata(pod)])).toMatch(
-      /host +web: .*files at.* \/data \(volume data\)/,
+      /EXPOSED +web: .*files at.* \/data \(volume data\)/,
     );
     await expect(initdata({ ...pod, strict: true })).rejects.toMatchObject({
-      code: 'KUBERNETES_POLICY_IMPOSSIBLE',
+      code: expect.stringMatching(/^KUBERNETES_(POLICY_IMPOSSIBLE|CONTENT_UNKNOWN)$/) as unknown,
     });
     const annotations = { 'witan.dev/changing': 'data' };
     expect(missing(await initdata({ ...pod, annotations, strict: true }))).toEqual([]);
@@ -235,7 +235,7 @@ describe('what the host decides', () => {
       { name: 'JOINED', value: 'sea$(NODE)led.abc' },
     ];
     expect(shown([], [await initdata({ app: { env } })])).toMatch(
-      /host +web: .*container app: the host can keep .* sealed: JOINED, WORD\n/,
+      /EXPOSED +web: .*container app: the host can keep .* sealed: JOINED, WORD\n/,
     );
   });
 
@@ -268,7 +268,7 @@ describe('what the host decides', () => {
     ['/sys/kernel/config', false],
   ])('includes a hostPath of %s: %s', async (path, isListed) => {
     const text = shown([], [await initdata(mounting({ hostPath: { path } }))]);
-    expect(/host +web: .*devices at \/data \(volume data\)/.test(text)).toBe(isListed);
+    expect(/EXPOSED +web: .*devices at \/data \(volume data\)/.test(text)).toBe(isListed);
   });
 
   it.each<[readonly string[], object]>([
@@ -286,7 +286,7 @@ describe('what the host decides', () => {
     const resources = { limits: { 'nvidia.com/pgpu': 1 } };
     const app = { resources, readinessProbe: { exec: { command: ['/ready'] } } };
     const text = shown([], [await initdata({ app, annotations: { 'witan.dev/logs': 'app' } })]);
-    expect(text).toMatch(/host +web: .*GPU.*not attested/);
+    expect(text).toMatch(/EXPOSED +web: .*GPU.*not attested/);
     expect(text).toContain('can run ["/ready"]');
     expect(text).toMatch(/reads the output of .*app/);
   });

@@ -89,6 +89,22 @@ describe('owners with shares', () => {
     expect(stdout).toContain('"id":"debug"');
   });
 
+  it('cannot drop an application with the manifest that they approve', async () => {
+    const whole = JSON.parse(await desk.read('manifest.json')) as { workloads: object };
+    const [entry] = Object.values(whole.workloads) as object[];
+    const workloads = { posts: { ...entry, dnsNames: [], ipAddresses: [], application: 'blog' } };
+    const blog = await desk.write('blog.json', { application: 'blog', ...whole, workloads });
+    const alice = ['--owner-key', key('alice')];
+    const said = await desk.witan(['set', '--manifest', blog, ...alice, ...endpoints()]);
+    expect(said.code, said.stderr).toBe(0);
+    scene.cluster.loss = new Loss(scene.cluster);
+    const approve = (file: string) =>
+      recover(...shareOf('bob'), '--manifest', file, ...alice, '--wait', '0');
+    expect((await approve(blog)).stderr).toContain('expected=a whole manifest');
+    expect((await approve(desk.path('manifest.json'))).stderr).toContain('CLI_APPLICATION_DROPPED');
+    expect(calls('submitShare')).toBe(0);
+  });
+
   it('hand them in one after the other, with their floors, until the cluster serves', async () => {
     const loss = new Loss(scene.cluster);
     scene.cluster.loss = loss;

@@ -22,6 +22,8 @@ import {
   type WithdrawRequest,
 } from './approvals.ts';
 import { fetchBackup, sendBackup, type SavedBackup } from './backup.ts';
+import { fetchCalls, sendCalls } from './calls.ts';
+import type { CallReport, ListCallsRequest, ObservedCalls } from './calls.ts';
 import {
   askCanStop,
   askStepDown,
@@ -43,7 +45,7 @@ import { waitUntilKept, type KeptState } from './floor-wait.ts';
 import { checkFirstOwners, fetchFirstTransition } from './first-manifest.ts';
 import { askAsOwner, askAsWorkload, fetchHistory, type FetchedHistory } from './history.ts';
 import { fetchIdentities, IDENTITIES_MAX, type RecordedIdentity } from './identities.ts';
-import { fetchManifests, type ManifestsOfHistory } from './manifests.ts';
+import { fetchManifests, type GenerationRange, type ManifestsOfHistory } from './manifests.ts';
 import type { ClientOptions, Expectations } from './options.ts';
 import {
   fetchRecoveryHeader,
@@ -59,7 +61,14 @@ import {
   type ChangeSecretsRequest,
   type SecretList,
 } from './secrets.ts';
-import { sendManifest, type SetManifestRequest, type SetManifestResult } from './set-manifest.ts';
+import {
+  askAboutManifest,
+  sendManifest,
+  type CheckManifestRequest,
+  type SetManifestRequest,
+  type SetManifestResult,
+} from './set-manifest.ts';
+import type { ExpectedPart } from './verify/facts.ts';
 import { whileResponsive } from './stalls.ts';
 import {
   fetchRevocations,
@@ -75,7 +84,13 @@ import {
 import { ConnectorPair, type HedgedRequest } from './standby.ts';
 import { fetchStatus, type ReplicaStatus } from './status.ts';
 import { recordOf, type SeenManifest } from './to-record.ts';
-import { fetchToken, fetchTokenKeys, type TokenRequest } from './tokens.ts';
+import {
+  fetchToken,
+  fetchTokenKeys,
+  type TokenKeys,
+  type TokenPair,
+  type TokenRequest,
+} from './tokens.ts';
 import { fetchTrust, type Trust, type TrustRequest } from './trust.ts';
 import { partToKeep } from './verify/kept-part.ts';
 import type { VerifyReport } from './verify/report.ts';
@@ -106,11 +121,17 @@ export interface Client extends VolumeCalls {
   /** The whole history. @throws ClientError CLIENT_NO_MANIFEST before the first manifest */
   getHistory(): Promise<FetchedHistory>;
   /** The manifests that the cluster retains, newest first, verified against the history. */
-  getManifests(): Promise<readonly ValidatedManifest[]>;
+  getManifests(range?: GenerationRange): Promise<readonly ValidatedManifest[]>;
   /** The transition of generation 1, whose approvals tell whose cluster this is (I12). */
   getFirstTransition(): Promise<Transition>;
   /** Sets a manifest. Retries with the same request key until it gets a response. */
   setManifest(request: SetManifestRequest): Promise<SetManifestResult>;
+  /**
+   * Fails as `setManifest` would, except for missing approvals and the quorum. Changes nothing.
+   *
+   * @returns what the cluster could not check, in words
+   */
+  checkManifest(request: CheckManifestRequest): Promise<readonly string[]>;
   /** Adds one owner's approval to a change. Retries with the same request key. */
   approve(request: ApproveRequest): Promise<ApproveResult>;
   /**
@@ -125,6 +146,14 @@ export interface Client extends VolumeCalls {
   issueCredentials(request: CredentialsRequest): Promise<Credentials>;
   /** For initializers: a JWT-SVID, which the caller validates with its trust bundle. */
   issueToken(request: TokenRequest): Promise<string>;
+  /** For proxies of the mesh: reports calls that they carried or denied. */
+  reportCalls(report: CallReport): Promise<void>;
+  /** The calls that proxies have reported. Needs the signature of an owner. */
+  listCalls(request: ListCallsRequest): Promise<ObservedCalls>;
+  /** As `issueToken`, with a second token that is signed with RS256. */
+  issueTokenPair(request: TokenRequest): Promise<TokenPair>;
+  /** The keys that validate JWT-SVIDs of both algorithms. */
+  getAllTokenKeys(): Promise<TokenKeys>;
   /** The keys that validate JWT-SVIDs, as DER SubjectPublicKeyInfo, the signing key first. */
   getTokenKeys(): Promise<readonly Uint8Array[]>;
   /** Looks up certificates by serial number (32 hex digits each, any number of them). */
@@ -175,7 +204,7 @@ export interface Client extends VolumeCalls {
   /** Asks every endpoint for its own status, in parallel. */
   getStatus(): Promise<readonly EndpointStatus[]>;
   /** Attests every endpoint and checks the whole deployment. Stores the result if it passes. */
-  verify(expectedManifest?: ValidatedManifest): Promise<VerifyReport>;
+  verify(expectedManifest?: ValidatedManifest | ExpectedPart): Promise<VerifyReport>;
   /** Closes the connection that is reused between calls. */
   close(): void;
 }
@@ -270,12 +299,13 @@ class CoordinatorClient implements Client {
     return fetched;
   }
 
-  getManifests(): Promise<readonly ValidatedManifest[]> {
+  getManifests({ from, to }: GenerationRange = {}): Promise<readonly ValidatedManifest[]> {
     const { settings } = this.#connector;
     return this.#run(async (attempt) => {
       const { history } = await fetchHistory(attempt, this.#anchors, settings);
       const found: ManifestsOfHistory = new Map();
-      await fetchManifests(attempt, history, found, settings);
+      const hashes = history.hashes.slice(0, to);
+      await fetchManifests(attempt, { hashes }, found, settings, undefined, from);
       return [...found.values()];
     });
   }
@@ -291,6 +321,10 @@ class CoordinatorClient implements Client {
       (attempt) => sendManifest(attempt, request, requestKey, this.#anchors, settings),
       { pins: true, manifestOf: ({ mark }) => ({ mark, manifest: request.manifest }) },
     );
+  }
+
+  checkManifest(request: CheckManifestRequest): Promise<readonly string[]> {
+    return this.#run((attempt) => askAboutManifest(attempt, request, this.#connector.settings));
   }
 
   approve(request: ApproveRequest): Promise<ApproveResult> {
@@ -326,13 +360,33 @@ class CoordinatorClient implements Client {
     return credentials;
   }
 
-  issueToken(request: TokenRequest): Promise<string> {
-    const keep = { pins: true, otherFloor: request.floor };
-    return this.#runAsWorkload((attempt) => fetchToken(attempt, request, this.#anchors), keep);
+  async issueToken(request: TokenRequest): Promise<string> {
+    return (await this.#issueToken(request, false)).token;
   }
 
-  getTokenKeys(): Promise<readonly Uint8Array[]> {
-    return this.#runPinned(fetchTokenKeys);
+  issueTokenPair(request: TokenRequest): Promise<TokenPair> {
+    return this.#issueToken(request, true);
+  }
+
+  #issueToken(request: TokenRequest, withRsa: boolean): Promise<TokenPair> {
+    const keep = { pins: true, otherFloor: request.floor };
+    return this.#runAsWorkload((one) => fetchToken(one, request, this.#anchors, withRsa), keep);
+  }
+
+  reportCalls(report: CallReport): Promise<void> {
+    return this.#runAsWorkload((attempt) => sendCalls(attempt, report, this.#anchors));
+  }
+
+  listCalls(request: ListCallsRequest): Promise<ObservedCalls> {
+    return this.#runPinned((attempt) => fetchCalls(attempt, request));
+  }
+
+  async getTokenKeys(): Promise<readonly Uint8Array[]> {
+    return (await this.#runPinned((attempt) => fetchTokenKeys(attempt))).p256;
+  }
+
+  getAllTokenKeys(): Promise<TokenKeys> {
+    return this.#runPinned((attempt) => fetchTokenKeys(attempt, true));
   }
 
   async getIdentities(serials: readonly string[]): Promise<readonly RecordedIdentity[]> {
@@ -457,7 +511,7 @@ class CoordinatorClient implements Client {
     }));
   }
 
-  async verify(expectedManifest?: ValidatedManifest): Promise<VerifyReport> {
+  async verify(expectedManifest?: ValidatedManifest | ExpectedPart): Promise<VerifyReport> {
     await this.#recallOnce();
     const states: CheckedState[] = [];
     const runAt: RunAt = async (endpoint, operation) => {

@@ -19,6 +19,7 @@ import {
   type ValidatedManifest,
   type Workload,
 } from '@witan/manifest';
+import { MESH_VERSION } from '@witan/manifest';
 import { WorkloadService, type IssueCredentialsResponse } from '@witan/protocol';
 import {
   alternativeNamesOf,
@@ -110,6 +111,7 @@ export async function fetchCredentials(
       volumeToken: request.volumeToken ?? new Uint8Array(),
       needsAllSecrets: request.needsAllSecrets ?? false,
       deferrable: true,
+      meshVersion: MESH_VERSION,
     },
     { timeoutMs },
   );

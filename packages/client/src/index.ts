@@ -1,4 +1,5 @@
 /** SDK: find a replica, verify it, follow the leader, retry safely, keep the floor. */
+export type { CallReport, ListCallsRequest, ObservedCalls } from './calls.ts';
 export type { FetchedLeaves, LeafRange, NumberedLeaf, ReceiptOf } from './audit-log.ts';
 export type {
   ApprovedAction,
@@ -39,7 +40,13 @@ export type {
   ShareSubmission,
   SubmittedShare,
 } from './recovery.ts';
-export type { SetManifestRequest, SetManifestResult } from './set-manifest.ts';
+export type { GenerationRange } from './manifests.ts';
+export type { ExpectedPart } from './verify/facts.ts';
+export type {
+  CheckManifestRequest,
+  SetManifestRequest,
+  SetManifestResult,
+} from './set-manifest.ts';
 export type {
   RefusedAttestation,
   ReplicaMember,

@@ -9,6 +9,12 @@ import { ClientError } from './errors.ts';
 import { askAsOwner, type AskHistory } from './history.ts';
 import { transitionFromWire } from './wire.ts';
 
+/** The first and the last generation; by default, those of the whole history. */
+export interface GenerationRange {
+  readonly from?: number;
+  readonly to?: number;
+}
+
 /** Manifests by the hash of the transition that set them. */
 export type ManifestsOfHistory = Map<Sha256Hex, ValidatedManifest>;
 

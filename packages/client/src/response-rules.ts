@@ -6,6 +6,7 @@ import type { DescMethod, DescMessage } from '@bufbuild/protobuf';
 import {
   ApprovalService,
   BackupService,
+  CallReportService,
   ClusterService,
   RecoveryService,
   RotationService,
@@ -26,6 +27,8 @@ const EXCEPTIONS: ReadonlyMap<DescMethod, ResponseRule> = new Map<DescMethod, Re
   [RecoveryService.method.getRecovery, 'stateless'],
   [RecoveryService.method.submitShare, 'stateless'],
   [BackupService.method.restoreBackup, 'stateless'],
+  // The response is empty, and a report must not raise the floor under the pod's renewer.
+  [CallReportService.method.reportCalls, 'stateless'],
   // These have no mark before the first manifest, or from older Coordinators.
   [ApprovalService.method.getProposals, 'unmarked'],
   [RotationService.method.getRotations, 'unmarked'],

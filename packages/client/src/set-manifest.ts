@@ -10,7 +10,7 @@ import {
   type ValidatedManifest,
 } from '@witan/manifest';
 import { UserService } from '@witan/protocol';
-import { approvalMessage, packManifest } from '@witan/transport';
+import { approvalMessage, packManifest, RemoteError } from '@witan/transport';
 import type { Anchors } from './anchors.ts';
 import { checkAuthorities } from './certificates.ts';
 import type { Attempt } from './connector.ts';
@@ -97,6 +97,36 @@ export async function sendManifest(
     simulated,
     ...(header === undefined ? {} : { recoveryHeader: header }),
   };
+}
+
+/** A manifest that is not fully approved yet. */
+export interface CheckManifestRequest extends Pick<SetManifestRequest, 'manifest' | 'approvals'> {
+  /** Fingerprints of all owners who will approve; empty if that is not known. */
+  readonly signers: readonly Sha256Hex[];
+}
+
+/**
+ * @returns what the replica could not check
+ * @throws ClientError; RemoteError, TransportError
+ */
+export async function askAboutManifest(
+  { connection, timeoutMs }: Attempt,
+  { manifest, approvals, signers }: CheckManifestRequest,
+  settings: AppraisalSettings,
+): Promise<readonly string[]> {
+  await checkListed(connection.peer, manifest.coordinators, settings);
+  const request = {
+    manifest: await packManifest(manifest.bytes),
+    approvals: approvals.map(approvalMessage),
+    signers: signers.map((one) => fromHex(one)),
+  };
+  try {
+    return (await connection.unary(UserService.method.checkManifest, request, { timeoutMs }))
+      .unchecked;
+  } catch (error) {
+    if (!(error instanceof RemoteError) || error.status !== 'UNIMPLEMENTED') throw error;
+    return ['the rules of Coordinators older than 0.3.0, which have no dry run'];
+  }
 }
 
 function checkTransition(

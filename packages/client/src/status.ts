@@ -79,6 +79,8 @@ export interface RefusedAttestation {
   readonly role: string;
   /** The workload whose initdata digest the evidence claims, unverified; empty if there is none. */
   readonly workload: string;
+  /** The SHA-256 of the initdata that the evidence claims, unverified; absent if unknown. */
+  readonly initdataDigest?: string;
   /** Error codes of the failed checks. */
   readonly checks: readonly string[];
   readonly count: number;
@@ -182,6 +184,7 @@ export async function fetchStatus(
   const refusedAttestations = wire.refusedAttestations.slice(0, REFUSALS_MAX).map((one) => ({
     role: plain(one.role),
     workload: plain(one.workload),
+    ...(/^[0-9a-f]{64}$/.test(one.initdataDigest) && { initdataDigest: one.initdataDigest }),
     checks: one.checks.slice(0, REFUSALS_MAX).map(plain),
     count: Number(one.count),
     lastMs: Number(one.lastMs),

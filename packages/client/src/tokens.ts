@@ -1,4 +1,5 @@
 /** Requests JWT-SVIDs for a pod, and the public keys that validate them for an owner. */
+import { createPublicKey } from 'node:crypto';
 import { isP256Spki } from '@witan/keys';
 import type { Floor } from '@witan/manifest';
 import { RotationService, TokenService } from '@witan/protocol';
@@ -22,6 +23,21 @@ export interface TokenRequest extends Pick<
   readonly floor?: Floor | undefined;
 }
 
+/** One token in two signatures. */
+export interface TokenPair {
+  /** Signed with ES256. */
+  readonly token: string;
+  /** Signed with RS256; empty unless it was requested. */
+  readonly rsaToken: string;
+}
+
+/** The keys of one state, as DER SubjectPublicKeyInfo, each list with the signing key first. */
+export interface TokenKeys {
+  readonly p256: readonly Uint8Array[];
+  /** Empty unless requested, and from Coordinators before 0.3.0. */
+  readonly rsa: readonly Uint8Array[];
+}
+
 /**
  * @returns a token that the caller has to validate with the keys of its trust bundle
  * @throws ClientError; errors of the channel
@@ -30,16 +46,18 @@ export async function fetchToken(
   { connection, endpoint, timeoutMs }: Attempt,
   { workload = '', audiences, ordinal, volumeToken = new Uint8Array() }: TokenRequest,
   anchors: Anchors,
-): Promise<string> {
+  withRsa = false,
+): Promise<TokenPair> {
   checkPeerCluster({ connection, anchors });
-  const request = { workload, audiences: [...audiences], volumeToken };
+  const request = { workload, audiences: [...audiences], volumeToken, withRsa };
   try {
-    const { token } = await connection.unary(
+    const { token, rsaToken } = await connection.unary(
       TokenService.method.issueToken,
       { ...request, ...(ordinal !== undefined && { ordinal }) },
       { timeoutMs },
     );
-    return token;
+    if (!withRsa || rsaToken !== '') return { token, rsaToken };
+    throw new ClientError('CLIENT_NOT_SERVED', { endpoint, expected: 'version 0.3.0 or later' });
   } catch (error) {
     if (!(error instanceof RemoteError) || error.status !== 'UNIMPLEMENTED') throw error;
     // During an upgrade, another replica may have the service.
@@ -49,12 +67,26 @@ export async function fetchToken(
 }
 
 /** @throws ClientError; errors of the channel */
-export async function fetchTokenKeys({
-  connection,
-  timeoutMs,
-}: Attempt): Promise<readonly Uint8Array[]> {
-  const wire = await connection.unary(RotationService.method.getTokenKeys, {}, { timeoutMs });
-  return tokenKeysFromWire(wire.publicKeys);
+export async function fetchTokenKeys(
+  { connection, timeoutMs }: Attempt,
+  withRsa = false,
+): Promise<TokenKeys> {
+  const method = RotationService.method.getTokenKeys;
+  const { publicKeys, rsaPublicKeys } = await connection.unary(method, { withRsa }, { timeoutMs });
+  if (rsaPublicKeys.length > KEYS_MAX || !rsaPublicKeys.every(isRsaSpki)) {
+    const expected = `at most ${KEYS_MAX} RSA keys`;
+    throw new ClientError('CLIENT_ANSWER_MALFORMED', { part: 'token keys', expected });
+  }
+  return { p256: tokenKeysFromWire(publicKeys), rsa: rsaPublicKeys };
+}
+
+function isRsaSpki(spki: Uint8Array): boolean {
+  try {
+    const key = createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' });
+    return key.asymmetricKeyType === 'rsa';
+  } catch {
+    return false;
+  }
 }
 
 /** @throws ClientError CLIENT_ANSWER_MALFORMED */

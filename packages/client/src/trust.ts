@@ -1,5 +1,5 @@
 /** Fetches a workload's trust bundle and CRLs. */
-import { ManifestError, readMesh, type Mesh } from '@witan/manifest';
+import { ManifestError, MESH_VERSION, readMesh, type Mesh } from '@witan/manifest';
 import { WorkloadService, type Trust as WireTrust } from '@witan/protocol';
 import { checkAuthorities, readCertificate } from './certificates.ts';
 import type { Attempt } from './connector.ts';
@@ -59,7 +59,7 @@ export async function fetchTrust(
   const waitMs = Math.ceil(Math.max(0, Math.min(request.waitMs ?? 0, timeoutMs / 2)));
   const wire = await connection.unary(
     WorkloadService.method.getTrust,
-    { workload, changedFrom, waitMs },
+    { workload, changedFrom, waitMs, meshVersion: MESH_VERSION },
     { timeoutMs, ...(signal && { signal }) },
   );
   checkAuthorities(wire.rootCertificate, wire.meshCaCertificate, clock.now());

@@ -20,8 +20,15 @@ const SERVICES = (Object.values(protocol) as Partial<DescService>[]).filter(
   (one): one is DescService =>
     one.kind === 'service' && /^witan\.(user|workload)\./.test(one.typeName ?? ''),
 );
-/** They work without a quorum. Adding a name here takes a call out of the floor's protection. */
-const STATELESS = ['CanStop', 'StepDown', 'GetRecovery', 'SubmitShare', 'RestoreBackup'];
+/** They return no state. Adding a name here takes a call out of the floor's protection. */
+const STATELESS = [
+  'CanStop',
+  'StepDown',
+  'GetRecovery',
+  'SubmitShare',
+  'RestoreBackup',
+  'ReportCalls',
+];
 const METHODS = SERVICES.flatMap(({ methods }) => methods)
   .filter(({ name }) => !STATELESS.includes(name))
   .map((method) => [method.name, method] as const);

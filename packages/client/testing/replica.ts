@@ -143,6 +143,9 @@ function userService(
       };
       return faults.set?.(answer) ?? answer;
     },
+    checkManifest: () => {
+      throw new PublicError('UNIMPLEMENTED', 'UNIMPLEMENTED', 'as in release 0.2.0');
+    },
     getDeployment: async () => {
       await enter('getDeployment');
       const answer = {

@@ -17,7 +17,14 @@ export function refuseFirstManifest(
   approved: Approved,
   crypto: Crypto,
 ): (CommandResult & { readonly kind: 'refused' }) | undefined {
-  const found = countFirstApprovals(owners, cluster, approved, crypto);
+  return refuseFewFirstOwners(owners, countFirstApprovals(owners, cluster, approved, crypto));
+}
+
+/** @param found the number of first owners who approve the first manifest */
+export function refuseFewFirstOwners(
+  owners: FirstOwners,
+  found: number,
+): (CommandResult & { readonly kind: 'refused' }) | undefined {
   if (found >= owners.threshold) return undefined;
   const keys = owners.owners.map(({ fingerprint }) => fingerprint.slice(0, 8)).join(' ');
   const expected = `${owners.threshold} of the keys given to witan install --owner: ${keys}`;

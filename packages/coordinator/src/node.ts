@@ -22,6 +22,7 @@ import {
   type ChannelIdentity,
   type ChannelProver,
 } from '@witan/transport';
+import { CallStore } from './calls/store.ts';
 import { withAddresses, type CoordinatorConfig } from './config.ts';
 import { CoordinatorError } from './errors.ts';
 import { KeeperAccess } from './floor/access.ts';
@@ -372,6 +373,13 @@ class Wiring {
       signing: this.#signing,
       revocationsOf: rememberRevocations(systemClock),
       trustWatch: this.#trustWatch,
+      calls: new CallStore({
+        mesh: () => this.#inForce.manifest?.mesh,
+        peers: () =>
+          this.#replica.cluster?.members().filter(({ slot }) => slot !== this.#peer.slot) ?? [],
+        copy: (peer, after) => this.#network.copyCalls(peer, after),
+        clock: systemClock,
+      }),
       rules: this.#rules,
       slot: this.#peer.slot,
       network: this.#network,
@@ -438,6 +446,7 @@ class Wiring {
   async #stop(): Promise<void> {
     this.#reverification.stop();
     this.#clocks.stop();
+    this.#services.calls.stop();
     await handOver(this.#replica.cluster);
     this.#keyBroker?.close();
     await this.#replica.stop();

@@ -25,7 +25,9 @@ async function recorded(leader: LeaderState) {
   const { clock } = leader;
   const shared = { revocationsOf: rememberRevocations(clock), trustWatch: new TrustWatch() };
   const context = { ...shared, signing: new Signing(clock) };
-  return { handOut: () => handOut(context, cluster, workload, ofPod, publicKey) };
+  return {
+    handOut: () => handOut(context, cluster, workload, ofPod, { publicKey, meshVersion: 0 }),
+  };
 }
 
 it('is of one state: what is rotated next was not recorded, and is not in it', async () => {

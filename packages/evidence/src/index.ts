@@ -44,6 +44,7 @@ export {
 } from './endorsements/store.ts';
 export type { BundleSelection, ExportReport, ImportReport } from './endorsements/transfer.ts';
 export { isBundle, readBundleUnverified, type ManifestEntry } from './endorsements/bundle.ts';
+export { BUNDLE_BYTES_MAX } from './endorsements/limits.ts';
 export { decodeContent as readCachedUnverified, type Content } from './endorsements/content.ts';
 export * from './endorsements/settings.ts';
 export {

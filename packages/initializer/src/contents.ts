@@ -4,11 +4,21 @@
  * in guest memory. The workload sees only the copy.
  */
 import { createHash, scryptSync, timingSafeEqual } from 'node:crypto';
-import { chmod, chown, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import {
+  chmod,
+  chown,
+  mkdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  symlink,
+  writeFile,
+} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { InitializerError } from './errors.ts';
 
-/** By volume and path: a digest, or `imported:NAME` for a file that a Coordinator supplies. */
+/** By volume and path: a digest, `imported:NAME` for a held key, or `link:TARGET`. */
 export type ExpectedContents = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
 /** Permissions of the copies. */
@@ -55,6 +65,11 @@ export async function copyChecked(
   for (const [volume, files] of expected) {
     for (const [path, digest] of files) {
       if (importedIn(digest) !== undefined) continue;
+      const target = linkIn(digest);
+      if (target !== undefined) {
+        await writeLink(join(places.checked, volume, path), target);
+        continue;
+      }
       const content = await readContent(join(places.host, volume, path), { volume, key: path });
       requireDigest(content, digest, { volume, key: path });
       const mode = modes?.get(volume)?.get(path) ?? FILE_MODE;
@@ -66,6 +81,21 @@ export async function copyChecked(
 /** The imported secret that an entry of `ExpectedContents` names, if any. */
 export function importedIn(expected: string): string | undefined {
   return /^imported:(.+)$/.exec(expected)?.[1];
+}
+
+/** The target of an entry that is a link to a file of the host, such as a token. */
+export function linkIn(expected: string): string | undefined {
+  return /^link:(\/witan-links\/.+)$/.exec(expected)?.[1];
+}
+
+async function writeLink(file: string, target: string): Promise<void> {
+  try {
+    await mkdir(dirname(file), { recursive: true, mode: 0o755 });
+    await rm(file, { force: true });
+    await symlink(target, file);
+  } catch (cause) {
+    throw unwritable(file, cause);
+  }
 }
 
 interface Place {
@@ -114,9 +144,13 @@ export async function writeContent(
     await chmod(staged, mode);
     await rename(staged, file);
   } catch (cause) {
-    const message = 'the checked files cannot be written; check the memory limit of the pod';
-    throw new InitializerError('INITIALIZER_OUTPUT_FAILED', message, { fields: { file }, cause });
+    throw unwritable(file, cause);
   }
+}
+
+function unwritable(file: string, cause: unknown): InitializerError {
+  const message = 'the checked files cannot be written; check the memory limit of the pod';
+  return new InitializerError('INITIALIZER_OUTPUT_FAILED', message, { fields: { file }, cause });
 }
 
 function differs(place: Place, expected: string, found: string, cause?: unknown): InitializerError {

@@ -19,8 +19,9 @@ import {
   type ClusterBinding,
   type MeshSettings,
 } from '@witan/manifest';
-import { importedIn, type ContentAccess, type ExpectedContents } from './contents.ts';
+import { importedIn, linkIn, type ContentAccess, type ExpectedContents } from './contents.ts';
 import { InitializerError } from './errors.ts';
+import { readTokenFiles, type TokenFile } from './tokens/files.ts';
 import { readPodVolumes, type PodVolumes } from './volumes/claims.ts';
 
 const ENDPOINTS_MAX = 64;
@@ -44,6 +45,7 @@ export interface WorkloadInitdata extends ClusterBinding {
   /** The expected contents of volumes. */
   readonly contents: ExpectedContents;
   readonly modes: NonNullable<ContentAccess['modes']>;
+  readonly tokenFiles: readonly TokenFile[];
   /** Absent in a pod without encrypted volumes. */
   readonly volumes?: PodVolumes;
 }
@@ -95,6 +97,7 @@ export function parseWorkloadInitdata(bytes: Uint8Array): WorkloadInitdata {
     developmentRoots: [...developmentRootsOf(coordinators), ...roots.map((root) => root.string())],
     ...binding,
     ...(volumes && { volumes: readPodVolumes(volumes, binding) }),
+    tokenFiles: readTokenFiles(settings.field('tokenFiles', [])),
     contents: byFile(settings.field('contents', {}), digestOf),
     modes: byFile(settings.field('modes', {}), modeOf),
   };
@@ -142,7 +145,7 @@ function digestOf(key: string, digest: JsonField): string {
   if (
     isInside &&
     typeof value === 'string' &&
-    (DIGEST.test(value) || isHeldName(importedIn(value) ?? ''))
+    (DIGEST.test(value) || linkIn(value) !== undefined || isHeldName(importedIn(value) ?? ''))
   )
     return value;
   throw digest.invalid('a path in the volume with its digest');

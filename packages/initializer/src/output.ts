@@ -48,13 +48,18 @@ export async function writtenOutput(directory: string): Promise<WrittenOutput | 
 
 /** Roots, CRLs and token keys. They are written ahead of the certificate, unlike `mesh-ca.pem`. */
 export function trustFiles({ roots, revocationLists, tokenKeys }: Trust): readonly OutputFile[] {
-  const lists = revocationLists.map((der) => toPem('X509 CRL', der)).join('');
   const jwks = `${JSON.stringify(tokenKeySet(tokenKeys, 'jwt-svid'))}\n`;
   return [
     { name: 'ca.pem', content: roots.map(certificatePem).join(''), mode: 0o444 },
-    ...(lists === '' ? [] : [{ name: 'crl.pem', content: lists, mode: 0o444 } as const]),
+    ...crlFiles(revocationLists),
     ...(tokenKeys.length === 0 ? [] : [{ name: 'jwks.json', content: jwks, mode: 0o444 } as const]),
   ];
+}
+
+/** No file if there are no CRLs. */
+export function crlFiles(revocationLists: readonly Uint8Array[]): readonly OutputFile[] {
+  const content = revocationLists.map((der) => toPem('X509 CRL', der)).join('');
+  return content === '' ? [] : [{ name: 'crl.pem', content, mode: 0o444 }];
 }
 
 /**

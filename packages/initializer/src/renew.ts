@@ -177,7 +177,8 @@ export class Renewal {
   #scheduleRenewal(): void {
     const now = performance.now();
     // Waiting does not help a pod whose certificate is already revoked.
-    this.#settledMs = isListed(this.#held) ? now : now + SETTLE_MS;
+    const { certificate, trust } = this.#held;
+    this.#settledMs = isListed(certificate, trust.revocationLists) ? now : now + SETTLE_MS;
     this.#dueMs = Math.min(this.#dueMs, now + SETTLE_MS_MAX);
   }
 
@@ -204,9 +205,9 @@ function isIssuedBy(certificate: Uint8Array, ca: Uint8Array | undefined): boolea
 }
 
 /** Whether a CRL contains the certificate's serial number, which is 16 random bytes. */
-function isListed({ certificate, trust }: Held): boolean {
+export function isListed(certificate: Uint8Array, lists: readonly Uint8Array[]): boolean {
   const serial = Buffer.from(new X509Certificate(certificate).serialNumber, 'hex');
-  return trust.revocationLists.some((list) => Buffer.from(list).includes(serial));
+  return lists.some((list) => Buffer.from(list).includes(serial));
 }
 
 function isSame(one: readonly Uint8Array[], other: readonly Uint8Array[]): boolean {

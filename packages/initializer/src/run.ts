@@ -8,6 +8,7 @@ import { configDigestFor, readConfigDigestUnverified } from '@witan/attestation'
 import { backoffMs, ClientError, isTrustFailure, pause } from '@witan/client';
 import { bytesEqual, CodedError, explainError, toHex } from '@witan/core';
 import { nodeRandom, systemClock } from '@witan/keys';
+import { MESH_RESOLVER_FILE } from '@witan/manifest';
 import { standaloneReportData } from '@witan/transport';
 import {
   allowsOldTdxKernel,
@@ -29,9 +30,10 @@ import type { Sidecar } from './mesh/sidecar.ts';
 import { OwnCluster } from './own-cluster.ts';
 import type { Held } from './renew.ts';
 import { ATTEMPT_MS, clientFor, placeOf, Session, type Task } from './session.ts';
-import { INITIALIZER_USAGE, parseSettings, type Settings } from './settings.ts';
+import { INITIALIZER_USAGE, parseSettings } from './settings.ts';
 import { TokenSource } from './token-source.ts';
 import { isRefused } from './tokens/cache.ts';
+import { TokenFiles } from './tokens/files.ts';
 import { VOLUME_PLACES } from './volumes/claims.ts';
 import { requireDeviceMapper } from './volumes/device-mapper.ts';
 import { runSidecar } from './volumes/sidecar.ts';
@@ -119,10 +121,11 @@ export async function run(options: RunOptions): Promise<number> {
     try {
       const own = { settings, initdata, endorsements, stderr, signal: shutdown.signal };
       const pod = { ...options, ...own, cluster: new OwnCluster(initdata, settings) };
-      const announcer = await openAnnouncer(settings, new TokenSource(pod), stderr);
+      const tokens = new TokenSource(pod);
+      const announcer = await openAnnouncer(settings, tokens, stderr);
       try {
         const task = { ...pod, announcer };
-        return await (settings.volumes ? keepVolumes(task) : obtain(task, shutdown));
+        return await (settings.volumes ? keepVolumes(task) : obtain(task, shutdown, tokens));
       } finally {
         await announcer.close();
       }
@@ -199,7 +202,7 @@ async function keepVolumes(task: Task): Promise<number> {
 }
 
 /** Obtains credentials with the configured retries, and keeps renewing them if requested. */
-async function obtain(task: Task, shutdown: Shutdown): Promise<number> {
+async function obtain(task: Task, shutdown: Shutdown, tokens: TokenSource): Promise<number> {
   const { settings, stderr, signal } = task;
   const isRenewer = settings.renew === 'only';
   if (settings.floorDirectory !== '') stderr(SHARED_FLOOR_WARNING);
@@ -210,24 +213,35 @@ async function obtain(task: Task, shutdown: Shutdown): Promise<number> {
     written?.privateKey ?? generateKeyPairSync('ec', { namedCurve: 'prime256v1' }).privateKey;
   const session = new Session(task, privateKey);
   await session.checkSettings();
+  const tokenFiles = new TokenFiles(task.initdata.tokenFiles, placeOf(settings), tokens);
+  const ended = new AbortController();
+  let refreshing: Promise<void> | undefined;
   let sidecar: Sidecar | undefined;
   try {
     const live = written && (await session.follow());
     if (live !== undefined && task.initdata.mesh !== undefined) {
       // Loaded on demand, so that pods outside the mesh use no memory for it.
       const { startSidecar } = await import('./mesh/sidecar.ts');
-      sidecar = await startSidecar(task.initdata.mesh, live, stderr);
+      sidecar = await startSidecar(task.initdata.mesh, live, task);
       shutdown.waitFor(sidecar.drain);
     }
     const first = await retry(task, (timeoutMs) => session.start(written, timeoutMs));
     if (typeof first === 'number') return isRenewer && signal.aborted ? EXIT_OK : first;
-    if (!isRenewer) await finish(settings);
+    if (!isRenewer) {
+      const outcome = await retry(task, () => tokenFiles.write().then(() => first));
+      if (typeof outcome === 'number') return outcome;
+      await finish(task);
+    }
     if (!(await waitForFiles(settings, signal, stderr))) return EXIT_GAVE_UP;
-    if (settings.renew !== 'no') await session.keepRenewed(first, isRenewer);
+    if (settings.renew === 'no') return EXIT_OK;
+    refreshing = tokenFiles.keepFresh(ended.signal, stderr);
+    await session.keepRenewed(first, isRenewer);
     return EXIT_OK;
   } finally {
-    sidecar?.close();
     session.disconnect();
+    ended.abort();
+    tokens.close();
+    await Promise.all([sidecar?.close(), refreshing]);
   }
 }
 
@@ -260,7 +274,8 @@ async function retry(
 }
 
 /** The last steps of a successful initialization. Application containers can start afterwards. */
-async function finish(settings: Settings): Promise<void> {
+async function finish({ settings, initdata }: Task): Promise<void> {
+  if (initdata.mesh) await writeOutput(placeOf(settings), [{ ...MESH_RESOLVER_FILE, mode: 0o444 }]);
   if (settings.launcher) await writeOutput(placeOf(settings), launcherFiles());
   await openGate(settings.outputDirectory);
 }

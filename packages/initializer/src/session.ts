@@ -6,6 +6,7 @@ import {
   createClient,
   type Client,
   type ClientEvent,
+  type ClientOptions,
   type Credentials,
   type CredentialsRequest,
   type Trust,
@@ -29,6 +30,7 @@ import {
   type WrittenOutput,
 } from './output.ts';
 import type { OwnCluster } from './own-cluster.ts';
+import { writeRemoval } from './removal.ts';
 import { Renewal, type Held, type RenewalOptions } from './renew.ts';
 import type { Settings } from './settings.ts';
 import { isRefused } from './tokens/cache.ts';
@@ -36,6 +38,8 @@ import { holderProof } from './volumes/gate.ts';
 
 /** Timeout of one operation. It is long because a restarting node pool queues up requests. */
 export const ATTEMPT_MS = 120_000;
+/** Timeout for fetching the CRLs after a refusal. */
+const ANONYMOUS_MS = 10_000;
 
 /** The settings and dependencies of one run. */
 export interface Task {
@@ -62,6 +66,7 @@ export class Session {
   #client: Client | undefined;
   #timeoutMs = ATTEMPT_MS;
   #live: WrittenCredentials | undefined;
+  #isRemoved = false;
 
   constructor(task: Task, privateKey: KeyObject) {
     this.#task = task;
@@ -84,7 +89,7 @@ export class Session {
   /** Gets a first certificate, or the trust bundle for one that is already written. */
   async start(written: WrittenOutput | undefined, timeoutMs: number): Promise<Held | string> {
     this.#timeoutMs = timeoutMs;
-    if (written !== undefined) return { ...written, trust: await this.#trust({}) };
+    if (written !== undefined) return { ...written, trust: await this.#watch({}) };
     const { initdata } = this.#task;
     const mismatch = initdata.mesh && meshMismatch(initdata, (await this.#trust({})).mesh);
     if (mismatch === undefined) return await this.#issueFirst();
@@ -126,11 +131,30 @@ export class Session {
 
   async #watch(request: TrustRequest): Promise<Trust> {
     try {
-      return await this.#trust(request);
+      const trust = await this.#trust(request);
+      this.#isRemoved = false;
+      return trust;
     } catch (error) {
-      if (isRefused(error)) this.#task.announcer.refused();
+      if (isRefused(error)) await this.#refused();
       throw error;
     }
+  }
+
+  /** The pod keeps asking after its removal, because owners may roll that back. */
+  async #refused(): Promise<void> {
+    const { announcer, cluster, initdata, settings, stderr } = this.#task;
+    announcer.refused();
+    if (this.#isRemoved) return;
+    const connect = (): Promise<Client> => anonymousClientFor(this.#task);
+    this.#isRemoved = await writeRemoval(connect, cluster, initdata, placeOf(settings));
+    if (!this.#isRemoved) return;
+    const proxy = initdata.mesh === undefined ? '' : ', and the proxy denies all connections';
+    stderr(
+      `witan-initializer: this pod of ${initdata.workload} was removed from the manifest: its ` +
+        `certificate is revoked${proxy}; delete the pod, or undo the change with witan rollback\n`,
+    );
+    await this.#live?.reload();
+    await announcer.written();
   }
 
   /** An application must not start without one of its secrets. */
@@ -227,25 +251,41 @@ export function placeOf({ outputDirectory, outputGroup }: Settings): OutputPlace
 
 /** A client that attests this pod, and accepts only the pod's own cluster. */
 export async function clientFor(task: Pod, timeoutMs: number): Promise<Client> {
-  const { settings, initdata, endorsements, profile, stderr, signal } = task;
-  const evidenceProvider = endorsements.provider(task.evidenceProvider);
+  const evidenceProvider = task.endorsements.provider(task.evidenceProvider);
   return createClient({
-    endpoints: settings.endpoints.length > 0 ? settings.endpoints : initdata.endpoints,
-    coordinators: initdata.coordinators,
+    ...connectionOptions(task, timeoutMs),
     prover: {
       evidenceTypes: [evidenceProvider.kind],
       prove: async (reportData, proveSignal) =>
         encodeEvidence(await evidenceProvider.collect(reportData, { signal: proveSignal })),
     },
+    ...(await task.cluster.clientOptions()),
+    onEvent: (event) => {
+      task.stderr(describeEvent(event));
+    },
+  });
+}
+
+/** A client of the pod's own cluster that presents no evidence, and records nothing. */
+async function anonymousClientFor(task: Pod): Promise<Client> {
+  const { expected, approvedBuilds } = await task.cluster.clientOptions();
+  return createClient({
+    ...connectionOptions(task, ANONYMOUS_MS),
+    ...(approvedBuilds && { coordinators: approvedBuilds.known.coordinators }),
+    ...(expected && { expected }),
+  });
+}
+
+function connectionOptions(task: Pod, timeoutMs: number): ClientOptions {
+  const { settings, initdata, endorsements, profile, signal } = task;
+  return {
+    endpoints: settings.endpoints.length > 0 ? settings.endpoints : initdata.endpoints,
+    coordinators: initdata.coordinators,
     developmentRoots: profile === 'development' ? 'as-listed' : 'refused',
     timeoutMs,
     signal,
     ...(endorsements.source === undefined ? {} : { endorsements: endorsements.source }),
-    ...(await task.cluster.clientOptions()),
-    onEvent: (event) => {
-      stderr(describeEvent(event));
-    },
-  });
+  };
 }
 
 function describeDone(credentials: Credentials, directory: string): string {

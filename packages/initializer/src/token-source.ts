@@ -9,6 +9,9 @@ const TIMEOUT_MS = 10_000;
 /** The connection outlasts the interval at which a token in use is replaced. */
 const IDLE_MS = 300_000;
 
+type PodRequest = Omit<Parameters<Client['issueToken']>[0], 'audiences'>;
+type Send<Value> = (client: Client, pod: PodRequest) => Promise<Value>;
+
 export class TokenSource {
   readonly #pod: Pod;
   #client: Client | undefined;
@@ -20,9 +23,19 @@ export class TokenSource {
     this.#pod = pod;
   }
 
-  /** Waiting requests share the failure of the one before them. @throws ClientError */
+  /** @throws ClientError */
   issue(audiences: readonly string[]): Promise<string> {
-    const token = this.#last.then(() => this.#ask(audiences));
+    return this.#inTurn((client, pod) => client.issueToken({ ...pod, audiences }));
+  }
+
+  /** The same with a second token, signed with RS256. @throws ClientError */
+  issueRsa(audiences: readonly string[]): ReturnType<Client['issueTokenPair']> {
+    return this.#inTurn((client, pod) => client.issueTokenPair({ ...pod, audiences }));
+  }
+
+  /** Waiting requests share the failure of the one before them. */
+  #inTurn<Value>(send: Send<Value>): Promise<Value> {
+    const token = this.#last.then(() => this.#ask(send));
     this.#last = token;
     token.catch(() => {
       if (this.#last === token) this.#last = Promise.resolve();
@@ -36,18 +49,14 @@ export class TokenSource {
     this.#client = undefined;
   }
 
-  async #ask(audiences: readonly string[]): Promise<string> {
+  async #ask<Value>(send: Send<Value>): Promise<Value> {
     clearTimeout(this.#idle);
     this.#idle = setTimeout(() => this.close(), IDLE_MS).unref();
     // The renewer may have seen a newer state since this client was created (I6).
-    const request = {
-      ...(await podInstance(this.#pod)),
-      audiences,
-      floor: this.#pod.cluster.floor,
-    };
+    const pod = { ...(await podInstance(this.#pod)), floor: this.#pod.cluster.floor };
     this.#client ??= await clientFor(this.#pod, TIMEOUT_MS);
     try {
-      return await this.#client.issueToken(request);
+      return await send(this.#client, pod);
     } catch (error) {
       // A new client starts from the keys and the floor that the renewer has verified by then.
       if (!(error instanceof ClientError && error.code === 'CLIENT_REQUEST_REFUSED')) this.close();

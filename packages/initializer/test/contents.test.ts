@@ -1,5 +1,5 @@
 import { createHash, scryptSync } from 'node:crypto';
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, readlink, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -46,6 +46,14 @@ describe('contents of volumes', () => {
     const files = found.filter((one) => one.isFile()).map(({ name }) => name);
     expect(files.toSorted()).toEqual(['app.conf', 'more', 'password']);
     expect(await readFile(join(places.checked, 'login/password'), 'utf8')).toBe('hunter2');
+  });
+
+  it('can be links to the files that the host updates', async () => {
+    const target = '/witan-links/witan-link-login/auth/token';
+    const expected = new Map([['login', new Map([['auth/token', `link:${target}`]])]]);
+    await copyChecked(expected, places);
+    await copyChecked(expected, places);
+    expect(await readlink(join(places.checked, 'login/auth/token'))).toBe(target);
   });
 
   it('get their measured modes, whatever the umask', async () => {

@@ -1,14 +1,21 @@
-/** Runs the launcher, and compares its machine code with the assembler's output. */
-import { execFileSync, spawnSync, type SpawnSyncReturns } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+/** Runs the launcher, as a container would. */
+import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
+import {
+  chmodSync,
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { skipUnless } from '@witan/testkit/needs';
-import { LAUNCHER_LISTINGS, launcherFiles } from '../src/launcher.ts';
+import { launcherFiles } from '../src/launcher.ts';
 
 const isNative = process.platform === 'linux' && process.arch === 'x64';
-const hasAssembler = isNative && spawnSync('as', ['--version']).status === 0;
 const directory = mkdtempSync(join(tmpdir(), 'witan-launcher-'));
 const launcher = join(directory, '.discard-output');
 for (const { name, content, mode } of launcherFiles()) {
@@ -32,23 +39,7 @@ function programIn(name: string, code: number, fileMode = 0o755): string {
 
 const needsX86 = skipUnless(isNative, 'this is not Linux on x86-64');
 
-const needsBinutils = skipUnless(hasAssembler, 'binutils is not installed');
-
 describe('the launcher', needsX86, () => {
-  it.for([...LAUNCHER_LISTINGS])(
-    '%s is the code of its listing',
-    needsBinutils,
-    ([name, listing]) => {
-      const content = readFileSync(join(directory, name));
-      const [object, text] = [join(directory, 'object'), join(directory, 'text')];
-      const input = listing.replaceAll(/^.*\| /gm, '');
-      execFileSync('as', ['-msyntax=intel', '-mnaked-reg', '-o', object], { input });
-      execFileSync('objcopy', ['-O', 'binary', '-j', '.text', object, text]);
-      const entry = content.readUInt16LE(24);
-      expect(content.subarray(entry)).toEqual(readFileSync(text));
-    },
-  );
-
   it('discards 100 MB on each stream, also through /dev/stdout', () => {
     const write = 'head -c 100000000 /dev/zero';
     const script = `${write} && ${write} >&2 && echo a >/dev/stdout && exit 7`;
@@ -127,5 +118,79 @@ describe('the check of /etc/hosts', skipUnless(hasNamespaces, 'no mount namespac
       const stderr = 'witan: untrusted /etc/hosts\n';
       expect(start(text, name, mode)).toMatchObject({ status: 78, stdout: '', stderr });
     }
+  });
+});
+
+describe('values and files', skipUnless(hasNamespaces, 'no mount namespaces'), () => {
+  const PASSWORD = '<witan-secret:db/password>';
+  const VALUE = 'a "b"\n$(c) <witan-secret:db/user> é';
+
+  /** The root has only these files and the launcher, which is also the program that it runs. */
+  function inRoot(
+    files: Readonly<Record<string, string>>,
+    words: readonly string[],
+    env: NodeJS.ProcessEnv = {},
+  ): SpawnSyncReturns<string> {
+    const root = mkdtempSync(join(directory, 'root-'));
+    for (const [path, text] of Object.entries(files)) {
+      mkdirSync(dirname(join(root, path)), { recursive: true });
+      writeFileSync(join(root, path), text);
+    }
+    copyFileSync(launcher, join(root, 'launch'));
+    return spawnSync('unshare', ['-r', `--root=${root}`, '/launch', ...words], {
+      env,
+      encoding: 'utf8',
+    });
+  }
+
+  /** Prints a word, because the launcher names a program that it cannot execute. */
+  const echo = (word: string): readonly string[] => ['--', '/launch', '--', word];
+  const printed = (word: string): object => ({ stderr: `witan: cannot execute ${word}\n` });
+  const values = { 'witan-variables/db/password': VALUE, 'witan-variables/db/user': '' };
+
+  it('fills in arguments once, and only if asked to', () => {
+    const word = `${PASSWORD}:<witan-secret:db/user>:${PASSWORD}<witan-secret:open`;
+    const expected = `${VALUE}::${VALUE}<witan-secret:open`;
+    expect(inRoot(values, ['--arguments', ...echo(word)])).toMatchObject(printed(expected));
+    expect(inRoot(values, echo(word))).toMatchObject(printed(word));
+    expect(inRoot(values, ['--arguments', '--', PASSWORD])).toMatchObject(printed(PASSWORD));
+  });
+
+  it('fills in only the listed variables', () => {
+    const files = { 'witan-variables/db/password': '/' };
+    const env = { PATH: `/usr/bin:${PASSWORD}`, PATHS: '' };
+    const words = ['--', 'launch', '--', 'found'];
+    expect(inRoot(files, ['--variable=PATH', ...words], env)).toMatchObject(printed('found'));
+    expect(inRoot(files, ['--variable=PATHS', ...words], env)).toMatchObject(printed('launch'));
+  });
+
+  const [copy, file] = ['witan-files/etc/app.conf/file', 'etc/app.conf'];
+  const large = 'x'.repeat(1024 * 1024);
+
+  it.each(['', 'a=1\0b', large])('accepts a file that equals its copy (%#)', (text) => {
+    const result = inRoot({ [copy]: text, [file]: text }, [`--file=/${file}`, ...echo('ran')]);
+    expect(result).toMatchObject(printed('ran'));
+  });
+
+  it.each<[string, Record<string, string>, string]>([
+    ['another last byte', { [copy]: 'a\x001', [file]: 'a\x002' }, `--file=/${file}`],
+    ['a longer file', { [copy]: large, [file]: `${large}x` }, `--file=/${file}`],
+    ['a shorter file', { [copy]: 'ab', [file]: 'a' }, `--file=/${file}`],
+    ['a directory', { [copy]: '', [`${file}/a`]: '' }, `--file=/${file}`],
+    ['a file without a copy', { [file]: '' }, `--file=/${file}`],
+    ['a missing value', {}, '--variable=A'],
+    ['a missing variable', values, '--variable=B'],
+    ['a value with a NUL byte', { 'witan-variables/db/password': 'hidden\0' }, '--variable=A'],
+  ])('exits with code 78 given %s', (_what, files, option) => {
+    const { status, stderr } = inRoot(files, [option, ...echo('ran')], { A: PASSWORD });
+    expect(status).toBe(78);
+    expect(stderr).not.toContain('hidden');
+  });
+
+  it('stops at values that do not fit, and at an unknown option', () => {
+    const files = { 'witan-variables/db/password': large };
+    const result = inRoot(files, ['--arguments', ...echo(PASSWORD.repeat(9))]);
+    expect(result).toMatchObject({ status: 127, stderr: 'witan: too much data\n' });
+    expect(inRoot({}, ['--new', ...echo('ran')]).stderr).toBe('witan: unknown option --new\n');
   });
 });

@@ -22,6 +22,7 @@ import {
 } from '@witan/core';
 import { KeysError } from './errors.ts';
 import { P256_SEED_BYTES, p256KeyFromUniformBytes } from './p256.ts';
+import { RSA_PRIME_BYTES, rsaKeyFromUniformBytes } from './rsa.ts';
 import { seedFromBytes, type Seed } from './seed.ts';
 
 type PartKind = 'number' | 'digest' | 'text';
@@ -59,6 +60,7 @@ export interface DerivationContexts {
   readonly 'ca/mesh-rotated': readonly [Generation, Sha256Hex, number: number];
   readonly 'ca/floor-keeper': readonly [number: number];
   readonly 'token/signing': readonly [number: number];
+  readonly 'token/signing-rsa': readonly [number: number, counter: number];
   readonly 'workload/transit': readonly [workload: string, keyName: string];
   readonly 'volume/escrow': readonly [volumeId: string];
   readonly 'volume/data': readonly [volumeId: string];
@@ -154,6 +156,11 @@ export const DERIVATIONS: Readonly<Record<DerivationLabel, Derivation>> = {
     parts: ['number'],
     byteLength: P256_SEED_BYTES,
     purpose: 'P-256 key that signs JWT-SVIDs, by the number of the root',
+  },
+  'token/signing-rsa': {
+    parts: ['number', 'number'],
+    byteLength: RSA_PRIME_BYTES,
+    purpose: 'candidate for a prime of the RSA key that signs JWT-SVIDs, by the number of the root',
   },
   'workload/transit': {
     parts: ['text', 'text'],
@@ -351,6 +358,17 @@ export function deriveTokenSigningKey(
   rotation: number,
 ): KeyObject {
   return p256KeyFromUniformBytes(derive(seed, clusterId, 'token/signing', [rotation]));
+}
+
+/** The private key that signs JWT-SVIDs with RS256. Takes a few hundred milliseconds. */
+export function deriveRsaTokenSigningKey(
+  seed: Seed,
+  clusterId: ClusterId,
+  rotation: number,
+): Promise<KeyObject> {
+  return rsaKeyFromUniformBytes((counter) =>
+    derive(seed, clusterId, 'token/signing-rsa', [rotation, counter]),
+  );
 }
 
 /**

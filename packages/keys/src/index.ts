@@ -19,6 +19,7 @@ export {
   deriveRootCaKey,
   deriveSaltedSeed,
   deriveSecret,
+  deriveRsaTokenSigningKey,
   deriveTokenSigningKey,
   deriveTransitKey,
   type SealUse,

@@ -5,6 +5,11 @@ import { spkiFingerprint, spkiOf } from './p256.ts';
 
 /** The lifetime of a token, unless the workload's certificates have a shorter one. */
 export const TOKEN_LIFETIME_SECONDS = 300;
+/**
+ * The same for RS256. Azure's SDKs keep using a token for 10 minutes after they have read its file,
+ * which is replaced after half of `TOKEN_LIFETIME_SECONDS`.
+ */
+export const RSA_TOKEN_LIFETIME_SECONDS = 900;
 /** The claim, and the member of exported documents, that marks a simulated cluster (I11). */
 export const SIMULATED_CLAIM = 'dev.witan.simulated';
 
@@ -69,7 +74,7 @@ export function checkAudiences(audiences: readonly string[]): void {
 }
 
 /**
- * @param publicKeys DER SubjectPublicKeyInfo, P-256
+ * @param publicKeys DER SubjectPublicKeyInfo, P-256 or RSA
  * @param use `jwt-svid` in a SPIFFE bundle, `sig` for OpenID Connect
  */
 export function tokenKeySet(
@@ -78,10 +83,16 @@ export function tokenKeySet(
 ): TokenKeySet {
   const keys = publicKeys.map((spki) => {
     const key = createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' });
-    const { x = '', y = '' } = key.export({ format: 'jwk' });
-    return { kty: 'EC', crv: 'P-256', x, y, kid: spkiFingerprint(spki), alg: ALGORITHM, use };
+    const { x = '', y = '', n = '', e = '' } = key.export({ format: 'jwk' });
+    const alg = algorithmOf(key);
+    const members = alg === ALGORITHM ? { kty: 'EC', crv: 'P-256', x, y } : { kty: 'RSA', n, e };
+    return { ...members, kid: spkiFingerprint(spki), alg, use };
   });
   return { keys };
+}
+
+function algorithmOf(key: KeyObject): string {
+  return key.asymmetricKeyType === 'rsa' ? 'RS256' : ALGORITHM;
 }
 
 /** @param request its audiences must have passed `checkAudiences` */
@@ -100,7 +111,7 @@ export async function signJwtSvid(key: KeyObject, request: TokenRequest): Promis
     jti: randomUUID(),
     ...(simulated && { [SIMULATED_CLAIM]: true }),
   })
-    .setProtectedHeader({ alg: ALGORITHM, kid: spkiFingerprint(spkiOf(key)), typ: 'JWT' })
+    .setProtectedHeader({ alg: algorithmOf(key), kid: spkiFingerprint(spkiOf(key)), typ: 'JWT' })
     .sign(key);
 }
 

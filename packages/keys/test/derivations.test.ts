@@ -246,6 +246,12 @@ const KNOWN: readonly (readonly [string, string, string, string])[] = [
     '6b39a3f8d1a8720a4270844d599ad580dc1789fd561be4421cd0e96b0d4af1d6',
   ],
   [
+    'token/signing-rsa',
+    hexOf(derive(SEED, CLUSTER, 'token/signing-rsa', [2, 5])).slice(0, 64),
+    hkdf(SEED_BYTES, infoOf('token/signing-rsa', number(2), number(5)), 128).slice(0, 64),
+    'dc45d9245b332b8cbde2e549ee1318489394a32acff12212726e15a259be5b1a',
+  ],
+  [
     'workload/transit',
     hexOf(deriveTransitKey(SEED, CLUSTER, 'vault', 'unseal')),
     hkdf(SEED_BYTES, infoOf('workload/transit', name('vault'), name('unseal')), 32),

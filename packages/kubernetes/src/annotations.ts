@@ -42,8 +42,10 @@ export const ANNOTATIONS: FeatureAnnotations & {
   readonly certificateLifetime: string;
   /** Containers whose output the host may read, comma separated; `*` for all. */
   readonly logs: string;
-  /** Volumes whose contents the host decides, comma separated. */
+  /** Volumes whose contents the host decides, and `secret/NAME` for variables; comma separated. */
   readonly changing: string;
+  /** Parts of `emptyDir` volumes that are files, as `VOLUME/SUBPATH`, comma separated. */
+  readonly subPathFiles: string;
   /** `true` lets the pod start on a TDX kernel that cannot verify the initdata. */
   readonly allowOldTdxKernel: string;
   /** `false` starts containers without checking their /etc/hosts. */
@@ -52,6 +54,8 @@ export const ANNOTATIONS: FeatureAnnotations & {
   readonly renewer: string;
   /** Names of the keys for Vault's auto-unseal, comma separated. */
   readonly transitKeys: string;
+  /** JWT-SVIDs to keep in files, as `NAME=AUDIENCE` or `NAME:RS256=AUDIENCE`, comma separated. */
+  readonly tokenFiles: string;
   /** CPU and memory of the initializer, such as `cpu=500m,memory=384Mi`. */
   readonly initializerResources: string;
   /** The same for the renewer. */
@@ -68,10 +72,12 @@ export const ANNOTATIONS: FeatureAnnotations & {
   certificateLifetime: 'witan.dev/certificate-lifetime',
   logs: 'witan.dev/logs',
   changing: 'witan.dev/changing',
+  subPathFiles: 'witan.dev/sub-path-files',
   allowOldTdxKernel: 'witan.dev/allow-old-tdx-kernel',
   checkHosts: 'witan.dev/check-hosts',
   renewer: 'witan.dev/renewer',
   transitKeys: 'witan.dev/transit-keys',
+  tokenFiles: 'witan.dev/token-files',
   initializerResources: 'witan.dev/initializer-resources',
   renewerResources: 'witan.dev/renewer-resources',
   encryptedVolumes: 'witan.dev/encrypted-volumes',
@@ -100,6 +106,7 @@ export interface WorkloadWishes {
   readonly logs: ReadonlySet<string>;
   /** Volumes whose contents the host decides, also while the pod runs. */
   readonly changing: ReadonlySet<string>;
+  readonly subPathFiles: readonly string[];
   readonly encryptedVolumes: readonly string[];
   readonly transitKeys: readonly string[];
   readonly allowOldTdxKernel: boolean;
@@ -140,7 +147,8 @@ export function readWishes(given: ConfidentialPod, isMeshDefault: boolean = fals
     ...readSecrets(annotations),
     certificateLifetimeSeconds: lifetime === undefined ? undefined : readLifetime(lifetime),
     logs: readParts(pod, ANNOTATIONS.logs, ['initContainers', 'containers']),
-    changing: readParts(pod, ANNOTATIONS.changing, ['volumes']),
+    changing: readChanging(pod),
+    subPathFiles: readSubPathFiles(field(annotations, ANNOTATIONS.subPathFiles)),
     encryptedVolumes: readLabels(
       field(annotations, ANNOTATIONS.encryptedVolumes),
       'volume',
@@ -206,11 +214,30 @@ function readBoolean(located: Located): boolean {
   return text === 'true';
 }
 
+/** `secret/NAME` stands for the variables from a Secret, and `secret/*` for those from any. */
+function readChanging(pod: ConfidentialPod): ReadonlySet<string> {
+  const found = field(pod.annotations, ANNOTATIONS.changing);
+  const names = found === undefined ? [] : textList(asText(found));
+  const secrets = names.includes('*')
+    ? ['secret/*']
+    : names.filter((one) => /^secret\/./.test(one));
+  const volumes = [...readParts(pod, ANNOTATIONS.changing, ['volumes'], secrets)];
+  // `*` must not include the volumes that an earlier run added.
+  const isAdded = (name: string): boolean => names.includes('*') && /^witan(-|$)/.test(name);
+  return new Set([...volumes.filter((name) => !isAdded(name)), ...secrets]);
+}
+
+function readSubPathFiles(located: Located | undefined): readonly string[] {
+  if (located === undefined) return [];
+  return readNames(located, (one) => /^[^/]+\/./.test(one), 'paths of the form VOLUME/SUBPATH');
+}
+
 /** Reads names of the pod's containers or volumes; an unknown name is rejected. */
 function readParts(
   { annotations, spec }: ConfidentialPod,
   key: string,
   lists: readonly string[],
+  others: readonly string[] = [],
 ): ReadonlySet<string> {
   const found = field(annotations, key);
   if (found === undefined) return new Set();
@@ -219,7 +246,8 @@ function readParts(
   );
   const names = textList(asText(found));
   if (names.length === 1 && names[0] === '*') return new Set(known);
-  if (names.length > 0 && names.every((name) => known.includes(name))) return new Set(names);
+  if (names.length > 0 && names.every((name) => [...known, ...others].includes(name)))
+    return new Set(names);
   throw invalid(found, `names out of ${known.join(', ')}, separated by commas, or *`);
 }
 

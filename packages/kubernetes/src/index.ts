@@ -10,6 +10,12 @@ export { KubernetesError, type KubernetesErrorCode, type KubernetesErrorFields }
 export { INITDATA_ANNOTATION, hostDataOf, type CoordinatorSettings } from './initdata.ts';
 export { isLocalhostFixed } from './inject/hosts-check.ts';
 export { isOwnContainer } from './inject/index.ts';
+export {
+  ADMISSION_POLICY,
+  ADMISSION_POLICY_MINOR,
+  ALLOW_UNPROTECTED,
+  admissionPolicy,
+} from './install/admission-policy.ts';
 export { helmChart } from './install/helm.ts';
 export { installation, type Installation } from './install/installation.ts';
 export { deployFiles } from './install/kustomize.ts';
@@ -69,7 +75,10 @@ export {
 } from './transform.ts';
 export * from './images/index.ts';
 export { readConfig, type WorkloadRule } from './adapt/config.ts';
+export { holdAll } from './held/hold-all.ts';
+export { imagesForLauncher } from './held/entrypoints.ts';
 export { markHeld, type SecretRule } from './held/secrets.ts';
+export { placeholderIn, SOPS, type Placeholder } from './held/placeholders.ts';
 export { secretKeysIn, type SecretKey } from './held/values.ts';
 export { imagesOfDeployment, imageUses, withImages } from './adapt/image-uses.ts';
 export { selectPods } from './adapt/select.ts';
@@ -79,3 +88,4 @@ export { PLACEHOLDER_IMAGE, withPlaceholder } from './problems/diagnose.ts';
 export { locatorOf, type Locate } from './problems/locate.ts';
 export type { Position, Report } from './report.ts';
 export { keyBrokerEndpointOf } from './install/key-broker.ts';
+export { addressAllocator } from './mesh/addresses.ts';

@@ -3,17 +3,17 @@
  * Coordinators' key broker. The guest pulls images before any container runs, so the initializer
  * cannot deliver them.
  */
-import { X509Certificate } from 'node:crypto';
 import { textList } from '@witan/core';
 import { isHeldName, NAMES_PER_WORKLOAD_MAX } from '@witan/manifest';
 import { KubernetesError } from './errors.ts';
 import { asText, field, invalid, optionalList, type Fields, type Located } from './fields.ts';
 import { guestTexts } from './guest-texts.ts';
+import { imageTable, kernelParameters, tomlTable, type KernelParameters } from './image-pull.ts';
 import type { CoordinatorSettings } from './initdata.ts';
 import type { KubernetesObject } from './objects.ts';
 import { mapIn, textIn, type ConfidentialPod } from './pods.ts';
 
-/** The annotations of pods that use the key broker. */
+/** The annotations for a pod's image pulls. */
 export const KEY_BROKER_ANNOTATIONS: {
   /** The imported secret with a Docker `config.json`. */
   readonly registryCredentials: string;
@@ -21,16 +21,24 @@ export const KEY_BROKER_ANNOTATIONS: {
   readonly imageKeys: string;
   /** PEM certificates of the CAs of private registries. */
   readonly registryCa: string;
+  /** URL of the HTTP proxy for image pulls. */
+  readonly registryProxy: string;
+  /** Registries that are reached without the proxy, comma separated. */
+  readonly registryNoProxy: string;
 } = {
   registryCredentials: 'witan.dev/registry-credentials',
   imageKeys: 'witan.dev/image-keys',
   registryCa: 'witan.dev/registry-ca',
+  registryProxy: 'witan.dev/registry-proxy',
+  registryNoProxy: 'witan.dev/registry-no-proxy',
 };
 
 /** The settings of `generate` that the guest components depend on. */
 export interface KeyBrokerSettings {
   /** `name:port` of the key broker; undefined if the Coordinators have none. */
   readonly keyBroker?: string | undefined;
+  /** The guests' kernel command lines by runtime class, as far as they are known. */
+  readonly commandLines?: ReadonlyMap<string, string> | undefined;
   readonly coordinator: Pick<CoordinatorSettings, 'rootCertificatePem'>;
 }
 
@@ -46,7 +54,7 @@ export interface GuestComponents {
 /** Tells the files of an earlier run from those of the pod's owner. */
 const HEADER = '# Written by witan generate.\n';
 const NAME_FORM = 'REPOSITORY/TYPE/TAG';
-const CERTIFICATES = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
+const KERNEL_PARAMETERS = 'io.katacontainers.config.hypervisor.kernel_params';
 
 const PRIVATE_IMAGE =
   'has imagePullSecrets, which the guest does not receive, so it cannot pull a private image; ' +
@@ -74,7 +82,7 @@ function hasPullSecrets(owner: Located<Fields>): boolean {
 /** @throws KubernetesError KUBERNETES_FIELD_INVALID, KUBERNETES_KEY_BROKER_MISSING */
 export function guestComponentsOf(
   pod: ConfidentialPod,
-  { keyBroker, coordinator: { rootCertificatePem: root } }: KeyBrokerSettings,
+  { keyBroker, commandLines, coordinator: { rootCertificatePem: root } }: KeyBrokerSettings,
   pullAccounts: ReadonlySet<string>,
 ): GuestComponents {
   const own = Object.entries(guestTexts(pod)).filter(([, text]) => !text.startsWith(HEADER));
@@ -83,6 +91,7 @@ export function guestComponentsOf(
     return found?.value === '' ? undefined : found;
   };
   const [login, keys] = [annotation('registryCredentials'), annotation('imageKeys')];
+  const [proxy, noProxy] = [annotation('registryProxy'), annotation('registryNoProxy')];
   const ca = annotation('registryCa');
   const credentials = readNames(login, 1);
   const names = new Set([...credentials, ...readNames(keys, NAMES_PER_WORKLOAD_MAX - 1)]);
@@ -90,44 +99,38 @@ export function guestComponentsOf(
   const account = `${pod.namespace}/${textIn(pod.spec, 'serviceAccountName') ?? 'default'}`;
   const isPrivate = hasPullSecrets(pod.spec) || pullAccounts.has(account);
   const warnings = isPrivate && !isConfigured ? [PRIVATE_IMAGE] : [];
-  const first = login ?? keys;
-  if (first === undefined) {
-    if (ca === undefined) return { texts: Object.fromEntries(own), brokerSecrets: [], warnings };
-    const { registryCredentials, imageKeys } = KEY_BROKER_ANNOTATIONS;
-    throw invalid({ ...ca, value: 'neither' }, `${registryCredentials} or ${imageKeys} with it`);
-  }
+  const first = login ?? keys ?? ca ?? proxy ?? noProxy;
+  if (first === undefined) return { texts: Object.fromEntries(own), brokerSecrets: [], warnings };
   if (own.length > 0) {
     const found = `initdata with ${own.map(([name]) => name).join(' and ')}`;
     throw invalid({ ...first, value: found }, "either this annotation or the pod's own initdata");
+  }
+  const lines = [commandLines?.get(pod.runtimeClass), textIn(pod.annotations, KERNEL_PARAMETERS)];
+  const kernel = kernelParameters(lines.join(' '));
+  const image = imageTable({ credentials: credentials[0], ca, proxy, noProxy }, kernel);
+  if (names.size === 0) {
+    const texts = { 'cdh.toml': HEADER + defaultClient(kernel) + image };
+    return { texts, brokerSecrets: [], warnings };
   }
   if (keyBroker === undefined) {
     const fields = { path: first.path, expected: 'the address of the key broker', found: 'none' };
     throw new KubernetesError('KUBERNETES_KEY_BROKER_MISSING', fields);
   }
-  const image = imageTable(credentials[0], ca && readCertificates(ca));
   const brokerSecrets = [...names];
   // Without the root CA, the host could answer in the broker's place (I13).
   if (root === undefined) return { texts: {}, brokerSecrets, warnings: [...warnings, NO_ROOT] };
-  const [url, cert] = [quoted(`https://${keyBroker}`), quoted(root)];
+  const url = `https://${keyBroker}`;
   const texts = {
-    'aa.toml': `${HEADER}[token_configs.kbs]\nurl = ${url}\ncert = ${cert}\n`,
-    'cdh.toml': `${HEADER}[kbc]\nname = "cc_kbc"\nurl = ${url}\nkbs_cert = ${cert}\n${image}`,
+    'aa.toml': HEADER + tomlTable('token_configs.kbs', { url, cert: root }),
+    'cdh.toml': HEADER + tomlTable('kbc', { name: 'cc_kbc', url, kbs_cert: root }) + image,
   };
   return { texts, brokerSecrets, warnings };
 }
 
-/** Omitted if empty, because this table replaces the image settings on the kernel command line. */
-function imageTable(credentials?: string, certificates?: readonly string[]): string {
-  const lines = [
-    credentials && `authenticated_registry_credentials_uri = ${quoted(`kbs:///${credentials}`)}\n`,
-    certificates && `extra_root_certificates = [${certificates.map(quoted).join(', ')}]\n`,
-  ].join('');
-  return lines === '' ? '' : `\n[image]\n${lines}`;
-}
-
-/** For ASCII text, a JSON string is also a TOML basic string. */
-function quoted(text: string): string {
-  return JSON.stringify(text);
+/** `cdh.toml` must name a key broker client. This is the guest's default. */
+function defaultClient(kernel: KernelParameters): string {
+  const [name, url = ''] = (kernel.get('agent.aa_kbc_params') ?? 'offline_fs_kbc').split('::');
+  return tomlTable('kbc', { name, url });
 }
 
 function readNames(located: Located | undefined, most: number): readonly string[] {
@@ -136,16 +139,4 @@ function readNames(located: Located | undefined, most: number): readonly string[
   if (names.length > 0 && names.length <= most && names.every(isHeldName)) return names;
   const count = most === 1 ? 'the name' : `at most ${most} comma-separated names`;
   throw invalid(located, `${count} of an imported secret, as ${NAME_FORM}`);
-}
-
-function readCertificates(located: Located): readonly string[] {
-  const text = asText(located);
-  try {
-    const all = (text.match(CERTIFICATES) ?? []).map((pem) => new X509Certificate(pem).toString());
-    if (all.length > 0 && text.replaceAll(CERTIFICATES, '').trim() === '') return all;
-  } catch {
-    // Reported below.
-  }
-  // Not quoted: it may be a private key.
-  throw invalid({ ...located, value: 'other text' }, 'only certificates in PEM');
 }

@@ -14,19 +14,6 @@ export const OUTPUT_VOLUME: string = 'witan';
 /** Its mount path in every container. */
 export const OUTPUT_PATH: string = '/witan';
 
-/** What a launcher does before it runs a container's program. */
-export interface LauncherSteps {
-  readonly checksHosts: boolean;
-  readonly discardsOutput: boolean;
-}
-
-/** The launchers that the initializer writes, by path. */
-export const LAUNCHERS: ReadonlyMap<unknown, LauncherSteps> = new Map([
-  ['/witan/.discard-output', { checksHosts: false, discardsOutput: true }],
-  ['/witan/.check-hosts', { checksHosts: true, discardsOutput: false }],
-  ['/witan/.check-hosts-discard-output', { checksHosts: true, discardsOutput: true }],
-]);
-
 /** Name prefix of host-provided volumes that only the initializer mounts. */
 export const HOST_PREFIX: string = 'witan-host-';
 
@@ -34,8 +21,8 @@ export const HOST_PREFIX: string = 'witan-host-';
 export const TWIN_LABEL: string = 'witan.dev/headless-for';
 
 /**
- * Mounted at `/etc/hosts` and `/etc/resolv.conf` in the mesh. Both Kata runtimes bind a path below
- * `/proc` from the guest instead of copying it from the host; runtime-rs drops `/dev/null`. This
- * one holds an empty line unless the pod sets that sysctl. Files in `/sys` report a wrong size.
+ * Mounted at `/etc/hosts` in the mesh. Both Kata runtimes bind a path below `/proc` from the guest
+ * instead of copying it from the host; runtime-rs drops `/dev/null`. This one holds an empty line
+ * unless the pod sets that sysctl. Files in `/sys` report a wrong size.
  */
 export const EMPTY_GUEST_FILE: string = '/proc/sys/net/ipv4/ip_local_reserved_ports';

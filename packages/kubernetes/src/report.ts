@@ -11,6 +11,12 @@ export interface Position {
   readonly template?: string;
 }
 
+/** A warning about a field. */
+export interface Warning {
+  readonly path: string;
+  readonly text: string;
+}
+
 /**
  * Receives a problem.
  *

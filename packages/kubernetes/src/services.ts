@@ -1,5 +1,5 @@
 /** The DNS names under which a deployment's Services expose a pod. */
-import type { Ordinals } from '@witan/manifest';
+import { MESH_LIST_MAX, type Ordinals } from '@witan/manifest';
 import { asFields, asText, requiredField, type Fields, type Located } from './fields.ts';
 import { TWIN_LABEL } from './names.ts';
 import type { KubernetesObject } from './objects.ts';
@@ -107,17 +107,50 @@ function ownNames(
   return hasRecord ? scoped(`${hostname}.${subdomain}`, namespace) : [];
 }
 
+/** A pod template with its object. */
+export interface Templated {
+  readonly object: Pick<KubernetesObject, 'top'>;
+  readonly template: Located<Fields>;
+}
+
 /**
- * The manifest's `ordinals` for a StatefulSet: each pod gets only its own DNS names.
+ * Whether the pods have attested ordinals in the mesh: those of a StatefulSet, and those of an
+ * Indexed Job that have DNS names which are known in advance.
+ */
+export function hasMembers({ object: { top }, template }: Templated): boolean {
+  if (!isBuiltIn(textIn(top, 'apiVersion') ?? '')) return false;
+  if (textIn(top, 'kind') !== 'Job') return textIn(top, 'kind') === 'StatefulSet';
+  const spec = mapIn(top, 'spec');
+  const annotations = mapIn(mapIn(template, 'metadata'), 'annotations');
+  return (
+    textIn(spec, 'completionMode') === 'Indexed' &&
+    (numberIn(spec, 'completions') ?? 1) <= MESH_LIST_MAX &&
+    Boolean(textIn(mapIn(top, 'metadata'), 'name')) &&
+    Boolean(textIn(mapIn(template, 'spec'), 'subdomain')) &&
+    // All pods of a Job share the volumes of ordinal 0.
+    !textIn(annotations, 'witan.dev/encrypted-volumes')
+  );
+}
+
+/** The Service below which the pods have their own DNS names. */
+export function subdomainOf({ object: { top }, template }: Templated): string | undefined {
+  const isStatefulSet = textIn(top, 'kind') === 'StatefulSet';
+  const governing = isStatefulSet ? textIn(mapIn(top, 'spec'), 'serviceName') : undefined;
+  return governing || textIn(mapIn(template, 'spec'), 'subdomain') || undefined;
+}
+
+/**
+ * The manifest's `ordinals` for a StatefulSet or Indexed Job: each pod gets only its own DNS names.
  *
  * @throws KubernetesError KUBERNETES_FIELD_INVALID
  */
-export function ordinalsOf({ object, name, namespace }: ConfidentialPod): Ordinals {
+export function ordinalsOf(pod: ConfidentialPod): Ordinals {
+  const { object, name, namespace } = pod;
   const spec = mapIn(object.top, 'spec');
-  const service = textIn(spec, 'serviceName');
+  const service = subdomainOf(pod);
   return {
     start: numberIn(mapIn(spec, 'ordinals'), 'start') ?? 0,
-    count: Math.max(numberIn(spec, 'replicas') ?? 1, 1),
+    count: Math.max(numberIn(spec, object.kind === 'Job' ? 'completions' : 'replicas') ?? 1, 1),
     dnsNames: service ? scoped(`${name}-{ordinal}.${service}`, namespace) : [],
   };
 }

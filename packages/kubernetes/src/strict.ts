@@ -45,7 +45,7 @@ function refuseUnmeasured(left: readonly HostVolume[]): void {
     if (reason === 'changing' || !hasObjects(asFields(place))) continue;
     const remedy =
       reason === 'sub-path'
-        ? 'a mount of a directory instead of a single file with subPath'
+        ? 'a fixed subPath that names a key of a ConfigMap or Secret in the files'
         : 'the ConfigMap or Secret in a volume of its own, with a name of up to 52 characters';
     throw hostDecides(place.path, `${remedy}, or ${listed}`, `unmeasured volume ${volume}`);
   }

@@ -20,6 +20,8 @@ import { inject } from './inject/index.ts';
 import type { InjectionSettings, PodDraft } from './inject/injector.ts';
 import { guestComponentsOf, pullAccountsOf } from './key-broker.ts';
 import { describeLostWrites, lostWritesOf } from './lost-writes.ts';
+import { moveRulesToObject } from './mesh/rule-annotations.ts';
+import { servicePorts, withServiceLinks, type FindPort } from './mesh/service-links.ts';
 import { planMesh, type Candidate, type MeshPlan } from './mesh/plan.ts';
 import { objectsOf, type KubernetesObject } from './objects.ts';
 import { importedFiles, type HostVolume } from './inject/pinned-contents.ts';
@@ -49,14 +51,22 @@ export interface TransformSettings extends InjectionSettings {
   readonly namespace: string;
   /** `name:port` of the key broker; undefined if the Coordinators have none. */
   readonly keyBroker?: string | undefined;
+  /** The guests' kernel command lines by runtime class, as far as they are known. */
+  readonly commandLines?: ReadonlyMap<string, string> | undefined;
   /** Takes the place of every confidential runtime class. */
   readonly runtimeClassName?: string;
   /** The configuration of every image; a missing one is an error. Undefined: no guest policies. */
   readonly images?: Images | undefined;
+  /** Without guest policies: the configurations of the images that `imagesForLauncher` names. */
+  readonly entrypoints?: Images | undefined;
   /** Rejects host-controlled code and files that the owner has not explicitly allowed. */
   readonly strict?: boolean;
   /** Puts every confidential pod in the service mesh, unless it opts out. */
   readonly mesh?: boolean;
+  /** The application that all pods belong to. */
+  readonly application?: string | undefined;
+  /** Lets the meshed pods call each other, unless owners have tightened their rules. */
+  readonly applicationCalls?: boolean | undefined;
   /** The mesh of the active manifest, whose virtual addresses are kept. */
   readonly formerMesh?: Mesh | undefined;
   /** The imported secrets that the active manifest grants. */
@@ -158,6 +168,7 @@ export function transformDeployment(
   const knownFrom = (some: readonly KubernetesObject[]): Known => ({
     claimsIn: claimsOf(some, namespace, drafts),
     namesOf: serviceNames(some, namespace),
+    portOf: servicePorts(some, namespace),
     pullAccounts: pullAccountsOf(some, namespace),
     contentsIn: contentsOf(some, namespace),
     findHeldIn,
@@ -177,7 +188,7 @@ export function transformDeployment(
   const candidates = prepared.length === confidential.length ? prepared : [];
   const { contentsIn } = known;
   const inputs = { objects, namespace, contentsIn, former: settings.formerMesh, drafts, report };
-  const plan = planMesh(candidates, inputs);
+  const plan = planMesh(candidates, { ...settings, ...inputs });
   const files = sources.map((one) => rewriteFile(one, prepared, { drafts, ...plan }, report));
   return {
     files,
@@ -193,6 +204,7 @@ export function transformDeployment(
 /** Information about a pod from the deployment's other objects. */
 interface Known {
   readonly namesOf: NamesOf;
+  readonly portOf: FindPort;
   readonly pullAccounts: ReadonlySet<string>;
   readonly claimsIn: (namespace: string) => FindClaim;
   readonly contentsIn: (namespace: string) => FindContents;
@@ -210,14 +222,17 @@ interface Prepared extends Candidate {
 function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings): Prepared {
   fillEmptyValues(pod.spec.value);
   const images = checkContainers(pod.spec, settings.simulated === undefined);
-  const wishes = readWishes(pod, settings.mesh);
+  const wishes = withServiceLinks(readWishes(pod, settings.mesh), pod, known);
   const { namespace, name, object } = pod;
   const { kind } = object;
-  const source = sourceOf(pod, wishes, known.contentsIn(namespace), settings.images);
+  const configurations = settings.images ?? settings.entrypoints;
+  const domain = settings.formerMesh?.clusterDomain;
+  const source = sourceOf(pod, wishes, known.contentsIn(namespace), configurations, domain);
   const isEnforced = settings.images !== undefined;
   const inputs = { settings, wishes, source, isEnforced, findClaim: known.claimsIn(namespace) };
   const findHeld = known.findHeldIn(namespace);
   const injected = inject({ object: object.top, template: pod.template, findHeld, ...inputs });
+  moveRulesToObject(pod);
   const spec = injected.spec.value;
   spec.runtimeClassName = settings.runtimeClassName ?? pod.runtimeClass;
   const policy = policyDocument({ workload: wishes.name, namespace, kind, name }, spec);

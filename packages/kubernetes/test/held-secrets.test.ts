@@ -105,17 +105,13 @@ describe('a held Secret', () => {
   const variable = (key: string): object => ({
     env: [{ name: 'VAR', valueFrom: { secretKeyRef: { name: 'db', key } } }],
   });
-  const token = { serviceAccountToken: { path: 'token' } };
   const named = (name: string, key = 'witan.dev/held'): object => ({
     metadata: { name, annotations: { [key]: 'true' } },
   });
 
   it.each<readonly [string, Parts]>([
-    ['a file instead of the variable', { container: variable('password') }],
-    ['a file instead of the variable', { container: { envFrom: [{ secretRef: { name: 'db' } }] } }],
-    ['a mounted directory', { container: { volumeMounts: [{ ...MOUNT, subPath: 'password' }] } }],
+    ['a mounted directory', { container: { volumeMounts: [{ ...MOUNT, subPath: 'unknown' }] } }],
     ['not in witan.dev/changing', { annotations: { 'witan.dev/changing': '*' } }],
-    ['without tokens', { volume: { projected: { sources: [{ secret: { name: 'db' } }, token] } } }],
     ['only pods read', { secret: { type: 'kubernetes.io/dockerconfigjson' } }],
     [
       'type Opaque',

@@ -52,6 +52,48 @@ it('adds the CAs of private registries', () => {
   expect(JSON.parse(list ?? '')).toHaveLength(2);
 });
 
+it('needs no key broker for a CA or a proxy', () => {
+  const annotations = {
+    'witan.dev/registry-ca': CA,
+    'witan.dev/registry-proxy': 'http://proxy:3128',
+    'witan.dev/registry-no-proxy': '.internal, 10.0.0.0/8',
+  };
+  const { texts, yaml, brokerSecrets, warnings } = generate(annotated(annotations), {});
+  expect([texts.has('aa.toml'), brokerSecrets, warnings]).toEqual([false, [], []]);
+  expect(texts.get('cdh.toml')?.replace(/"-----.*"/, 'CA')).toBe(`# Written by witan generate.
+[kbc]
+name = "offline_fs_kbc"
+url = ""
+
+[image]
+extra_root_certificates = [CA]
+
+[image.image_pull_proxy]
+https_proxy = "http://proxy:3128"
+http_proxy = "http://proxy:3128"
+no_proxy = ".internal,10.0.0.0/8"
+`);
+  expect(generate(yaml, {}).yaml).toBe(yaml);
+});
+
+it('repeats the image settings of the kernel command line, which its table replaces (I13)', () => {
+  const line =
+    'quiet agent.https_proxy=http://old agent.https_proxy=http://site:1 agent.no_proxy=a,b ' +
+    'agent.image_policy_file=kbs:///a/b/policy agent.enable_signature_verification=true ' +
+    'agent.image_registry_auth=kbs:///a/b/auth agent.aa_kbc_params=cc_kbc::http://trustee:8080';
+  const settings = { ...BROKER, commandLines: new Map([['kata-qemu-snp', line]]) };
+  const [withLogin, withCa] = [LOGIN, { 'witan.dev/registry-ca': CA }].map((annotations) =>
+    generate(annotated(annotations), settings).texts.get('cdh.toml'),
+  );
+  for (const text of [withLogin, withCa]) {
+    expect(text).toContain('image_security_policy_uri = "kbs:///a/b/policy"\n');
+    expect(text).toContain('_proxy]\nhttps_proxy = "http://site:1"\nno_proxy = "a,b"\n');
+  }
+  expect(withLogin).toContain('credentials_uri = "kbs:///default/registry/login"');
+  expect(withCa).toContain('credentials_uri = "kbs:///a/b/auth"');
+  expect(withCa).toContain('[kbc]\nname = "cc_kbc"\nurl = "http://trustee:8080"\n');
+});
+
 it('removes its files with the annotation', () => {
   const { yaml } = generate(annotated(LOGIN));
   const { texts, brokerSecrets } = generate(yaml.replace('default/registry/login', ''));
@@ -90,7 +132,9 @@ it.each<[string, Record<string, string>]>([
   ['a name with one part', { 'witan.dev/registry-credentials': 'login' }],
   ['two logins', { 'witan.dev/registry-credentials': 'a/b/c,a/b/d' }],
   ['a name with a quote', { 'witan.dev/image-keys': 'a/b/c"' }],
-  ['a CA without the broker', { 'witan.dev/registry-ca': CA }],
+  ['a proxy without a scheme', { 'witan.dev/registry-proxy': 'proxy:3128' }],
+  ['a proxy with a password', { 'witan.dev/registry-proxy': 'http://a:b@proxy' }],
+  ['an exception with a quote', { 'witan.dev/registry-no-proxy': 'a"' }],
   ['a CA with other text', { ...LOGIN, 'witan.dev/registry-ca': `${CA}secret` }],
   ['a damaged CA', { ...LOGIN, 'witan.dev/registry-ca': CA.replace('MII', 'AAA') }],
   ["the pod's own aa.toml", { ...LOGIN, ...ownInitdata({ 'aa.toml': '[log]\n' }) }],

@@ -112,22 +112,6 @@ describe('the mesh section', () => {
     expect(transform(custom, MESH).mesh?.services.get('db.default')?.members).toEqual([]);
   });
 
-  it('proposes calls from arguments, and allows them with "auto"', () => {
-    expect(made.meshWarnings).toEqual([expect.stringContaining('add "cache:6379" to')]);
-    expect(sectionOf(SHOP.replace('db:5432', 'auto'))).toMatchObject({
-      workloads: { web: { calls: ['cache.default:6379'] } },
-    });
-  });
-
-  it('warns of a Service variable that the pod will not get', () => {
-    const using = SHOP.replace('--cache=redis://cache:6379/0', '$(CACHE_SERVICE_HOST)');
-    const warningsWith = (calls: string) => transform(using.replace('db:5432', calls), MESH);
-    expect(warningsWith('auto').meshWarnings).toEqual([
-      expect.stringContaining('uses CACHE_SERVICE_HOST'),
-    ]);
-    expect(warningsWith('cache:6379').meshWarnings).toEqual([]);
-  });
-
   it('takes calls from the object without changing the pod', () => {
     const annotated = '  name: web\n  annotations: {witan.dev/calls: cache.default.svc:6379}\n';
     const { mesh, workloads } = transform(SHOP.replace('  name: web\n', annotated), MESH);
@@ -156,7 +140,7 @@ describe('the mesh section', () => {
     ['8080/open', '"8080"', 'PORT/tls or PORT/open'],
     ['8080/open', '8080/open, 8080/tls', 'one mode'],
     ['ingress: 8080/open', 'udp-out: "53"', 'answers DNS'],
-    ['ingress: 8080/open', 'egress: 10.0.0.1:443', 'a host name'],
+    ['ingress: 8080/open', 'egress: 10.0.0:443', 'a host name'],
     ['ingress: 8080/open', 'egress: "*.cluster.local:6379"', 'witan.dev/calls'],
     ['ingress: 8080/open', 'calls-pods: other:1', 'a workload in the mesh'],
     ['ingress: 8080/open', 'mesh: "false"', 'no mesh settings'],
@@ -210,7 +194,6 @@ describe('a pod in the mesh', () => {
     ['  hostAliases: [{ip: "::ffff:198.19.0.1", hostnames: [db]}]\n', 'virtual ranges'],
     ['  hostAliases: [{ip: "FD77:6974:616e:0::1", hostnames: [db]}]\n', 'virtual ranges'],
     ['  hostAliases: [{ip: "fe80::1%eth0", hostnames: [db]}]\n', 'an IP address'],
-    ['  setHostnameAsFQDN: true\n', 'no domain'],
     ['  securityContext: {fsGroup: 15006}\n', 'no group 15006'],
     ['    securityContext: {runAsGroup: 15006}\n', 'no group 15006'],
     ['    securityContext: {privileged: true}\n', 'NET_ADMIN'],

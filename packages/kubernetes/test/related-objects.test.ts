@@ -36,6 +36,7 @@ const scaler = (maxReplicas: number): object =>
   });
 const ISTIO = object('Namespace', 'default', {}, { labels: { 'istio-injection': 'enabled' } });
 const ROLE = { annotations: { 'eks.amazonaws.com/role-arn': 'arn:aws:iam::1:role/a' } };
+const DNS = { ports: [{ port: 53, protocol: 'UDP' }] };
 const OTHERS = { matchExpressions: [{ key: 'app', operator: 'NotIn', values: ['web'] }] };
 
 it.each([
@@ -47,7 +48,7 @@ it.each([
   ["the node's DNS", [web({ dnsPolicy: 'Default' })]],
   ['port 7070', [web(), egress([])]],
   ['port 7070', [web(), egress([{ ports: [{ port: 53 }, { protocol: 'UDP' }] }])]],
-  ['', [web(), egress([]), egress([{ ports: [{ port: 7000, endPort: 8000 }] }])]],
+  ['', [web(), egress([DNS]), egress([{ ports: [{ port: 7000, endPort: 8000 }] }])]],
   ['', [web(), egress([{}])]],
   ['', [web(), egress([], OTHERS)]],
   ['', [web(), object('NetworkPolicy', 'malformed', { spec: [] })]],
@@ -60,7 +61,8 @@ it.each([
   ['', [withVolume({ emptyDir: {} })]],
 ])('warns of %j in case %#', (text, objects) => {
   const sources = readSources([{ name: 'a.yaml', text: textOf(objects) }]);
-  const found = inspectDeployment(sources, 'default', []).warnings.map((one) => one.text);
+  const { workloads } = transform(textOf(objects));
+  const found = inspectDeployment(sources, 'default', workloads).warnings.map((one) => one.text);
   expect(found).toEqual(text === '' ? [] : [expect.stringContaining(text)]);
 });
 

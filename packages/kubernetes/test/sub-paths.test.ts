@@ -214,9 +214,10 @@ describe('a directory that an init container prepares', () => {
     ['server.properties', [expect.stringContaining('is a file, the pod will not work')]],
     ['conf.d', []],
     ['home/.cache', []],
-  ])('gets a warning if %s looks like a file', (subPath, warnings) => {
-    const pod = podWith(SCRATCH, { init: [['/emptydir']], app: [['/part', subPath]] });
-    expect(transform(pod).workloads[0]?.warnings).toEqual(warnings);
+  ])('gets a warning if %s looks like a file and cannot be copied', (subPath, warnings) => {
+    const pod = podWith(SCRATCH, { app: [['/emptydir'], ['/part', subPath]] });
+    const all = transform(pod).workloads[0]?.warnings ?? [];
+    expect(all.filter((one) => one.includes('is a file'))).toEqual(warnings);
   });
 
   it('keeps its links and modes; a missing one is skipped, and a file is refused', () => {
@@ -238,7 +239,10 @@ describe('a directory that an init container prepares', () => {
     expect(copy('from/none', 'to', 'from/logs', 'to')).toMatchObject({ status: 0, stderr: '' });
     expect(readlinkSync(join(cwd, 'to/access.log'))).toBe('/dev/stdout');
     expect(statSync(join(cwd, 'to/old/run.sh')).mode & 0o777).toBe(0o754);
-    expect(copy('from/logs/old/run.sh', 'to').stderr).toContain('must be a directory');
+    expect(copy('from/logs/old/run.sh', 'to').stderr).toContain('witan.dev/sub-path-files');
+    expect(copy('from/logs/old/run.sh', 'to/file').status).toBe(0);
+    expect(statSync(join(cwd, 'to/file')).isFile()).toBe(true);
+    expect(copy('from/logs/access.log', 'to/link').stderr).toContain('cannot be copied');
   });
 });
 

@@ -12,7 +12,7 @@ export { diffManifests, type ManifestChange } from './document/diff.ts';
 export type { JsonArray, JsonObject, JsonValue } from './document/json.ts';
 export { privateMemberOf } from './document/jwk.ts';
 export { manifestDigest, parseManifest, type ParseOptions } from './document/parse.ts';
-export { isDnsName, isWildcard } from './document/names.ts';
+export { ipAddressKey, isDnsName, isLabel, isWildcard } from './document/names.ts';
 export { dnsNamesOf, hasOrdinal, SINGLE_ORDINAL } from './document/instances.ts';
 export { manifestFor } from './document/excerpt.ts';
 export * from './document/remember.ts';
@@ -20,9 +20,12 @@ export { heldName, isHeldName, isImportedName, versionsOf } from './document/sec
 export * from './document/types.ts';
 export { withdrawnWorkloads } from './document/withdrawn.ts';
 
-export { coveredServices } from './document/mesh-names.ts';
+export { addressRangeOf, coveredServices, egressCovers } from './document/mesh-names.ts';
+export { isEgressName, qualifiedNames } from './document/mesh-names.ts';
 export * from './document/mesh-types.ts';
 export { DEFAULT_CLUSTER_DOMAIN, endpointText, parseEndpoint, readMesh } from './document/mesh.ts';
+export * from './mesh/application.ts';
+export * from './mesh/observed-calls.ts';
 export * from './mesh/settings.ts';
 export * from './mesh/view.ts';
 export * from './mesh/write.ts';

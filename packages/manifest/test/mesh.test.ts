@@ -1,4 +1,4 @@
-import { utf8 } from '@witan/core';
+import { fromUtf8, utf8 } from '@witan/core';
 import { describe, expect, it } from 'vitest';
 import {
   MESH_BYTES_MAX,
@@ -8,7 +8,9 @@ import {
   meshViewOf,
   readMesh,
   type Mesh,
+  type MeshView,
 } from '../src/index.ts';
+import { hasLaterFields } from '../src/document/mesh.ts';
 import { bytesOf, codeOf, draftManifest, edited, parse, testKey } from '../testing/index.ts';
 
 const SECTION = {
@@ -55,6 +57,19 @@ function changed(path: readonly (string | number)[], value: unknown): unknown {
 }
 
 describe('the mesh section', () => {
+  it.each<[readonly (string | number)[], unknown]>([
+    [['services', 'cache.infra', 'ordinal'], 0],
+    [['services', 'db.shop', 'members', 0, 'anyPod'], true],
+    [['services', 'db.shop', 'members', 0, 'workload'], 'web'],
+    [['workloads', 'web', 'egress'], ['10.0.0.0/8:443']],
+    [['workloads', 'web', 'udpNames'], ['time.example.com']],
+  ])('with %j set to %j is too new for 0.2.0, whose pods do not get it', (path, value) => {
+    const mesh = read(changed(path, value));
+    expect([hasLaterFields(MESH), hasLaterFields(mesh)]).toEqual([false, true]);
+    expect(hasLaterFields(readMesh(meshExcerpt(mesh, 'web')))).toBe(true);
+    expect(hasLaterFields(readMesh(meshExcerpt(mesh, 'web', 0)))).toBe(false);
+  });
+
   it('is written as it was read', () => {
     expect(meshJson(MESH)).toEqual(SECTION);
   });
@@ -70,10 +85,13 @@ describe('the mesh section', () => {
     [['workloads', 'web', 'calls'], ['db:5432'], 'BAD_VALUE'],
     [['workloads', 'web', 'calls'], ['db.shop:05432'], 'BAD_VALUE'],
     [['workloads', 'web', 'calls'], ['db.shop:5432', 'db.shop:5432'], 'DUPLICATE_VALUE'],
-    [['workloads', 'web', 'callsPods'], ['db:1', 'cache:1'], 'DUPLICATE_VALUE'],
+    [['workloads', 'web', 'callsPods'], ['db:1', 'db:1'], 'DUPLICATE_VALUE'],
+    [['workloads', 'web', 'applicationCalls'], true, 'WRONG_TYPE'],
+    [['workloads', 'web', 'applicationCalls'], 'all', 'BAD_VALUE'],
+    [['workloads', 'web', 'observed'], ['db.shop:8008'], 'BAD_VALUE'],
     [['workloads', 'web', 'callsPods'], ['nobody:1'], 'BAD_VALUE'],
     [['workloads', 'web', 'egress'], ['*.com:443'], 'BAD_VALUE'],
-    [['workloads', 'web', 'egress'], ['10.0.0.0/8:443'], 'BAD_VALUE'],
+    [['workloads', 'web', 'egress'], ['10.0.0.0/33:443'], 'BAD_VALUE'],
     [['workloads', 'web', 'egress'], ['example.com:65536'], 'BAD_VALUE'],
     [['workloads', 'batch', 'egress'], ['*.svc.cluster.local:5432'], 'BAD_VALUE'],
     [['workloads', 'batch', 'egress'], ['*.db.shop:5432'], 'BAD_VALUE'],
@@ -86,7 +104,7 @@ describe('the mesh section', () => {
     [['workloads', 'web', 'callers'], [], 'UNKNOWN_FIELD'],
     [[...db, 'headless'], 'db-witan', 'BAD_VALUE'],
     [[...db, 'members', 0, 'name'], 'db-01', 'BAD_VALUE'],
-    [[...db, 'members', 0, 'workload'], 'web', 'BAD_VALUE'],
+    [[...db, 'members', 0, 'workload'], 'nobody', 'BAD_VALUE'],
     [[...db, 'ports', 0, 'targets'], [], 'EMPTY_LIST'],
     [[...db, 'ports', 0, 'targets'], ['db:1', 'db:2'], 'DUPLICATE_VALUE'],
     [[...db, 'ports', 0, 'port'], 8008, 'DUPLICATE_VALUE'],
@@ -120,6 +138,78 @@ describe('a manifest with a mesh', () => {
     const other = { workloads: { other: mesh.workloads.web } };
     expect(codeOf(() => parse(bytesOf({ ...draft, mesh: other })))).toBe('MANIFEST_BAD_VALUE');
   });
+});
+
+describe('the rule for a whole application', () => {
+  const draft = draftManifest([testKey()]);
+  const [entry] = Object.values((JSON.parse(fromUtf8(bytesOf(draft))) as typeof SECTION).workloads);
+  const applications = { web: 'shop', db: 'shop', batch: 'shop', cache: 'infra', canary: 'infra' };
+  const manifestWith = (applicationCalls: string | undefined) => {
+    const named = Object.entries(applications);
+    const workloads = named.map(([name, application]) => [name, { ...entry, application }]);
+    const meshed = Object.entries(SECTION.workloads).map(([name, { namespace, address }]) => [
+      name,
+      { namespace, address, ...(name !== 'batch' && { applicationCalls }) },
+    ]);
+    const mesh = { ...SECTION, workloads: Object.fromEntries(meshed) as object };
+    return parse(bytesOf({ ...draft, workloads: Object.fromEntries(workloads) as object, mesh }));
+  };
+  const allowedIn = (view: MeshView): readonly string[] =>
+    view.destinations
+      .filter(({ isMember }) => !isMember)
+      .flatMap(({ service, ports }) =>
+        ports.flatMap((one) => (one.isAllowed ? `${service}:${one.port}` : [])),
+      );
+
+  it('joins only workloads of one application that both have it', () => {
+    const { mesh } = manifestWith('any');
+    expect(meshViewOf(mesh, 'web').applicationPeers).toEqual(['web', 'db']);
+    expect(meshViewOf(mesh, 'web').callers.map(({ workload }) => workload)).toEqual(['web', 'db']);
+    expect(allowedIn(meshViewOf(mesh, 'web'))).toEqual(['db.shop:5432', 'db.shop:8008']);
+    expect(meshViewOf(mesh, 'batch')).toMatchObject({ applicationPeers: [], destinations: [] });
+  });
+
+  it('leaves names that resolve, and no call, once it is tightened', () => {
+    const view = meshViewOf(manifestWith('listed').mesh, 'web');
+    expect(view).toMatchObject({ applicationPeers: [], callers: [] });
+    expect([view.destinations[0]?.service, allowedIn(view)]).toEqual(['db.shop', []]);
+  });
+
+  it.each(Object.keys(applications))('is the same in the excerpt of %s', (name) => {
+    const { mesh } = manifestWith('any');
+    expect(meshViewOf(readMesh(meshExcerpt(mesh, name)), name)).toEqual(meshViewOf(mesh, name));
+  });
+
+  it('does not extend to a caller from another application', () => {
+    const { mesh } = manifestWith('any');
+    const [web, workloads] = [mesh?.workloads.get('web'), new Map(mesh?.workloads)];
+    if (mesh === undefined || web === undefined) throw new Error('a mesh');
+    workloads.set('web', { ...web, calls: [{ name: 'cache.infra', port: 80 }] });
+    const view = meshViewOf(readMesh(meshExcerpt({ ...mesh, workloads }, 'cache')), 'cache');
+    expect(view.applicationPeers).toEqual(['cache', 'canary']);
+    expect(view.callers[0]).toMatchObject({ workload: 'web', ports: [6379] });
+  });
+
+  it('reaches pods of version 0.2.0 as calls to Services', () => {
+    const excerpts = ['web', 'db'].map((name) => meshExcerpt(manifestWith('any').mesh, name, 0));
+    expect(excerpts.map(fromUtf8).join()).not.toMatch(/application|observed/);
+    const [web, db] = excerpts.map(readMesh);
+    expect(allowedIn(meshViewOf(web, 'web'))).toEqual(['db.shop:5432', 'db.shop:8008']);
+    expect(meshViewOf(db, 'db').callers[0]).toMatchObject({ workload: 'web', ports: [5432, 8008] });
+  });
+
+  it.each([{ applicationCalls: 'any' }, { callsPods: ['web:1', 'db:1'] }])(
+    'needs state version 4 with %j, which old pods do not get',
+    (fields) => {
+      const web = { namespace: 'shop', address: 1, ...fields };
+      const mesh = { workloads: { web, db: { namespace: 'shop', address: 2 } } };
+      const manifest = parse(bytesOf({ ...draft, workloads: { web: entry, db: entry }, mesh }));
+      expect(manifest.stateVersion).toBe(4);
+      const old: unknown = JSON.parse(fromUtf8(meshExcerpt(manifest.mesh, 'web', 0)));
+      const workloads = { web: entry, db: entry };
+      expect(parse(bytesOf({ ...draft, workloads, mesh: old })).stateVersion).toBe(3);
+    },
+  );
 });
 
 describe("a pod's view", () => {

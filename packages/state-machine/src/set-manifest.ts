@@ -4,6 +4,8 @@
  */
 import type { Generation, Sha256Hex, UnixMillis } from '@witan/core';
 import {
+  checkAllowed,
+  checkApproval,
   checkApprovals,
   isTransitionSignatureValid,
   MANIFEST_BYTES_MAX,
@@ -17,6 +19,7 @@ import {
   type Approval,
   type LeafEvent,
   type Transition,
+  type ValidatedManifest,
 } from '@witan/manifest';
 import { contentOf, refuseWithdrawn } from './approval-content.ts';
 import { refuseLargeWorkload } from './change-secrets.ts';
@@ -140,14 +143,41 @@ export function transitionFor(
   });
 }
 
+/**
+ * The checks of `nextGeneration` that do not need all approvals, for a dry run. A check that is
+ * added there belongs here too.
+ *
+ * @throws ManifestError if an approval is invalid, or if no owner may approve
+ */
+export function refuseUnapproved(
+  manifest: ValidatedManifest,
+  { approvals, timeMs }: Pick<SetManifestCommand, 'approvals' | 'timeMs'>,
+  { view, proposals, crypto }: Pick<DecideContext, 'view' | 'proposals' | 'crypto'>,
+): Refused | undefined {
+  const content = contentOf(view, { kind: 'manifest', manifest: manifest.bytes }, crypto);
+  const rules = { inForce: view.manifest ?? manifest, isFirst: view.manifest === undefined };
+  checkAllowed(rules);
+  for (const one of approvals)
+    checkApproval(one, content, { ...rules, timeMs, crypto }, 'approvals');
+  return (
+    refuseFullHistory(view) ??
+    refuseWithdrawn(proposals, approvals, content, crypto) ??
+    refuseLargeWorkload(view.secrets, manifest.workloads.values())
+  );
+}
+
+function refuseFullHistory({ generation }: StateView): Refused | undefined {
+  if (generation < TRANSITIONS_MAX) return undefined;
+  return refused('HISTORY_FULL', 'transitions', TRANSITIONS_MAX, generation + 1);
+}
+
 /** @throws ManifestError if the manifest or the approvals are invalid */
 function nextGeneration(
   command: SetManifestCommand,
   { view, proposals, parse, crypto }: DecideContext,
 ): NewGeneration | Refused {
-  if (view.generation >= TRANSITIONS_MAX) {
-    return refused('HISTORY_FULL', 'transitions', TRANSITIONS_MAX, view.generation + 1);
-  }
+  const full = refuseFullHistory(view);
+  if (full !== undefined) return full;
   const content = contentOf(view, { kind: 'manifest', manifest: command.manifest }, crypto);
   const withdrawn = refuseWithdrawn(proposals, command.approvals, content, crypto);
   if (withdrawn !== undefined) return withdrawn;

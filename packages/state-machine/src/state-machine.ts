@@ -55,6 +55,7 @@ import type { Revocation } from './revocations.ts';
 import type { RotationsView } from './rotations.ts';
 import { SecretTable } from './secret-table.ts';
 import { Sections } from './sections.ts';
+import { refuseUnapproved, type SetManifestCommand } from './set-manifest.ts';
 import type { SlotChange } from './slot-changes.ts';
 import { Versions, type VersionsView } from './versions.ts';
 import { VolumeTable } from './volume-table.ts';
@@ -298,6 +299,15 @@ export class StateMachine implements StateView {
   /** Dry run of `apply`. Leaders use it to keep refused commands out of the log. */
   preview(commandBytes: Uint8Array, crypto: Crypto): CommandResult {
     return this.#decide(this.#appliedIndex + 1, commandBytes, crypto).result;
+  }
+
+  /** Why a manifest would be refused once it has all its approvals. @throws ManifestError */
+  previewManifest(
+    manifest: ValidatedManifest,
+    approved: Pick<SetManifestCommand, 'approvals' | 'timeMs'>,
+    crypto: Crypto,
+  ): CommandResult | undefined {
+    return refuseUnapproved(manifest, approved, { view: this, proposals: this.#proposals, crypto });
   }
 
   /** Parses a large command in slices, so that a later `preview` or `apply` does not block. */

@@ -23,15 +23,17 @@ export interface Drawing {
 
 /** A larger graph is unreadable, and only listed. */
 const EDGES_MAX = 300;
-const NAME_CHARACTERS_MAX = 36;
-/** In SVG units. */
-const [WIDTH, LEFT, RIGHT, ROW, GAP] = [860, 280, 580, 28, 8];
+/** In SVG units. CHARACTER is the advance of a monospace font, with some room. */
+const [MARGIN_MIN, ARROW, ROW, GAP, CHARACTER] = [280, 300, 28, 8, 8];
 
 /** @returns undefined if there is nothing to draw, or too much */
 export function drawCallGraph(edges: readonly GraphEdge[]): Drawing | undefined {
   if (edges.length === 0 || edges.length > EDGES_MAX) return undefined;
   const callers = [...new Set(edges.map(({ from }) => from))];
   const targets = [...new Set(edges.map(({ to }) => to))];
+  const longest = Math.max(...[...callers, ...targets].map(({ length }) => length));
+  const left = Math.max(MARGIN_MIN, longest * CHARACTER + GAP);
+  const right = left + ARROW;
   const height = ROW * Math.max(callers.length, targets.length);
   const yOf = (names: readonly string[], name: string): number =>
     Math.round(((names.indexOf(name) + 0.5) * height) / names.length);
@@ -39,27 +41,28 @@ export function drawCallGraph(edges: readonly GraphEdge[]): Drawing | undefined 
     names.map((name) => ({
       tag: 'text',
       attributes: { x, y: yOf(names, name) + 4, 'text-anchor': anchor, fill: 'currentColor' },
-      text: name.length > NAME_CHARACTERS_MAX ? `${name.slice(0, NAME_CHARACTERS_MAX)}…` : name,
+      text: name,
     }));
-  const middle = (LEFT + RIGHT) / 2;
+  const middle = (left + right) / 2;
   const arrows = edges.map(({ from, to, isException }): Shape => {
     const [start, end] = [yOf(callers, from), yOf(targets, to)];
-    const curve = `M${LEFT} ${start}C${middle} ${start} ${middle} ${end} ${RIGHT} ${end}`;
+    const curve = `M${left} ${start}C${middle} ${start} ${middle} ${end} ${right} ${end}`;
     const line = { d: `${curve}m-7 -4l7 4l-7 4`, fill: 'none', stroke: 'currentColor' };
     return { tag: 'path', attributes: { ...line, ...(isException && { 'stroke-dasharray': 5 }) } };
   });
   const label = 'Callers on the left, their targets on the right; exceptions are dashed';
   return {
     attributes: {
-      viewBox: `0 0 ${WIDTH} ${height}`,
+      viewBox: `0 0 ${right + left} ${height}`,
       'font-size': 13,
+      'font-family': 'ui-monospace, monospace',
       role: 'img',
       'aria-label': label,
     },
     shapes: [
       ...arrows,
-      ...labels(callers, LEFT - GAP, 'end'),
-      ...labels(targets, RIGHT + GAP, 'start'),
+      ...labels(callers, left - GAP, 'end'),
+      ...labels(targets, right + GAP, 'start'),
     ],
   };
 }

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { Drawing } from './call-graph.ts';
+import { SIMULATED_BANNER, type PageNode } from './page-overview.ts';
 import { PAGE_STYLE } from './page-style.ts';
 
 /** One row of a table, by the names of its columns. */
@@ -19,6 +20,10 @@ export interface PageState {
   readonly verdict: string;
   readonly isHealthy: boolean;
   readonly findings: readonly string[];
+  /** The problems by application. They include the findings. */
+  readonly overview?: readonly PageNode[];
+  readonly protections?: readonly PageRow[];
+  readonly secrets?: readonly PageRow[];
   readonly replicas: readonly PageRow[];
   readonly facts: PageRow;
   /** The service mesh: its graph, and its calls and exceptions. */
@@ -36,51 +41,46 @@ export interface PageState {
   readonly source?: string;
 }
 
+/** Columns whose cells are shown as coloured labels. */
+export const BADGE_COLUMNS: readonly string[] = ['severity', 'result', 'verdict'];
+/** Longer cells may break within a word. */
+export const SHORT_CELL_MAX: number = 24;
+
 const SCRIPT = `
 const main = document.querySelector('main');
-const SIMULATED = 'SIMULATED TEE: no hardware protects this cluster.';
 const TABLES = [
   ['workloads', 'Workloads', 'The manifest lists no workload.'],
   ['refusals', 'Refused attestations', 'No replica has refused evidence since it started.'],
-  ['mesh', 'Calls and exceptions in the mesh', 'Every connection is denied.'],
   ['waiting', 'Waiting for approvals', 'No change is pending.'],
+  ['secrets', 'Imported secrets', 'No secret is imported.'],
+  ['mesh', 'Calls and exceptions in the mesh', 'Every connection is denied.'],
+  ['protections', 'Protections', ''],
   ['history', 'History', 'No manifest was set yet.'],
   ['rotations', 'Rotations', 'Nothing was rotated.'],
   ['recoveries', 'Full recoveries', 'The cluster never had to be recovered.'],
 ];
-const make = (name, text, kind) => {
-  const element = document.createElement(name);
-  if (text !== undefined) element.textContent = text;
-  if (kind) element.className = kind;
+const make = (tag, classes, ...children) => {
+  const element = document.createElement(tag);
+  element.className = classes;
+  element.append(...children.map((child) => (Array.isArray(child) ? make(...child) : child)));
   return element;
 };
+const cellOf = (name, value = '') => {
+  const text = value.replace(/^([0-9-]{10})T([0-9:]{8})[.0-9]*Z$/, '$1 $2 UTC');
+  const isBadge = ${JSON.stringify(BADGE_COLUMNS)}.includes(name);
+  const content = isBadge ? ['span', 'badge ' + text, text] : text;
+  const cell = make('td', text.length > ${SHORT_CELL_MAX} ? '' : 'short', content);
+  cell.dataset.label = name;
+  return cell;
+};
 const tableOf = (title, rows, none) => {
-  const section = make('section');
-  section.append(make('h2', title));
-  if (rows.length === 0) { section.append(make('p', none, 'soft')); return section; }
+  if (rows.length === 0) return make('section', '', ['h2', '', title], ['p', 'soft', none]);
   const names = [...new Set(rows.flatMap(Object.keys))]
     .filter((name) => rows.some((row) => row[name]));
-  const table = make('table');
-  const head = table.createTHead().insertRow();
-  for (const name of names) {
-    const cell = make('th', name);
-    cell.scope = 'col';
-    head.append(cell);
-  }
-  const body = table.createTBody();
-  for (const row of rows) {
-    const line = body.insertRow();
-    for (const name of names) {
-      const cell = make('td', row[name] ?? '', (row[name] ?? '').length > 40 ? 'long' : '');
-      cell.title = row[name] ?? '';
-      line.append(cell);
-    }
-  }
-  const scroll = make('div', undefined, 'scroll');
-  scroll.tabIndex = 0;
-  scroll.append(table);
-  section.append(scroll);
-  return section;
+  const head = ['thead', '', ['tr', '', ...names.map((name) => ['th', '', name])]];
+  const lines = rows.map((row) => ['tr', '', ...names.map((name) => cellOf(name, row[name]))]);
+  const table = ['table', '', head, ['tbody', '', ...lines]];
+  return make('section', '', ['h2', '', title], ['div', 'frame', table]);
 };
 const draw = ({ tag = 'svg', attributes, text = '', shapes = [] }) => {
   const element = document.createElementNS('http://www.w3.org/2000/svg', tag);
@@ -89,40 +89,36 @@ const draw = ({ tag = 'svg', attributes, text = '', shapes = [] }) => {
   return element;
 };
 const show = (state) => {
-  const facts = make('dl');
-  for (const [name, value] of Object.entries(state.facts)) {
-    const one = make('div');
-    one.append(make('dt', name), make('dd', value));
-    facts.append(one);
-  }
-  const findings = make('ul');
-  for (const finding of state.findings) findings.append(make('li', finding));
-  main.replaceChildren(
-    make('h1', state.verdict, state.isHealthy ? '' : 'bad'),
-    make('p', (state.clusterId ? 'Cluster ' + state.clusterId.slice(0, 16) + ', ' : '') +
-      state.time.slice(0, 19).replace('T', ' ') + ' UTC',
-      'soft'),
-    ...(state.simulated ? [make('p', SIMULATED, 'bad')] : []),
-    ...(state.problem ? [make('p', state.problem, 'bad')] : []),
-    ...(state.findings.length ? [findings] : []),
+  const facts = Object.entries(state.facts)
+    .map(([name, value]) => ['div', '', ['dt', '', name], ['dd', '', value]]);
+  const cluster = state.clusterId ? ' · cluster ' + state.clusterId.slice(0, 16) : '';
+  const banners = [state.simulated && ${JSON.stringify(SIMULATED_BANNER)}, state.problem];
+  const graph = state.graph && ['div', 'frame', draw(state.graph)];
+  const { childNodes } = make('div', '',
+    ['p', 'soft', 'Witan' + cluster + ' · ' + state.time.slice(0, 19).replace('T', ' ') + ' UTC'],
+    ['h1', state.isHealthy ? '' : 'bad', state.verdict],
+    ...banners.filter(Boolean).map((text) => ['p', 'banner bad', text]),
+    ...(state.overview ?? []),
     tableOf('Replicas', state.replicas, 'No replica responds.'),
-    ...(Object.keys(state.facts).length ? [make('h2', 'Active state'), facts] : []),
-    ...(state.graph ? [make('h2', 'Service mesh'), draw(state.graph)] : []),
+    ...(facts.length ? [['h2', '', 'Active state'], ['dl', '', ...facts]] : []),
+    ...(graph ? [['section', 'graph', ['h2', '', 'Service mesh'], graph]] : []),
     ...TABLES.flatMap(([name, title, none]) =>
       state[name] ? [tableOf(title, state[name], none)] : []),
-    ...(state.source ? [make('p', state.source, 'soft source')] : []),
+    ...(state.source ? [['p', 'soft source', state.source]] : []),
   );
+  main.replaceChildren(...childNodes);
 };
-let shown = '';
 const look = async () => {
   try {
     const answer = await fetch('state', { cache: 'no-store' });
     const text = await answer.text();
-    if (text !== shown) show(JSON.parse(text));
-    shown = text;
+    // Drawing the page again would clear a selection, such as a command that is being copied.
+    const state = JSON.parse(text);
+    if (getSelection().isCollapsed || state.verdict !== main.querySelector('h1')?.textContent) {
+      show(state);
+    }
   } catch {
-    main.replaceChildren(make('h1', 'The dashboard server is unreachable', 'bad'));
-    shown = '';
+    main.replaceChildren(make('h1', 'bad', 'The dashboard server is unreachable'));
   }
   setTimeout(look, 2000);
 };

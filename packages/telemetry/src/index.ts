@@ -7,6 +7,7 @@ export * from './logger.ts';
 export * from './metrics.ts';
 export * from './metric-table.ts';
 export * from './names.ts';
+export * from './page-overview.ts';
 export * from './page-style.ts';
 export * from './printable.ts';
 export { drawCallGraph, type Drawing, type GraphEdge } from './call-graph.ts';

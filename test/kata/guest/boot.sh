@@ -43,6 +43,9 @@ mount -t cgroup2 cgroup2 sys/fs/cgroup
 mount -t tmpfs tmpfs sys/kernel
 mount -t tmpfs tmpfs sys/devices/platform
 mkdir sys/kernel/{config,mm}
+# For ../disks.ts.
+mount -t tmpfs tmpfs sys/class
+mkdir sys/class/scsi_host
 
 mount -t tmpfs -o mode=755 tmpfs dev
 cp -a /dev/{null,zero,full,random,urandom,tty} dev

@@ -1,6 +1,7 @@
 /**
  * Stands in for the confidential data hub. It asks the test's registry for an image over the pod's
  * network, following redirects like the real one, and mounts the layers from a local directory.
+ * In place of an encrypted disk, it mounts memory.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
@@ -24,8 +25,10 @@ async function pull(image: string, bundle: string): Promise<void> {
 }
 
 serve('/run/confidential-containers/cdh.sock', async ({ method, payload }) => {
-  if (method !== 'PullImage') throw new Error(`the stand-in has no method ${method}`);
-  const fields = fieldsOf(payload);
-  await pull(bytesOf(fields, 1).toString(), bytesOf(fields, 2).toString());
+  const field = (number: number): string => bytesOf(fieldsOf(payload), number).toString();
+  if (method === 'PullImage') await pull(field(1), field(2));
+  else if (method === 'SecureMount')
+    execFileSync('/usr/bin/mount', ['-t', 'tmpfs', 'disk', field(4)]);
+  else throw new Error(`the stand-in has no method ${method}`);
   return new Uint8Array();
 });

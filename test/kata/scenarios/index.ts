@@ -4,8 +4,10 @@ import type { Scenario } from '../rig.ts';
 import { kernelParametersScenario } from '../vm/kernel-parameters.ts';
 import { postgresScenario } from '../vm/postgres.ts';
 import { runtimeRsScenario } from '../vm/runtime-rs.ts';
+import { chartsScenario } from './charts.ts';
 import { closedGuestScenario } from './closed-guest.ts';
 import { killedInitializer, redirectedPull } from './hostile-host.ts';
+import { secretUsesScenario } from './secret-uses.ts';
 import { shopScenario } from './shop.ts';
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -13,7 +15,9 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   shop: shopScenario,
   'redirected-pull': redirectedPull,
   'killed-initializer': killedInitializer,
+  'secret-uses': secretUsesScenario,
   'policy-mutants': policyMutants,
+  charts: chartsScenario,
   'vm-kernel-parameters': kernelParametersScenario,
   'vm-runtime-rs': runtimeRsScenario,
   'vm-postgres': postgresScenario,

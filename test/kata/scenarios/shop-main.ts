@@ -49,6 +49,7 @@ if (command === 'migrate') {
     process.stdout.write('the admin port was called\n');
     response.writeHead(404).end('private');
   }).listen(9000, '127.0.0.1');
+  process.stdout.write(readFileSync('/etc/resolv.conf'));
   for (;;) {
     const orders = await call(command.slice('--orders='.length)).catch(String);
     const storefront = await call('https://storefront').catch(() => 'denied');

@@ -127,6 +127,7 @@ async function checkProtection(rig: Rig, owner: Owner): Promise<void> {
   const [receipts = ''] = await podsOf(owner, 'receipts');
   const log = await logMatching(owner, receipts, 'worker', /orders: \{.*\nstorefront: .*\n/);
   assert.doesNotMatch(log, /storefront: (?!denied)/);
+  assert.match(log, /^nameserver 127\.0\.0\.1$/m);
   await assert.rejects(visit(owner, 'orders', 8443, 'orders'), /ECONNRESET|disconnected/);
   const objects = await cluster.kubectl('get', 'secrets,pods,statefulsets', '-o=json');
   assert.doesNotMatch(objects, new RegExp(`${FIRST_KEY}|${btoa(FIRST_KEY.slice(0, 15))}`));

@@ -15,22 +15,41 @@ const CALLER = `trap exit TERM
 while :; do
   registry=$(wget -qO- http://$0/v2/ || echo denied)
   echo "server: $(wget -qO- http://server/greeting), registry: $registry"
+  echo "file: $(cat /etc/app.conf), variable: $TOKEN"
   sleep 10
 done`;
 
 function pod(name: string, runtimeClassName: string, container: object, annotations = {}): object {
   const metadata = { name, labels: { app: name }, annotations };
   const securityContext = { runAsUser: 0 };
-  const spec = { runtimeClassName, securityContext, containers: [{ name, ...container }] };
+  const volumes = [{ name: 'conf', configMap: { name: 'conf' } }];
+  const spec = { runtimeClassName, securityContext, containers: [{ name, ...container }], volumes };
   return { apiVersion: 'v1', kind: 'Pod', metadata, spec };
 }
 
 function yamlWith(callerImage: string, serverImage: string): string {
   const server = { image: serverImage, args: ['httpd', '-f', '-p', '8080', '-h', '/'] };
-  const caller = { image: callerImage, args: ['sh', '-c', CALLER, `${NODE_ADDRESS}:5000`] };
+  const caller = {
+    image: callerImage,
+    args: ['sh', '-c', CALLER, `${NODE_ADDRESS}:5000`],
+    env: [{ name: 'TOKEN', valueFrom: { secretKeyRef: { name: 'login', key: 'token' } } }],
+    volumeMounts: [{ name: 'conf', subPath: 'app.conf', mountPath: '/etc/app.conf' }],
+  };
   const spec = { selector: { app: 'server' }, ports: [{ port: 80, targetPort: 8080 }] };
   const objects = [
     { apiVersion: 'v1', kind: 'Service', metadata: { name: 'server' }, spec },
+    {
+      apiVersion: 'v1',
+      kind: 'ConfigMap',
+      metadata: { name: 'conf' },
+      data: { 'app.conf': 'a=1' },
+    },
+    {
+      apiVersion: 'v1',
+      kind: 'Secret',
+      metadata: { name: 'login' },
+      stringData: { token: 'measured' },
+    },
     pod('server', NATIVE_CLASS, server),
     pod('caller', CLASS, caller, { 'witan.dev/calls': 'server:80', 'witan.dev/logs': '*' }),
   ];
@@ -56,10 +75,11 @@ export async function runtimeRsScenario(rig: Rig): Promise<string | void> {
       async () => {
         const read = async (): Promise<string | undefined> => {
           const log = await owner.cluster.kubectl('logs', 'caller', '-c', 'caller').catch(() => '');
-          return log.includes(`server: ${greeting}, `) ? log : undefined;
+          return log.includes(`server: ${greeting}, `) && log.includes('file: ') ? log : undefined;
         };
         const log = await until("the server's greeting", EMULATED_MS, read, 5_000);
         assert.ok(registry.pulls.includes(image), 'the guest asked the registry for the image');
+        assert.match(log, /file: a=1, variable: measured/);
         assert.doesNotMatch(log, /registry: (?!denied)/);
       },
     );

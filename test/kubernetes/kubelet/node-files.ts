@@ -43,12 +43,12 @@ const WAIT = "trap 'exit 0' TERM; /bin/busybox sleep 3600 & wait\n";
 const PROGRAMS = {
   app: `[ -z "$EXIT" ] || exit 0\n${WAIT}`,
   probe: '',
-  launcher: 'shift; exec "$@"\n',
+  launcher: 'until [ "$1" = -- ] || [ "$1" = --from-image ]; do shift; done; shift; exec "$@"\n',
   // Stands in for the directory copier, the initializer and the renewer.
   'usr/local/bin/node':
     '[ "$1" != -e ] || exit 0\n' +
     '[ -n "$WITAN_RENEW" ] || { ' +
-    'for name in discard-output check-hosts check-hosts-discard-output; ' +
+    'for name in launch discard-output check-hosts check-hosts-discard-output; ' +
     'do /bin/busybox cp /launcher /witan/.$name; done; ' +
     `exec /bin/busybox mkdir /witan/.started; }\n${WAIT}`,
 };

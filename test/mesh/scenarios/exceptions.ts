@@ -1,25 +1,16 @@
 /** Traffic that crosses the boundary of the mesh: only what is declared passes. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { MESH_GROUP, MESH_PORTS } from '@witan/manifest';
 import { HOST_IPV4, MARKER } from '../host.ts';
 import { Program, shell, until } from '../machine.ts';
-import { call, startEcho, startNginx } from '../servers.ts';
+import { call, startEcho, startNginx, withOutsideServer } from '../servers.ts';
 import type { Scenario, Stage } from '../stage.ts';
 
 /** Runs a script on the host and returns its trimmed output. */
 async function onHost(script: string): Promise<string> {
   return (await new Program(['bash', '-c', script]).finish()).output.trim();
-}
-
-/** Runs a web server on the host. */
-async function withOutsideServer(use: () => Promise<void>): Promise<void> {
-  const server = createServer((_request, response) => response.end('outside'));
-  await once(server.listen(8443, HOST_IPV4), 'listening');
-  await use().finally(() => server.close().closeAllConnections());
 }
 
 async function probes(stage: Stage): Promise<void> {

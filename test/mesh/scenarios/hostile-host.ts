@@ -78,7 +78,7 @@ async function names(stage: Stage): Promise<void> {
   assert.equal(await resolve('alias'), '127.0.0.9');
   assert.equal(await resolve('secret.example.com'), '');
   assert.equal(await resolve('orders'), '');
-  await client.logged('to allow it, add "witan.dev/calls: orders:PORT" to client');
+  await client.logged('to allow it, add "witan.dev/calls: orders:PORT" or ');
   for (const transport of ['+notcp', '+tcp']) {
     const dig = `dig ${transport} @${HOST_IPV4}`;
     assert.match(await client.run(`${dig} secret.example.com`), /NXDOMAIN/);

@@ -6,13 +6,14 @@ import type { ApproveResult, Client } from '@witan/client';
 import type { Approval, ValidatedManifest } from '@witan/manifest';
 import { approveWith, ownersOf } from '../checks/owner-keys.ts';
 import { openSigners } from '../owner-keys/signer.ts';
-import type { CommandContext } from '../context.ts';
+import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
+import { storedKeys } from '../workspace/stored.ts';
 import type { Change } from './change.ts';
-import { secondsOf, signAs, type Signed, type SigningOptions } from './signing.ts';
+import { secondsOf, signAs, summaryPathOf, type Signed, type SigningOptions } from './signing.ts';
 
 /** Options shared by these commands. */
-export interface CollectOptions extends Omit<SigningOptions, 'key'> {
+export interface CollectOptions extends Omit<SigningOptions, 'key'>, ClusterOptions {
   readonly ownerKey?: readonly string[];
   /** Other owners approve later. */
   readonly propose?: boolean;
@@ -50,9 +51,10 @@ export async function collect(
   inForce: ValidatedManifest,
   change: Change,
 ): Promise<Collected> {
-  const { ownerKey = [], propose = false, owner, prepare, attach, expiresIn } = options;
+  const { propose = false, owner, prepare, attach, expiresIn } = options;
   const { content, role: action, summary } = change;
   const isElsewhere = owner !== undefined || prepare !== undefined || attach !== undefined;
+  const ownerKey = options.ownerKey ?? (isElsewhere ? [] : await storedKeys(context, options));
   if (!isElsewhere && ownerKey.length === 0) {
     const expected = '--owner-key FILE, or --prepare FILE with --owner NAME or with --attach FILE';
     const fields = { expected, found: 'none' };
@@ -98,9 +100,11 @@ export function reportPrepared(
   { path, owner }: Signed & { readonly kind: 'prepared' },
   { proposal }: Pick<Change, 'proposal'>,
 ): void {
+  const bytes =
+    path === '-' ? 'the printed bytes' : `the bytes of ${path}, which ${path}.txt explains`;
   printer.result<'Approve'>(
-    { ok: true, prepared: path, summary: `${path}.txt`, owner: owner.name, proposal },
-    `${owner.name} must sign the bytes of ${path}, which ${path}.txt explains.\nThen rerun ` +
+    { ok: true, prepared: path, summary: summaryPathOf(path), owner: owner.name, proposal },
+    `${owner.name} must sign ${bytes}.\nThen rerun ` +
       `with --prepare ${path} --attach SIGNATURE. Nothing was sent.\n`,
   );
 }

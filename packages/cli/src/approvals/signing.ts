@@ -21,6 +21,7 @@ import type { CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { readInput, readNormalized, refuseExisting, writeOutput } from '../files.ts';
 import { openSigner } from '../owner-keys/signer.ts';
+import { STANDARD_STREAM } from '../stdio/streams.ts';
 import { nearestNames } from '../unknown-name.ts';
 
 /** Where the signature comes from. */
@@ -93,7 +94,7 @@ export async function signAs(
   if (owner === undefined || !mayApprove(owner, inForce, what)) {
     throw notAnOwner(`--owner ${name ?? ''}`, inForce, what, name ?? 'no name', name);
   }
-  return await prepareAt(prepare, owner, options, what);
+  return await prepareAt(context, prepare, owner, options, what);
 }
 
 async function signHere(
@@ -149,14 +150,20 @@ function headerFor(owner: Owner, options: SigningOptions, { use, usual }: ToSign
   };
 }
 
+/** The file that explains the prepared bytes. If those are piped, the summary is only shown. */
+export function summaryPathOf(prepared: string): string {
+  return prepared === STANDARD_STREAM ? prepared : `${prepared}.txt`;
+}
+
 async function prepareAt(
+  { printer }: CommandContext,
   path: string,
   owner: Owner,
   options: SigningOptions,
   what: ToSign,
 ): Promise<Signed> {
   const header = headerFor(owner, options, what);
-  const summaryPath = `${path}.txt`;
+  const summaryPath = summaryPathOf(path);
   await refuseExisting([path, summaryPath]);
   const until = new Date(header.expiresSeconds * 1000).toISOString();
   const hint = signingHint(owner.keyKind, path);
@@ -165,7 +172,8 @@ async function prepareAt(
     `The signature is valid until ${until}.\n\n` +
     `Sign the bytes of ${path}, for example:\n  ${hint}\n`;
   await writeOutput({ path, content: signingInput(header, what.content) });
-  await writeOutput({ path: summaryPath, content: summary });
+  if (path === STANDARD_STREAM) printer.note(summary);
+  else await writeOutput({ path: summaryPath, content: summary });
   return { kind: 'prepared', path, owner };
 }
 
@@ -176,6 +184,7 @@ async function attachTo(
   what: ToSign,
 ): Promise<Signed> {
   const text = decodeTextFile(await readInput(prepared, 'prepared file')) ?? '';
+  const given = await readNormalized(signatureFile, 'signature');
   const parsed = parseSigningInput(utf8(unwrapToken(text)));
   const isSame =
     parsed !== undefined &&
@@ -191,10 +200,7 @@ async function attachTo(
   if (owner === undefined || !mayApprove(owner, inForce, what)) {
     throw notAnOwner(prepared, inForce, what, header.owner);
   }
-  const signature = readForeignSignature(
-    owner.keyKind,
-    await readNormalized(signatureFile, 'signature'),
-  );
+  const signature = readForeignSignature(owner.keyKind, given);
   if (!isJwsValid({ header, signature }, owner, what.content, nodeCrypto)) {
     const expected = `a signature by ${owner.name} (${header.algorithm}) over ${prepared}`;
     const fields = { path: signatureFile, expected, found: 'another signature' };

@@ -18,6 +18,8 @@ export interface Proposed {
   readonly client: Client;
   readonly deployment: Deployment;
   readonly manifest: ValidatedManifest;
+  /** The manifest in the owner's file, if applications were added to it. */
+  readonly file?: ValidatedManifest;
 }
 
 const STALE =
@@ -32,14 +34,14 @@ const STALE =
  */
 export async function checkAgainstHistory(
   review: Review,
-  { client, deployment, manifest }: Proposed,
+  { client, deployment, manifest, file = manifest }: Proposed,
   options: { readonly manifest?: string; readonly previous?: string },
 ): Promise<Review> {
   if (deployment.kind === 'founded' || deployment.manifest.digest === manifest.digest)
     return review;
   const active = deployment.manifest;
   const recorded = options.manifest === undefined ? undefined : await readBase(options.manifest);
-  const base = recorded?.manifest === manifest.digest ? recorded : undefined;
+  const base = recorded?.manifest === file.digest ? recorded : undefined;
   if (base && options.previous === undefined && !(await isCurrent(client, base, active.digest))) {
     const fields = { expected: active.digest, found: base.builtOn[0] ?? '' };
     const newest = { latestTransition: deployment.transitionHash };

@@ -1,6 +1,13 @@
 /** The commands `witan approve` and `witan approvals` and their options, for commander. */
 import type { Command } from 'commander';
-import { finish, INITDATA, type JsonOption, type RunCommand, withCluster } from '../options.ts';
+import {
+  finish,
+  INITDATA,
+  type JsonOption,
+  type RunCommand,
+  VERBOSE,
+  withCluster,
+} from '../options.ts';
 import type { ApprovalsOptions } from './approvals.ts';
 import type { ApproveOptions } from './approve.ts';
 import { withValues } from './secret-group.ts';
@@ -22,7 +29,8 @@ export function addApprovals(program: Command, run: RunCommand): void {
       program
         .command('approve')
         .description('approve a change as one owner; it takes effect once enough owners approve')
-        .option('--manifest <file>', 'new manifest to approve')
+        .option('--manifest <file>', 'new manifest or application file to approve')
+        .option('-y, --yes', 'do not ask on a terminal before removing workloads')
         .option('--proposal <id>', 'pending change to approve, by its id in witan approvals')
         .option('--key <file>', 'private key of the owner, as PEM or JWK')
         .option('--owner <name>', 'owner who signs with another program; use with --prepare')
@@ -38,6 +46,7 @@ export function addApprovals(program: Command, run: RunCommand): void {
           'write the approval to this file as a detached JWS instead of sending it',
         )
         .option(...INITDATA)
+        .option(...VERBOSE)
         .option('--previous <hash>', 'fail unless the latest transition has this hash')
         .option('--allow-no-updates', 'approve a manifest that can never be updated'),
     ),

@@ -9,6 +9,9 @@ import {
   volumeChangeOfText,
   type ValidatedManifest,
 } from '@witan/manifest';
+import { readManifestFile } from '../applications/file.ts';
+import { storeManifest } from '../applications/history.ts';
+import { planFile, proposedPlan, type Plan } from '../applications/plan.ts';
 import { refuseLockout } from '../approvals/changes.ts';
 import {
   manifestChange,
@@ -20,26 +23,24 @@ import {
 } from '../approvals/change.ts';
 import { reportGiven, reportPrepared, sendEach } from '../approvals/one-by-one.ts';
 import { signAs, type SigningOptions } from '../approvals/signing.ts';
+import { confirmRemoval, reviewOfPlan } from '../approvals/submit.ts';
 import { noteClocks } from '../checks/clocks.ts';
-import { checkAgainstHistory } from '../checks/stale-manifest.ts';
 import { checkTransition } from '../checks/transition.ts';
 import {
   connect,
   parseStored,
   pinnedDeployment,
-  readManifest,
   type ClusterOptions,
   type CommandContext,
 } from '../context.ts';
 import { keepDealt } from '../dealt-shares.ts';
 import { CliError } from '../errors.ts';
 import { refuseExisting, writeOutput } from '../files.ts';
-import { inCluster } from '../protections/cluster-items.ts';
-import { readDocuments } from '../protections/documents.ts';
-import { describeReview, reviewOfUpdate, showReview } from '../protections/review.ts';
+import { describeReview, showReview } from '../protections/review.ts';
 import { contentOfProposal } from '../secrets/proposal.ts';
 import type { ValueOptions } from '../secrets/values.ts';
 import { nearestNames, unknownName } from '../unknown-name.ts';
+import { withStoredInitdata } from '../workspace/stored.ts';
 import { withClient } from './cluster.ts';
 
 export interface ApproveOptions extends ClusterOptions, SigningOptions, ValueOptions {
@@ -48,6 +49,8 @@ export interface ApproveOptions extends ClusterOptions, SigningOptions, ValueOpt
   readonly revoke?: boolean;
   readonly previous?: string;
   readonly allowNoUpdates?: boolean;
+  /** Does not ask before workloads are removed. */
+  readonly yes?: boolean;
   /** Further directories with initdata. */
   readonly initdata?: readonly string[];
   /** Write the approval there, and send nothing. */
@@ -62,9 +65,11 @@ const WITHDRAWN_ELSEWHERE = '30d';
 type Manifest = ValidatedManifest;
 
 /** @throws CliError, ManifestError, KeysError before anything is sent; ClientError afterwards */
-export async function approve(context: CommandContext, options: ApproveOptions): Promise<void> {
-  const manifest =
-    options.manifest === undefined ? undefined : await readManifest(options.manifest);
+export async function approve(context: CommandContext, given: ApproveOptions): Promise<void> {
+  const options = await withStoredInitdata(context, given);
+  const file =
+    options.manifest === undefined ? undefined : await readManifestFile(options.manifest);
+  const manifest = file?.manifest;
   if ((manifest === undefined) === (options.proposal === undefined)) {
     const expected = 'either --manifest FILE or --proposal ID';
     const fields = { expected, found: manifest === undefined ? 'neither' : 'both' };
@@ -83,8 +88,10 @@ export async function approve(context: CommandContext, options: ApproveOptions):
     if (deployment.kind === 'founded') throw unsettled();
     checkTransition(deployment, options.previous);
     noteClocks(context, deployment.mark.timeMs);
-    if (options.revoke === true) await withdraw(context, options, client, deployment, manifest);
-    else await give(context, options, client, deployment, manifest);
+    const target = { context, options, client, deployment };
+    const plan = file && (await planFile(target, file, options.manifest ?? ''));
+    if (options.revoke !== true) await give(context, options, client, deployment, plan);
+    else await withdraw(context, options, client, deployment, plan?.manifest);
   });
 }
 
@@ -93,13 +100,13 @@ async function give(
   options: ApproveOptions,
   client: Client,
   deployment: SettledDeployment,
-  manifest: Manifest | undefined,
+  plan: Plan | undefined,
 ): Promise<void> {
   const { clusterId, transitionHash: previousTransition, manifest: inForce } = deployment;
   const change =
-    manifest === undefined
+    plan === undefined
       ? await pendingChange(context, options, client, deployment)
-      : manifestChange({ clusterId, previousTransition }, manifest, inForce);
+      : manifestChange({ clusterId, previousTransition }, plan.manifest, inForce);
   if (change.action.kind === 'manifest') {
     const { digest } = change.action.manifest;
     if (digest === inForce.digest) {
@@ -108,7 +115,12 @@ async function give(
     }
     refuseLockout(change.action.manifest, options.allowNoUpdates);
   }
-  await signAndSend(context, options, { client, deployment, inForce }, change);
+  await signAndSend(
+    context,
+    options,
+    { client, deployment, inForce, ...(plan && { plan }) },
+    change,
+  );
 }
 
 /** Rerunning the command must not propose the same change again. */
@@ -204,24 +216,24 @@ interface Signing {
   readonly client: Client;
   readonly deployment: Deployment;
   readonly inForce: Manifest;
+  /** Absent for a change that another owner has proposed. */
+  readonly plan?: Plan;
 }
 
 async function signAndSend(
   given: CommandContext,
   options: ApproveOptions,
-  { client, deployment, inForce }: Signing,
+  { client, deployment, inForce, plan }: Signing,
   change: Change,
 ): Promise<void> {
   given.printer.note(change.note);
-  const before = deployment.kind === 'settled' ? inForce : undefined;
   const next = change.action.kind === 'manifest' ? change.action.manifest : undefined;
-  const documents = await readDocuments(next === undefined ? {} : options);
-  const listed =
-    next && inCluster(reviewOfUpdate(before, next, documents), deployment, next, documents);
-  const review =
-    listed && (await checkAgainstHistory(listed, { client, deployment, manifest: next }, options));
+  const target = { context: given, options, client, deployment };
+  const planned = next && (plan ?? proposedPlan(deployment, next));
+  const review = planned && (await reviewOfPlan(target, planned));
   const context = review === undefined ? given : showReview(given, review);
   const summary = `${change.summary}${review === undefined ? '' : describeReview(review)}`;
+  if (planned !== undefined) await confirmRemoval(target, planned);
   const { content, role: action } = change;
   const use = 'witan-approval+jws' as const;
   const signed = await signAs(context, options, inForce, { content, use, action, summary });
@@ -240,6 +252,8 @@ async function signAndSend(
     return;
   }
   const result = await sendEach(client, change, [approval]);
+  for (const one of next && result.inEffect ? [inForce, next] : [])
+    await storeManifest(given, options, one);
   reportGiven(context, [owner.name], change, result);
   // Also stores the new manifest, which is used to verify the Coordinator from now on.
   if (result.inEffect) await keepDealt(context, options, client, deployment);

@@ -7,6 +7,7 @@ import { AMD_ROOTS, INTEL_ROOTS, SNP_PRODUCTS, type SnpProduct } from '@witan/at
 import { configDirectory } from '@witan/client';
 import { describeError, type Clock } from '@witan/core';
 import {
+  BUNDLE_BYTES_MAX,
   endorsementSettings,
   exportCommand,
   hardwareEvidence,
@@ -23,6 +24,7 @@ import { CliError, wrongOption } from '../errors.ts';
 import { readEvidenceFile } from '../evidence/evidence-file.ts';
 import { readTrustRoots, warnOfRoots } from '../evidence/trust-roots.ts';
 import { refuseExisting } from '../files.ts';
+import { withInputFile, withOutputFile } from '../stdio/temporary-file.ts';
 import { table, type Output } from '../printer.ts';
 
 /** Options that all three commands take, as commander gives them. */
@@ -57,14 +59,16 @@ export async function endorsementsExport(
 ): Promise<void> {
   const requests = requestsOf(options);
   await refuseExisting([options.out]);
-  const evidence = [];
+  const evidence: ReturnType<typeof hardwareEvidence>[] = [];
   for (const path of options.for ?? []) {
     evidence.push(hardwareEvidence((await readEvidenceFile(path)).evidence));
   }
   const store = await storeOptions(context, options, clock);
-  const done = await exportCommand({ store, file: options.out, requests, evidence });
+  const done = await withOutputFile(options.out, (path) =>
+    exportCommand({ store, file: path, requests, evidence }),
+  );
   const missing = done.gathered.filter(({ source }) => source === 'missing');
-  const { file, bytes, sha256, manifest } = done;
+  const { file, bytes, sha256, manifest } = { ...done, file: options.out };
   const rows = manifest.map((entry) => [entry.key, isoOf(entry.validUntil), entry.sha256]);
   context.printer.result<'EndorsementsExport'>(
     {
@@ -91,7 +95,10 @@ export async function endorsementsImport(
   clock: Clock = systemClock,
 ): Promise<void> {
   const store = await storeOptions(context, options, clock);
-  const { imported, keptNewer, expired } = await importCommand({ store, file });
+  const source = { path: file, what: 'bundle', bytesMax: BUNDLE_BYTES_MAX };
+  const { imported, keptNewer, expired } = await withInputFile(source, (path) =>
+    importCommand({ store, file: path }),
+  );
   const rows = [
     ...imported.map((key) => ['imported', key]),
     ...keptNewer.map((key) => ['not needed', key]),

@@ -1,6 +1,6 @@
 /** The options of `witan generate`, for commander. */
 import type { Command } from 'commander';
-import { CONFIG_DIR, finish, type JsonOption, list, type RunCommand } from '../options.ts';
+import { CONFIG_DIR, finish, type JsonOption, list, type RunCommand, VERBOSE } from '../options.ts';
 import type { GenerateOptions } from './generate.ts';
 
 /** Adds the command. In one piece: a list of options. */
@@ -16,7 +16,7 @@ export function addGenerate(program: Command, run: RunCommand): void {
     .option('-R, --recursive', 'also read subdirectories')
     .option(
       '--reference-values <file>',
-      'expected measurements (default: witan-reference-values.json)',
+      'expected measurements (default: witan-reference-values.json, else those of the context)',
     )
     .option('--owner <file>', 'public key of an owner (repeatable)', list)
     .option(
@@ -31,14 +31,20 @@ export function addGenerate(program: Command, run: RunCommand): void {
     .option('--config <file>', 'YAML file with default options and settings for workloads')
     .option('--check', 'write no file; exit with code 1 if one would change')
     .option('--dry-run', 'write nothing; show what would change in the manifest')
+    .option(
+      '--application <name>',
+      'application of these workloads; witan set replaces only its own',
+    )
+    .option('--adopt', 'take over workloads of no application, or of one that was removed')
+    .option('--share-secret <name>', 'secret that another application also uses (repeatable)', list)
     .option('--keep <manifest>', 'manifest in force, whose reference values and owners stay valid')
     .option(
       '--upgrade-done',
-      'with --keep: drop replaced reference values, because no old pod runs any more',
+      'with --keep or --application: drop replaced reference values, because no old pod runs any more',
     )
     .option(
       '--allow-downgrade',
-      'with --keep: allow a retired build, a removed owner, or looser platform requirements',
+      'allow a retired build, a removed owner, or looser platform requirements',
     )
     .option('--threshold <n>', 'number of owners who must approve an update (default: 1)')
     .option(
@@ -106,9 +112,16 @@ export function addGenerate(program: Command, run: RunCommand): void {
     )
     .option('--token-issuer <url>', 'issuer of JWT-SVIDs, or "" for none (default: that of --keep)')
     .option('--mesh', 'put all confidential pods in the service mesh (needs Kubernetes 1.29)')
+    .option(
+      '--application-calls',
+      'let the meshed pods call each other at any port, until witan calls tighten',
+    )
+    .option('--no-application-calls', 'allow only the calls that annotations list')
+    .option(...VERBOSE)
+    .option('--hold-secrets', 'keep the values of all Secrets from the host; see witan secret set')
     .option('--strict', 'refuse images and volumes that the host could replace');
   const example =
-    'witan generate -f shop.yaml --reference-values values.json --owner alice.pub.pem --out made';
+    'witan generate -f shop.yaml --application shop --reference-values values.json --owner alice.pub.pem --out made';
   finish(command, example).action((options: GenerateOptions & JsonOption) =>
     run(options, async (context) => {
       const { generate } = await import('./generate.ts');

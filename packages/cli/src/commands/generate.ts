@@ -6,16 +6,18 @@ import {
   isPinned,
   locatorOf,
   readSources,
+  secretKeysIn,
   transformDeployment,
   type CoordinatorSettings,
   type DeployedWorkload,
   type DeploymentFile,
+  type SecretKey,
   type TransformedDeployment,
   type TransformSettings,
 } from '@witan/kubernetes';
 import type { Mesh, ValidatedManifest } from '@witan/manifest';
 import { CliError, missingOption, wrongOption } from '../errors.ts';
-import { parseStored, type CommandContext } from '../context.ts';
+import type { CommandContext } from '../context.ts';
 import { exists, writeOutput } from '../files.ts';
 import {
   chooseBinding,
@@ -34,11 +36,12 @@ import {
   secretFields,
   withFormer,
   type FormerManifest,
-  type FormerOptions,
 } from '../generate/former-manifest.ts';
+import { completeManifest, type ApplicationOptions } from '../generate/application.ts';
+import { applyNotes, type ApplyOptions } from '../generate/apply-notes.ts';
 import { checkOutputs } from '../generate/check.ts';
 import { findingsOf, type FindingOptions } from '../generate/findings.ts';
-import { importNotes, refuseLosingValues } from '../generate/held-secrets.ts';
+import { refuseLosingValues } from '../generate/held-secrets.ts';
 import { pinImages, type ImageSourceOptions } from '../generate/image-source.ts';
 import {
   keyBrokerEndpoint,
@@ -46,17 +49,17 @@ import {
   keyBrokerWarnings,
   type KeyBrokerOptions,
 } from '../generate/key-broker.ts';
-import { checkKeptDecisions } from '../generate/kept-decisions.ts';
 import { streamOf, writeOutputs, type Outputs } from '../generate/outputs.ts';
-import { selectWorkloads, type SelectionOptions } from '../generate/selection.ts';
+import { selectSecrets, selectWorkloads, type SelectionOptions } from '../generate/selection.ts';
 import { machineToJson, withMachines, type SizedWorkload } from '../generate/machines.ts';
 import { meshSection } from '../generate/mesh.ts';
 import { readOwnership, type OwnerOptions, type Ownership } from '../generate/owners.ts';
 import { reportDryRun } from '../generate/dry-run.ts';
 import { describePolicies, describeResult, type Written } from '../generate/report.ts';
 import { reviewGenerated, writeOtherInitdata } from '../generate/review.ts';
+import { shortWarnings } from '../generate/short-warnings.ts';
 import { showReview, withReview } from '../protections/review.ts';
-import { SIMULATED_KEYS } from '../install/file-names.ts';
+import { REFERENCE_VALUES, SIMULATED_KEYS } from '../install/file-names.ts';
 import { writeBase } from '../manifest-base.ts';
 import { formatManifest } from '../manifest-text.ts';
 import { readImages } from '../images-file.ts';
@@ -68,21 +71,25 @@ import {
 import { minorOf } from '../kubernetes-version.ts';
 import { SIMULATED_WARNING, type Output } from '../printer.ts';
 import { Problems } from '../problems.ts';
+import { storedReferenceValues } from '../workspace/stored.ts';
 
 export interface GenerateOptions
   extends
     OwnerOptions,
-    FormerOptions,
+    ApplicationOptions,
     ImageSourceOptions,
     BindingOptions,
     KeyBrokerOptions,
     SelectionOptions,
+    ApplyOptions,
     FindingOptions {
   readonly file: readonly string[];
+  /** Takes the place of `file`. The result is then returned, and not written. */
+  readonly input?: readonly DeploymentFile[];
   readonly recursive?: boolean;
   /** Issuer of JWT-SVIDs; empty for none. Default: that of the active manifest. */
   readonly tokenIssuer?: string;
-  /** Default: `witan-reference-values.json`, if it exists. */
+  /** Default: `witan-reference-values.json` if it exists, else those of the context. */
   readonly referenceValues?: string;
   /** Writes nothing. */
   readonly dryRun?: boolean;
@@ -99,41 +106,60 @@ export interface GenerateOptions
   /** Refuses what would be left to the host. */
   readonly strict?: boolean;
   readonly mesh?: boolean;
+  /** Lets the meshed workloads call each other, until `witan calls tighten`. */
+  readonly applicationCalls?: boolean;
   /** The registry that this build's images were pushed to. */
   readonly registry?: string;
   readonly coordinatorEndpoint?: readonly string[];
 }
 
+/** What `generate` has made, for the commands that go on with it. */
+export interface GenerateResult {
+  /** The directory with the manifest and the initdata. */
+  readonly out: string;
+  /** Path of the manifest or application file. */
+  readonly manifest: string;
+  /** The whole manifest, with the other applications of `keep`. */
+  readonly merged: ValidatedManifest;
+  readonly files: readonly DeploymentFile[];
+  /** The paths to which they were written. */
+  readonly deployments: readonly string[];
+  readonly workloads: readonly DeployedWorkload[];
+  /** The held keys, with the values that they had in the input. */
+  readonly held: readonly SecretKey[];
+  /** Whether the pods need the Secret of a simulated TEE. */
+  readonly simulated: boolean;
+}
+
 const DEFAULT_LIFETIME_SECONDS = 86_400;
 /** Every manifest names its version. */
 const MANIFEST_MARK = 'witan.dev/v1';
-/** The file that `witan install` writes. */
-const REFERENCE_VALUES = 'witan-reference-values.json';
 /** Placeholder for an unknown image; no image has this digest. */
 const UNKNOWN_IMAGE = `ghcr.io/witan/initializer@sha256:${'0'.repeat(64)}`;
 
 /** @throws CliError, ProblemsError, KeysError, ManifestError; nothing is written then */
-export async function generate(context: CommandContext, options: GenerateOptions): Promise<void> {
+export async function generate(
+  context: CommandContext,
+  options: GenerateOptions,
+): Promise<GenerateResult> {
   const isPrinted = options.out === '-';
   const out = await outputDirectory(context, options);
-  const valuesPath = await referenceValuesPath(options);
+  const valuesPath = await referenceValuesPath(context, options);
   const values = await readReferenceValues(valuesPath);
   const former = await readFormer(options);
-  const keys = join(dirname(valuesPath), SIMULATED_KEYS);
-  const named = [options.keep, options.config, options.lock, options.imageConfigurations];
   const manifestPath = join(out, 'manifest.json');
-  const own = [out, manifestPath, valuesPath, keys, ...named.map((one) => one ?? out)];
-  const files = await readDeployment({ ...options, own });
+  const files = await readInputFiles(options, out, valuesPath);
+  const input = { files: options.input ?? files, values, former, out };
   const ownership = await readOwnership(options, former);
-  const prepared = await prepare(context, options, { files, values, ownership, former, out });
+  const prepared = await prepare(context, options, { ...input, ownership });
   const { deployment, workloads } = prepared;
   const issuer = options.tokenIssuer ?? former?.tokenIssuer;
   const keyBroker = keyBrokerSection(keyBrokerEndpoint(options, values), workloads);
   const update = { former, isDone: options.upgradeDone, mesh: deployment.mesh, issuer, keyBroker };
-  const manifest = manifestText(values, workloads, ownership, update);
+  const draft = manifestText(values, workloads, ownership, update);
   // Validate the manifest as `set` does before writing anything.
-  const checked = parseStored(utf8(manifest));
-  const base = await checkKeptDecisions(checked, former, values, options);
+  const completed = await completeManifest(draft, former, values, options);
+  const { text: manifest, own: checked, merged, base } = completed;
   const paths = isPrinted ? [] : await outputPaths(files, out, options.out === undefined);
   const namespace = prepared.needsNamespace ? options.namespace : undefined;
   const written = { manifest: manifestPath, deployments: paths, namespace };
@@ -141,14 +167,14 @@ export async function generate(context: CommandContext, options: GenerateOptions
     const fields = { path: written.manifest, nextStep: 'give --out another directory' };
     throw new CliError('CLI_FILE_EXISTS', { fields });
   }
-  const made = { ...deployment, manifest: checked, path: written.manifest, valuesPath, values };
+  const made = { ...deployment, manifest: merged, path: written.manifest, valuesPath, values };
   const { review, documents } = await reviewGenerated(made, options, former?.text);
   const shown = isPrinted ? withResultAsNote(context) : context;
   // With JSON output, the list appears only in the result.
   const show = context.printer.format === 'json' ? withReview : showReview;
   const warnings = [
     ...prepared.warnings,
-    ...formerPrograms(checked, values),
+    ...formerPrograms(merged, values, options),
     ...keyBrokerWarnings(keyBroker),
   ];
   const outputs: Outputs = {
@@ -171,7 +197,8 @@ export async function generate(context: CommandContext, options: GenerateOptions
     await writeBase(written.manifest, base);
     await writeOutput({ path: written.manifest, content: manifest });
   }
-  for (const line of warnings) context.printer.note(`${line}\n`);
+  const printed = context.printer.isVerbose ? warnings : shortWarnings(warnings);
+  for (const line of printed) context.printer.note(`${line}\n`);
   if (options.check === true) {
     await checkOutputs(outputs, { path: written.manifest, bytes: utf8(manifest) });
     const result = { ok: true, manifest: written.manifest, deployments: paths, warnings };
@@ -179,6 +206,34 @@ export async function generate(context: CommandContext, options: GenerateOptions
   } else if (options.dryRun === true) await reportDryRun(show(shown, review), written, checked);
   else report(show(shown, review), { ...prepared, values, ownership, written, out, warnings });
   if (isPrinted) context.printer.raw(streamOf(deployment.files.map(({ text }) => text)));
+  const simulated = values.simulated !== undefined;
+  return {
+    ...written,
+    out,
+    merged,
+    files: deployment.files,
+    workloads,
+    held: prepared.held,
+    simulated,
+  };
+}
+
+/** Skips Witan's own files in directories. */
+function readInputFiles(
+  options: GenerateOptions,
+  out: string,
+  valuesPath: string,
+): ReturnType<typeof readDeployment> {
+  const keys = join(dirname(valuesPath), SIMULATED_KEYS);
+  const named = [options.keep, options.config, options.lock, options.imageConfigurations];
+  const own = [
+    out,
+    join(out, 'manifest.json'),
+    valuesPath,
+    keys,
+    ...named.map((one) => one ?? out),
+  ];
+  return readDeployment({ ...options, own });
 }
 
 /** The directory of the manifest. @throws CliError CLI_USAGE */
@@ -213,6 +268,7 @@ interface Input extends Omit<BindingInput, 'transform'> {
 /** A deployment without problems. */
 interface Prepared extends Pick<Outcome, 'deployment' | 'workloads' | 'warnings'> {
   readonly lock: Outputs['lock'];
+  readonly held: readonly SecretKey[];
   /** Whether a pod names no namespace. kubectl rejects `--namespace` for objects in others. */
   readonly needsNamespace: boolean;
 }
@@ -231,14 +287,19 @@ async function prepare(
     initializerImage: await initializerImageOf(context, options, values),
   };
   const read = readSources(input.files, problems.report);
-  const selected = selectWorkloads(read, { ...options, namespace }, values, problems);
+  const secrets = selectSecrets(read, { ...options, namespace }, problems);
+  const selected = selectWorkloads(secrets.sources, { ...options, namespace }, values, problems);
   const pinned = await pinImages(context, selected, named, values, problems.report);
   const { sources, images, initializerImage } = pinned;
   const settingsWith = (binding: BindingSettings): TransformSettings => ({
     images,
+    entrypoints: pinned.entrypoints,
     keyBroker: keyBrokerEndpoint(options, values),
+    commandLines: new Map(values.guests?.map((one) => [one.runtimeClass, one.commandLine])),
     strict: options.strict === true,
     mesh: options.mesh === true,
+    application: options.application,
+    applicationCalls: options.applicationCalls,
     formerMesh: former?.mesh,
     formerHeld: Object.values(former?.workloads ?? {}).flatMap((one) => one.importedSecrets ?? []),
     kubernetesMinor: options.kubernetes === undefined ? undefined : minorOf(options.kubernetes),
@@ -265,7 +326,9 @@ async function prepare(
   problems.throwIfAny(locate);
   const warnings = [
     ...warningsOf(deployment, values, initializerImage, former),
+    ...secrets.warnings,
     ...findings.lines,
+    ...applyNotes(deployment, values, former, options),
     ...workloads.flatMap(({ machine }) => machine.warnings),
     ...binding.warnings,
   ];
@@ -274,6 +337,7 @@ async function prepare(
     workloads,
     warnings,
     lock: pinned.lock,
+    held: secretKeysIn(sources, namespace, () => undefined).filter(({ isHeld }) => isHeld),
     needsNamespace: findings.needsNamespace,
   };
 }
@@ -332,9 +396,15 @@ function endpointsIn({ coordinatorEndpoint }: GenerateOptions): readonly string[
   throw wrongOption(fields);
 }
 
-async function referenceValuesPath({ referenceValues }: GenerateOptions): Promise<string> {
+async function referenceValuesPath(
+  context: CommandContext,
+  options: GenerateOptions,
+): Promise<string> {
+  const { referenceValues } = options;
   if (referenceValues !== undefined) return referenceValues;
   if (await exists(REFERENCE_VALUES)) return REFERENCE_VALUES;
+  const stored = await storedReferenceValues(context, options);
+  if (stored !== undefined) return stored;
   const expected = `a file, or ${REFERENCE_VALUES} here; witan install writes it`;
   const fields = { option: '--reference-values', expected, found: 'nothing' };
   throw missingOption(fields);
@@ -393,7 +463,6 @@ function warningsOf(
     ...workloads.flatMap(({ object, warnings }) => warnings.map((line) => `${object}: ${line}`)),
     ...meshWarnings,
     ...secretWarnings,
-    ...importNotes(workloads),
     ...dropped.map((name) => `workload ${name} of the former manifest is not in the new one`),
     ...(initializerImage === undefined
       ? [
@@ -408,11 +477,13 @@ function warningsOf(
 function formerPrograms(
   { coordinators, workloads }: ValidatedManifest,
   values: ReferenceValuesFile,
+  { application }: GenerateOptions,
 ): readonly string[] {
+  const own = [...workloads.values()].filter((one) => one.application === application);
   const current = values.guests === undefined ? values.workloads.length : 1;
   const kept = [
-    ['Coordinators', coordinators.length - values.coordinators.length] as const,
-    ...[...workloads.values()].map(
+    ['Coordinators', application ? 0 : coordinators.length - values.coordinators.length] as const,
+    ...own.map(
       ({ name, referenceValues }) =>
         [`workload ${name}`, referenceValues.length - current] as const,
     ),

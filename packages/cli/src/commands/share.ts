@@ -27,6 +27,7 @@ import { readKeyFile } from '../owner-keys/key-file.ts';
 import { SIMULATED_WARNING, table, type Output } from '../printer.ts';
 import { describeWritten, namedShares, writeShares, writtenToJson } from '../share-files.ts';
 import { unknownName } from '../unknown-name.ts';
+import { refuseTerminal, STANDARD_STREAM } from '../stdio/streams.ts';
 import { trusted, type Trusted, type TrustOptions } from './trust.ts';
 
 export interface ShareGetOptions extends TrustOptions {
@@ -48,8 +49,6 @@ export interface ShareVerifyOptions extends TrustOptions {
   readonly jwe?: string;
   readonly header?: string;
 }
-
-const STANDARD_OUTPUT = '-';
 
 interface Shares {
   readonly deployment: Pick<SettledDeployment, 'clusterId' | 'simulated' | 'manifest'>;
@@ -106,7 +105,7 @@ export async function shareGet(context: CommandContext, options: ShareGetOptions
   const chosen = options.all === true ? all : all.filter(({ owner }) => wanted.includes(owner));
   const { clusterId, simulated } = deployment;
   const { resharing, threshold } = header;
-  if (options.out === undefined || options.out === STANDARD_OUTPUT) {
+  if (options.out === undefined || options.out === STANDARD_STREAM) {
     const one = ({ owner, jwe }: { owner: string; jwe: string }): string =>
       chosen.length === 1 ? `${jwe}\n` : `${owner} ${jwe}\n`;
     if (simulated) context.printer.note(SIMULATED_WARNING);
@@ -132,8 +131,9 @@ function toJson(
 
 /** @throws CliError CLI_FILE_EXISTS, CLI_FILE_UNREADABLE, CLI_FILE_NOT_WRITTEN; KeysError */
 export async function shareOpen(context: CommandContext, options: ShareOpenOptions): Promise<void> {
-  const toFile = options.out !== STANDARD_OUTPUT;
+  const toFile = options.out !== STANDARD_STREAM;
   if (toFile) await refuseExisting([options.out]);
+  else refuseTerminal('confidential');
   const jwe = await readJwe(options.share);
   const key = await readKeyFile(context, options.key, loadShareOwnerPrivateKey);
   const share = await openShare(jwe, key);

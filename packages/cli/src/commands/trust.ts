@@ -2,17 +2,19 @@
 import {
   ClientError,
   type Client,
+  type ExpectedPart,
   type PinnedDeployment,
   type SettledDeployment,
   type VerifyReport,
 } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
+import { expectedApplication } from '../applications/expected.ts';
+import { readManifestFile } from '../applications/file.ts';
 import {
   connect,
   expectationsOf,
   parseStored,
   pinnedDeployment,
-  readManifest,
   type ClusterOptions,
   type CommandContext,
 } from '../context.ts';
@@ -27,13 +29,16 @@ export interface Trusted {
   readonly client: Client;
   /** The manifest that the user expects; absent where only the pinned one is known. */
   readonly expected: ValidatedManifest | undefined;
+  /** Set if `expected` is an application file, which is only a part of the active manifest. */
+  readonly application?: { readonly name: string; readonly part: ExpectedPart };
   readonly pinned: PinnedDeployment | undefined;
 }
 
 /** @throws CliError CLI_NOTHING_TO_TRUST; errors of the manifest */
 export async function trusted(context: CommandContext, options: TrustOptions): Promise<Trusted> {
-  const expected =
-    options.manifest === undefined ? undefined : await readManifest(options.manifest);
+  const file =
+    options.manifest === undefined ? undefined : await readManifestFile(options.manifest);
+  const expected = file?.manifest;
   const pinned = await pinnedDeployment(context, options);
   const known = pinned === undefined ? undefined : parseStored(pinned.manifest);
   const coordinators = [...(known?.coordinators ?? []), ...(expected?.coordinators ?? [])];
@@ -43,7 +48,10 @@ export async function trusted(context: CommandContext, options: TrustOptions): P
     throw new CliError('CLI_NOTHING_TO_TRUST', message);
   }
   const held = pinned === undefined ? undefined : expectationsOf(pinned);
-  return { client: await connect(context, options, coordinators, held), expected, pinned };
+  const client = await connect(context, options, coordinators, held);
+  if (file?.application === undefined) return { client, expected, pinned };
+  const part = expectedApplication(file.application, file.manifest, pinned !== undefined);
+  return { client, expected, application: { name: file.application, part }, pinned };
 }
 
 /**
@@ -57,10 +65,10 @@ export async function withVerified<Value>(
   options: TrustOptions,
   use: (client: Client, deployment: SettledDeployment) => Promise<Value>,
 ): Promise<Value> {
-  const { client, expected, pinned } = await trusted(context, options);
+  const { client, expected, application, pinned } = await trusted(context, options);
   try {
     if (expected !== undefined || pinned === undefined)
-      requireVerified(await client.verify(expected));
+      requireVerified(await client.verify(application?.part ?? expected));
     const deployment = await client.getDeployment();
     if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
     return await use(client, deployment);

@@ -1,11 +1,22 @@
 /** Renders the result of `witan verify` as a self-contained HTML report. */
 import type { VerifyReport } from '@witan/client';
 import type { Mesh, ValidatedManifest } from '@witan/manifest';
-import { drawCallGraph, PAGE_STYLE, type Drawing } from '@witan/telemetry';
+import {
+  BADGE_COLUMNS,
+  drawCallGraph,
+  overviewNodes,
+  PAGE_STYLE,
+  SHORT_CELL_MAX,
+  SIMULATED_BANNER,
+  type Drawing,
+  type PageNode,
+} from '@witan/telemetry';
+import { overviewOf, protectionRows } from '../dashboard/overview.ts';
+import type { Finding } from '../doctor/findings.ts';
 import { describeEnforcement, type Enforcement } from '../policies.ts';
 import type { Documents } from '../protections/documents.ts';
 import { callsOf, graphOf } from '../protections/mesh.ts';
-import { qualificationOf, rowsOf, type Review } from '../protections/review.ts';
+import { qualificationOf, type Review } from '../protections/review.ts';
 import { VERSION } from '../version.ts';
 import { manifestTables } from './verdict-tables.ts';
 
@@ -19,16 +30,16 @@ export interface PageContext {
   readonly nameOf: (fingerprint: string) => string | undefined;
   readonly workloads: readonly Enforcement[];
   readonly review?: Review;
+  /** What `witan doctor` reports about applications; absent if the cluster was not asked. */
+  readonly findings?: readonly Finding[] | undefined;
   /** Milliseconds since 1970. Default: now. */
   readonly nowMs?: number;
 }
 
 /** @returns HTML in which all data from the cluster is escaped */
-export function verdictPage(
-  report: VerifyReport,
-  { manifest, documents = new Map(), nameOf, workloads, review, nowMs = Date.now() }: PageContext,
-): string {
-  const { ok, simulated, replicas, checks, recoveries } = report;
+export function verdictPage(report: VerifyReport, context: PageContext): string {
+  const { manifest, review, findings, nowMs = Date.now() } = context;
+  const { ok, simulated, checks } = report;
   const facts = [
     ['Cluster', report.clusterId ?? 'unknown'],
     ['Manifest', report.manifestDigest ?? 'unknown'],
@@ -37,12 +48,58 @@ export function verdictPage(
     ['Newest transition', report.transitionHash ?? 'unknown'],
     ['Owners', (manifest?.owners ?? []).map(({ name }) => name).join(', ') || 'unknown'],
   ] as const;
-  const parts = [
-    section('Protections', ['', 'for', 'result'], review ? rowsOf(review) : []),
+  const failures = checks.flatMap(({ kind, name, title, detail }): readonly Finding[] =>
+    kind === 'failed'
+      ? [
+          {
+            check: `check ${name}`,
+            state: 'failed',
+            found: `Expected: ${title}. ${detail}`,
+            next: '',
+          },
+        ]
+      : [],
+  );
+  const overview = overviewOf(manifest, [...failures, ...(findings ?? [])], review?.items ?? []);
+  // A cluster that failed verification was not asked about its applications.
+  const groups = overview.groups.filter(({ problems }) => problems.length > 0);
+  const top = overviewNodes(findings === undefined ? { counts: [], groups } : overview);
+  const qualification = review ? qualificationOf(review) : '';
+  const verdict = ok ? `Verified${qualification}` : 'Not verified';
+  const time = new Date(nowMs).toISOString().slice(0, 19).replace('T', ' ');
+  return `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>Witan: ${verdict}</title>
+<style>${PAGE_STYLE}</style>
+<main>
+<p class="soft">Verification report · witan ${escaped(VERSION)} · ${escaped(time)} UTC</p>
+<h1${ok && qualification === '' ? '' : ' class="bad"'}>${verdict}</h1>
+${simulated ? `<p class="banner bad">${SIMULATED_BANNER}</p>` : ''}
+${top.map(htmlOf).join('\n')}
+<h2>Deployment</h2>
+<dl>${facts.map(factOf).join('')}</dl>
+${sectionsOf(report, context).join('')}
+</main>
+</html>
+`;
+}
+
+function sectionsOf(
+  { replicas, checks, recoveries }: VerifyReport,
+  { manifest, documents = new Map(), nameOf, workloads, review }: PageContext,
+): readonly string[] {
+  return [
+    section(
+      'Protections',
+      ['severity', 'for', 'finding', 'fix'],
+      protectionRows(review?.items ?? []).map(Object.values),
+    ),
     meshSection(manifest?.mesh),
     section(
       'Checks',
-      ['', 'check', 'result'],
+      ['result', 'check', 'details'],
       checks.map(({ kind, name, title, detail }) => [kind, name, `${title}. ${detail}`]),
     ),
     section(
@@ -67,31 +124,23 @@ export function verdictPage(
       ]),
     ),
   ];
-  const qualification = review ? qualificationOf(review) : '';
-  const verdict = ok ? `Verified${qualification}` : 'Not verified';
-  const time = new Date(nowMs).toISOString();
-  return `<!doctype html>
-<html lang="en">
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<title>Witan: ${verdict}</title>
-<style>${PAGE_STYLE}</style>
-<main>
-<h1${ok && qualification === '' ? '' : ' class="bad"'}>${verdict}</h1>
-<p class="soft">${escaped(time)}, by witan ${escaped(VERSION)} on the reader’s own machine</p>
-${simulated ? '<p class="bad">SIMULATED TEE: no hardware protects this cluster.</p>' : ''}
-<h2>Deployment</h2>
-<dl>${facts.map(factOf).join('')}</dl>
-${parts.join('')}
-</main>
-</html>
-`;
+}
+
+function htmlOf(node: PageNode): string {
+  if (typeof node === 'string') return escaped(node);
+  const [tag, classes, ...children] = node;
+  const attribute = classes === '' ? '' : ` class="${escaped(classes)}"`;
+  return `<${tag}${attribute}>${children.map(htmlOf).join('')}</${tag}>`;
 }
 
 function meshSection(mesh: Mesh | undefined): string {
   const drawing = drawCallGraph(graphOf(mesh));
   const rows = callsOf(mesh).map(({ from, name, to }) => [from, name, to.join(', ')]);
-  const graph = drawing === undefined ? '' : `<h2>Service mesh</h2>\n${svgOf(drawing)}\n`;
+  const graph =
+    drawing === undefined
+      ? ''
+      : `<section class="graph"><h2>Service mesh</h2>\n` +
+        `<div class="frame">${svgOf(drawing)}</div></section>\n`;
   return graph + section('Calls in the mesh', ['caller', 'name', 'served by'], rows);
 }
 
@@ -114,11 +163,15 @@ function section(
   rows: readonly (readonly string[])[],
 ): string {
   if (rows.length === 0) return '';
-  const cells = (tag: string, row: readonly string[]): string =>
-    `<tr>${row.map((cell) => `<${tag}>${escaped(cell)}</${tag}>`).join('')}</tr>`;
-  const body = rows.map((row) => cells('td', row)).join('\n');
+  const cellOf = (text: string, at: number): string => {
+    const label = head[at] ?? '';
+    const content = htmlOf(BADGE_COLUMNS.includes(label) ? ['span', `badge ${text}`, text] : text);
+    const size = text.length > SHORT_CELL_MAX ? '' : ' class="short"';
+    return `<td data-label="${label}"${size}>${content}</td>`;
+  };
+  const body = rows.map((row) => `<tr>${row.map(cellOf).join('')}</tr>`).join('\n');
   return `<h2>${title}</h2>
-<div class="scroll" tabindex="0"><table><thead>${cells('th', head)}</thead>
+<div class="frame"><table><thead><tr>${head.map((name) => `<th>${name}</th>`).join('')}</tr></thead>
 <tbody>${body}</tbody></table></div>
 `;
 }

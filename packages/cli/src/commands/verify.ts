@@ -2,12 +2,14 @@
 import type {
   Client,
   EndpointStatus,
+  ExpectedPart,
   FloorKeeperView,
   FollowedLog,
   VerifyCheck,
   VerifyReport,
 } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
+import { onlyApplication } from '../applications/parts.ts';
 import { parseStored, type CommandContext } from '../context.ts';
 import { describeKeeper, newestKeeper } from '../floor-text.ts';
 import { countKinds, describeCounts, headToJson, leafToJson, rowOfLeaf } from '../leaves.ts';
@@ -18,15 +20,16 @@ import { inCluster } from '../protections/cluster-items.ts';
 import { readDocuments, type DocumentOptions } from '../protections/documents.ts';
 import { attestedReplicas } from '../protections/replicas.ts';
 import {
-  describeReview,
   inOrder,
   missingIn,
   qualificationOf,
   reviewOf,
+  reviewText,
   reviewToJson,
   type Review,
 } from '../protections/review.ts';
 import { describeRecoveries, ownerNames, recoveriesToJson } from '../recoveries.ts';
+import { withStoredInitdata } from '../workspace/stored.ts';
 import { requireVerified, trusted, type TrustOptions } from './trust.ts';
 
 /** Options of `witan verify`. */
@@ -37,6 +40,8 @@ export interface VerifyOptions extends TrustOptions, Pick<DocumentOptions, 'init
   readonly verbose?: boolean;
   /** Writes an HTML report to this file. */
   readonly report?: string;
+  /** Whether the report compares pods with the manifest; see `ApplicationOptions`. */
+  readonly pods?: boolean;
 }
 
 /**
@@ -44,11 +49,12 @@ export interface VerifyOptions extends TrustOptions, Pick<DocumentOptions, 'init
  *   printed
  */
 export async function verify(context: CommandContext, options: VerifyOptions): Promise<void> {
-  const documents = await readDocuments(options);
+  const documents = await readDocuments(await withStoredInitdata(context, options));
   const trust = await trusted(context, options);
-  const { client, expected, pinned } = trust;
+  const { client, expected, application, pinned } = trust;
   const known = expected ?? (pinned === undefined ? undefined : parseStored(pinned.manifest));
-  const { checked, statuses, inForce } = await ask(client, expected, known);
+  const { checked, statuses, ...found } = await ask(client, application?.part ?? expected, known);
+  const inForce = found.inForce && onlyApplication(found.inForce, application?.name);
   const listed =
     inForce === undefined
       ? NO_MANIFEST
@@ -69,14 +75,21 @@ export async function verify(context: CommandContext, options: VerifyOptions): P
   };
   const isPinned = first && checked.ok;
   const verbose = options.verbose === true;
+  const protections = reviewText(context.printer, review);
   context.printer.result<'Verify'>(
     json,
-    describe(report, { isPinned, nameOf, verbose, workloads, keeper, review }),
+    describe(report, { isPinned, nameOf, verbose, workloads, keeper, review, protections }),
   );
   if (options.report !== undefined) {
     // Loaded lazily, because most runs write no report.
     const { verdictPage } = await import('./verdict-page.ts');
+    const { diagnoseActive } = await import('../doctor/applications.ts');
+    const all = checked.ok
+      ? await diagnoseActive(context, options, { client, answers: statuses })
+      : undefined;
+    const { name = '' } = application ?? {};
     const page = verdictPage(report, {
+      findings: all?.findings.filter((one) => name === '' || (one.application ?? name) === name),
       manifest: inForce ?? known,
       documents,
       nameOf,
@@ -115,7 +128,7 @@ interface ReplicaResponses {
 /** Closes the client. @param known the expected manifest, or else the one that was seen last */
 async function ask(
   client: Client,
-  expected: ValidatedManifest | undefined,
+  expected: ValidatedManifest | ExpectedPart | undefined,
   known: ValidatedManifest | undefined,
 ): Promise<ReplicaResponses> {
   try {
@@ -172,11 +185,13 @@ interface ReportExtras {
   readonly workloads: readonly Enforcement[];
   readonly keeper: FloorKeeperView | undefined;
   readonly review: Review;
+  /** The review as text. */
+  readonly protections: string;
 }
 
 function describe(
   report: VerifyReport,
-  { isPinned, nameOf, verbose, workloads, keeper, review }: ReportExtras,
+  { isPinned, nameOf, verbose, workloads, keeper, review, protections }: ReportExtras,
 ): string {
   const head = [
     ['cluster', report.clusterId ?? 'unknown'],
@@ -199,7 +214,7 @@ function describe(
     `${report.simulated ? SIMULATED_WARNING : ''}${table(head)}\n` +
     `Replicas\n${table(replicas)}\n${recoveries}Checks\n${table(report.checks.map(rowOf))}\n` +
     `${workloads.length === 0 ? '' : `Workloads\n${table(describeEnforcement(workloads))}\n`}` +
-    `${describeReview(review)}\n${describeLog(report.log, verbose)}${note}${verdict}.\n`
+    `${protections}\n${describeLog(report.log, verbose)}${note}${verdict}.\n`
   );
 }
 

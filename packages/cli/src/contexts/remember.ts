@@ -3,6 +3,7 @@ import { describeError } from '@witan/core';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { currentKubeContext } from '../kubernetes/kubeconfig.ts';
 import { isKubernetesEndpoint } from '../kubernetes/pods.ts';
+import { fullEndpoint } from '../workspace/stored.ts';
 import { updateContexts, type NamedCluster } from './file.ts';
 import { findTarget, settingsDirectory } from './find.ts';
 
@@ -15,24 +16,31 @@ export interface ClusterContact {
   readonly kubeContext?: string | undefined;
   /** Makes it the current context; otherwise it becomes current only if none is. */
   readonly isCurrent?: boolean;
+  /** The Coordinators were installed anew, so the id of their predecessors no longer applies. */
+  readonly isNew?: boolean;
 }
 
 /**
  * Saves a cluster's endpoints and reports it. An existing context keeps its name. If the contexts
  * file is unusable, this is reported and the command still succeeds.
+ *
+ * @returns the name of the context, if one was saved
  */
 export async function remember(
   context: CommandContext,
   options: Pick<ClusterOptions, 'configDir'>,
   met: ClusterContact,
-): Promise<void> {
+): Promise<string | undefined> {
   const directory = settingsDirectory(context, options);
   try {
     let note = '';
+    let saved: string | undefined;
     await updateContexts(directory, (before) => {
       const known = knownAs(before.all, met);
       const name = known?.name ?? freeName(before.all, met.name ?? nameOf(met.endpoints));
-      const { endpoints, cluster = known?.cluster, kubeContext = known?.kubeContext } = met;
+      const { endpoints, kubeContext = known?.kubeContext } = met;
+      const cluster = met.cluster ?? (met.isNew === true ? undefined : known?.cluster);
+      saved = name;
       const next: NamedCluster = {
         name,
         endpoints,
@@ -46,8 +54,10 @@ export async function remember(
       return { current, all: [...before.all.filter((one) => one.name !== name), next] };
     });
     if (note !== '') context.printer.note(note);
+    return saved;
   } catch (error) {
     context.printer.note(`No context was kept: ${describeError(error)}.\n`);
+    return undefined;
   }
 }
 
@@ -75,7 +85,8 @@ export async function rememberTarget(
   options: ClusterOptions,
   cluster: string,
 ): Promise<void> {
-  const { endpoints, context: named } = await findTarget(context, options);
+  const { endpoints: given, context: named } = await findTarget(context, options);
+  const endpoints = given.map((one) => context.kubernetes.resolved(one));
   const name = named === undefined ? {} : { name: named.name };
   const kubeContext = await kubeContextFor(context, endpoints);
   await remember(context, options, { ...name, endpoints, cluster, kubeContext });
@@ -87,10 +98,12 @@ function knownAs(all: readonly NamedCluster[], met: ClusterContact): NamedCluste
   // The same `kubernetes:` endpoint in another Kubernetes cluster is another address.
   const isNearby = ({ kubeContext }: NamedCluster): boolean =>
     kubeContext === undefined || met.kubeContext === undefined || kubeContext === met.kubeContext;
+  const endpoints = met.endpoints.map(fullEndpoint);
   return (
     all.find((one) => one.cluster !== undefined && one.cluster === met.cluster) ??
     all.find(
-      (one) => isNearby(one) && one.endpoints.some((endpoint) => met.endpoints.includes(endpoint)),
+      (one) =>
+        isNearby(one) && one.endpoints.some((each) => endpoints.includes(fullEndpoint(each))),
     )
   );
 }

@@ -1,18 +1,20 @@
 /** The dashboard's tables about pods: their certificates, and refused attestations. */
-import { ATTESTATION_ERROR_CODES, AttestationError } from '@witan/attestation';
 import type { ReplicaStatus, WorkloadCertificates } from '@witan/client';
+import type { ValidatedManifest } from '@witan/manifest';
 import type { PageRow } from '@witan/telemetry';
+import { meaningOf } from '../doctor/refusals.ts';
 
 /** Lists the manifest's workloads, and removed ones that still have valid certificates. */
 export function workloadRows(
-  listed: Iterable<string>,
+  listed: ValidatedManifest['workloads'],
   summaries: readonly WorkloadCertificates[],
 ): readonly PageRow[] {
   const byName = new Map(summaries.map((one) => [one.name, one]));
-  return [...new Set([...listed, ...byName.keys()])].toSorted().map((workload) => {
+  return [...new Set([...listed.keys(), ...byName.keys()])].toSorted().map((workload) => {
     const summary = byName.get(workload);
     return {
       workload,
+      application: listed.get(workload)?.application ?? '',
       'valid certificates': String(summary?.certificates ?? 0),
       'pod keys': String(summary?.keys ?? 0),
       'first expiry': summary === undefined ? '' : new Date(summary.firstExpiryMs).toISOString(),
@@ -36,9 +38,4 @@ export function refusalRows(statuses: readonly ReplicaStatus[]): readonly PageRo
       'failed checks': checks.join(', '),
       meaning: checks.flatMap(meaningOf).join('; '),
     }));
-}
-
-function meaningOf(check: string): readonly string[] {
-  const code = ATTESTATION_ERROR_CODES.find((known) => known === check);
-  return code === undefined ? [] : [new AttestationError(code).message];
 }

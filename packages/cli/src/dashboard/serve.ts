@@ -5,15 +5,20 @@ import { CLUSTER_PAGE, PAGE_HEADERS, type PageState } from '@witan/telemetry';
 import type { CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { trusted, type TrustOptions } from '../commands/trust.ts';
+import { surroundingsOf, type ApplicationOptions } from '../doctor/applications.ts';
+import { ownerKeyOf, type CallOptions } from '../doctor/calls.ts';
 import { stateOf } from './state.ts';
 
-export interface DashboardOptions extends TrustOptions {
+export interface DashboardOptions
+  extends TrustOptions, CallOptions, Omit<ApplicationOptions, 'manifest'> {
   readonly port: string;
 }
 
 const LOOPBACK = '127.0.0.1';
 /** Cache lifetime of the cluster state, which all browsers share. */
 const FRESH_MS = 1_500;
+/** Cache lifetime of initdata files and of the list of pods, which are expensive to read. */
+const SURROUNDINGS_FRESH_MS = 10_000;
 
 /**
  * Serves until it is interrupted.
@@ -25,8 +30,15 @@ export async function dashboard(context: CommandContext, options: DashboardOptio
   if (!Number.isInteger(port) || port < 0 || port > 65_535) {
     throw wrongOption({ option: '--port', expected: '0 to 65535', found: options.port });
   }
+  const openKey = ownerKeyOf(context, options);
+  const surroundings = cached(SURROUNDINGS_FRESH_MS, () =>
+    surroundingsOf(context, options, openKey),
+  );
+  // A passphrase or a wrong option is dealt with now, and not when the page is first opened.
+  await openKey?.();
+  await surroundings();
   const { client } = await trusted(context, options);
-  const server = dashboardServer(() => stateOf(client));
+  const server = dashboardServer(async () => stateOf(client, await surroundings()));
   try {
     await listen(server, port);
     const url = `http://${LOOPBACK}:${portOf(server)}/`;
@@ -52,17 +64,21 @@ async function listen(server: Server, port: number): Promise<void> {
 
 /** @param look fetches the cluster state */
 export function dashboardServer(look: () => Promise<PageState>): Server {
-  let last: { readonly atMs: number; readonly state: Promise<PageState> } | undefined;
-  const newest = (): Promise<PageState> => {
-    if (last === undefined || performance.now() - last.atMs > FRESH_MS) {
-      last = { atMs: performance.now(), state: look() };
-    }
-    return last.state;
-  };
+  const newest = cached(FRESH_MS, look);
   const server = createServer((request, response) => {
     void answer(request, response, portOf(server), newest);
   });
   return server;
+}
+
+function cached<Value>(freshMs: number, read: () => Promise<Value>): () => Promise<Value> {
+  let last: { readonly atMs: number; readonly value: Promise<Value> } | undefined;
+  return () => {
+    if (last === undefined || performance.now() - last.atMs > freshMs) {
+      last = { atMs: performance.now(), value: read() };
+    }
+    return last.value;
+  };
 }
 
 async function answer(

@@ -2,7 +2,6 @@
 import { gunzipSync } from 'node:zlib';
 import { objectsOf, readSources } from '@witan/kubernetes';
 import { INITDATA_ANNOTATION, INITDATA_BYTES_MAX } from '@witan/manifest';
-import { readText } from '../files.ts';
 import { documentsOf, type Initdata } from '../protections/documents.ts';
 
 type Labels = Readonly<Record<string, string>>;
@@ -81,23 +80,13 @@ export interface KubeObject extends PodLike {
       readonly type?: string;
       readonly rollingUpdate?: { readonly partition?: number };
     };
+    readonly strategy?: { readonly type?: string };
     readonly template?: PodLike;
     readonly jobTemplate?: { readonly spec?: { readonly template?: PodLike } };
     readonly volumeClaimTemplates?: readonly { readonly metadata: { readonly name: string } }[];
     readonly volumes?: readonly Volume[];
   };
   readonly status?: Status;
-}
-
-/** Reads generated files. @param namespace for objects that name none */
-export async function readObjects(
-  paths: readonly string[],
-  namespace: string,
-): Promise<readonly KubeObject[]> {
-  const files = await Promise.all(
-    paths.map(async (name) => ({ name, text: await readText(name, 'generated deployment') })),
-  );
-  return objectsIn(files, namespace);
 }
 
 /** Parses generated YAML. @param namespace for objects that name none */

@@ -9,7 +9,7 @@ import { CliError } from '../errors.ts';
 import { fieldsOf } from '../protections/documents.ts';
 import { initdataOf, isKind, titleOf, type KubeObject } from './objects.ts';
 import { progressOf } from './progress.ts';
-import type { Steps } from './steps.ts';
+import { SERVER_SIDE, type Steps } from './steps.ts';
 
 /** The changes that a deployment makes in Kubernetes. */
 export interface Plan {
@@ -60,7 +60,8 @@ async function actionFor(steps: Steps, object: KubeObject, live: KubeObject): Pr
   if (state === 'failed') return 'recreate';
   const [before, after] = [initdataOf(live), initdataOf(object)];
   if (before?.digest === after?.digest) {
-    const { errors } = await steps.query(['apply', '--dry-run=server', '--filename=-'], [object]);
+    const argv = ['apply', ...SERVER_SIDE, '--dry-run=server', '--filename=-'];
+    const { errors } = await steps.query(argv, [object]);
     return errors.some((line) => IMMUTABLE.test(line)) ? 'recreate' : 'apply';
   }
   // Running a Job again just because the Coordinators have changed could repeat a migration.
@@ -76,4 +77,12 @@ async function actionFor(steps: Steps, object: KubeObject, live: KubeObject): Pr
 function applicationOf(spec: unknown): readonly unknown[] {
   const { initContainers = [], containers = [] } = fieldsOf(spec);
   return [initContainers, containers].flat().filter((one) => !isOwnContainer(fieldsOf(one)));
+}
+
+/** Deletes the objects that are created anew. @throws CliError CLI_KUBECTL_FAILED */
+export async function deleteRecreated(steps: Steps, { recreate }: Plan): Promise<void> {
+  for (const { kind, metadata } of recreate) {
+    const object = [`${kind.toLowerCase()}/${metadata.name}`, '--namespace', metadata.namespace];
+    await steps.kubectl(['delete', ...object, '--cascade=foreground', '--ignore-not-found']);
+  }
 }

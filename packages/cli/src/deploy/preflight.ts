@@ -12,7 +12,17 @@ import {
   missingPrerequisites,
   withoutReferences,
 } from './prerequisites.ts';
-import type { Steps } from './steps.ts';
+import { SERVER_SIDE, type Steps } from './steps.ts';
+import { withoutRecreate } from './strategy.ts';
+
+/** How objects are applied. */
+export interface ApplyMode {
+  /** kubectl's `--namespace` flag, if the user gave one. */
+  readonly namespace: readonly string[];
+  readonly isClientSide?: boolean;
+  /** Helm applies them, and reports itself what only a server-side apply rejects. */
+  readonly isForHelm?: boolean;
+}
 
 /** Rejections of a sample pod that would also apply to the pods of its controller. */
 const POD_REJECTED = /violates PodSecurity|RuntimeClass .* not found|no PriorityClass with name/;
@@ -20,21 +30,22 @@ const POD_REJECTED = /violates PodSecurity|RuntimeClass .* not found|no Priority
 const UNREACHABLE = /connection refused|was refused|Unable to connect|must be logged in|^timed out/;
 /** A server-side dry run needs the same permissions as the change itself. */
 const NO_PERMISSION = /forbidden: User .* cannot /;
+const ONLY_SERVER_SIDE = /failed to create typed patch object/;
 const DRY_RUN = ['--dry-run=server', '--filename=-'];
+
+/** The flags of `kubectl apply`. */
+export function applyFlags({ namespace, isClientSide }: ApplyMode): readonly string[] {
+  return [...(isClientSide === true ? [] : SERVER_SIDE), ...namespace];
+}
 
 /**
  * Applies the prerequisites, and validates everything else with server-side dry runs.
  *
- * @param namespace kubectl's `--namespace` flag, if the user gave one
  * @throws CliError CLI_DEPLOYMENT_REJECTED, CLI_KUBECTL_FAILED
  */
-export async function dryRunOnServer(
-  steps: Steps,
-  plan: Plan,
-  namespace: readonly string[],
-): Promise<void> {
-  await applyPrerequisites(steps, plan.apply, namespace);
-  refuse(steps, await rejections(steps, plan, namespace, []));
+export async function dryRunOnServer(steps: Steps, plan: Plan, mode: ApplyMode): Promise<void> {
+  await applyPrerequisites(steps, plan.apply, applyFlags(mode));
+  refuse(steps, await rejections(steps, plan, mode, []));
 }
 
 /**
@@ -47,7 +58,7 @@ export async function dryRunOnServer(
 export async function previewOnServer(
   steps: Steps,
   objects: readonly KubeObject[],
-  { namespace, mayRecreate }: { namespace: readonly string[]; mayRecreate: boolean },
+  { mayRecreate, ...mode }: ApplyMode & { readonly mayRecreate: boolean },
 ): Promise<boolean> {
   const skip = (subject: string, reason: string): false => {
     steps.noteOnce(`Warning: Kubernetes has not checked ${subject}: ${reason}`);
@@ -61,7 +72,7 @@ export async function previewOnServer(
       if (needed === undefined) return true;
       return skip(titleOf(object), `${needed.kind} ${needed.metadata.name} does not exist yet`);
     });
-    const problems = await rejections(steps, { apply: checked, recreate }, namespace, missing);
+    const problems = await rejections(steps, { apply: checked, recreate }, mode, missing);
     const denied = problems.filter((line) => NO_PERMISSION.test(line));
     for (const line of denied) skip('an object', line);
     refuse(
@@ -80,14 +91,14 @@ export async function previewOnServer(
 async function rejections(
   steps: Steps,
   { apply, recreate }: Plan,
-  namespace: readonly string[],
+  mode: ApplyMode,
   missing: readonly KubeObject[],
 ): Promise<readonly string[]> {
   const check = async (verb: string, given: readonly KubeObject[]): Promise<readonly string[]> => {
     const objects = given.map((one) => withoutReferences(one, missing));
     if (objects.length === 0) return [];
-    const argv = [verb, ...namespace, ...DRY_RUN];
-    steps.show('kubectl', argv);
+    const argv = [verb, ...(verb === 'apply' ? applyFlags(mode) : mode.namespace), ...DRY_RUN];
+    if (mode.isForHelm !== true) steps.show('kubectl', argv);
     const { ok, errors, warnings } = await steps.query(argv, objects);
     if (ok) {
       for (const warning of warnings) steps.noteOnce(warning);
@@ -98,7 +109,9 @@ async function rejections(
   };
   const updated = apply.filter((object) => !recreate.includes(object));
   return [
-    ...(await check('apply', updated)),
+    ...(await check('apply', updated.map(withoutRecreate))).filter(
+      (line) => mode.isForHelm !== true || !ONLY_SERVER_SIDE.test(line),
+    ),
     ...(await check('create', recreate.map(renamed))),
     ...(await check('create', apply.flatMap(samplePod))).filter((line) => POD_REJECTED.test(line)),
   ];

@@ -17,14 +17,14 @@ function prerequisitesIn(objects: readonly KubeObject[]): readonly KubeObject[] 
   return KINDS.flatMap((kind) => objects.filter((one) => isKind(one, kind)));
 }
 
-/** @param namespace kubectl's `--namespace` flag, if the user gave one */
+/** @param flags of `kubectl apply` */
 export async function applyPrerequisites(
   steps: Steps,
   objects: readonly KubeObject[],
-  namespace: readonly string[],
+  flags: readonly string[],
 ): Promise<void> {
   const ordered = prerequisitesIn(objects);
-  if (ordered.length > 0) await steps.kubectl(['apply', ...namespace, '--filename=-'], ordered);
+  if (ordered.length > 0) await steps.kubectl(['apply', ...flags, '--filename=-'], ordered);
   const definitions = ordered.filter((one) => isKind(one, DEFINITION));
   if (definitions.length === 0) return;
   const names = definitions.map(({ metadata }) => `customresourcedefinition/${metadata.name}`);

@@ -1,18 +1,11 @@
-/** Runs the `witan` and `kubectl` commands of `witan deploy`, and prints those that are steps. */
+/** Runs `kubectl` for the commands that change a Kubernetes cluster, and prints their progress. */
 import type { CommandContext } from '../context.ts';
-import { CliError } from '../errors.ts';
 import { shellWord } from '../install/shell-word.ts';
 import { kubectlFailed, tryKubectl, type KubectlResult } from '../kubernetes/kubectl.ts';
 import type { KubeObject } from './objects.ts';
 
-/** Runs a `witan` command. @returns the exit code */
-export type RunWitan = (
-  argv: readonly string[],
-  output: {
-    readonly stdout: (text: string) => void;
-    readonly stderr?: (text: string) => void;
-  },
-) => Promise<number>;
+/** Takes over fields from other managers, as a client-side apply does. */
+export const SERVER_SIDE: readonly string[] = ['--server-side', '--force-conflicts'];
 
 /** Lets kubectl report its own timeout first. */
 const GRACE_MS = 30_000;
@@ -22,44 +15,11 @@ export class Steps {
   readonly context: CommandContext;
   /** Timeout of each step. */
   readonly timeoutMs: number;
-  readonly #runWitan: RunWitan;
   readonly #shown = new Set<string>();
 
-  constructor(context: CommandContext, timeoutMs: number, runWitan: RunWitan) {
+  constructor(context: CommandContext, timeoutMs: number) {
     this.context = context;
     this.timeoutMs = timeoutMs;
-    this.#runWitan = runWitan;
-  }
-
-  /** @returns the command's output, as JSON or text */
-  async witan(argv: readonly string[], json = true): Promise<string> {
-    this.show('witan', argv);
-    let output = '';
-    const exitCode = await this.#runWitan(json ? [...argv, '--json'] : argv, {
-      stdout: (text) => {
-        output += text;
-      },
-    });
-    if (exitCode === 0) return output;
-    if (!json) this.context.printer.note(output);
-    const fields = { command: `witan ${argv[0]}`, exitCode };
-    throw new CliError('CLI_STEP_FAILED', { fields });
-  }
-
-  /** Like `witan`, but prints the command's messages only if it fails. @returns its output */
-  async witanQuietly(argv: readonly string[]): Promise<string> {
-    const output = { stdout: '', stderr: '' };
-    const exitCode = await this.#runWitan(argv, {
-      stdout: (text) => {
-        output.stdout += text;
-      },
-      stderr: (text) => {
-        output.stderr += text;
-      },
-    });
-    if (exitCode === 0) return output.stdout;
-    this.context.printer.note(output.stderr);
-    throw new CliError('CLI_STEP_FAILED', { fields: { command: `witan ${argv[0]}`, exitCode } });
   }
 
   /**
@@ -76,11 +36,19 @@ export class Steps {
     if (!ok) throw kubectlFailed(argv, errors);
   }
 
+  /** Applies Witan's own objects. @throws CliError CLI_KUBECTL_FAILED */
+  async applyQuietly(objects: readonly object[]): Promise<void> {
+    const argv = ['apply', ...SERVER_SIDE, '--filename=-'];
+    const { ok, errors } = await this.query(argv, objects);
+    if (!ok) throw kubectlFailed(argv, errors);
+  }
+
   /** Runs kubectl without printing anything. */
   async query(argv: readonly string[], items?: readonly object[]): Promise<KubectlResult> {
-    const { env, signal, printer } = this.context;
+    const { env, signal, printer, kubernetes } = this.context;
     return await tryKubectl(env, argv, {
       signal,
+      kubeContext: kubernetes.kubeContext,
       timeoutMs: this.timeoutMs + GRACE_MS,
       input: items === undefined ? '' : JSON.stringify({ apiVersion: 'v1', kind: 'List', items }),
       note: (text) => {
@@ -91,13 +59,15 @@ export class Steps {
 
   /**
    * Lists objects, such as `pods`, or gets those that exist of some, such as `job/migrate`.
+   * @param namespace undefined for all
    * @throws CliError CLI_KUBECTL_FAILED
    */
   async get<Item = KubeObject>(
-    namespace: string,
+    namespace: string | undefined,
     what: readonly string[],
   ): Promise<readonly Item[]> {
-    const argv = ['get', ...what, '--namespace', namespace, '--ignore-not-found', '--output=json'];
+    const scope = namespace === undefined ? ['--all-namespaces'] : ['--namespace', namespace];
+    const argv = ['get', ...what, ...scope, '--ignore-not-found', '--output=json'];
     const { ok, stdout, errors } = await this.query(argv);
     if (!ok) throw kubectlFailed(argv, errors);
     if (stdout.trim() === '') return [];

@@ -2,7 +2,7 @@
 import { access, constants } from 'node:fs/promises';
 import { connect as openSocket } from 'node:net';
 import type { Client } from '@witan/client';
-import { CodedError, describeError } from '@witan/core';
+import { CodedError, describeError, printable } from '@witan/core';
 import { resolveAddress } from '@witan/transport';
 import { clientFor, type StatusOptions } from '../commands/status.ts';
 import { endpointsOf, readManifest, type CommandContext } from '../context.ts';
@@ -11,23 +11,26 @@ import { CliError } from '../errors.ts';
 import { appraiseMembers, type MemberAppraisal } from '../member-appraisal.ts';
 import { stepOf } from '../next-steps.ts';
 import { table } from '../printer.ts';
+import { diagnoseActive, type ApplicationOptions } from './applications.ts';
+import { ownerKeyOf, type CallOptions } from './calls.ts';
 import { findingsOf, unreachable, type Finding } from './findings.ts';
 import { firmwareFindings } from './firmware.ts';
+
+/** Options of `witan doctor`. */
+export type DoctorOptions = StatusOptions & ApplicationOptions & CallOptions;
 
 const PROBE_MS = 3_000;
 
 interface Diagnosis {
   readonly findings: readonly Finding[];
   readonly members?: readonly MemberAppraisal[];
+  /** Names of the active manifest's applications. */
+  readonly applications?: readonly string[];
 }
 
 /** @throws CliError CLI_UNHEALTHY after the findings were printed, where one has failed */
-export async function doctor(context: CommandContext, options: StatusOptions): Promise<void> {
-  const { findings, members = [] } = await diagnose(context, options);
-  const rows = findings.map(({ state, check, found }) => [state, check, found]);
-  const steps = [
-    ...new Set(findings.flatMap(({ next }) => (next === '' ? [] : [`Next: ${next}.`]))),
-  ];
+export async function doctor(context: CommandContext, options: DoctorOptions): Promise<void> {
+  const { findings, members = [], applications = [] } = await diagnose(context, options);
   const failed = findings.filter(({ state }) => state === 'failed');
   context.printer.result<'Doctor'>(
     {
@@ -39,14 +42,36 @@ export async function doctor(context: CommandContext, options: StatusOptions): P
         return [{ slot, accepted, ...rest }];
       }),
     },
-    `${table([['STATE', 'CHECK', 'FOUND'], ...rows])}${steps.map((step) => `${step}\n`).join('')}`,
+    describe(findings, applications),
   );
   if (failed.length === 0) return;
-  const fields = { found: failed.map(({ check }) => check).join(', ') };
+  const fields = { found: [...new Set(failed.map(({ check }) => check))].join(', ') };
   throw new CliError('CLI_UNHEALTHY', { fields });
 }
 
-async function diagnose(context: CommandContext, options: StatusOptions): Promise<Diagnosis> {
+/** The cluster first, then each application, with each remedy below its finding. */
+function describe(findings: readonly Finding[], listed: readonly string[]): string {
+  const groups = Map.groupBy(findings, ({ application }) => application);
+  const names = new Set([...listed, ...findings.flatMap(({ application }) => application ?? [])]);
+  const sections = [...names].toSorted().map((name) => {
+    const own = groups.get(name);
+    return `\nApplication ${name}${own === undefined ? ': no problems\n' : `\n${table(rowsOf(own))}`}`;
+  });
+  const head = ['STATE', 'CHECK', 'FOUND'];
+  return table([head, ...rowsOf(groups.get(undefined) ?? [])]) + sections.join('');
+}
+
+/** Consecutive findings with the same remedy share it. A finding cannot forge a line. */
+function rowsOf(findings: readonly Finding[]): readonly (readonly string[])[] {
+  return findings.flatMap(({ state, check, found, next }, at) => [
+    [state, check, printable(found)],
+    ...(next === '' || next === findings[at + 1]?.next
+      ? []
+      : [['', '', printable(`Next: ${next}`)]]),
+  ]);
+}
+
+async function diagnose(context: CommandContext, options: DoctorOptions): Promise<Diagnosis> {
   const settings = await settingsFinding(context, options);
   let endpoints: readonly string[];
   try {
@@ -65,7 +90,7 @@ async function diagnose(context: CommandContext, options: StatusOptions): Promis
 
 async function diagnoseCluster(
   context: CommandContext,
-  options: StatusOptions,
+  options: DoctorOptions,
   endpoints: readonly string[],
 ): Promise<Diagnosis> {
   try {
@@ -79,7 +104,16 @@ async function diagnoseCluster(
       );
       if (!isServing) return { findings };
       const firmware = await diagnoseFirmware(context, options, client);
-      return { ...firmware, findings: [...findings, ...firmware.findings] };
+      const pods = await diagnoseActive(context, options, {
+        client,
+        answers,
+        openKey: ownerKeyOf(context, options),
+      });
+      return {
+        ...firmware,
+        ...pods,
+        findings: [findings, firmware.findings, pods.findings].flat(),
+      };
     } finally {
       client.close();
     }
@@ -94,7 +128,7 @@ async function diagnoseCluster(
 /** Compares the members with `--manifest` if it is given, and else with the active manifest. */
 async function diagnoseFirmware(
   context: CommandContext,
-  options: StatusOptions,
+  options: DoctorOptions,
   client: Client,
 ): Promise<Diagnosis> {
   try {
@@ -115,7 +149,7 @@ function failure(check: string, error: Error): Finding {
 }
 
 /** Checks the settings directory: without it, verified clusters cannot be pinned. */
-async function settingsFinding(context: CommandContext, options: StatusOptions): Promise<Finding> {
+async function settingsFinding(context: CommandContext, options: DoctorOptions): Promise<Finding> {
   const directory = settingsDirectory(context, options);
   const check = 'settings';
   try {

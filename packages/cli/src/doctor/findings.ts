@@ -11,6 +11,8 @@ export interface Finding {
   readonly found: string;
   /** The suggested fix; empty if nothing is wrong. */
   readonly next: string;
+  /** The application that it concerns, if there is exactly one. */
+  readonly application?: string;
 }
 
 const CLOCKS_APART_MS = 60_000;

@@ -2,6 +2,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CliError } from '../errors.ts';
+import { STANDARD_STREAM } from '../stdio/streams.ts';
 import { unusable } from './input.ts';
 import { mergeMaterial, readCachedMaterial, readMaterialFile, type Material } from './material.ts';
 
@@ -28,7 +29,7 @@ export async function gatherEndorsements(paths: readonly string[]): Promise<Gath
     throw unusable({ path: '', what: WHAT }, `at most ${FILES_MAX} paths`, String(paths.length));
   }
   for (const path of paths) {
-    if (!(await isDirectory(path))) {
+    if (path === STANDARD_STREAM || !(await isDirectory(path))) {
       parts.push(await readMaterialFile(path, WHAT));
       continue;
     }

@@ -5,6 +5,8 @@
 import { open } from 'node:fs/promises';
 import { normalizeTextFile } from '@witan/core';
 import { CliError } from '../errors.ts';
+import { readInput } from '../files.ts';
+import { STANDARD_STREAM } from '../stdio/streams.ts';
 
 const CHUNK_BYTES = 64 * 1024;
 
@@ -44,6 +46,7 @@ export async function readBoundedText(source: Source, bytesMax: number): Promise
  */
 export async function readBounded(source: Source, bytesMax: number): Promise<Uint8Array> {
   const { path, what } = source;
+  if (path === STANDARD_STREAM) return await readInput(path, what, bytesMax);
   try {
     const file = await open(path, 'r');
     try {

@@ -3,6 +3,18 @@ import type { Json } from '../printer.ts';
 
 /** The definitions of the schema, by name. */
 export interface Output {
+  readonly CallList: { readonly "ok": boolean; readonly "simulated": boolean; readonly "clusterId": string; readonly "since": string; readonly "carried": readonly ({ readonly "workload": string; readonly "kind": string; readonly "target": string })[]; readonly "denied": readonly ({ readonly "workload": string; readonly "kind": "connection" | "lookup" | "ingress"; readonly "target": string; readonly "reported": string; readonly "fix": string })[]; readonly "gaps": readonly (string)[] };
+
+  readonly ApplicationHistory: Output['History'];
+
+  readonly ApplicationList: { readonly "ok": boolean; readonly "simulated": boolean; readonly "clusterId": string; readonly "generation": number; readonly "applications": readonly ({ readonly "name": string; readonly "workloads": readonly (string)[]; readonly "services": readonly (string)[]; readonly "rollingOut": readonly (string)[] })[]; readonly "unnamed": readonly (string)[] };
+
+  readonly Rollback: Output['Set'];
+
+  readonly ApplicationRetire: Output['Set'];
+
+  readonly ApplicationRemove: Output['Set'];
+
   readonly Approvals: { readonly "ok": boolean; readonly "transitionHash"?: string | undefined; readonly "changes": readonly ({ readonly "id": string; readonly "kind": string; readonly "manifestDigest"?: string | undefined; readonly "slots"?: readonly (string)[] | undefined; readonly "number"?: number | undefined; readonly "step"?: string | undefined; readonly "change"?: string | undefined; readonly "count": number; readonly "needed": number; readonly "approvals": readonly ({ readonly "owner": string; readonly "expires": string; readonly "expired": boolean })[]; readonly "missing": readonly (string)[]; readonly "withdrawnBy": readonly (string)[] })[] };
 
   readonly Approve: { readonly "protections"?: Output['Protections'] | undefined; readonly "ok": boolean; readonly "prepared"?: string | undefined; readonly "summary"?: string | undefined; readonly "owner"?: string | undefined; readonly "proposal"?: string | undefined; readonly "clusterId"?: string | undefined; readonly "manifestDigest"?: string | undefined; readonly "slots"?: readonly (string)[] | undefined; readonly "number"?: number | undefined; readonly "step"?: string | undefined; readonly "change"?: string | undefined; readonly "inEffect"?: boolean | undefined; readonly "count"?: number | undefined; readonly "needed"?: number | undefined; readonly "secrets"?: readonly (Output['SecretVersion'])[] | undefined; readonly "sent"?: boolean | undefined; readonly "written"?: string | undefined; readonly "withdrawn"?: boolean | undefined; readonly "isNew"?: boolean | undefined; readonly "voidUntil"?: string | undefined };
@@ -57,6 +69,18 @@ export interface Output {
 
   readonly Dashboard: { readonly "ok": boolean; readonly "url": string };
 
+  readonly Helm: { readonly "ok": boolean; readonly "release": string; readonly "namespace": string; readonly "application"?: string | undefined; readonly "dryRun"?: boolean | undefined; readonly "revision"?: number | undefined; readonly "generation"?: number | undefined; readonly "oldPods"?: readonly (string)[] | undefined; readonly "protections"?: Output['Protections'] | undefined };
+
+  readonly HelmInstall: Output['Helm'];
+
+  readonly HelmUpgrade: Output['Helm'];
+
+  readonly HelmRollback: Output['Helm'];
+
+  readonly HelmUninstall: Output['Helm'];
+
+  readonly HelmTest: Output['Helm'];
+
   readonly Deploy: { readonly "protections"?: Output['Protections'] | undefined; readonly "ok": boolean; readonly "folder": string; readonly "manifest": string; readonly "ownerKey"?: string | undefined; readonly "dryRun"?: boolean | undefined; readonly "serverChecked"?: boolean | undefined; readonly "deployments"?: readonly (string)[] | undefined; readonly "changes"?: readonly (Output['Change'])[] | undefined };
 
   readonly DevDown: { readonly "ok": boolean; readonly "directory": string };
@@ -75,7 +99,7 @@ export interface Output {
 
   readonly DevUp: { readonly "ok": boolean; readonly "simulated": boolean; readonly "directory": string; readonly "endpoints": readonly (string)[]; readonly "referenceValues": string; readonly "clusterId": string; readonly "waitsForOwners": boolean; readonly "slots": readonly ({ readonly "slot": string; readonly "address": string; readonly "pid": number; readonly "tee": string })[] };
 
-  readonly Doctor: { readonly "ok": boolean; readonly "findings": readonly ({ readonly "check": string; readonly "state": string; readonly "found": string; readonly "next": string })[]; readonly "firmware"?: readonly ({ readonly "slot": string; readonly "accepted": boolean; readonly "level": string; readonly "tcb": { readonly [name: string]: number | undefined }; readonly "required": string })[] | undefined };
+  readonly Doctor: { readonly "ok": boolean; readonly "findings": readonly ({ readonly "check": string; readonly "state": string; readonly "found": string; readonly "next": string; readonly "application"?: string | undefined })[]; readonly "firmware"?: readonly ({ readonly "slot": string; readonly "accepted": boolean; readonly "level": string; readonly "tcb": { readonly [name: string]: number | undefined }; readonly "required": string })[] | undefined };
 
   readonly DrillClone: { readonly "ok": boolean; readonly "drill": string; readonly "simulated": boolean; readonly "durationMs": number; readonly "steps": readonly (Output['Step'])[]; readonly "acknowledged": number; readonly "lost": number | null; readonly "leaks": readonly (string)[]; readonly "secondHistory": boolean; readonly "workloads": { readonly "connectionSurvived": boolean; readonly "messages": number; readonly "certificatesAccepted": boolean }; readonly "detected": readonly ({ readonly "event": string; readonly "count": number; readonly "quoted": string })[]; readonly "failures": readonly (string)[] };
 
@@ -127,7 +151,7 @@ export interface Output {
 
   readonly Holders: { readonly "workload": string; readonly "measurement": string; readonly "certificates": number; readonly "keys": number; readonly "generations": readonly (number)[]; readonly "validUntil": string };
 
-  readonly Install: { readonly "ok": boolean; readonly "simulated"?: boolean | undefined; readonly "referenceValues": string; readonly "hostData"?: string | undefined; readonly "yaml"?: string | undefined; readonly "overlay"?: string | undefined; readonly "chart"?: string | undefined; readonly "forgotten"?: number | undefined };
+  readonly Install: { readonly "clusterId"?: string | undefined; readonly "context"?: string | undefined; readonly "ownerKey"?: string | undefined; readonly "ok": boolean; readonly "simulated"?: boolean | undefined; readonly "referenceValues": string; readonly "hostData"?: string | undefined; readonly "yaml"?: string | undefined; readonly "overlay"?: string | undefined; readonly "chart"?: string | undefined; readonly "forgotten"?: number | undefined };
 
   readonly Leaf: { readonly "number": number; readonly "index": number; readonly "epoch": number; readonly "generation": number; readonly "timeMs": number; readonly "kind": string; readonly "time": string };
 
@@ -149,7 +173,7 @@ export interface Output {
 
   readonly Progress: { readonly "clusterId": string; readonly "shares": { readonly "received": number; readonly "threshold": number; readonly "owners": readonly (string)[]; readonly "missing": readonly (string)[] }; readonly "seed": string; readonly "expected": readonly (string)[]; readonly "answered": readonly (string)[]; readonly "best"?: { readonly "epoch": number; readonly "term": number; readonly "index": number; readonly "generation": number; readonly "transitionHash": string; readonly "verified": boolean } | undefined; readonly "givenUp": readonly ({ readonly "slot": string; readonly "owners": readonly (string)[] })[]; readonly "obstacle"?: { readonly "code": string; readonly "slots"?: readonly (string)[] | undefined; readonly "expected"?: string | undefined; readonly "found"?: string | undefined; readonly "owner"?: string | undefined } | undefined };
 
-  readonly Protections: { readonly "missing": number; readonly "items": readonly ({ readonly "id": string; readonly "level": "missing" | "host" | "ok"; readonly "text": string; readonly "subjects": readonly (string)[]; readonly "isNew": boolean })[]; readonly "changes": readonly ({ readonly "subjects": readonly (string)[]; readonly "kind": "added" | "removed" | "unknown"; readonly "path": string; readonly "value": string })[]; readonly "calls"?: readonly ({ readonly "from": string; readonly "name": string; readonly "to": readonly (string)[]; readonly "change": "none" | "added" | "removed" })[] | undefined; readonly "advice": readonly (string)[] };
+  readonly Protections: { readonly "missing": number; readonly "items": readonly ({ readonly "id": string; readonly "level": "missing" | "host" | "ok"; readonly "text": string; readonly "subjects": readonly (string)[]; readonly "isNew": boolean; readonly "severity"?: "missing" | "exposed" | "minor" | "ok" | undefined; readonly "remedy"?: string | undefined })[]; readonly "changes": readonly ({ readonly "subjects": readonly (string)[]; readonly "kind": "added" | "removed" | "unknown"; readonly "path": string; readonly "value": string })[]; readonly "calls"?: readonly ({ readonly "from": string; readonly "name": string; readonly "to": readonly (string)[]; readonly "ordinal"?: number | undefined; readonly "change": "none" | "added" | "removed" })[] | undefined; readonly "advice": readonly (string)[] };
 
   readonly Quickstart: { readonly "ok": boolean; readonly "simulated": boolean; readonly "tee": string; readonly "durationMs": number; readonly "steps": readonly (Output['Step'])[]; readonly "clusterId": string; readonly "directory": string; readonly "endpoints"?: readonly (string)[] | undefined };
 
@@ -161,7 +185,7 @@ export interface Output {
 
   readonly Replica: { readonly "reached"?: boolean | undefined; readonly "endpoint": string; readonly "code"?: string | undefined; readonly "error"?: string | undefined; readonly "slot"?: string | undefined; readonly "phase"?: string | undefined; readonly "explanation"?: string | undefined; readonly "clusterId"?: string | undefined; readonly "role"?: string | undefined; readonly "leader"?: string | undefined; readonly "version"?: string | undefined; readonly "incarnation"?: string | undefined; readonly "epoch"?: number | undefined; readonly "term"?: number | undefined; readonly "commitIndex"?: number | undefined; readonly "appliedIndex"?: number | undefined; readonly "generation"?: number | undefined; readonly "issuedIdentities"?: number | undefined; readonly "members"?: readonly (Output['Member'])[] | undefined; readonly "slots"?: readonly (string)[] | undefined; readonly "simulated"?: boolean | undefined; readonly "counters"?: { readonly [name: string]: number | undefined } | undefined; readonly "mark"?: { readonly "confirmed": boolean; readonly "verified": boolean; readonly "belowFloor": boolean; readonly "epoch": number; readonly "commitIndex": number; readonly "generation": number; readonly "transitionHash": string; readonly "timeMs": number } | undefined; readonly "recovery"?: Output['Progress'] | undefined; readonly "refusedAttestations"?: readonly ({ readonly "role": string; readonly "workload": string; readonly "checks": readonly (string)[]; readonly "count": number; readonly "lastMs": number })[] | undefined; readonly "sealing"?: { readonly "provider": string; readonly "succeededAtMs"?: number | undefined; readonly "tokenEndsAtMs"?: number | undefined; readonly "renewsToken": boolean; readonly "failure"?: string | undefined } | undefined; readonly "floorKeeper"?: Output['FloorKeeper'] | undefined };
 
-  readonly Jwks: { readonly "ok": boolean; readonly "clusterId": string; readonly "simulated": boolean; readonly "issuer": string | null; readonly "keyIds": readonly (string)[]; readonly "files": readonly (string)[] };
+  readonly Jwks: { readonly "ok": boolean; readonly "clusterId": string; readonly "simulated": boolean; readonly "issuer": string | null; readonly "keyIds": readonly (string)[]; readonly "rsaKeyIds"?: readonly (string)[] | undefined; readonly "files": readonly (string)[] };
 
   readonly Revocations: { readonly "ok": boolean; readonly "clusterId": string; readonly "number": number; readonly "revoked": readonly ({ readonly "serial": string; readonly "workload": string; readonly "revokedMs": number; readonly "notAfterMs": number })[]; readonly "revokedCount": number; readonly "lists": number; readonly "listsLeftOut": number };
 

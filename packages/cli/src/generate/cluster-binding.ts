@@ -107,11 +107,16 @@ export async function chooseBinding(
 /** The binding of the pods in the kept manifest, if their initdata is found. */
 async function runningBinding(
   { keep }: BindingOptions,
-  { text }: FormerManifest,
+  { text, workloads: own }: FormerManifest,
   out: string,
 ): Promise<BindingSettings | undefined> {
   const where = { manifest: keep, initdata: (await exists(out)) ? [out] : [] };
-  const bindings = await bindingsOf(parseStored(utf8(text)), where);
+  // A new application may be about to adopt the workloads that have none.
+  const isNew = Object.keys(own).length === 0;
+  const running = [...parseStored(utf8(text)).workloads].filter(([name, { application }]) =>
+    isNew ? application === undefined : Object.hasOwn(own, name),
+  );
+  const bindings = await bindingsOf({ workloads: new Map(running) }, where);
   return [...bindings.values()].find(({ kind }) => kind !== 'none')?.json;
 }
 

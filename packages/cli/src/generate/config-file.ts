@@ -19,6 +19,7 @@ const OF_ONE_RUN: ReadonlySet<string> = new Set([
   'upgrade-done',
   'refuse-retired',
   'allow-downgrade',
+  'adopt',
   'output',
   'json',
 ]);
@@ -36,7 +37,7 @@ const TAKES_PATH = /<(?:file|dir|manifest)>/;
  * @throws CliError CLI_FILE_UNREADABLE; ProblemsError
  */
 export async function withConfigFile(
-  command: Command,
+  command: Pick<Command, 'options' | 'getOptionValueSource'>,
   given: GenerateOptions,
 ): Promise<GenerateOptions> {
   const { config: name } = given;

@@ -4,7 +4,7 @@ import { basename, dirname, extname, join, parse, relative, resolve } from 'node
 import { DEPLOYMENT_CHARACTERS_MAX, type DeploymentFile } from '@witan/kubernetes';
 import { INITDATA_ANNOTATION } from '@witan/manifest';
 import { CliError, wrongOption } from '../errors.ts';
-import { decodeText, exists, readInput, readStream } from '../files.ts';
+import { decodeText, exists, readInput } from '../files.ts';
 
 const WHAT = 'deployment';
 /** Extensions that kubectl reads in directories; an explicitly named file may have any. */
@@ -46,10 +46,7 @@ export async function readDeployment(options: InputOptions): Promise<readonly In
   const files: InputFile[] = [];
   let size = 0;
   for (const file of found.values()) {
-    const bytes =
-      file.path === undefined
-        ? await readStream(process.stdin, 'standard input', WHAT)
-        : await readInput(file.path, WHAT);
+    const bytes = await readInput(file.path ?? '-', WHAT);
     const text = decodeText(bytes, file.name, WHAT);
     const isJson = file.path === undefined && text.trimStart().startsWith('{');
     const output = isJson ? 'deployment.json' : file.output;

@@ -9,16 +9,18 @@ export interface FindingOptions {
   /** Namespace of objects that name none. Default: `default`. */
   readonly namespace?: string;
   readonly isPostRenderer?: boolean;
+  /** For `witan helm`, which runs the hooks, and installs exactly this rendering. */
+  readonly isForHelm?: boolean;
 }
 
 /** Helm hides a post-renderer's warnings, so there a missing namespace is an error. */
 export function findingsOf(
   sources: readonly Source[],
   workloads: readonly DeployedWorkload[],
-  { namespace, isPostRenderer = false }: FindingOptions,
+  { namespace, isPostRenderer = false, isForHelm = false }: FindingOptions,
   { locate, report }: { readonly locate: Locate; readonly report: Report },
 ): { readonly lines: readonly string[]; readonly needsNamespace: boolean } {
-  const findings = inspectDeployment(sources, namespace ?? 'default', workloads);
+  const findings = inspectDeployment(sources, namespace ?? 'default', workloads, isForHelm);
   const open = namespace === undefined ? findings.withoutNamespace : [];
   const [first] = open;
   if (isPostRenderer && first !== undefined) {

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { bytesEqual, utf8 } from '@witan/core';
+import { bytesEqual, fromUtf8, utf8 } from '@witan/core';
 import type { DeployedWorkload } from '@witan/kubernetes';
 import type { Mesh } from '@witan/manifest';
 import { parseStored } from '../context.ts';
@@ -20,6 +20,7 @@ export interface FormerManifest {
   readonly mesh: Mesh | undefined;
   readonly tokenIssuer?: string;
   readonly coordinators: readonly unknown[];
+  /** Only those of the application that is being generated. */
   readonly workloads: Readonly<Record<string, FormerWorkload>>;
   readonly owners: readonly FormerOwner[];
   readonly updateThreshold?: number;
@@ -29,6 +30,7 @@ export interface FormerManifest {
 }
 
 interface FormerWorkload {
+  readonly application?: string;
   readonly referenceValues: readonly unknown[];
   readonly ipAddresses?: readonly unknown[];
   readonly importedSecrets?: readonly string[];
@@ -46,6 +48,8 @@ interface FormerOwner {
 export interface FormerOptions {
   /** The active manifest, whose reference values stay valid. */
   readonly keep?: string;
+  /** The application that all generated workloads belong to. */
+  readonly application?: string;
   /** Drops replaced reference values, because none of their pods is running. */
   readonly upgradeDone?: boolean;
   /** Permits undoing restrictions of the active manifest. */
@@ -54,16 +58,22 @@ export interface FormerOptions {
 
 /** @throws CliError CLI_FILE_UNREADABLE, CLI_USAGE; ManifestError, AttestationError */
 export async function readFormer(options: FormerOptions): Promise<FormerManifest | undefined> {
-  const { keep, upgradeDone = false } = options;
+  const { keep, application, upgradeDone = false } = options;
   if (keep === undefined) {
-    if (!upgradeDone) return undefined;
+    if (!upgradeDone || application !== undefined) return undefined;
     const expected = '--keep with the active manifest, whose owners and thresholds stay';
     const fields = { option: '--upgrade-done', expected, found: 'nothing' };
     throw missingOption(fields);
   }
-  const text = await readText(keep, 'manifest in force');
-  const { mesh } = parseStored(utf8(text));
-  return { ...(JSON.parse(text) as Omit<FormerManifest, 'text'>), text, mesh };
+  const { bytes, mesh } = parseStored(utf8(await readText(keep, 'manifest in force')));
+  const text = fromUtf8(bytes);
+  const document = JSON.parse(text) as Omit<FormerManifest, 'text'>;
+  // An application's earlier reference values are added when it is merged.
+  const values = application === undefined ? {} : { referenceValues: [] };
+  const own = Object.entries(document.workloads)
+    .filter(([, workload]) => workload.application === application)
+    .map(([name, workload]) => [name, { ...workload, ...values }] as const);
+  return { ...document, workloads: Object.fromEntries(own), text, mesh };
 }
 
 /**

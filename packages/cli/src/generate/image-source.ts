@@ -5,6 +5,7 @@ import {
   ImageError,
   ImageLock,
   imageReaderFrom,
+  imagesForLauncher,
   imagesOfDeployment,
   imageUses,
   isPinned,
@@ -37,6 +38,7 @@ export interface ImageSourceOptions {
   /** Looks up every tag in its registry, whatever the lock file has. */
   readonly resolveTags?: boolean;
   readonly initializerImage?: string | undefined;
+  readonly namespace?: string;
 }
 
 /** A deployment with its images. */
@@ -44,6 +46,8 @@ export interface PinnedDeployment {
   readonly sources: readonly Source[];
   /** Undefined if the pods get no policy. */
   readonly images: Images | undefined;
+  /** Without a policy: the images whose entrypoints the launcher has to run. */
+  readonly entrypoints?: Images;
   /** With its digest, if it had a tag that was resolved. */
   readonly initializerImage: string | undefined;
   /** The lock file, if it has to be written. */
@@ -54,6 +58,9 @@ const LOCK_FILE = 'witan.lock';
 const ALTERNATIVES =
   'or give --image-configurations FILE; only --no-policy generates pods without a policy, ' +
   'in which the host can run any program';
+const FOR_ENTRYPOINT =
+  'or give --image-configurations FILE, or set the command of the container: ' +
+  'the launcher that fills in its held variables has to know which program to run';
 
 /** The places where images are looked up. */
 interface Lookup {
@@ -82,10 +89,7 @@ export async function pinImages(
   const text = (await exists(path)) ? await readText(path, 'lock file') : undefined;
   const lock = text === undefined ? new ImageLock() : ImageLock.parse(text, path);
   const before = lock.toString();
-  const hasFile = options.policy && file !== undefined;
-  const known = hasFile
-    ? knownImages(await readText(file, 'image configurations'), file)
-    : undefined;
+  const known = options.policy ? await readKnown(file) : undefined;
   // One entry for real hardware is enough to need a policy: all entries share the pod.
   const isReal = values.workloads.some(({ fields }) => !isNonEmpty(fields['developmentRoots']));
   const usesRegistries = options.policy && known === undefined && isReal;
@@ -113,15 +117,14 @@ export async function pinImages(
     tagged.map((use) => ({ ...use, reference: pinnedAs(use.reference, use.path) })),
   );
   const initializerImage = own && pinnedAs(own, 'initializer image');
-  const { sources, images } =
+  const configured =
     usesRegistries || known !== undefined
       ? await readConfigurations(pinned, lookup)
-      : { sources: pinned, images: undefined };
+      : await readEntrypoints(pinned, options, lookup);
   const isKept = text !== undefined || options.lock !== undefined || lock.hasTags;
   const after = lock.toString();
   return {
-    sources,
-    images,
+    ...configured,
     initializerImage,
     lock: isKept && after !== before ? [{ path, bytes: utf8(after) }] : [],
   };
@@ -168,19 +171,50 @@ async function readConfigurations(
   }
   const missing = wanted.filter(({ reference }) => !images.has(reference));
   const answers = await askRegistries(missing, (one) => readConfiguration(one, lookup));
+  return withAnswers(sources, images, answers, lookup, ALTERNATIVES);
+}
+
+function withAnswers(
+  sources: readonly Source[],
+  images: Map<string, ImageConfiguration>,
+  answers: ReadonlyMap<string, ImageConfiguration | CodedError>,
+  lookup: Lookup,
+  advice: string,
+): { readonly sources: readonly Source[]; readonly images: Images } {
   const failed = imageUses(sources).flatMap((use) => {
     const answer = use.isContainer ? answers.get(use.reference) : undefined;
     if (answer instanceof CodedError) {
-      lookup.report(
-        answer instanceof ImageError ? answer.advising(ALTERNATIVES) : answer,
-        use.path,
-      );
+      lookup.report(answer instanceof ImageError ? answer.advising(advice) : answer, use.path);
       return { ...use, reference: PLACEHOLDER_IMAGE };
     }
     if (answer !== undefined) images.set(use.reference, answer);
     return [];
   });
   return { sources: withImages(sources, failed), images: withPlaceholder(images) };
+}
+
+/** A container without a command needs its image's to get a held variable, on any hardware. */
+async function readEntrypoints(
+  sources: readonly Source[],
+  { namespace = 'default', imageConfigurations }: ImageSourceOptions,
+  lookup: Lookup,
+): Promise<Pick<PinnedDeployment, 'sources' | 'images' | 'entrypoints'>> {
+  const references = imagesForLauncher(sources, namespace);
+  if (references.length === 0) return { sources, images: undefined };
+  const known = await readKnown(imageConfigurations);
+  const wanted = references.map((reference) => ({ reference, isUserWanted: false }));
+  const answers = await askRegistries(wanted, async (one) => {
+    const reference = known ? one.reference : await (await lookup.reader()).resolve(one.reference);
+    const locked = known ? undefined : lookup.lock.configurationOf({ ...one, reference });
+    return locked ?? (await readConfiguration({ ...one, reference }, { ...lookup, known }));
+  });
+  const { images, ...rest } = withAnswers(sources, new Map(), answers, lookup, FOR_ENTRYPOINT);
+  return { ...rest, images: undefined, entrypoints: images };
+}
+
+async function readKnown(file: string | undefined): Promise<KnownImages | undefined> {
+  if (file === undefined) return undefined;
+  return knownImages(await readText(file, 'image configurations'), file);
 }
 
 async function readConfiguration(

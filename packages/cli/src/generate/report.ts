@@ -4,6 +4,9 @@ import { table } from '../printer.ts';
 import { describeMachine, type SizedWorkload } from './machines.ts';
 import type { Owner, Ownership } from './owners.ts';
 
+/** A longer list of secrets is only counted in the table. */
+const SECRETS_CHARS_MAX = 32;
+
 /** Files that were written. */
 export interface Written {
   readonly manifest: string;
@@ -22,17 +25,16 @@ export function describeResult(
   const rows = workloads.map(({ name, object, dnsNames, ipAddresses, hostData, ...rest }) => [
     `  ${name}`,
     object,
-    `${dnsNames.length + ipAddresses.length} names`,
+    counted(dnsNames.length + ipAddresses.length, 'name'),
     describeSecrets([...rest.secrets, ...rest.importedSecrets]),
     `${hostData.slice(0, 16)}…`,
+    describeMachine(rest.machine),
   ]);
-  const machines = workloads.map(({ name, machine }) => [`  ${name}`, describeMachine(machine)]);
   const files = deployments.map((path) => `deployment  ${path}\n`).join('');
   const where = namespace === undefined ? '' : `--namespace ${namespace} `;
   const apply = where + deployments.map((path) => `-f ${path}`).join(' ');
   return (
     `${workloads.length} confidential workloads\n${table(rows)}` +
-    `virtual machines\n${table(machines)}` +
     `manifest    ${manifest}\n${files}${describeOwners(ownership)}` +
     `Next: witan set --manifest ${manifest} --owner-key KEY --endpoint HOST:PORT\n` +
     (deployments.length === 0 ? '' : `Then: kubectl apply ${apply}\n`)
@@ -68,5 +70,11 @@ function describeOwners({ owners, thresholds }: Ownership): string {
 }
 
 function describeSecrets(names: readonly string[]): string {
-  return names.length === 0 ? 'no secrets' : `secrets: ${names.join(', ')}`;
+  if (names.length === 0) return 'no secrets';
+  const list = names.join(', ');
+  return list.length > SECRETS_CHARS_MAX ? counted(names.length, 'secret') : `secrets: ${list}`;
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }

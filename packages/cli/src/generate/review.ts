@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 import { utf8 } from '@witan/core';
 import type { DeployedWorkload } from '@witan/kubernetes';
 import type { ValidatedManifest } from '@witan/manifest';
+import { reviewOfChanged } from '../applications/review.ts';
 import { parseStored, readManifest } from '../context.ts';
 import { exists, writeOutput } from '../files.ts';
 import { launchRecordFiles } from '../guests.ts';
@@ -14,7 +15,7 @@ import {
   type Documents,
 } from '../protections/documents.ts';
 import { recordsFor } from '../protections/launches.ts';
-import { reviewOf, reviewOfUpdate, type Review } from '../protections/review.ts';
+import { reviewOf, type Review } from '../protections/review.ts';
 import type { ReferenceValuesFile } from '../reference-values-file.ts';
 
 /** What `generate` has made, and the files that it was given. */
@@ -49,7 +50,7 @@ export async function reviewGenerated(
   ]);
   if (former === undefined) return { review: reviewOf(manifest, documents), documents };
   const before = keptText === undefined ? await readManifest(former) : parseStored(utf8(keptText));
-  return { review: reviewOfUpdate(before, manifest, documents), documents };
+  return { review: reviewOfChanged(before, manifest, documents), documents };
 }
 
 /** Copies launch records and the initdata of Coordinators and former pods beside the manifest. */

@@ -1,5 +1,6 @@
 /** The options of `witan generate` that choose the confidential pods and their settings. */
 import {
+  holdAll,
   KubernetesError,
   markHeld,
   parseSelector,
@@ -24,17 +25,33 @@ export interface SelectionOptions {
   /** From the configuration file. */
   readonly rules?: readonly WorkloadRule[];
   readonly secretRules?: readonly SecretRule[];
+  /** For selected pods on real hardware if nothing else names one. */
+  readonly defaultRuntimeClass?: string;
+  /** Lets the selection include a chart's test pods. */
+  readonly selectsTests?: boolean;
+  /** Holds all Secrets that can be held. */
+  readonly holdSecrets?: boolean;
+}
+
+/** Marks the Secrets to hold. The warnings name those that `--hold-secrets` leaves to the host. */
+export function selectSecrets(
+  given: readonly Source[],
+  options: SelectionOptions & { readonly namespace: string },
+  problems: Problems,
+): { readonly sources: readonly Source[]; readonly warnings: readonly string[] } {
+  const { secretRules = [], holdSecrets = false, namespace } = options;
+  const sources = markHeld(given, secretRules, namespace, problems.report);
+  return holdSecrets ? holdAll(sources, namespace) : { sources, warnings: [] };
 }
 
 /** @throws CliError CLI_USAGE */
 export function selectWorkloads(
-  given: readonly Source[],
+  sources: readonly Source[],
   options: SelectionOptions & { readonly namespace: string },
   { simulated }: ReferenceValuesFile,
   problems: Problems,
 ): readonly Source[] {
-  const { runtimeClass, namespace } = options;
-  const sources = markHeld(given, options.secretRules ?? [], namespace, problems.report);
+  const { runtimeClass } = options;
   const ofOptions = rulesOfOptions(options);
   const rules = [...ofOptions, ...(options.rules ?? [])];
   // With a selection, the same options work for real and for simulated hardware.
@@ -42,13 +59,13 @@ export function selectWorkloads(
   const tee = simulated === undefined || selects ? undefined : 'simulated';
   if (runtimeClass !== undefined) checkRuntimeClass(runtimeClass, tee);
   if (rules.length === 0 && runtimeClass === undefined) return sources;
-  const defaultRuntimeClass = simulated?.runtimeClassName;
+  const defaultRuntimeClass = simulated?.runtimeClassName ?? options.defaultRuntimeClass;
   const hasClass = [runtimeClass, defaultRuntimeClass, ...rules.map((one) => one.runtimeClass)];
   if (ofOptions.length > 0 && hasClass.every((one) => one === undefined)) {
     const expected = 'the runtime class of the selected pods, such as kata-qemu-snp';
     throw missingOption({ option: '--runtime-class', expected, found: 'nothing' });
   }
-  const selection = { namespace, runtimeClass, defaultRuntimeClass, rules };
+  const selection = { ...options, runtimeClass, defaultRuntimeClass, rules };
   const selected = selectPods(sources, selection, problems.report);
   // After another problem, the rule's pod may be one that could not be read.
   for (const { path, position, confidential } of problems.isEmpty ? selected.unused : []) {

@@ -1,9 +1,21 @@
 /** The options of `witan install`, for commander. */
 import type { Command } from 'commander';
 import { KUBERNETES_MINOR, STORAGE } from '@witan/kubernetes/settings';
+import type { CommandContext } from '../context.ts';
+import { wrongOption } from '../errors.ts';
 import { finish, type JsonOption, list, type RunCommand } from '../options.ts';
 import type { SimulatedTee } from '../run.ts';
-import type { InstallOptions } from './install.ts';
+import type { ApplyOptions } from './apply.ts';
+
+const ONLY_WITH_APPLY = ['owner-key', 'timeout'];
+const NOT_WITH_APPLY = [
+  'helm',
+  'kustomize',
+  'upgrade-from',
+  'upgrade-done',
+  'reference-values',
+  'simulated-keys',
+];
 
 /** Adds the command. In one piece: a list of options. */
 export function addInstall(
@@ -13,7 +25,17 @@ export function addInstall(
 ): void {
   const command = program
     .command('install')
-    .description('generate the Kubernetes objects of a Coordinator cluster');
+    .description('install a cluster of Coordinators on Kubernetes, or print its objects')
+    .option(
+      '--apply',
+      'apply the objects, create an owner key and a context, set the first manifest, and verify',
+    )
+    .option(
+      '--owner-key <file>',
+      'with --apply: private key of an owner, instead of a new one (repeatable)',
+      list,
+    )
+    .option('--timeout <seconds>', 'with --apply: timeout of each step (default: 300)');
   withPlacement(withHardware(command))
     .option(
       '--owner <file>',
@@ -59,12 +81,30 @@ export function addInstall(
       '--simulated-keys <file>',
       'keys of the simulated TEE (default: next to the reference values)',
     );
-  finish(command, 'witan install --simulated | kubectl apply -f -').action(
-    (options: InstallOptions & JsonOption) =>
-      run(options, async (context) =>
-        (await import('./install.ts')).install(context, options, simulatedTee),
-      ),
+  finish(command, 'witan install --simulated --apply').action(
+    (options: ApplyOptions & JsonOption) =>
+      run(options, (context) => start(context, command, options, simulatedTee)),
   );
+}
+
+async function start(
+  context: CommandContext,
+  command: Command,
+  options: ApplyOptions,
+  simulatedTee: SimulatedTee | undefined,
+): Promise<void> {
+  const isApplied = options.apply === true;
+  const wrong = command.options.find(
+    (option) =>
+      (isApplied ? NOT_WITH_APPLY : ONLY_WITH_APPLY).includes(option.name()) &&
+      command.getOptionValueSource(option.attributeName()) === 'cli',
+  );
+  if (wrong !== undefined) {
+    const [expected, found] = isApplied ? ['no --apply', 'both'] : ['--apply', 'nothing'];
+    throw wrongOption({ option: `--${wrong.name()}`, expected, found });
+  }
+  if (isApplied) await (await import('./apply.ts')).installAndApply(context, options, simulatedTee);
+  else await (await import('./install.ts')).install(context, options, simulatedTee);
 }
 
 /** Adds the options that say where the Coordinators run. */

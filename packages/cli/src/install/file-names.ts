@@ -1,5 +1,8 @@
 /** Default names of the files that an installation writes. */
 
+/** The Coordinators' reference values. */
+export const REFERENCE_VALUES = 'witan-reference-values.json';
+
 /** Keys of simulated hardware. */
 export const SIMULATED_KEYS = 'witan-simulated-tee.json';
 

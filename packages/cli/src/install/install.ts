@@ -207,7 +207,8 @@ export async function writeObjects(
     await writeFiles(helm, helmChart(made.settings, VERSION));
     // Helm takes a bare name for a chart in a repository.
     const chart = shellWord(isAbsolute(helm) || helm.startsWith('.') ? helm : `./${helm}`);
-    const apply = `helm upgrade --install ${name} ${chart} --namespace ${namespace}`;
+    const place = `--namespace ${namespace} --create-namespace`;
+    const apply = `helm upgrade --install ${name} ${chart} ${place}`;
     return { apply, fields: { chart: helm }, text: `${apply}\n` };
   }
   if (kustomize !== undefined) {
@@ -252,7 +253,7 @@ export interface PreparedInstallation {
  * New Coordinators must trust the running ones. If those have the same configuration and guest
  * image, the command is a rerun and nothing changes.
  */
-function installOver(
+export function installOver(
   inUse: Installed | undefined,
   images: MeasuredImages,
   settings: InstallSettings,
@@ -267,7 +268,8 @@ function installOver(
   return isDeepStrictEqual(inUse.newest, coordinators) ? again : over(inUse.newest);
 }
 
-function teeOf(options: InstallOptions, simulatedTee: SimulatedTee | undefined): InstallTee {
+/** @throws CliError CLI_USAGE */
+export function teeOf(options: InstallOptions, simulatedTee: SimulatedTee | undefined): InstallTee {
   const { simulated, tee } = options;
   if (simulated === true && tee === undefined) {
     if (simulatedTee !== undefined) return 'simulated';

@@ -20,15 +20,20 @@ export async function readSimulatedKeys(path: string): Promise<SecretFiles | und
 
 /** Writes the file, readable only by its owner. @throws CliError CLI_FILE_NOT_WRITTEN */
 export async function writeSimulatedKeys(path: string, files: SecretFiles): Promise<void> {
+  const secret = simulatedSecretOf(files);
+  await writeOutput({ path, content: `${JSON.stringify(secret, null, 2)}\n`, mode: 0o600 });
+}
+
+/** The Secret that simulated pods mount. */
+export function simulatedSecretOf(files: SecretFiles, namespace?: string): object {
   const data = Object.entries(files).map(([name, text]) => [name, toBase64(utf8(text))]);
-  const secret = {
+  return {
     apiVersion: 'v1',
     kind: 'Secret',
-    metadata: { name: SIMULATED_SECRET },
+    metadata: { name: SIMULATED_SECRET, namespace },
     type: 'Opaque',
     data: Object.fromEntries(data) as SecretFiles,
   };
-  await writeOutput({ path, content: `${JSON.stringify(secret, null, 2)}\n`, mode: 0o600 });
 }
 
 function filesIn(bytes: Uint8Array, path: string): SecretFiles {

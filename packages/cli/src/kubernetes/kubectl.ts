@@ -14,12 +14,12 @@ const LOGIN_TIMEOUT_MS = 300_000;
 const PROMPT_INTERVAL_MS = 2_000;
 
 /**
- * Execs kubectl and leaves a subshell that kills it when standard input closes, which happens even
+ * Execs a program and leaves a subshell that kills it when standard input closes, which happens even
  * if this process is killed.
  */
 const UNTIL_INPUT_ENDS = `exec 3<&0 </dev/null
 { read -r _ <&3; kill $$; } >/dev/null 2>&1 &
-exec kubectl "$@" 3<&-`;
+exec "$@" 3<&-`;
 
 /**
  * Starts a long-running kubectl. It exits when its standard input closes or, on Windows, together
@@ -30,12 +30,22 @@ export function startKubectl(
   argv: readonly string[],
   platform: NodeJS.Platform = process.platform,
 ): ChildProcess {
+  return startGuarded(env, 'kubectl', argv, platform);
+}
+
+/** The same for any program. Without it, the child exits with code 127 or reports an error. */
+export function startGuarded(
+  env: Environment,
+  program: string,
+  argv: readonly string[],
+  platform: NodeJS.Platform = process.platform,
+): ChildProcess {
   if (platform === 'win32') {
-    const child = spawn('kubectl', argv, { env, stdio: 'pipe' });
+    const child = spawn(program, argv, { env, stdio: 'pipe' });
     child.stdin.once('finish', () => child.kill());
     return child;
   }
-  return spawn('/bin/sh', ['-c', UNTIL_INPUT_ENDS, 'sh', ...argv], { env, stdio: 'pipe' });
+  return spawn('/bin/sh', ['-c', UNTIL_INPUT_ENDS, 'sh', program, ...argv], { env, stdio: 'pipe' });
 }
 
 /** Options for running kubectl. */

@@ -63,6 +63,7 @@ export class KubernetesPods {
   readonly #forwarders = new Map<string, Promise<Forwarder>>();
   /** Installations whose runtime has a port-forward. */
   readonly #direct = new Set<string>();
+  readonly #resolved = new Map<string, string>();
   readonly #told = new Set<string>();
   #installations: Promise<readonly string[]> | undefined;
   #isClosed = false;
@@ -90,12 +91,25 @@ export class KubernetesPods {
     for (const one of namespaces) {
       const pods = await this.#listPods(['--namespace', one], selector, POD_FIELDS);
       if (pods.length > 0) {
+        if (namespace === undefined) this.#resolved.set(given, `kubernetes:${one}/${name}`);
         return pods.map((line) => this.#endpointOf(line, { namespace: one, name }));
       }
     }
     const { kubeContext } = this;
     const fields = { namespace: namespaces.join(', '), name, ...(kubeContext && { kubeContext }) };
     throw new CliError('CLI_NO_PODS', { fields });
+  }
+
+  /** The full form of an endpoint that has been expanded; any other is returned unchanged. */
+  resolved(given: string): string {
+    return this.#resolved.get(given) ?? given;
+  }
+
+  /** Resolves when the tunnels that are starting have started or failed; undefined without any. */
+  tunnelsOpened(): Promise<unknown> | undefined {
+    const addresses = [...this.#forwards.values()].map(({ address }) => address);
+    const all = [...addresses, ...this.#forwarders.values()];
+    return all.length === 0 ? undefined : Promise.allSettled(all);
   }
 
   #options(): KubectlOptions {

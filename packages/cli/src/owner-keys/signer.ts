@@ -18,11 +18,22 @@ export interface Signer {
   readonly sign: (header: ApprovalHeader, content: Uint8Array) => Promise<Uint8Array>;
 }
 
+/** By command, so that one that signs several changes asks for each passphrase once. */
+const opened = new WeakMap<object, Map<string, Signer>>();
+
 /**
  * @param source a path, or the name of a key in a token (RFC 7512)
  * @throws CliError CLI_FILE_UNREADABLE, CLI_KEY_LOCKED, CLI_TOKEN_FAILED, CLI_USAGE; KeysError
  */
 export async function openSigner(context: CommandContext, source: string): Promise<Signer> {
+  const known = opened.get(context.heldTo) ?? new Map<string, Signer>();
+  opened.set(context.heldTo, known);
+  const signer = known.get(source) ?? (await open(context, source));
+  known.set(source, signer);
+  return signer;
+}
+
+async function open(context: CommandContext, source: string): Promise<Signer> {
   if (isTokenUri(source)) return await tokenSigner(context, source);
   const key = await readKeyFile(context, source, loadApprovalKey);
   return {

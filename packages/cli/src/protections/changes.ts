@@ -143,6 +143,23 @@ export function containersOf({
   });
 }
 
+/** The same changes, each listed once with all subjects that have it. */
+export function regrouped(sets: readonly ChangeSet[]): readonly ChangeSet[] {
+  const pairs = sets.flatMap(({ subjects, changes }) =>
+    changes.map((change) => ({ subjects, change })),
+  );
+  const single = [...Map.groupBy(pairs, ({ change }) => JSON.stringify(change)).values()].map(
+    (same) => ({
+      subjects: [...new Set(same.flatMap(({ subjects }) => subjects))],
+      changes: same.slice(0, 1).map(({ change }) => change),
+    }),
+  );
+  return [...Map.groupBy(single, ({ subjects }) => subjects.join()).values()].map((same) => ({
+    subjects: same[0]?.subjects ?? [],
+    changes: same.flatMap(({ changes }) => changes),
+  }));
+}
+
 /** For people; empty where nothing changes. Names are the proposer's, and cannot forge a line. */
 export function describeChangeSets(sets: readonly ChangeSet[]): string {
   const signs = { added: '+', removed: '-', unknown: '?' } as const;

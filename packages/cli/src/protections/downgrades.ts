@@ -68,9 +68,21 @@ export function loosenedBy(before: Guests, after: Guests): readonly string[] {
       .flatMap((entry) => loosenedFrom(formers.get(subject) ?? ofWorkloads, entry))
       .map((text) => ({ subject, text })),
   );
-  return [...Map.groupBy(found, ({ text }) => text)].map(
+  return [...Map.groupBy([...found, ...widenedCalls(before, after)], ({ text }) => text)].map(
     ([text, same]) => `${[...new Set(same.map((one) => one.subject))].join(', ')}: ${text}`,
   );
+}
+
+/** `witan calls tighten` holds for an application, so also for its new workloads. */
+function widenedCalls(before: Guests, after: Guests): { subject: string; text: string }[] {
+  const tightened = new Set(
+    [...(before.mesh?.workloads.values() ?? [])]
+      .filter(({ applicationCalls }) => applicationCalls === 'listed')
+      .map(({ application }) => application),
+  );
+  return [...(after.mesh?.workloads.values() ?? [])]
+    .filter((one) => tightened.has(one.application) && one.applicationCalls !== 'listed')
+    .map(({ name }) => ({ subject: name, text: 'the rules of witan calls tighten are dropped' }));
 }
 
 function loosenedFrom(formers: readonly ReferenceValues[], entry: ReferenceValues): string[] {

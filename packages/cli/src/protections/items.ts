@@ -161,6 +161,11 @@ export const WORKLOAD_ITEMS: Items<Initdata> = {
       return when(names.length > 0, 'host', `container ${name}: ${text}: ${names.join(', ')}`);
     }),
   files: hostInputs('files', 'host', 'the host supplies the files at'),
+  'checked-files': hostInputs(
+    'checked-file',
+    'host',
+    'the host can try to outrun the check of the files',
+  ),
   devices: (initdata) => [
     ...hostInputs('device', 'host', 'the host can read and change the block device')(initdata),
     ...hostInputs('device-path', 'host', 'the host can read and change the devices at')(initdata),

@@ -10,14 +10,17 @@ import { missingFor, when, type Statement } from './items.ts';
 /** A call that a manifest allows, or that an update no longer allows. */
 export interface MeshCall {
   readonly from: string;
-  /** `SERVICE.NAMESPACE:PORT`, or `*:PORT` for any pod address. */
+  /** `SERVICE.NAMESPACE:PORT`, `*:PORT` for any pod address, or `*:*` for any port too. */
   readonly name: string;
   /** `WORKLOAD:PORT` of each workload that can answer. */
   readonly to: readonly string[];
+  /** Set if only the member with this ordinal can answer. */
+  readonly ordinal?: number;
   readonly change: 'none' | 'added' | 'removed';
 }
 
 const SIGNS = { none: ' ', added: '+', removed: '-' } as const;
+const ANY_PORT = '*:*';
 const OUTSIDE = '(outside the mesh)';
 const IN_MESH: Statement = [
   'ok',
@@ -31,11 +34,33 @@ const NOT_ENFORCED: Statement = [
 /** The calls of a manifest. */
 export function callsOf(mesh: Mesh | undefined): readonly MeshCall[] {
   if (mesh === undefined) return [];
-  return [...mesh.workloads.values()].flatMap(({ name: from, calls, callsPods }) =>
+  const listed = [...mesh.workloads.values()].flatMap(({ name: from, calls, callsPods }) =>
     [
-      ...calls.map((call) => [endpointText(call), targetsOfCall(mesh, call)] as const),
-      ...callsPods.map((call) => [`*:${call.port}`, [call]] as const),
-    ].map(([name, to]): MeshCall => ({ from, name, to: to.map(endpointText), change: 'none' })),
+      ...calls.map((call) => {
+        const { ordinal } = mesh.services.get(call.name) ?? {};
+        const to = targetsOfCall(mesh, call);
+        return { name: endpointText(call), to, ...(ordinal !== undefined && { ordinal }) };
+      }),
+      ...callsPods.map((call) => ({ name: `*:${call.port}`, to: [call] })),
+    ].map((one): MeshCall => ({ from, ...one, to: one.to.map(endpointText), change: 'none' })),
+  );
+  const open = [...openApplications(mesh)].map(([from, names]): MeshCall => ({
+    from,
+    name: ANY_PORT,
+    to: names.map((name) => `${name}:*`),
+    change: 'none',
+  }));
+  return [...open, ...listed];
+}
+
+/** The workloads that may call each other at any port, by a description of their application. */
+function openApplications({ workloads }: Mesh): ReadonlyMap<string, readonly string[]> {
+  const open = [...workloads.values()].filter(({ applicationCalls }) => applicationCalls === 'any');
+  const groups = Map.groupBy(open, ({ application }) =>
+    application === undefined ? 'the unnamed application' : `application ${application}`,
+  );
+  return new Map(
+    [...groups].map(([title, all]) => [title, all.map(({ name }) => name).toSorted()]),
   );
 }
 
@@ -63,14 +88,19 @@ export function describeCalls(calls: readonly MeshCall[]): string {
   return `Calls in the mesh (all others are denied)\n${lines.join('')}`;
 }
 
-function callText({ from, name, to }: MeshCall): string {
-  return `${from} may call ${name}, served by ${to.join(', ')}`;
+function callText({ from, name, to, ordinal }: MeshCall): string {
+  if (name === ANY_PORT) {
+    const workloads = to.map((one) => one.slice(0, -':*'.length)).join(', ');
+    return `in ${from}, these may call each other at any port: ${workloads}`;
+  }
+  const member = ordinal === undefined ? '' : ` (only ordinal ${ordinal})`;
+  return `${from} may call ${name}, served by ${to.join(', ')}${member}`;
 }
 
 /** Every way in or out of a workload's pods that is not mutual TLS between attested pods. */
 export function exceptionsOf(workload: MeshWorkload | undefined): readonly Statement[] {
   if (workload === undefined) return [];
-  const { ingress, egress, udpIn, udpOut, metrics, evidence } = workload;
+  const { ingress, egress, udpIn, udpOut, udpNames, metrics, evidence } = workload;
   return [
     ...ingress.map(({ port, mode }) =>
       mode === 'tls'
@@ -82,6 +112,7 @@ export function exceptionsOf(workload: MeshWorkload | undefined): readonly State
     ),
     ...udpIn.map((port) => `anyone can send unprotected UDP to port ${port}`),
     ...udpOut.map((port) => `may send unprotected UDP to port ${port} of any address`),
+    ...udpNames.map((name) => `may look up ${name} at the host, to send it unprotected UDP`),
     ...(metrics ? ["anyone can read the proxy's metrics, which name its peers"] : []),
     ...(evidence ? ['application containers can request evidence of the pod on port 8006'] : []),
   ].map((text) => ['host', text]);
@@ -130,7 +161,11 @@ function probeText(probe: unknown): string {
 /** One edge for each pair of workloads, and for each exception that leads in or out. */
 export function graphOf(mesh: Mesh | undefined): readonly GraphEdge[] {
   if (mesh === undefined) return [];
-  return [...mesh.workloads.values()].flatMap((workload) => {
+  // A node for the application avoids an edge for every pair of its workloads.
+  const open = [...openApplications(mesh)].flatMap(([title, names]) =>
+    names.map((from) => ({ from, to: `(all of ${title})`, isException: false })),
+  );
+  const listed = [...mesh.workloads.values()].flatMap((workload) => {
     const { name, calls, callsPods, ingress, egress, udpIn, udpOut } = workload;
     const targets = [...calls.flatMap((call) => targetsOfCall(mesh, call)), ...callsPods];
     const outside = [...egress.map(endpointText), ...udpOut.map((port) => `UDP port ${port}`)];
@@ -145,4 +180,5 @@ export function graphOf(mesh: Mesh | undefined): readonly GraphEdge[] {
       ...outside.map((to) => ({ from: name, to, isException: true })),
     ];
   });
+  return [...open, ...listed];
 }

@@ -3,48 +3,29 @@
  * terminal, in JSON and in the HTML report. The items are in items.ts and platform-items.ts.
  */
 import type { ReferenceValues } from '@witan/attestation';
-import { printable } from '@witan/core';
 import type { CommandContext } from '../context.ts';
-import type { Output } from '../printer.ts';
+import type { Output, Printer } from '../printer.ts';
 import { isRealHardware } from '../weak-values.ts';
-import { changesOf, describeChangeSets, type ChangeSet } from './changes.ts';
+import { changesOf } from './changes.ts';
+import { describeReview, summarizeReview } from './describe.ts';
 import { configurationOf, type Documents, type Initdata } from './documents.ts';
 import { formerOwnersOf } from './former-owners.ts';
 import { COORDINATOR_ITEMS, WORKLOAD_ITEMS, type Items, type Level } from './items.ts';
+import { kindOf } from './kinds.ts';
 import { LAUNCH_ITEMS, launchesOf } from './launches.ts';
-import { callsOf, changedCalls, describeCalls, exceptionsOf, membershipOf } from './mesh.ts';
-import type { MeshCall } from './mesh.ts';
+import type { Protection, Review } from './list.ts';
+import { callsOf, changedCalls, exceptionsOf, membershipOf } from './mesh.ts';
 import { PLATFORM_ITEMS } from './platform-items.ts';
 import { adviceOn } from './retired.ts';
 import { SECRET_ITEMS, TOKEN_ITEMS } from './secret-items.ts';
 import { COORDINATORS, labelOf, subjectsOf, type Guests } from './subjects.ts';
 import { adviceOnVolumes, VOLUME_ITEMS, volumeUseOf } from './volume-items.ts';
 
-/** One line of the list. */
-export interface Protection {
-  readonly id: string;
-  readonly level: Level;
-  readonly text: string;
-  /** `Coordinators` or workloads; with `@DIGEST` where it holds for only some of their initdata. */
-  readonly subjects: readonly string[];
-  /** Whether the manifest in force does not have it. */
-  readonly isNew: boolean;
-}
-
-/** What a manifest protects, and what it changes. */
-export interface Review {
-  readonly items: readonly Protection[];
-  readonly changes: readonly ChangeSet[];
-  readonly calls: readonly MeshCall[];
-  readonly advice: readonly string[];
-}
+export { describeReview, type Protection, type Review };
 
 type Finding = Pick<Protection, 'id' | 'level' | 'text'>;
 
-/** Of an item that is neither missing nor new; JSON has all of them. */
-const SUBJECTS_SHOWN = 20;
 const LEVELS: readonly Level[] = ['missing', 'host', 'ok'];
-const SIGNS: Readonly<Record<Level, string>> = { missing: 'MISSING', host: 'host', ok: 'ok' };
 
 const UNKNOWN_INITDATA: Finding = {
   id: 'initdata',
@@ -77,6 +58,7 @@ export function reviewOfUpdate(
     changes: changesOf(before, after, documents),
     calls: changedCalls(before?.mesh, after.mesh),
     advice: [...adviceOn(before, after), ...adviceOnVolumes(before, after)],
+    proposal: before === undefined ? 'first' : 'update',
   };
 }
 
@@ -190,33 +172,14 @@ export function qualificationOf(review: Review): string {
   return length === 0 ? '' : `, with ${length} protection${length === 1 ? '' : 's'} missing`;
 }
 
-/** Level, subjects and text of each item. Names are the proposer's, and cannot forge a line. */
-export function rowsOf({ items }: Review): readonly (readonly [string, string, string])[] {
-  return items.map(({ level, subjects, text, isNew }) => [
-    SIGNS[level],
-    level === 'missing' || isNew ? subjects.join(', ') : someOf(subjects),
-    printable(`${isNew ? '(new) ' : ''}${text}`),
-  ]);
-}
-
-function someOf(subjects: readonly string[]): string {
-  const more = subjects.length - SUBJECTS_SHOWN;
-  return `${subjects.slice(0, SUBJECTS_SHOWN).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
-}
-
-/** For the terminal. */
-export function describeReview(review: Review): string {
-  const lines = rowsOf(review).map(([sign, who, text]) => `  ${sign.padEnd(7)}  ${who}: ${text}\n`);
-  const advice = review.advice.map((line) => `${line}\n`).join('');
-  const above = describeChangeSets(review.changes) + describeCalls(review.calls);
-  return `${above}Protections\n${lines.join('')}${advice}`;
-}
-
 /** The member `protections` of a command's JSON. */
 export function reviewToJson(review: Review): Output['Protections'] {
   return {
     missing: missingIn(review).length,
-    items: review.items.map((item) => ({ ...item })),
+    items: review.items.map((item) => {
+      const { severity, remedy } = kindOf(item);
+      return { ...item, severity, remedy };
+    }),
     changes: review.changes.flatMap(({ subjects, changes }) =>
       changes.map((change) => ({ subjects, ...change })),
     ),
@@ -225,13 +188,18 @@ export function reviewToJson(review: Review): Output['Protections'] {
   };
 }
 
+/** The short form, unless the user asked for everything. */
+export function reviewText({ isVerbose }: Printer, review: Review): string {
+  return isVerbose ? describeReview(review) : summarizeReview(review);
+}
+
 /**
  * Prints the list on standard error, before anything is signed.
  *
  * @returns a context whose result has the list, followed by a warning if anything is missing
  */
 export function showReview(context: CommandContext, review: Review): CommandContext {
-  context.printer.note(describeReview(review));
+  context.printer.note(reviewText(context.printer, review));
   return withReview(context, review);
 }
 

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import {
   finish,
   INITDATA,
+  VERBOSE,
   type JsonOption,
   list,
   type RunCommand,
@@ -32,6 +33,7 @@ export function addRecover(program: Command, run: RunCommand): void {
         list,
       )
       .option(...INITDATA)
+      .option(...VERBOSE)
       .option('--no-floor', "do not send this machine's floor")
       .option(
         '--accept-missing <slot...>',

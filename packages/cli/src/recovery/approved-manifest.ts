@@ -11,6 +11,7 @@ import {
   type Approval,
   type ValidatedManifest,
 } from '@witan/manifest';
+import { refuseDropping } from '../applications/merge.ts';
 import { describeDiff } from '../approvals/changes.ts';
 import { secondsOf, signAs } from '../approvals/signing.ts';
 import type { CommandContext } from '../context.ts';
@@ -60,6 +61,7 @@ export async function approvedManifest(
   state: RecoveredState,
   keys: readonly string[],
 ): Promise<ShareSubmission['nextManifest']> {
+  if (state.manifest !== undefined) refuseDropping(state.manifest, manifest);
   const previousTransition = state.transitionHash;
   const content = approvalBytes({ clusterId, previousTransition, manifestDigest: manifest.digest });
   const approvals: Approval[] = [];

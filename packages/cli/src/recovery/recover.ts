@@ -12,6 +12,7 @@ import {
 import { describeError, type ClusterId } from '@witan/core';
 import { encodeShare, type RecoveryShare } from '@witan/keys';
 import { FLOOR_KEEPER_GIVEN_UP, isLossName } from '@witan/manifest';
+import { readManifestFile } from '../applications/file.ts';
 import type { ValidatedManifest } from '@witan/manifest';
 import { unknownSlot } from '../commands/cluster.ts';
 import { trusted, type TrustOptions } from '../commands/trust.ts';
@@ -19,7 +20,6 @@ import {
   connect,
   expectationsOf,
   parseStored,
-  readManifest,
   storeOf,
   timeoutMsOf,
   type CommandContext,
@@ -185,12 +185,13 @@ async function planOf(
     throw new CliError('CLI_USAGE', 'the share belongs to another cluster', { fields });
   }
   const pinned = await storeOf(context, options).load(clusterId);
-  const manifest =
-    options.manifest === undefined
-      ? pinned === undefined
-        ? undefined
-        : parseStored(pinned.manifest)
-      : await readManifest(options.manifest);
+  const file =
+    options.manifest === undefined ? undefined : await readManifestFile(options.manifest);
+  if (file?.application !== undefined && options.ownerKey !== undefined) {
+    const expected = 'a whole manifest, because a sealed cluster cannot merge an application';
+    throw wrongOption({ option: '--manifest', expected, found: `application ${file.application}` });
+  }
+  const manifest = file?.manifest ?? (pinned && parseStored(pinned.manifest));
   if (manifest === undefined) {
     const message = 'no trusted manifest is available; pass --manifest FILE';
     throw new CliError('CLI_NOTHING_TO_TRUST', message);

@@ -11,7 +11,8 @@ import {
 } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
 import { CliError, missingOption, wrongOption } from '../errors.ts';
-import { exists, readInput, readStream, readText, writeOutput } from '../files.ts';
+import { exists, readInput, readText, writeOutput } from '../files.ts';
+import { requireUnusedInput } from '../stdio/streams.ts';
 
 /** Where the values come from. */
 export interface ValueOptions {
@@ -21,6 +22,8 @@ export interface ValueOptions {
   readonly file?: readonly string[];
   /** The configuration file of `witan generate`, which marks Secrets as held. */
   readonly config?: string;
+  /** Holds the same Secrets as this option of `witan generate`. */
+  readonly holdSecrets?: boolean;
   readonly namespace?: string;
   /** The salt that owners who approve separately share. */
   readonly saltFile?: string;
@@ -60,7 +63,7 @@ export async function readValues(
     throw wrongOption({ option: '--file', expected: 'no --from-file', found: 'both' });
   }
   const { readKubernetesValues } = await import('./kubernetes-values.ts');
-  const values = await readKubernetesValues(file, options, wanted);
+  const values = await readKubernetesValues(file, options, wanted, context.printer);
   checkLimits(values);
   return values;
 }
@@ -71,10 +74,9 @@ async function readValue(
   path: string | undefined,
 ): Promise<Uint8Array> {
   let value: Uint8Array;
-  if (path !== undefined && path !== '-') {
-    value = await readInput(path, WHAT, IMPORTED_VALUE_BYTES_MAX);
-  } else if (askSecret === undefined) {
-    value = await readStream(process.stdin, 'standard input', WHAT, IMPORTED_VALUE_BYTES_MAX);
+  if (path === undefined) requireUnusedInput('--from-file');
+  if (askSecret === undefined || (path !== undefined && path !== '-')) {
+    value = await readInput(path ?? '-', WHAT, IMPORTED_VALUE_BYTES_MAX);
   } else {
     const typed = await askSecret(`Value of ${name}: `);
     if (typed !== (await askSecret('Repeat the value: '))) {
@@ -87,9 +89,8 @@ async function readValue(
     const message = 'the value is empty, so nothing was sent; check the file or pipe';
     throw new CliError('CLI_USAGE', message, { fields: { name } });
   }
-  if (value.indexOf(0x0a) === value.byteLength - 1) {
-    printer.note('The value ends with a newline, which is stored as part of it.\n');
-  }
+  const { checkSingleValue } = await import('./value-checks.ts');
+  for (const note of checkSingleValue(name, value)) printer.note(note);
   return value;
 }
 

@@ -8,6 +8,7 @@ import {
 } from '@witan/client';
 import { epoch, fromUtf8, slotName, utf8 } from '@witan/core';
 import { approvalRule, type ValidatedManifest } from '@witan/manifest';
+import { storeManifest } from '../applications/history.ts';
 import { manifestChange, slotChange, type Change } from '../approvals/change.ts';
 import { sendEach } from '../approvals/one-by-one.ts';
 import { secondsOf } from '../approvals/signing.ts';
@@ -68,19 +69,26 @@ export class Owners {
   }
 
   /** Each call finds the pods again, because the previous step may have replaced them. */
-  async withCluster<Value>(use: (state: ClusterState) => Promise<Value>): Promise<Value> {
+  async withNewTunnels<Value>(use: (context: CommandContext) => Promise<Value>): Promise<Value> {
     const { env, signal, printer } = this.#context;
     const kubernetes = new KubernetesPods(env, signal, (text) => printer.note(text));
-    let client: Client | undefined;
+    kubernetes.kubeContext = this.#context.kubernetes.kubeContext;
+    const clients: Client[] = [];
     try {
-      ({ client } = await trusted({ ...this.#context, kubernetes, clients: [] }, this.#options));
+      return await use({ ...this.#context, kubernetes, clients });
+    } finally {
+      for (const client of clients) client.close();
+      kubernetes.close();
+    }
+  }
+
+  withCluster<Value>(use: (state: ClusterState) => Promise<Value>): Promise<Value> {
+    return this.withNewTunnels(async (context) => {
+      const { client } = await trusted(context, this.#options);
       const deployment = await client.getDeployment();
       if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
       return await use({ client, deployment, members: await client.getMembers() });
-    } finally {
-      client?.close();
-      kubernetes.close();
-    }
+    });
   }
 
   /** Opens the keys once. @throws CliError CLI_KEY_NOT_AN_OWNER; KeysError */
@@ -112,6 +120,7 @@ export class Owners {
     const path = join(this.#options.out, 'proposed-manifest.json');
     await writeOutput({ path, content: next.bytes });
     this.review(state, next, documents);
+    for (const one of [manifest, next]) await storeManifest(this.#context, this.#options, one);
     const change = manifestChange({ clusterId, previousTransition }, next, manifest);
     await this.#approve(state, change, `witan approve --manifest ${shellWord(path)} --key KEY`);
   }

@@ -10,9 +10,12 @@ import { clip, printable } from '@witan/core';
 import { objectsOf, readSources } from '@witan/kubernetes';
 import { slotsOf } from '@witan/kubernetes/settings';
 import type { ValidatedManifest } from '@witan/manifest';
+import { verify } from '../commands/verify.ts';
 import { timeoutMsOf, type CommandContext } from '../context.ts';
 import { initdataOf } from '../deploy/objects.ts';
-import { Steps, type RunWitan } from '../deploy/steps.ts';
+import { fetchSimulatedKeys } from '../deploy/namespaces.ts';
+import { resultOf } from '../deploy/results.ts';
+import { Steps } from '../deploy/steps.ts';
 import { missingOption, wrongOption } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
 import { DEPLOY_DIRECTORY } from '../install/file-names.ts';
@@ -32,6 +35,8 @@ import {
 import { loosenedBy, refuseDowngrades } from '../protections/downgrades.ts';
 import { readReferenceValues } from '../reference-values-file.ts';
 import type { SimulatedTee } from '../run.ts';
+import { fetchValues, publishValues } from '../workspace/published.ts';
+import { clusterOptionsIn, openWorkspace, type Workspace } from '../workspace/workspace.ts';
 import { requireHealthy, slotsDown, workloadsAtRisk } from './checks.ts';
 import { blocked, countUpdated, readLive, waitForRollout, type Live, type Named } from './live.ts';
 import {
@@ -59,10 +64,9 @@ export interface UpgradeOptions extends InstallOptions, OwnerOptions {
   readonly allowDowngrade?: boolean;
 }
 
-interface Dependencies {
-  readonly runWitan: RunWitan;
-  readonly simulatedTee: SimulatedTee | undefined;
-}
+/** The options before the workspace has supplied its defaults. */
+export type GivenOptions = Omit<UpgradeOptions, 'referenceValues' | 'out'> &
+  Partial<Pick<UpgradeOptions, 'referenceValues' | 'out'>>;
 
 /** A change that is under way. */
 interface Job {
@@ -82,33 +86,29 @@ interface Step {
   readonly run: (job: Job) => Promise<void>;
 }
 
-/** Where `witan deploy` writes the pods' initdata by default. */
-const DEPLOYED = join(DEPLOY_DIRECTORY, 'made');
 const POLL_INTERVAL_MS = 250;
 
 /** @throws CliError CLI_UPGRADE_WAITING, CLI_UPGRADE_BLOCKED, and those of the steps */
 export async function upgrade(
   context: CommandContext,
-  given: UpgradeOptions,
-  { runWitan, simulatedTee }: Dependencies,
+  given: GivenOptions,
+  simulatedTee: SimulatedTee | undefined,
 ): Promise<void> {
   const { printer } = context;
   if (given.replicas !== undefined && !['3', '5', '7'].includes(given.replicas)) {
     throw wrongOption({ option: 'replicas', expected: '3, 5 or 7', found: given.replicas });
   }
-  const steps = new Steps(context, timeoutMsOf(given), runWitan);
-  const values = await readReferenceValues(given.referenceValues);
-  const installed = await readInstalled(given.referenceValues);
-  const named = nameOf(installed.options);
-  const options = { endpoint: [`kubernetes:${named.namespace}/${named.name}`], ...given };
-  const live = await readLive(steps, named);
+  const steps = new Steps(context, timeoutMsOf(given));
+  const workspace = await openWorkspace(steps, given);
+  const options = completed(given, workspace);
+  const values = await readReferenceValues(options.referenceValues);
+  const installed = await readInstalled(options.referenceValues);
+  const live = await readLive(steps, nameOf(installed.options));
+  if (workspace.stored && values.simulated) await fetchSimulatedKeys(steps, workspace);
   const owners = new Owners(context, options);
   const state = await owners.withCluster((own) => Promise.resolve(own));
   const { manifest } = state.deployment;
-  const directories = [
-    ...(options.initdata ?? []),
-    ...((await exists(DEPLOYED)) ? [DEPLOYED] : []),
-  ];
+  const directories = [...(options.initdata ?? []), ...(await deployedIn(workspace))];
   const local = await readDocuments({ manifest: options.referenceValues, initdata: directories });
   const before = {
     values,
@@ -149,11 +149,19 @@ export async function upgrade(
     await step.run(job);
   }
   await forgetReplaced(options.referenceValues);
-  const path = await verify(job, directories);
+  const path = await finish(job, workspace, directories);
   const text =
     `${replicas} Coordinators run ${image}.\n` +
     `The active manifest is in ${path}. Use it for the next witan generate --keep.\n`;
   printer.result<'Upgrade' | 'Scale'>({ ...result, manifest: path }, text);
+}
+
+/** The directories in which `witan deploy` and `witan helm` keep the pods' initdata. */
+async function deployedIn({ stored, directory }: Workspace): Promise<readonly string[]> {
+  const root = stored === undefined ? DEPLOY_DIRECTORY : directory;
+  const paths = [root, join(root, 'made')];
+  const found = await Promise.all(paths.map(exists));
+  return paths.filter((_, at) => found[at]);
 }
 
 /** The initdata of the running and the new Coordinators, and the new launch records. */
@@ -409,24 +417,37 @@ async function waitForMembers(
   }
 }
 
-/** Attests every replica. @returns the path of the active manifest */
-async function verify(
+/** Publishes the new reference values, and attests every replica. @returns the manifest's path */
+async function finish(
   { steps, options, owners }: Job,
+  workspace: Workspace,
   directories: readonly string[],
 ): Promise<string> {
-  const { endpoint = [], configDir, cluster, referenceValues, out } = options;
+  const { referenceValues, out } = options;
   const path = join(out, 'manifest.json');
-  await owners.withCluster(({ deployment }) =>
-    writeOutput({ path, content: deployment.manifest.bytes }),
+  const { clusterId, manifest } = await owners.withCluster(({ deployment }) =>
+    Promise.resolve(deployment),
   );
-  const flags = Object.entries({
-    '--endpoint': endpoint,
-    '--initdata': [dirname(referenceValues), ...directories],
-    '--config-dir': configDir ?? [],
-    '--cluster': cluster ?? [],
-  }).flatMap(([flag, given]) => [given].flat().flatMap((value) => [flag, value]));
-  steps.context.printer.note(await steps.witan(['verify', '--manifest', path, ...flags], false));
+  await writeOutput({ path, content: manifest.bytes });
+  const { installed, stored } = workspace;
+  if (stored !== undefined || (await fetchValues(steps, installed)) !== undefined) {
+    const [signer] = await owners.signers(manifest);
+    if (signer) await publishValues(steps, installed, { path: referenceValues, clusterId, signer });
+  }
+  const initdata = [dirname(referenceValues), ...directories];
+  const trust = { ...clusterOptionsIn(options), manifest: path, initdata };
+  const { text } = await owners.withNewTunnels((context) =>
+    resultOf(context, (inner) => verify(inner, trust)),
+  );
+  steps.context.printer.note(text);
   return path;
+}
+
+/** The options with the files and keys of the workspace as their defaults. */
+function completed(given: GivenOptions, workspace: Workspace): UpgradeOptions {
+  const { referenceValues, directory, cluster, stored } = workspace;
+  const out = given.out ?? (stored ? join(directory, 'upgrade') : 'witan-upgrade');
+  return { ...given, ...cluster, ...(stored && { ownerKey: stored.keys }), referenceValues, out };
 }
 
 function appliesItself({ apply: isWanted, helm, kustomize }: UpgradeOptions): boolean {

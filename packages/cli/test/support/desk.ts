@@ -15,6 +15,8 @@ export class Desk {
   readonly directory: string;
   /** What a witan for development has. */
   simulatedTee: SimulatedTee | undefined;
+  /** Answers questions, as a user at a terminal does. */
+  ask: ((question: string) => Promise<string>) | undefined;
 
   private constructor(directory: string) {
     this.directory = directory;
@@ -54,6 +56,7 @@ export class Desk {
       stderr: (text) => {
         stderr += text;
       },
+      ...(this.ask && { ask: this.ask }),
       ...(extraCommands === undefined ? {} : { extraCommands }),
       ...(this.simulatedTee === undefined ? {} : { simulatedTee: this.simulatedTee }),
     });

@@ -37,7 +37,7 @@ export interface VerifyFacts {
   /** Those with a manifest, in the order of the endpoints. */
   readonly settled: readonly SettledFacts[];
   /** The expected active manifest, if the caller supplied one. */
-  readonly expectedManifest: ValidatedManifest | undefined;
+  readonly expectedManifest: ValidatedManifest | ExpectedPart | undefined;
   /** The manifests of the history that the replicas still retain. */
   readonly manifests: ManifestsOfHistory;
   /** The audit log as the replicas showed it; absent where none showed one. */
@@ -85,4 +85,12 @@ export function settledOf(replicas: readonly ReplicaFacts[]): readonly SettledFa
     if (history === undefined || changes === undefined) return [];
     return deployment.kind === 'settled' ? [{ endpoint, deployment, history, changes }] : [];
   });
+}
+
+/** An expectation about a part of the active manifest, such as one application. */
+export interface ExpectedPart {
+  /** Names the part in the report. */
+  readonly name: string;
+  /** @returns what is not as expected; empty if the manifest matches */
+  readonly differencesFrom: (active: ValidatedManifest) => readonly string[];
 }

@@ -3,7 +3,6 @@
  * runs the checks. One file for each check, under checks/.
  */
 import type { ClusterId } from '@witan/core';
-import type { ValidatedManifest } from '@witan/manifest';
 import type { Anchors } from '../anchors.ts';
 import type { Attempt, Connector } from '../connector.ts';
 import { fetchDeployment } from '../deployment.ts';
@@ -76,7 +75,7 @@ export interface VerifyOutcome {
 export async function verifyReplicas(
   connector: Connector,
   anchors: Anchors,
-  expectedManifest: ValidatedManifest | undefined,
+  expectedManifest: VerifyFacts['expectedManifest'],
   runAt: RunAt,
 ): Promise<VerifyOutcome> {
   const replicas: ReplicaFacts[] = [];

@@ -1,6 +1,6 @@
 /**
  * The attestations that this replica refused most recently. Any client can read the list, so it
- * names the failed checks only. Their expected and found values go to the local log.
+ * names the failed checks and the initdata digest only. Other values go to the local log.
  */
 import type { Clock, UnixMillis } from '@witan/core';
 import type { Metrics } from '@witan/telemetry';
@@ -10,6 +10,8 @@ export interface AttestationRefusal {
   readonly role: 'replica' | 'workload';
   /** The workload whose initdata digest the evidence claims, unverified; empty if there is none. */
   readonly workload: string;
+  /** The initdata digest that a workload's evidence claims, in hex and unverified. */
+  readonly initdataDigest?: string;
   /** Error codes of the failed checks. The first is the reason. */
   readonly checks: readonly string[];
 }
@@ -34,9 +36,9 @@ export class RefusedAttestations {
   }
 
   add(refusal: AttestationRefusal): void {
-    const { role, workload, checks } = refusal;
+    const { role, workload, initdataDigest, checks } = refusal;
     this.#metrics.count('refusals', 1, ['attestation', checks[0] ?? '']);
-    const key = [role, workload, ...checks].join(' ');
+    const key = [role, workload, initdataDigest, ...checks].join(' ');
     const count = (this.#refusals.get(key)?.count ?? 0) + 1;
     this.#refusals.delete(key);
     this.#refusals.set(key, { ...refusal, count, lastMs: this.#clock.now() });

@@ -71,6 +71,8 @@ export interface RulesOptions {
 
 /** Without a match by configuration, this many workloads are tried, to give a useful reason. */
 const WORKLOADS_TRIED = 4;
+const UNLISTED =
+  'no workload has this initdata (see witan doctor); the expected values are of another workload: ';
 /** Number of chips whose certificate chains are cached. Many workloads share a chip. */
 const SNP_CHAINS_MAX = 32;
 /** Evidence is appraised against each candidate entry, and again for each new manifest. */
@@ -127,7 +129,7 @@ export class Rules implements PeerAppraisal {
     return this.#verifier('replica', (evidence, { expectedReportData, spkiDer }) => {
       const presented = { evidence, reportData: expectedReportData };
       const { result, rule } = this.#appraiseReplica(presented, this.#options.manifest());
-      if (result.kind === 'refused') return this.#refuse(result, 'replica');
+      if (result.kind === 'refused') return this.#refuse(result, { role: 'replica', workload: '' });
       this.#remember(spkiDer, presented);
       const claims: PeerClaims = { kind: 'replica', claims: result.claims, rule };
       return { ok: true, claims, validUntilMs: result.validUntil };
@@ -184,7 +186,8 @@ export class Rules implements PeerAppraisal {
       code: 'APPRAISAL_NO_REFERENCE_VALUES',
       refusals: [],
     };
-    const fitting = this.#fitting(manifest, evidence);
+    const digest = toHex(readConfigDigestUnverified(evidence));
+    const fitting = this.#fitting(manifest, `${evidence.kind} ${digest}`);
     const candidates = fitting ?? [...manifest.workloads.values()].slice(0, WORKLOADS_TRIED);
     for (const { name, referenceValues } of candidates) {
       const result = this.#appraise(evidence, expectedReportData, referenceValues);
@@ -192,7 +195,10 @@ export class Rules implements PeerAppraisal {
       else if (refused.refusals.length === 0) refused = result;
     }
     const [first] = accepted;
-    if (first === undefined) return this.#refuse(refused, 'workload', fitting?.[0]?.name);
+    if (first === undefined) {
+      const peer = { workload: fitting?.[0]?.name ?? '', initdataDigest: digest.slice(0, 64) };
+      return this.#refuse(refused, { role: 'workload', ...peer }, fitting ? '' : UNLISTED);
+    }
     const workloads = accepted.map(({ name }) => name);
     const { claims, validUntil } = first.result;
     return {
@@ -227,11 +233,12 @@ export class Rules implements PeerAppraisal {
 
   #refuse(
     result: AppraisalResult & { kind: 'refused' },
-    role: AttestationRefusal['role'],
-    workload: string = '',
+    peer: Omit<AttestationRefusal, 'checks'>,
+    preface: string = '',
   ): Verification<PeerClaims> {
-    this.#options.refused?.add({ role, workload, checks: failedCheckCodes(result) });
-    return { ok: false, code: result.code, detail: describeRefusal(result, this.#crypto) };
+    this.#options.refused?.add({ ...peer, checks: failedCheckCodes(result) });
+    const detail = preface + describeRefusal(result, this.#crypto);
+    return { ok: false, code: result.code, detail };
   }
 
   #remember(spkiDer: Uint8Array, presented: PresentedEvidence): void {
@@ -250,11 +257,10 @@ export class Rules implements PeerAppraisal {
   }
 
   /** Workloads with a matching configuration digest. The others need not be appraised. */
-  #fitting(manifest: ValidatedManifest, evidence: Evidence): readonly Workload[] | undefined {
-    const digest = toHex(readConfigDigestUnverified(evidence));
+  #fitting(manifest: ValidatedManifest, configuration: string): readonly Workload[] | undefined {
     const known = this.#byConfiguration.get(manifest) ?? byConfiguration(manifest);
     this.#byConfiguration.set(manifest, known);
-    return known.get(`${evidence.kind} ${digest}`);
+    return known.get(configuration);
   }
 
   #verifier(

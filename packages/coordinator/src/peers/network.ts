@@ -14,7 +14,8 @@ import {
   type SlotName,
 } from '@witan/core';
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import { PeerService, type LeadRequestSchema } from '@witan/protocol';
+import { CallCopyService, PeerService } from '@witan/protocol';
+import type { CallCursor, CallPage, LeadRequestSchema } from '@witan/protocol';
 import {
   isSameInstance,
   type Answer,
@@ -165,6 +166,14 @@ export class PeerNetwork implements PeerCalls {
   /** Reads another replica's wall clock, which its host controls. */
   async readClock({ slot }: Pick<PeerIdentity, 'slot'>): Promise<number> {
     return await readClock(await this.#line(slot));
+  }
+
+  /** Reads the calls in the mesh that pods have reported to a member. */
+  async copyCalls(member: PeerIdentity, after?: CallCursor): Promise<CallPage | undefined> {
+    const { connection, incarnation } = await this.#line(member.slot);
+    if (incarnation !== member.incarnation) return undefined;
+    const [method, request] = [CallCopyService.method.copyCalls, after ? { after } : {}];
+    return (await connection.unary(method, request, { timeoutMs: GREET_MS })).page;
   }
 
   async recover(

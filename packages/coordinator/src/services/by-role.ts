@@ -1,5 +1,6 @@
 /** Selects the services that a connection may use, by the role of its peer. */
 import type { Role, ServiceRegistration } from '@witan/transport';
+import { callCopyService, callReportService, callService } from '../calls/services.ts';
 import type { PeerClaims } from '../evidence/rules.ts';
 import { approvalService } from './approvals.ts';
 import { auditService } from './audit.ts';
@@ -27,8 +28,14 @@ export function servicesByRole(
       leadService(context),
       stopService(context),
       clockService(context),
+      callCopyService(context),
     ],
-    initializer: [workloadService(context), volumeService(context), tokenService(context)],
+    initializer: [
+      workloadService(context),
+      volumeService(context),
+      tokenService(context),
+      callReportService(context),
+    ],
     client: [
       userService(context),
       auditService(context),
@@ -39,6 +46,7 @@ export function servicesByRole(
       approvalService(context),
       volumeAdminService(context),
       secretService(context),
+      callService(context),
     ],
   };
 }

@@ -6,6 +6,7 @@ import { ReplicaError } from '@witan/replica';
 import type { StateView } from '@witan/state-machine';
 import type { Metrics } from '@witan/telemetry';
 import { networkOf, PublicError, type AttestedPeer } from '@witan/transport';
+import type { CallStore } from '../calls/store.ts';
 import type { PeerClaims, Rules } from '../evidence/rules.ts';
 import type { PeerNetwork } from '../peers/network.ts';
 import type { FloorState } from '../floor/keeping.ts';
@@ -21,6 +22,7 @@ export interface ServiceContext {
   readonly signing: Signing;
   readonly revocationsOf: RevocationsOf;
   readonly trustWatch: TrustWatch;
+  readonly calls: CallStore;
   readonly rules: Rules;
   readonly slot: SlotName;
   readonly network: Pick<PeerNetwork, 'heardFrom' | 'askLeader'>;

@@ -61,7 +61,7 @@ export function rotationService(context: ServiceContext): ServiceRegistration<Pe
       return { record: recordToWire(record), clusterId: clusterIdBytes(cluster) };
     },
 
-    getTokenKeys: () => getTokenKeys(context),
+    getTokenKeys: ({ withRsa }) => getTokenKeys(context, withRsa),
 
     getRevocations: async () => {
       const view = await currentView(context);
@@ -92,16 +92,19 @@ export function rotationService(context: ServiceContext): ServiceRegistration<Pe
 
 async function getTokenKeys(
   context: ServiceContext,
+  withRsa: boolean,
 ): Promise<MessageInitShape<typeof GetTokenKeysResponseSchema>> {
   const view = await currentView(context);
   if (view.manifest === undefined) {
     throw new PublicError('FAILED_PRECONDITION', 'NO_MANIFEST', 'no manifest is set');
   }
   const cluster = clusterOf(context);
+  const keys = tokenKeysOf(cluster);
   return {
     clusterId: clusterIdBytes(cluster),
-    publicKeys: [...tokenKeysOf(cluster).publicKeys],
+    publicKeys: [...keys.publicKeys],
     highWaterMark: context.signing.mark(cluster),
+    rsaPublicKeys: withRsa ? [...(await keys.rsa()).publicKeys] : [],
   };
 }
 

@@ -2,8 +2,15 @@
  * The token service: signs JWT-SVIDs for attested pods. Tokens are not recorded, but each one
  * follows a quorum read, so no replica issues one after a removal was acknowledged (I5).
  */
+import type { KeyObject } from 'node:crypto';
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import { checkAudiences, signJwtSvid, TOKEN_LIFETIME_SECONDS, workloadSpiffeId } from '@witan/keys';
+import {
+  checkAudiences,
+  RSA_TOKEN_LIFETIME_SECONDS,
+  signJwtSvid,
+  TOKEN_LIFETIME_SECONDS,
+  workloadSpiffeId,
+} from '@witan/keys';
 import {
   TokenService,
   type IssueTokenRequest,
@@ -61,14 +68,21 @@ export async function issueToken(
     historyPublicKey: view.historyPublicKey ?? new Uint8Array(0),
     highWaterMark: context.signing.mark(cluster),
   };
-  const token = await signJwtSvid(tokenKeysOf(cluster).signingKey, {
+  const keys = tokenKeysOf(cluster);
+  const contents = {
     spiffeId: workloadSpiffeId(trustDomain(cluster), name),
     audiences: request.audiences,
     issuer: manifest.tokenIssuer,
     now: context.clock.now(),
-    lifetimeSeconds: Math.min(TOKEN_LIFETIME_SECONDS, workload.certificateLifetimeSeconds),
     // As for certificates: the CAs keep their mark when a manifest drops the development roots.
     simulated: isSimulated(manifest) || context.signing.meshCa(cluster)?.simulated === true,
-  });
-  return { token, ...anchors };
+  };
+  const sign = (key: KeyObject, seconds: number): Promise<string> => {
+    const lifetimeSeconds = Math.min(seconds, workload.certificateLifetimeSeconds);
+    return signJwtSvid(key, { ...contents, lifetimeSeconds });
+  };
+  const rsa = request.withRsa ? await keys.rsa() : undefined;
+  const token = await sign(keys.signingKey, TOKEN_LIFETIME_SECONDS);
+  const rsaToken = rsa && (await sign(rsa.signingKey, RSA_TOKEN_LIFETIME_SECONDS));
+  return { token, rsaToken: rsaToken ?? '', ...anchors };
 }

@@ -23,11 +23,13 @@ export function rootLinksOf({ rotations }: StateView): MessageInitShape<typeof R
  * The trust bundle that a workload receives with its certificate chain.
  *
  * @param workload whose mesh rules to include; empty for none
+ * @param meshVersion the newest format of those rules that the pod reads
  */
 export function trustOf(
   context: Pick<ServiceContext, 'revocationsOf' | 'trustWatch'>,
   cluster: Cluster,
   workload: string,
+  meshVersion: number,
 ): MessageInitShape<typeof TrustSchema> {
   const view = cluster.state.machine;
   const { rotations } = view;
@@ -43,6 +45,6 @@ export function trustOf(
     tag: trustTag(view),
     watched: context.trustWatch.hasRoom,
     tokenKeys: [...tokenKeysOf(cluster).publicKeys],
-    mesh: meshExcerpt(view.manifest?.mesh, workload),
+    mesh: meshExcerpt(view.manifest?.mesh, workload, meshVersion),
   };
 }

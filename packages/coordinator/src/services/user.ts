@@ -19,6 +19,7 @@ import type { PeerClaims } from '../evidence/rules.ts';
 import { isSimulated } from '../evidence/simulated.ts';
 import type { Operation } from '../commands/operations.ts';
 import { approvalFromWire } from '../peers/wire.ts';
+import { checkManifest } from './check-manifest.ts';
 import {
   bestMark,
   clusterIdBytes,
@@ -45,6 +46,9 @@ export function userService(context: ServiceContext): ServiceRegistration<PeerCl
   return serviceRegistration<typeof UserService, PeerClaims>(UserService, {
     setManifest: (request, call) =>
       inLargeTurn(request.manifest, call, () => setManifest(context, request)),
+
+    checkManifest: (request, call) =>
+      inLargeTurn(request.manifest, call, () => checkManifest(context, request)),
 
     getDeployment: async () => {
       const view = await currentView(context);

@@ -136,7 +136,7 @@ async function getTrust(
   return {
     rootCertificate: view.rootCertificate ?? new Uint8Array(0),
     meshCaCertificate: view.meshCaCertificate ?? new Uint8Array(0),
-    trust: trustOf(context, cluster, workload),
+    trust: trustOf(context, cluster, workload, request.meshVersion),
     clusterId: clusterIdBytes(cluster),
     historyPublicKey: view.historyPublicKey ?? new Uint8Array(0),
     highWaterMark: context.signing.mark(cluster),
@@ -185,7 +185,7 @@ async function issueCredentials(
     const refusal = refuseInstance(machine, name, instance);
     if (refusal !== undefined) throw volumeRefusal(refusal);
     context.counters.count('certificates_issued');
-    return handOut(context, cluster, workload, record, request.publicKey);
+    return handOut(context, cluster, workload, record, request);
   }
   throw new PublicError('UNAVAILABLE', 'MANIFEST_CHANGING', 'the manifest keeps changing');
 }
@@ -224,7 +224,7 @@ export function handOut(
   cluster: Cluster,
   workload: Workload,
   record: IssuedIdentity,
-  publicKey: Uint8Array,
+  { publicKey, meshVersion }: Pick<IssueCredentialsRequest, 'publicKey' | 'meshVersion'>,
 ): MessageInitShape<typeof IssueCredentialsResponseSchema> {
   const authority = context.signing.meshCa(cluster);
   const { manifest, rootCertificate, historyPublicKey } = cluster.state.machine;
@@ -266,7 +266,7 @@ export function handOut(
     manifest: manifestFor(manifest, workload.name, ordinal !== undefined),
     notAfterMs: BigInt(notAfterMs),
     transitKeys: releasedTransitKeys(cluster.state.machine, workload),
-    trust: trustOf(context, cluster, workload.name),
+    trust: trustOf(context, cluster, workload.name, meshVersion),
   };
 }
 

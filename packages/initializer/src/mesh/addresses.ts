@@ -17,6 +17,8 @@ const IPV6_PREFIX = 'fd77:6974:616e::';
 /** The manifest assigns the numbers below 0x10000. */
 export const OUTSIDE_CALLER: number = 0x1_0001;
 export const KUBELET_CALLER: number = 0x1_0002;
+/** The cluster's DNS Service. The firewall redirects port 53 of every address to the sidecar. */
+export const DNS_SERVICE: number = 0x1_0003;
 /** The numbers for names outside the mesh. */
 export const EGRESS_FIRST: number = 0x1_0100;
 export const EGRESS_COUNT: number = 0xfe00;

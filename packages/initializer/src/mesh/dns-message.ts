@@ -4,7 +4,7 @@
  */
 import { addressBytes } from './addresses.ts';
 
-export const DNS_TYPE = { A: 1, PTR: 12, AAAA: 28, SRV: 33 } as const;
+export const DNS_TYPE = { A: 1, CNAME: 5, PTR: 12, TXT: 16, AAAA: 28, SRV: 33 } as const;
 
 /** A question. The name is in lower case and has no final dot. */
 export interface Question {
@@ -12,14 +12,24 @@ export interface Question {
   readonly type: number;
 }
 
-/** A record for the name in the question. */
+/** A record for the name in the question, or for the target of a CNAME that is the first record. */
 export type DnsRecord =
   | { readonly type: 'A' | 'AAAA'; readonly address: string }
-  | { readonly type: 'PTR'; readonly target: string }
-  | { readonly type: 'SRV'; readonly target: string; readonly port: number };
+  | { readonly type: 'CNAME' | 'PTR'; readonly target: string }
+  | { readonly type: 'TXT'; readonly texts: readonly string[] }
+  | {
+      readonly type: 'SRV';
+      readonly target: string;
+      readonly port: number;
+      readonly priority?: number;
+      readonly weight?: number;
+    };
 
-/** Returns the matching records, or undefined if the name does not exist. */
-export type Answerer = (question: Question) => readonly DnsRecord[] | undefined;
+/** The matching records, or undefined if the name does not exist. */
+export type Answer = readonly DnsRecord[] | undefined;
+
+/** If it throws or rejects, the client gets SERVFAIL. */
+export type Answerer = (question: Question) => Answer | Promise<Answer>;
 
 const HEADER_BYTES = 12;
 const NAME_BYTES_MAX = 255;
@@ -27,8 +37,10 @@ const LABEL_BYTES_MAX = 63;
 const LABEL = /^[A-Za-z0-9_-]+$/;
 const CLASS_IN = 1;
 const TTL_SECONDS = 5;
-/** A compression pointer to the name in the question. */
-const QUESTION_NAME = 0xc000 | HEADER_BYTES;
+/** Marks an offset in the message as a compression pointer. */
+const POINTER = 0xc000;
+/** A record's pointer to its name, and its type, class, TTL and length. */
+const RECORD_HEAD_BYTES = 12;
 
 const FLAG = { response: 0x8000, opcode: 0x7800, truncated: 0x0200, recursionDesired: 0x0100 };
 /** Authoritative, and recursion available: stub resolvers skip a server that has neither. */
@@ -37,32 +49,46 @@ const CODE = { ok: 0, malformed: 1, failure: 2, noSuchName: 3, notImplemented: 4
 
 /**
  * @param bytesMax at least 512; a longer response is sent without records and marked as truncated
- * @returns undefined if the message is not a query
+ * @param send receives the response, at once unless the answer is a promise
+ * @returns false if the message is not a query
  */
-export function respond(query: Buffer, answer: Answerer, bytesMax: number): Buffer | undefined {
-  if (query.length < HEADER_BYTES) return undefined;
-  const asked = query.readUInt16BE(2);
-  if ((asked & FLAG.response) !== 0) return undefined;
+export function respond(
+  query: Buffer,
+  answer: Answerer,
+  bytesMax: number,
+  send: (response: Buffer) => void,
+): boolean {
+  if (query.length < HEADER_BYTES) return false;
+  const [id, asked] = [query.readUInt16BE(0), query.readUInt16BE(2)];
+  if ((asked & FLAG.response) !== 0) return false;
   const header = (flags: number, questions: number, answers: number): Buffer => {
     const kept = asked & (FLAG.opcode | FLAG.recursionDesired);
-    return words(query.readUInt16BE(0), RESPONSE_FLAGS | kept | flags, questions, answers, 0, 0);
+    return words(id, RESPONSE_FLAGS | kept | flags, questions, answers, 0, 0);
   };
-  if ((asked & FLAG.opcode) !== 0) return header(CODE.notImplemented, 0, 0);
-  const read = query.readUInt16BE(4) === 1 ? readQuestion(query) : undefined;
-  if (read === undefined) return header(CODE.malformed, 0, 0);
-  const question = query.subarray(HEADER_BYTES, read.end);
-  let records: readonly Buffer[] | undefined;
-  try {
-    records = read.question && answer(read.question)?.map(writeRecord);
-  } catch {
-    // One failed lookup must not end the sidecar (I10).
-    return Buffer.concat([header(CODE.failure, 1, 0), question]);
+  const isStandard = (asked & FLAG.opcode) === 0;
+  const read = isStandard && query.readUInt16BE(4) === 1 ? readQuestion(query) : undefined;
+  if (read === undefined) {
+    send(header(isStandard ? CODE.malformed : CODE.notImplemented, 0, 0));
+    return true;
   }
-  if (records === undefined) return Buffer.concat([header(CODE.noSuchName, 1, 0), question]);
-  const body = Buffer.concat([question, ...records]);
-  return HEADER_BYTES + body.length <= bytesMax
-    ? Buffer.concat([header(CODE.ok, 1, records.length), body])
-    : Buffer.concat([header(FLAG.truncated, 1, 0), question]);
+  const question = Buffer.from(query.subarray(HEADER_BYTES, read.end));
+  const empty = (flags: number): Buffer => Buffer.concat([header(flags, 1, 0), question]);
+  const responseTo = (records: Answer): Buffer => {
+    if (records === undefined) return empty(CODE.noSuchName);
+    const body = Buffer.concat([question, ...writeRecords(records, read.end)]);
+    if (HEADER_BYTES + body.length > bytesMax) return empty(FLAG.truncated);
+    return Buffer.concat([header(CODE.ok, 1, records.length), body]);
+  };
+  // One failed lookup must not end the sidecar (I10).
+  const failure = (): Buffer => empty(CODE.failure);
+  try {
+    const found = read.question && answer(read.question);
+    if (found instanceof Promise) void found.then(responseTo).catch(failure).then(send);
+    else send(responseTo(found));
+  } catch {
+    send(failure());
+  }
+  return true;
 }
 
 /** The question is undefined if it is well-formed but is not about a host name. */
@@ -82,19 +108,28 @@ function readQuestion(query: Buffer): { question: Question | undefined; end: num
   return { question: isHostName ? question : undefined, end };
 }
 
-function writeRecord(record: DnsRecord): Buffer {
-  const data = dataOf(record);
-  const head = words(QUESTION_NAME, DNS_TYPE[record.type], CLASS_IN, 0, TTL_SECONDS, data.length);
-  return Buffer.concat([head, data]);
+/** @param offset of the first record in the message */
+function writeRecords(records: readonly DnsRecord[], offset: number): readonly Buffer[] {
+  const isAlias = records[0]?.type === 'CNAME';
+  return records.flatMap((record, index) => {
+    const name = POINTER | (isAlias && index > 0 ? offset + RECORD_HEAD_BYTES : HEADER_BYTES);
+    const data = dataOf(record);
+    return [words(name, DNS_TYPE[record.type], CLASS_IN, 0, TTL_SECONDS, data.length), data];
+  });
 }
 
 function dataOf(record: DnsRecord): Buffer {
   if ('address' in record) return addressBytes(record.address);
-  const labels = [...record.target.split('.'), ''];
-  const name = labels.map((label) => String.fromCharCode(label.length) + label).join('');
-  // Priority, weight and port.
-  const head = record.type === 'SRV' ? words(0, 1, record.port) : words();
-  return Buffer.concat([head, Buffer.from(name, 'latin1')]);
+  if ('texts' in record) return strings(record.texts);
+  const name = strings([...record.target.split('.'), '']);
+  if (record.type !== 'SRV') return name;
+  return Buffer.concat([words(record.priority ?? 0, record.weight ?? 1, record.port), name]);
+}
+
+/** Each text has at most 255 characters, and is preceded by its length. */
+function strings(texts: readonly string[]): Buffer {
+  const all = texts.map((text) => String.fromCharCode(text.length) + text);
+  return Buffer.from(all.join(''), 'latin1');
 }
 
 function words(...values: readonly number[]): Buffer {

@@ -14,12 +14,14 @@ const TCP_IDLE_MS = 10_000;
 
 /** Creates an unbound socket. */
 export function createUdpResolver(answer: Answerer, family: Family): UdpSocket {
-  const socket = createSocket(`udp${family}`, (query, { address, port }) => {
+  let isOpen = true;
+  const socket: UdpSocket = createSocket(`udp${family}`, (query, { address, port }) => {
     if (socket.getSendQueueCount() >= UDP_QUEUE_MAX) return;
-    const response = respond(query, answer, UDP_BYTES_MAX);
-    // If the response is lost, the client asks again.
-    if (response !== undefined && port !== 0) socket.send(response, port, address, () => undefined);
-  });
+    respond(query, answer, UDP_BYTES_MAX, (response) => {
+      // If the response is lost, the client asks again.
+      if (isOpen && port !== 0) socket.send(response, port, address, () => undefined);
+    });
+  }).once('close', () => (isOpen = false));
   return socket;
 }
 
@@ -38,15 +40,17 @@ function serve(socket: Socket, answer: Answerer): void {
   const account = accountOf(socket, 'DNS clients');
   let pending: Buffer = Buffer.alloc(0);
   let heldBytes = 0;
+  const send = (response: Buffer): void => {
+    const length = Buffer.of(response.length >> 8, response.length);
+    if (socket.writable) writeCounted(socket, Buffer.concat([length, response]), account);
+  };
   socket.on('data', (chunk: Buffer) => {
     pending = Buffer.concat([pending, chunk]);
     while (pending.length >= 2 && pending.length >= 2 + pending.readUInt16BE(0)) {
       const end = 2 + pending.readUInt16BE(0);
-      const response = respond(pending.subarray(2, end), answer, TCP_BYTES_MAX);
-      if (response === undefined || socket.destroyed) return void socket.destroy();
+      const isQuery = respond(pending.subarray(2, end), answer, TCP_BYTES_MAX, send);
+      if (!isQuery || socket.destroyed) return void socket.destroy();
       pending = pending.subarray(end);
-      const length = Buffer.of(response.length >> 8, response.length);
-      writeCounted(socket, Buffer.concat([length, response]), account);
     }
     account.add(pending.buffer.byteLength - heldBytes);
     heldBytes = pending.buffer.byteLength;

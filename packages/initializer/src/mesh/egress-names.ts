@@ -1,15 +1,9 @@
 /** Assigns virtual addresses to names outside the mesh. */
 import { hash } from 'node:crypto';
-import type { MeshEndpoint } from '@witan/manifest';
 import { EGRESS_COUNT, EGRESS_FIRST } from './addresses.ts';
 
 /** Wildcards match any number of names. Beyond this limit the least recently used is forgotten. */
 const NAMES_MAX = 16_384;
-
-/** Whether an egress entry covers a name. A wildcard stands for one or more labels. */
-export function covers({ name: pattern }: MeshEndpoint, name: string): boolean {
-  return pattern.startsWith('*.') ? name.endsWith(pattern.slice(1)) : name === pattern;
-}
 
 /** The address depends on the name's hash, so it is almost always the same after a restart. */
 export class EgressNames {

@@ -42,6 +42,9 @@ const RANGES = [
   { ip: 'ip6', virtual: VIRTUAL_IPV6, loopback: '::1' },
 ] as const;
 
+/** The sidecar's UDP port for the first of `udpOut`. Each further one has the next port. */
+export const UDP_RELAY_PORT: number = 15100;
+
 /**
  * A script for `nft -f`, which applies it in one transaction. Applying it again changes nothing.
  *
@@ -133,6 +136,14 @@ function outgoingChains({ udpIn, udpOut }: MeshFirewall): readonly string[] {
       `${isProxy} fib daddr type local redirect to :${inbound}`,
       `meta mark ${WITAN} accept`,
       `meta l4proto { tcp, udp } th dport 53 redirect to :${dns}`,
+      // Datagrams to a name go to a relay, with the two ends swapped in the same way.
+      ...udpOut.flatMap((port, index) =>
+        RANGES.map(
+          ({ ip, virtual }) =>
+            `udp dport ${port} ${ip} daddr ${virtual} ` +
+            `dnat ${ip} to ${ip} saddr : ${UDP_RELAY_PORT + index}`,
+        ),
+      ),
       // Virtual addresses come first, because the host could assign one to the pod.
       ...RANGES.map(
         ({ ip, virtual }) => `meta l4proto tcp ${ip} daddr ${virtual} redirect to :${outbound}`,
@@ -142,9 +153,12 @@ function outgoingChains({ udpIn, udpOut }: MeshFirewall): readonly string[] {
     chain(
       'caller',
       'nat hook postrouting priority 100',
-      RANGES.map(
-        ({ ip, virtual }) =>
-          `${isProxy} ct original ${ip} daddr ${virtual} snat ${ip} to ct original ${ip} daddr`,
+      [isProxy, ...udpOut.map((_, index) => `udp dport ${UDP_RELAY_PORT + index}`)].flatMap(
+        (flow) =>
+          RANGES.map(
+            ({ ip, virtual }) =>
+              `${flow} ct original ${ip} daddr ${virtual} snat ${ip} to ct original ${ip} daddr`,
+          ),
       ),
     ),
     chain('outgoing', 'filter hook postrouting priority filter; policy drop', [

@@ -14,6 +14,9 @@ const TTL_MS = 2000;
 /** A failed connection triggers a new lookup, but no more often than this. */
 const REFRESH_MS = 200;
 const TIMEOUT_MS = 5000;
+/** Older addresses may be those of a former leader. They are used only if the lookup is slow. */
+const STALE_MS = 2 * TTL_MS;
+const STALE_TIMEOUT_MS = 250;
 const NAMES_MAX = 4096;
 const ADDRESSES_MAX = 1024;
 
@@ -29,6 +32,8 @@ interface Entry {
   addresses: readonly string[];
   updatedMs: number;
   pending: Promise<void> | undefined;
+  /** Resolves with `pending`, or shortly after its start. */
+  prompt?: Promise<void>;
   /** Position in the round robin. */
   turn: number;
 }
@@ -50,14 +55,28 @@ export class Hints {
   async addresses(name: string, isRetry: boolean): Promise<readonly string[]> {
     const entry = this.#entry(name);
     const mustWait = isRetry || entry.addresses.length === 0;
-    if (performance.now() - entry.updatedMs > (mustWait ? REFRESH_MS : TTL_MS)) {
-      entry.pending ??= this.#update(name, entry);
-      if (mustWait) await withTimeout(entry.pending);
+    const ageMs = performance.now() - entry.updatedMs;
+    if (ageMs > (mustWait ? REFRESH_MS : TTL_MS)) {
+      if (entry.pending === undefined) {
+        entry.pending = this.#update(name, entry);
+        entry.prompt = withTimeout(entry.pending, STALE_TIMEOUT_MS);
+      }
+      if (mustWait) await withTimeout(entry.pending, TIMEOUT_MS);
+      else if (ageMs > STALE_MS) await entry.prompt;
     }
     const { addresses } = entry;
     const first = entry.turn % Math.max(1, addresses.length);
     if (!isRetry) entry.turn += 1;
     return first === 0 ? addresses : [...addresses.slice(first), ...addresses.slice(0, first)];
+  }
+
+  /** The addresses of the first name that has any. */
+  async firstOf(names: readonly string[]): Promise<readonly string[]> {
+    for (const name of names) {
+      const addresses = await this.addresses(name, false);
+      if (addresses.length > 0) return addresses;
+    }
+    return [];
   }
 
   #entry(name: string): Entry {
@@ -82,9 +101,9 @@ export class Hints {
   }
 }
 
-function withTimeout(pending: Promise<void>): Promise<void> {
+function withTimeout(pending: Promise<void>, timeoutMs: number): Promise<void> {
   return new Promise((resolve) => {
-    const timer = setTimeout(resolve, TIMEOUT_MS);
+    const timer = setTimeout(resolve, timeoutMs);
     void pending.then(() => resolve(clearTimeout(timer)));
   });
 }

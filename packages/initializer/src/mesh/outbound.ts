@@ -3,12 +3,12 @@ import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SocketChannel, StreamChannel } from './channel.ts';
 import { dial } from './dial.ts';
-import { Hints, type Lookup } from './hints.ts';
+import type { Hints } from './hints.ts';
 import type { Peer } from './peer-verifier.ts';
 import { portAt, type MeshRoute, type Route } from './rules.ts';
 import type { Endpoint } from './socket-options.ts';
 import type { ProxyContext } from './state.ts';
-import type { Denial, Edge } from './telemetry.ts';
+import { endpointOf, type Denial, type Edge } from './telemetry.ts';
 import { ClientTunnel, TunnelPool, type Failure } from './tunnel-client.ts';
 
 /** How long a connection is held while pods renew their certificates. */
@@ -33,9 +33,9 @@ export class Outbound {
   /** The end of each address's penalty. */
   readonly #penalties = new Map<string, number>();
 
-  constructor(context: ProxyContext, lookUp: Lookup) {
+  constructor(context: ProxyContext, hints: Hints) {
     this.#context = context;
-    this.#hints = new Hints(lookUp);
+    this.#hints = hints;
     this.tunnels = new TunnelPool(context);
   }
 
@@ -51,14 +51,22 @@ export class Outbound {
     }
     const edge: Edge = { direction: 'outbound', caller: rules.workload, target: route.target };
     if (!relays.admit(application, edge)) return;
+    // A call to a name is needed even if its server is down. An address must answer to be known.
+    const isToPod = route.kind === 'mesh' && route.lookup === destination.address;
+    const kind = route.kind === 'mesh' ? 'service' : 'egress';
+    if (!isToPod) telemetry.report({ kind, ...endpointOf(route.target) });
     if (route.kind === 'egress') return await this.#leaveMesh(application, route, edge);
     const opened = await this.#open(route, socket);
     if (!('channel' in opened)) {
+      if (isToPod && opened.reason === 'wrong_peer') {
+        telemetry.report({ kind: 'connection', name: destination.address, port: destination.port });
+      }
       const annotation = { text: `witan.dev/calls: ${route.target}`, workload: rules.workload };
       telemetry.deny({ ...edge, ...opened, ...(opened.reason === 'no_edge' && { annotation }) });
       return application.abort();
     }
     const { channel, peer, port } = opened;
+    if (isToPod) telemetry.report({ kind: 'pod', name: peer.workload, port });
     const check = (): Denial | undefined => {
       const now = state().rules.route(destination);
       if (now.kind === 'mesh' && portAt(now, peer) === port) return undefined;
@@ -70,11 +78,11 @@ export class Outbound {
 
   async #leaveMesh(
     application: SocketChannel,
-    { name, port }: Route & { kind: 'egress' },
+    { name, port, lookups }: Route & { kind: 'egress' },
     edge: Edge,
   ): Promise<void> {
     const { state, relays, telemetry } = this.#context;
-    const addresses = await this.#hints.addresses(name, false);
+    const addresses = await this.#hints.firstOf(lookups);
     const socket = await dial(addresses.slice(0, EGRESS_ATTEMPTS_MAX), port);
     if (socket === undefined) {
       const detail = addresses.length === 0 ? 'the name has no address' : 'no server accepted it';
@@ -110,7 +118,7 @@ export class Outbound {
   }
 
   async #openAt(endpoint: Endpoint, route: MeshRoute): Promise<Opened | Failure> {
-    const tunnel = await this.tunnels.get(endpoint);
+    const tunnel = await this.tunnels.get(endpoint, route.isClusterIp);
     if (!(tunnel instanceof ClientTunnel)) {
       this.#penalize(endpoint.address);
       return tunnel;

@@ -4,9 +4,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeshSettings } from '@witan/manifest';
 import type { LiveCredentials, PodCredentials } from '../live-credentials.ts';
 import type { DialApplication } from './dial.ts';
-import { DNS_TYPE, type Answerer } from './dns-message.ts';
+import { DNS_TYPE, type Answer, type Answerer, type Question } from './dns-message.ts';
 import { EgressNames } from './egress-names.ts';
-import type { Lookup } from './hints.ts';
+import type { LookUpRecords } from './egress/records.ts';
+import type { UdpRoute } from './egress/udp-relay.ts';
+import { Hints, type Lookup } from './hints.ts';
 import { Inbound } from './inbound.ts';
 import { Outbound } from './outbound.ts';
 import { Probes } from './probes.ts';
@@ -22,6 +24,7 @@ export interface ProxyOptions {
   readonly credentials: LiveCredentials;
   readonly stderr: (text: string) => void;
   readonly lookUp: Lookup;
+  readonly lookUpRecords: LookUpRecords;
   readonly dialApplication: DialApplication;
   readonly ownAddresses: () => readonly string[];
   readonly limits?: RelayLimits;
@@ -39,6 +42,7 @@ export class Proxy {
   readonly telemetry: Telemetry;
   readonly #options: ProxyOptions;
   readonly #egressNames = new EgressNames();
+  readonly #hints: Hints;
   readonly #relays: Relays;
   readonly #unsubscribe: () => void;
   #current: { readonly state: State; readonly zone: Zone };
@@ -59,7 +63,8 @@ export class Proxy {
     };
     const isReady = (): boolean => !this.#isDraining && this.probes.isReady;
     this.inbound = new Inbound(context, { dial, isReady });
-    this.outbound = new Outbound(context, options.lookUp);
+    this.#hints = new Hints(options.lookUp);
+    this.outbound = new Outbound(context, this.#hints);
     this.#unsubscribe = credentials.onChange((next) => {
       this.#current = this.#derive(next);
       this.#relays.enforce();
@@ -71,12 +76,31 @@ export class Proxy {
   /** Answers a DNS question. */
   readonly answer: Answerer = (question) => {
     const { zone, state } = this.#current;
+    const { name, type } = question;
+    const isRecordQuery = type === DNS_TYPE.SRV || type === DNS_TYPE.TXT;
+    const outside = isRecordQuery ? zone.outsideName(name) : undefined;
+    if (outside !== undefined) return this.#askHost({ name: outside, type });
     const records = zone.answer(question);
-    const isAddressQuery = question.type === DNS_TYPE.A || question.type === DNS_TYPE.AAAA;
+    const isAddressQuery = type === DNS_TYPE.A || type === DNS_TYPE.AAAA;
     if (records === undefined && isAddressQuery) {
-      this.telemetry.deny(state.rules.nameDenial(question.name));
+      this.telemetry.deny(state.rules.nameDenial(name));
     }
     return records;
+  };
+
+  /** Finds the receivers of a datagram that a program sent to a name. */
+  readonly routeUdp: UdpRoute = async (address, port) => {
+    const { zone, state } = this.#current;
+    const lookups = zone.lookupsOf(address);
+    const addresses = await this.#hints.firstOf(lookups);
+    if (addresses.length === 0) {
+      // Anybody can read the metrics, so the target is not a name that a program chose.
+      const target = `UDP port ${port}`;
+      const edge = { direction: 'outbound', caller: state.rules.workload, target } as const;
+      const detail = `${lookups[0] ?? address} has no address`;
+      this.telemetry.deny({ ...edge, reason: 'unreachable', detail });
+    }
+    return addresses;
   };
 
   /**
@@ -104,15 +128,30 @@ export class Proxy {
     this.telemetry.flush();
   }
 
+  /** The host must not point an SRV record at a Service of the mesh, or at the pod itself. */
+  async #askHost(question: Question): Promise<Answer> {
+    const records = await this.#options.lookUpRecords(question);
+    const { zone, state } = this.#current;
+    return records?.filter((record) => {
+      if (record.type !== 'SRV' || zone.outsideName(record.target) !== undefined) return true;
+      this.telemetry.deny(state.rules.nameDenial(record.target));
+      return false;
+    });
+  }
+
   #derive(credentials: PodCredentials): { readonly state: State; readonly zone: Zone } {
     const view = credentials.mesh;
+    const { hostAliases, subdomain, searches } = this.#options.settings;
     const zone = new Zone(view, {
       hostname: hostname().toLowerCase(),
       ordinal: credentials.ordinal,
-      hostAliases: this.#options.settings.hostAliases,
+      subdomain,
+      searches,
+      hostAliases,
       ownAddresses: this.#options.ownAddresses,
       egressNames: this.#egressNames,
     });
-    return { state: stateOf(credentials, new Rules(view, this.#egressNames)), zone };
+    const rules = new Rules(view, this.#egressNames, hostAliases);
+    return { state: stateOf(credentials, rules), zone };
   }
 }

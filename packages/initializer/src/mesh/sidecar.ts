@@ -1,14 +1,20 @@
 /** Starts the proxy and the resolver on the ports that the firewall redirects to. */
+import type { Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { MESH_PORTS, type MeshSettings } from '@witan/manifest';
 import { InitializerError } from '../errors.ts';
 import type { LiveCredentials } from '../live-credentials.ts';
+import type { Pod } from '../session.ts';
 import { ownAddresses, type Family } from './addresses.ts';
 import { dialApplication } from './dial.ts';
 import { createTcpResolver, createUdpResolver } from './dns-server.ts';
+import { recordsAtHost } from './egress/records.ts';
+import { UdpRelay } from './egress/udp-relay.ts';
+import { UDP_RELAY_PORT } from './firewall-rules.ts';
 import { lookUpAtHost } from './hints.ts';
 import { Proxy } from './proxy.ts';
+import { startReporter } from './reports/pod-reporter.ts';
 import { libc, originalDestination, type Endpoint } from './socket-options.ts';
 import { createMetricsServer, createStatusServer } from './status-server.ts';
 import type { Telemetry } from './telemetry.ts';
@@ -20,21 +26,26 @@ const ADDRESSES = { 4: ['127.0.0.1', '0.0.0.0'], 6: ['::1', '::'] } as const;
 export interface Sidecar {
   /** Waits until no connection is left. */
   readonly drain: () => Promise<void>;
-  readonly close: () => void;
+  /** Resets all connections, and reports the last calls. */
+  readonly close: () => Promise<void>;
 }
 
 /** @throws InitializerError INITIALIZER_MESH_FAILED */
 export async function startSidecar(
   settings: MeshSettings,
   credentials: LiveCredentials,
-  stderr: (text: string) => void,
+  pod: Pod,
 ): Promise<Sidecar> {
-  const network = { lookUp: lookUpAtHost, dialApplication, ownAddresses };
-  const proxy = new Proxy({ settings, credentials, stderr, ...network });
+  const reporter = startReporter(pod, credentials);
+  const lookups = { lookUp: lookUpAtHost, lookUpRecords: recordsAtHost() };
+  const network = { ...lookups, dialApplication, ownAddresses };
+  const proxy = new Proxy({ settings, credentials, stderr: pod.stderr, ...network });
+  proxy.telemetry.report = reporter.record;
   const listeners: { close(): unknown }[] = [];
-  const close = (): void => {
+  const close = (): Promise<void> => {
     for (const listener of listeners) listener.close();
     proxy.close();
+    return reporter.close();
   };
   const listen = async (server: Server, port: number, host: string): Promise<void> => {
     listeners.push(server.listen({ port, host, ipv6Only: host === '::', backlog: BACKLOG }));
@@ -60,10 +71,7 @@ export async function startSidecar(
       }
       await listen(inbound, MESH_PORTS.inbound, any);
       await listen(createTcpResolver(proxy.answer), MESH_PORTS.dns, loopback);
-      const udp = createUdpResolver(proxy.answer, family).bind(MESH_PORTS.dns, loopback);
-      listeners.push(udp);
-      await once(udp, 'listening');
-      udp.on('error', ({ message }) => proxy.telemetry.log(`DNS: ${message}`));
+      await listenUdp(family, settings, proxy, listeners);
       families.push(family);
     }
     // Last, because `/ready` tells the kubelet to start the applications.
@@ -75,7 +83,7 @@ export async function startSidecar(
       await listen(createStatusServer(proxy.probes), MESH_PORTS.status, any);
     }
   } catch (cause) {
-    close();
+    await close();
     const message =
       'the proxy cannot start; it needs the Node version of the initializer image, ' +
       'and no other program may use its ports';
@@ -83,6 +91,28 @@ export async function startSidecar(
   }
   proxy.telemetry.log('the proxy is ready');
   return { drain: () => proxy.drain(), close };
+}
+
+/** Starts the resolver, and a relay for each port that the pod may send UDP to. */
+async function listenUdp(
+  family: Family,
+  { udpOut }: MeshSettings,
+  proxy: Proxy,
+  listeners: { close(): unknown }[],
+): Promise<void> {
+  const [loopback, any] = ADDRESSES[family];
+  const bind = async (socket: UdpSocket, port: number, host: string): Promise<void> => {
+    await once(socket.bind(port, host), 'listening');
+    socket.on('error', ({ message }) => proxy.telemetry.log(`UDP port ${port}: ${message}`));
+  };
+  const resolver = createUdpResolver(proxy.answer, family);
+  listeners.push(resolver);
+  await bind(resolver, MESH_PORTS.dns, loopback);
+  for (const [index, port] of udpOut.entries()) {
+    const relay = new UdpRelay(family, port, proxy.routeUdp);
+    listeners.push(relay);
+    await bind(relay.socket, UDP_RELAY_PORT + index, any);
+  }
 }
 
 /** A server for connections that the firewall has redirected. */

@@ -1,5 +1,6 @@
 /** Metrics per edge, and the log of denials. Both are bounded, whatever peers send (I10). */
 import { describeError } from '@witan/core';
+import type { ReportedCall } from '@witan/manifest';
 
 /** The caller of connections that do not come from the mesh. */
 export const OUTSIDE: string = '(outside)';
@@ -52,6 +53,8 @@ const LOG_LINES_MAX = 100;
 
 /** The metrics and the log of one proxy. */
 export class Telemetry {
+  /** Passes a call on to the Coordinators, where only owners can read it. */
+  report: (call: ReportedCall) => void = () => undefined;
   readonly #write: (text: string) => void;
   readonly #edges = new Map<string, EdgeCounters>();
   readonly #denials = new Map<string, number>();
@@ -82,6 +85,8 @@ export class Telemetry {
   deny(denial: Denial, outcome: 'denied' | 'cut' = 'denied'): void {
     const { caller, target, reason, detail, annotation } = denial;
     this.#count(denial);
+    const call = reportOf(denial);
+    if (call !== undefined) this.report(call);
     const fix = annotation && `; to allow it, add "${annotation.text}" to ${annotation.workload}`;
     const verb = reason === 'unreachable' ? 'failed' : outcome;
     this.#logOnce(reason, `${verb} ${caller} -> ${target}: ${detail}${fix ?? ''}`);
@@ -142,6 +147,21 @@ export class Telemetry {
     lines.set(line, count === undefined ? 0 : count + 1);
     if (count === undefined) this.log(line);
   }
+}
+
+/** Splits the target of an edge. An IPv6 address in it may have brackets. */
+export function endpointOf(target: string): Omit<ReportedCall, 'kind'> {
+  const at = target.lastIndexOf(':');
+  const name = target.slice(0, at).replaceAll(/[[\]]/g, '');
+  return { name, port: Number(target.slice(at + 1)) };
+}
+
+/** Only denials that a rule would resolve. Between two pods, the caller reports them. */
+function reportOf({ reason, direction, target }: Denial): ReportedCall | undefined {
+  if (reason === 'unknown_name') return { kind: 'lookup', name: target, port: 0 };
+  if (reason === 'not_authenticated') return { ...endpointOf(target), kind: 'ingress', name: '' };
+  if (reason !== 'no_edge' || direction !== 'outbound') return undefined;
+  return { kind: 'connection', ...endpointOf(target) };
 }
 
 function isServiceCall({ annotation, target }: Denial): boolean {

@@ -23,6 +23,8 @@ const IDLE_TIMEOUT_MS = 300_000;
 /** An HTTP/2 client has 2^30 stream IDs. */
 const STREAMS_MAX = 2 ** 29;
 const TUNNELS_MAX = 2048;
+/** How long new connections to a cluster IP go to the pod that the node chose last. */
+const CHOICE_MS = 1000;
 
 /** Why a pod did not accept a connection. */
 export interface Failure {
@@ -35,6 +37,8 @@ export interface Failure {
 /** A tunnel that this pod opened. */
 export class ClientTunnel {
   readonly peer: Peer;
+  /** When a new connection to its endpoint last reached this peer. */
+  chosenMs: number = performance.now();
   readonly #tunnel: Tunnel<ClientHttp2Session>;
   readonly #context: ProxyContext;
   /** The last of this pod's chains that the peer was sent. */
@@ -139,16 +143,24 @@ export class TunnelPool {
   readonly #byEndpoint = new Map<string, ClientTunnel | Promise<ClientTunnel | Failure>>();
   /** Includes tunnels that take no new streams. */
   readonly #all = new Set<ClientTunnel>();
+  /** By endpoint and public key, because a cluster IP leads to several pods. */
+  readonly #byPod = new Map<string, ClientTunnel>();
 
   constructor(context: ProxyContext) {
     this.#context = context;
   }
 
-  get(endpoint: Endpoint): ClientTunnel | Failure | Promise<ClientTunnel | Failure> {
+  /** @param isClusterIp whether the pods behind the address can change while the old ones live on */
+  get(
+    endpoint: Endpoint,
+    isClusterIp: boolean,
+  ): ClientTunnel | Failure | Promise<ClientTunnel | Failure> {
     const key = `${endpoint.address} ${endpoint.port}`;
     const known = this.#byEndpoint.get(key);
-    if (known instanceof Promise || known?.isUsable === true) return known;
-    if (this.#byEndpoint.size >= TUNNELS_MAX) {
+    if (known instanceof Promise) return known;
+    const isOutdated = isClusterIp && performance.now() - (known?.chosenMs ?? 0) > CHOICE_MS;
+    if (known?.isUsable === true && !isOutdated) return known;
+    if (Math.max(this.#byEndpoint.size, this.#byPod.size) >= TUNNELS_MAX) {
       return { reason: 'unreachable', detail: `the proxy already has ${TUNNELS_MAX} tunnels` };
     }
     const pending = this.#dial(endpoint, key)
@@ -195,10 +207,29 @@ export class TunnelPool {
       const detail = `${address} did not accept the certificate of this pod`;
       return { reason: 'revoked', detail, isTransient: true };
     }
+    const spki = result.chain.leaf.publicKey.export({ type: 'spki', format: 'der' });
+    return this.#add(tunnel, chainHeader, key, `${key} ${spki.toString('base64')}`);
+  }
+
+  /** Keeps one tunnel to each pod behind an endpoint. */
+  #add(
+    tunnel: Tunnel<ClientHttp2Session>,
+    chainHeader: string,
+    key: string,
+    pod: string,
+  ): ClientTunnel {
+    const earlier = this.#byPod.get(pod);
+    if (earlier?.isUsable === true) {
+      tunnel.session.close();
+      earlier.chosenMs = performance.now();
+      return earlier;
+    }
     const client = new ClientTunnel(tunnel, chainHeader, this.#context);
     this.#all.add(client);
-    session.once('close', () => {
+    this.#byPod.set(pod, client);
+    tunnel.session.once('close', () => {
       this.#all.delete(client);
+      if (this.#byPod.get(pod) === client) this.#byPod.delete(pod);
       if (this.#byEndpoint.get(key) === client) this.#byEndpoint.delete(key);
     });
     client.update();

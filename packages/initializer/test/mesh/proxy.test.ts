@@ -100,7 +100,7 @@ describe('the mesh proxy', NEEDS_FFI, () => {
     pods[side].change({ mesh: viewOf(section([]), pods[side].current.workload) });
     expect([await text, await call()]).toEqual(['<reset>', '<reset>']);
     expect(pods[side].log).toMatch(
-      /cut web -> db.*add "witan.dev\/calls: (db.shop|SERVICE):80" to web/,
+      /cut web -> db.*add "witan.dev\/calls: (db.shop:80|SERVICE:PORT)" to web/,
     );
     expect(pods.accepted).toHaveLength(1);
   });

@@ -1,7 +1,7 @@
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import fc from 'fast-check';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import {
   addressBytes,
   addressText,
@@ -9,10 +9,13 @@ import {
   virtualAddress,
   virtualNumber,
 } from '../../src/mesh/addresses.ts';
+import { DNS_TYPE, type Answerer } from '../../src/mesh/dns-message.ts';
 import { createUdpResolver } from '../../src/mesh/dns-server.ts';
 import { EgressNames } from '../../src/mesh/egress-names.ts';
-import { Zone } from '../../src/mesh/zone.ts';
-import { viewOf } from './support.ts';
+import { Hints } from '../../src/mesh/hints.ts';
+import { Rules } from '../../src/mesh/rules.ts';
+import { Zone, type ZoneOptions } from '../../src/mesh/zone.ts';
+import { Authority, TestPod, viewOf } from './support.ts';
 
 const SECTION = {
   workloads: {
@@ -20,7 +23,8 @@ const SECTION = {
       namespace: 'shop',
       address: 1,
       calls: ['db.shop:5432', 'web.shop:80'],
-      egress: ['*.example.com:443'],
+      egress: ['*.example.com:443', 'kubernetes.default:443', 'ledger:5432', 'mail.example.org:25'],
+      udpNames: ['stats.infra.svc'],
     },
     web: { namespace: 'shop', address: 2, calls: ['db.shop:5432'] },
   },
@@ -37,15 +41,24 @@ const SECTION = {
 };
 
 /** c-ares, asking the resolver of the pod `db-0`. */
-async function resolver(hostname = 'db-0'): Promise<Resolver> {
-  const zone = new Zone(viewOf(SECTION, 'db'), {
-    hostname,
+function resolver(hostname = 'db-0'): Promise<Resolver> {
+  const zone = zoneOf({ hostname });
+  return clientOf((question) => zone.answer(question));
+}
+
+function zoneOf(options: Partial<ZoneOptions> = {}): Zone {
+  return new Zone(viewOf(SECTION, 'db'), {
+    hostname: 'db-0',
     ordinal: 0,
     hostAliases: [],
     ownAddresses: () => ['10.0.0.7', 'fd00::7'],
     egressNames: new EgressNames(),
+    ...options,
   });
-  const socket = createUdpResolver((question) => zone.answer(question), 4).bind(0, '127.0.0.1');
+}
+
+async function clientOf(answer: Answerer): Promise<Resolver> {
+  const socket = createUdpResolver(answer, 4).bind(0, '127.0.0.1');
   onTestFinished(() => void socket.close());
   await once(socket, 'listening');
   const client = new Resolver();
@@ -78,6 +91,89 @@ test.for(['example.com', 'badexample.com', 'db-2.db', 'web.other'])(
 test("the host's choice of a host name overrides no other name", async () => {
   expect(await (await resolver('web')).resolve4('web')).toEqual(['198.18.1.44']);
   expect(await (await resolver('localhost')).resolve4('localhost')).toEqual(['127.0.0.1']);
+});
+
+test.for<[string, Partial<ZoneOptions>, string | undefined]>([
+  ['db-0', {}, 'db-0.db.shop.svc.cluster.local'],
+  ['db-0', { hostname: 'db-0.db.shop.svc.cluster.local' }, 'db-0.db.shop.svc.cluster.local'],
+  ['x', { hostname: 'x', ordinal: undefined, subdomain: 'y' }, 'x.y.shop.svc.cluster.local'],
+  ['web', {}, 'web.shop.svc.cluster.local'],
+  ['kubernetes.default.svc', {}, 'kubernetes.default.svc.cluster.local'],
+  ['ledger.shop', {}, 'ledger.shop.svc.cluster.local'],
+  ['stats.infra', {}, 'stats.infra.svc.cluster.local'],
+  ['kube-dns.kube-system', {}, 'kube-dns.kube-system.svc.cluster.local'],
+  ['kubernetes', {}, undefined],
+  ['db-1', { searches: ['db.shop.svc.cluster.local'] }, 'db-1.db.shop.svc.cluster.local'],
+  ['mail', { searches: ['example.com', 'example.org'] }, 'mail.example.org'],
+  ['cache', { searches: ['example.com'] }, undefined],
+])('%s with %j has the canonical name %s', ([name, options, target]) => {
+  const records = zoneOf(options).answer({ name, type: DNS_TYPE.A });
+  expect(records?.[0]).toEqual(target && { type: 'CNAME', target });
+});
+
+test("a pod's DNS name stands for its address, unless that is private to this pod", async () => {
+  const dns = await resolver();
+  expect(await dns.resolve4('10-0-0-9.shop.pod.cluster.local')).toEqual(['10.0.0.9']);
+  expect(await dns.resolve6('fd00--9.shop.pod')).toEqual(['fd00::9']);
+  for (const name of ['127-0-0-1.shop.pod', '198-18-1-44.shop.pod']) {
+    await expect(dns.resolve4(name)).rejects.toMatchObject({ code: 'ENOTFOUND' });
+  }
+});
+
+test('asks the host only about egress names, and follows it only to egress names', async () => {
+  const pod = new TestPod(new Authority(), viewOf(SECTION, 'db'));
+  const asked: string[] = [];
+  pod.lookUpRecords = ({ name, type }) => {
+    asked.push(name);
+    if (name.startsWith('down')) return Promise.reject(new Error('unavailable'));
+    if (type === DNS_TYPE.TXT) return Promise.resolve([{ type: 'TXT', texts: ['a=b', 'c'] }]);
+    const targets = ['a.example.com', 'web.shop.svc.cluster.local', 'localhost', 'example.net'];
+    return Promise.resolve(
+      targets.map((target) => ({ type: 'SRV', target, port: 443, weight: 7 })),
+    );
+  };
+  const dns = await clientOf(pod.proxy.answer);
+  expect(await dns.resolveSrv('_smtp._tcp.mail.example.org')).toMatchObject([
+    { name: 'a.example.com', port: 443, weight: 7 },
+  ]);
+  expect(await dns.resolveTxt('a.example.com')).toEqual([['a=b', 'c']]);
+  await expect(dns.resolveTxt('down.example.com')).rejects.toMatchObject({ code: 'ESERVFAIL' });
+  expect(await dns.resolveSrv('_pg._tcp.db')).toHaveLength(2);
+  for (const name of ['example.org', 'secret.mail.example.org', '_a._tcp.example.net', 'web']) {
+    await expect(dns.resolveTxt(name)).rejects.toThrow();
+  }
+  expect(asked).toEqual(['_smtp._tcp.mail.example.org', 'a.example.com', 'down.example.com']);
+});
+
+test.for<[string, number, string]>([
+  ['10.1.0.200', 80, 'egress'],
+  ['fd00::5', 80, 'egress'],
+  ['10.2.0.1', 25, 'egress'],
+  ['10.1.1.0', 80, 'denied'],
+  ['10.1.0.200', 25, 'denied'],
+  ['10.2.0.1', 80, 'denied'],
+  ['10.2.0.2', 25, 'denied'],
+  ['127.0.0.1', 443, 'denied'],
+  ['10.1.0.200', 7946, 'mesh'],
+])('a connection to %s at port %d is %s', ([address, port, kind]) => {
+  const ranges = ['10.1.0.0/24:80', '[fd00::/64]:80', '0.0.0.0/0:443', '0.0.0.0/0:7946'];
+  const egress = [...ranges, 'mail.example.org:25'];
+  const web = { namespace: 'shop', address: 1, callsPods: ['web:7946'], egress };
+  const rules = new Rules(viewOf({ workloads: { web } }, 'web'), new EgressNames(), [
+    { ip: '10.2.0.1', hostnames: ['mail.example.org'] },
+    { ip: '10.2.0.2', hostnames: ['other.example.org'] },
+  ]);
+  expect(rules.route({ address, port }).kind).toBe(kind);
+});
+
+test('the first connection after a pause does not go to a former leader', async () => {
+  let leader = '10.0.0.1';
+  const hints = new Hints(() => Promise.resolve([leader]));
+  expect(await hints.addresses('primary', false)).toEqual(['10.0.0.1']);
+  leader = '10.0.0.2';
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 60_000);
+  onTestFinished(() => clock.mockRestore());
+  expect(await hints.addresses('primary', false)).toEqual(['10.0.0.2']);
 });
 
 test('a virtual address keeps its number, and is never accepted from the host', () => {

@@ -16,11 +16,12 @@ import {
   spkiOf,
   type CertificateAuthority,
 } from '@witan/keys';
-import { meshViewOf, readMesh, type MeshView } from '@witan/manifest';
+import { meshViewOf, readMesh, type MeshView, type ReportedCall } from '@witan/manifest';
 import { skipUnless } from '@witan/testkit/needs';
 import type { LiveCredentials, PodCredentials } from '../../src/live-credentials.ts';
 import { virtualAddress } from '../../src/mesh/addresses.ts';
 import { dial } from '../../src/mesh/dial.ts';
+import type { LookUpRecords } from '../../src/mesh/egress/records.ts';
 import { Proxy } from '../../src/mesh/proxy.ts';
 import type { RelayLimits } from '../../src/mesh/relays.ts';
 import { wasReset } from '../../src/mesh/socket-options.ts';
@@ -139,7 +140,9 @@ export class TestPod implements LiveCredentials {
   current: PodCredentials;
   serial: Uint8Array;
   log = '';
+  readonly reported: ReportedCall[] = [];
   renewNow: () => Promise<void> = () => Promise.resolve();
+  lookUpRecords: LookUpRecords = () => Promise.resolve(undefined);
   /** The port of the application. */
   application = 0;
   readonly #listeners = new Set<(next: PodCredentials) => void>();
@@ -170,10 +173,12 @@ export class TestPod implements LiveCredentials {
       credentials: this,
       stderr: (text) => (this.log += text),
       lookUp: () => Promise.resolve(['127.0.0.1']),
+      lookUpRecords: (question) => this.lookUpRecords(question),
       dialApplication: () => dial(['127.0.0.1'], this.application),
       ownAddresses: () => ['10.0.0.1'],
       ...(more.limits && { limits: more.limits }),
     });
+    this.proxy.telemetry.report = (call) => this.reported.push(call);
     onTestFinished(() => this.proxy.close());
   }
 
@@ -194,9 +199,12 @@ export class TestPod implements LiveCredentials {
     this.change({ chainPem, keyPem, ...authority.trust() });
   }
 
-  /** Connects to a virtual address, as an application would. */
-  async connect(address: number, port: number): Promise<Socket> {
-    const destination = { address: virtualAddress(address, 4), port };
+  /** Connects to a virtual address or a real one, as an application would. */
+  async connect(address: number | string, port: number): Promise<Socket> {
+    const destination = {
+      address: typeof address === 'string' ? address : virtualAddress(address, 4),
+      port,
+    };
     const outbound = await listen(
       (socket) => void this.proxy.outbound.accept(socket, destination),
       true,

@@ -9,6 +9,8 @@ import { withChanges, type Change } from '../source-changes.ts';
 import type { Subject, WorkloadRule } from './config.ts';
 import { withoutEmptyFields } from '../empty-fields.ts';
 import { isHelmTest } from '../helm.ts';
+import { RULE_ANNOTATIONS } from '../mesh/annotations.ts';
+import { hasOneTemplate } from '../mesh/rule-annotations.ts';
 
 /** Which pods become confidential, and their settings. */
 export interface Selection {
@@ -18,6 +20,8 @@ export interface Selection {
   readonly runtimeClass: string | undefined;
   /** For selected pods if `runtimeClass` is undefined. */
   readonly defaultRuntimeClass: string | undefined;
+  /** Whether rules also select a chart's test pods, which otherwise stay outside. */
+  readonly selectsTests?: boolean;
   /** Later rules override earlier ones. */
   readonly rules: readonly WorkloadRule[];
 }
@@ -56,8 +60,7 @@ function changesOf(
   const spec = mapIn(template, 'spec');
   const own = textIn(spec, 'runtimeClassName');
   const wasConfidential = own?.startsWith(RUNTIME_CLASS_PREFIX) === true;
-  // Rules do not select a chart's test pods, whose only job is to reach the release from outside.
-  if (!wasConfidential && isHelmTest(object)) return [];
+  if (!wasConfidential && selection.selectsTests !== true && isHelmTest(object)) return [];
   const subject = subjectOf(object, found, selection.namespace);
   const rules = selection.rules.filter(({ matches }) => matches(subject));
   const isSelected = rules.findLast((one) => one.confidential !== undefined)?.confidential === true;
@@ -90,8 +93,21 @@ function changesOf(
   mapIn(mapIn(template, 'metadata'), 'annotations');
   return [
     ...(runtimeClass === own ? [] : [set(runtimeClass, 'spec', 'runtimeClassName')]),
-    ...annotations.map(([key, value]) => set(value, 'metadata', 'annotations', key)),
+    ...annotations.flatMap(([key, value]) => {
+      const place = ['metadata', 'annotations', key];
+      if (!Object.values(RULE_ANNOTATIONS).includes(key)) return set(value, ...place);
+      if (!hasOneTemplate(object)) return set(withNamespaces(key, value, subject), ...place);
+      // On the object, a rule of the mesh is not part of the pod.
+      mapIn(mapIn(object.top, 'metadata'), 'annotations');
+      return [set('', ...place), { ...set(value), path: [...object.at, ...place] }];
+    }),
   ];
+}
+
+/** In a template, a call without a namespace would add variables to the pod. */
+function withNamespaces(key: string, value: string, { namespace }: Subject): string {
+  if (key !== RULE_ANNOTATIONS.calls) return value;
+  return value.replaceAll(/(?<![\w.-])([a-z0-9-]+):/g, `$1.${namespace}:`);
 }
 
 function subjectOf(

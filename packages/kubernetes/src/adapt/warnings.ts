@@ -1,5 +1,6 @@
 /** Warnings about a deployment's files that do not stop `generate`. */
 import { ANNOTATIONS } from '../annotations.ts';
+import { runChecks } from '../checks/index.ts';
 import { field, keyPath } from '../fields.ts';
 import { secretsIn, type FoundSecret } from '../held/secrets.ts';
 import type { PodSpec } from '../inject/types.ts';
@@ -12,23 +13,13 @@ import { helmHooksOf, isFromHelm, isHelmTest, isPostRendered } from '../helm.ts'
 import { withoutEmptyFields } from '../empty-fields.ts';
 import { copiedClaims, unsupportedDevices } from './devices.ts';
 import { misplacedAnnotations } from './misplaced.ts';
-import { autoscaledMembers, blockedEgress, defaultLimits, relatedIn } from './related.ts';
+import { defaultLimits, relatedIn } from './related.ts';
 import { injectionRequests } from './webhooks.ts';
-import { attempt } from '../report.ts';
+import { attempt, type Warning } from '../report.ts';
 
-const POD_CHECKS = [
-  injectionRequests,
-  blockedEgress,
-  defaultLimits,
-  autoscaledMembers,
-  copiedClaims,
-];
+const POD_CHECKS = [injectionRequests, defaultLimits, copiedClaims];
 
-/** A warning about a field. */
-export interface Warning {
-  readonly path: string;
-  readonly text: string;
-}
+export type { Warning };
 
 /** What a deployment's files get wrong or leave open. */
 export interface Findings {
@@ -37,11 +28,16 @@ export interface Findings {
   readonly withoutNamespace: readonly (Warning & { readonly isFromHelm: boolean })[];
 }
 
-/** Skips malformed objects, which the transformation reports. */
+/**
+ * Skips malformed objects, which the transformation reports.
+ *
+ * @param isForHelm whether Helm will install exactly these objects, and run their hooks
+ */
 export function inspectDeployment(
   sources: readonly Source[],
   namespace: string,
   workloads: readonly DeployedWorkload[],
+  isForHelm: boolean = false,
 ): Findings {
   const ignore = (): undefined => undefined;
   const objects = objectsOf(withoutEmptyFields(sources), ignore);
@@ -49,15 +45,17 @@ export function inspectDeployment(
   const confidential = new Set(pods.map(({ object }) => object));
   const open = pods.filter(({ object }) => !field(mapIn(object.top, 'metadata'), 'namespace'));
   const related = relatedIn(objects, namespace);
+  const rendered = isForHelm ? [] : objects;
   return {
     warnings: [
       ...misplacedAnnotations(objects, pods),
-      ...objects.flatMap((object) => hookWarning(object, confidential.has(object))),
+      ...rendered.flatMap((object) => hookWarning(object, confidential.has(object))),
       ...pods.flatMap(unsupportedDevices),
       ...pods.flatMap((pod) =>
         POD_CHECKS.flatMap((check) => attempt(ignore, () => check(pod, related)) ?? []),
       ),
-      ...renderedSecrets(objects, namespace, workloads),
+      ...runChecks(objects, namespace, pods, workloads),
+      ...renderedSecrets(rendered, namespace, workloads),
     ],
     withoutNamespace: open.map(namespaceWarning),
   };

@@ -13,6 +13,7 @@ const REQUESTS = new RegExp(
     'linkerd.io/inject',
     'consul.hashicorp.com/connect-inject',
     'vault.hashicorp.com/agent-inject',
+    'vault.security.banzaicloud.io/vault-(?:addr|role)',
     'dapr.io/enabled',
     'sidecar.opentelemetry.io/inject',
     'instrumentation.opentelemetry.io/inject-.*',

@@ -7,6 +7,7 @@ import { KubernetesError } from '../errors.ts';
 import type { PodPolicy } from '../policy/document.ts';
 import { isWellFormed } from '../policy/well-formed.ts';
 import type { Guest, Problems } from './condition.ts';
+import { boundFileProblems, placeholderProblems } from './launcher.ts';
 import { meshProblems } from './mesh.ts';
 import { mountOrderProblems } from './mount-order.ts';
 import { ownContainerProblems } from './own-containers.ts';
@@ -29,12 +30,12 @@ export interface UnmetConditions {
 /** Checks a workload whose policy has the current rules. */
 export function unmetConditions(guest: Guest): UnmetConditions {
   return {
-    ownContainers: ownContainerProblems(guest.pod),
+    ownContainers: [...ownContainerProblems(guest.pod), ...boundFileProblems(guest)],
     startGate: startGateProblems(guest),
     mountOrder: mountOrderProblems(guest.pod),
     mesh: meshProblems(guest),
     encryptedVolumes: encryptedVolumeProblems(guest),
-    contents: contentProblems(guest),
+    contents: [...contentProblems(guest), ...placeholderProblems(guest)],
   };
 }
 

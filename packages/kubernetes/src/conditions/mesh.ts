@@ -1,7 +1,9 @@
 /** No application of a meshed pod has a way around the firewall or the resolver. */
 import { isObject } from '@witan/core';
 import { MESH_GROUP } from '@witan/manifest';
-import { EMPTY_FILES, FORBIDDEN_CAPABILITIES, isAliasAddress } from '../inject/mesh.ts';
+import { FORBIDDEN_CAPABILITIES, isAliasAddress } from '../inject/mesh.ts';
+import { boundVolumeOf } from '../launcher/files.ts';
+import { HOSTS_PATH, RESOLVER_PATH, RESOLVER_SOURCE } from '../mesh/name-files.ts';
 import { EMPTY_GUEST_FILE, INITIALIZER_NAME, RENEWER_NAME } from '../names.ts';
 import type { ContainerPolicy, MountPolicy } from '../policy/document.ts';
 import { isRequired, isWritable, objectsIn, ofApplications, READ_ONLY } from './condition.ts';
@@ -33,6 +35,10 @@ export function meshProblems({ pod, settings: { mesh } }: Guest): Problems {
       renewer?.ended.includes(INITIALIZER_NAME) === true,
       `no ${RENEWER_NAME} runs the proxy after ${INITIALIZER_NAME}`,
     ),
+    ...unless(
+      pod.domain === undefined || /^[^.]+\.[^.]+\.svc\./.test(pod.domain),
+      `the hostname can have the domain ${pod.domain}`,
+    ),
     ...sysctls.map((name) => `the pod sets the sysctl ${name}`),
     ...aliases.filter((ip) => !isAliasAddress(ip)).map((ip) => `a host alias points to ${ip}`),
     ...ofApplications(pod, confinementProblems),
@@ -42,8 +48,8 @@ export function meshProblems({ pod, settings: { mesh } }: Guest): Problems {
 function confinementProblems(container: ContainerPolicy): Problems {
   const { capabilities, gids, groups, moreGroups, mounts } = container;
   const all = resolvedMounts(container);
-  const isEmpty = (path: string): boolean =>
-    mounts[path]?.source === EMPTY_GUEST_FILE &&
+  const isFixed = (path: string): boolean =>
+    [EMPTY_GUEST_FILE, RESOLVER_SOURCE].includes(mounts[path]?.source ?? '') &&
     isRequired(mounts[path], READ_ONLY) &&
     all.filter(([other]) => other === path).length === 1;
   const kernel = all.filter(([, mount]) => canChangeKernel(mount));
@@ -57,7 +63,9 @@ function confinementProblems(container: ContainerPolicy): Problems {
     ),
     ...unless(!container.unmasked, 'can write to /proc/sys'),
     ...kernel.map(([path]) => `can change the guest’s kernel through ${path}`),
-    ...EMPTY_FILES.filter((path) => !isEmpty(path)).map((path) => `can get the host’s ${path}`),
+    ...[HOSTS_PATH, RESOLVER_PATH]
+      .filter((path) => !isFixed(path))
+      .map((path) => `can get the host’s ${path}`),
     ...unless(container.services !== 'all', 'gets the addresses of Services from the host'),
   ];
 }
@@ -65,6 +73,8 @@ function confinementProblems(container: ContainerPolicy): Problems {
 function canChangeKernel(mount: MountPolicy): boolean {
   const { type, source = '' } = mount;
   if (type !== 'bind') return type !== undefined && isWritable(mount);
+  if (boundVolumeOf(mount) !== undefined) return false;
+  if (source === RESOLVER_SOURCE) return isWritable(mount);
   if (ABOVE_KERNEL_MOUNTS.some((pattern) => pattern.test(source))) return true;
   return KERNEL_PATH.test(source) && isWritable(mount);
 }

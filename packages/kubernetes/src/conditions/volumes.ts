@@ -6,6 +6,7 @@ import { STATE_DIRECTORY, STATE_VOLUME } from '../inject/encrypted-volumes.ts';
 import { mayStayWritable } from '../inject/held-mounts.ts';
 import { CONTENTS_DIRECTORY } from '../inject/initializer.ts';
 import { IMPORTED } from '../inject/pinned-contents.ts';
+import { boundVolumeOf } from '../launcher/files.ts';
 import { COPIER_NAME, INITIALIZER_NAME, VOLUMES_NAME } from '../names.ts';
 import { applicationsOf, isVolume, isWritable, objectsIn, ofApplications } from './condition.ts';
 import { ofContainer, READ_ONLY, READ_WRITE, resolvedMounts, unless } from './condition.ts';
@@ -92,7 +93,7 @@ export function contentProblems(guest: Guest): Problems {
 export function usesOfVolume({ pod }: Pick<Guest, 'pod'>, volume: string): readonly string[] {
   return applicationsOf(pod).flatMap(([name, container]) =>
     resolvedMounts(container)
-      .filter(([, { memory, optional }]) => memory === volume && optional !== true)
+      .filter(([, one]) => (one.memory ?? boundVolumeOf(one)) === volume && one.optional !== true)
       .map(([path]) => `${name}:${path}`),
   );
 }

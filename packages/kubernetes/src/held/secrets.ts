@@ -18,7 +18,8 @@ import type { Source } from '../yaml-source.ts';
 export const HELD_ANNOTATION = 'witan.dev/held';
 
 /** The node or the control plane reads these, so they cannot be empty. */
-const NODE_TYPES = /^(kubernetes\.io\/(docker|service-account-token)|bootstrap\.kubernetes\.io\/)/;
+export const NODE_TYPES: RegExp =
+  /^(kubernetes\.io\/(docker|service-account-token)|bootstrap\.kubernetes\.io\/)/;
 /** The suffix that kustomize computes from the values. */
 const HASH_SUFFIX = /-[24-9bcdfghkmt]{10}$/;
 /** The annotation, also with a misspelt prefix. */

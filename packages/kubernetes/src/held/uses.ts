@@ -1,7 +1,9 @@
 /** Finds where a pod uses Secrets: in volumes and in environment variables. */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
+import { hasPlaceholder, keysIn } from '../launcher/placeholders.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { FindContents } from '../policy/contents.ts';
+import { expandStatic } from '../policy/expansion.ts';
 import type { FindHeld } from './secrets.ts';
 
 /** An environment variable whose value comes from a Secret. */
@@ -11,28 +13,37 @@ export interface SecretVariable {
   readonly name: string;
   readonly secret: string;
   readonly key: string;
+  /** Its entry in `env`; undefined if it comes from `envFrom`. */
+  readonly entry?: Record<string, unknown>;
 }
 
-/** The variables of a container that come from `envFrom` or `secretKeyRef`. */
+/** The variables of a container that come from `secretKeyRef`, or from a Secret in `envFrom`. */
 export function secretVariables(
   container: Located<Fields>,
   contents: FindContents,
 ): readonly SecretVariable[] {
   const entries = (list: string) => optionalList(container, list).map(asFields);
-  const whole = entries('envFrom').flatMap((entry) => {
-    const secret = textIn(mapIn(entry, 'secretRef'), 'name');
-    if (secret === undefined) return [];
-    const keys = [...(contents('Secret', secret, 'envFrom')?.keys() ?? ['*'])];
+  const whole = new Map<string, SecretVariable>();
+  for (const entry of entries('envFrom')) {
     const prefix = textIn(entry, 'prefix') ?? '';
-    return keys.map((key) => ({ path: entry.path, name: prefix + key, secret, key }));
-  });
+    const map = textIn(mapIn(entry, 'configMapRef'), 'name') ?? '';
+    for (const key of contents('ConfigMap', map, 'envFrom')?.keys() ?? [])
+      whole.delete(prefix + key);
+    const secret = textIn(mapIn(entry, 'secretRef'), 'name');
+    if (secret === undefined) continue;
+    for (const key of contents('Secret', secret, 'envFrom')?.keys() ?? ['*']) {
+      whole.set(prefix + key, { path: entry.path, name: prefix + key, secret, key });
+    }
+  }
   const single = entries('env').flatMap((entry) => {
     const reference = mapIn(mapIn(entry, 'valueFrom'), 'secretKeyRef');
     const [secret, key = ''] = [textIn(reference, 'name'), textIn(reference, 'key')];
     const name = textIn(entry, 'name') ?? '';
-    return secret === undefined ? [] : [{ path: entry.path, name, secret, key }];
+    return secret === undefined
+      ? []
+      : [{ path: entry.path, name, secret, key, entry: entry.value }];
   });
-  return [...whole, ...single];
+  return [...whole.values(), ...single];
 }
 
 /** The imported secrets that a volume contains. */
@@ -54,11 +65,26 @@ export function heldInPod(
   findHeld: FindHeld,
 ): readonly string[] {
   const items = (list: string) => optionalList(spec, list).map(asFields);
-  const variables = [...items('initContainers'), ...items('containers')].flatMap((container) =>
-    secretVariables(container, contents),
-  );
+  const variables = [...items('initContainers'), ...items('containers')].flatMap((container) => [
+    ...secretVariables(container, contents),
+    ...[...variablesToFill(container).values()].flatMap(keysIn),
+  ]);
   return [
     ...items('volumes').flatMap((volume) => heldInVolume(volume, findHeld)),
     ...variables.flatMap(({ secret, key }) => findHeld(secret)?.get(key) ?? []),
   ];
+}
+
+/** The variables of a container that have placeholders once the kubelet has expanded them. */
+export function variablesToFill(container: Located<Fields>): ReadonlyMap<string, string> {
+  const values = new Map<string, string>();
+  for (const entry of optionalList(container, 'env').map(asFields)) {
+    const { name, value: text } = entry.value;
+    if (typeof name !== 'string') continue;
+    // The policy and the API server report values that are not strings.
+    const value = typeof text === 'string' ? expandStatic(text, (other) => values.get(other)) : '';
+    if (hasPlaceholder(value)) values.set(name, value);
+    else values.delete(name);
+  }
+  return values;
 }

@@ -1,5 +1,6 @@
 /** The values that `witan secret set` imports from Kubernetes Secrets. */
 import { heldName } from '@witan/manifest';
+import { placeholdersOf, type Placeholder } from './placeholders.ts';
 import { objectsOf } from '../objects.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { Report } from '../report.ts';
@@ -16,6 +17,8 @@ export interface SecretKey {
   readonly isHeld: boolean;
   /** False if `data` has text that Kubernetes would reject as base64. */
   readonly isValid: boolean;
+  /** Set if another tool has yet to replace the value. */
+  readonly placeholder: Placeholder | undefined;
 }
 
 /** Every key of every Secret in the files. */
@@ -25,12 +28,15 @@ export function secretKeysIn(
   report: Report,
 ): readonly SecretKey[] {
   return secretsIn(objectsOf(sources, report), defaultNamespace, report).flatMap(
-    ({ object, namespace, name: secret, contents, held }) =>
-      [...contents].map(([key, value]) => {
+    ({ object, namespace, name: secret, contents, held }) => {
+      const placeholders = placeholdersOf('Secret', object.top);
+      return [...contents].map(([key, value]) => {
         const isValid = isBase64(textIn(mapIn(object.top, 'data'), key) ?? '');
         const name = heldName(namespace, secret, key);
-        return { name, namespace, secret, value, isHeld: held.has(key), isValid };
-      }),
+        const placeholder = placeholders.get(key);
+        return { name, namespace, secret, value, isHeld: held.has(key), isValid, placeholder };
+      });
+    },
   );
 }
 

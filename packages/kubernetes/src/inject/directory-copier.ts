@@ -3,6 +3,7 @@
  * container create a directory, as in `cp -r logs /emptydir/logs`, and mount it with `subPath`.
  * That directory must not exist beforehand, so it cannot be a mount point in the init container.
  */
+import { ANNOTATIONS } from '../annotations.ts';
 import { asText, optionalList } from '../fields.ts';
 import { COPIER_NAME } from '../names.ts';
 import { mapIn } from '../pods.ts';
@@ -16,6 +17,7 @@ import type { Container } from './types.ts';
 export interface DirectoryCopy {
   /** The volume's name, followed by the path in it. */
   readonly from: string;
+  /** For what may be a single file, the volume's name is followed by the name of the copy. */
   readonly to: string;
 }
 
@@ -24,7 +26,8 @@ export const COPY_DIRECTORY = '/run/witan-sub-paths';
 
 /**
  * For `node -e`; the arguments are pairs of paths. `fs.cpSync` fails on a link to /dev/stdout. Only
- * root can keep the owners of files, or change the target directory itself.
+ * root can keep the owners of files, or change the target directory itself. A subPath that is a
+ * link is refused, because the agent would follow it outside the container.
  */
 export const COPY_SCRIPT: string = `const isRoot = process.getuid() === 0;
 function copy(from, to, isTop) {
@@ -34,7 +37,8 @@ function copy(from, to, isTop) {
     fs.mkdirSync(to, { recursive: true });
     for (const name of fs.readdirSync(from)) copy(from + '/' + name, to + '/' + name, false);
   } else if (isTop || !(found.isFile() || found.isSymbolicLink())) {
-    console.error(from + ': a subPath must be a directory of regular files, directories and links');
+    const advice = 'is a file; list it in ${ANNOTATIONS.subPathFiles}';
+    console.error(from, found.isFile() ? advice : 'is a link or special file and cannot be copied');
     process.exit(1);
   } else if (found.isFile()) fs.copyFileSync(from, to);
   else fs.symlinkSync(fs.readlinkSync(from), to);
@@ -45,7 +49,9 @@ function copy(from, to, isTop) {
 }
 for (let at = 1; at < process.argv.length; at += 2) {
   const [from, to] = process.argv.slice(at);
-  if (fs.lstatSync(from, { throwIfNoEntry: false })) copy(from, to, true);
+  const found = fs.lstatSync(from, { throwIfNoEntry: false });
+  if (found) copy(from, to, !to.includes('/') || found.isSymbolicLink());
+  else fs.mkdirSync(to, { recursive: true });
 }
 `;
 
@@ -63,7 +69,9 @@ export function addCopier(
   writer: InputContainer,
   copies: readonly DirectoryCopy[],
 ): void {
-  const volumes = new Set(copies.flatMap(({ from, to }) => [...from.split('/', 1), to]));
+  const volumes = new Set(
+    copies.flatMap(({ from, to }) => [...from.split('/', 1), ...to.split('/', 1)]),
+  );
   const { env: _env, ...base } = initializerContainer(pod, COPIER_NAME, 'initializer');
   const copier: Container = {
     ...base,

@@ -5,6 +5,8 @@
  */
 import { posix } from 'node:path';
 import { asFields, invalid, optionalList, type Fields, type Located } from '../fields.ts';
+import { FILE_NAME, fileVolumeName } from '../launcher/files.ts';
+import { bindFile } from './single-files.ts';
 import type { DirectoryCopy } from './directory-copier.ts';
 import { addMounts, addVolume, type InputContainer, type PodDraft } from './injector.ts';
 import type { Container, VolumeMount } from './types.ts';
@@ -18,7 +20,7 @@ export interface UsedVolume {
 }
 
 /** Only the running pod shows whether a part is a file. This leaves out `.cache` and `conf.d`. */
-const FILE_NAME = /[^/]\.[a-z]{2,10}$/i;
+const FILE_PATH = /[^/]\.[a-z]{2,10}$|^\/etc\/(?:passwd|group|shadow)$|\/s?bin\/[^/]+$/i;
 
 /** How the mounts above a part see it. */
 interface Access {
@@ -47,10 +49,15 @@ export function lastWriter(
 /** @returns the parts that have to be copied after `writer` */
 export function splitEmptyDir(
   pod: PodDraft,
-  { name, volume, uses }: UsedVolume,
+  { name, volume, uses: all }: UsedVolume,
   writer: InputContainer | undefined,
 ): readonly DirectoryCopy[] {
-  for (const use of uses) checkPart(pod, name, use, uses);
+  const files = new Map<string, string>();
+  for (const use of all) {
+    if (!isCopiedFile(pod, name, use, all, writer)) continue;
+    files.set(use.subPath, fileVolumeName(name, use.subPath));
+  }
+  const uses = all.filter(({ subPath }) => !files.has(subPath));
   const parts = new Map<string, Access & { readonly volume: string }>();
   const subPaths = new Set(uses.map(({ subPath }) => subPath).filter((path) => path !== ''));
   for (const subPath of subPaths) {
@@ -75,27 +82,45 @@ export function splitEmptyDir(
     );
   }
   const written = pathsWith(({ isCopied }) => !isCopied);
-  return pathsWith(({ isCopied }) => isCopied).map((subPath) => {
+  for (const file of files.values()) addVolume(pod, { name: file, emptyDir: { medium: 'Memory' } });
+  for (const use of all) {
+    const file = files.get(use.subPath);
+    if (file !== undefined) bindFile(pod, use, file);
+  }
+  return [...pathsWith(({ isCopied }) => isCopied), ...files.keys()].map((subPath) => {
     const nearest = written.findLast((path) => below(path, subPath) !== undefined) ?? '';
-    return { from: `${volumeOf(nearest)}/${below(nearest, subPath)}`, to: volumeOf(subPath) };
+    const to = files.has(subPath) ? `${files.get(subPath)}/${FILE_NAME}` : volumeOf(subPath);
+    return { from: `${volumeOf(nearest)}/${below(nearest, subPath)}`, to };
   });
 }
 
-function checkPart(
-  { warnings }: PodDraft,
+/** Whether a part looks like a file, and can be copied. That also works if it is a directory. */
+function isCopiedFile(
+  pod: PodDraft,
   volume: string,
-  { subPath, isVariable }: VolumeUse,
+  { subPath, isVariable, mount }: VolumeUse,
   uses: readonly VolumeUse[],
-): void {
+  writer: InputContainer | undefined,
+): boolean {
   const [above] = usesAbove(uses, subPath);
-  if (above === undefined) return;
+  if (above === undefined) return false;
   if (isVariable) {
     throw invalid(above.mount, 'a volume that no other container mounts with subPathExpr');
   }
-  const warning =
-    `if ${subPath} in volume ${volume} is a file, the pod will not work: Kata can mount only ` +
-    'directories of an emptyDir; mount the volume without subPath';
-  if (FILE_NAME.test(subPath) && !warnings.includes(warning)) warnings.push(warning);
+  const isListed = pod.wishes.subPathFiles.includes(`${volume}/${subPath}`);
+  const isLikely = FILE_PATH.test(subPath) || FILE_PATH.test(mountPathOf(mount));
+  if (!isListed && !isLikely) return false;
+  const { isCopied, inside } = accessTo(pod, uses, subPath, writer);
+  const hasParts = uses.some((use) => below(subPath, use.subPath) !== undefined);
+  if (hasParts) return false;
+  const warning = isCopied
+    ? `${subPath} in volume ${volume} is mounted as a copy, so containers that mount the ` +
+      'directory above it do not share later changes with it'
+    : `if ${subPath} in volume ${volume} is a file, the pod will not work: only init containers ` +
+      `that end before it is mounted can create it; mount the volume without subPath`;
+  if ((!isCopied || inside.length > 0) && !pod.warnings.includes(warning))
+    pod.warnings.push(warning);
+  return isCopied;
 }
 
 function usesAbove(uses: readonly VolumeUse[], part: string): readonly VolumeUse[] {

@@ -1,11 +1,14 @@
 /** The modes of the files that the initializer copies out of ConfigMap and Secret volumes. */
 import { field, invalid, type Fields, type Located } from '../fields.ts';
+import { VARIABLES_PREFIX } from '../launcher/placeholders.ts';
 import { mapIn } from '../pods.ts';
 import type { PodDraft } from './injector.ts';
 import { initializerUser } from './users.ts';
 
 const KINDS: readonly string[] = ['configMap', 'secret', 'downwardAPI', 'projected'];
 const DEFAULT_MODE = 0o644;
+/** Like the pod's key, a variable's value is not for processes that have dropped their groups. */
+const VARIABLE_MODE = 0o440;
 /** What the kubelet adds to the files of a read-only volume in a pod with `fsGroup`. */
 const FS_GROUP_BITS = 0o440;
 
@@ -19,6 +22,9 @@ export function copyModes(
   volume: Located<Fields>,
   files: ReadonlyMap<string, { readonly mode?: Located | undefined }>,
 ): Readonly<Record<string, number>> {
+  if (String(volume.value['name']).startsWith(VARIABLES_PREFIX)) {
+    return Object.fromEntries([...files.keys()].map((path) => [path, VARIABLE_MODE]));
+  }
   const [defaultMode] = KINDS.flatMap((kind) => field(mapIn(volume, kind), 'defaultMode') ?? []);
   const hasFsGroup = field(mapIn(pod.spec, 'securityContext'), 'fsGroup') !== undefined;
   const modes = [...files].map(([path, { mode = defaultMode }]) => {

@@ -5,7 +5,7 @@
  */
 import { posix } from 'node:path';
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
-import { LAUNCHERS } from '../names.ts';
+import { parseLaunch } from '../launcher/command.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { PodPolicy } from '../policy/document.ts';
 import type { InputContainer, PodDraft } from './injector.ts';
@@ -31,7 +31,7 @@ export function checksHostsOf(pod: PodDraft, container: InputContainer): boolean
 export function isLocalhostFixed({ containers, changing }: PodPolicy, container: string): boolean {
   const { arguments: words = [], mounts = {} } = containers[container] ?? {};
   const hasOwnFile = Object.keys(mounts).some((path) => posix.resolve('/', path) === '/etc/hosts');
-  const steps = LAUNCHERS.get(words[0]);
+  const steps = parseLaunch(words);
   return steps?.checksHosts === true && !hasOwnFile && !changing.includes('hosts');
 }
 

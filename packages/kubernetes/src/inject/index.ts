@@ -9,27 +9,31 @@ import { initializer } from './initializer.ts';
 import { reserved, type Injector, type InputContainer, type PodDraft } from './injector.ts';
 import { launcher } from './launcher.ts';
 import { mesh } from './mesh.ts';
+import { mixedProjections } from './mixed-projections.ts';
 import { optionalObjects } from './optional-objects.ts';
 import { renewer } from './renewer.ts';
-import { hostVariables } from './secret-variables.ts';
+import { protectedVariables } from './secret-variables.ts';
 import { startGate } from './start-gate.ts';
 import { subPaths } from './sub-paths.ts';
+import { tokenFiles } from './token-files.ts';
 import { transit } from './transit.ts';
 import type { Container, PodSpec } from './types.ts';
 
 /** All injectors, in the order in which they run. */
 export const INJECTORS: readonly Injector[] = [
   optionalObjects,
-  hostVariables,
+  protectedVariables,
   imageSettings,
-  launcher,
   subPaths,
+  launcher,
+  mixedProjections,
   pinnedContents,
   heldMounts,
   startGate,
   initializer,
   renewer,
   transit,
+  tokenFiles,
   encryptedVolumes,
   mesh,
 ];

@@ -11,6 +11,7 @@ import type { VolumeSettings } from './encrypted-volumes.ts';
 import type { HostVolume, PinnedContents, PinnedModes } from './pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
 import type { PolicySource } from '../policy/subject.ts';
+import type { TokenFile } from './token-files.ts';
 import type { Container, EnvVar, PodSpec, PodTemplate, Volume, VolumeMount } from './types.ts';
 
 /** One addition to confidential pods. */
@@ -71,6 +72,7 @@ export interface PodDraft {
     modes?: PinnedModes;
     volumes?: VolumeSettings;
     mesh?: MeshSettings;
+    tokenFiles?: readonly TokenFile[];
     /** Whether the certificate records the ordinal in the hostname. */
     ordinals?: true;
   };

@@ -1,28 +1,28 @@
 /**
- * Runs commands through a launcher that the initializer writes. A launcher takes one or both of
- * these steps, and then replaces itself with the program:
+ * Runs commands through the launcher that the initializer writes. It takes some of these steps, and
+ * then replaces itself with the program:
  *
  * - It checks the container's /etc/hosts; see hosts-check.ts.
- * - It redirects hidden output to /dev/null, also that of exec probes and hooks. Kata's agent
- *   answers a refused read with no bytes, both runtimes treat that as the end of the stream, and
- *   the container's pipe would fill up.
+ * - It checks files that are mounted with `subPath`; see single-files.ts.
+ * - It fills in the values of Secrets; see secret-variables.ts.
+ * - It redirects hidden output to /dev/null. Kata's agent answers a refused read with no bytes,
+ *   both runtimes treat that as the end of the stream, and the container's pipe would fill up.
+ *
+ * An exec probe or hook inherits nothing from the main process, so it needs the launcher too.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { asText, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
+import { variablesToFill } from '../held/uses.ts';
 import { entrypointOf } from '../images/configuration.ts';
-import { LAUNCHERS, type LauncherSteps } from '../names.ts';
+import { launcherWords, parseLaunch, withoutLauncher } from '../launcher/command.ts';
+import { hasPlaceholder } from '../launcher/placeholders.ts';
 import { mapIn } from '../pods.ts';
+import { expandStatic } from '../policy/expansion.ts';
 import type { PolicySource } from '../policy/subject.ts';
 import { checksHostsOf } from './hosts-check.ts';
-import type { Injector, PodDraft } from './injector.ts';
-
-/**
- * The launcher ignores its first argument. It records whether the rest is the owner's or a copy
- * from the image, so that a later run picks up the entrypoint of a new image.
- */
-const FROM_OWNER = '--';
-const FROM_IMAGE = '--from-image';
+import type { Injector, InputContainer, PodDraft } from './injector.ts';
+import { filesToCheck } from './volume-uses.ts';
 
 /** Fields of a container that can have a `command` that runs beside its main process. */
 const EXEC_PATHS: readonly (readonly string[])[] = [
@@ -37,41 +37,49 @@ const EXEC_PATHS: readonly (readonly string[])[] = [
 export const launcher: Injector = { inject };
 
 function inject(pod: PodDraft): void {
-  const { applications, source, isEnforced } = pod;
-  for (const container of applications) {
-    const discardsOutput = isEnforced && !source.logs.has(container.value.name);
-    for (const keys of [[], ...EXEC_PATHS]) {
-      const isMain = keys.length === 0;
-      // Only at the start: afterwards the file is the application's to change.
-      const path = pathOf({ checksHosts: isMain && checksHostsOf(pod, container), discardsOutput });
-      const owner = keys.reduce<Located<Fields>>((parent, key) => mapIn(parent, key), container);
-      const before = optionalList(owner, 'command').map((item) => asText(item));
-      // Kubernetes treats an empty `command` like a missing one.
-      const isFromImage = LAUNCHERS.has(before[0]) && before[1] === FROM_IMAGE;
-      let command = isFromImage ? [] : withoutLauncher(before);
-      if (path !== undefined && command.length > 0) command = [path, FROM_OWNER, ...command];
-      else if (path !== undefined && isMain) {
-        command = [path, FROM_IMAGE, ...imageCommand(container, source.imageOf)];
-      }
-      if (!isDeepStrictEqual(command, before)) Object.assign(owner.value, { command });
-    }
+  for (const container of pod.applications) {
+    for (const keys of [[], ...EXEC_PATHS]) injectInto(pod, container, keys);
   }
 }
 
-/** Whether the container's command starts with a launcher. */
+/** @param keys of the probe or hook; empty for the main process */
+function injectInto(pod: PodDraft, container: InputContainer, keys: readonly string[]): void {
+  const [isMain, isHook] = [keys.length === 0, keys[0] === 'lifecycle'];
+  const owner = keys.reduce<Located<Fields>>((parent, key) => mapIn(parent, key), container);
+  const before = optionalList(owner, 'command').map((item) => asText(item));
+  const args = optionalList(owner, 'args').map(({ value }) => String(value));
+  // Kubernetes treats an empty `command` like a missing one.
+  const own = parseLaunch(before)?.isFromImage === true ? [] : withoutLauncher(before);
+  const variables = variablesToFill(container);
+  const expanded = (word: string): string =>
+    isHook ? word : expandStatic(word, (name) => variables.get(name));
+  const steps = {
+    // Only at the start: afterwards the file is the application's to change.
+    checksHosts: isMain && checksHostsOf(pod, container),
+    discardsOutput: pod.isEnforced && !pod.source.logs.has(container.value.name),
+    files: filesToCheck(container),
+    variables: [...variables.keys()],
+    fillsArguments: [...own, ...args].map(expanded).some(hasPlaceholder),
+  };
+  const start = launcherWords(steps, own.length === 0).map((word) =>
+    isHook ? word : escaped(word),
+  );
+  let command = own;
+  if (own.length > 0) command = [...start, ...own];
+  else if (start.length > 0 && isMain) {
+    command = [...start, ...imageCommand(container, pod.source.imageOf)];
+  }
+  if (!isDeepStrictEqual(command, before)) Object.assign(owner.value, { command });
+}
+
+/** Whether the container's command starts with the launcher. */
 export function usesLauncher(container: Located<Fields>): boolean {
-  return LAUNCHERS.has(optionalList(container, 'command')[0]?.value);
+  return parseLaunch(optionalList(container, 'command').map(({ value }) => value)) !== undefined;
 }
 
-/** The command that the launcher runs. */
-export function withoutLauncher<Word>(command: readonly Word[]): readonly Word[] {
-  return LAUNCHERS.has(command[0]) ? command.slice(2) : command;
-}
-
-/** Undefined if there is no step to take. */
-function pathOf(steps: LauncherSteps): string | undefined {
-  const found = [...LAUNCHERS].find(([, one]) => isDeepStrictEqual(one, steps));
-  return found && String(found[0]);
+/** The kubelet expands $(NAME) and $$ in a pod's commands, except in those of hooks. */
+function escaped(word: string): string {
+  return word.replaceAll('$', () => '$$');
 }
 
 /** Kubernetes ignores the image's ENTRYPOINT and CMD once a container has a `command`. */
@@ -85,6 +93,5 @@ function imageCommand(
   if (words.length === 0 && !hasArguments) {
     throw invalid(container, 'a command, as the image names none');
   }
-  // The kubelet expands $(NAME) and $$ in a pod's command, but not in an image's.
-  return words.map((word) => word.replaceAll('$', () => '$$'));
+  return words.map(escaped);
 }

@@ -5,25 +5,23 @@
  */
 import { BlockList, isIP } from 'node:net';
 import { posix } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
 import { isObject } from '@witan/core';
 import { MESH_GROUP, MESH_LIST_MAX, MESH_NODE_OPTIONS, MESH_PORTS } from '@witan/manifest';
-import type { MeshSettings } from '@witan/manifest';
-import { asFields, asText, field, invalid, optionalList, requiredField } from '../fields.ts';
+import { isDnsName, isLabel, type MeshEndpoint, type MeshSettings } from '@witan/manifest';
+import { asFields, asText, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import { earlierSettings } from '../guest-texts.ts';
 import { checkPort, MESH_ANNOTATIONS, type MeshWishes } from '../mesh/annotations.ts';
-import { EMPTY_GUEST_FILE, INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../names.ts';
-import { isBuiltIn, mapIn, textIn } from '../pods.ts';
+import { HOSTS_PATH, isNameFile, nameFiles, RESOLVER_PATH } from '../mesh/name-files.ts';
+import { INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../names.ts';
+import { mapIn } from '../pods.ts';
 import { capabilitiesOf, numberIn, refuseNodeNamespaces, usersOf } from '../policy/security.ts';
+import { hasMembers, subdomainOf } from '../services.ts';
 import { addMounts, addVariables, addVolume, reserved } from './injector.ts';
 import type { Injector, InputContainer, PodDraft } from './injector.ts';
 import { rewriteProbes } from './mesh-probes.ts';
 import { variableNames } from './renewer.ts';
 
-const EMPTY_VOLUME = 'witan-empty';
-/** The files through which the host could say where a name leads. */
-export const EMPTY_FILES: readonly string[] = ['/etc/hosts', '/etc/resolv.conf'];
 /** Capabilities that can change the firewall or send packets past it. */
 export const FORBIDDEN_CAPABILITIES: readonly string[] = [
   'NET_ADMIN',
@@ -31,7 +29,8 @@ export const FORBIDDEN_CAPABILITIES: readonly string[] = [
   'SYS_ADMIN',
   'SYS_MODULE',
 ];
-const API_SERVER = /^kubernetes\.default(\.svc(\..+)?)?$/;
+/** Set with or without an egress entry, so that adding one restarts no pod. */
+const API_SERVER = { name: 'kubernetes.default.svc', port: 443 };
 /** The proxy starts from files, so it is slow only on a starved node. */
 const STARTUP_ATTEMPTS = 600;
 
@@ -50,31 +49,39 @@ function inject(pod: PodDraft): void {
   const annotations = ((pod.template.value.metadata ??= {}).annotations ??= {});
   annotations[MESH_ANNOTATIONS.mesh] = 'true';
   pod.spec.value.enableServiceLinks = false;
-  // Other injectors add their volumes again, so this one has to move to stay the last.
+  // Other injectors add their volumes again, so these have to move to stay the last.
   if (earlier !== undefined) {
-    pod.spec.value.volumes &&= pod.spec.value.volumes.filter(({ name }) => name !== EMPTY_VOLUME);
+    pod.spec.value.volumes &&= pod.spec.value.volumes.filter((one) => !isNameFile(one));
   }
-  addVolume(pod, { name: EMPTY_VOLUME, hostPath: { path: EMPTY_GUEST_FILE, type: 'File' } });
+  for (const volume of nameFiles(pod.settings.simulated !== undefined).volumes)
+    addVolume(pod, volume);
   for (const container of pod.applications) {
     confine(pod, container);
+    mountNameFiles(pod, container);
     addServiceVariables(pod, container, wishes);
   }
   equipOwnContainers(pod);
+  const templated = { object: { top: pod.object }, template: pod.template };
+  const subdomain = subdomainOf(templated);
+  const searches = searchesOf(pod.spec);
   pod.measured.mesh = {
     ...wishes.firewall,
     hostAliases: hostAliasesOf(pod.spec),
+    ...(subdomain !== undefined && isLabel(subdomain) && { subdomain }),
+    ...(searches.length > 0 && { searches }),
     probes: rewriteProbes(pod, isObject(earlier) ? earlier['probes'] : undefined),
   };
-  const isStatefulSet = pod.source.kind === 'StatefulSet';
-  if (isStatefulSet && isBuiltIn(textIn(pod.object, 'apiVersion') ?? '')) {
-    pod.measured.ordinals = true;
+  if (hasMembers(templated)) pod.measured.ordinals = true;
+  else if (pod.source.isIndexed === true && subdomain !== undefined) {
+    pod.warnings.push(
+      `its pods have no names below ${subdomain} in the mesh; that needs an Indexed Job with a ` +
+        `fixed name, at most ${MESH_LIST_MAX} completions and no encrypted volumes`,
+    );
   }
 }
 
 function checkPod({ spec, wishes }: PodDraft): void {
   refuseNodeNamespaces(spec);
-  const fqdn = field(spec, 'setHostnameAsFQDN');
-  if (fqdn?.value === true) throw invalid(fqdn, 'false in the mesh: a hostname has no domain');
   if (wishes.renewer === false) {
     const expected = 'no witan.dev/renewer: "false" in the mesh; the renewer runs the proxy';
     throw invalid({ path: spec.path, value: 'a pod without the renewer' }, expected);
@@ -99,18 +106,17 @@ function confine(pod: PodDraft, container: InputContainer): void {
   for (const port of optionalList(container, 'ports').map(asFields)) {
     checkPort(requiredField(port, 'containerPort'), numberIn(port, 'containerPort') ?? 0);
   }
-  const mounts = EMPTY_FILES.map((path) => ({
-    name: EMPTY_VOLUME,
-    mountPath: path,
-    readOnly: true,
-  }));
+}
+
+function mountNameFiles({ settings }: PodDraft, container: InputContainer): void {
   for (const mount of optionalList(container, 'volumeMounts').map(asFields)) {
     const place = posix.resolve('/', String(mount.value['mountPath']));
-    if (EMPTY_FILES.includes(place) && !mounts.some((own) => isDeepStrictEqual(own, mount.value))) {
+    if ([HOSTS_PATH, RESOLVER_PATH].includes(place) && !isNameFile(mount.value)) {
       throw reserved(mount, `no mount at ${place} in the mesh; use hostAliases`, place);
     }
   }
-  addMounts(container.value, ...mounts);
+  container.value.volumeMounts &&= container.value.volumeMounts.filter((one) => !isNameFile(one));
+  addMounts(container.value, ...nameFiles(settings.simulated !== undefined).mounts);
 }
 
 /** The firewall lets the mesh's group leave the pod. */
@@ -126,7 +132,8 @@ function checkGroups({ spec, source, isEnforced }: PodDraft, container: InputCon
 function addServiceVariables(pod: PodDraft, container: InputContainer, wishes: MeshWishes): void {
   const services = [
     ...wishes.templateCalls.filter(({ name }) => !name.includes('.')),
-    ...wishes.egress.map(({ value }) => value).filter(({ name }) => API_SERVER.test(name)),
+    ...wishes.egress.map(({ value }) => value).filter(isApiServerElsewhere),
+    API_SERVER,
   ];
   const taken = new Set(variableNames(container, pod.source.contents));
   const added = services.flatMap(({ name: host, port }) => {
@@ -134,10 +141,15 @@ function addServiceVariables(pod: PodDraft, container: InputContainer, wishes: M
     const variables = [
       { name: `${prefix}_SERVICE_HOST`, value: host },
       { name: `${prefix}_SERVICE_PORT`, value: String(port) },
+      ...(prefix === 'KUBERNETES' ? [{ name: 'KUBERNETES_PORT_443_TCP_ADDR', value: host }] : []),
     ];
     return variables.filter(({ name }) => !taken.has(name) && taken.add(name));
   });
   if (added.length > 0) container.value.env = [...added, ...(container.value.env ?? [])];
+}
+
+function isApiServerElsewhere({ name, port }: MeshEndpoint): boolean {
+  return /^kubernetes\.default(\.svc(\..+)?)?$/.test(name) && port !== API_SERVER.port;
 }
 
 function equipOwnContainers({ own }: PodDraft): void {
@@ -168,6 +180,14 @@ function hostAliasesOf(spec: Located<Fields>): MeshSettings['hostAliases'] {
       ip: aliasAddress(requiredField(alias, 'ip')),
       hostnames: bounded(alias, 'hostnames').map(asText),
     }));
+}
+
+/** Other domains cannot complete any name of the mesh. */
+function searchesOf(spec: Located<Fields>): readonly string[] {
+  return optionalList(mapIn(spec, 'dnsConfig'), 'searches')
+    .map((domain) => asText(domain).toLowerCase().replace(/\.$/, ''))
+    .filter(isDnsName)
+    .slice(0, MESH_LIST_MAX);
 }
 
 function aliasAddress(located: Located): string {

@@ -7,7 +7,6 @@
 import { scryptSync, createHash } from 'node:crypto';
 import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { isObject } from '@witan/core';
 import {
   asFields,
   asText,
@@ -22,10 +21,12 @@ import { KubernetesError } from '../errors.ts';
 import type { FindHeld } from '../held/secrets.ts';
 import { heldInVolume } from '../held/uses.ts';
 import { copyModes } from './file-modes.ts';
-import type { Injector, PodDraft } from './injector.ts';
+import { addVolume, type Injector, type PodDraft } from './injector.ts';
 import type { Volume } from './types.ts';
+import { hasVerifiedCopy } from './volume-uses.ts';
+import { FILE_PREFIX } from '../launcher/files.ts';
 import { HOST_PREFIX } from '../names.ts';
-import { textIn } from '../pods.ts';
+import { mapIn, textIn } from '../pods.ts';
 import type { ContentKind } from '../policy/contents.ts';
 import { fieldValue } from '../policy/field-references.ts';
 import type { PolicySource } from '../policy/subject.ts';
@@ -33,15 +34,19 @@ import type { PolicySource } from '../policy/subject.ts';
 const NAME_CHARACTERS_MAX = 63;
 /** Starts the entry of a file that comes from a held Secret. */
 export const IMPORTED = 'imported:';
+/** Starts the name of a volume with the files that mixed-projections.ts has moved. */
+export const LINKED_PREFIX = 'witan-link-';
+/** The directory in which such volumes are mounted. */
+export const LINKED_PATH = '/witan-links';
 /** What a volume with a held Secret needs, by the reason why it cannot be replaced. */
 const REMEDIES: Readonly<Record<HostVolume['reason'], string>> = {
   changing: 'a volume that is not in witan.dev/changing',
   missing: 'all objects and keys of the volume in the files',
-  unknowable: 'a volume without tokens or runtime fields, with a name of up to 52 characters',
-  'sub-path': 'a mounted directory, because Kata copies a subPath file from the host',
+  unknowable: 'a volume with a name of up to 52 characters',
+  'sub-path': 'a mounted directory, or a subPath that names a key of an object in the files',
 };
 
-/** By volume and path: a digest, or `imported:NAME` for a key of a held Secret. */
+/** By volume and path: a digest, `imported:NAME` for a key of a held Secret, or `link:TARGET`. */
 export type PinnedContents = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
 /** File modes by path, by volume. */
@@ -57,7 +62,8 @@ export interface HostVolume {
 
 type Source = Omit<PolicySource, 'imageOf' | 'logs'> & {
   readonly findHeld: FindHeld;
-  readonly hasSubPaths: boolean;
+  readonly isSimulated: boolean;
+  readonly isEnforced: boolean;
 };
 
 interface File {
@@ -75,11 +81,51 @@ type Files = ReadonlyMap<string, File>;
 /** Replaces the volumes whose contents are known, and records their digests. */
 export const pinnedContents: Injector = { inject };
 
+/**
+ * Adds a volume for this injector to replace, or updates the one that it has replaced earlier.
+ *
+ * @returns false, and adds nothing, if the files do not determine the volume's contents
+ */
+export function addMeasuredVolume(pod: PodDraft, volume: Volume): boolean {
+  if (!isMeasurable(pod, { value: volume, path: pod.spec.path })) return false;
+  const moved = HOST_PREFIX + volume.name;
+  const isMoved = optionalList(pod.spec, 'volumes').some(
+    (one) => textIn(asFields(one), 'name') === moved,
+  );
+  addVolume(pod, isMoved ? { ...volume, name: moved } : volume);
+  return true;
+}
+
+/** Whether the files determine the contents of a volume, or of one source of a projected volume. */
+export function isMeasurable(pod: PodDraft, volume: Located<Fields>): boolean {
+  return typeof contentsOf(volume, sourceOf(pod)) !== 'string';
+}
+
+/** The paths that one source of a projected volume names. */
+export function listedPaths(part: Located<Fields>): readonly string[] {
+  return Object.keys(part.value)
+    .map((kind) => mapIn(part, kind))
+    .flatMap((source) => [source, ...optionalList(source, 'items').map(asFields)])
+    .flatMap((item) => textIn(item, 'path') ?? [])
+    .map((path) => posix.normalize(path));
+}
+
+function linksTo(volume: Located<Fields> | undefined): Readonly<Record<string, string>> {
+  if (volume === undefined) return {};
+  const parts = optionalList(mapIn(volume, 'projected'), 'sources').map(asFields);
+  const directory = `${LINKED_PATH}/${String(volume.value['name'])}`;
+  return Object.fromEntries(
+    parts.flatMap(listedPaths).map((path) => [path, `link:${directory}/${path}`]),
+  );
+}
+
+function sourceOf({ source, findHeld, settings, isEnforced }: PodDraft): Source {
+  return { ...source, findHeld, isEnforced, isSimulated: settings.simulated !== undefined };
+}
+
 function inject(pod: PodDraft): void {
   const { spec, measured, hostVolumes, findHeld } = pod;
-  // Simulated pods run as ordinary containers, where subPath works.
-  const hasSubPaths = pod.settings.simulated !== undefined && !pod.isEnforced;
-  const source = { ...pod.source, findHeld, hasSubPaths };
+  const source = sourceOf(pod);
   const volumes = optionalList(spec, 'volumes').map(asFields);
   const nameOf = ({ value }: Located<Fields>): string => String(value['name']);
   const byName = new Map(volumes.map((volume) => [nameOf(volume), volume]));
@@ -99,13 +145,16 @@ function inject(pod: PodDraft): void {
       wanted.push(original.value);
       continue;
     }
-    if ([...found.values()].every((file) => file.content.length === 0 && !file.imported)) {
+    const isEmpty = [...found.values()].every(
+      (file) => file.content.length === 0 && !file.imported,
+    );
+    if (isEmpty && !name.startsWith(FILE_PREFIX)) {
       pod.warnings.push(
         `volume ${name} is measured as empty; if a controller or a Job fills its ConfigMap or ` +
           `Secret later, list the volume in ${ANNOTATIONS.changing}`,
       );
     }
-    contents[name] = digestsOf(name, found);
+    contents[name] = { ...linksTo(byName.get(LINKED_PREFIX + name)), ...digestsOf(name, found) };
     measured.modes = { ...measured.modes, [name]: copyModes(pod, original, found) };
     wanted.push({ name, emptyDir: { medium: 'Memory' } });
     added.push({ ...original.value, name: HOST_PREFIX + name });
@@ -141,12 +190,15 @@ function sameItems(before: readonly unknown[], after: readonly unknown[]): boole
   return before.length === after.length && before.every((item) => isIn(after, item));
 }
 
-/** The application's mounts of a volume. */
+/** The application's mounts of a volume, except the single files that the launcher checks. */
 function mountsOf(spec: Located<Fields>, name: string): readonly Fields[] {
   return ['initContainers', 'containers']
     .flatMap((list) => optionalList(spec, list).map(asFields))
-    .flatMap((container) => optionalList(container, 'volumeMounts').map(({ value }) => value))
-    .filter((mount): mount is Fields => isObject(mount) && mount['name'] === name);
+    .flatMap((container) => {
+      const mounts = optionalList(container, 'volumeMounts').map(asFields);
+      return mounts.filter((one) => one.value['name'] === name && !hasVerifiedCopy(one, mounts));
+    })
+    .map(({ value }) => value);
 }
 
 function isMounted(spec: Located<Fields>, name: string): boolean {
@@ -163,10 +215,15 @@ function filesOf(
   if (!kinds.some((kind) => field(volume, kind) !== undefined)) return undefined;
   if (source.changing.has(name)) return 'changing';
   const mounts = mountsOf(source.spec, name);
-  const keepsSubPath = source.hasSubPaths && heldInVolume(volume, source.findHeld).length > 0;
+  // Simulated pods run as ordinary containers, where subPath works.
+  const keepsSubPath = source.isSimulated && (!source.isEnforced || name.startsWith(FILE_PREFIX));
   const hasSubPath = mounts.some((mount) => mount['subPath'] || mount['subPathExpr']);
   if (hasSubPath && !keepsSubPath) return 'sub-path';
   if (name.length + HOST_PREFIX.length > NAME_CHARACTERS_MAX) return 'unknowable';
+  return contentsOf(volume, source);
+}
+
+function contentsOf(volume: Located<Fields>, source: Source): Files | HostVolume['reason'] {
   const projected = field(volume, 'projected');
   const parts = projected === undefined ? [volume] : optionalList(asFields(projected), 'sources');
   const files = new Map<string, File>();

@@ -2,6 +2,7 @@
  * Gathers the policy inputs of one confidential pod: the owner's settings, the expected volume
  * contents and the guest policy.
  */
+import { DEFAULT_CLUSTER_DOMAIN } from '@witan/manifest';
 import type { WorkloadWishes } from '../annotations.ts';
 import { KubernetesError, clip } from '../errors.ts';
 import { asFields, asText, optionalList, type Fields, type Located } from '../fields.ts';
@@ -15,6 +16,7 @@ import type { FindContents } from '../policy/contents.ts';
 import type { PodPolicy } from '../policy/document.ts';
 import { ownImage } from '../policy/own-images.ts';
 import type { PolicySource } from '../policy/subject.ts';
+import { subdomainOf } from '../services.ts';
 
 /** Image configurations by reference. */
 export type Images = ReadonlyMap<string, ImageConfiguration>;
@@ -40,7 +42,10 @@ export function sourceOf(
   wishes: Pick<WorkloadWishes, 'logs' | 'changing'> & Partial<Pick<WorkloadWishes, 'mesh'>>,
   contents: FindContents,
   images: Images = new Map(),
+  clusterDomain: string = DEFAULT_CLUSTER_DOMAIN,
 ): PolicySource {
+  const hasDomain = wishes.mesh !== undefined && pod.spec.value['setHostnameAsFQDN'] === true;
+  const subdomain = hasDomain ? subdomainOf(pod) : undefined;
   const { name, namespace } = pod.object.top.value['metadata'] as Fields;
   const { top, at } = pod.object;
   const parentKeys = pod.templatePath.slice(at.length, -1);
@@ -61,6 +66,7 @@ export function sourceOf(
     injected: new Set(ownContainers().keys()),
     changing: wishes.changing,
     isMeshed: wishes.mesh !== undefined,
+    domain: subdomain && `${subdomain}.${pod.namespace}.svc.${clusterDomain}`,
   };
 }
 

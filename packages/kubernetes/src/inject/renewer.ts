@@ -3,6 +3,7 @@
  * socket in the shared volume.
  */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
+import { VARIABLES_PREFIX } from '../launcher/placeholders.ts';
 import { INITIALIZER_NAME, OUTPUT_PATH, RENEWER_NAME } from '../names.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { FindContents } from '../policy/contents.ts';
@@ -31,6 +32,8 @@ function inject(pod: PodDraft): void {
     WITAN_READY_FILE: READY_FILE,
   });
   for (const name of importedFiles(pod.measured.contents).keys()) {
+    // A probe must get the same variables as the process that it checks.
+    if (name.startsWith(VARIABLES_PREFIX)) continue;
     addMounts(container, { name, mountPath: `${CONTENTS_DIRECTORY}/${name}` });
   }
   if (isNative) addNative(pod, container);

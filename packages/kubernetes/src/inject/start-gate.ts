@@ -2,6 +2,7 @@
 import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { asFields, optionalList } from '../fields.ts';
+import { isNameFile } from '../mesh/name-files.ts';
 import { OUTPUT_PATH, OUTPUT_VOLUME } from '../names.ts';
 import { addMounts, addVolume, reserved, type Injector, type PodDraft } from './injector.ts';
 import type { VolumeMount } from './types.ts';
@@ -24,7 +25,8 @@ function inject(pod: PodDraft): void {
     for (const mount of optionalList(container, 'volumeMounts').map(asFields)) {
       const place = posix.resolve('/', String(mount.value['mountPath']));
       const isWithin = `${place}/`.startsWith(`${OUTPUT_PATH}/`);
-      const isTaken = isWithin || mount.value['name'] === OUTPUT_VOLUME;
+      const isTaken =
+        isWithin || (mount.value['name'] === OUTPUT_VOLUME && !isNameFile(mount.value));
       if (isTaken && !mounts.some((own) => isDeepStrictEqual(mount.value, own))) {
         throw reserved(mount, 'a mount that Witan makes', `${OUTPUT_VOLUME} at ${OUTPUT_PATH}`);
       }

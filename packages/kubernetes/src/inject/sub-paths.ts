@@ -6,6 +6,7 @@
 import { posix } from 'node:path';
 import { asFields, asText, field, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
+import { protectFile } from './single-files.ts';
 import { COPIER_NAME, HOST_PREFIX } from '../names.ts';
 import { mapIn, textIn } from '../pods.ts';
 import { addCopier, earlierCopies } from './directory-copier.ts';
@@ -68,16 +69,18 @@ function volumesWithParts(pod: PodDraft): readonly UsedVolume[] {
 
 /**
  * Each directory becomes a volume with only its files, which can then be measured. A single file
- * cannot be a volume, so it stays a copy from the host, under the volume's original name.
+ * cannot be a volume, so it is protected in another way.
  */
 function splitFiles(pod: PodDraft, volume: Located<Fields>, uses: readonly VolumeUse[]): void {
   const name = String(volume.value['name']);
   const files: string[] = [];
+  const unprotected: string[] = [];
   for (const [subPath, same] of Map.groupBy(uses, (use) => use.subPath)) {
     if (subPath === '') continue;
     const source = sourceBelow(volume, subPath);
-    if (source === undefined) files.push(subPath);
-    else moveTo(pod, { ...source, name: partName(pod, name, subPath) }, same);
+    if (source !== undefined) moveTo(pod, { ...source, name: partName(pod, name, subPath) }, same);
+    else if (!protectFile(pod, volume, subPath, same)) unprotected.push(subPath);
+    if (same.some(({ mount }) => mount.value.name === name)) files.push(subPath);
   }
   const whole = uses.filter(({ subPath }) => subPath === '');
   if (files.length === 0) {
@@ -87,9 +90,10 @@ function splitFiles(pod: PodDraft, volume: Located<Fields>, uses: readonly Volum
   if (whole.length > 0) {
     moveTo(pod, { ...structuredClone(volume.value), name: partName(pod, name, 'whole') }, whole);
   }
+  if (unprotected.length === 0) return;
   pod.warnings.push(
-    `the host can replace ${files.join(', ')} of volume ${name}: a single file mounted with ` +
-      'subPath cannot be measured; mount the volume as a directory',
+    `the host can replace ${unprotected.join(', ')} of volume ${name}: a single file is measured ` +
+      'only under a guest policy, with a fixed subPath, and if the files contain its key',
   );
 }
 

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
 import { asFields, asText, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
+import { FILE_PREFIX, FILES_PATH } from '../launcher/files.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { InputContainer, PodDraft } from './injector.ts';
 import type { VolumeMount } from './types.ts';
@@ -93,4 +94,24 @@ export function mountPathOf(mount: Located<Fields>): string {
 export function below(directory: string, path: string): string | undefined {
   const prefix = directory === '' ? '' : `${directory}/`;
   return path !== directory && path.startsWith(prefix) ? path.slice(prefix.length) : undefined;
+}
+
+/** The paths of a container's files from the host that have a verified copy. */
+export function filesToCheck(container: Located<Fields>): readonly string[] {
+  const mounts = optionalList(container, 'volumeMounts').map(asFields);
+  return mounts.filter((mount) => hasVerifiedCopy(mount, mounts)).map(mountPathOf);
+}
+
+/** Whether a mount is such a file. @param mounts all mounts of its container */
+export function hasVerifiedCopy(
+  mount: Located<Fields>,
+  mounts: readonly Located<Fields>[],
+): boolean {
+  const isCopy = (one: Located<Fields>): boolean =>
+    String(one.value['name']).startsWith(FILE_PREFIX);
+  return (
+    Boolean(mount.value['subPath'] || mount.value['subPathExpr']) &&
+    !isCopy(mount) &&
+    mounts.some((one) => isCopy(one) && mountPathOf(one) === FILES_PATH + mountPathOf(mount))
+  );
 }

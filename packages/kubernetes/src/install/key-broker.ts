@@ -4,18 +4,21 @@ import type { Explained } from './document.ts';
 import { metadata } from './objects.ts';
 import { selectorOf, type InstallSettings } from './settings.ts';
 
-const PORT = 7072;
+/** The port of the key broker. */
+export const KEY_BROKER_PORT = 7072;
 
 type Settings = Pick<InstallSettings, 'name' | 'namespace' | 'keyBroker'>;
 
 /** The address at which guests reach the key broker; undefined if it is disabled. */
 export function keyBrokerEndpointOf({ name, namespace, keyBroker }: Settings): string | undefined {
-  return keyBroker === true ? `${name}-key-broker.${namespace}.svc:${PORT}` : undefined;
+  return keyBroker === true ? `${name}-key-broker.${namespace}.svc:${KEY_BROKER_PORT}` : undefined;
 }
 
 /** Environment variables of the Coordinator's container. */
 export function keyBrokerVariables({ keyBroker }: Settings): readonly Fields[] {
-  return keyBroker === true ? [{ name: 'WITAN_KEY_BROKER', value: `0.0.0.0:${PORT}` }] : [];
+  return keyBroker === true
+    ? [{ name: 'WITAN_KEY_BROKER', value: `0.0.0.0:${KEY_BROKER_PORT}` }]
+    : [];
 }
 
 /** The key broker's Service, and the NetworkPolicy that opens its port. */
@@ -23,13 +26,13 @@ export function keyBrokerObjects(settings: Settings): readonly Explained[] {
   if (settings.keyBroker !== true) return [];
   const named = (): Fields => metadata(settings, `${settings.name}-key-broker`);
   const service = {
-    ports: [{ name: 'https', port: PORT }],
+    ports: [{ name: 'https', port: KEY_BROKER_PORT }],
     selector: selectorOf(settings),
   };
   const policy = {
     podSelector: { matchLabels: selectorOf(settings) },
     policyTypes: ['Ingress'],
-    ingress: [{ ports: [{ protocol: 'TCP', port: PORT }] }],
+    ingress: [{ ports: [{ protocol: 'TCP', port: KEY_BROKER_PORT }] }],
   };
   return [
     {

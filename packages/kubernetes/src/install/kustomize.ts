@@ -4,6 +4,7 @@
  * rejects the overlay, so nothing runs with a placeholder.
  */
 import type { Fields } from '../fields.ts';
+import { ADMISSION_POLICY_MINOR, admissionPolicy } from './admission-policy.ts';
 import { toYaml, type Explained } from './document.ts';
 import { keyBrokerObjects, keyBrokerVariables } from './key-broker.ts';
 import { commonObjects, simulatedRuntimeClass, simulatedSecret } from './objects.ts';
@@ -40,7 +41,7 @@ export type Files = Readonly<Record<string, string>>;
 export function deployFiles(): Files {
   const settings = { name: 'witan', kubernetesMinor: KUBERNETES_MINOR };
   return Object.assign(
-    {},
+    { 'admission-policy.yaml': documents(admissionPolicy(ADMISSION_POLICY_MINOR)) },
     ...INSTALL_TEES.map((tee) => sharedFiles({ ...settings, tee })),
   ) as Files;
 }

@@ -2,6 +2,7 @@
 import { textList } from '@witan/core';
 import {
   isDnsName,
+  isEgressName,
   isReservedMeshPort,
   MESH_LIST_MAX,
   parseEndpoint,
@@ -41,12 +42,14 @@ const DNS_PORT = 53;
 /** The mesh settings of one workload. Names are as the owner wrote them. */
 export interface MeshWishes {
   readonly calls: readonly Located<MeshEndpoint>[];
-  /** The calls in the pod template, which also get environment variables. */
+  /** The Services that get environment variables, such as the calls in the pod template. */
   readonly templateCalls: readonly MeshEndpoint[];
   readonly allowsProposals: boolean;
   readonly callsPods: readonly Located<MeshEndpoint>[];
   readonly ingress: readonly MeshIngress[];
   readonly egress: readonly Located<MeshEndpoint>[];
+  /** The names in `witan.dev/udp-out`. */
+  readonly udpNames: readonly string[];
   readonly firewall: MeshFirewall;
 }
 
@@ -77,6 +80,7 @@ export function readMeshWishes(pod: ConfidentialPod, isDefault: boolean): MeshWi
   const callsOf = (some: readonly Located<string>[]): readonly Located<MeshEndpoint>[] =>
     some.filter(({ value }) => value !== AUTO).map((one) => readEndpoint(one, 'SERVICE:PORT'));
   const ofTemplate = itemsOf(valueIn(pod.annotations, MESH_ANNOTATIONS.calls));
+  const udpOut = items(MESH_ANNOTATIONS.udpOut).map(readUdpTarget);
   return {
     calls: callsOf(calls),
     templateCalls: callsOf(ofTemplate).map(({ value }) => value),
@@ -84,9 +88,10 @@ export function readMeshWishes(pod: ConfidentialPod, isDefault: boolean): MeshWi
     callsPods: items(MESH_ANNOTATIONS.callsPods).map((one) => readEndpoint(one, 'WORKLOAD:PORT')),
     ingress: readIngress(items(MESH_ANNOTATIONS.ingress)),
     egress: items(MESH_ANNOTATIONS.egress).map(readEgress),
+    udpNames: udpOut.flatMap(({ name }) => name ?? []),
     firewall: {
       udpIn: items(MESH_ANNOTATIONS.udpIn).map(readUdpPort),
-      udpOut: items(MESH_ANNOTATIONS.udpOut).map(readUdpPort),
+      udpOut: [...new Set(udpOut.map(({ port }) => port))],
       metrics: find(MESH_ANNOTATIONS.metrics).some(asSwitch),
       evidence: find(MESH_ANNOTATIONS.evidence).some(asSwitch),
     },
@@ -126,7 +131,10 @@ function readEndpoint(item: Located<string>, form: string): Located<MeshEndpoint
 
 function readEgress(item: Located<string>): Located<MeshEndpoint> {
   const { value, path } = readEndpoint(item, 'NAME:PORT');
-  if (!isDnsName(value.name)) throw invalid(item, 'a host name, or a wildcard like *.example.com');
+  if (!isEgressName(value.name)) {
+    const addresses = 'an address like 10.0.0.5, 10.0.0.0/24 or [fd00::/64]';
+    throw invalid(item, `a host name, a wildcard like *.example.com, or ${addresses}`);
+  }
   if (value.port === DNS_PORT) throw invalid(item, 'another port; the pod answers DNS itself');
   return { value, path };
 }
@@ -141,6 +149,13 @@ function readIngress(items: readonly Located<string>[]): readonly MeshIngress[] 
     ports.add(port);
     return { port, mode };
   });
+}
+
+function readUdpTarget(item: Located<string>): { readonly name?: string; readonly port: number } {
+  if (!item.value.includes(':')) return { port: readUdpPort(item) };
+  const { name, port } = readEndpoint(item, 'PORT or NAME:PORT').value;
+  if (!isDnsName(name)) throw invalid(item, 'PORT, or NAME:PORT with a host name or a wildcard');
+  return { name, port: readUdpPort({ ...item, value: String(port) }) };
 }
 
 function readUdpPort(item: Located<string>): number {

@@ -1,17 +1,29 @@
 /** Derives the manifest's `mesh` section from a deployment's Services and annotations. */
-import { coveredServices, DEFAULT_CLUSTER_DOMAIN, endpointText } from '@witan/manifest';
+import {
+  addressRangeOf,
+  coveredServices,
+  DEFAULT_CLUSTER_DOMAIN,
+  endpointText,
+} from '@witan/manifest';
 import type { Mesh, MeshEndpoint, MeshService, MeshWorkload } from '@witan/manifest';
 import { objectDraftOf, type Drafts } from '../drafts.ts';
 import { invalid, type Fields, type Located } from '../fields.ts';
 import type { KubernetesObject } from '../objects.ts';
-import { isBuiltIn, textIn } from '../pods.ts';
+import { isBuiltIn } from '../pods.ts';
 import type { FindContents } from '../policy/contents.ts';
 import { attempt, type Report } from '../report.ts';
 import type { SourceDocument } from '../yaml-source.ts';
 import { addressAllocator, type AddressOf } from './addresses.ts';
 import { checkPort, type MeshWishes } from './annotations.ts';
-import { proposeCalls, serviceOf, serviceVariables, type Services } from './proposals.ts';
-import { isBehind, planService, readService, twinOf } from './services.ts';
+import { withApplicationCalls } from './application-calls.ts';
+import type { ApplicationCallInputs } from './application-calls.ts';
+import { withProposedCalls } from './missing-calls.ts';
+import { callersOf, externalCall } from './other-applications.ts';
+import { aliasOf, findService, leadsOutside, outsideAdvice } from './outside-services.ts';
+import { udpServiceNames, withExternalNames } from './outside-services.ts';
+import { serviceOf, servicesNamed, type Services } from './proposals.ts';
+import { selectorOf, type Selection } from './selection.ts';
+import { planService, readService, twinOf } from './services.ts';
 import type { FoundService, NamedPod, PlannedService } from './services.ts';
 
 /** A confidential pod, with its settings if it is in the mesh. */
@@ -20,12 +32,10 @@ export interface Candidate extends NamedPod {
 }
 
 /** The deployment around the pods. */
-export interface MeshInputs {
+export interface MeshInputs extends ApplicationCallInputs {
   readonly objects: readonly KubernetesObject[];
   readonly namespace: string;
   readonly contentsIn: (namespace: string) => FindContents;
-  /** The mesh of the active manifest. */
-  readonly former: Mesh | undefined;
   readonly drafts: Drafts;
   readonly report: Report;
 }
@@ -39,6 +49,14 @@ export interface MeshPlan {
   readonly warnings: readonly string[];
 }
 
+interface PlannedServices {
+  readonly services: Services;
+  /** All Services in the files. */
+  readonly found: readonly FoundService[];
+  /** Those that lead to something else than pods. */
+  readonly outside: readonly FoundService[];
+}
+
 type Member = Candidate & { readonly wishes: MeshWishes };
 
 /** Updates the drafts of the twin Services that an earlier run added. */
@@ -49,7 +67,8 @@ export function planMesh(candidates: readonly Candidate[], inputs: MeshInputs): 
     .filter(({ name, wishes }) => wishes === undefined && former?.workloads.has(name) === true)
     .map(({ name }) => `workload ${name} leaves the mesh; its running pods lose all connections`);
   if (members.length === 0) return { mesh: undefined, twins: [], warnings };
-  const { services, twins } = planServices(candidates, members, inputs, warnings);
+  const { twins, ...planned } = planServices(candidates, members, inputs, warnings);
+  const { services } = planned;
   const addressOf = addressAllocator(former);
   const names = new Set(members.map(({ name }) => name));
   const mesh = attempt(report, (): Mesh => {
@@ -58,9 +77,10 @@ export function planMesh(candidates: readonly Candidate[], inputs: MeshInputs): 
       services: new Map([...services].map(([name, one]) => [name, withAddresses(one, addressOf)])),
     };
     const findCovered = coveredServices(known);
-    const context = { ...inputs, services, names, addressOf, findCovered, warnings };
+    const context = { ...inputs, ...planned, names, addressOf, findCovered, warnings };
     const workloads = new Map(members.map((one) => [one.name, workloadOf(one, context)]));
-    return { ...known, workloads };
+    const listed = withApplicationCalls({ ...known, workloads }, inputs, warnings);
+    return withProposedCalls(listed, { ...context, members });
   });
   return { mesh, twins, warnings };
 }
@@ -68,21 +88,29 @@ export function planMesh(candidates: readonly Candidate[], inputs: MeshInputs): 
 function planServices(
   candidates: readonly Candidate[],
   members: readonly Member[],
-  { objects, namespace, drafts, report }: MeshInputs,
+  { objects, namespace, contentsIn, drafts, report }: MeshInputs,
   warnings: string[],
-): { readonly services: Services; readonly twins: MeshPlan['twins'] } {
+): PlannedServices & Pick<MeshPlan, 'twins'> {
   const found = objects
     .filter(({ kind, apiVersion }) => kind === 'Service' && isBuiltIn(apiVersion))
     .flatMap((object) => attempt(report, () => readService(object, namespace)) ?? []);
   const byName = new Map(found.map((one) => [`${one.name}.${one.namespace}`, one]));
   const services = new Map<string, PlannedService>();
   const twins: MeshPlan['twins'][number][] = [];
+  const select = selectorOf(candidates, objects, namespace);
+  const called = Map.groupBy(
+    members.flatMap((one) => attempt(report, () => portsCalled(one, byName, contentsIn)) ?? []),
+    ({ service }) => service,
+  );
   const plan = (service: FoundService): void => {
-    const behind = members.filter(({ pod }) => isBehind(service, pod));
+    const selection = select(service);
+    const behind = selection.behind.filter(({ wishes }) => wishes !== undefined);
     if (service.isTwin || behind.length === 0) return;
-    const planned = planService(service, behind);
-    services.set(planned.name, planned);
-    warnings.push(...warningsOf(service, behind, candidates));
+    const ports = (called.get(service) ?? []).map(({ port }) => port);
+    const planned = planService(service, { ...selection, behind }, ports);
+    const callers = callersOf(service);
+    services.set(planned.name, { ...planned, ...(callers.length > 0 && { callers }) });
+    warnings.push(...warningsOf(service, selection));
     if (planned.headless === undefined || planned.headless === service.name) return;
     const existing = byName.get(`${planned.headless}.${service.namespace}`);
     const fields = twinOf(service, existing);
@@ -90,28 +118,54 @@ function planServices(
     else Object.assign(objectDraftOf(existing.object, drafts).value, { spec: fields['spec'] });
   };
   for (const service of byName.values()) attempt(report, () => plan(service));
-  return { services, twins };
+  const outside = found.filter((service) => {
+    const name = `${service.name}.${service.namespace}`;
+    if (services.has(name) || !attempt(report, () => leadsOutside(service))) return false;
+    const alias = aliasOf(service, services);
+    if (alias !== undefined) services.set(name, alias);
+    return alias === undefined;
+  });
+  return { services, found, outside, twins };
 }
 
-function warningsOf(
-  service: FoundService,
-  behind: readonly Member[],
-  candidates: readonly Candidate[],
-): readonly string[] {
-  const title = `Service ${service.namespace}/${service.name}`;
-  const type = textIn(service.spec, 'type') ?? '';
-  const isClosed = behind.every(({ wishes }) => wishes.ingress.length === 0);
-  const outside = candidates.filter(({ wishes, pod }) => !wishes && isBehind(service, pod));
+/** A headless Service gets every port at which it is called, even if no pod declares it. */
+function portsCalled(
+  member: Member,
+  services: ReadonlyMap<string, FoundService>,
+  contentsIn: MeshInputs['contentsIn'],
+): readonly { readonly service: FoundService | undefined; readonly port: number }[] {
+  const { pod, wishes } = member;
+  const named = wishes.allowsProposals
+    ? servicesNamed(member, services, contentsIn(pod.namespace))
+    : [];
   return [
-    ...(['NodePort', 'LoadBalancer'].includes(type) && isClosed
-      ? [`${title} is a ${type}, but its pods refuse outside callers; see witan.dev/ingress`]
-      : []),
-    ...outside.map(({ name }) => `${title} also selects ${name}, which the mesh cannot call`),
+    ...wishes.calls.map(({ value: { name, port } }) => ({
+      service: serviceOf(services, name, pod.namespace),
+      port,
+    })),
+    ...named.flatMap(({ found, port }) =>
+      port === undefined ? [] : { service: found.service, port },
+    ),
   ];
 }
 
-interface Context extends MeshInputs {
-  readonly services: Services;
+function warningsOf(
+  { name, namespace }: FoundService,
+  { behind, roles }: Selection<Candidate>,
+): readonly string[] {
+  const title = `Service ${namespace}/${name}`;
+  const namesOf = (isMeshed: boolean): readonly string[] =>
+    behind.filter(({ wishes }) => (wishes !== undefined) === isMeshed).map((one) => one.name);
+  const byRole =
+    `${title} selects the label ${roles.join(', ')}, which is not attested; ` +
+    `the host can choose any pod of ${namesOf(true).join(', ')} for it`;
+  return [
+    ...(roles.length > 0 ? [byRole] : []),
+    ...namesOf(false).map((other) => `${title} also selects ${other}, which the mesh cannot call`),
+  ];
+}
+
+interface Context extends MeshInputs, PlannedServices {
   readonly names: ReadonlySet<string>;
   readonly addressOf: AddressOf;
   readonly findCovered: ReturnType<typeof coveredServices>;
@@ -120,67 +174,67 @@ interface Context extends MeshInputs {
 
 function workloadOf(member: Member, context: Context): MeshWorkload {
   const { name, pod, wishes } = member;
-  const { services, names, report } = context;
+  const { names, report } = context;
   const { namespace } = pod;
-  const listed = wishes.calls.flatMap(
-    (call) => attempt(report, () => resolveCall(call, namespace, services)) ?? [],
-  );
+  const external = wishes.calls.flatMap(({ value }) => externalCall(value, context) ?? []);
+  const externalCalls = [...new Map(external.map((call) => [endpointText(call), call])).values()];
+  const listed = wishes.calls
+    .filter(({ value }) => externalCall(value, context) === undefined)
+    .flatMap((call) => attempt(report, () => resolveCall(call, namespace, context)) ?? []);
   const calls = new Map(listed.map((call) => [endpointText(call), call]));
-  const proposed = proposeCalls(member, services, context.contentsIn(namespace)).filter(
-    (call) => !calls.has(endpointText(call)),
-  );
-  if (wishes.allowsProposals) for (const call of proposed) calls.set(endpointText(call), call);
-  else if (proposed.length > 0) {
-    const list = proposed.map((call) => endpointText(call).replace(`.${namespace}:`, ':'));
-    context.warnings.push(
-      `workload ${name} names Services that it may not call; to allow them, add ` +
-        `"${list.join(', ')}" to its annotation witan.dev/calls`,
-    );
-  }
   const callsPods = wishes.callsPods.flatMap(
-    (call) => attempt(report, () => resolvePodCall(call, wishes, names)) ?? [],
+    (call) => attempt(report, () => resolvePodCall(call, names)) ?? [],
   );
-  const egress = wishes.egress.flatMap(
-    (entry) => attempt(report, () => checkEgress(entry, namespace, context)) ?? [],
+  const egress = withExternalNames(
+    wishes.egress.flatMap((one) => attempt(report, () => checkEgress(one, member, context)) ?? []),
+    context.outside,
   );
-  context.warnings.push(...missingVariables(member, context));
+  // The name of a Service that the pod calls resolves anyway.
+  const byPort = attempt(report, () => udpServiceNames(context.found, wishes.firewall.udpOut));
+  const udpNames = [...new Set([...wishes.udpNames, ...(byPort ?? [])])].filter(
+    (host) => !listed.some((call) => `${call.name}.svc` === host),
+  );
   const { ingress, firewall } = wishes;
-  const rules = { calls: [...calls.values()], callsPods, ingress, egress, ...firewall };
-  return { name, namespace, address: context.addressOf(name), ...rules };
+  const rules = { calls: [...calls.values()], callsPods, ingress, egress, udpNames, ...firewall };
+  const unset = { application: undefined, applicationCalls: undefined, observed: [] };
+  return {
+    name,
+    namespace,
+    address: context.addressOf(name),
+    ...rules,
+    ...unset,
+    ...(externalCalls.length > 0 && { externalCalls }),
+  };
 }
 
 function checkEgress(
   { value, path }: Located<MeshEndpoint>,
-  namespace: string,
+  { pod: { namespace }, wishes }: Member,
   { findCovered }: Context,
 ): MeshEndpoint {
+  if (addressRangeOf(value.name) && wishes.callsPods.some((one) => one.value.port === value.port)) {
+    const expected = `a host name, because witan.dev/calls-pods has port ${value.port} of every address`;
+    throw invalid({ path, value: endpointText(value) }, expected);
+  }
   const covered = findCovered(value, namespace);
   if (covered === undefined) return value;
   const expected = `a destination outside the mesh; the Service ${covered} needs witan.dev/calls`;
   throw invalid({ path, value: endpointText(value) }, expected);
 }
 
-/** The mesh turns service links off, and sets their variables only for the template's calls. */
-function missingVariables({ name, pod, wishes }: Member, context: Context): readonly string[] {
-  return [...serviceVariables(pod, context.contentsIn(pod.namespace))]
-    .filter(([, host]) => context.services.has(`${host}.${pod.namespace}`))
-    .filter(([, host]) => !wishes.templateCalls.some((call) => call.name === host))
-    .map(
-      ([variable, host]) =>
-        `workload ${name} uses ${variable}, which the mesh sets only if witan.dev/calls on the ` +
-        `pod template lists ${host}:PORT`,
-    );
-}
-
 function resolveCall(
   { value, path }: Located<MeshEndpoint>,
   namespace: string,
-  services: Services,
+  { services, outside }: Context,
 ): MeshEndpoint {
   const given = { path, value: endpointText(value) };
+  const other = findService(outside, value.name, namespace);
+  if (other !== undefined) throw invalid(given, outsideAdvice(other, value.port));
   const service = serviceOf(services, value.name, namespace);
   if (service === undefined) {
-    const expected = 'a Service in the files that selects pods in the mesh, or witan.dev/egress';
+    const expected =
+      'a Service in the files that selects pods in the mesh, or witan.dev/egress; with ' +
+      '--application, also SERVICE.NAMESPACE:PORT of another application';
     throw invalid(given, expected);
   }
   const ports = service.ports.map(({ port }) => port);
@@ -190,14 +244,10 @@ function resolveCall(
 
 function resolvePodCall(
   { value, path }: Located<MeshEndpoint>,
-  { callsPods }: MeshWishes,
   names: ReadonlySet<string>,
 ): MeshEndpoint {
   const given = { path, value: endpointText(value) };
   if (!names.has(value.name)) throw invalid(given, 'a workload in the mesh');
-  if (callsPods.some((one) => one.value.port === value.port && one.value.name !== value.name)) {
-    throw invalid(given, 'one workload for each port');
-  }
   return { name: value.name, port: checkPort(given, value.port) };
 }
 

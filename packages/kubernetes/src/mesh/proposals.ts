@@ -1,90 +1,113 @@
-/** Finds the Services that a pod's arguments and environment variables name. */
-import { endpointText, type MeshEndpoint } from '@witan/manifest';
-import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
-import { mapIn, textIn, type ConfidentialPod } from '../pods.ts';
+/** Proposes the calls that a pod's settings name, and those between the members of a cluster. */
+import { endpointText, isReservedMeshPort, type MeshEndpoint } from '@witan/manifest';
 import type { FindContents } from '../policy/contents.ts';
-import type { PlannedService } from './services.ts';
+import { linkedServices, mentionsOf, UNKNOWN_VALUE, type Mention } from './mentions.ts';
+import type { NamedPod, PlannedService } from './services.ts';
 
 /** The Services of the mesh by `NAME.NAMESPACE`. */
 export type Services = ReadonlyMap<string, PlannedService>;
 
-/** A host name with an optional port, and what precedes it in a URL or an option. */
-const ADDRESS = /(\/\/|@|=|^|(?<![\w./-]))([a-z0-9][a-z0-9.-]{0,252})(?::([0-9]{1,5}))?(?![\w.-])/g;
-const SERVICE_VARIABLE = /\b([A-Z][A-Z0-9_]{0,62})_SERVICE_HOST\b/g;
+/** What a workload probably needs. */
+export interface Proposals {
+  /** Each as `NAME.NAMESPACE` and port. */
+  readonly calls: readonly MeshEndpoint[];
+  /** Members that find each other by name often continue by pod address. */
+  readonly callsPods: readonly MeshEndpoint[];
+  /** Services that it names without saying which of their ports it uses. */
+  readonly unclear: readonly PlannedService[];
+}
+
+/** A Service, or one of the pods below it. */
+interface Named<Service> {
+  readonly service: Service;
+  readonly member: string | undefined;
+}
 
 /** The Service that a name means in a namespace, with or without `.svc` and the cluster domain. */
-export function serviceOf(
-  services: Services,
+export function serviceOf<Service>(
+  services: ReadonlyMap<string, Service>,
   name: string,
   namespace: string,
-): PlannedService | undefined {
+): Service | undefined {
   const short = name.replace(/^([^.]+\.[^.]+)\.svc(\..+)?$/, '$1');
   return services.get(short.includes('.') ? short : `${short}.${namespace}`);
 }
 
-/** Calls as `NAME.NAMESPACE` and port. Secrets are not read, because the result is published. */
+/** The Services that a pod's settings name. */
+export function servicesNamed<Service>(
+  { pod }: NamedPod,
+  services: ReadonlyMap<string, Service>,
+  contents: FindContents,
+): readonly Mention<Named<Service>>[] {
+  const find = (labels: readonly string[]): Service | undefined => {
+    const [name = '', namespace = pod.namespace, ...rest] = labels;
+    // A variable after a Service's name is the namespace, and perhaps the domain too.
+    const known = [name, namespace === UNKNOWN_VALUE ? pod.namespace : namespace, ...rest];
+    return serviceOf(services, known.join('.'), pod.namespace);
+  };
+  const resolve = (host: string): Named<Service> | undefined => {
+    const labels = host.split('.');
+    const [whole, parent] = [find(labels), find(labels.slice(1))];
+    if (whole !== undefined) return { service: whole, member: undefined };
+    const [member = ''] = labels;
+    const isMember = /-[0-9]+$/.test(member) || member.includes(UNKNOWN_VALUE);
+    return parent !== undefined && isMember ? { service: parent, member } : undefined;
+  };
+  const linked = linkedServices(pod, contents).flatMap((name) => resolve(name) ?? []);
+  return [
+    ...mentionsOf(pod, contents, resolve),
+    ...linked.map((found) => ({ found, port: undefined, hints: [], isAddress: true })),
+  ].filter(({ port = 1 }) => port >= 1 && port <= 65_535 && !isReservedMeshPort(port));
+}
+
 export function proposeCalls(
-  { name: workload, pod }: { readonly name: string; readonly pod: ConfidentialPod },
+  workload: NamedPod,
   services: Services,
   contents: FindContents,
-): readonly MeshEndpoint[] {
-  const found = new Map<string, MeshEndpoint>();
-  const propose = (host: string, digits: string | undefined, isAddress: boolean): void => {
-    const [member, ...rest] = host.split('.');
-    const parent = serviceOf(services, rest.join('.'), pod.namespace);
-    const isMember = parent?.members.some(({ name }) => name === member) === true;
-    const service = isMember ? parent : serviceOf(services, host, pod.namespace);
-    if (service === undefined) return;
-    const { name, ports } = service;
+): Proposals {
+  const serves = (to: MeshEndpoint): boolean => to.name === workload.name;
+  const isOwn = ({ ports }: PlannedService): boolean =>
+    ports.some((one) => one.targets.some(serves));
+  const isPeers = (service: PlannedService): boolean => isHeadless(service) && isOwn(service);
+  const ports = new Map<PlannedService, ReadonlySet<number>>();
+  const propose = (service: PlannedService, some: readonly number[]): void => {
+    ports.set(service, new Set([...(ports.get(service) ?? []), ...some]));
+  };
+  for (const { found, port, hints, isAddress } of servicesNamed(workload, services, contents)) {
+    const { service, member } = found;
+    const all = service.ports.map((one) => one.port);
+    if (member !== undefined && !isHeadless(service)) continue;
     // Programs often have their own Service's name in a variable for logs or traces.
-    const isOwn = ports.some(({ targets }) => targets.some((one) => one.name === workload));
-    if (isOwn && !isAddress && !isMember) return;
-    const isMeant = (port: number): boolean =>
-      digits === undefined ? ports.length === 1 : port === Number(digits);
-    for (const { port } of ports.filter((one) => isMeant(one.port))) {
-      found.set(endpointText({ name, port }), { name, port });
+    const isShared = service.ports.some(({ targets }) => !targets.every(serves));
+    if (isOwn(service) && !isAddress && member === undefined && !(isPeers(service) && isShared)) {
+      continue;
     }
-  };
-  for (const text of textsOf(pod.spec, contents)) {
-    for (const { 0: whole, 1: before, 2: host = '', 3: digits, index } of text.matchAll(ADDRESS)) {
-      const isAddress = digits !== undefined || before === '//' || before === '@';
-      const isValue = (index === 0 || before === '=') && index + whole.length === text.length;
-      if (isAddress || isValue || host.includes('.')) propose(host, digits, isAddress);
-    }
+    const hint = hints.find((one) => all.includes(one));
+    if (port !== undefined) {
+      if (all.includes(port) || isHeadless(service)) propose(service, [port]);
+    } else if (hint !== undefined) propose(service, [hint]);
+    else propose(service, all.length === 1 || isPeers(service) ? all : []);
   }
-  for (const host of serviceVariables(pod, contents).values()) propose(host, undefined, true);
-  return [...found.values()];
-}
-
-/** The `NAME_SERVICE_HOST` variables that the pod refers to, each with its Service's name. */
-export function serviceVariables(
-  { spec }: ConfidentialPod,
-  contents: FindContents,
-): ReadonlyMap<string, string> {
-  const found = textsOf(spec, contents).flatMap((text) => [...text.matchAll(SERVICE_VARIABLE)]);
-  return new Map(found.map(([all, name = '']) => [all, name.toLowerCase().replaceAll('_', '-')]));
-}
-
-function textsOf(spec: Located<Fields>, contents: FindContents): readonly string[] {
-  const inConfigMap = (reference: Located<Fields>): readonly string[] => {
-    const [name, key] = [textIn(reference, 'name') ?? '', textIn(reference, 'key')];
-    const entries = [...(contents('ConfigMap', name) ?? [])];
-    const values = entries.filter(([one]) => one === (key ?? one)).map(([, bytes]) => bytes);
-    return values.map((bytes) => new TextDecoder().decode(bytes));
+  // The members of a StatefulSet may know each other's names and ports without any setting.
+  for (const service of services.values()) {
+    if (service.members.filter((one) => one.workload === workload.name).length < 2) continue;
+    const own = service.ports.filter(({ targets }) => targets.some(serves));
+    propose(
+      service,
+      own.map(({ port }) => port),
+    );
+  }
+  const callsPods = [...ports].flatMap(([service, some]) =>
+    isPeers(service) ? service.ports.flatMap((one) => (some.has(one.port) ? one.targets : [])) : [],
+  );
+  return {
+    calls: [...ports].flatMap(([{ name }, some]) => [...some].map((port) => ({ name, port }))),
+    callsPods: [...new Map(callsPods.map((one) => [endpointText(one), one])).values()],
+    unclear: [...ports].flatMap(([service, some]) => (some.size === 0 ? service : [])),
   };
-  const containers = ['initContainers', 'containers'].flatMap((key) => optionalList(spec, key));
-  return containers.map(asFields).flatMap((container) => [
-    ...['command', 'args']
-      .flatMap((key) => optionalList(container, key))
-      .map(({ value }) => String(value)),
-    ...optionalList(container, 'env')
-      .map(asFields)
-      .flatMap((entry) => [
-        textIn(entry, 'value') ?? '',
-        ...inConfigMap(mapIn(mapIn(entry, 'valueFrom'), 'configMapKeyRef')),
-      ]),
-    ...optionalList(container, 'envFrom').flatMap((entry) =>
-      inConfigMap(mapIn(asFields(entry), 'configMapRef')),
-    ),
-  ]);
+}
+
+/** Whether the Service's name stands for the addresses of its pods. */
+export function isHeadless({ name, headless }: PlannedService): boolean {
+  return headless === name.split('.')[0];
 }

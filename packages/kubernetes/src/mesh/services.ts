@@ -1,16 +1,17 @@
 /** The Services of a deployment that select pods in the mesh, and their headless twins. */
 import { createHash } from 'node:crypto';
-import { MESH_LIST_MAX } from '@witan/manifest';
+import { isLabel, isReservedMeshPort, MESH_LIST_MAX } from '@witan/manifest';
 import type { MeshEndpoint, MeshMember, MeshService, MeshServicePort } from '@witan/manifest';
 import { KubernetesError } from '../errors.ts';
 import { asFields, asText, field, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import { TWIN_LABEL } from '../names.ts';
 import type { KubernetesObject } from '../objects.ts';
-import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from '../pods.ts';
+import { mapIn, textIn, type ConfidentialPod } from '../pods.ts';
 import { numberIn } from '../policy/security.ts';
-import { ordinalsOf, selects } from '../services.ts';
+import { hasMembers, ordinalsOf, subdomainOf } from '../services.ts';
 import { checkPort } from './annotations.ts';
+import type { Selection } from './selection.ts';
 
 /** A pod and its name in the manifest. */
 export interface NamedPod {
@@ -49,34 +50,39 @@ export function readService(object: KubernetesObject, defaultNamespace: string):
   };
 }
 
-/** Whether Kubernetes sends the Service's traffic to the pod. */
-export function isBehind({ spec, namespace }: FoundService, pod: ConfidentialPod): boolean {
-  const selector = mapIn(spec, 'selector').value;
-  const hasSelector = Object.keys(selector).length > 0 && textIn(spec, 'type') !== 'ExternalName';
-  return hasSelector && namespace === pod.namespace && selects(selector, pod.labels);
-}
-
-/** @param behind the pods in the mesh that it selects */
-export function planService(service: FoundService, behind: readonly NamedPod[]): PlannedService {
+/**
+ * @param selection the pods in the mesh that it selects
+ * @param called the ports at which annotations call it; a headless Service has any port
+ */
+export function planService(
+  service: FoundService,
+  { behind, ordinal, isDynamic }: Selection,
+  called: readonly number[],
+): PlannedService {
   const { name, namespace, spec } = service;
   const isHeadless = textIn(spec, 'clusterIP') === 'None';
-  const hasAffinity = textIn(spec, 'sessionAffinity') === 'ClientIP';
+  // A twin would not follow these, so the node has to choose the pod.
+  const needsClusterIp =
+    isDynamic ||
+    textIn(spec, 'sessionAffinity') === 'ClientIP' ||
+    textIn(spec, 'internalTrafficPolicy') === 'Local';
   const listed = optionalList(spec, 'ports')
     .map(asFields)
     .filter(isTcp)
     .map((port) => portOf(port, behind));
-  const ports = (isHeadless ? podPorts(listed, behind) : listed).filter(
-    ({ targets }) => targets.length > 0,
-  );
-  const served = new Set(ports.flatMap(({ targets }) => targets.map((target) => target.name)));
+  const members = isHeadless ? behind.flatMap((one) => membersOf(one, name)) : [];
   return {
     name: `${name}.${namespace}`,
-    headless: isHeadless ? name : hasAffinity ? undefined : twinName(name),
+    headless: isHeadless ? name : needsClusterIp ? undefined : twinName(name),
     publishNotReady: spec.value['publishNotReadyAddresses'] === true,
-    ports,
-    members: isHeadless
-      ? behind.flatMap((one) => (served.has(one.name) ? membersOf(one, name) : []))
-      : [],
+    ordinal,
+    ports: (isHeadless ? podPorts(listed, behind, called) : listed).filter(
+      ({ targets }) => targets.length > 0,
+    ),
+    // Several workloads can have one hostname.
+    members: [...new Map(members.map((one) => [one.name, one])).values()].filter(
+      (one) => ordinal === undefined || one.ordinal === ordinal,
+    ),
   };
 }
 
@@ -146,13 +152,18 @@ function portOf(entry: Located<Fields>, behind: readonly NamedPod[]): MeshServic
 function podPorts(
   listed: readonly MeshServicePort[],
   behind: readonly NamedPod[],
+  called: readonly number[],
 ): readonly MeshServicePort[] {
   const declared = behind.flatMap(({ name, pod }) =>
     containersOf(pod)
       .flatMap((container) => optionalList(container, 'ports').map(asFields).filter(isTcp))
       .map((entry) => ({ name, port: numberIn(entry, 'containerPort') ?? 0 })),
   );
-  const all = [...listed.flatMap(({ targets }) => targets), ...declared];
+  const known = [...listed.flatMap(({ targets }) => targets), ...declared];
+  const undeclared = called
+    .filter((port) => !isReservedMeshPort(port) && !known.some((one) => one.port === port))
+    .flatMap((port) => behind.map(({ name }) => ({ name, port })));
+  const all = [...known, ...undeclared];
   return [...Map.groupBy(all, ({ port }) => port)].map(([port, targets]) => ({
     name: listed.find((one) => one.targets.some((target) => target.port === port))?.name,
     port,
@@ -165,10 +176,13 @@ function containersOf({ spec }: ConfidentialPod): readonly Located<Fields>[] {
 }
 
 function membersOf({ name, pod }: NamedPod, service: string): PlannedService['members'] {
+  if (subdomainOf(pod) !== service) return [];
+  if (!hasMembers(pod)) {
+    // The controllers of StatefulSets and Indexed Jobs replace the template's hostname.
+    const hostname = pod.object.kind === 'StatefulSet' ? '' : (textIn(pod.spec, 'hostname') ?? '');
+    return isLabel(hostname) ? [{ name: hostname, ordinal: undefined, workload: name }] : [];
+  }
   const spec = mapIn(pod.object.top, 'spec');
-  // Only the built-in kind gets certificates with ordinals.
-  const isStatefulSet = pod.object.kind === 'StatefulSet' && isBuiltIn(pod.object.apiVersion);
-  if (!isStatefulSet || textIn(spec, 'serviceName') !== service) return [];
   const { start, count } = ordinalsOf(pod);
   if (count > MESH_LIST_MAX) {
     throw invalid(requiredField(spec, 'replicas'), `at most ${MESH_LIST_MAX} replicas in the mesh`);

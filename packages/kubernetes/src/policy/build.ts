@@ -61,6 +61,7 @@ export function podPolicy(source: PolicySource): PodPolicy {
   return {
     hostname: hostnamePattern(source),
     ...(source.isMeshed === true && { mesh: true }),
+    ...(source.domain !== undefined && { domain: source.domain }),
     sharesProcesses: spec.value['shareProcessNamespace'] === true,
     fsGroups: fsGroup === undefined ? [] : [fsGroup],
     sysctls: sysctlsOf(spec),

@@ -1,6 +1,7 @@
 /** Human-readable descriptions and diffs of pod policies. */
 import { isObject } from '@witan/core';
-import { LAUNCHERS } from '../names.ts';
+import { parseLaunch } from '../launcher/command.ts';
+import { boundVolumeOf } from '../launcher/files.ts';
 import { SANDBOX, type ContainerPolicy, type MountPolicy, type PodPolicy } from './document.ts';
 import type { PolicyText } from './document.ts';
 
@@ -51,13 +52,17 @@ function describeContainer(one: ContainerPolicy): readonly string[] {
 
 function describeCommand(command: readonly PolicyText[]): string {
   const words = command.map((part) => quoted(textOf(part)));
-  const steps = LAUNCHERS.get(command[0]);
+  const steps = parseLaunch(command);
   if (steps === undefined) return words.join(' ');
   const done = [
     steps.checksHosts && '/etc/hosts checked',
+    steps.files.length > 0 && `${steps.files.map(quoted).join(', ')} checked`,
+    steps.variables.length > 0 && `${steps.variables.map(quoted).join(', ')} filled in`,
+    steps.fillsArguments && 'arguments filled in',
     steps.discardsOutput && 'output discarded',
   ];
-  return `${words.slice(2).join(' ')} (${done.filter(Boolean).join(' and ')} by ${words[0]})`;
+  const program = words.slice(words.length - steps.command.length).join(' ');
+  return `${program} (${done.filter(Boolean).join(' and ')} by ${words[0]})`;
 }
 
 function describeMount(mount: MountPolicy): string {
@@ -67,6 +72,8 @@ function describeMount(mount: MountPolicy): string {
     return `memory of the guest, volume ${mount.memory}${over}`;
   }
   if (mount.disk !== undefined) return `disk that the guest encrypts, volume ${mount.disk}`;
+  const bound = boundVolumeOf(mount);
+  if (bound !== undefined) return `memory of the guest, the file of volume ${bound}`;
   if (mount.source !== undefined) return `the guest's own ${mount.source}`;
   return 'files that the host copies in';
 }

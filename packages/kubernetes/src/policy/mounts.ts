@@ -11,6 +11,8 @@ import {
   type Located,
 } from '../fields.ts';
 import type { ImageConfiguration } from '../images/configuration.ts';
+import { FILE_NAME, FILE_PREFIX, guestPathOf } from '../launcher/files.ts';
+import { isNameFile, RESOLVER_SOURCE } from '../mesh/name-files.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { MountPolicy } from './document.ts';
 
@@ -142,6 +144,11 @@ function mountOf(
   }
   const isPart = ['subPath', 'subPathExpr'].some((key) => textIn(mount, key));
   if (emptyDir !== undefined) {
+    // Only simulated pods mount a file like this. Their policy shows what a guest would get.
+    if (String(name).startsWith(FILE_PREFIX) && mount.value['subPath'] === FILE_NAME) {
+      return { type: 'bind', source: guestPathOf(String(name)), options: allowed };
+    }
+    if (isNameFile(mount.value)) return { type: 'bind', source: RESOLVER_SOURCE, options: allowed };
     if (isPart) throw invalid(mount, 'no subPath in a volume that Witan has added');
     if (medium === 'Memory') return { memory: String(name), options: allowed };
     if (medium === '') return { disk: String(name), options: allowed };

@@ -180,6 +180,11 @@ is_hostname_for_mesh(_) if not is_meshed
 # A resolver without a search list appends the hostname's domain to short names.
 is_hostname_for_mesh(hostname) if not regex.match(`\.`, hostname)
 
+is_hostname_for_mesh(hostname) if {
+	labels := split(hostname, ".")
+	hostname == concat(".", [labels[0], pod.domain])
+}
+
 may_share_processes(shared) if shared == false
 
 may_share_processes(shared) if pod.sharesProcesses == shared

@@ -26,6 +26,8 @@ export interface PolicySource {
   readonly injected?: ReadonlySet<string>;
   /** Whether the pod is in the service mesh. */
   readonly isMeshed?: boolean;
+  /** The domain that `setHostnameAsFQDN` gives the hostname of a pod in the mesh. */
+  readonly domain?: string | undefined;
   /** Volumes that may change while the pod runs. */
   readonly changing: ReadonlySet<string>;
 }

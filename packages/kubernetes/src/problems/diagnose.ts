@@ -53,14 +53,34 @@ export function diagnose(
       if (!(error instanceof KubernetesError)) throw error;
       const path = String(error.fields['path']);
       if (paths.includes(path)) return;
-      // An annotation may describe a volume that has been replaced.
-      const isFollowOn =
-        isWithin(path, pod.annotations.path) &&
-        paths.some((one) => isWithin(one, `${pod.spec.path}.volumes`));
-      if (!isFollowOn) report(error);
+      if (!isFollowOn(pod, error, paths)) report(error);
       paths.push(path);
     }
   }
+}
+
+/** Whether an error may be about a replacement, rather than about the user's files. */
+function isFollowOn(
+  { spec, annotations }: ConfidentialPod,
+  { fields }: KubernetesError,
+  repaired: readonly string[],
+): boolean {
+  const path = String(fields['path']);
+  const volumes = `${spec.path}.volumes`;
+  const volumeOf = (one: string): unknown => (isWithin(one, volumes) ? keysTo(spec, one)[1] : -1);
+  const isOfStorage = (one: string): boolean =>
+    isWithin(one, volumes) || /\.volume(?:Mounts|Devices)\b/.test(one);
+  return (
+    /placeholder(?:-for-diagnosis|\.invalid)/.test(String(fields['found'])) ||
+    repaired.some(
+      (one) =>
+        isWithin(path, one) ||
+        (isWithin(one, volumes) && volumeOf(one) === volumeOf(path)) ||
+        // An annotation or a device may describe a volume that has been replaced.
+        (isOfStorage(one) && (path === spec.path || isWithin(path, annotations.path))) ||
+        (isWithin(one, volumes) && path.includes('.volumeDevices')),
+    )
+  );
 }
 
 /** Keeps the indexes of all lists. @returns false if no part of the pod can be replaced */

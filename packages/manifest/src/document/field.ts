@@ -30,6 +30,7 @@ const LATER_FIELDS: readonly string[] = [
   'encryptedVolumes',
   'ordinals',
   'importedSecrets',
+  'application',
   'format',
   'allowQuorumLossAtGeneration',
 ];

@@ -1,5 +1,6 @@
-/** The DNS names of the mesh's Services. */
+/** The DNS names of the mesh's Services, and the names and addresses of egress entries. */
 import type { Mesh, MeshEndpoint } from './mesh-types.ts';
+import { ipAddressKey, isDnsName } from './names.ts';
 
 /** Finds the Service, as `NAME.NAMESPACE`, that an egress entry in a namespace would cover. */
 export type FindCovered = (egress: MeshEndpoint, namespace: string) => string | undefined;
@@ -7,6 +8,26 @@ export type FindCovered = (egress: MeshEndpoint, namespace: string) => string | 
 /** The names of the Service `NAME.NAMESPACE` in all namespaces, the fully qualified one first. */
 export function qualifiedNames(service: string, clusterDomain: string): readonly string[] {
   return [`${service}.svc.${clusterDomain}`, `${service}.svc`, service];
+}
+
+/** Whether the name in an egress entry covers a host name. A wildcard is one or more labels. */
+export function egressCovers(pattern: string, name: string): boolean {
+  return pattern.startsWith('*.') ? name.endsWith(pattern.slice(1)) : name === pattern;
+}
+
+/** Whether an egress entry may have this name before its port. */
+export function isEgressName(name: string): boolean {
+  return isDnsName(name) || addressRangeOf(name) !== undefined;
+}
+
+/** Parses `10.0.0.5`, `10.0.0.0/24`, `[fd00::5]` or `[fd00::/64]`; undefined for other text. */
+export function addressRangeOf(name: string): { address: string; bits: number } | undefined {
+  const inner = /^\[(.*:.*)\]$/.exec(name)?.[1];
+  const [, address = '', digits] = /^([^/]+)(?:\/(0|[1-9][0-9]{0,2}))?$/.exec(inner ?? name) ?? [];
+  const length = inner === undefined ? 32 : 128;
+  const bits = Number(digits ?? length);
+  const isAddress = ipAddressKey(address) !== undefined && address.includes(':') === length > 32;
+  return isAddress && bits <= length ? { address, bits } : undefined;
 }
 
 /**

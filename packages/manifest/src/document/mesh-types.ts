@@ -42,11 +42,27 @@ export interface MeshWorkload extends MeshFirewall {
   readonly address: AddressId;
   /** Services that it may call, each as `NAME.NAMESPACE` with one of the Service's ports. */
   readonly calls: readonly MeshEndpoint[];
-  /** Workloads that it may call at any pod address. A port belongs to only one of them. */
+  /**
+   * Calls to the Services of other applications. Those that the Service allows are also in `calls`;
+   * the others have no effect.
+   */
+  readonly externalCalls?: readonly MeshEndpoint[];
+  /** Workloads that it may call at any pod address, or by the name of a headless Service. */
   readonly callsPods: readonly MeshEndpoint[];
+  /** From the workload's entry in the manifest. Undefined in an excerpt, which has only one. */
+  readonly application: string | undefined;
+  /**
+   * `any`: it and the application's other workloads with this value may call each other at any
+   * port. `listed`: owners have replaced that with exact calls, but the Services' names resolve.
+   */
+  readonly applicationCalls: 'any' | 'listed' | undefined;
+  /** The entries of `calls` and `callsPods` that come from observed traffic. Updates keep them. */
+  readonly observed: readonly MeshEndpoint[];
   readonly ingress: readonly MeshIngress[];
-  /** Host names or wildcards outside the mesh that it may connect to. */
+  /** Host names, wildcards, addresses or address ranges outside the mesh that it may connect to. */
   readonly egress: readonly MeshEndpoint[];
+  /** Further host names or wildcards that resolve, so that it can use them with `udpOut`. */
+  readonly udpNames: readonly string[];
 }
 
 /** A TCP port of a Service. */
@@ -58,12 +74,12 @@ export interface MeshServicePort {
   readonly targets: readonly MeshEndpoint[];
 }
 
-/** A StatefulSet member that has its own name under a headless Service. */
+/** A pod that has its own name under a headless Service. */
 export interface MeshMember {
   /** The pod's name, such as `db-0`. */
   readonly name: string;
-  /** The number at the end of the name. */
-  readonly ordinal: number;
+  /** The number at the end of the name; undefined if all pods of the workload have this name. */
+  readonly ordinal: number | undefined;
   readonly workload: string;
   readonly address: AddressId;
 }
@@ -72,14 +88,19 @@ export interface MeshMember {
 export interface MeshService {
   /** `NAME.NAMESPACE`. */
   readonly name: string;
+  readonly application?: string | undefined;
+  /** The applications whose `externalCalls` it allows; `*` stands for every workload. */
+  readonly callers?: readonly string[];
   readonly address: AddressId;
   /**
    * The headless Service in the same namespace that lists its pods; its own name if it is headless.
-   * Undefined with session affinity: the proxy then connects to the cluster IP.
+   * Undefined if only the node knows which pod is meant: the proxy then connects to the cluster IP.
    */
   readonly headless: string | undefined;
   /** Whether pods that are not ready accept its connections. */
   readonly publishNotReady: boolean;
+  /** Set if it selects one member: the peer's certificate must have this ordinal. */
+  readonly ordinal: number | undefined;
   readonly ports: readonly MeshServicePort[];
   readonly members: readonly MeshMember[];
 }
@@ -91,11 +112,12 @@ export interface Mesh {
   readonly services: ReadonlyMap<string, MeshService>;
 }
 
-/** A Service or StatefulSet member as one pod sees it. */
+/** A Service, or one of its members, as one pod sees it. */
 export interface MeshDestination {
   /** `NAME.NAMESPACE` of the Service, for logs and metrics. */
   readonly service: string;
-  /** Set for a StatefulSet member: the peer's certificate must have this ordinal. */
+  readonly isMember: boolean;
+  /** If set, the peer's certificate must have this ordinal. */
   readonly ordinal: number | undefined;
   /** Every name that resolves to it in this pod, the fully qualified one first. No final dot. */
   readonly names: readonly string[];
@@ -107,6 +129,8 @@ export interface MeshDestination {
   /** Whether the Service is headless, in which case its name stands for its members, if any. */
   readonly isHeadless: boolean;
   readonly publishNotReady: boolean;
+  /** The workloads whose pods the name stands for. */
+  readonly workloads: readonly string[];
   /** All ports of the Service. The pod may only call those with `isAllowed`. */
   readonly ports: readonly (MeshServicePort & { readonly isAllowed: boolean })[];
 }
@@ -122,12 +146,16 @@ export interface MeshCaller {
 /** The rules of one pod. Whatever they do not list is denied. */
 export interface MeshView extends MeshFirewall {
   readonly workload: string;
+  readonly namespace: string;
   readonly clusterDomain: string;
-  /** The Services that the pod calls or belongs to, each followed by its members. */
+  /** The Services whose names the pod knows, each followed by its members. */
   readonly destinations: readonly MeshDestination[];
-  /** A connection to this port at any other address must reach this workload. */
+  /** A connection to any other address must reach one of the workloads listed for its port. */
   readonly callsPods: readonly MeshEndpoint[];
+  /** The workloads that the pod may call, and that may call it, at any port. */
+  readonly applicationPeers: readonly string[];
   readonly callers: readonly MeshCaller[];
   readonly ingress: readonly MeshIngress[];
   readonly egress: readonly MeshEndpoint[];
+  readonly udpNames: readonly string[];
 }

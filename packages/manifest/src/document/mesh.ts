@@ -1,8 +1,8 @@
 /** Parses and validates a `mesh` section: a manifest's, or the excerpt that a pod receives. */
 import { itemPath, utf8, type JsonField, type JsonFields } from '@witan/core';
 import { checkUnique, readDocument } from './field.ts';
-import { coveredServices, type FindCovered } from './mesh-names.ts';
-import { isDnsName, isLabel, isWildcard, readLabel } from './names.ts';
+import { coveredServices, isEgressName, type FindCovered } from './mesh-names.ts';
+import { isDnsName, isLabel, isWildcard, readDnsName, readLabel } from './names.ts';
 import { ManifestError } from '../errors.ts';
 import * as limits from '../limits.ts';
 import type {
@@ -23,18 +23,33 @@ const WORKLOAD_FIELDS = [
   'namespace',
   'address',
   'calls',
+  'externalCalls',
   'callsPods',
+  'applicationCalls',
+  'observed',
   'ingress',
   'egress',
   'udpIn',
   'udpOut',
+  'udpNames',
   'metrics',
   'evidence',
 ];
-const SERVICE_FIELDS = ['address', 'headless', 'publishNotReady', 'ports', 'members'];
+const SERVICE_FIELDS = [
+  'address',
+  'headless',
+  'publishNotReady',
+  'ordinal',
+  'ports',
+  'members',
+  'application',
+  'callers',
+];
 const PORT_MAX = 65_535;
-const ENDPOINT = /^([^:]{1,253}):([1-9][0-9]{0,4})$/;
+const ENDPOINT = /^([^:]{1,253}|\[[0-9a-f:/]{2,43}\]):([1-9][0-9]{0,4})$/;
 const MEMBER = /-(0|[1-9][0-9]{0,8})$/;
+
+type Entry = Pick<MeshWorkload, 'application'>;
 
 /** What the parts of one section are checked against. */
 interface Scope {
@@ -45,19 +60,19 @@ interface Scope {
 /** Parses a section that is a document of its own. @throws ManifestError */
 export function readMesh(bytes: Uint8Array): Mesh {
   checkSize(bytes.byteLength);
-  return parseMesh(readDocument(bytes), () => true);
+  return parseMesh(readDocument(bytes), () => ({ application: undefined }));
 }
 
 /**
- * @param isWorkload whether the manifest has a workload of this name
+ * @param entryOf the manifest's workload of this name, if there is one
  * @throws ManifestError
  */
-export function parseMesh(field: JsonField, isWorkload: (name: string) => boolean): Mesh {
+export function parseMesh(field: JsonField, entryOf: (name: string) => Entry | undefined): Mesh {
   const section = field.object(['clusterDomain', 'workloads', 'services']);
   checkSize(utf8(JSON.stringify(field.value)).byteLength);
   const entries = section.required('workloads').object().entries(limits.WORKLOADS_MAX);
   for (const [name, entry] of entries) {
-    if (!isLabel(name) || !isWorkload(name))
+    if (!isLabel(name) || entryOf(name) === undefined)
       throw entry.invalid('a workload of the manifest', name);
   }
   const scope: Scope = { workloads: new Set(entries.map(([name]) => name)), addresses: new Set() };
@@ -65,11 +80,70 @@ export function parseMesh(field: JsonField, isWorkload: (name: string) => boolea
   const services = new Map(listed.map(([name, entry]) => [name, parseService(name, entry, scope)]));
   const clusterDomain = readDomain(section.field('clusterDomain', DEFAULT_CLUSTER_DOMAIN));
   const known = { ...scope, services, findCovered: coveredServices({ services, clusterDomain }) };
-  return {
-    clusterDomain,
-    services,
-    workloads: new Map(entries.map(([name, entry]) => [name, parseWorkload(name, entry, known)])),
-  };
+  const workloads = new Map(
+    entries.map(([name, entry]) => {
+      const { application } = entryOf(name) ?? {};
+      const workload = { ...parseWorkload(name, entry, known), application };
+      return [name, withExternalCalls(workload, entry.object(), services)];
+    }),
+  );
+  return { clusterDomain, services, workloads };
+}
+
+/** A call to another application counts only while its Service allows it. */
+function withExternalCalls(
+  workload: MeshWorkload,
+  fields: JsonFields,
+  services: Mesh['services'],
+): MeshWorkload {
+  const own = new Set(workload.calls.map(endpointText));
+  const readCall = (item: JsonField): MeshEndpoint =>
+    readEndpoint(
+      item,
+      'NAME.NAMESPACE:PORT that is not in calls',
+      (call) => isServiceName(call.name) && !own.has(endpointText(call)),
+    );
+  const externalCalls = listOf(fields, 'externalCalls', readCall, endpointText);
+  if (fields.optional('externalCalls') === undefined) return workload;
+  // A pod receives both lists as one.
+  fields.required('externalCalls').list(0, limits.MESH_LIST_MAX - own.size);
+  const allowed = externalCalls.filter(({ name, port }) => {
+    const { callers = [], ports = [] } = services.get(name) ?? {};
+    const isCaller = callers.some((one) => one === '*' || one === workload.application);
+    return isCaller && ports.some((one) => one.port === port);
+  });
+  return { ...workload, calls: [...workload.calls, ...allowed], externalCalls };
+}
+
+function isServiceName(name: string): boolean {
+  const labels = name.split('.');
+  return labels.length === 2 && labels.every(isLabel);
+}
+
+/** Whether the mesh has something that Witan 0.2.0 rejects, and so needs state version 4. */
+export function hasLaterFields({ workloads, services }: Mesh): boolean {
+  const hasLaterService = [...services.values()].some(
+    (one) =>
+      (one.ordinal ?? one.application ?? one.callers) !== undefined ||
+      firstVersionMembers(one).length < one.members.length,
+  );
+  return (
+    hasLaterService ||
+    [...workloads.values()].some(
+      ({ applicationCalls, externalCalls, observed, callsPods, egress, udpNames }) =>
+        udpNames.length > 0 ||
+        egress.some(({ name }) => !isDnsName(name)) ||
+        (applicationCalls ?? externalCalls) !== undefined ||
+        observed.length > 0 ||
+        new Set(callsPods.map(portOf)).size < callsPods.length,
+    )
+  );
+}
+
+/** The members that Witan 0.2.0 accepts: they have an ordinal, and serve a port. */
+export function firstVersionMembers({ members, ports }: MeshService): readonly MeshMember[] {
+  const behind = new Set(ports.flatMap(({ targets }) => targets.map(({ name }) => name)));
+  return members.filter(({ ordinal, workload }) => ordinal !== undefined && behind.has(workload));
 }
 
 /** Parses `NAME:PORT`; undefined if the text has another form. The name is not checked. */
@@ -103,27 +177,30 @@ function readDomain(field: JsonField): string {
 }
 
 function parseService(name: string, field: JsonField, scope: Scope): MeshService {
-  const labels = name.split('.');
-  if (labels.length !== 2 || !labels.every(isLabel)) throw field.invalid('NAME.NAMESPACE', name);
+  if (!isServiceName(name)) throw field.invalid('NAME.NAMESPACE', name);
   const service = field.object(SERVICE_FIELDS);
+  const application = service.optional('application');
+  const readCaller = (item: JsonField): string => (item.value === '*' ? '*' : readLabel(item));
   const named = service.optional('headless');
   const headless = named && readLabel(named);
   const ports = listOf(service, 'ports', (item) => parsePort(item, scope), portOf);
-  const behind = new Set(ports.flatMap(({ targets }) => targets.map((target) => target.name)));
   const members = listOf(
     service,
     'members',
     (item) => {
-      if (headless !== labels[0]) throw item.invalid('members only in a headless Service');
-      return parseMember(item, behind, scope);
+      if (headless !== name.split('.')[0]) throw item.invalid('members only in a headless Service');
+      return parseMember(item, scope);
     },
     (member) => member.name,
   );
   return {
     name,
+    ...(application && { application: readLabel(application) }),
+    ...(service.optional('callers') && { callers: listOf(service, 'callers', readCaller, String) }),
     address: readAddress(service, scope),
     headless,
     publishNotReady: service.field('publishNotReady', false).boolean(),
+    ordinal: service.optional('ordinal')?.integer(0, limits.ORDINAL_MAX),
     ports,
     members,
   };
@@ -145,21 +222,22 @@ function parsePort(field: JsonField, scope: Scope): MeshServicePort {
   };
 }
 
-function parseMember(field: JsonField, behind: ReadonlySet<string>, scope: Scope): MeshMember {
-  const member = field.object(['name', 'workload', 'address']);
+function parseMember(field: JsonField, scope: Scope): MeshMember {
+  const member = field.object(['name', 'workload', 'address', 'anyPod']);
   const [name, workload] = [member.required('name'), member.required('workload')];
-  const ordinal = ordinalOf(name.string());
-  if (ordinal === undefined) throw name.invalid('a pod name such as db-0');
-  if (!behind.has(workload.string())) throw workload.invalid('a workload behind the Service');
+  const isAnyPod = member.field('anyPod', false).boolean();
+  const ordinal = isAnyPod ? undefined : ordinalOf(name.string());
+  if (ordinal === undefined && !isAnyPod) throw name.invalid('a pod name such as db-0');
+  if (!scope.workloads.has(workload.string())) throw workload.invalid('a workload in the mesh');
   const address = readAddress(member, scope);
-  return { name: name.string(), ordinal, workload: workload.string(), address };
+  return { name: readLabel(name), ordinal, workload: workload.string(), address };
 }
 
 function parseWorkload(
   name: string,
   field: JsonField,
   scope: Scope & { readonly services: Mesh['services']; readonly findCovered: FindCovered },
-): MeshWorkload {
+): Omit<MeshWorkload, keyof Entry> {
   const { services, findCovered } = scope;
   const workload = field.object(WORKLOAD_FIELDS);
   const namespace = readLabel(workload.required('namespace'));
@@ -168,25 +246,51 @@ function parseWorkload(
       (services.get(call.name)?.ports ?? []).some(({ port }) => port === call.port),
     );
   const readEgress = (item: JsonField): MeshEndpoint => {
-    const expected = 'NAME:PORT with a host name or a wildcard';
-    const egress = readEndpoint(item, expected, ({ name }) => isDnsName(name));
+    const expected = 'NAME:PORT with a host name, a wildcard, an address or an address range';
+    const egress = readEndpoint(item, expected, ({ name }) => isEgressName(name));
     const covered = findCovered(egress, namespace);
     if (covered === undefined) return egress;
     throw item.invalid(`a destination outside the mesh; this covers the Service ${covered}`);
   };
+  const calls = listOf(workload, 'calls', readCall, endpointText);
+  const callsPods = listOf(
+    workload,
+    'callsPods',
+    (item) => readWorkloadPort(item, scope),
+    endpointText,
+  );
   return {
     name,
     namespace,
     address: readAddress(workload, scope),
-    calls: listOf(workload, 'calls', readCall, endpointText),
-    callsPods: listOf(workload, 'callsPods', (item) => readWorkloadPort(item, scope), portOf),
+    calls,
+    callsPods,
+    ...parseApplicationCalls(workload, [...calls, ...callsPods]),
     ingress: listOf(workload, 'ingress', parseIngress, portOf),
     egress: listOf(workload, 'egress', readEgress, endpointText),
     udpIn: listOf(workload, 'udpIn', readPort, String),
     udpOut: listOf(workload, 'udpOut', readPort, String),
+    udpNames: listOf(workload, 'udpNames', readDnsName, String),
     metrics: workload.field('metrics', false).boolean(),
     evidence: workload.field('evidence', false).boolean(),
   };
+}
+
+function parseApplicationCalls(
+  workload: JsonFields,
+  calls: readonly MeshEndpoint[],
+): Pick<MeshWorkload, 'applicationCalls' | 'observed'> {
+  const allowed = new Set(calls.map(endpointText));
+  const readObserved = (item: JsonField): MeshEndpoint =>
+    readEndpoint(item, 'an entry of calls or callsPods', (one) => allowed.has(endpointText(one)));
+  const observed = listOf(workload, 'observed', readObserved, endpointText);
+  const given = workload.optional('applicationCalls');
+  if (given === undefined) return { applicationCalls: undefined, observed };
+  const applicationCalls = given.string();
+  if (applicationCalls !== 'any' && applicationCalls !== 'listed') {
+    throw given.invalid('any or listed');
+  }
+  return { applicationCalls, observed };
 }
 
 function parseIngress(field: JsonField): MeshIngress {

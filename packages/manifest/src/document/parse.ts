@@ -31,7 +31,7 @@ import {
 import { ROOT_PATH, type JsonValue } from './json.ts';
 import { parseBrokerSecrets, parseKeyBroker } from './key-broker.ts';
 import * as limits from '../limits.ts';
-import { parseMesh } from './mesh.ts';
+import { hasLaterFields, parseMesh } from './mesh.ts';
 import {
   ipAddressKey,
   isLabel,
@@ -84,6 +84,7 @@ const WORKLOAD_FIELDS = [
   'encryptedVolumes',
   'ordinals',
   'importedSecrets',
+  'application',
 ];
 const OWNER_FIELDS = ['name', 'publicKey', 'roles'];
 const OWNER_ROLES: readonly OwnerRole[] = ['update', 'recovery', 'membership', 'auditor'];
@@ -123,7 +124,7 @@ export function* parseManifestSlices(
   const owners = parseOwners(top.required('owners'), crypto);
   const workloads = yield* parseWorkloads(top.required('workloads'), parseReferenceValues);
   const section = top.optional('mesh');
-  const mesh = section && parseMesh(section, (name) => workloads.has(name));
+  const mesh = section && parseMesh(section, (name) => workloads.get(name));
   const tokenIssuer = parseTokenIssuer(top);
   const keyBroker = parseKeyBroker(top, [...workloads.values()]);
   const allowQuorumLossAtGeneration = top
@@ -133,6 +134,10 @@ export function* parseManifestSlices(
     (mesh ?? tokenIssuer ?? keyBroker) === undefined
       ? stateVersionOf(copy, [...workloads.values()])
       : 3;
+  const needsFourth =
+    allowQuorumLossAtGeneration !== undefined ||
+    (mesh !== undefined && hasLaterFields(mesh)) ||
+    [...workloads.values()].some(({ application }) => application !== undefined);
   yield;
   const content: ManifestContent = {
     bytes: copy,
@@ -144,7 +149,7 @@ export function* parseManifestSlices(
     tokenIssuer,
     keyBroker,
     allowQuorumLossAtGeneration,
-    stateVersion: allowQuorumLossAtGeneration === undefined ? usual : 4,
+    stateVersion: needsFourth ? 4 : usual,
     textBeside: JSON.stringify({
       ...top.value,
       workloads: undefined,
@@ -229,10 +234,12 @@ function parseWorkload(name: string, field: JsonField, parse: ParseReferenceValu
   const object = field.object(WORKLOAD_FIELDS);
   const references = object.required('referenceValues');
   const dnsNames = parseNames(object, 'dnsNames', readDnsName);
+  const application = object.optional('application');
   const entry = {
     name,
+    application: application && readLabel(application),
     referenceValues: parseReferences(references, parse),
-    text: JSON.stringify(field.value),
+    text: JSON.stringify({ ...object.value, application: undefined }),
     referenceTexts: (references.value as readonly JsonValue[]).map(identityOf),
     dnsNames,
     ipAddresses: parseNames(object, 'ipAddresses', readIpAddress, ipAddressKey),

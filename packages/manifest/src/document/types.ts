@@ -66,7 +66,9 @@ export interface Ordinals {
 export interface Workload {
   /** A DNS label, unique in the manifest. */
   readonly name: string;
-  /** The entry as JSON. */
+  /** The application that it belongs to, a DNS label; undefined for none. */
+  readonly application: string | undefined;
+  /** The entry as JSON, without `application`, which pods of earlier releases reject. */
   readonly text: string;
   /** Evidence has to match one of these; at least one. */
   readonly referenceValues: readonly ReferenceValues[];

@@ -1,12 +1,22 @@
 /** The measured settings of a pod in the mesh, and the ports and group that its proxy uses. */
 import type { JsonField } from '@witan/core';
 import type { MeshFirewall } from '../document/mesh-types.ts';
+import { readDnsName, readLabel } from '../document/names.ts';
 
 /** The primary group of Witan's own containers. The firewall lets only this group leave the pod. */
 export const MESH_GROUP: number = 15006;
 
 /** `NODE_OPTIONS` of the sidecar. By default, a burst of connections adds 20 MiB of young heap. */
 export const MESH_NODE_OPTIONS: string = '--max-semi-space-size=2';
+
+/**
+ * The applications' /etc/resolv.conf, which the initializer writes into its output directory. With
+ * `ndots:0`, a resolver tries a name as it is before it appends the domain of the hostname.
+ */
+export const MESH_RESOLVER_FILE = {
+  name: '.resolv.conf',
+  content: 'nameserver 127.0.0.1\noptions ndots:0\n',
+} as const;
 
 /** Ports in a meshed pod that applications cannot use. */
 export const MESH_PORTS = {
@@ -46,17 +56,33 @@ export type MeshProbe = {
 /** The `mesh` entry of a pod's `witan.json`. Its presence puts the pod in the mesh. */
 export interface MeshSettings extends MeshFirewall {
   readonly hostAliases: readonly { readonly ip: string; readonly hostnames: readonly string[] }[];
+  /** Follows the hostname in the pod's fully qualified name. */
+  readonly subdomain?: string;
+  /** The pod's `dnsConfig.searches`. */
+  readonly searches?: readonly string[];
   readonly probes: readonly MeshProbe[];
 }
 
+const FIELDS = [
+  'udpIn',
+  'udpOut',
+  'evidence',
+  'metrics',
+  'hostAliases',
+  'subdomain',
+  'searches',
+  'probes',
+];
 const ITEMS_MAX = 256;
 const INT32_MAX = 0x7fff_ffff;
 const DNS_PORT = 53;
 
 /** Reads the settings. Every field is optional. Throws what `field` was created to throw. */
 export function readMeshSettings(field: JsonField): MeshSettings {
-  const fields = field.object(['udpIn', 'udpOut', 'evidence', 'metrics', 'hostAliases', 'probes']);
+  const fields = field.object(FIELDS);
+  const subdomain = fields.optional('subdomain');
   const list = (name: string): readonly JsonField[] => fields.field(name, []).list(0, ITEMS_MAX);
+  const searches = list('searches').map(readDnsName);
   return {
     udpIn: list('udpIn').map(readUdpPort),
     udpOut: list('udpOut').map(readUdpPort),
@@ -67,6 +93,8 @@ export function readMeshSettings(field: JsonField): MeshSettings {
       const names = alias.field('hostnames', []).list(0, ITEMS_MAX);
       return { ip: alias.required('ip').string(), hostnames: names.map((name) => name.string()) };
     }),
+    ...(subdomain && { subdomain: readLabel(subdomain) }),
+    ...(searches.length > 0 && { searches }),
     probes: list('probes').map(readProbe),
   };
 }

@@ -13,15 +13,20 @@ export function meshJson({ clusterDomain, workloads, services }: Mesh): JsonObje
 }
 
 function workloadJson(workload: MeshWorkload): JsonObject {
+  const externalCalls = workload.externalCalls?.map(endpointText) ?? [];
   return withoutDefaults({
     namespace: workload.namespace,
     address: workload.address,
-    calls: workload.calls.map(endpointText),
+    calls: workload.calls.map(endpointText).filter((call) => !externalCalls.includes(call)),
+    externalCalls,
     callsPods: workload.callsPods.map(endpointText),
+    applicationCalls: workload.applicationCalls,
+    observed: workload.observed.map(endpointText),
     ingress: workload.ingress.map(({ port, mode }) => ({ port, mode })),
     egress: workload.egress.map(endpointText),
     udpIn: workload.udpIn,
     udpOut: workload.udpOut,
+    udpNames: workload.udpNames,
     metrics: workload.metrics,
     evidence: workload.evidence,
   });
@@ -29,13 +34,18 @@ function workloadJson(workload: MeshWorkload): JsonObject {
 
 function serviceJson(service: MeshService): JsonObject {
   return withoutDefaults({
+    application: service.application,
+    callers: service.callers,
     address: service.address,
     headless: service.headless,
     publishNotReady: service.publishNotReady,
+    ordinal: service.ordinal,
     ports: service.ports.map(({ name, port, targets }) =>
       withoutDefaults({ name, port, targets: targets.map(endpointText) }),
     ),
-    members: service.members.map(({ name, workload, address }) => ({ name, workload, address })),
+    members: service.members.map(({ name, workload, address, ordinal }) =>
+      withoutDefaults({ name, workload, address, anyPod: ordinal === undefined }),
+    ),
   });
 }
 

@@ -111,7 +111,7 @@ export class VersionGate {
       await engine.readBarrier({ timeoutMs });
       this.settle(term);
       if (versions().inUse >= version) return undefined;
-      const lagging = this.#lagging(version);
+      const lagging = this.lagging(version);
       if (lagging === undefined) await this.#use(version);
       return lagging;
     });
@@ -123,7 +123,7 @@ export class VersionGate {
     const { inUse } = versions();
     if (inUse === 0) return;
     const isNoted = members().every(({ incarnation }) => versions().of(incarnation) !== undefined);
-    if (isNoted || this.#lagging(inUse) !== undefined) return;
+    if (isNoted || this.lagging(inUse) !== undefined) return;
     await this.#exclusively(() => this.#use(inUse)).catch((error: unknown) => {
       if (!(error instanceof ReplicaError)) throw error;
     });
@@ -133,12 +133,13 @@ export class VersionGate {
     return this.#options.members().some((member) => this.versionOf(member) === undefined);
   }
 
-  #lagging(needed: number): Lagging | undefined {
-    for (const member of this.#options.members()) {
-      const found = this.versionOf(member);
-      if ((found ?? 0) < needed) return { slot: member.slot, found, needed };
-    }
-    return undefined;
+  /** A member that is not known to support a version. */
+  lagging(needed: number): Lagging | undefined {
+    const lagging = this.#options
+      .members()
+      .map((member) => ({ slot: member.slot, found: this.versionOf(member), needed }))
+      .filter(({ found }) => (found ?? 0) < needed);
+    return lagging.find(({ found }) => found !== undefined) ?? lagging[0];
   }
 
   async #use(version: number): Promise<void> {

@@ -6,7 +6,7 @@ import { attempt, run, type CommandSettings } from './commands.ts';
 import type { Kubernetes } from './kubernetes.ts';
 
 /** `recover`, `deploy` and `upgrade` wait for pods, in milliseconds. */
-const WITAN_MS = 600_000;
+const WITAN_MS = 1_200_000;
 
 /** See above. */
 export class Owner {

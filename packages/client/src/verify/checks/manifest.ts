@@ -19,6 +19,16 @@ export function checkManifest({ settled, replicas, expectedManifest }: VerifyFac
     const { digest } = first.deployment.manifest;
     return skipped(`no file was given; the active one is ${short(digest)}`);
   }
+  if ('differencesFrom' in expectedManifest) {
+    for (const { endpoint, deployment } of settled) {
+      const found = expectedManifest.differencesFrom(deployment.manifest).join(', ');
+      if (found !== '') return failed(`the active manifest of ${endpoint} differs in: ${found}`);
+    }
+    const { digest } = first.deployment.manifest;
+    return passed(
+      `${expectedManifest.name} matches; the rest of ${short(digest)} was not compared`,
+    );
+  }
   const { bytes, digest } = expectedManifest;
   const other = settled.find(({ deployment }) => !bytesEqual(deployment.manifest.bytes, bytes));
   if (other !== undefined) {

@@ -462,6 +462,12 @@ export declare const GetRevocationsResponse_RevokedSchema: GenMessage<GetRevocat
  * @generated from message witan.user.v1.GetTokenKeysRequest
  */
 export declare type GetTokenKeysRequest = Message<"witan.user.v1.GetTokenKeysRequest"> & {
+  /**
+   * Whether to fill `rsa_public_keys` too.
+   *
+   * @generated from field: bool with_rsa = 1;
+   */
+  withRsa: boolean;
 };
 
 /**
@@ -496,6 +502,13 @@ export declare type GetTokenKeysResponse = Message<"witan.user.v1.GetTokenKeysRe
    * @generated from field: witan.common.v1.SignedHighWaterMark high_water_mark = 3;
    */
   highWaterMark?: SignedHighWaterMark | undefined;
+
+  /**
+   * The keys for RS256 in the same form, if requested. Empty from Coordinators before 0.3.0.
+   *
+   * @generated from field: repeated bytes rsa_public_keys = 4;
+   */
+  rsaPublicKeys: Uint8Array[];
 };
 
 /**

@@ -64,6 +64,60 @@ export declare type SetManifestRequest = Message<"witan.user.v1.SetManifestReque
 export declare const SetManifestRequestSchema: GenMessage<SetManifestRequest>;
 
 /**
+ * A manifest that its owners have not signed yet.
+ *
+ * @generated from message witan.user.v1.CheckManifestRequest
+ */
+export declare type CheckManifestRequest = Message<"witan.user.v1.CheckManifestRequest"> & {
+  /**
+   * As in SetManifestRequest.
+   *
+   * @generated from field: bytes manifest = 1;
+   */
+  manifest: Uint8Array;
+
+  /**
+   * The approvals that exist already.
+   *
+   * @generated from field: repeated witan.common.v1.Approval approvals = 2;
+   */
+  approvals: Approval[];
+
+  /**
+   * Fingerprints of all owners who will approve; empty if that is not known.
+   *
+   * @generated from field: repeated bytes signers = 3;
+   */
+  signers: Uint8Array[];
+};
+
+/**
+ * Describes the message witan.user.v1.CheckManifestRequest.
+ * Use `create(CheckManifestRequestSchema)` to create a new message.
+ */
+export declare const CheckManifestRequestSchema: GenMessage<CheckManifestRequest>;
+
+/**
+ * This replica found no reason to refuse the manifest.
+ *
+ * @generated from message witan.user.v1.CheckManifestResponse
+ */
+export declare type CheckManifestResponse = Message<"witan.user.v1.CheckManifestResponse"> & {
+  /**
+   * What this replica could not check, in words.
+   *
+   * @generated from field: repeated string unchecked = 1;
+   */
+  unchecked: string[];
+};
+
+/**
+ * Describes the message witan.user.v1.CheckManifestResponse.
+ * Use `create(CheckManifestResponseSchema)` to create a new message.
+ */
+export declare const CheckManifestResponseSchema: GenMessage<CheckManifestResponse>;
+
+/**
  * The accepted change and the anchors to pin.
  *
  * @generated from message witan.user.v1.SetManifestResponse
@@ -713,6 +767,13 @@ export declare type RefusedAttestation = Message<"witan.user.v1.RefusedAttestati
    * @generated from field: uint64 last_ms = 5;
    */
   lastMs: bigint;
+
+  /**
+   * The SHA-256 of the initdata that a workload's evidence claims, in hex and unverified; may be empty.
+   *
+   * @generated from field: string initdata_digest = 6;
+   */
+  initdataDigest: string;
 };
 
 /**
@@ -1715,6 +1776,16 @@ export declare const UserService: GenService<{
     methodKind: "unary";
     input: typeof SetManifestRequestSchema;
     output: typeof SetManifestResponseSchema;
+  },
+  /**
+   * Fails as SetManifest would, except for missing approvals and the quorum. Changes nothing.
+   *
+   * @generated from rpc witan.user.v1.UserService.CheckManifest
+   */
+  checkManifest: {
+    methodKind: "unary";
+    input: typeof CheckManifestRequestSchema;
+    output: typeof CheckManifestResponseSchema;
   },
   /**
    * The manifest in force, the trust anchors and the signed high-water mark.

@@ -46,6 +46,13 @@ export declare type IssueTokenRequest = Message<"witan.workload.v1.IssueTokenReq
    * @generated from field: bytes volume_token = 4;
    */
   volumeToken: Uint8Array;
+
+  /**
+   * Whether to fill `rsa_token` too.
+   *
+   * @generated from field: bool with_rsa = 5;
+   */
+  withRsa: boolean;
 };
 
 /**
@@ -87,6 +94,13 @@ export declare type IssueTokenResponse = Message<"witan.workload.v1.IssueTokenRe
    * @generated from field: witan.common.v1.SignedHighWaterMark high_water_mark = 4;
    */
   highWaterMark?: SignedHighWaterMark | undefined;
+
+  /**
+   * The same token signed with RS256, if requested. Empty from Coordinators before 0.3.0.
+   *
+   * @generated from field: string rsa_token = 5;
+   */
+  rsaToken: string;
 };
 
 /**

@@ -77,6 +77,13 @@ export declare type IssueCredentialsRequest = Message<"witan.workload.v1.IssueCr
    * @generated from field: bool deferrable = 15;
    */
   deferrable: boolean;
+
+  /**
+   * The newest format of `Trust.mesh` that the caller reads.
+   *
+   * @generated from field: uint32 mesh_version = 16;
+   */
+  meshVersion: number;
 };
 
 /**
@@ -343,6 +350,13 @@ export declare type GetTrustRequest = Message<"witan.workload.v1.GetTrustRequest
    * @generated from field: uint32 wait_ms = 3;
    */
   waitMs: number;
+
+  /**
+   * The newest format of `Trust.mesh` that the caller reads.
+   *
+   * @generated from field: uint32 mesh_version = 4;
+   */
+  meshVersion: number;
 };
 
 /**

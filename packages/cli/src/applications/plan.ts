@@ -1,0 +1,237 @@
+/** Determines the manifest that an owner signs for a file, and checks it against the history. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Client, Deployment, SettledDeployment } from '@witan/client';
+import type { ValidatedManifest, Workload } from '@witan/manifest';
+import type { ClusterOptions, CommandContext } from '../context.ts';
+import { CliError, wrongOption } from '../errors.ts';
+import { readBase, type ManifestBase } from '../manifest-base.ts';
+import { loosenedBy, measurementsOf, refuseDowngrades } from '../protections/downgrades.ts';
+import { adviceOnCalls, refuseForbiddenCalls } from './calls.ts';
+import { ADOPT, adviceOnOverlaps, clash } from './clashes.ts';
+import type { ManifestFile } from './file.ts';
+import { bytesBefore, manifestsBefore, openHistory } from './history.ts';
+import { isActive, withApplication, withNamedApplications } from './merge.ts';
+import { applicationsOf, changedApplications, otherSettings, ownerText } from './parts.ts';
+import { contentsOf, partOf, revisionOf, type ManifestBytes, type WorkloadJson } from './parts.ts';
+
+/** A cluster, and the command that is about to change it. */
+export interface Target<State extends Deployment = Deployment> {
+  readonly context: CommandContext;
+  readonly options: ClusterOptions & { readonly previous?: string };
+  readonly client: Client;
+  readonly deployment: State;
+}
+
+/** The next manifest. */
+export interface Plan {
+  readonly manifest: ValidatedManifest;
+  /** Set if nothing but this application changes. */
+  readonly application: string | undefined;
+  /** Lines for signers. */
+  readonly advice: readonly string[];
+  /** The whole manifest that the owner gave, if applications were added to it. */
+  readonly file?: ValidatedManifest;
+}
+
+/** The options of `set` and `approve` that name a file. */
+export interface FileOptions {
+  readonly manifest: string;
+  readonly application?: string | undefined;
+}
+
+const STALE =
+  'the application has changed since this file was generated; save the active manifest with ' +
+  'witan manifest, and generate again with --keep';
+
+/** @throws CliError CLI_USAGE unless the file is that of the application which the user named */
+export function checkApplication(file: ManifestFile, { application }: FileOptions): void {
+  if (application === undefined || application === file.application) return;
+  const expected = `a file from witan generate --application ${application}`;
+  const found = file.application === undefined ? 'a whole manifest' : file.application;
+  throw wrongOption({ option: '--manifest', expected, found });
+}
+
+/**
+ * @param path of the file, beside which `generate` has recorded its options
+ * @throws CliError CLI_APPLICATION_CLASH, CLI_APPLICATION_DROPPED, CLI_TRANSITION_STALE,
+ *   CLI_DOWNGRADE_REFUSED; ClientError
+ */
+export async function planFile(target: Target, file: ManifestFile, path: string): Promise<Plan> {
+  const { deployment } = target;
+  const { application, manifest: source } = file;
+  if (deployment.kind === 'founded') return { ...file, advice: adviceOnCalls(undefined, source) };
+  const settled = { ...target, deployment };
+  if (application === undefined) return await planWhole(settled, source);
+  const active = deployment.manifest;
+  const recorded = await readBase(path);
+  const base = recorded?.manifest === source.digest ? recorded : undefined;
+  const part = partOf(source, application);
+  const revision = revisionOf(partOf(active, application));
+  const builtOn = base?.builtOn ?? [];
+  const isCurrent =
+    builtOn.length === 0 || builtOn.includes(revision) || isActive(active, application, part);
+  if (!isCurrent && target.options.previous === undefined) {
+    const fields = { application, latestTransition: deployment.transitionHash };
+    throw new CliError('CLI_TRANSITION_STALE', STALE, { fields });
+  }
+  const manifest = withApplication(active, application, { part, source }, base);
+  const plan = await checkedPlan(settled, { manifest, application }, base);
+  return { ...plan, advice: [...plan.advice, ...adviceOnSettings(active, source)] };
+}
+
+/**
+ * The checks of every change that adds something to an application.
+ *
+ * @throws CliError CLI_APPLICATION_CLASH, CLI_DOWNGRADE_REFUSED; ClientError
+ */
+export async function checkedPlan(
+  target: Target<SettledDeployment>,
+  { manifest, application }: Omit<Plan, 'advice'>,
+  allowed: Partial<Pick<ManifestBase, 'adopt' | 'allowDowngrade' | 'guestImages'>> = {},
+): Promise<Plan> {
+  const active = target.deployment.manifest;
+  refuseForbiddenCalls(active, manifest);
+  if (allowed.adopt !== true) await refuseInheriting(target, manifest);
+  if (allowed.allowDowngrade !== true) {
+    refuseDowngrades(loosenedBy(active, manifest));
+    refuseDowngrades(await retiredImages(target, manifest, allowed.guestImages ?? []));
+  }
+  return { ...proposedPlan(target.deployment, manifest), application };
+}
+
+/** What the other signers of a proposal are told about it. */
+export function proposedPlan(deployment: Deployment, manifest: ValidatedManifest): Plan {
+  if (deployment.kind === 'founded') return { manifest, application: undefined, advice: [] };
+  const active = deployment.manifest;
+  const moved = [...manifest.workloads.values()].flatMap(({ name, application }) => {
+    const before = active.workloads.get(name);
+    if (before === undefined || before.application === application) return [];
+    const [from, to] = [before.application, application].map(ownerText);
+    return `Workload ${name} moves from ${from} to ${to}, with its secrets and volumes.`;
+  });
+  const overlaps = changedApplications(active, manifest).flatMap((name) =>
+    adviceOnOverlaps(active, manifest, name),
+  );
+  const advice = [...moved, ...overlaps, ...adviceOnCalls(active, manifest)];
+  return { manifest, application: undefined, advice };
+}
+
+async function planWhole(
+  target: Target<SettledDeployment>,
+  next: ValidatedManifest,
+): Promise<Plan> {
+  const active = target.deployment.manifest;
+  const manifest = withNamedApplications(active, next);
+  if (target.options.previous === undefined) await refuseReverting(target, manifest);
+  const kept = `The file names no application, so these stay: ${applicationsOf(active).join(', ')}.`;
+  const plan = proposedPlan(target.deployment, manifest);
+  return { ...plan, advice: [...(manifest === next ? [] : [kept]), ...plan.advice], file: next };
+}
+
+/** A copy of the manifest must not undo the updates of applications since it was saved (I15). */
+async function refuseReverting(
+  { context, options, client, deployment }: Target<SettledDeployment>,
+  next: ValidatedManifest,
+): Promise<void> {
+  const isAsIn = (manifest: ManifestBytes, name: string): boolean =>
+    isDeepStrictEqual(partOf(manifest, name), partOf(next, name));
+  const changed = applicationsOf(next).filter((name) => !isAsIn(deployment.manifest, name));
+  if (changed.length === 0) return;
+  const history = await openHistory(context, options, client);
+  for await (const earlier of bytesBefore(history, deployment.mark.generation)) {
+    const application = changed.find((name) => isAsIn(earlier.manifest, name));
+    if (application === undefined) continue;
+    const message =
+      'the manifest would return an application to an earlier generation; save the active one ' +
+      'with witan manifest and edit that, use witan rollback, or insist with --previous';
+    const fields = {
+      application,
+      generation: earlier.generation,
+      latestTransition: deployment.transitionHash,
+    };
+    throw new CliError('CLI_TRANSITION_STALE', message, { fields });
+  }
+}
+
+/** Secrets and volumes outlive a workload, and go to the next one that has its name. */
+async function refuseInheriting(
+  { context, options, client, deployment }: Target<SettledDeployment>,
+  next: ValidatedManifest,
+): Promise<void> {
+  const active = contentsOf(deployment.manifest).workloads;
+  const open = new Map(
+    [...contentsOf(next).workloads].filter(
+      ([name, now]) => hasKeys(now) && !hasKeys(active.get(name)),
+    ),
+  );
+  if (open.size === 0) return;
+  const history = await openHistory(context, options, client);
+  for await (const { generation, manifest } of bytesBefore(history, deployment.mark.generation)) {
+    for (const [name, { application }] of open) {
+      const former = contentsOf(manifest).workloads.get(name);
+      if (!hasKeys(former)) continue;
+      open.delete(name);
+      if (former?.application === application) continue;
+      throw clash(`workload ${name} of generation ${generation}`, former?.application, ADOPT);
+    }
+    if (open.size === 0) return;
+  }
+}
+
+function hasKeys(workload: WorkloadJson | undefined): boolean {
+  const lists = ['secrets', 'encryptedVolumes', 'transitKeys'].map((key) => workload?.[key] ?? []);
+  return lists.flat().length > 0;
+}
+
+/**
+ * The guest images that return although owners have replaced them. One that left the manifest with
+ * its last workload was not retired.
+ *
+ * @param listed those of the reference values file. If one is still accepted, the file is current,
+ *   and only a pod's size has changed back, which is measured too
+ */
+async function retiredImages(
+  { context, options, client, deployment }: Target<SettledDeployment>,
+  next: ValidatedManifest,
+  listed: readonly string[],
+): Promise<readonly string[]> {
+  const imagesOf = ({ referenceValues }: Workload): readonly string[] =>
+    referenceValues.flatMap(measurementsOf);
+  const accepted = new Set([...deployment.manifest.workloads.values()].flatMap(imagesOf));
+  const open = new Set([...next.workloads.values()].flatMap(imagesOf));
+  for (const image of accepted) open.delete(image);
+  const isCurrent = [...deployment.manifest.workloads.values()]
+    .flatMap(({ referenceValues }) => referenceValues)
+    .some((entry) => measurementsOf(entry).every((one) => listed.includes(one)));
+  if (open.size === 0 || isCurrent) return [];
+  const history = await openHistory(context, options, client);
+  const retired: string[] = [];
+  let later = deployment.manifest;
+  for await (const { generation, manifest } of manifestsBefore(
+    history,
+    deployment.mark.generation,
+  )) {
+    for (const image of open) {
+      const users = [...manifest.workloads.values()].filter((one) => imagesOf(one).includes(image));
+      if (users.length > 0) open.delete(image);
+      if (users.some(({ name }) => later.workloads.has(name)))
+        retired.push(
+          `guest image ${image.slice(0, 12)} was retired in generation ${generation + 1}`,
+        );
+    }
+    if (open.size === 0) break;
+    later = manifest;
+  }
+  return retired;
+}
+
+function adviceOnSettings(active: ValidatedManifest, file: ValidatedManifest): readonly string[] {
+  const names = otherSettings(active, file).filter(
+    (key) => key !== 'keyBroker' || active.keyBroker,
+  );
+  if (names.length === 0) return [];
+  return [
+    `The file has other ${names.join(', ')} than the active manifest. An application cannot ` +
+      'change them, so they stay; to change them, edit the output of witan manifest and set it.',
+  ];
+}

@@ -1,0 +1,318 @@
+/** Shows the next manifest to its signers, signs it and sends it to the cluster. */
+import { isDeepStrictEqual } from 'node:util';
+import { ClientError, type Client, type Deployment, type PinnedDeployment } from '@witan/client';
+import type { Sha256Hex } from '@witan/core';
+import { diffManifests, type Approval, type ValidatedManifest } from '@witan/manifest';
+import type { ManifestFile } from '../applications/file.ts';
+import { storeManifest } from '../applications/history.ts';
+import { partOf } from '../applications/parts.ts';
+import type { Plan, Target } from '../applications/plan.ts';
+import { reviewOfChange } from '../applications/review.ts';
+import { warnOfRefusingPods } from '../binding-files.ts';
+import { noteClocks } from '../checks/clocks.ts';
+import { rehearse } from '../checks/dry-run.ts';
+import { checkGiven, readApprovals, refuseTooFew } from '../checks/given-approvals.ts';
+import type { ReadApproval } from '../checks/given-approvals.ts';
+import { approveWith, ownersOf, type OwnerKey } from '../checks/owner-keys.ts';
+import { previewQuorum } from '../checks/quorum.ts';
+import { checkAgainstHistory } from '../checks/stale-manifest.ts';
+import { checkTransition } from '../checks/transition.ts';
+import { trusted } from '../commands/trust.ts';
+import { connect, expectationsOf, parseStored, pinnedDeployment, storeOf } from '../context.ts';
+import type { ClusterOptions, CommandContext } from '../context.ts';
+import { rememberTarget } from '../contexts/remember.ts';
+import { dealtSince, keepShares } from '../dealt-shares.ts';
+import { CliError } from '../errors.ts';
+import { requireKept } from '../kept.ts';
+import { openSigners, type Signer } from '../owner-keys/signer.ts';
+import { readDocuments } from '../protections/documents.ts';
+import { showReview, type Review } from '../protections/review.ts';
+import { sharesDirectory } from '../share-files.ts';
+import { storedKeys, withStoredInitdata } from '../workspace/stored.ts';
+import { manifestChange } from './change.ts';
+import { describeDiff, refuseLockout, withoutRepeats } from './changes.ts';
+import { sendEach } from './one-by-one.ts';
+import { dryRunOf, pendingOf, setOf, unchangedOf, type Outcome } from './outcomes.ts';
+import { secondsOf } from './signing.ts';
+
+/** Options of every command that sets a manifest. */
+export interface UpdateOptions extends ClusterOptions {
+  /** The file to set, or one whose Coordinators are trusted. Initdata is found beside it. */
+  readonly manifest?: string;
+  readonly ownerKey?: readonly string[];
+  /** Files with separately signed approvals. */
+  readonly approval?: readonly string[];
+  /** With too few keys, the cluster records their approvals and waits for other owners. */
+  readonly propose?: boolean;
+  /** Hash of the transition that the update must follow. */
+  readonly previous?: string;
+  readonly allowNoUpdates?: boolean;
+  /** Further directories with initdata. */
+  readonly initdata?: readonly string[];
+  /** Runs every check and shows the change, but makes none. Needs no keys. */
+  readonly dryRun?: boolean;
+  /** Does not ask before workloads are removed. */
+  readonly yes?: boolean;
+  /** Directory for the owners' encrypted shares. */
+  readonly shares?: string;
+}
+
+/** The result of an update. */
+export interface Updated extends Outcome {
+  /** The whole manifest, with all applications. */
+  readonly manifest: ValidatedManifest;
+  readonly review: Review;
+}
+
+/** One try at an update. */
+interface Attempt extends Target {
+  readonly options: UpdateOptions;
+  readonly signers: readonly Signer[];
+  readonly given: readonly ReadApproval[];
+}
+
+/** Every conflict means that another update has succeeded, so this many can run at once. */
+const ATTEMPTS_MAX = 128;
+/** Lifetime of an approval that waits for other owners. */
+const WAITING = '7d';
+
+/**
+ * If another application is updated in the meantime, the change is planned and signed again.
+ *
+ * @param file whose Coordinators are trusted until the cluster has a manifest
+ * @throws CliError, ManifestError, KeysError before anything is sent; ClientError afterwards
+ */
+export async function submit(
+  context: CommandContext,
+  asked: UpdateOptions,
+  file: ManifestFile | undefined,
+  planFor: (target: Target & Pick<Attempt, 'signers'>) => Promise<Plan>,
+): Promise<Updated> {
+  const options = await withStoredInitdata(context, asked);
+  if (file !== undefined && file.application === undefined)
+    refuseLockout(file.manifest, options.allowNoUpdates);
+  const pinned = await pinnedDeployment(context, options);
+  const given = await readApprovals(options.approval ?? []);
+  const keys = options.ownerKey ?? (given.length > 0 ? [] : await storedKeys(context, options));
+  const signers = await openSigners(context, keys);
+  // Check the keys before connecting; they are checked again against the active manifest.
+  const known = pinned === undefined ? file?.manifest : parseStored(pinned.manifest);
+  if (known !== undefined) checkSigners({ options, signers, given }, known);
+  const reached = await reach(context, options, file?.manifest, pinned);
+  const { client } = reached;
+  try {
+    let { deployment } = reached;
+    for (let attempts = 1; ; attempts += 1) {
+      const attempt = { context, options, client, deployment, signers, given };
+      checkTransition(deployment, options.previous);
+      const plan = await planFor(attempt);
+      try {
+        return await carryOut(attempt, plan);
+      } catch (error) {
+        const isConflict = error instanceof ClientError && error.code === 'CLIENT_CONFLICT';
+        const isFixed = options.previous !== undefined || given.length > 0;
+        if (!isConflict || isFixed || plan.application === undefined) throw error;
+        const later = await client.getDeployment();
+        if (attempts === ATTEMPTS_MAX || !isUntouched(plan.application, deployment, later))
+          throw error;
+        context.printer.note('Another update came first. Merging this one with it.\n');
+        deployment = later;
+      }
+    }
+  } finally {
+    client.close();
+  }
+}
+
+function isUntouched(application: string, before: Deployment, after: Deployment): boolean {
+  if (after.kind === 'founded') return false;
+  const now = partOf(after.manifest, application);
+  if (before.kind === 'founded') return now.workloads.size === 0;
+  return isDeepStrictEqual(partOf(before.manifest, application), now);
+}
+
+/** @throws CliError CLI_KEY_NOT_AN_OWNER, CLI_THRESHOLD_NOT_MET */
+function checkSigners(
+  { options, signers, given }: Pick<Attempt, 'options' | 'signers' | 'given'>,
+  inForce: ValidatedManifest,
+): readonly OwnerKey[] {
+  const keys = ownersOf(signers, inForce, { othersFollow: true });
+  const owners = [
+    ...keys.map(({ fingerprint }) => fingerprint),
+    ...given.map(({ approval }) => approval.ownerFingerprint),
+  ];
+  const mayWait = options.propose === true && owners.length > 0;
+  if (options.dryRun !== true && !mayWait) refuseTooFew(owners, inForce);
+  return keys;
+}
+
+async function carryOut(attempt: Attempt, plan: Plan): Promise<Updated> {
+  const { context, options, client, deployment } = attempt;
+  const { manifest } = plan;
+  const active = deployment.kind === 'settled' ? deployment.manifest : undefined;
+  refuseLockout(manifest, options.allowNoUpdates);
+  if (deployment.kind === 'settled') noteClocks(context, deployment.mark.timeMs);
+  const keys = ownersOf(attempt.signers, active ?? manifest, { othersFollow: true });
+  const review = await reviewOfPlan(attempt, plan);
+  if (deployment.kind === 'settled' && deployment.manifest.digest === manifest.digest) {
+    showReview(context, review);
+    const isFirst = deployment.mark.generation === 1;
+    if (options.dryRun !== true) await requireKept(context.printer, client, isFirst);
+    return { ...unchangedOf(deployment), manifest, review };
+  }
+  const changes = active === undefined ? [] : diffManifests(active, manifest);
+  const shown = context.printer.isVerbose ? changes : withoutRepeats(changes);
+  const diff = active === undefined ? 'First manifest of this cluster.\n' : describeDiff(shown);
+  context.printer.note(diff + warnUnrecoverable(manifest));
+  showReview(context, review);
+  const refusal = await showQuorum(attempt, manifest);
+  if (options.dryRun === true) {
+    await rehearseUpdate(attempt, manifest, keys);
+    if (refusal !== undefined) throw refusal;
+    return { ...dryRunOf(deployment, changes), manifest, review };
+  }
+  await confirmRemoval(attempt, plan);
+  return { ...(await signAndSend(attempt, manifest, keys)), manifest, review };
+}
+
+/** The list of protections for a planned manifest, checked against the cluster's history. */
+export async function reviewOfPlan(
+  { options, client, deployment }: Target & { readonly options: UpdateOptions },
+  { manifest, application, advice, file }: Plan,
+): Promise<Review> {
+  const listed = reviewOfChange(deployment, manifest, await readDocuments(options));
+  const proposed = { client, deployment, manifest, ...(file && { file }) };
+  // The base of an application file has been checked by its plan.
+  const review = await checkAgainstHistory(listed, proposed, application ? {} : options);
+  return { ...review, advice: [...review.advice, ...advice] };
+}
+
+/** Asks on a terminal. The workloads of a named application are removed on purpose. */
+export async function confirmRemoval(
+  { context, options, deployment }: Target & { readonly options: Pick<UpdateOptions, 'yes'> },
+  { manifest, application }: Plan,
+): Promise<void> {
+  if (deployment.kind === 'founded' || options.yes === true || context.ask === undefined) return;
+  if (application !== undefined && partOf(manifest, application).workloads.size > 0) return;
+  const names = [...deployment.manifest.workloads.keys()];
+  const removed = names.filter((name) => !manifest.workloads.has(name)).join(', ');
+  if (removed === '') return;
+  const answer = await context.ask(
+    `Running pods of these workloads will lose their certificates: ${removed}.\nRemove them? [y/N] `,
+  );
+  if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('CLI_REMOVAL_DECLINED');
+}
+
+async function signAndSend(
+  attempt: Attempt,
+  manifest: ValidatedManifest,
+  keys: readonly OwnerKey[],
+): Promise<Outcome> {
+  const { context, options, client, deployment, given } = attempt;
+  const { clusterId, transitionHash: previousTransition } = deployment;
+  const before = deployment.kind === 'settled' ? deployment : undefined;
+  const inForce = before?.manifest ?? manifest;
+  const change = manifestChange({ clusterId, previousTransition }, manifest);
+  const others = checkGiven(given, change.content, inForce, before === undefined);
+  const names = [...new Set([...keys, ...others].map(({ name }) => name))];
+  const waits = options.propose === true && before && names.length < inForce.updateThreshold;
+  const own = await approveWith(keys, change.content, waits ? secondsOf(WAITING) : undefined);
+  const approvals = onePerOwner([...own, ...others.map(({ approval }) => approval)]);
+  const owners = approvals.map(({ ownerFingerprint }) => ownerFingerprint);
+  if (!waits) refuseTooFew(owners, inForce);
+  const pending = { where: options, manifest, approvals };
+  context.printer.note(await warnOfRefusingPods(client, deployment, pending));
+  if (before !== undefined) await storeManifest(context, options, inForce);
+  if (waits) {
+    const result = await sendEach(client, change, approvals);
+    return pendingOf(result, await client.getDeployment(), { manifest, inForce, names });
+  }
+  const result = await client.setManifest({ clusterId, previousTransition, manifest, approvals });
+  await storeManifest(context, options, manifest);
+  const dealt = dealtSince(before?.recoveryHeader, result.recoveryHeader);
+  const directory = options.shares ?? sharesDirectory(context, options, clusterId);
+  const shares = await keepShares(directory, dealt, manifest);
+  await rememberTarget(context, options, clusterId);
+  const changes = before === undefined ? [] : diffManifests(inForce, manifest);
+  return setOf({ result, names, changes, shares });
+}
+
+async function rehearseUpdate(
+  { context, options, client, deployment, given }: Attempt,
+  manifest: ValidatedManifest,
+  keys: readonly OwnerKey[],
+): Promise<void> {
+  const { clusterId, transitionHash: previousTransition } = deployment;
+  await rehearse(context.printer, client, {
+    deployment,
+    manifest,
+    subject: { clusterId, previousTransition, manifestDigest: manifest.digest },
+    keys,
+    given,
+    othersFollow: options.propose === true,
+    sharesDirectory: options.shares ?? sharesDirectory(context, options, clusterId),
+  });
+}
+
+/** Names the replicas that the manifest excludes. @returns the leader's likely refusal */
+async function showQuorum(
+  { context, client, deployment }: Attempt,
+  manifest: ValidatedManifest,
+): Promise<CliError | undefined> {
+  if (deployment.kind === 'founded') return undefined;
+  const { note, refusal } = await previewQuorum(client, deployment, manifest);
+  context.printer.note(note);
+  return refusal;
+}
+
+/** A second approval of one owner adds nothing, and would only make the request longer. */
+function onePerOwner(approvals: readonly Approval[]): readonly Approval[] {
+  const first = new Map<Sha256Hex, Approval>();
+  for (const one of approvals) {
+    if (!first.has(one.ownerFingerprint)) first.set(one.ownerFingerprint, one);
+  }
+  return [...first.values()];
+}
+
+function warnUnrecoverable(manifest: ValidatedManifest): string {
+  if (manifest.recoveryThreshold > 0) return '';
+  return (
+    "No owner has the recovery role: if all replicas are lost at once, the cluster's state " +
+    'is lost too.\n'
+  );
+}
+
+/**
+ * For the first manifest, the Coordinator is verified against that manifest. For an update, it is
+ * verified against the pinned manifest and must belong to the pinned cluster.
+ */
+async function reach(
+  context: CommandContext,
+  options: UpdateOptions,
+  manifest: ValidatedManifest | undefined,
+  pinned: PinnedDeployment | undefined,
+): Promise<Pick<Target, 'client' | 'deployment'>> {
+  if (pinned !== undefined) {
+    const { coordinators } = parseStored(pinned.manifest);
+    const client = await connect(context, options, coordinators, expectationsOf(pinned));
+    return { client, deployment: await orClose(client) };
+  }
+  const client =
+    manifest === undefined
+      ? (await trusted(context, options)).client
+      : await connect(context, options, manifest.coordinators);
+  const deployment = await orClose(client);
+  const stored = await storeOf(context, options).load(deployment.clusterId);
+  if (stored === undefined) return { client, deployment };
+  client.close();
+  return reach(context, options, manifest, stored);
+}
+
+async function orClose(client: Client): Promise<Deployment> {
+  try {
+    return await client.getDeployment();
+  } catch (error) {
+    client.close();
+    throw error;
+  }
+}

@@ -1,0 +1,122 @@
+/** What the dashboard and the report show first: the problems of each application, worst first. */
+import type { ValidatedManifest } from '@witan/manifest';
+import type { PageGroup, PageOverview, PageProblem, PageSeverity } from '@witan/telemetry';
+import type { Finding } from '../doctor/findings.ts';
+import { kindsOf, type Kind } from '../protections/kinds.ts';
+import type { Protection } from '../protections/list.ts';
+
+type Manifest = Pick<ValidatedManifest, 'workloads'> | undefined;
+type Placed = PageProblem & { readonly group: string };
+
+/** No application's name has a capital. */
+const CLUSTER = 'Cluster';
+const UNNAMED = 'Workloads without an application';
+const ORDER: readonly PageSeverity[] = ['failed', 'refused', 'missing', 'warning', 'exposed', 'ok'];
+const TITLES: Readonly<Record<string, string>> = {
+  refused: 'Refused attestation',
+  unprotected: 'Unprotected pod',
+  calls: 'Denied call',
+  secrets: 'Secret without a value',
+  approvals: 'Pending approval',
+  admission: 'Admission policy',
+};
+
+/** @param items the list of protections */
+export function overviewOf(
+  manifest: Manifest,
+  findings: readonly Finding[],
+  items: readonly Protection[],
+): PageOverview {
+  const wrong = findings.filter(({ state }) => state !== 'ok');
+  const problems = [...wrong.map(ofFinding), ...ofProtections(manifest, items)];
+  const workloads = Map.groupBy(
+    manifest?.workloads.values() ?? [],
+    ({ application = UNNAMED }) => application,
+  );
+  const names = new Set([...workloads.keys(), ...problems.map(({ group }) => group)]);
+  const groups = [...names].toSorted().map((name): PageGroup => {
+    const own = problems.filter(({ group }) => group === name).toSorted(bySeverity);
+    const { length } = workloads.get(name) ?? [];
+    return {
+      name,
+      note: name === CLUSTER ? '' : `${length} workload${length === 1 ? '' : 's'}`,
+      severity: own[0]?.severity ?? 'ok',
+      problems: own.map(({ group: _group, ...problem }) => problem),
+    };
+  });
+  const countOf = (label: string, ...checks: readonly string[]) => {
+    const own = wrong.filter(({ check }) => checks.includes(check)).map(ofFinding);
+    return { label, count: own.length, severity: own.toSorted(bySeverity)[0]?.severity ?? 'ok' };
+  };
+  const { length: count } = items.filter(({ level }) => level === 'missing');
+  const counts: PageOverview['counts'] = [
+    countOf('Pod problems', 'refused', 'unprotected'),
+    { label: 'Missing protections', count, severity: count === 0 ? 'ok' : 'missing' },
+    countOf('Pending approvals', 'approvals'),
+    countOf('Secret problems', 'secrets'),
+    // Only owners can read calls, so without a finding their number is unknown.
+    ...(findings.some(({ check }) => check === 'calls') ? [countOf('Denied calls', 'calls')] : []),
+  ];
+  return { counts, groups: groups.toSorted(bySeverity) };
+}
+
+function bySeverity(one: { severity: PageSeverity }, other: { severity: PageSeverity }): number {
+  return ORDER.indexOf(one.severity) - ORDER.indexOf(other.severity);
+}
+
+function ofFinding({ check, state, found, next, application = CLUSTER }: Finding): Placed {
+  const title = check === 'refused' && state === 'failed' ? 'Refused pod' : TITLES[check];
+  const lines = [found];
+  const severity = check === 'refused' ? check : state;
+  return { group: application, severity, title: title ?? capital(check), lines, fix: next };
+}
+
+/** An item that also applies to the Coordinators is shown once, for the cluster. */
+function ofProtections(manifest: Manifest, items: readonly Protection[]): readonly Placed[] {
+  const groupOf = (subject: string): string => {
+    const workload = manifest?.workloads.get(subject.replace(/@.*/, ''));
+    return workload === undefined ? CLUSTER : (workload.application ?? UNNAMED);
+  };
+  const parts = items.flatMap((item) => {
+    const groups = Map.groupBy(item.subjects, groupOf);
+    if (!groups.has(CLUSTER))
+      return [...groups].map(([group, subjects]) => ({ ...item, subjects, group }));
+    const others = item.subjects.filter((subject) => groupOf(subject) !== CLUSTER);
+    const isAll =
+      others.length > 1 &&
+      others.every((one) => manifest?.workloads.has(one)) &&
+      others.length === manifest?.workloads.size;
+    const subjects = isAll ? [...(groups.get(CLUSTER) ?? []), 'all workloads'] : item.subjects;
+    return [{ ...item, subjects, group: CLUSTER }];
+  });
+  return [...Map.groupBy(parts, ({ group }) => group)].flatMap(([group, own]) =>
+    kindsOf(own).flatMap((kind) => ofKind(group, kind)),
+  );
+}
+
+/** The table of protections has the details of what is exposed. */
+function ofKind(group: string, { severity, label, remedy, items }: Kind): readonly Placed[] {
+  if (severity !== 'missing' && severity !== 'exposed') return [];
+  const lines =
+    severity === 'missing'
+      ? items.map(({ subjects, text }) => `${subjects.join(', ')}: ${text}`)
+      : [[...new Set(items.flatMap(({ subjects }) => subjects))].join(', ')];
+  const isSaid = lines.every((line) => line.includes(remedy));
+  return [{ group, severity, title: capital(label), lines, fix: isSaid ? '' : remedy }];
+}
+
+/** Rows for the table of all protections, the most harmful first. */
+export function protectionRows(items: readonly Protection[]): readonly Record<string, string>[] {
+  return kindsOf(items).flatMap(({ severity, remedy, items: same }) =>
+    same.map(({ subjects, text }) => ({
+      severity,
+      for: subjects.join(', '),
+      finding: text,
+      fix: text.includes(remedy) ? '' : remedy,
+    })),
+  );
+}
+
+function capital(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}

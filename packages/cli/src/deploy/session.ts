@@ -1,0 +1,140 @@
+/** What `witan deploy` and `witan helm` know before they change anything. */
+import { join } from 'node:path';
+import { ClientError, type SettledDeployment } from '@witan/client';
+import type { Updated } from '../applications/update.ts';
+import { trusted } from '../commands/trust.ts';
+import { ownerCreate } from '../commands/owner.ts';
+import type { CommandContext } from '../context.ts';
+import { exists, readText, writeOutput } from '../files.ts';
+import { readInstalled } from '../install/reference-values.ts';
+import { syncInitdata } from '../workspace/initdata.ts';
+import type { Workspace, WorkspaceOptions } from '../workspace/workspace.ts';
+import { withoutResult } from './results.ts';
+import type { Steps } from './steps.ts';
+import { kubernetesVersion, type KubernetesVersion } from './version.ts';
+
+/** Options about the owners and the active manifest. */
+export interface SessionOptions extends WorkspaceOptions {
+  /** The name of the owner whose key is in the workspace, and public key files of other owners. */
+  readonly owner?: readonly string[];
+  readonly recoveryOwner?: readonly string[];
+  /** A manifest to trust the Coordinators by, instead of the one that was deployed last. */
+  readonly keep?: string;
+}
+
+/** One run against an installation. */
+export interface Session extends Owners {
+  readonly steps: Steps;
+  readonly workspace: Workspace;
+  /** Undefined before the first manifest. */
+  readonly active: SettledDeployment | undefined;
+  /** A file with the manifest that the change builds on, if there is one. */
+  readonly keep: string | undefined;
+  readonly version: KubernetesVersion | undefined;
+  /** The registry from which the Coordinators of a context were installed, or empty. */
+  readonly registry: string;
+}
+
+/** Files with the keys of owners. */
+interface Owners {
+  /** Private keys that approve. */
+  readonly keys: readonly string[];
+  readonly publicKeys: readonly string[];
+  /** Whether the options list owners, who then replace those of the active manifest. */
+  readonly areListed: boolean;
+}
+
+const DEFAULT_OWNER = 'owner';
+/** No owner's name looks like this. */
+const KEY_FILE = /[/\\]|\.(pem|jwk|json)$/;
+
+/**
+ * Fetches the active manifest, so that entries removed by another owner are not restored.
+ *
+ * @param place the default namespace, and for a dry run the directory that takes all new files
+ */
+export async function openSession(
+  steps: Steps,
+  workspace: Workspace,
+  options: SessionOptions,
+  { namespace, scratch }: { readonly namespace: string; readonly scratch?: string | undefined },
+): Promise<Session> {
+  const { directory, stored, installed } = workspace;
+  const version = await kubernetesVersion(steps);
+  const owners = await ownersOf(steps.context, workspace, options, scratch ?? directory);
+  const recorded = stored && (await readInstalled(workspace.referenceValues)).options;
+  const base = { steps, workspace, version, ...owners, registry: recorded?.registry ?? '' };
+  const last = activeFile(directory);
+  const known = options.keep ?? ((await exists(last)) ? last : undefined);
+  const keep = activeFile(scratch ?? directory);
+  if (stored === undefined && known === undefined)
+    return { ...base, active: undefined, keep: undefined };
+  if (stored === undefined && known !== undefined)
+    await writeOutput({ path: keep, content: await readText(known, 'manifest') });
+  const isNew = stored === undefined && options.cluster === 'new';
+  const active = isNew
+    ? undefined
+    : (stored?.active ?? (await fetchActive(steps, workspace, keep)));
+  if (active !== undefined) {
+    await writeOutput({ path: keep, content: active.manifest.bytes });
+    const namespaces = [namespace, installed.namespace];
+    if (stored !== undefined || scratch === undefined)
+      await syncInitdata(steps, directory, active.manifest, namespaces);
+  }
+  return { ...base, active, keep };
+}
+
+/** The copy of the manifest that was active when a command last looked. */
+export function activeFile(directory: string): string {
+  return join(directory, 'manifest-in-force.json');
+}
+
+/** Another owner may have changed the manifest since, so it only names the Coordinators to trust. */
+async function fetchActive(
+  { context }: Steps,
+  { cluster }: Workspace,
+  manifest: string,
+): Promise<SettledDeployment> {
+  const { client } = await trusted(context, { ...cluster, manifest });
+  try {
+    const deployment = await client.getDeployment();
+    if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
+    return deployment;
+  } finally {
+    client.close();
+  }
+}
+
+/**
+ * Outside of a context, creates the named owner's key on first use. A key is never replaced.
+ *
+ * @param root directory below which a new key is written
+ */
+async function ownersOf(
+  context: CommandContext,
+  { directory, stored }: Workspace,
+  { owner = [], ownerKey = [], recoveryOwner = [] }: SessionOptions,
+  root: string,
+): Promise<Owners> {
+  const files = owner.filter((one) => KEY_FILE.test(one));
+  const areListed = files.length + recoveryOwner.length > 0;
+  const named = owner.findLast((one) => !KEY_FILE.test(one));
+  const name = named ?? DEFAULT_OWNER;
+  const hasOwn = await exists(join(directory, 'keys', `${name}.key.pem`));
+  const mayCreate = stored === undefined && (named !== undefined || ownerKey.length === 0);
+  if (!hasOwn && !mayCreate)
+    return { keys: stored?.keys ?? ownerKey, publicKeys: files, areListed };
+  const out = join(hasOwn ? directory : root, 'keys');
+  if (!hasOwn) await ownerCreate(withoutResult(context), { name, out, type: 'p256' });
+  return {
+    keys: [join(out, `${name}.key.pem`), ...ownerKey],
+    publicKeys: [join(out, `${name}.pub.pem`), ...files],
+    areListed,
+  };
+}
+
+/** The session after its manifest was set. It names the cluster, which may have been new. */
+export function withCluster(session: Session, { json }: Updated): Session {
+  const cluster = { ...session.workspace.cluster, cluster: json.clusterId };
+  return { ...session, workspace: { ...session.workspace, cluster } };
+}

@@ -1,0 +1,66 @@
+/**
+ * Keeps the initdata of a manifest in a directory, each document under its digest. A copy from
+ * Kubernetes is as good as the original, because the manifest names the digest.
+ */
+import { readdir, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { ValidatedManifest } from '@witan/manifest';
+import { initdataOf, type KubeObject } from '../deploy/objects.ts';
+import type { Steps } from '../deploy/steps.ts';
+import { exists, writeUnsynced } from '../files.ts';
+import { configurationOf, readDocuments } from '../protections/documents.ts';
+
+/** Documents of earlier generations that stay, for the review of a rollback. */
+const UNLISTED_MAX = 100;
+const KINDS = 'pods,deployments,statefulsets,daemonsets,jobs,cronjobs';
+
+/** Stores the initdata of these pods and pod templates. */
+export async function storeInitdata(
+  directory: string,
+  objects: readonly KubeObject[],
+  isWanted: (digest: string) => boolean = () => true,
+): Promise<void> {
+  for (const { digest, bytes } of objects.flatMap((one) => initdataOf(one) ?? [])) {
+    const path = join(directory, 'initdata', digest);
+    if (isWanted(digest) && !(await exists(path))) await writeUnsynced({ path, content: bytes });
+  }
+}
+
+/**
+ * Fetches the documents that are missing, such as those of another owner's updates. One that no
+ * object has stays unknown, which the list of protections reports.
+ *
+ * @param namespaces where to look if the user may not list all namespaces
+ */
+export async function syncInitdata(
+  steps: Steps,
+  directory: string,
+  { coordinators, workloads }: ValidatedManifest,
+  namespaces: readonly string[],
+): Promise<void> {
+  const ofPods = [...workloads.values()].flatMap(({ referenceValues }) => referenceValues);
+  const listed = new Set([...coordinators, ...ofPods].map(configurationOf));
+  await prune(join(directory, 'initdata'), listed);
+  const known = await readDocuments({ manifest: join(directory, 'manifest.json') });
+  if ([...listed].every((digest) => known.has(digest))) return;
+  const inEach = async (): Promise<readonly KubeObject[]> => {
+    const lists = [...new Set(namespaces)].map((one) => steps.get(one, [KINDS]).catch(() => []));
+    return (await Promise.all(lists)).flat();
+  };
+  const objects = await steps.get(undefined, [KINDS]).catch(inEach);
+  await storeInitdata(directory, objects, (digest) => listed.has(digest));
+}
+
+async function prune(directory: string, listed: ReadonlySet<string>): Promise<void> {
+  const names = await readdir(directory).catch(() => []);
+  const unlisted = names.filter((name) => /^[0-9a-f]{64}$/.test(name) && !listed.has(name));
+  if (unlisted.length <= UNLISTED_MAX) return;
+  const files = await Promise.all(
+    unlisted.map(async (name) => {
+      const path = join(directory, name);
+      return { path, timeMs: (await stat(path).catch(() => undefined))?.mtimeMs ?? 0 };
+    }),
+  );
+  const oldest = files.toSorted((left, right) => right.timeMs - left.timeMs).slice(UNLISTED_MAX);
+  for (const { path } of oldest) await rm(path, { force: true });
+}

@@ -1,0 +1,283 @@
+/*
+ * Prepares a process of an application container, and then replaces itself with the application.
+ *
+ *     LAUNCHER [OPTION...] MARKER PROGRAM [ARGUMENT...]
+ *
+ *     --file=PATH      exit unless PATH has the contents of /witan-files/PATH/file
+ *     --variable=NAME  replace the placeholders in this environment variable
+ *     --arguments      replace the placeholders in PROGRAM and its arguments
+ *
+ * MARKER is `--` or `--from-image`. PROGRAM is looked up in PATH unless it contains a slash. The
+ * placeholder <witan-secret:SECRET/KEY> stands for the contents of /witan-variables/SECRET/KEY.
+ * If the launcher's own name contains `check-hosts`, it checks /etc/hosts. If it contains
+ * `discard-output`, it redirects standard output and standard error to /dev/null.
+ *
+ * The program is for x86-64 Linux and uses no C library, so it needs nothing from the image. After
+ * a change, run `npm run generate -- --launcher`.
+ */
+
+enum { SYS_READ = 0, SYS_WRITE = 1, SYS_OPEN = 2, SYS_CLOSE = 3, SYS_FSTAT = 5, SYS_DUP2 = 33 };
+enum { SYS_EXECVE = 59, SYS_EXIT_GROUP = 231 };
+enum { O_RDONLY = 0, O_WRONLY = 1, O_NONBLOCK = 04000, O_CLOEXEC = 02000000 };
+enum { S_IFMT = 0170000, S_IFREG = 0100000, READABLE_BY_ALL = 0444 };
+enum { EXIT_UNTRUSTED = 78, EXIT_CANNOT_RUN = 127 };
+enum { HOSTS_BYTES_MAX = 64 << 10 };
+
+struct stat {
+  long device, inode, links;
+  unsigned mode, user, group, padding;
+  long special_device, size, rest[11];
+};
+
+/* The contents of a file. `bytes` is null if it is not a regular file that could be read. */
+struct file {
+  const char *bytes;
+  long size;
+  unsigned mode;
+};
+
+static long system_call(long number, long first, long second, long third) {
+  long result;
+  __asm__ volatile("syscall"
+                   : "=a"(result)
+                   : "a"(number), "D"(first), "S"(second), "d"(third)
+                   : "rcx", "r11", "memory");
+  return result;
+}
+
+/* Strings */
+
+/* The length of `text` up to the first `stop`, or up to its end. */
+static long length_until(const char *text, char stop) {
+  long length = 0;
+  while (text[length] != '\0' && text[length] != stop) length++;
+  return length;
+}
+
+static long length_of(const char *text) { return length_until(text, '\0'); }
+
+/* The rest of `text` if it starts with `prefix`, and otherwise null. */
+static const char *after(const char *text, const char *prefix) {
+  for (; *prefix != '\0'; text++, prefix++) {
+    if (*text != *prefix) return 0;
+  }
+  return text;
+}
+
+static int equals(const char *text, const char *other) {
+  const char *rest = after(text, other);
+  return rest && *rest == '\0';
+}
+
+static int contains(const char *text, const char *part) {
+  for (; *text != '\0'; text++) {
+    if (after(text, part)) return 1;
+  }
+  return 0;
+}
+
+/* The subject is a name or a path, never a value: the host may read standard error. */
+static _Noreturn void fail(int code, const char *reason, const char *subject) {
+  const char *parts[] = {"witan: ", reason, subject, "\n"};
+  for (int at = 0; at < 4; at++) system_call(SYS_WRITE, 2, (long)parts[at], length_of(parts[at]));
+  for (;;) system_call(SYS_EXIT_GROUP, code, 0, 0);
+}
+
+/* Memory: strings are built at the end of a buffer, whose unused pages cost nothing. */
+
+struct buffer {
+  long used;
+  /* Linux accepts at most 6 MiB of arguments and environment variables. */
+  char bytes[8 << 20];
+};
+
+/* `results` goes to the application. `scratch` is emptied by each step that uses it. */
+static struct buffer results, scratch;
+
+static char *allocate(struct buffer *buffer, long size) {
+  if (size > (long)sizeof buffer->bytes - buffer->used) fail(EXIT_CANNOT_RUN, "too much data", "");
+  buffer->used += size;
+  return buffer->bytes + buffer->used - size;
+}
+
+static char *append(struct buffer *buffer, const char *bytes, long size) {
+  char *copy = allocate(buffer, size);
+  for (long at = 0; at < size; at++) copy[at] = bytes[at];
+  return copy;
+}
+
+static char *append_text(struct buffer *buffer, const char *text) {
+  return append(buffer, text, length_of(text));
+}
+
+static void terminate(struct buffer *buffer) { append(buffer, "", 1); }
+
+/* Reads a file of at most `size_max` bytes into `scratch`, followed by a NUL byte. */
+static struct file read_file(const char *path, long size_max) {
+  struct file file = {0, 0, 0};
+  struct stat status;
+  long descriptor = system_call(SYS_OPEN, (long)path, O_RDONLY | O_NONBLOCK, 0);
+  if (descriptor < 0) return file;
+  if (system_call(SYS_FSTAT, descriptor, (long)&status, 0) == 0 &&
+      (status.mode & S_IFMT) == S_IFREG && status.size <= size_max) {
+    /* Asking for one more byte detects a file that is longer than its reported size. */
+    char *bytes = allocate(&scratch, status.size + 1);
+    if (system_call(SYS_READ, descriptor, (long)bytes, status.size + 1) == status.size) {
+      bytes[status.size] = '\0';
+      file = (struct file){bytes, status.size, status.mode};
+    }
+  }
+  system_call(SYS_CLOSE, descriptor, 0, 0);
+  return file;
+}
+
+/* The largest value in a ConfigMap or Secret. */
+enum { VALUE_BYTES_MAX = 1 << 20 };
+
+/* Steps */
+
+static int starts_with_localhost(const char *text) {
+  static const char name[] = "localhos";
+  for (int at = 0; name[at] != '\0'; at++) {
+    if ((text[at] | 0x20) != name[at]) return 0; /* in either case; NUL never matches */
+  }
+  return 1;
+}
+
+/*
+ * The file must start with the kubelet's lines for localhost, must not name it again, and must be
+ * ASCII. A resolver that cannot read the file would ask the host, so the mode counts too.
+ */
+static int is_hosts_file_trusted(void) {
+  static const char head[] = "# Kubernetes-managed hosts file.\n"
+                             "127.0.0.1\tlocalhost\n"
+                             "::1\tlocalhost ip6-localhost ip6-loopback\n";
+  scratch.used = 0;
+  struct file hosts = read_file("/etc/hosts", HOSTS_BYTES_MAX);
+  if (!hosts.bytes || (hosts.mode & READABLE_BY_ALL) != READABLE_BY_ALL) return 0;
+  const char *rest = after(hosts.bytes, head);
+  if (!rest) return 0;
+  for (; rest < hosts.bytes + hosts.size; rest++) {
+    if ((*rest & 0x80) || starts_with_localhost(rest)) return 0;
+  }
+  return 1;
+}
+
+/* Compares a file that the host has copied in with the copy that the initializer has verified. */
+static int is_file_trusted(const char *path) {
+  scratch.used = 0;
+  const char *verified = append_text(&scratch, "/witan-files");
+  append_text(&scratch, path);
+  append_text(&scratch, "/file");
+  terminate(&scratch);
+  struct file expected = read_file(verified, VALUE_BYTES_MAX);
+  struct file found = read_file(path, VALUE_BYTES_MAX);
+  if (!expected.bytes || !found.bytes || expected.size != found.size) return 0;
+  for (long at = 0; at < found.size; at++) {
+    if (found.bytes[at] != expected.bytes[at]) return 0;
+  }
+  return 1;
+}
+
+/* Appends the value of SECRET/KEY to `results`. */
+static void append_value(const char *key, long key_length) {
+  scratch.used = 0;
+  const char *path = append_text(&scratch, "/witan-variables/");
+  append(&scratch, key, key_length);
+  terminate(&scratch);
+  struct file value = read_file(path, VALUE_BYTES_MAX);
+  if (!value.bytes) fail(EXIT_UNTRUSTED, "cannot read ", path);
+  if (length_of(value.bytes) != value.size) fail(EXIT_UNTRUSTED, "NUL byte in ", path);
+  append(&results, value.bytes, value.size);
+}
+
+/* A copy of `text` with its placeholders replaced. Values are not searched for placeholders. */
+static char *filled(const char *text) {
+  char *copy = allocate(&results, 0);
+  while (*text != '\0') {
+    const char *key = after(text, "<witan-secret:");
+    long length = key ? length_until(key, '>') : 0;
+    if (key && key[length] == '>') {
+      append_value(key, length);
+      text = key + length + 1;
+    } else {
+      append(&results, text++, 1);
+    }
+  }
+  terminate(&results);
+  return copy;
+}
+
+/* The entry NAME=value, or null. */
+static char **find_variable(char **environment, const char *name) {
+  for (; *environment; environment++) {
+    const char *rest = after(*environment, name);
+    if (rest && *rest == '=') return environment;
+  }
+  return 0;
+}
+
+static void discard_output(void) {
+  long null = system_call(SYS_OPEN, (long)"/dev/null", O_WRONLY | O_CLOEXEC, 0);
+  if (system_call(SYS_DUP2, null, 1, 0) < 0 || system_call(SYS_DUP2, null, 2, 0) < 0) {
+    fail(EXIT_CANNOT_RUN, "cannot open ", "/dev/null");
+  }
+}
+
+/* Returns only if the program cannot be executed. */
+static void execute(char **command, char **environment) {
+  if (contains(command[0], "/")) {
+    system_call(SYS_EXECVE, (long)command[0], (long)command, (long)environment);
+    return;
+  }
+  char **variable = find_variable(environment, "PATH");
+  if (!variable) return;
+  for (const char *directory = after(*variable, "PATH=");; directory++) {
+    long length = length_until(directory, ':');
+    scratch.used = 0;
+    const char *path = append(&scratch, directory, length);
+    if (length > 0) append_text(&scratch, "/"); /* an empty entry is the working directory */
+    append_text(&scratch, command[0]);
+    terminate(&scratch);
+    system_call(SYS_EXECVE, (long)path, (long)command, (long)environment);
+    directory += length;
+    if (*directory == '\0') return;
+  }
+}
+
+/* `stack` holds the number of arguments, the arguments, null, the environment, and null. */
+__attribute__((used)) static _Noreturn void launch(long *stack) {
+  char **arguments = (char **)(stack + 1);
+  char **environment = arguments + stack[0] + 1;
+  if (stack[0] < 3) fail(EXIT_CANNOT_RUN, "no program to run", "");
+  if (contains(arguments[0], "check-hosts") && !is_hosts_file_trusted()) {
+    fail(EXIT_UNTRUSTED, "untrusted ", "/etc/hosts");
+  }
+  int fills_arguments = 0;
+  char **word = arguments + 1;
+  for (; *word && !equals(*word, "--") && !equals(*word, "--from-image"); word++) {
+    const char *path = after(*word, "--file=");
+    const char *name = after(*word, "--variable=");
+    if (path) {
+      if (!is_file_trusted(path)) fail(EXIT_UNTRUSTED, "untrusted or unreadable ", path);
+    } else if (name) {
+      char **variable = find_variable(environment, name);
+      if (!variable) fail(EXIT_UNTRUSTED, "no variable ", name);
+      *variable = filled(*variable);
+    } else if (equals(*word, "--arguments")) {
+      fills_arguments = 1;
+    } else {
+      fail(EXIT_CANNOT_RUN, "unknown option ", *word);
+    }
+  }
+  if (!word[0] || !word[1]) fail(EXIT_CANNOT_RUN, "no program to run", "");
+  char **command = word + 1;
+  const char *program = command[0]; /* still with its placeholders */
+  for (word = command; fills_arguments && *word; word++) *word = filled(*word);
+  if (contains(arguments[0], "discard-output")) discard_output();
+  execute(command, environment);
+  fail(EXIT_CANNOT_RUN, "cannot execute ", program);
+}
+
+/* The entry point passes the initial stack pointer to launch(). */
+__asm__(".text\n.globl _start\n_start: mov %rsp, %rdi\ncall launch");

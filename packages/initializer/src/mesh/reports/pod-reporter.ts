@@ -1,0 +1,29 @@
+/** Connects a pod's reporter to the Coordinators. */
+import type { LiveCredentials } from '../../live-credentials.ts';
+import { clientFor, type Pod } from '../../session.ts';
+import { CallReporter } from './reporter.ts';
+
+const TIMEOUT_MS = 5000;
+
+/**
+ * Each report has a connection of its own, so it neither disturbs a renewal nor occupies a replica
+ * afterwards. It does not use the pod's signal, because the last report follows the shutdown.
+ */
+export function startReporter(pod: Pod, credentials: LiveCredentials): CallReporter {
+  const reporter = new CallReporter({
+    epoch: () => pod.cluster.floor?.epoch,
+    send: async (calls) => {
+      const own = { signal: AbortSignal.timeout(TIMEOUT_MS), stderr: () => undefined };
+      const client = await clientFor({ ...pod, ...own }, TIMEOUT_MS);
+      const report = { workload: pod.initdata.workload, calls };
+      await client.reportCalls(report).finally(() => client.close());
+    },
+  });
+  // Owners tighten the rules only once they know that a silent workload makes no calls.
+  const announce = ({ mesh }: LiveCredentials['current']): void => {
+    if (mesh.applicationPeers.length > 0) reporter.record({ kind: 'started', name: '', port: 0 });
+  };
+  announce(credentials.current);
+  credentials.onChange(announce);
+  return reporter;
+}

@@ -1,0 +1,40 @@
+/** Even without a guest policy, the launcher needs the entrypoints of some images. */
+import { asFields, optionalList } from '../fields.ts';
+import { parseLaunch } from '../launcher/command.ts';
+import { objectsOf } from '../objects.ts';
+import { findPods, textIn } from '../pods.ts';
+import { contentsOf } from '../policy/contents.ts';
+import { attempt } from '../report.ts';
+import type { Source } from '../yaml-source.ts';
+import { heldIn, secretsIn } from './secrets.ts';
+import { secretVariables, variablesToFill } from './uses.ts';
+
+/** The images of the containers that have a held variable and no command of their own. */
+export function imagesForLauncher(
+  sources: readonly Source[],
+  namespace: string,
+): readonly string[] {
+  // The transformation reports malformed objects.
+  const ignore = (): undefined => undefined;
+  const objects = objectsOf(sources, ignore);
+  const held = secretsIn(objects, namespace, ignore).filter((one) => one.held.size > 0);
+  if (held.length === 0) return [];
+  const readable = objects.filter((one) => attempt(ignore, () => contentsOf([one], namespace)));
+  const [contentsIn, findHeldIn] = [contentsOf(readable, namespace), heldIn(held)];
+  const images = findPods(objects, namespace, ignore).confidential.flatMap((pod) => {
+    const [contents, findHeld] = [contentsIn(pod.namespace), findHeldIn(pod.namespace)];
+    const wanted = (): readonly string[] =>
+      ['initContainers', 'containers']
+        .flatMap((list) => optionalList(pod.spec, list).map(asFields))
+        .filter((container) => {
+          const command = optionalList(container, 'command').map(({ value }) => value);
+          if (command.length > 0 && parseLaunch(command)?.isFromImage !== true) return false;
+          const variables = secretVariables(container, contents);
+          const isHeld = variables.some(({ secret, key }) => findHeld(secret)?.has(key));
+          return isHeld || variablesToFill(container).size > 0;
+        })
+        .flatMap((container) => textIn(container, 'image') ?? []);
+    return attempt(ignore, wanted) ?? [];
+  });
+  return [...new Set(images)];
+}

@@ -1,0 +1,40 @@
+/** The mesh as Witan 0.2.0 can read it. Its pods and replicas reject every later field. */
+import { endpointText, firstVersionMembers } from '../document/mesh.ts';
+import type { Mesh, MeshEndpoint, MeshWorkload } from '../document/mesh-types.ts';
+import { isDnsName } from '../document/names.ts';
+import { MESH_LIST_MAX } from '../limits.ts';
+import { applicationServices } from './application.ts';
+
+/**
+ * Allows no more than the mesh does. Calls within an application become calls to its Services.
+ *
+ * @param mesh the excerpt of the workload `own`
+ */
+export function asFirstVersion(mesh: Mesh, own: string): Mesh {
+  const lower = (workload: MeshWorkload): MeshWorkload => {
+    // Such a pod would not check which member answers.
+    const all = [...workload.calls, ...applicationServices(mesh, workload)].filter(
+      ({ name }) => workload.name !== own || mesh.services.get(name)?.ordinal === undefined,
+    );
+    const calls = [...new Map(all.map((call) => [endpointText(call), call])).values()];
+    return {
+      ...workload,
+      calls: calls.slice(0, MESH_LIST_MAX),
+      callsPods: onePerPort(workload.callsPods),
+      applicationCalls: undefined,
+      observed: [],
+      egress: workload.egress.filter(({ name }) => isDnsName(name)),
+      udpNames: [],
+    };
+  };
+  const workloads = new Map([...mesh.workloads].map(([name, one]) => [name, lower(one)]));
+  const services = [...mesh.services].map(
+    ([name, one]) =>
+      [name, { ...one, ordinal: undefined, members: firstVersionMembers(one) }] as const,
+  );
+  return { ...mesh, workloads, services: new Map(services) };
+}
+
+function onePerPort(calls: readonly MeshEndpoint[]): readonly MeshEndpoint[] {
+  return [...Map.groupBy(calls, ({ port }) => port).values()].flatMap((same) => same.slice(0, 1));
+}

@@ -1,0 +1,36 @@
+/** The control: with plain Helm, the checks pass too, and the scan finds every secret. */
+import assert from 'node:assert/strict';
+import { Kubernetes, run } from '@witan/suite';
+import { step } from '../kata/rig.ts';
+import { IN_GUEST, Release, type Site } from './release.ts';
+
+const HELM_MS = 960_000;
+
+/** Installs the release without Witan, and removes it again. */
+export async function runControl(site: Site): Promise<void> {
+  const cluster = new Kubernetes('control');
+  await cluster.create();
+  const release = new Release(site, cluster);
+  const install = await release.prepare();
+  const helm = (...args: readonly string[]): Promise<string> =>
+    run('helm', args, { timeoutMs: HELM_MS });
+  await step('installed the charts with plain Helm', () => helm(...install, '--wait'));
+  await release.check();
+  await step(
+    `the scan found ${release.secrets.size} secrets in etcd, in the release and on the node`,
+    () => {
+      const findings = release.scan(IN_GUEST);
+      for (const name of release.secrets.keys()) {
+        const places = findings
+          .filter(({ secret }) => secret === name)
+          .map(({ path, form }) => (path.startsWith('/run/etcd/') ? `etcd ${form}` : 'node'));
+        for (const place of ['etcd plain', 'etcd gzip', 'node']) {
+          assert.ok(places.includes(place), `the scan finds ${name} in: ${place}`);
+        }
+      }
+      return Promise.resolve();
+    },
+  );
+  await helm('uninstall', 'shop', `--namespace=${cluster.namespace}`);
+  await cluster.remove(false);
+}
