@@ -113,7 +113,6 @@ describe("a sidecar's denial", () => {
     ['cache', 'calls'],
     ['cache.default', 'calls'],
     ['cache.default.svc.cluster.local', 'calls'],
-    ['_p80._tcp.cache.default.svc', 'calls'],
     ['db-0.members', 'calls'],
     ['legacy', 'egress'],
     ['legacy.default.svc.cluster.local', 'egress'],
@@ -121,7 +120,6 @@ describe("a sidecar's denial", () => {
     ['kubernetes.default.svc', 'egress'],
     ['example.org', 'egress'],
     ['api.example.org', 'egress'],
-    ['_mongodb._tcp.cluster.example.org', 'egress'],
   ])('of the name %s offers %s, which generate accepts', (name, key) => {
     const accepted = alternatives(before.web.nameDenial(name)).filter((one) => {
       try {

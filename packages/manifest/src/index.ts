@@ -21,7 +21,7 @@ export * from './document/types.ts';
 export { withdrawnWorkloads } from './document/withdrawn.ts';
 
 export { addressRangeOf, coveredServices, egressCovers } from './document/mesh-names.ts';
-export { isEgressName, qualifiedNames } from './document/mesh-names.ts';
+export { egressSynonyms, isEgressName, qualifiedNames } from './document/mesh-names.ts';
 export * from './document/mesh-types.ts';
 export { DEFAULT_CLUSTER_DOMAIN, endpointText, parseEndpoint, readMesh } from './document/mesh.ts';
 export * from './mesh/application.ts';

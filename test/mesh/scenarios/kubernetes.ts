@@ -98,7 +98,11 @@ async function outside(stage: Stage): Promise<void> {
   await stage.set({
     workloads: {
       named: { egress: ['kubernetes.default.svc:8443', '*.db.example.com:8443'] },
-      aliased: { egress: ['ledger.example.com:8443'], settings: { hostAliases } },
+      aliased: {
+        egress: ['ledger.example.com:8443'],
+        callsPods: ['named:8443'],
+        settings: { hostAliases },
+      },
       ranged: { egress: ['10.200.0.0/30:8443'] },
     },
   });

@@ -5,8 +5,6 @@ import { isRoutable } from './addresses.ts';
 import type { Denial } from './telemetry.ts';
 
 const DNS_PORT = 53;
-/** The labels before the host name in a query for an SRV record. */
-const SRV_PREFIX = /^(?:_[^.]+\.)+/;
 /** The name of a StatefulSet's pod before that of its Service. */
 const MEMBER_PREFIX = /^[^.]+-\d+\.(?=[^.]+$)/;
 
@@ -28,8 +26,7 @@ export function podAdvice(workload: string, port: number): readonly string[] {
 }
 
 /** A sidecar knows only the Services that it calls, so any other may be in the mesh or outside. */
-export function nameAdvice(queried: string, clusterDomain: string): readonly string[] {
-  const name = queried.replace(SRV_PREFIX, '');
+export function nameAdvice(name: string, clusterDomain: string): readonly string[] {
   if (!isDnsName(name) || name.endsWith('.arpa')) return [];
   const short = name.replace(`.svc.${clusterDomain}`, '').replace(/\.svc$/, '');
   if (short === 'kubernetes.default') return egressAdvice(`${short}.svc`, 443);

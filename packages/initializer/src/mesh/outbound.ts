@@ -58,11 +58,13 @@ export class Outbound {
     if (route.kind === 'egress') return await this.#leaveMesh(application, route, edge);
     const opened = await this.#open(route, socket);
     if (!('channel' in opened)) {
-      if (isToPod && opened.reason === 'wrong_peer') {
-        telemetry.report({ kind: 'connection', name: destination.address, port: destination.port });
-      }
+      const { reason, detail, isStranger = reason === 'wrong_peer' } = opened;
       const annotation = { text: `witan.dev/calls: ${route.target}`, workload: rules.workload };
-      telemetry.deny({ ...edge, ...opened, ...(opened.reason === 'no_edge' && { annotation }) });
+      // Under the rule for a whole application, every address is tried as a pod's.
+      const lacksRule =
+        reason === 'no_edge' || (isStranger && !rules.callsPodsAt(destination.port));
+      if (isToPod && lacksRule) telemetry.deny(rules.addressDenial(destination, detail));
+      else telemetry.deny({ ...edge, reason, detail, ...(reason === 'no_edge' && { annotation }) });
       return application.abort();
     }
     const { channel, peer, port } = opened;

@@ -16,13 +16,15 @@ import { Relays, type RelayLimits } from './relays.ts';
 import { Rules } from './rules.ts';
 import { stateOf, type ProxyContext, type State } from './state.ts';
 import { Telemetry } from './telemetry.ts';
-import { Zone } from './zone.ts';
+import { SRV_PREFIX, Zone } from './zone.ts';
 
 /** The proxy's settings and its access to the network. */
 export interface ProxyOptions {
   readonly settings: MeshSettings;
   readonly credentials: LiveCredentials;
   readonly stderr: (text: string) => void;
+  /** Whether the log omits the names and addresses that programs chose. */
+  readonly hidesTargets: boolean;
   readonly lookUp: Lookup;
   readonly lookUpRecords: LookUpRecords;
   readonly dialApplication: DialApplication;
@@ -52,7 +54,7 @@ export class Proxy {
     const { credentials, settings, dialApplication: dial } = options;
     this.#options = options;
     this.#current = this.#derive(credentials.current);
-    this.telemetry = new Telemetry(options.stderr);
+    this.telemetry = new Telemetry(options.stderr, options.hidesTargets);
     this.#relays = new Relays(this.telemetry, options.limits);
     this.probes = new Probes(settings.probes, dial);
     const context: ProxyContext = {
@@ -82,8 +84,10 @@ export class Proxy {
     if (outside !== undefined) return this.#askHost({ name: outside, type });
     const records = zone.answer(question);
     const isAddressQuery = type === DNS_TYPE.A || type === DNS_TYPE.AAAA;
-    if (records === undefined && isAddressQuery) {
-      this.telemetry.deny(state.rules.nameDenial(name));
+    if (records === undefined && (isAddressQuery || type === DNS_TYPE.SRV)) {
+      // Many clients try SRV records first, and go on to the address of the domain.
+      const domain = name.replace(SRV_PREFIX, '');
+      if (!zone.answer({ name: domain, type })) this.telemetry.deny(state.rules.nameDenial(domain));
     }
     return records;
   };

@@ -96,7 +96,10 @@ export class Rules {
       const { entry, lookups } = found;
       return { kind: 'egress', target: `${entry.name}:${port}`, name, port, lookups };
     }
-    return this.#denied(target, 'no egress entry', egressAdvice(name, port));
+    // The Service of a UDP name may be in the mesh or outside.
+    const service = this.#egress.udpServiceOf(name);
+    const calls = service === undefined ? [] : [`witan.dev/calls: ${service}:${port}`];
+    return this.#denied(target, 'no egress entry', [...calls, ...egressAdvice(name, port)]);
   }
 
   /** The caller's virtual address number, or undefined if it may not connect to the port. */
@@ -145,6 +148,18 @@ export class Rules {
     };
   }
 
+  /** Whether `callsPods` has the port, as opposed to the rule for the whole application. */
+  callsPodsAt(port: number): boolean {
+    return this.#view.callsPods.some((one) => one.port === port);
+  }
+
+  /** Explains a denied call to an address. One port cannot lead both to pods and to addresses. */
+  addressDenial({ address, port }: Endpoint, detail: string): Route & Denial {
+    const ofPods = isRoutable(address) ? this.#podAdvice('WORKLOAD', port) : [];
+    const egress = this.callsPodsAt(port) ? [] : egressAdvice(address, port);
+    return this.#denied(`${address}:${port}`, detail, [...ofPods, ...egress]);
+  }
+
   /** Explains why a name does not resolve. */
   nameDenial(name: string): Denial {
     const { workload, clusterDomain } = this.#view;
@@ -169,7 +184,7 @@ export class Rules {
       : this.#podTargets(port).filter(({ name }) => pods.includes(name));
     if (targets.length === 0) {
       const detail = entry ? 'no edge in the manifest' : 'the Service has no such port';
-      const ofPods = pods.slice(0, 1).flatMap((workload) => podAdvice(workload, port));
+      const ofPods = pods.slice(0, 1).flatMap((workload) => this.#podAdvice(workload, port));
       return this.#denied(target, detail, entry ? [`witan.dev/calls: ${target}`] : ofPods);
     }
     const tunnelPorts =
@@ -189,8 +204,9 @@ export class Rules {
 
   #addressRoute(address: string, port: number): Route {
     // The host assigns the addresses of pods, so it must not turn a listed call into egress.
-    const isListed = this.#view.callsPods.some((one) => one.port === port);
-    if (!isListed && this.#egress.toAddress(address, port)) return this.egressRoute(address, port);
+    if (!this.callsPodsAt(port) && this.#egress.toAddress(address, port)) {
+      return this.egressRoute(address, port);
+    }
     const targets = this.#podTargets(port);
     const [first, second] = targets;
     if (first !== undefined && isRoutable(address)) {
@@ -199,8 +215,11 @@ export class Rules {
       return { kind: 'mesh', target, lookup: address, tunnelPorts: [port], ...peer };
     }
     const detail = 'the program connected to an address instead of a name';
-    const ofPods = isRoutable(address) ? podAdvice('WORKLOAD', port) : [];
-    return this.#denied(`${address}:${port}`, detail, [...ofPods, ...egressAdvice(address, port)]);
+    return this.addressDenial({ address, port }, detail);
+  }
+
+  #podAdvice(workload: string, port: number): readonly string[] {
+    return this.#egress.hasAddressAt(port) ? [] : podAdvice(workload, port);
   }
 
   /** The workloads that may answer at a port of a pod address. */
@@ -210,7 +229,7 @@ export class Rules {
     return [...new Set([...listed, ...this.#applicationPeers])].map((name) => ({ name, port }));
   }
 
-  #denied(target: string, detail: string, choices: readonly string[]): Route {
+  #denied(target: string, detail: string, choices: readonly string[]): Route & Denial {
     const { workload } = this;
     const denial = { direction: 'outbound', reason: 'no_edge', caller: workload } as const;
     return { kind: 'denied', ...denial, target, detail, ...advise(workload, choices) };

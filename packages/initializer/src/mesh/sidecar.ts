@@ -39,7 +39,9 @@ export async function startSidecar(
   const reporter = startReporter(pod, credentials);
   const lookups = { lookUp: lookUpAtHost, lookUpRecords: recordsAtHost() };
   const network = { ...lookups, dialApplication, ownAddresses };
-  const proxy = new Proxy({ settings, credentials, stderr: pod.stderr, ...network });
+  // The host reads this log, even if it cannot read the applications'. Simulated pods hide nothing.
+  const log = { stderr: pod.stderr, hidesTargets: pod.initdata.developmentRoots.length === 0 };
+  const proxy = new Proxy({ settings, credentials, ...log, ...network });
   proxy.telemetry.report = reporter.record;
   const listeners: { close(): unknown }[] = [];
   const close = (): Promise<void> => {

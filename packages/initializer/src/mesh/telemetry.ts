@@ -56,14 +56,17 @@ export class Telemetry {
   /** Passes a call on to the Coordinators, where only owners can read it. */
   report: (call: ReportedCall) => void = () => undefined;
   readonly #write: (text: string) => void;
+  readonly #hidesTargets: boolean;
   readonly #edges = new Map<string, EdgeCounters>();
   readonly #denials = new Map<string, number>();
   /** Repetitions by reason and line. */
   readonly #recent = new Map<string, Map<string, number>>();
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(write: (text: string) => void) {
+  /** @param hidesTargets whether the log omits the names and addresses that programs chose */
+  constructor(write: (text: string) => void, hidesTargets: boolean = false) {
     this.#write = write;
+    this.#hidesTargets = hidesTargets;
   }
 
   log(line: string): void {
@@ -89,7 +92,11 @@ export class Telemetry {
     if (call !== undefined) this.report(call);
     const fix = annotation && `; to allow it, add "${annotation.text}" to ${annotation.workload}`;
     const verb = reason === 'unreachable' ? 'failed' : outcome;
-    this.#logOnce(reason, `${verb} ${caller} -> ${target}: ${detail}${fix ?? ''}`);
+    const text =
+      this.#hidesTargets && isChosenByProgram(denial)
+        ? `(hidden): ${detail}; owners see the target and the fix with witan calls list`
+        : `${target}: ${detail}${fix ?? ''}`;
+    this.#logOnce(reason, `${verb} ${caller} -> ${text}`);
   }
 
   /** Logs an unexpected error that ended one connection. It must not end the others (I10). */
@@ -125,10 +132,7 @@ export class Telemetry {
   /** Anybody can read the metrics, so they omit names and addresses that programs chose. */
   #count(denial: Denial): void {
     const { reason, direction } = denial;
-    const isChosen =
-      reason === 'unknown_name' ||
-      reason === 'not_authenticated' ||
-      (direction === 'outbound' && reason === 'no_edge' && !isServiceCall(denial));
+    const isChosen = reason === 'not_authenticated' || isChosenByProgram(denial);
     const seriesOf = (edge: Edge): string => `${labelsOf(edge)},reason="${reason}"`;
     let series = seriesOf(isChosen ? { ...denial, target: OTHER.target } : denial);
     if (this.#denials.size >= SERIES_MAX && !this.#denials.has(series)) {
@@ -164,8 +168,13 @@ function reportOf({ reason, direction, target }: Denial): ReportedCall | undefin
   return { kind: 'connection', ...endpointOf(target) };
 }
 
-function isServiceCall({ annotation, target }: Denial): boolean {
-  return annotation?.text === `witan.dev/calls: ${target}`;
+/** Whether the target is the application's data, as opposed to a Service of the manifest. */
+function isChosenByProgram({ direction, reason, annotation, target }: Denial): boolean {
+  const isServiceCall = annotation?.text === `witan.dev/calls: ${target}`;
+  return (
+    reason === 'unknown_name' ||
+    (direction === 'outbound' && reason === 'no_edge' && !isServiceCall)
+  );
 }
 
 /** Names come from the manifest or from verified certificates, so they need no escaping. */

@@ -32,6 +32,8 @@ export interface Failure {
   readonly detail: string;
   /** Whether it may go away within seconds, once both pods have renewed. */
   readonly isTransient?: boolean;
+  /** Whether a server accepted the connection, but did not answer as a proxy does. */
+  readonly isStranger?: boolean;
 }
 
 /** A tunnel that this pod opened. */
@@ -189,8 +191,11 @@ export class TunnelPool {
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
     });
-    const problem = await handshake(socket);
-    if (problem !== undefined) return { reason: 'unreachable', detail: `${address}: ${problem}` };
+    let isConnected = false;
+    const problem = await handshake(socket.once('connect', () => (isConnected = true)));
+    if (problem !== undefined) {
+      return { reason: 'unreachable', detail: `${address}: ${problem}`, isStranger: isConnected };
+    }
     const result = await authenticate(socket, this.#context);
     if (result.kind !== 'valid' || result.chain === undefined || socket.destroyed) {
       socket.destroy();

@@ -27,7 +27,7 @@ const DNS_SERVICES: readonly string[] = [
   'dns-default.openshift-dns',
 ];
 /** The labels that an SRV name has before its domain (RFC 2782). */
-const SRV_PREFIX = /^_[a-z0-9-]{1,32}\._(tcp|udp|tls)\./;
+export const SRV_PREFIX: RegExp = /^_[a-z0-9-]{1,32}\._(tcp|udp|tls)\./;
 
 /** What the zone contains besides the manifest's names. */
 export interface ZoneOptions {
@@ -86,7 +86,7 @@ export class Zone {
   /** @returns undefined if the name does not exist */
   answer({ name, type }: Question): readonly DnsRecord[] | undefined {
     const fixed = this.#fixedAddresses(name);
-    const host = fixed === undefined ? (this.#hostOf(name) ?? this.#search(name)) : undefined;
+    const host = fixed === undefined ? this.#find(name) : undefined;
     const addresses = fixed ?? host?.targets.flatMap((target) => this.#addressesOf(target));
     const others = this.#services.get(name) ?? this.#pointer(name);
     if (addresses === undefined && others === undefined) return undefined;
@@ -102,10 +102,10 @@ export class Zone {
   outsideName(name: string): string | undefined {
     const prefix = SRV_PREFIX.exec(name)?.[0] ?? '';
     const domain = name.slice(prefix.length);
-    if (this.#hosts.has(domain) || this.#fixedAddresses(domain) !== undefined) return undefined;
-    const [lookup] = this.#egress.lookupsOf(domain) ?? [];
-    if (lookup !== undefined) return prefix + lookup;
-    return this.#egress.lookupsOf(name)?.[0];
+    const isOwn = this.#hosts.has(domain) || this.#services.has(name);
+    if (isOwn || this.#fixedAddresses(domain) !== undefined) return undefined;
+    const full = this.#egress.fullName(domain);
+    return full === undefined ? this.#egress.fullName(name) : prefix + full;
   }
 
   /** The names to look up for the real addresses behind a virtual one. */
@@ -114,7 +114,7 @@ export class Zone {
     const service = this.#view.destinations.find((one) => one.address === number);
     if (service !== undefined) return [`${service.names[0]}.`];
     const name = this.#options.egressNames.nameOf(number);
-    return (name === undefined ? undefined : this.#egress.lookupsOf(name)) ?? [];
+    return name === undefined ? [] : this.#egress.lookupsOf(name);
   }
 
   /** @param names the fully qualified one first */
@@ -171,17 +171,26 @@ export class Zone {
     const aliases = this.#options.hostAliases.filter(
       ({ ip, hostnames }) => isIP(ip) && hostnames.includes(name),
     );
-    if (aliases.length > 0) return aliases.map(({ ip }) => ip);
+    // An egress name gets a virtual address, because the host can give the alias's to a pod.
+    const isEgress = (): boolean =>
+      !this.#hosts.has(name) &&
+      this.#egress.fullName(name) !== undefined &&
+      aliases.every(({ ip }) => isRoutable(ip));
+    if (aliases.length > 0) return isEgress() ? undefined : aliases.map(({ ip }) => ip);
     const address = podAddress(name, this.#view.clusterDomain);
     return address === undefined ? undefined : [address];
+  }
+
+  #find(name: string): Host | undefined {
+    return this.#hostOf(name) ?? this.#search(name) ?? this.#fallbacks.get(name);
   }
 
   #hostOf(name: string): Host | undefined {
     const known = this.#hosts.get(name);
     if (known !== undefined) return known;
-    const [lookup] = this.#egress.lookupsOf(name) ?? [];
-    if (lookup === undefined) return this.#fallbacks.get(name);
-    return { name: lookup.replace(/\.$/, ''), targets: [this.#options.egressNames.numberOf(name)] };
+    const full = this.#egress.fullName(name);
+    if (full === undefined) return undefined;
+    return { name: full, targets: [this.#options.egressNames.numberOf(name)] };
   }
 
   /** Ignores wildcards, which would send the short name of every Service to the host. */

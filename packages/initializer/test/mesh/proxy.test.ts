@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { Hints } from '../../src/mesh/hints.ts';
 import type { RelayLimits } from '../../src/mesh/relays.ts';
 import { Authority, listen, NEEDS_FFI, newKey, TestPod, transcript, viewOf } from './support.ts';
 
@@ -103,6 +104,18 @@ describe('the mesh proxy', NEEDS_FFI, () => {
       /cut web -> db.*add "witan.dev\/calls: (db.shop:80|SERVICE:PORT)" to web/,
     );
     expect(pods.accepted).toHaveLength(1);
+  });
+
+  test('under the application rule, a server outside the mesh is a denial with advice', async () => {
+    const web = { namespace: 'shop', address: 1, applicationCalls: 'any' };
+    const pod = new TestPod(new Authority(), viewOf({ workloads: { web } }, 'web'));
+    const port = await listen((socket) => void socket.end('220 mail\r\n'));
+    // No call to a pod can go to loopback, so the route is redirected after it is chosen.
+    const hints = vi.spyOn(Hints.prototype, 'addresses').mockResolvedValue(['127.0.0.1']);
+    onTestFinished(() => hints.mockRestore());
+    expect(await transcript(await pod.connect('192.0.2.1', port))).toBe('<reset>');
+    expect(pod.reported).toEqual([{ kind: 'connection', name: '192.0.2.1', port }]);
+    expect(pod.log).toContain(`"witan.dev/egress: 192.0.2.1:${port}"`);
   });
 
   test('a server asks for the newest manifest before it denies a call', async () => {

@@ -91,6 +91,10 @@ test.for(['example.com', 'badexample.com', 'db-2.db', 'web.other'])(
 test("the host's choice of a host name overrides no other name", async () => {
   expect(await (await resolver('web')).resolve4('web')).toEqual(['198.18.1.44']);
   expect(await (await resolver('localhost')).resolve4('localhost')).toEqual(['127.0.0.1']);
+  const zone = zoneOf({ hostname: 'mail', searches: ['example.org'] });
+  expect(zone.answer({ name: 'mail', type: DNS_TYPE.A })?.[0]).toMatchObject({
+    target: 'mail.example.org',
+  });
 });
 
 test.for<[string, Partial<ZoneOptions>, string | undefined]>([
@@ -148,22 +152,71 @@ test('asks the host only about egress names, and follows it only to egress names
 test.for<[string, number, string]>([
   ['10.1.0.200', 80, 'egress'],
   ['fd00::5', 80, 'egress'],
-  ['10.2.0.1', 25, 'egress'],
+  ['10.2.0.1', 25, 'denied'],
+  ['10.2.0.1', 8443, 'denied'],
   ['10.1.1.0', 80, 'denied'],
   ['10.1.0.200', 25, 'denied'],
-  ['10.2.0.1', 80, 'denied'],
-  ['10.2.0.2', 25, 'denied'],
   ['127.0.0.1', 443, 'denied'],
   ['10.1.0.200', 7946, 'mesh'],
 ])('a connection to %s at port %d is %s', ([address, port, kind]) => {
   const ranges = ['10.1.0.0/24:80', '[fd00::/64]:80', '0.0.0.0/0:443', '0.0.0.0/0:7946'];
-  const egress = [...ranges, 'mail.example.org:25'];
+  const egress = [...ranges, '[::/0]:8443', 'mail.example.org:25'];
   const web = { namespace: 'shop', address: 1, callsPods: ['web:7946'], egress };
   const rules = new Rules(viewOf({ workloads: { web } }, 'web'), new EgressNames(), [
     { ip: '10.2.0.1', hostnames: ['mail.example.org'] },
-    { ip: '10.2.0.2', hostnames: ['other.example.org'] },
   ]);
   expect(rules.route({ address, port }).kind).toBe(kind);
+});
+
+test('an alias of an egress name is reached by its name, also at a port of calls-pods', () => {
+  const web = {
+    namespace: 'shop',
+    address: 1,
+    callsPods: ['web:25'],
+    egress: ['*.example.org:25'],
+  };
+  const [view, egressNames] = [viewOf({ workloads: { web } }, 'web'), new EgressNames()];
+  const hostAliases = [
+    { ip: '10.2.0.1', hostnames: ['mail.example.org', 'mail.example.net'] },
+    { ip: '127.0.0.1', hostnames: ['local.example.org'] },
+  ];
+  const own = { hostname: 'web', ordinal: undefined, ownAddresses: () => ['10.0.0.7'] };
+  const zone = new Zone(view, { ...own, hostAliases, egressNames });
+  const addressOf = (name: string): string => {
+    const [record] = zone.answer({ name, type: DNS_TYPE.A }) ?? [];
+    return record?.type === 'A' ? record.address : '';
+  };
+  const rules = new Rules(view, egressNames, hostAliases);
+  expect(rules.route({ address: addressOf('mail.example.org'), port: 25 })).toMatchObject({
+    kind: 'egress',
+    lookups: ['10.2.0.1'],
+  });
+  expect(['mail.example.net', 'local.example.org'].map(addressOf)).toEqual([
+    '10.2.0.1',
+    '127.0.0.1',
+  ]);
+});
+
+test('reports an SRV lookup only if its domain does not exist', async () => {
+  const pod = new TestPod(new Authority(), viewOf(SECTION, 'db'));
+  for (const name of ['_mongodb._tcp.shop.example.net', '_grpclb._tcp.web']) {
+    expect(await pod.proxy.answer({ name, type: DNS_TYPE.SRV })).toBeUndefined();
+  }
+  expect(pod.reported).toEqual([{ kind: 'lookup', name: 'shop.example.net', port: 0 }]);
+  expect(pod.log).toContain('"witan.dev/egress: shop.example.net:PORT"');
+});
+
+test('on real hardware, only owners learn the names and addresses that were denied', async () => {
+  const pod = new TestPod(new Authority(), viewOf(SECTION, 'db'), { hidesTargets: true });
+  await pod.proxy.answer({ name: 'customer-4711.example.net', type: DNS_TYPE.A });
+  const route = new Rules(pod.current.mesh, new EgressNames()).route({
+    address: '10.47.11.1',
+    port: 1,
+  });
+  if (route.kind === 'denied') pod.proxy.telemetry.deny(route);
+  expect(pod.reported.map(({ name }) => name)).toEqual(['customer-4711.example.net', '10.47.11.1']);
+  expect(pod.log.match(/witan calls list/g)).toHaveLength(2);
+  expect(pod.log + pod.proxy.telemetry.render()).not.toMatch(/47.?11/);
 });
 
 test('the first connection after a pause does not go to a former leader', async () => {

@@ -150,7 +150,7 @@ export class TestPod implements LiveCredentials {
   constructor(
     authority: Authority,
     mesh: MeshView,
-    more: { ordinal?: number; limits?: RelayLimits } = {},
+    more: { ordinal?: number; limits?: RelayLimits; hidesTargets?: boolean } = {},
   ) {
     const { serial, ...issued } = authority.issue(mesh.workload, this.key, more);
     this.serial = serial;
@@ -171,6 +171,7 @@ export class TestPod implements LiveCredentials {
         probes: [],
       },
       credentials: this,
+      hidesTargets: more.hidesTargets ?? false,
       stderr: (text) => (this.log += text),
       lookUp: () => Promise.resolve(['127.0.0.1']),
       lookUpRecords: (question) => this.lookUpRecords(question),

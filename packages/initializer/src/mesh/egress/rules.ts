@@ -1,8 +1,8 @@
 /** Decides which names and addresses outside the mesh a pod may reach. */
 import { BlockList, isIP } from 'node:net';
-import { addressRangeOf, egressCovers, qualifiedNames } from '@witan/manifest';
+import { addressRangeOf, egressCovers, egressSynonyms } from '@witan/manifest';
 import type { MeshEndpoint, MeshSettings, MeshView } from '@witan/manifest';
-import { familyOf, isRoutable } from '../addresses.ts';
+import { familyOf, isRoutable, type Family } from '../addresses.ts';
 
 /** An egress entry that allows a connection. */
 export interface Egress {
@@ -20,30 +20,32 @@ interface Pattern {
   readonly synonyms: readonly string[];
 }
 
-const API_SERVER = 'kubernetes.default';
+/** An egress entry for addresses. A list for IPv6 would also match IPv4 addresses. */
+interface Range {
+  readonly entry: MeshEndpoint;
+  readonly family: Family;
+  readonly addresses: BlockList;
+}
 
 /** The egress entries of one version of the manifest. */
 export class EgressRules {
   readonly #patterns: readonly Pattern[];
-  readonly #ranges: readonly { readonly entry: MeshEndpoint; readonly range: BlockList }[];
+  readonly #ranges: readonly Range[];
+  readonly #hostAliases: MeshSettings['hostAliases'];
 
-  /** An alias of a listed name allows its address, which is measured. */
   constructor(view: MeshView, hostAliases: MeshSettings['hostAliases']) {
     const names = [
       ...view.egress.filter(({ name }) => addressRangeOf(name) === undefined),
       ...view.udpNames.map((name) => ({ name, port: undefined })),
     ];
-    this.#patterns = names.map((one) => ({ ...one, synonyms: synonymsOf(one.name, view) }));
+    this.#patterns = names.map((one) => ({ ...one, synonyms: egressSynonyms(one.name, view) }));
+    this.#hostAliases = hostAliases.filter(({ ip }) => isIP(ip) !== 0 && isRoutable(ip));
     this.#ranges = view.egress.flatMap((entry) => {
-      const range = new BlockList();
       const listed = addressRangeOf(entry.name);
-      if (listed) range.addSubnet(listed.address, listed.bits, `ipv${familyOf(listed.address)}`);
-      const pattern = { ...entry, synonyms: synonymsOf(entry.name, view) };
-      for (const { ip, hostnames } of hostAliases) {
-        const isListed = isIP(ip) !== 0 && hostnames.some((name) => covers(pattern, name));
-        if (isListed) range.addAddress(ip, `ipv${familyOf(ip)}`);
-      }
-      return range.rules.length > 0 ? { entry, range } : [];
+      if (listed === undefined) return [];
+      const [family, addresses] = [familyOf(listed.address), new BlockList()];
+      addresses.addSubnet(listed.address, listed.bits, `ipv${family}`);
+      return { entry, family, addresses };
     });
   }
 
@@ -53,45 +55,56 @@ export class EgressRules {
     return exact.flatMap(({ name, synonyms }) => [name, ...synonyms]);
   }
 
-  /** What to look up for a name that is allowed at any port; undefined if it is not. */
-  lookupsOf(name: string): readonly string[] | undefined {
+  /** The fully qualified form of a name that is allowed at any port; undefined if it is not. */
+  fullName(name: string): string | undefined {
     const pattern = this.#patterns.find((one) => covers(one, name));
-    return pattern && lookupsOf(pattern, name);
+    return pattern && (pattern.synonyms[0] ?? name);
+  }
+
+  /** What to look up for a name that is allowed at any port; empty if it is not. */
+  lookupsOf(name: string): readonly string[] {
+    const pattern = this.#patterns.find((one) => covers(one, name));
+    return pattern ? this.#lookups(pattern, name) : [];
+  }
+
+  /** The Service that a name stands for, if it is listed for UDP. */
+  udpServiceOf(name: string): string | undefined {
+    return this.#patterns.find((one) => one.port === undefined && one.synonyms.includes(name))
+      ?.name;
+  }
+
+  /** Whether any address or range is allowed at the port. */
+  hasAddressAt(port: number): boolean {
+    return this.#ranges.some(({ entry }) => entry.port === port);
   }
 
   /** @returns undefined unless TCP connections to the name and port are allowed */
   toName(name: string, port: number): Egress | undefined {
     const pattern = this.#patterns.find((one) => one.port === port && covers(one, name));
-    return pattern && { entry: { name: pattern.name, port }, lookups: lookupsOf(pattern, name) };
+    return (
+      pattern && { entry: { name: pattern.name, port }, lookups: this.#lookups(pattern, name) }
+    );
   }
 
   /** @returns undefined unless TCP connections to the address and port are allowed */
   toAddress(address: string, port: number): Egress | undefined {
     const found = this.#ranges.find(
-      ({ entry, range }) => entry.port === port && range.check(address, `ipv${familyOf(address)}`),
+      ({ entry, family, addresses }) =>
+        entry.port === port &&
+        family === familyOf(address) &&
+        addresses.check(address, `ipv${family}`),
     );
     return found && isRoutable(address) ? { entry: found.entry, lookups: [address] } : undefined;
+  }
+
+  /** The host's search list completes the entry's own name if the cluster has another domain. */
+  #lookups({ name: pattern, synonyms: [full] }: Pattern, name: string): readonly string[] {
+    const aliases = this.#hostAliases.filter(({ hostnames }) => hostnames.includes(name));
+    if (aliases.length > 0) return aliases.map(({ ip }) => ip);
+    return full === undefined ? [name] : [`${full}.`, pattern];
   }
 }
 
 function covers({ name: pattern, synonyms }: Pattern, name: string): boolean {
   return egressCovers(pattern, name) || synonyms.includes(name);
-}
-
-/** The host's search list completes the entry's own name if the cluster has another domain. */
-function lookupsOf({ name: pattern, synonyms: [full] }: Pattern, name: string): readonly string[] {
-  return full === undefined ? [name] : [`${full}.`, pattern];
-}
-
-/** The names that the search list of Kubernetes gives to a Service. */
-function synonymsOf(name: string, { namespace, clusterDomain }: MeshView): readonly string[] {
-  const suffix = ['.svc', `.svc.${clusterDomain}`].find((one) => name.endsWith(one)) ?? '';
-  const labels = name.slice(0, name.length - suffix.length).split('.');
-  if (labels.length === 1 && suffix === '') labels.push(namespace);
-  const service = labels.join('.');
-  const isLocal = labels.at(-1) === namespace;
-  const isService = suffix !== '' || (labels.length === 2 && (isLocal || service === API_SERVER));
-  if (!isService || labels.length < 2 || labels[0] === '*') return [];
-  const short = isLocal ? [labels.slice(0, -1).join('.')] : [];
-  return [...qualifiedNames(service, clusterDomain), ...short];
 }
