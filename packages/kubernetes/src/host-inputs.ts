@@ -2,7 +2,7 @@
 import { isOwnContainer } from './inject/index.ts';
 import { parseLaunch, withoutLauncher } from './launcher/command.ts';
 import { boundVolumeOf, FILE_PREFIX, FILES_PATH } from './launcher/files.ts';
-import { RESOLVER_SOURCE } from './mesh/name-files.ts';
+import { RESOLVER_SOURCE } from './name-files.ts';
 import {
   SANDBOX,
   type ContainerPolicy,

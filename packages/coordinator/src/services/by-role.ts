@@ -1,6 +1,6 @@
 /** Selects the services that a connection may use, by the role of its peer. */
 import type { Role, ServiceRegistration } from '@witan/transport';
-import { callCopyService, callReportService, callService } from '../calls/services.ts';
+import { callCopyService, callReportService, callService } from './calls.ts';
 import type { PeerClaims } from '../evidence/rules.ts';
 import { approvalService } from './approvals.ts';
 import { auditService } from './audit.ts';

@@ -3,7 +3,7 @@ import { isObject } from '@witan/core';
 import { MESH_GROUP } from '@witan/manifest';
 import { FORBIDDEN_CAPABILITIES, isAliasAddress } from '../inject/mesh.ts';
 import { boundVolumeOf } from '../launcher/files.ts';
-import { HOSTS_PATH, RESOLVER_PATH, RESOLVER_SOURCE } from '../mesh/name-files.ts';
+import { HOSTS_PATH, RESOLVER_PATH, RESOLVER_SOURCE } from '../name-files.ts';
 import { EMPTY_GUEST_FILE, INITIALIZER_NAME, RENEWER_NAME } from '../names.ts';
 import type { ContainerPolicy, MountPolicy } from '../policy/document.ts';
 import { isRequired, isWritable, objectsIn, ofApplications, READ_ONLY } from './condition.ts';

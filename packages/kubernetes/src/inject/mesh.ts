@@ -12,7 +12,7 @@ import { asFields, asText, invalid, optionalList, requiredField } from '../field
 import type { Fields, Located } from '../fields.ts';
 import { earlierSettings } from '../guest-texts.ts';
 import { checkPort, MESH_ANNOTATIONS, type MeshWishes } from '../mesh/annotations.ts';
-import { HOSTS_PATH, isNameFile, nameFiles, RESOLVER_PATH } from '../mesh/name-files.ts';
+import { HOSTS_PATH, isNameFile, nameFiles, RESOLVER_PATH } from '../name-files.ts';
 import { INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../names.ts';
 import { mapIn } from '../pods.ts';
 import { capabilitiesOf, numberIn, refuseNodeNamespaces, usersOf } from '../policy/security.ts';

@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { asFields, optionalList } from '../fields.ts';
-import { isNameFile } from '../mesh/name-files.ts';
+import { isNameFile } from '../name-files.ts';
 import { OUTPUT_PATH, OUTPUT_VOLUME } from '../names.ts';
 import { addMounts, addVolume, reserved, type Injector, type PodDraft } from './injector.ts';
 import type { VolumeMount } from './types.ts';

@@ -12,7 +12,7 @@ import {
 } from '../fields.ts';
 import type { ImageConfiguration } from '../images/configuration.ts';
 import { FILE_NAME, FILE_PREFIX, guestPathOf } from '../launcher/files.ts';
-import { isNameFile, RESOLVER_SOURCE } from '../mesh/name-files.ts';
+import { isNameFile, RESOLVER_SOURCE } from '../name-files.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { MountPolicy } from './document.ts';
 

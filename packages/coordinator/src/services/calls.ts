@@ -9,9 +9,9 @@ import {
 import { CallCopyService, CallReportService, CallService } from '@witan/protocol';
 import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
-import { clusterOf, currentView, type ServiceContext } from '../services/context.ts';
-import { acceptable } from '../services/refusals.ts';
-import { appraiseNow, chooseWorkload } from '../services/workload.ts';
+import { clusterOf, currentView, type ServiceContext } from './context.ts';
+import { acceptable } from './refusals.ts';
+import { appraiseNow, chooseWorkload } from './workload.ts';
 
 /** A pod reports only for the workload that its evidence matches. */
 export function callReportService(context: ServiceContext): ServiceRegistration<PeerClaims> {
