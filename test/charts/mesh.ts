@@ -34,7 +34,7 @@ function commandLine({ owner, hasContext }: Installation): Witan {
   };
 }
 
-/** The only settings: traffic from outside the mesh, and to the Kubernetes API. No call is listed. */
+/** The only settings: traffic from outside the mesh, and to the Kubernetes API. No calls. */
 function configurationOf({ applications }: Site): string {
   const exceptions = [...applications.values()].flatMap((one) =>
     Object.entries(one.exceptions ?? {}),

@@ -18,11 +18,12 @@ async function generate(name: string): Promise<string> {
   const spec = { runtimeClassName: 'kata-qemu-snp', containers: [{ name, image: IMAGE }] };
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec };
   await writeFile(path(`${name}.json`), JSON.stringify(pod));
-  const { code, stderr } = await runWitan(
-    ...['generate', '-f', path(`${name}.json`), '--out', path(name), '--application', name],
-    ...['--reference-values', test.current.cluster.layout.referenceValues, '--no-policy'],
-    ...['--owner', path('deployment', 'owner', 'alice.pub.pem'), '--lock', path('witan.lock')],
-  );
+  const argv = [
+    ['generate', '-f', path(`${name}.json`), '--out', path(name), '--application', name],
+    ['--reference-values', test.current.cluster.layout.referenceValues, '--no-policy'],
+    ['--owner', path('deployment', 'owner', 'alice.pub.pem'), '--lock', path('witan.lock')],
+  ];
+  const { code, stderr } = await runWitan(...argv.flat());
   expect(code, stderr).toBe(0);
   return path(name, 'manifest.json');
 }

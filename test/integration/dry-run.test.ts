@@ -101,7 +101,7 @@ describe('set --dry-run', () => {
   });
 });
 
-it('doctor names a refused pod’s generation, a secret without a value, and a proposal', async () => {
+it('doctor names a refused pod’s generation, an empty secret, and a proposal', async () => {
   const { cluster } = test.current;
   const initdata = await test.current.initdata('orders');
   const document = JSON.parse(await readFile(test.current.manifestFile, 'utf8')) as Document;

@@ -1,7 +1,7 @@
 /**
- * `emptyDir` volumes on disk for native guests. The remote hypervisor cannot attach a device, so its
- * shim copies such a volume, which a guest policy refuses. This rewrites the requests to those of a
- * confidential class, and announces a SCSI disk. The data hub's stand-in then mounts memory.
+ * `emptyDir` volumes on disk for native guests. The remote hypervisor cannot attach a device, so
+ * its shim copies such a volume, which a guest policy refuses. This rewrites the requests to those
+ * of a confidential class, and announces a SCSI disk. The data hub's stand-in then mounts memory.
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
@@ -11,7 +11,7 @@ import type { Rig } from './rig.ts';
 import type { Call } from './ttrpc.ts';
 
 const COPY = /^\/run\/kata-containers\/shared\/containers\/sandbox-[\da-f]{16}-/;
-/** socat's address for the kernel's uevent socket: AF_NETLINK, SOCK_DGRAM, NETLINK_KOBJECT_UEVENT. */
+/** socat's address for the uevent socket: AF_NETLINK, SOCK_DGRAM, NETLINK_KOBJECT_UEVENT. */
 const UEVENTS = 'SOCKET-SENDTO:16:2:15:x00000000000000000000';
 const [HEADER_BYTES, NLMSG_MIN_TYPE, NLM_F_REQUEST] = [16, 16, 1];
 

@@ -24,7 +24,7 @@ export function dealtSince(
 
 export type SavedShares =
   | { readonly kind: 'written'; readonly header: RecoveryHeader; readonly files: WrittenShares }
-  | { readonly kind: 'failed'; readonly error: unknown };
+  | { readonly kind: 'failed'; readonly error: Error };
 
 /** The change has already taken effect, so a write error must not hide that. */
 export async function keepShares(
@@ -37,6 +37,7 @@ export async function keepShares(
     const files = await writeShares(directory, header, namedShares(header, manifest));
     return { kind: 'written', header, files };
   } catch (error) {
+    if (!(error instanceof Error)) throw error;
     return { kind: 'failed', error };
   }
 }

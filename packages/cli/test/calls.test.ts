@@ -17,8 +17,11 @@ const SHOP =
   deployment('web') + deployment('db') + service('db', '') + service('peers', 'clusterIP: None, ');
 const OPTIONS = ['--mesh', '--application', 'shop', '--application-calls'];
 const call = (kind: ObservedCall['kind'], name: string, port: number): ObservedCall => ({
-  ...{ workload: 'web', timeMs: 0 },
-  ...{ kind, name, port },
+  workload: 'web',
+  timeMs: 0,
+  kind,
+  name,
+  port,
 });
 const OBSERVED = [
   call('service', 'db.default', 5432),

@@ -37,7 +37,7 @@ class FakeSteps extends Steps {
 }
 
 function clusterWith(...objects: readonly KubeObject[]): FakeSteps {
-  const steps = new FakeSteps(surroundings({}).context, 0, () => Promise.resolve(0));
+  const steps = new FakeSteps(surroundings({}).context, 0);
   steps.objects = objects;
   return steps;
 }

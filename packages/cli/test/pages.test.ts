@@ -93,7 +93,7 @@ describe('in Chromium at 1,400 and 400 pixels', needsChromium, () => {
       readPods,
     });
     const server = dashboardServer(() => Promise.resolve(state)).listen(0, '127.0.0.1');
-    onTestFinished(() => void server.close().closeAllConnections());
+    onTestFinished(() => server.close().closeAllConnections());
     await once(server, 'listening');
     await check('dashboard', `http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
     // The check itself notices text that is cut off.

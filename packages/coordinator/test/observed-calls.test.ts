@@ -23,7 +23,11 @@ const CLUSTER = clusterId('c'.repeat(64));
 const meshOf = (...names: readonly string[]): Mesh =>
   ({ workloads: new Map(names.map((name) => [name, {}])) }) as unknown as Mesh;
 const call = (more: Partial<ObservedCall> = {}): ObservedCall => ({
-  ...{ workload: 'web', kind: 'service', name: 'db.shop', port: 1, timeMs: 1 },
+  workload: 'web',
+  kind: 'service',
+  name: 'db.shop',
+  port: 1,
+  timeMs: 1,
   ...more,
 });
 
@@ -117,7 +121,7 @@ describe('the services', () => {
       const [{ method, handle }] = service(context).methods as unknown as [
         { method: DescMethod; handle: (request: unknown, call: unknown) => Promise<unknown> },
       ];
-      return await handle(create(method.input, request), { peer });
+      return await handle(create(method.input, { ...request }), { peer });
     };
     const claims = { kind: 'workload', workloads: ['web'], generation: 1 };
     const signed = (key = owner, signedBinding = binding, id = CLUSTER): object => {

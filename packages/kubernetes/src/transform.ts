@@ -253,6 +253,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
     },
   );
   const annotation = annotationFor(pod, initdata);
+  const lostWrites = lostWritesOf(spec).map(describeLostWrites);
   const isThere = pod.annotations.value[INITDATA_ANNOTATION] === annotation;
   const standIn = isThere ? annotation : standInForAnnotation();
   ((injected.template.value.metadata ??= {}).annotations ??= {})[INITDATA_ANNOTATION] = standIn;
@@ -278,11 +279,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
       hostVolumes: injected.hostVolumes.map(({ volume }) => volume),
       encryptedVolumes: wishes.encryptedVolumes,
       transitKeys: wishes.transitKeys,
-      warnings: [
-        ...injected.warnings,
-        ...guest.warnings,
-        ...lostWritesOf(spec).map(describeLostWrites),
-      ],
+      warnings: [...injected.warnings, ...guest.warnings, ...lostWrites],
       initdata,
       hostData: hostDataOf(initdata),
     },

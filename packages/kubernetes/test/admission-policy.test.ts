@@ -1,7 +1,7 @@
 /** The admission policy on a real API server, with real kubectl and Helm. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, assert, beforeAll, describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
 import { skipUnless } from '@witan/testkit/needs';
 import { admissionPolicy, INITDATA_ANNOTATION } from '../src/index.ts';
@@ -51,11 +51,11 @@ describe('the admission policy', needed, () => {
     server = new ApiServer();
     await server.start();
     const policy = admissionPolicy(30).map(({ object }) => object);
-    expect(send('create', [...policy, ...KINDS.map((kind) => injected(kind, 'web'))])).toBe('');
+    assert.equal(send('create', [...policy, ...KINDS.map((kind) => injected(kind, 'web'))]), '');
     await vi.waitFor(
       () => {
         const plain = [workload('Deployment', 'web')];
-        expect(send('replace', plain, '--dry-run=server')).toContain(REFUSAL);
+        assert.include(send('replace', plain, '--dry-run=server'), REFUSAL);
       },
       { timeout: 60_000, interval: 500 },
     );

@@ -15,7 +15,8 @@ it.each([
 ])(
   "with %j, the initializer's resolv.conf replaces the empty one of 0.2.0",
   async (more, mount) => {
-    const earlier = `    volumeMounts: [${JSON.stringify({ name: 'witan-empty', ...AT_RESOLVER })}]\n`;
+    const empty = JSON.stringify({ name: 'witan-empty', ...AT_RESOLVER });
+    const earlier = `    volumeMounts: [${empty}]\n`;
     const { yaml } = transform(pod(earlier), { ...MESH, ...more });
     expect(transform(yaml, more).yaml).toBe(yaml);
     const volumeMounts: unknown = expect.arrayContaining([{ ...mount, ...AT_RESOLVER }]);

@@ -212,7 +212,7 @@ describe('an exception', () => {
 
   it.each(['10.0.0.256', '10.0.0.0/33', '[10.0.0.5]', 'fd00::5', '[fd00::/129]', '010.0.0.5'])(
     'cannot allow %s',
-    (name) => expect(() => generate(web({ 'witan.dev/egress': `${name}:443` }))).toThrow(),
+    (name) => expect(() => generate(web({ 'witan.dev/egress': `${name}:443` }))).toThrow(/egress/),
   );
 
   it('cannot allow an address at the port of a call to pods', () => {

@@ -4,7 +4,7 @@ import { manifestFor, meshExcerpt, meshJson, meshViewOf, readMesh } from '../src
 import { bytesOf, codeOf, draftManifest, parse, testKey } from '../testing/index.ts';
 
 const draft = draftManifest([testKey()]);
-const [entry] = Object.values(draft.workloads);
+const [entry] = Object.values(draft['workloads'] as Record<string, object>);
 const workloads = {
   api: { ...entry, application: 'shop' },
   web: { ...entry, application: 'blog' },

@@ -13,7 +13,8 @@ export const PAGE_STYLE: string = `
 * { box-sizing: border-box; }
 body { margin: 0 auto; max-width: 76rem; padding: 1.75rem 1.5rem 3rem; color: var(--ink);
   background: var(--ground); font: .9375rem/1.5 system-ui, sans-serif; overflow-wrap: anywhere; }
-h1 { margin: .1rem 0 .75rem; font-size: 1.75rem; line-height: 1.2; color: var(--tone, var(--good)); }
+h1 { margin: .1rem 0 .75rem; font-size: 1.75rem; line-height: 1.2;
+  color: var(--tone, var(--good)); }
 h2 { margin: 2.25rem 0 .6rem; font-size: 1.125rem; } h3 { margin: 0; font-size: 1em; }
 p { margin: .15rem 0; } .soft { color: var(--soft); } .source { margin-top: 2rem; }
 .banner { margin: .5rem 0; padding: .45rem .9rem; border-radius: .5rem; color: var(--tone);

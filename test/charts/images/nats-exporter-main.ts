@@ -1,4 +1,4 @@
-/** Stands in for NATS's exporter, which neither Debian nor conda-forge has. It serves one metric. */
+/** Stands in for NATS's exporter, which neither Debian nor conda-forge has. */
 import { createServer } from 'node:http';
 
 async function metrics(): Promise<string> {

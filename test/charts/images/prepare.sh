@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Usage: prepare.sh CACHE
 # Packs programs of Debian 13 and conda-forge into image layers, once. It needs the cache of
-# test/kata/prepare.sh, and adds charts/NAME.tar.gz, charts/NAME.diff-id and the directory charts/NAME.
+# test/kata/prepare.sh, and adds charts/NAME.tar.gz, charts/NAME.diff-id and the directory
+# charts/NAME.
 set -euo pipefail
 cache=$1
 exec 9>"$cache/charts.lock"

@@ -33,8 +33,8 @@ describe('the scan for secrets', () => {
       writeFileSync(join(directory, name, 'file'), VALUE);
     }
     utimesSync(join(directory, 'image/file'), 1, 1);
-    expect(scan({ directories: [directory], except: [/guest$/], sinceMs: 5_000 }, SECRETS)).toEqual([
-      { secret: 'db', form: 'plain', path: join(directory, 'node/file') },
-    ]);
+    expect(scan({ directories: [directory], except: [/guest$/], sinceMs: 5_000 }, SECRETS)).toEqual(
+      [{ secret: 'db', form: 'plain', path: join(directory, 'node/file') }],
+    );
   });
 });

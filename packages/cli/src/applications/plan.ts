@@ -123,7 +123,8 @@ async function planWhole(
   const active = target.deployment.manifest;
   const manifest = withNamedApplications(active, next);
   if (target.options.previous === undefined) await refuseReverting(target, manifest);
-  const kept = `The file names no application, so these stay: ${applicationsOf(active).join(', ')}.`;
+  const names = applicationsOf(active).join(', ');
+  const kept = `The file names no application, so these stay: ${names}.`;
   const plan = proposedPlan(target.deployment, manifest);
   return { ...plan, advice: [...(manifest === next ? [] : [kept]), ...plan.advice], file: next };
 }

@@ -25,7 +25,7 @@ export interface Outcome {
   /** The ID for `witan approve --proposal`, if the change is pending. */
   readonly proposal?: Sha256Hex;
   /** Why new recovery shares could not be written. The caller must report it. */
-  readonly sharesError?: unknown;
+  readonly sharesError?: Error;
   readonly json: Output['Set'];
   readonly text: string;
 }

@@ -198,7 +198,8 @@ export async function confirmRemoval(
   const removed = names.filter((name) => !manifest.workloads.has(name)).join(', ');
   if (removed === '') return;
   const answer = await context.ask(
-    `Running pods of these workloads will lose their certificates: ${removed}.\nRemove them? [y/N] `,
+    `Running pods of these workloads will lose their certificates: ${removed}.\n` +
+      'Remove them? [y/N] ',
   );
   if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('CLI_REMOVAL_DECLINED');
 }

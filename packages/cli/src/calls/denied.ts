@@ -1,4 +1,4 @@
-/** Explains denied calls. The advice comes from the manifest, because a pod's report is untrusted. */
+/** Explains denied calls. Advice comes from the manifest, because a pod's report is untrusted. */
 import { BlockList, isIP } from 'node:net';
 import { addressRangeOf, endpointText, isEgressName, isReservedMeshPort } from '@witan/manifest';
 import { egressCovers, meshViewOf, workloadsBehind } from '@witan/manifest';

@@ -40,7 +40,8 @@ export function addGenerate(program: Command, run: RunCommand): void {
     .option('--keep <manifest>', 'manifest in force, whose reference values and owners stay valid')
     .option(
       '--upgrade-done',
-      'with --keep or --application: drop replaced reference values, because no old pod runs any more',
+      'with --keep or --application: drop replaced reference values, ' +
+        'because no old pod runs any more',
     )
     .option(
       '--allow-downgrade',
@@ -121,7 +122,8 @@ export function addGenerate(program: Command, run: RunCommand): void {
     .option('--hold-secrets', 'keep the values of all Secrets from the host; see witan secret set')
     .option('--strict', 'refuse images and volumes that the host could replace');
   const example =
-    'witan generate -f shop.yaml --application shop --reference-values values.json --owner alice.pub.pem --out made';
+    'witan generate -f shop.yaml --application shop --reference-values values.json ' +
+    '--owner alice.pub.pem --out made';
   finish(command, example).action((options: GenerateOptions & JsonOption) =>
     run(options, async (context) => {
       const { generate } = await import('./generate.ts');

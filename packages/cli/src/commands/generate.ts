@@ -163,10 +163,7 @@ export async function generate(
   const paths = isPrinted ? [] : await outputPaths(files, out, options.out === undefined);
   const namespace = prepared.needsNamespace ? options.namespace : undefined;
   const written = { manifest: manifestPath, deployments: paths, namespace };
-  if (options.out === undefined && (await isOfOthers(written.manifest, MANIFEST_MARK))) {
-    const fields = { path: written.manifest, nextStep: 'give --out another directory' };
-    throw new CliError('CLI_FILE_EXISTS', { fields });
-  }
+  if (options.out === undefined) await refuseForeignManifest(manifestPath);
   const made = { ...deployment, manifest: merged, path: written.manifest, valuesPath, values };
   const { review, documents } = await reviewGenerated(made, options, former?.text);
   const shown = isPrinted ? withResultAsNote(context) : context;
@@ -206,16 +203,14 @@ export async function generate(
   } else if (options.dryRun === true) await reportDryRun(show(shown, review), written, checked);
   else report(show(shown, review), { ...prepared, values, ownership, written, out, warnings });
   if (isPrinted) context.printer.raw(streamOf(deployment.files.map(({ text }) => text)));
-  const simulated = values.simulated !== undefined;
-  return {
-    ...written,
-    out,
-    merged,
-    files: deployment.files,
-    workloads,
-    held: prepared.held,
-    simulated,
-  };
+  const result = { ...written, out, merged, files: deployment.files, workloads };
+  return { ...result, held: prepared.held, simulated: values.simulated !== undefined };
+}
+
+async function refuseForeignManifest(path: string): Promise<void> {
+  if (!(await isOfOthers(path, MANIFEST_MARK))) return;
+  const fields = { path, nextStep: 'give --out another directory' };
+  throw new CliError('CLI_FILE_EXISTS', { fields });
 }
 
 /** Skips Witan's own files in directories. */

@@ -79,8 +79,8 @@ export async function retireOldPods(
     if (pods.some(isActive) || performance.now() >= deadlineMs) {
       const oldPods = pods.map(titleOf);
       steps.noteOnce(
-        `Warning: the previous version stays accepted, because it still runs in ${oldPods.join(', ')}. ` +
-          'Replace these pods, and run this command again.',
+        'Warning: the previous version stays accepted, because it still runs in ' +
+          `${oldPods.join(', ')}. Replace these pods, and run this command again.`,
       );
       return { generation, oldPods };
     }

@@ -89,7 +89,7 @@ export function activeFile(directory: string): string {
   return join(directory, 'manifest-in-force.json');
 }
 
-/** Another owner may have changed the manifest since, so it only names the Coordinators to trust. */
+/** The manifest may have changed since, so it only names the Coordinators to trust. */
 async function fetchActive(
   { context }: Steps,
   { cluster }: Workspace,

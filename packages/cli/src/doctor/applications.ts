@@ -1,4 +1,4 @@
-/** Collects what is wrong with a cluster's applications, for `doctor`, the dashboard and reports. */
+/** Collects the problems of a cluster's applications, for `doctor`, the dashboard and reports. */
 import { ClientError, type Client, type ReplicaStatus } from '@witan/client';
 import type { EndpointStatus, PendingChange, SettledDeployment } from '@witan/client';
 import { CodedError, describeError } from '@witan/core';

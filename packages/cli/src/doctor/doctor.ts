@@ -55,7 +55,8 @@ function describe(findings: readonly Finding[], listed: readonly string[]): stri
   const names = new Set([...listed, ...findings.flatMap(({ application }) => application ?? [])]);
   const sections = [...names].toSorted().map((name) => {
     const own = groups.get(name);
-    return `\nApplication ${name}${own === undefined ? ': no problems\n' : `\n${table(rowsOf(own))}`}`;
+    const problems = own === undefined ? ': no problems\n' : `\n${table(rowsOf(own))}`;
+    return `\nApplication ${name}${problems}`;
   });
   const head = ['STATE', 'CHECK', 'FOUND'];
   return table([head, ...rowsOf(groups.get(undefined) ?? [])]) + sections.join('');

@@ -92,7 +92,9 @@ function exemption(object: KubeObject): readonly Finding[] {
       check: 'admission',
       state: 'warning',
       found: `${titleOf(object)} is exempt from the admission policy`,
-      next: `unless it is about to leave Witan, run kubectl annotate ${target} ${ALLOW_UNPROTECTED}-`,
+      next:
+        'unless it is about to leave Witan, run ' +
+        `kubectl annotate ${target} ${ALLOW_UNPROTECTED}-`,
     },
   ];
 }

@@ -120,12 +120,14 @@ function notStarted({ status, metadata }: KubeObject, workload: Workload): Probl
     const exit = state?.waiting === undefined ? state?.terminated : lastState?.terminated;
     if ([state?.waiting?.message, exit?.message].some((one) => one?.includes(BLOCKED))) {
       const reason = `the guest policy of ${workload.name} refuses container ${name}`;
-      const next = `the pod differs from what was signed: ${REDEPLOY}; see also witan policy explain`;
+      const next =
+        `the pod differs from what was signed: ${REDEPLOY}; ` + 'see also witan policy explain';
       return { ...problem, reason, next };
     }
     if (name !== INITIALIZER_NAME || exit === undefined || exit.exitCode === 0) continue;
     const why = lastLine(exit.message ?? '') || `exit code ${exit.exitCode}`;
-    const next = `kubectl logs --namespace ${metadata.namespace} ${metadata.name} --container ${name}`;
+    const target = `--namespace ${metadata.namespace} ${metadata.name}`;
+    const next = `kubectl logs ${target} --container ${name}`;
     return { ...problem, reason: `the initializer of ${workload.name} fails: ${why}`, next };
   }
   return undefined;

@@ -38,7 +38,7 @@ const PLACEHOLDER = 'held-by-witan';
 const GENERATED = 'generated';
 /** Shorter values occur in any text by chance. */
 const SEARCHED_BYTES_MIN = 8;
-/** Keys whose values no other object may repeat. Charts also keep user and host names in Secrets. */
+/** Keys whose values no other object may repeat. Secrets also hold user and host names. */
 const SENSITIVE = /pass|secret|token|key|credential|cookie|auth/i;
 const HARMLESS = /user(name)?$|name$|\.crt$|\.pub$/i;
 
@@ -136,7 +136,9 @@ export function withPlaceholders(
   const names = new Set(held.map(({ name }) => name));
   const filled = (object: Readonly<Record<string, unknown>>): object => {
     const metadata = fieldsOf(object['metadata']);
-    const prefix = `${String(metadata['namespace'] || namespace)}/${String(metadata['name'])}/`;
+    const own = metadata['namespace'];
+    const home = typeof own === 'string' && own !== '' ? own : namespace;
+    const prefix = `${home}/${String(metadata['name'])}/`;
     const maps = Object.entries({ data: btoa(text), stringData: text }).flatMap(([map, value]) => {
       const entries = Object.entries(fieldsOf(object[map]));
       const next = entries.map(([key, old]) => [key, names.has(prefix + key) ? value : old]);

@@ -39,7 +39,8 @@ export async function checkHeld(
   );
   const live = await steps.live([...secrets.values()]);
   const asFiles = live.map((one) => ({ name: titleOf(one), text: JSON.stringify(one) }));
-  const stored = active === undefined ? new Map() : await storedSecrets(session);
+  const stored: Awaited<ReturnType<typeof storedSecrets>> =
+    active === undefined ? new Map() : await storedSecrets(session);
   const names = held.map(({ name }) => name);
   const inCluster = secretValuesIn(asFiles, helm.namespace);
   const plan = planImport({ names, offline: [first, second], inCluster, stored, before });
@@ -71,8 +72,8 @@ export async function importHeld(
 }
 
 /**
- * Does what a chart's checksum annotation does, which `generate` removes for held Secrets. Workloads
- * whose pods change anyway are left alone.
+ * Does what a chart's checksum annotation does, which `generate` removes for held Secrets.
+ * Workloads whose pods change anyway are left alone.
  */
 export async function restartUsers(
   { session: { steps, active } }: ReleaseJob,

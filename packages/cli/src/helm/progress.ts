@@ -1,6 +1,6 @@
 /**
- * Remembers a run of `witan helm` until it has finished, so that the same command continues it: with
- * the same random values, which other owners may have approved, and without a second revision.
+ * Remembers a run of `witan helm` until it has finished, so that the same command continues it:
+ * with the same random values, which other owners may have approved, and without a second revision.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { readdir, readFile, rm, stat } from 'node:fs/promises';
@@ -126,8 +126,8 @@ export function progressFor({ history, unfinished }: Start, command: string): Pr
 }
 
 /**
- * Runs the steps that change something. The run is forgotten when they succeed or fail, but not when
- * they are interrupted or wait for owners.
+ * Runs the steps that change something. The run is forgotten when they succeed or fail, but not
+ * when they are interrupted or wait for owners.
  */
 export async function tracked<Value>(
   session: Session,

@@ -54,8 +54,9 @@ async function remove(
   const { session, isDryRun } = job;
   if (application === undefined && isInManifest(job, applicationOf(job))) {
     session.steps.noteOnce(
-      `Warning: the application ${applicationOf(job)} stays in the manifest, because no owner has ` +
-        'signed that it is this release. To remove it, run this command with --application.',
+      `Warning: the application ${applicationOf(job)} stays in the manifest, ` +
+        'because no owner has signed that it is this release. ' +
+        'To remove it, run this command with --application.',
     );
   }
   if (application === undefined || !isInManifest(job, application)) return undefined;

@@ -1,6 +1,6 @@
 /**
- * `witan install --apply`: installs the Coordinators and sets a first manifest that has only owners.
- * Everything is stored with a context, and a rerun continues.
+ * `witan install --apply`: installs the Coordinators and sets a first manifest that has only
+ * owners. Everything is stored with a context, and a rerun continues.
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -164,7 +164,8 @@ async function applyCoordinators(
 
 /** New Coordinators would find the state of the old ones, and wait for a recovery. */
 async function refuseOldVolumes({ steps, installed }: Job): Promise<void> {
-  const selector = `--selector=app.kubernetes.io/name=witan,app.kubernetes.io/instance=${installed.name}`;
+  const instance = `app.kubernetes.io/instance=${installed.name}`;
+  const selector = `--selector=app.kubernetes.io/name=witan,${instance}`;
   const claims = await steps.get(installed.namespace, ['persistentvolumeclaims', selector]);
   if (claims.length === 0) return;
   const message =
@@ -231,6 +232,7 @@ async function finish(job: Job): Promise<void> {
   context.printer.result<'Install'>(
     { ok: true, simulated, referenceValues, clusterId, context: name, ownerKey: key },
     `${verdictOf(report)}Back up ${key}: it approves changes and decrypts its recovery share.\n` +
-      'Next: witan helm upgrade --install NAME CHART, or witan deploy --application NAME -f FILES\n',
+      'Next: witan helm upgrade --install NAME CHART, ' +
+      'or witan deploy --application NAME -f FILES\n',
   );
 }

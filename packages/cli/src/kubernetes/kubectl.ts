@@ -14,8 +14,8 @@ const LOGIN_TIMEOUT_MS = 300_000;
 const PROMPT_INTERVAL_MS = 2_000;
 
 /**
- * Execs a program and leaves a subshell that kills it when standard input closes, which happens even
- * if this process is killed.
+ * Execs a program and leaves a subshell that kills it when standard input closes, which happens
+ * even if this process is killed.
  */
 const UNTIL_INPUT_ENDS = `exec 3<&0 </dev/null
 { read -r _ <&3; kill $$; } >/dev/null 2>&1 &

@@ -152,7 +152,7 @@ export class TunnelPool {
     this.#context = context;
   }
 
-  /** @param isClusterIp whether the pods behind the address can change while the old ones live on */
+  /** @param isClusterIp whether the pods behind the address can change while old ones still run */
   get(
     endpoint: Endpoint,
     isClusterIp: boolean,

@@ -144,7 +144,7 @@ test('asks the host only about egress names, and follows it only to egress names
   await expect(dns.resolveTxt('down.example.com')).rejects.toMatchObject({ code: 'ESERVFAIL' });
   expect(await dns.resolveSrv('_pg._tcp.db')).toHaveLength(2);
   for (const name of ['example.org', 'secret.mail.example.org', '_a._tcp.example.net', 'web']) {
-    await expect(dns.resolveTxt(name)).rejects.toThrow();
+    await expect(dns.resolveTxt(name)).rejects.toThrow(/ENOTFOUND|ENODATA|EREFUSED/);
   }
   expect(asked).toEqual(['_smtp._tcp.mail.example.org', 'a.example.com', 'down.example.com']);
 });

@@ -44,9 +44,25 @@ const SCHEME = /([a-z][a-z0-9]*)(?:\+[a-z]+)?:\/\/(?:[^\s/]*@)?$/;
 const CONTEXT_CHARACTERS = 160;
 const SCHEME_PORTS: ReadonlyMap<string, number> = new Map(
   Object.entries({
-    ...{ http: 80, ws: 80, https: 443, wss: 443, ldap: 389, ldaps: 636, smtp: 25, mqtt: 1883 },
-    ...{ postgres: 5432, postgresql: 5432, mysql: 3306, mariadb: 3306, mongodb: 27_017 },
-    ...{ redis: 6379, rediss: 6379, valkey: 6379, amqp: 5672, amqps: 5671, nats: 4222 },
+    http: 80,
+    ws: 80,
+    https: 443,
+    wss: 443,
+    ldap: 389,
+    ldaps: 636,
+    smtp: 25,
+    mqtt: 1883,
+    postgres: 5432,
+    postgresql: 5432,
+    mysql: 3306,
+    mariadb: 3306,
+    mongodb: 27_017,
+    redis: 6379,
+    rediss: 6379,
+    valkey: 6379,
+    amqp: 5672,
+    amqps: 5671,
+    nats: 4222,
   }),
 );
 
@@ -105,7 +121,8 @@ export function linkedServices(
 /** Only short values are inserted, so the text cannot grow much. */
 function expanded(text: string, values: ReadonlyMap<string, string>): string {
   const valueOf = (_whole: string, ...names: readonly unknown[]): string => {
-    const value = values.get(String(names.slice(0, 3).find((name) => name !== undefined))) ?? '';
+    const value =
+      values.get(names.slice(0, 3).find((name) => typeof name === 'string') ?? '') ?? '';
     return /^[\w.:/-]{1,128}$/.test(value) ? value : UNKNOWN_VALUE;
   };
   return text.replaceAll(VARIABLE, valueOf).replaceAll(SRV_PREFIX, '');
@@ -133,7 +150,7 @@ function settingsOf(spec: Located<Fields>, contents: FindContents): readonly Set
     const words = ['command', 'args'].flatMap((key) => optionalList(container, key));
     return [
       ...words.map(({ value }, at) => ({
-        key: String(words[at - 1]?.value ?? '').slice(-CONTEXT_CHARACTERS),
+        key: (at === 0 ? '' : String(words[at - 1]?.value)).slice(-CONTEXT_CHARACTERS),
         text: String(value),
       })),
       ...listIn(container, 'env').flatMap((entry) =>

@@ -74,7 +74,8 @@ function missingCalls(
   const byAddress =
     pods.length === 0
       ? ''
-      : `; members that use pod addresses also need "witan.dev/calls-pods: ${pods.map(endpointText).join(', ')}"`;
+      : '; members that use pod addresses also need ' +
+        `"witan.dev/calls-pods: ${pods.map(endpointText).join(', ')}"`;
   const list = missing.map((call) => short(endpointText(call))).join(', ');
   const unclear = proposals.unclear.filter(
     (service) => isOpen(service.name) && !calls.some((call) => call.name === service.name),
@@ -143,6 +144,7 @@ function uncalledServices(
   if (names.length === 0) return [];
   return [
     `no workload may call the Service${names.length > 1 ? 's' : ''} ${names.join(', ')}; add ` +
-      'witan.dev/calls to the callers, or start with --application-calls and run witan calls tighten',
+      'witan.dev/calls to the callers, or start with --application-calls ' +
+      'and run witan calls tighten',
   ];
 }

@@ -213,7 +213,8 @@ function checkEgress(
   { findCovered }: Context,
 ): MeshEndpoint {
   if (addressRangeOf(value.name) && wishes.callsPods.some((one) => one.value.port === value.port)) {
-    const expected = `a host name, because witan.dev/calls-pods has port ${value.port} of every address`;
+    const expected =
+      'a host name, because witan.dev/calls-pods has ' + `port ${value.port} of every address`;
     throw invalid({ path, value: endpointText(value) }, expected);
   }
   const covered = findCovered(value, namespace);

@@ -11,7 +11,10 @@ export function hasOneTemplate(object: KubernetesObject): boolean {
   return only !== undefined && only.path.length > 0 && other === undefined;
 }
 
-/** Moves the rules from the template to its object. @param pod a draft, which is changed in place */
+/**
+ * Moves the rules from the template to its object.
+ * @param pod a draft, which is changed in place
+ */
 export function moveRulesToObject({ object, template }: ConfidentialPod): void {
   if (!hasOneTemplate(object)) return;
   const annotations = mapIn(mapIn(template, 'metadata'), 'annotations');

@@ -45,13 +45,13 @@ export function selectorOf<Pod extends NamedPod>(
   defaultNamespace: string,
 ): (service: FoundService) => Selection<Pod> {
   const byNamespace = Map.groupBy(pods, ({ pod }) => pod.namespace);
-  const objectsIn = Map.groupBy(
-    objects,
-    ({ top }) => valueAt(top.value, ['metadata', 'namespace']) || defaultNamespace,
-  );
+  const objectsIn = Map.groupBy(objects, ({ top }) => {
+    const own = valueAt(top.value, ['metadata', 'namespace']);
+    return typeof own === 'string' && own !== '' ? own : defaultNamespace;
+  });
   const ofRollouts = new Set(
     [...objectsIn].flatMap(([namespace, some]) =>
-      some.flatMap(rolloutServices).map((name) => `${name}.${String(namespace)}`),
+      some.flatMap(rolloutServices).map((name) => `${name}.${namespace}`),
     ),
   );
   return (service) => {
@@ -115,7 +115,9 @@ function rolesOf(
     // Other controllers, and Jobs without attested ordinals, number their pods too.
     if (MEMBER_LABELS.includes(key)) {
       const { apiVersion, kind } = pod.object;
-      return !isBuiltIn(apiVersion) || (key === JOB_INDEX && /Job$/.test(kind) && !hasMembers(pod));
+      return (
+        !isBuiltIn(apiVersion) || (key === JOB_INDEX && kind.endsWith('Job') && !hasMembers(pod))
+      );
     }
     return !FIXED_LABEL.test(key) && (labels[key] === undefined || ROLE_LABEL.test(key));
   };

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, vi } from 'vitest';
+import { assert, vi } from 'vitest';
 
 /** Whether a program is on the PATH. */
 export function isInstalled(program: string): boolean {
@@ -59,7 +59,7 @@ export class ApiServer {
     };
     this.#write('kubeconfig', JSON.stringify(config));
     await vi.waitFor(
-      () => expect(this.run('kubectl', ['get', '--raw', '/readyz']).stdout).toBe('ok'),
+      () => assert.equal(this.run('kubectl', ['get', '--raw', '/readyz']).stdout, 'ok'),
       { timeout: 180_000, interval: 1_000 },
     );
   }
@@ -72,7 +72,8 @@ export class ApiServer {
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.#children.map((child) => child.kill('SIGKILL') && once(child, 'exit')));
+    const killed = this.#children.filter((child) => child.kill('SIGKILL'));
+    await Promise.all(killed.map((child) => once(child, 'exit')));
     rmSync(this.directory, { recursive: true, force: true });
   }
 

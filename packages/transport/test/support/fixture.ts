@@ -42,6 +42,7 @@ export async function closeAll(): Promise<void> {
 
 export const userHandlers: Handlers<typeof UserService> = {
   setManifest: async ({ manifest }) => ({ rootCertificate: manifest }),
+  checkManifest: async () => ({}),
   getDeployment: async () => ({ epoch: 3n, clusterId: new Uint8Array(32).fill(7) }),
   getHistory: async () => ({}),
   getStatus: async (_request, { peer }) => ({ slot: peer.role, incarnation: peer.channelBinding }),

@@ -769,7 +769,8 @@ export declare type RefusedAttestation = Message<"witan.user.v1.RefusedAttestati
   lastMs: bigint;
 
   /**
-   * The SHA-256 of the initdata that a workload's evidence claims, in hex and unverified; may be empty.
+   * The SHA-256 of the initdata that a workload's evidence claims, in hex and unverified.
+   * May be empty.
    *
    * @generated from field: string initdata_digest = 6;
    */
