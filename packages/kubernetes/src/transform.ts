@@ -21,7 +21,7 @@ import type { InjectionSettings, PodDraft } from './inject/injector.ts';
 import { guestComponentsOf, pullAccountsOf } from './key-broker.ts';
 import { describeLostWrites, lostWritesOf } from './lost-writes.ts';
 import { moveRulesToObject } from './mesh/rule-annotations.ts';
-import { servicePorts, withServiceLinks, type FindPort } from './mesh/service-links.ts';
+import { servicePorts, withServiceLinks, type FindPort } from './service-links.ts';
 import { planMesh, type Candidate, type MeshPlan } from './mesh/plan.ts';
 import { objectsOf, type KubernetesObject } from './objects.ts';
 import { importedFiles, type HostVolume } from './inject/pinned-contents.ts';

@@ -4,7 +4,7 @@ import { describeError } from '@witan/core';
 import { readInitdata } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
-import type { PodSpec } from '../src/inject/types.ts';
+import type { PodSpec } from '../src/api-types.ts';
 import { advising, IMAGE, transform } from './support/deployments.ts';
 import { guestsOf, refusalsOf } from './support/guest.ts';
 

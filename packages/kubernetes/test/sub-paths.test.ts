@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { COPY_SCRIPT } from '../src/inject/directory-copier.ts';
-import type { PodSpec } from '../src/inject/types.ts';
+import type { PodSpec } from '../src/api-types.ts';
 import { advising, IMAGE, transform } from './support/deployments.ts';
 import { guestsOf, refusalsOf } from './support/guest.ts';
 

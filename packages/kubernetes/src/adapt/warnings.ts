@@ -3,7 +3,7 @@ import { ANNOTATIONS } from '../annotations.ts';
 import { runChecks } from '../checks/index.ts';
 import { field, keyPath } from '../fields.ts';
 import { secretsIn, type FoundSecret } from '../held/secrets.ts';
-import type { PodSpec } from '../inject/types.ts';
+import type { PodSpec } from '../api-types.ts';
 import { HOST_PREFIX } from '../names.ts';
 import { objectsOf, type KubernetesObject } from '../objects.ts';
 import { findPods, mapIn, type ConfidentialPod } from '../pods.ts';

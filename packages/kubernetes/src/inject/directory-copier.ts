@@ -11,7 +11,7 @@ import { ownImage } from '../policy/own-images.ts';
 import { numberIn } from '../policy/security.ts';
 import { initializerContainer } from './initializer.ts';
 import type { InputContainer, PodDraft } from './injector.ts';
-import type { Container } from './types.ts';
+import type { Container } from '../api-types.ts';
 
 /** A directory in one volume, and the volume that receives its contents. */
 export interface DirectoryCopy {

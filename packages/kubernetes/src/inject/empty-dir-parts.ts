@@ -9,7 +9,7 @@ import { FILE_NAME, fileVolumeName } from '../launcher/files.ts';
 import { bindFile } from './single-files.ts';
 import type { DirectoryCopy } from './directory-copier.ts';
 import { addMounts, addVolume, type InputContainer, type PodDraft } from './injector.ts';
-import type { Container, VolumeMount } from './types.ts';
+import type { Container, VolumeMount } from '../api-types.ts';
 import { below, mountPathOf, partName, remount, type VolumeUse } from './volume-uses.ts';
 
 /** A volume with its mounts. */

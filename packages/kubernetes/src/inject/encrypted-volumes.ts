@@ -14,7 +14,7 @@ import { capabilitiesOf, numberIn } from '../policy/security.ts';
 import { initializerContainer } from './initializer.ts';
 import { addContainer, addMounts, addVariables, addVolume, reserved } from './injector.ts';
 import type { Injector, PodDraft } from './injector.ts';
-import type { Container } from './types.ts';
+import type { Container } from '../api-types.ts';
 import { convertClaim, keepToOnePod } from './volume-claims.ts';
 import { below, mountPathOf, partName, remount, usesOf, type VolumeUse } from './volume-uses.ts';
 

@@ -5,7 +5,7 @@
 import { asFields, optionalList } from '../fields.ts';
 import type { Injector, PodDraft } from './injector.ts';
 import { importedFiles } from './pinned-contents.ts';
-import type { VolumeMount } from './types.ts';
+import type { VolumeMount } from '../api-types.ts';
 import { below, mountPathOf } from './volume-uses.ts';
 
 /** Kubernetes mounts the service account token here; /var/run is usually a link to /run. */

@@ -7,7 +7,7 @@ import { mapIn } from '../pods.ts';
 import { environmentOf, SERVICE_VARIABLE, splitEntry } from '../policy/environment.ts';
 import type { PolicySource } from '../policy/subject.ts';
 import type { Injector, PodDraft } from './injector.ts';
-import type { EnvVar } from './types.ts';
+import type { EnvVar } from '../api-types.ts';
 
 /** Writes users and environment variables of the images into the pod. */
 export const imageSettings: Injector = { inject };

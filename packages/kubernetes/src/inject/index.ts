@@ -17,7 +17,7 @@ import { startGate } from './start-gate.ts';
 import { subPaths } from './sub-paths.ts';
 import { tokenFiles } from './token-files.ts';
 import { transit } from './transit.ts';
-import type { Container, PodSpec } from './types.ts';
+import type { Container, PodSpec } from '../api-types.ts';
 
 /** All injectors, in the order in which they run. */
 export const INJECTORS: readonly Injector[] = [

@@ -7,7 +7,7 @@ import { addContainer, addMounts, addVariables, addVolume } from './injector.ts'
 import type { Injector, PodDraft } from './injector.ts';
 import { usesLauncher } from './launcher.ts';
 import { defaultSize, resourcesOf } from './resources.ts';
-import type { Container, Volume, VolumeMount } from './types.ts';
+import type { Container, Volume, VolumeMount } from '../api-types.ts';
 import { addOutputGroup, initializerUser, OUTPUT_GROUP } from './users.ts';
 
 const INITDATA_VOLUME = 'witan-initdata';

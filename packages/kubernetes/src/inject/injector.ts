@@ -12,7 +12,7 @@ import type { HostVolume, PinnedContents, PinnedModes } from './pinned-contents.
 import type { OwnProgram } from '../policy/own-images.ts';
 import type { PolicySource } from '../policy/subject.ts';
 import type { TokenFile } from './token-files.ts';
-import type { Container, EnvVar, PodSpec, PodTemplate, Volume, VolumeMount } from './types.ts';
+import type { Container, EnvVar, PodSpec, PodTemplate, Volume, VolumeMount } from '../api-types.ts';
 
 /** One addition to confidential pods. */
 export interface Injector {

@@ -22,7 +22,7 @@ import type { FindHeld } from '../held/secrets.ts';
 import { heldInVolume } from '../held/uses.ts';
 import { copyModes } from './file-modes.ts';
 import { addVolume, type Injector, type PodDraft } from './injector.ts';
-import type { Volume } from './types.ts';
+import type { Volume } from '../api-types.ts';
 import { hasVerifiedCopy } from './volume-uses.ts';
 import { FILE_PREFIX } from '../launcher/files.ts';
 import { HOST_PREFIX } from '../names.ts';

@@ -11,7 +11,7 @@ import { CONTENTS_DIRECTORY, initializerContainer } from './initializer.ts';
 import { addContainer, addMounts, addVariables, type Injector, type PodDraft } from './injector.ts';
 import { hasNativeSidecars } from './native-sidecars.ts';
 import { importedFiles } from './pinned-contents.ts';
-import type { Container } from './types.ts';
+import type { Container } from '../api-types.ts';
 
 /** The Workload API's socket, and the file that says that it serves a certificate. */
 export const SOCKET: string = `${OUTPUT_PATH}/workload-api.sock`;

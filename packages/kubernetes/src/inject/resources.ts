@@ -9,7 +9,7 @@ import { mapIn } from '../pods.ts';
 import { asMillis } from '../quantity.ts';
 import type { PodDraft } from './injector.ts';
 import { hasNativeSidecars } from './native-sidecars.ts';
-import type { Container } from './types.ts';
+import type { Container } from '../api-types.ts';
 
 /** What a container normally uses, and what it may use. */
 export interface Size {

@@ -5,7 +5,7 @@ import { asFields, optionalList } from '../fields.ts';
 import { isNameFile } from '../name-files.ts';
 import { OUTPUT_PATH, OUTPUT_VOLUME } from '../names.ts';
 import { addMounts, addVolume, reserved, type Injector, type PodDraft } from './injector.ts';
-import type { VolumeMount } from './types.ts';
+import type { VolumeMount } from '../api-types.ts';
 
 /** Stays empty; only its mount point matters. */
 export const GATE_VOLUME = 'witan-started';

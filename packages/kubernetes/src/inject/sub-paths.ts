@@ -12,7 +12,7 @@ import { mapIn, textIn } from '../pods.ts';
 import { addCopier, earlierCopies } from './directory-copier.ts';
 import { lastWriter, splitEmptyDir, type UsedVolume } from './empty-dir-parts.ts';
 import { addVolume, type Injector, type PodDraft } from './injector.ts';
-import type { Volume } from './types.ts';
+import type { Volume } from '../api-types.ts';
 import { claimTemplateOf } from './volume-claims.ts';
 import { below, partName, remount, usesOf, type VolumeUse } from './volume-uses.ts';
 

@@ -6,7 +6,7 @@ import type { Fields, Located } from '../fields.ts';
 import { FILE_PREFIX, FILES_PATH } from '../launcher/files.ts';
 import { mapIn, textIn } from '../pods.ts';
 import type { InputContainer, PodDraft } from './injector.ts';
-import type { VolumeMount } from './types.ts';
+import type { VolumeMount } from '../api-types.ts';
 
 /** One mount of a volume. */
 export interface VolumeUse {

@@ -1,12 +1,12 @@
 /** The mesh turns service links off. A pod that refers to one gets it whatever its rules are. */
-import type { WorkloadWishes } from '../annotations.ts';
-import { asFields, optionalList } from '../fields.ts';
-import type { KubernetesObject } from '../objects.ts';
-import { isBuiltIn, type ConfidentialPod } from '../pods.ts';
-import type { FindContents } from '../policy/contents.ts';
-import { numberIn } from '../policy/security.ts';
-import { linkedServices } from './mentions.ts';
-import { readService } from './services.ts';
+import type { WorkloadWishes } from './annotations.ts';
+import { asFields, optionalList } from './fields.ts';
+import type { KubernetesObject } from './objects.ts';
+import { isBuiltIn, type ConfidentialPod } from './pods.ts';
+import type { FindContents } from './policy/contents.ts';
+import { numberIn } from './policy/security.ts';
+import { linkedServices } from './mesh/mentions.ts';
+import { readService } from './mesh/services.ts';
 
 /** The first port of a Service in the files, which is the one in Kubernetes' own variable. */
 export type FindPort = (service: string, namespace: string) => number | undefined;
