@@ -1,4 +1,6 @@
 /** What a thief of a former seed can do with forged disks, shares and messages (I12). */
+import { Readable } from 'node:stream';
+import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 import {
   Secret,
@@ -13,6 +15,7 @@ import {
 } from '@witan/core';
 import { FLOOR_KEEPER_GIVEN_UP, NO_TRANSITION, approvalBytes } from '@witan/manifest';
 import { testKey } from '@witan/manifest/testing';
+import { SendSnapshotRequestSchema } from '@witan/protocol';
 import { SeedRing, replayDurableLog } from '@witan/replica';
 import { STATE_VERSION, StateMachine, nodeIdOf } from '@witan/state-machine';
 import {
@@ -24,8 +27,11 @@ import {
   parse,
   useVersion,
 } from '@witan/state-machine/testing';
+import type { CallContext } from '@witan/transport';
 import { encodeMessage, makeMessage, nodeId } from 'raft-ts';
+import { originOf } from '../src/peers/lanes.ts';
 import { clusterOf, type ServiceContext } from '../src/services/context.ts';
+import { raftStreams } from '../src/services/raft-streams.ts';
 import {
   SLOTS,
   StolenSeedWorld,
@@ -184,6 +190,25 @@ describe('a thief of the former seed (I12)', () => {
     expect(world.events.at(-1)).toContain('without the active seed refused');
     cluster.receive(from, [append], cluster.seedDigests);
     expect(cluster.status().term).toBe(99);
+  });
+
+  it('stops no member with a snapshot from such a replica', async () => {
+    const { world, clusterId, first } = await rotated();
+    const cluster = world.leading();
+    const begin = (seedDigests: typeof cluster.seedDigests) => {
+      const { epoch: number, recoveryHash } = cluster;
+      const sender = { clusterId, epoch: number, recoveryHash, seedDigests };
+      const header = { ...originOf(thiefAt('witan-1'), sender), sizeBytes: 1n };
+      const requests = Readable.from([create(SendSnapshotRequestSchema, { header })]);
+      const call = { peer: { spkiSha256: incarnation } } as unknown as CallContext<unknown>;
+      const streams = raftStreams(() => cluster, undefined, world.scheduler);
+      return Readable.from(streams.sendSnapshot(requests, call)).toArray();
+    };
+    const forged = new SeedRing(nodeCrypto, clusterId, first);
+    await expect(begin(forged.digests)).rejects.toMatchObject({ code: 'SNAPSHOT_UNEXPECTED' });
+    expect(await begin(cluster.seedDigests)).toEqual([{ nextOffset: 0n }]);
+    // From a replica of 0.2.0.
+    expect(await begin([])).toEqual([{ nextOffset: 0n }]);
   });
 
   it('gets no next seed through a replica that has another active seed', async () => {

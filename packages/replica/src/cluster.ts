@@ -280,23 +280,17 @@ export class Cluster implements MessageOrigin {
     };
   }
 
-  /**
-   * Raft messages from an attested peer that speaks for this cluster. Whoever knows a previous seed
-   * can admit a genuine replica and give it a forged log, but not the active seed (I12).
-   */
+  /** Raft messages from an attested peer that speaks for this cluster. */
   receive(from: PeerIdentity, messages: readonly Uint8Array[], seeds: readonly Sha256Hex[]): void {
-    if (seeds.length > 0 && !this.seeds.isSharedWith(seeds)) {
-      this.#refusals.note('seed', from);
-      return;
-    }
-    if (!this.#meet(from)) return;
+    if (!this.#sharesSeed(from, seeds) || !this.#meet(from)) return;
     this.versions.heard(from);
     for (const message of messages) this.engine.receive(from.nodeId, message);
   }
 
   /** Whether a snapshot from that peer would be processed. */
-  expectsSnapshot(from: PeerIdentity): boolean {
-    return !this.#directory.isRetired(from.incarnation) && this.#mayFollow(from);
+  expectsSnapshot(from: PeerIdentity, seeds: readonly Sha256Hex[]): boolean {
+    const isRetired = this.#directory.isRetired(from.incarnation);
+    return !isRetired && this.#sharesSeed(from, seeds) && this.#mayFollow(from);
   }
 
   /** A snapshot from an attested peer that speaks for this cluster. */
@@ -380,6 +374,16 @@ export class Cluster implements MessageOrigin {
     };
   }
 
+  /**
+   * Whoever knows a previous seed can admit a genuine replica and give it a forged log, but not the
+   * active seed (I12). Releases before 0.3.0 state no seeds.
+   */
+  #sharesSeed(from: PeerIdentity, seeds: readonly Sha256Hex[]): boolean {
+    if (seeds.length === 0 || this.seeds.isSharedWith(seeds)) return true;
+    this.#refusals.note('seed', from);
+    return false;
+  }
+
   /** @returns whether the peer's Raft messages are processed */
   #meet(from: PeerIdentity): boolean {
     if (this.#directory.isRetired(from.incarnation)) {
@@ -392,13 +396,19 @@ export class Cluster implements MessageOrigin {
   }
 
   /**
-   * Until it has the manifest, a joining replica holds the seed but is connected to peers on any
-   * firmware. It takes its log only from those that the admitting leader has appraised (I12).
-   * Being a twin is not enough: a twin may itself have joined through broken firmware.
+   * An open connection is not enough (I12): a replica without a manifest connects to peers on any
+   * firmware, and closes those connections only some time after it gets one.
+   *
+   * A joining replica takes its log only from those that the admitting leader has appraised. Being
+   * a twin is not enough, because a twin may itself have joined through broken firmware. A member
+   * also follows a peer that its own rules accept, which may be a leader that it does not know yet.
    */
   #mayFollow({ incarnation }: PeerIdentity): boolean {
+    const isPeer = (member: PeerIdentity): boolean => member.incarnation === incarnation;
+    if (!this.#wasMember) return this.#namedMembers.some(isPeer);
     return (
-      this.#wasMember || this.#namedMembers.some((member) => member.incarnation === incarnation)
+      this.members().some(isPeer) ||
+      this.#replica.appraisal.isAccepted(incarnation, this.state.machine.manifest)
     );
   }
 

@@ -1,6 +1,13 @@
 /** The Raft streams on a connection to one peer: one per lane, each naming its cluster once. */
 import { fromHex, type Sha256Hex } from '@witan/core';
-import type { ClusterInstance, Genesis, Lane, PeerIdentity, SeedReceipt } from '@witan/replica';
+import type {
+  ClusterInstance,
+  Genesis,
+  Lane,
+  MessageOrigin,
+  PeerIdentity,
+  SeedReceipt,
+} from '@witan/replica';
 import type { PeerConnection } from './attested-peers.ts';
 import type { Outbox } from './outbox.ts';
 import { memberToWire, openingToWire } from './wire.ts';
@@ -40,17 +47,18 @@ export interface Origin {
   readonly epoch: bigint;
   readonly opening: Uint8Array;
   readonly self: ReturnType<typeof memberToWire>;
+  readonly seedDigests: Uint8Array[];
 }
 
 /** The sender information at the start of a stream. */
-export function originOf(self: PeerIdentity, cluster: ClusterInstance): Origin;
+export function originOf(self: PeerIdentity, cluster: MessageOrigin): Origin;
 export function originOf(
   self: PeerIdentity,
-  cluster: ClusterInstance | undefined,
+  cluster: MessageOrigin | undefined,
 ): Origin | undefined;
 export function originOf(
   self: PeerIdentity,
-  cluster: ClusterInstance | undefined,
+  cluster: MessageOrigin | undefined,
 ): Origin | undefined {
   if (cluster === undefined) return undefined;
   return {
@@ -58,6 +66,7 @@ export function originOf(
     epoch: BigInt(cluster.epoch),
     opening: openingToWire(cluster.recoveryHash),
     self: memberToWire(self),
+    seedDigests: cluster.seedDigests.map((digest) => fromHex(digest)),
   };
 }
 

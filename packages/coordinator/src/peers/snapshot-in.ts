@@ -3,7 +3,7 @@
  * that every sender is attested. A faulty or stale sender costs only bounded memory.
  */
 import { crc32 } from 'node:zlib';
-import { toHex } from '@witan/core';
+import { sha256Hex, toHex, type Sha256Hex } from '@witan/core';
 import type { SendSnapshotRequest } from '@witan/protocol';
 import type { ArrivedSnapshot, Scheduler } from '@witan/replica';
 import { PublicError } from '@witan/transport';
@@ -13,7 +13,10 @@ import { lifeFromWire, memberFromWire, toNumber } from './wire.ts';
 /** Dependencies of `SnapshotInbox`. */
 export interface SnapshotInboxOptions {
   /** Whether this replica would accept a snapshot from that sender. */
-  readonly expects: (origin: Omit<ArrivedSnapshot, 'message' | 'state'>) => boolean;
+  readonly expects: (
+    origin: Omit<ArrivedSnapshot, 'message' | 'state'>,
+    seeds: readonly Sha256Hex[],
+  ) => boolean;
   readonly onArrived: (snapshot: ArrivedSnapshot) => void;
   readonly scheduler: Pick<Scheduler, 'monotonicMs' | 'after'>;
 }
@@ -102,7 +105,8 @@ export class SnapshotInbox {
       from,
       ...lifeFromWire(header),
     };
-    if (!this.#options.expects(origin)) throw unexpected('sender or cluster');
+    const seeds = header.seedDigests.map((bytes) => sha256Hex(toHex(bytes)));
+    if (!this.#options.expects(origin, seeds)) throw unexpected('sender or cluster');
     const transferId = toHex(header.transferId.subarray(0, 16));
     const sizeBytes = toNumber(header.sizeBytes);
     const usedMs = this.#options.scheduler.monotonicMs();

@@ -22,7 +22,7 @@ export interface RaftMember extends ClusterInstance {
   /** Records a message from a replica of another cluster or epoch. */
   refuseForeign(from: PeerIdentity, clusterId: ClusterId, epoch: Epoch): void;
   /** Whether a snapshot from that peer would be processed. */
-  expectsSnapshot(from: PeerIdentity): boolean;
+  expectsSnapshot(from: PeerIdentity, seeds: readonly Sha256Hex[]): boolean;
   receiveSnapshot(snapshot: ArrivedSnapshot): void;
 }
 
@@ -43,7 +43,7 @@ export function raftStreams<Claims>(
   };
   const inbox = new SnapshotInbox({
     scheduler,
-    expects: (origin) => find(origin)?.expectsSnapshot(origin.from) ?? false,
+    expects: (origin, seeds) => find(origin)?.expectsSnapshot(origin.from, seeds) ?? false,
     onArrived: (snapshot) => {
       onSnapshotBytes(snapshot.state.byteLength);
       find(snapshot)?.receiveSnapshot(snapshot);

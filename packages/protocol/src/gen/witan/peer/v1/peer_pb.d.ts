@@ -595,6 +595,13 @@ export declare type SnapshotHeader = Message<"witan.peer.v1.SnapshotHeader"> & {
    * @generated from field: bytes opening = 7;
    */
   opening: Uint8Array;
+
+  /**
+   * As in `ExchangeRequest`.
+   *
+   * @generated from field: repeated bytes seed_digests = 8;
+   */
+  seedDigests: Uint8Array[];
 };
 
 /**
