@@ -7,7 +7,7 @@ import { create, fromBinary, toBinary, type DescMessage } from '@bufbuild/protob
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ApproveRequestSchema, SubmitShareRequestSchema, UserService } from '@witan/protocol';
-import { REQUEST_ELEMENTS_MAX } from '../src/server/call-guard.ts';
+import { CallGuards, REQUEST_ELEMENTS_MAX } from '../src/server/call-guard.ts';
 import { MemoryBudget, serveWithoutPipelining, serviceRegistration } from '../src/index.ts';
 import { countElements } from '../src/server/message-elements.ts';
 import { MessageReader } from '../src/server/message-reader.ts';
@@ -53,6 +53,33 @@ describe('the budget', () => {
     hold('c', 95);
     expect(evicted).toEqual(['b']);
   });
+});
+
+it('keeps room for others while the handlers of one address outlast their connections', async () => {
+  const budget = new MemoryBudget(MIB);
+  const guards = new CallGuards(budget);
+  const { promise: slow, resolve: finish } = Promise.withResolvers<void>();
+  let running = 0;
+  const call = (source: string, bytes: number, work = Promise.resolve()): Promise<string> => {
+    const account = budget.open({ caller: [source], evict: () => undefined });
+    const schema = setManifest.input;
+    const request = toBinary(schema, create(schema, { manifest: new Uint8Array(bytes) }));
+    const guard = guards.guardOf('initializer', source, account);
+    const served = guard.serve(schema, request, new AbortController().signal, () => {
+      running += bytes;
+      return work;
+    });
+    account.close();
+    return codeOf(served);
+  };
+  const abandoned = [MIB / 4, MIB / 32, 1].flatMap((bytes) =>
+    Array.from({ length: 32 }, () => call('stranger', bytes, slow)),
+  );
+  expect(running).toBeLessThan(2 * MIB);
+  expect(await call('owner', MIB / 4)).toBe('NO_ERROR');
+  finish();
+  expect(new Set(await Promise.all(abandoned))).toEqual(new Set(['NO_ERROR', 'OVERLOADED']));
+  expect(await call('stranger', MIB / 4)).toBe('NO_ERROR');
 });
 
 function framed(message: Uint8Array, flag = 0): Buffer {

@@ -24,6 +24,8 @@ const WORKLOAD_SHARE = 0.75;
 const ROOM_WAIT_MS = 2_000;
 const ROOM_POLL_MS = 50;
 const RETRY_AFTER_MS = 1_000;
+/** The handlers of one source may hold this many times the room that they leave to others. */
+const SOURCE_SHARE = 3;
 
 /** The guard of one connection. */
 export interface CallGuard {
@@ -62,17 +64,19 @@ export class CallGuards {
   readonly #clients = new ConcurrencyLimiter(CLIENT_HANDLERS_MAX, undefined, CLIENT_TURN_MS);
   /** The requests of all running handlers. A handler can outlast its connection and account. */
   #runningBytes = 0;
+  readonly #runningBytesBySource = new Map<string, number>();
 
   constructor(memory: MemoryBudget) {
     this.#memory = memory;
   }
 
-  /** @param source identifies the caller in the queue of clients */
+  /** @param source identifies the caller, for its share of the queue and of the memory */
   guardOf(role: 'client' | 'initializer', source: string, account: Account): CallGuard {
     return {
       account,
       serve: (schema, request, signal, work) => {
-        const run = (): ReturnType<typeof work> => this.#run(account, schema, request, work);
+        const run = (): ReturnType<typeof work> =>
+          this.#run(source, account, schema, request, work);
         return role === 'client' ? this.#clients.run(source, signal, run) : run();
       },
       respond: async (encode, send) => {
@@ -101,7 +105,15 @@ export class CallGuards {
     return usedBytes + responseBytes * RESPONSE_COPIES <= limitBytes * WORKLOAD_SHARE;
   }
 
+  #countRunning(source: string, bytes: number): void {
+    const own = (this.#runningBytesBySource.get(source) ?? 0) + bytes;
+    if (own === 0) this.#runningBytesBySource.delete(source);
+    else this.#runningBytesBySource.set(source, own);
+    this.#runningBytes += bytes;
+  }
+
   async #run<Value>(
+    source: string,
     account: Account,
     schema: DescMessage,
     request: Uint8Array,
@@ -110,16 +122,17 @@ export class CallGuards {
     const decodedBytes = request.byteLength + checkElements(schema, request) * ELEMENT_BYTES;
     const bytes = CALL_BYTES + decodedBytes;
     // Twice the budget, so that calls on open connections alone do not reach it.
-    if (this.#runningBytes + bytes > 2 * this.#memory.limitBytes) {
+    const roomBytes = 2 * this.#memory.limitBytes - this.#runningBytes - bytes;
+    if ((this.#runningBytesBySource.get(source) ?? 0) + bytes > SOURCE_SHARE * roomBytes) {
       const fields = { retryAfterMs: RETRY_AFTER_MS };
       throw new PublicError('RESOURCE_EXHAUSTED', 'OVERLOADED', 'too many requests', fields);
     }
-    this.#runningBytes += bytes;
+    this.#countRunning(source, bytes);
     account.add(decodedBytes);
     try {
       return await work();
     } finally {
-      this.#runningBytes -= bytes;
+      this.#countRunning(source, -bytes);
       account.add(-decodedBytes);
     }
   }
