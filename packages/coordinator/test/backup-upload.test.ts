@@ -1,10 +1,10 @@
 /** Uploads of backups, which anybody can make. */
 import { createHash, generateKeyPairSync, sign } from 'node:crypto';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { clusterId, epoch, generation, incarnationId, slotName, unixMillis } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { BACKUP_CHUNK_BYTES, backupPrefix, NO_TRANSITION, readBackup } from '@witan/manifest';
-import type { BackupLog } from '@witan/replica';
+import { ReplicaError, type BackupLog } from '@witan/replica';
 import { backupLog } from '../src/recovery/backup-log.ts';
 import { backupService } from '../src/services/backup.ts';
 import type { ServiceContext } from '../src/services/context.ts';
@@ -59,7 +59,7 @@ describe('an uploaded backup', () => {
   function emptyReplica() {
     const restored: BackupLog[] = [];
     const replica = {
-      checkEmpty: () => undefined,
+      checkEmpty: vi.fn(),
       peerStatus: () => ({ self: { incarnation: self } }),
       recoveryProgress: () => ({ best: restored[0]?.claim.held }),
       restore: (backup: BackupLog) => restored.push(backup),
@@ -84,13 +84,40 @@ describe('an uploaded backup', () => {
       );
       return { code, chunks };
     };
-    return { restored, upload };
+    return { restored, upload, replica, handle };
   }
 
   it('keeps no reference to its messages, which can be padded to any size (I10)', async () => {
     const { restored, upload } = emptyReplica();
     await upload(selfSigned());
     expect(restored).toHaveLength(1);
+  });
+
+  it('is dropped if it stalls until the replica has a state of its own (I10)', async () => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const { upload, replica, handle } = emptyReplica();
+    const { promise: resumed, resolve: resume } = Promise.withResolvers<void>();
+    async function* stalling(): AsyncGenerator<{ chunk: Uint8Array }> {
+      const chunk = new Uint8Array(BACKUP_CHUNK_BYTES);
+      chunk.set(prefixOf(STATE_BYTES_MAX, stateSha256));
+      yield { chunk };
+      await resumed;
+      yield { chunk };
+    }
+    const stalled = handle(stalling());
+    await vi.advanceTimersByTimeAsync(5000);
+    expect(await upload(selfSigned())).toMatchObject({ code: 'BACKUP_BUSY' });
+    replica.checkEmpty.mockImplementation(() => {
+      throw new ReplicaError('REPLICA_NOT_EMPTY');
+    });
+    await vi.advanceTimersByTimeAsync(5000);
+    // Only one transfer holds memory, so another can begin only if this one has none.
+    replica.checkEmpty.mockImplementationOnce(() => undefined);
+    expect(await upload(Buffer.alloc(4))).not.toMatchObject({ code: 'BACKUP_BUSY' });
+    resume();
+    await expect(stalled).rejects.toMatchObject({ code: 'REPLICA_NOT_EMPTY' });
+    expect(vi.getTimerCount()).toBe(0);
   });
 
   it.for([

@@ -23,6 +23,8 @@ import { clusterOf, currentView, type ServiceContext } from './context.ts';
 
 /** A transfer that takes longer gives way to the next one. */
 const TRANSFER_MS_MAX = 120_000;
+/** Interval for checking that an upload can still be used. */
+const UPLOAD_CHECK_MS = 1_000;
 
 /** One transfer at a time, because each holds a copy of the state. */
 class Transfer {
@@ -44,7 +46,8 @@ class Transfer {
     throw new PublicError('ABORTED', 'BACKUP_TIMED_OUT', 'the transfer took too long');
   }
 
-  end(parts: readonly Uint8Array[]): void {
+  end(parts: Uint8Array[]): void {
+    parts.splice(0);
     if (this.#current?.parts === parts) this.#current = undefined;
   }
 }
@@ -83,27 +86,50 @@ export function backupService(context: ServiceContext): ServiceRegistration<Peer
 
     restoreBackup: async (requests) => {
       withPublicErrors(() => replica.checkEmpty());
-      const parts = transfer.begin();
-      try {
-        const upload = new BackupUpload(parts, context.crypto, isNeeded);
-        for await (const { chunk } of requests) {
-          transfer.check(parts);
-          withPublicErrors(() => upload.add(chunk));
-        }
-        transfer.check(parts);
-        withPublicErrors(() => {
-          const file = upload.file();
-          if (file === undefined) return;
-          const log = logOf(readBackup(file, context.crypto));
-          replica.restore(log);
-          accepted = log.claim.held.incarnation;
-        });
-        return {};
-      } finally {
-        transfer.end(parts);
-      }
+      await receiveBackup(context, transfer, requests, isNeeded, (file) => {
+        const log = logOf(readBackup(file, context.crypto));
+        replica.restore(log);
+        accepted = log.claim.held.incarnation;
+      });
+      return {};
     },
   });
+}
+
+/** @param restore takes the complete file, unless `isNeeded` has turned it down */
+async function receiveBackup(
+  { replica, crypto }: ServiceContext,
+  transfer: Transfer,
+  requests: AsyncIterable<{ readonly chunk: Uint8Array }>,
+  isNeeded: (header: BackupHeader) => boolean,
+  restore: (file: Uint8Array) => void,
+): Promise<void> {
+  const parts = transfer.begin();
+  const upload = new BackupUpload(parts, crypto, isNeeded);
+  const step = (run: () => void): void =>
+    withPublicErrors(() => {
+      replica.checkEmpty();
+      transfer.check(parts);
+      run();
+    });
+  // A stalled upload must give up its memory once the replica needs that for a state of its own.
+  const timer = setInterval(() => {
+    try {
+      replica.checkEmpty();
+    } catch {
+      transfer.end(parts);
+    }
+  }, UPLOAD_CHECK_MS);
+  try {
+    for await (const { chunk } of requests) step(() => upload.add(chunk));
+    step(() => {
+      const file = upload.file();
+      if (file !== undefined) restore(file);
+    });
+  } finally {
+    clearInterval(timer);
+    transfer.end(parts);
+  }
 }
 
 /** Appends the file to `parts`, in chunks. */
