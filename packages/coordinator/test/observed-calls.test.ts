@@ -83,6 +83,11 @@ describe('the table (I10)', () => {
       if (at < 9000) table.add(call({ ...own, kind: 'lookup' }));
     }
     expect(contents(table)).toHaveLength(24_576 + 8192 + 1000);
+    // Old denials must not hide the first one of another workload for good.
+    const late = call({ workload: 'new', kind: 'connection', timeMs: 2 });
+    table.add(late);
+    expect(contents(table).at(-1)).toEqual(late);
+    expect(contents(table)).toHaveLength(24_576 + 8192 + 1000);
   });
 });
 

@@ -41,7 +41,12 @@ export class CallTable {
   readonly #entries = new Set<Entry>();
   /** The entries that share a limit, by `callKey`. */
   readonly #groups = new Map<string, Map<string, Entry>>();
-  readonly #totals = { carried: 0, denied: 0, status: 0 };
+  /** Also in the order of their sequence numbers. */
+  readonly #classes = {
+    carried: new Set<Entry>(),
+    denied: new Set<Entry>(),
+    status: new Set<Entry>(),
+  };
   #sequence = 0;
 
   /** A denied call replaces an older one if there is no room. A carried one is never replaced. */
@@ -49,11 +54,13 @@ export class CallTable {
     const type = CALL_KINDS[call.kind];
     const group = this.#groups.get(groupOf(call)) ?? new Map<string, Entry>();
     let replaced = group.get(callKey(call));
-    const isFull = group.size >= WORKLOAD_MAX[type] || this.#totals[type] >= TOTAL_MAX[type];
-    if (replaced === undefined && isFull) {
+    const all = this.#classes[type];
+    const isGroupFull = group.size >= WORKLOAD_MAX[type];
+    if (replaced === undefined && (isGroupFull || all.size >= TOTAL_MAX[type])) {
       if (type === 'carried') return this.add({ ...call, kind: 'overflow', name: '', port: 0 });
-      replaced = [...group.values()].toSorted((one, two) => one.call.timeMs - two.call.timeMs)[0];
-      if (replaced === undefined) return;
+      [replaced] = isGroupFull
+        ? [...group.values()].toSorted((one, two) => one.call.timeMs - two.call.timeMs)
+        : all;
     }
     // Only news changes the table, so copying between replicas comes to an end.
     if (replaced !== undefined && replaced.call.timeMs >= call.timeMs) return;
@@ -62,7 +69,7 @@ export class CallTable {
     const entry = { call, sequence: this.#sequence };
     this.#entries.add(entry);
     this.#groups.set(groupOf(call), group.set(callKey(call), entry));
-    this.#totals[type] += 1;
+    all.add(entry);
   }
 
   page(after: Cursor | undefined): Page {
@@ -87,7 +94,7 @@ export class CallTable {
     group?.delete(callKey(call));
     if (group?.size === 0) this.#groups.delete(groupOf(call));
     this.#entries.delete(entry);
-    this.#totals[CALL_KINDS[call.kind]] -= 1;
+    this.#classes[CALL_KINDS[call.kind]].delete(entry);
   }
 }
 
