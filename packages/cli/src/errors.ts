@@ -14,6 +14,8 @@ const ERRORS = {
     'other owners must approve the change; they can run the same command, or witan approve --proposal ID',
   CLI_CALLS_INCOMPLETE:
     'some calls may not have been reported; wait until every workload has run on this version of Witan and all replicas are up, or give --allow-incomplete',
+  CLI_CALLS_NOT_APPROVED:
+    'the rules were not confirmed, or differ from those of the dry run, and nothing was sent; review them with --dry-run, and leave out a call with --except',
   CLI_CALL_NOT_ALLOWED:
     'the Service does not allow calls from this application; add the application to its annotation witan.dev/callers, and set that first',
   CLI_MANIFEST_NOT_RETAINED:

@@ -69,6 +69,7 @@ export function exitCodeOf(error: unknown): number {
       'CLI_RECREATE_REQUIRED',
       'CLI_MANIFEST_NOT_RETAINED',
       'CLI_REMOVAL_DECLINED',
+      'CLI_CALLS_NOT_APPROVED',
       'CLI_NO_PODS',
       'CLI_OUTPUT_OUTDATED',
       'CLI_SLOTS_PENDING',

@@ -20,6 +20,7 @@ const PLAN: Plan = {
     orders: { ports: { 80: 'store:7000', 81: 'store:7001' } },
   },
 };
+const EXCEPT = ['--except', 'front=store:7004'];
 const PRIVATE_NAME = 'customer-4711.example.com';
 
 interface CallList {
@@ -104,12 +105,16 @@ export const CALLS: Readonly<Record<string, Scenario>> = {
       await reported(stage, 'carried', 'job orders.shop:81');
       await restartReplicas(stage);
 
-      await renewing(stage, () => stage.witan(...tighten));
+      const stale = stage.witan(...tighten, '--expect', '0'.repeat(32));
+      await assert.rejects(stale, /differ from those of the dry run/);
+      await reaches(front, `${store.ipv4}:7004`, store);
+      await reported(stage, 'carried', 'front store:7004');
+      await renewing(stage, () => stage.witan(...tighten, ...EXCEPT));
       for (const target of used) await reaches(front, target, store);
       await reaches(await stage.pod('job'), 'orders:81', store);
       for (const target of ['orders:81', `${store.ipv4}:7004`]) await isRefused(front, target);
       await reported(stage, 'denied', 'front orders.shop:81');
-      await renewing(stage, () => stage.witan(...tighten, '--add-denied'));
+      await renewing(stage, () => stage.witan(...tighten, '--add-denied', ...EXCEPT));
       await reaches(front, 'orders:81', store);
       await renewing(stage, () => stage.witan('calls', 'open', '--application', 'shop'));
       await reaches(front, `${store.ipv4}:7004`, store);

@@ -6,7 +6,7 @@ import type { TightenOptions } from './update.ts';
 
 const TIGHTEN_HELP = `
   Run it after the application has done everything that it needs to, including a failover. Updates
-  keep the result. Run it again to add calls; it never removes one that it added before.`;
+  keep the result. Run it again to add calls; only --except removes one that it added before.`;
 
 export function addCalls(program: Command, run: RunCommand): void {
   const group = program
@@ -29,6 +29,9 @@ export function addCalls(program: Command, run: RunCommand): void {
     .command('tighten')
     .description('allow only the calls that an application has made, as a new approved change')
     .option('--add-denied', 'also allow its denied calls to its own Services')
+    .option('--except <call>', 'leave out a call, as in web=db.shop:5432 (repeatable)', list)
+    .option('--expect <digest>', 'fail unless the rules are those of an earlier --dry-run')
+    .option('--yes', 'do not ask before signing')
     .option('--allow-incomplete', 'proceed although some calls may not have been reported')
     .addHelpText('after', TIGHTEN_HELP);
   add(withChange(tighten), 'tighten');

@@ -1,7 +1,7 @@
 /** Explains denied calls. Advice comes from the manifest, because a pod's report is untrusted. */
 import { BlockList, isIP } from 'node:net';
-import { addressRangeOf, endpointText, isEgressName, isReservedMeshPort } from '@witan/manifest';
-import { egressCovers, meshViewOf, workloadsBehind } from '@witan/manifest';
+import { addressRangeOf, endpointText, isDnsName, isReservedMeshPort } from '@witan/manifest';
+import { egressCovers, egressSynonyms, meshViewOf, workloadsBehind } from '@witan/manifest';
 import type { Mesh, MeshEndpoint, MeshService, MeshView, ObservedCall } from '@witan/manifest';
 
 /** A call that the mesh denied, and still would. Its texts are safe to print. */
@@ -20,6 +20,7 @@ export interface DeniedCall {
 }
 
 const DNS_PORT = 53;
+const API_SERVER = 'kubernetes.default.svc';
 /** A program keeps such an address after its name has stopped resolving. */
 const VIRTUAL_ADDRESS = /^(?:198\.1[89]\.\d+\.\d+|fd77:6974:616e:[0-9a-f:]+)$/;
 
@@ -64,23 +65,30 @@ function ingressFix(view: MeshView, port: number): string | undefined {
 function lookupFix(mesh: Mesh, view: MeshView, name: string): string | undefined {
   const resolves =
     view.destinations.some(({ names }) => names.includes(name)) ||
-    view.egress.some((entry) => covers(entry, name));
+    [...view.egress.map((entry) => entry.name), ...view.udpNames].some((one) =>
+      covers(one, name, view),
+    );
   if (resolves) return undefined;
-  const namespace = mesh.workloads.get(view.workload)?.namespace ?? '';
+  if (egressSynonyms(API_SERVER, view).includes(name)) {
+    return annotate('egress', `${API_SERVER}:443`, view);
+  }
   const labels = name.replace(/\.svc(\..*)?$/, '').split('.');
   // With or without a namespace, and a member's name before it.
-  const service = [labels.slice(-2).join('.'), `${labels.at(-1) ?? ''}.${namespace}`]
+  const service = [labels.slice(-2).join('.'), `${labels.at(-1) ?? ''}.${view.namespace}`]
     .slice(0, labels.length > 2 ? 1 : 2)
     .map((one) => mesh.services.get(one))
     .find((one) => one !== undefined);
   if (service === undefined) {
-    if (!isEgressName(name)) return 'correct the name in the program; it is not a host name';
+    if (!isHostName(name)) return 'correct the name in the program; it is not a host name';
     return `if the name is outside the mesh, ${annotate('egress', `${name}:PORT`, view)}`;
   }
   if (view.destinations.some((one) => one.service === service.name)) {
     return `correct the name in the program; the Service ${service.name} has no such member`;
   }
   const [only, other] = service.ports;
+  if (only === undefined && service.members.length === 0) {
+    return `${annotate('udp-out', `${service.name}.svc:PORT`, view)}, in its pod template`;
+  }
   return serviceFix(mesh, view, service, other === undefined && only ? only.port : 'PORT');
 }
 
@@ -93,8 +101,11 @@ function connectionFix(
   if (isReservedMeshPort(port) || port === DNS_PORT)
     return 'use another port; the mesh reserves it';
   if (VIRTUAL_ADDRESS.test(name)) return 'restore the rule for the name that had this address';
-  const destination = view.destinations.find(({ service }) => service === name);
-  const service = mesh.services.get(name);
+  // A Service that resolves only for UDP is reported under the name that the program used.
+  const service = [name, ...egressSynonyms(name, view)]
+    .map((one) => mesh.services.get(one))
+    .find((one) => one !== undefined);
+  const destination = view.destinations.find((one) => one.service === service?.name);
   const pods = [
     ...view.applicationPeers,
     ...view.callsPods.filter((one) => one.port === port).map((one) => one.name),
@@ -107,12 +118,15 @@ function connectionFix(
     const ports = service.ports.map((one) => one.port);
     if (ports.includes(port) || destination?.isHeadless)
       return serviceFix(mesh, view, service, port);
-    return `use a port that the Service has: ${ports.join(', ')}`;
+    return `use a TCP port that the Service has: ${ports.join(', ') || 'none'}`;
   }
-  if (view.egress.some((entry) => entry.port === port && covers(entry, name))) return undefined;
+  const atPort = view.egress.filter((entry) => entry.port === port);
+  if (atPort.some((entry) => covers(entry.name, name, view))) return undefined;
   const egress = annotate('egress', target, view);
-  if (!isIP(name)) return isEgressName(name) ? egress : 'correct the name in the program';
+  if (!isIP(name)) return isHostName(name) ? egress : 'correct the name in the program';
   if (view.callsPods.some((one) => one.port === port)) return undefined;
+  // One port cannot lead both to pods and to addresses.
+  if (atPort.some((entry) => addressRangeOf(entry.name))) return egress;
   const callsPods = annotate('calls-pods', `WORKLOAD:${port}`, view);
   return `for a pod in the mesh, ${callsPods}; for another server, ${egress}`;
 }
@@ -133,10 +147,17 @@ function serviceFix(
   return `${fix}, or run witan calls tighten${option} --add-denied`;
 }
 
-/** Whether an egress entry includes a name or an address. */
-function covers(entry: MeshEndpoint, name: string): boolean {
-  const range = addressRangeOf(entry.name);
-  if (range === undefined) return egressCovers(entry.name, name);
+/** A pod must not be able to suggest a wildcard or a range. */
+function isHostName(name: string): boolean {
+  return isDnsName(name) && !name.startsWith('*');
+}
+
+/** Whether the name in an egress entry includes a name or an address. */
+function covers(entry: string, name: string, view: MeshView): boolean {
+  const range = addressRangeOf(entry);
+  if (range === undefined) {
+    return egressCovers(entry, name) || egressSynonyms(entry, view).includes(name);
+  }
   const family = isIP(name) === 6 ? 'ipv6' : 'ipv4';
   if (isIP(name) === 0 || isIP(name) !== isIP(range.address)) return false;
   const addresses = new BlockList();

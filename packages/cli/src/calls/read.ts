@@ -1,6 +1,6 @@
 /** Reads the calls that pods have reported. */
 import type { Client, ObservedCalls, SettledDeployment } from '@witan/client';
-import { CALL_KINDS } from '@witan/manifest';
+import { CALL_KINDS, type ObservedCall } from '@witan/manifest';
 import { approveWith, ownersOf } from '../checks/owner-keys.ts';
 import { missingOption } from '../errors.ts';
 import type { Signer } from '../owner-keys/signer.ts';
@@ -34,8 +34,11 @@ export async function readCalls(
     clusterId,
     sign: async (content) => (await approveWith(keys, content))[0] ?? Promise.reject(missing),
   });
-  const recent = observed.calls.filter(
-    ({ kind, timeMs }) => CALL_KINDS[kind] === 'denied' && timeMs > Date.now() - RECENT_MS,
-  );
+  const recent = observed.calls.filter(isRecentDenial);
   return { ...observed, denied: manifest.mesh ? deniedCalls(manifest.mesh, recent) : [] };
+}
+
+/** Whether a report is of a denial within the last hour. */
+export function isRecentDenial({ kind, timeMs }: ObservedCall): boolean {
+  return CALL_KINDS[kind] === 'denied' && timeMs > Date.now() - RECENT_MS;
 }

@@ -1,14 +1,15 @@
 /** Tightens and opens the rules of an application. These functions print no result. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, type SettledDeployment } from '@witan/client';
-import type { MeshWorkload } from '@witan/manifest';
+import type { MeshWorkload, ObservedCall, ValidatedManifest } from '@witan/manifest';
 import { applicationsOf } from '../applications/parts.ts';
 import { submit, type UpdateOptions, type Updated } from '../approvals/submit.ts';
 import type { CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
+import { changedCalls, describeCalls } from '../protections/mesh.ts';
 import { unknownName } from '../unknown-name.ts';
-import { readCalls, type Calls } from './read.ts';
-import { meshedIn, opened, tightened } from './rules.ts';
+import { isRecentDenial, readCalls, type Calls } from './read.ts';
+import { digestOfRules, meshedIn, opened, tightened } from './rules.ts';
 
 /** Options of `witan calls`. */
 export interface TightenOptions extends UpdateOptions {
@@ -16,6 +17,10 @@ export interface TightenOptions extends UpdateOptions {
   readonly application?: string;
   /** Also allows the denied calls to the application's own Services. */
   readonly addDenied?: boolean;
+  /** Calls to leave out, each as `WORKLOAD=TARGET:PORT`. */
+  readonly except?: readonly string[];
+  /** The digest of the rules that a dry run printed. */
+  readonly expect?: string;
   /** Proceeds although some calls may be unknown. */
   readonly allowIncomplete?: boolean;
 }
@@ -23,7 +28,7 @@ export interface TightenOptions extends UpdateOptions {
 /** Pods report a new call within two seconds, and then have to be attested. */
 const REPORT_DELAY_MS = 3000;
 
-/** @throws CliError CLI_CALLS_INCOMPLETE, CLI_APPLICATION_UNKNOWN, CLI_USAGE; ClientError */
+/** @throws CliError CLI_CALLS_*, CLI_APPLICATION_UNKNOWN, CLI_USAGE; ClientError */
 export function tightenCalls(context: CommandContext, options: TightenOptions): Promise<Updated> {
   const { application } = options;
   const reportedAtMs = performance.now() + REPORT_DELAY_MS;
@@ -40,15 +45,47 @@ export function tightenCalls(context: CommandContext, options: TightenOptions): 
     const observed = await readCalls(client, signers, deployment);
     const gaps = gapsIn(observed, workloads);
     if (options.allowIncomplete !== true) requireComplete(gaps);
-    const kinds = ['service', 'pod', ...(options.addDenied === true ? ['connection'] : [])];
-    const calls = observed.calls.filter(({ kind }) => kinds.includes(kind));
+    const calls = observed.calls.filter((call) => becomesRule(call, options));
+    const manifest = tightened(deployment.manifest, application, calls, options.except);
+    const reminder = await confirmRules(context, options, deployment.manifest, manifest);
     const since = new Date(observed.sinceMs).toISOString();
     const advice = [
       `The rules allow the calls of running pods, and of pods that ended after ${since}.`,
       ...gaps.map((gap) => `Warning: ${gap}, so a call may be missing.`),
+      ...reminder,
     ];
-    return { manifest: tightened(deployment.manifest, application, calls), application, advice };
+    return { manifest, application, advice };
   });
+}
+
+/** Denials count only while `witan calls list` shows them. */
+export function becomesRule(call: ObservedCall, { addDenied }: TightenOptions): boolean {
+  if (call.kind === 'connection') return addDenied === true && isRecentDenial(call);
+  return call.kind === 'service' || call.kind === 'pod';
+}
+
+/**
+ * Pods write these rules, and can add one at any time, so owners confirm exactly what they sign.
+ *
+ * @returns advice for a dry run
+ * @throws CliError CLI_CALLS_NOT_APPROVED
+ */
+export async function confirmRules(
+  { ask }: Pick<CommandContext, 'ask'>,
+  { application, dryRun, expect, yes }: TightenOptions,
+  active: ValidatedManifest,
+  next: ValidatedManifest,
+): Promise<readonly string[]> {
+  const found = digestOfRules(next, application);
+  if (expect !== undefined && expect !== found) {
+    throw new CliError('CLI_CALLS_NOT_APPROVED', { fields: { expected: expect, found } });
+  }
+  if (dryRun === true) return [`To sign exactly these rules, add --expect ${found}`];
+  if (expect !== undefined || yes === true || ask === undefined || next === active) return [];
+  const calls = changedCalls(active.mesh, next.mesh).filter(({ change }) => change !== 'none');
+  const answer = await ask(`${describeCalls(calls)}Sign these rules? [y/N] `);
+  if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('CLI_CALLS_NOT_APPROVED');
+  return [];
 }
 
 /** @throws CliError CLI_APPLICATION_UNKNOWN, CLI_USAGE; ClientError */

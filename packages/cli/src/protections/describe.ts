@@ -146,9 +146,13 @@ function byCaller(calls: readonly MeshCall[]): readonly MeshCall[] {
       if (first === undefined || others.length === 0) return first ?? [];
       const same = [first, ...others];
       const name = same.map((one) => one.name).join(', ');
-      return { ...first, name, to: same.map(({ to }) => to.join(' or ')) };
+      return { from: first.from, change: first.change, name, to: same.map(serversOf) };
     },
   );
+}
+
+function serversOf({ to, ordinal }: MeshCall): string {
+  return to.join(' or ') + (ordinal === undefined ? '' : ` (only ordinal ${ordinal})`);
 }
 
 function textOf(lines: readonly string[]): string {
