@@ -14,7 +14,7 @@ import type { Said } from './support/desk.ts';
 import { deployment, IMAGE } from './support/generate-scene.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
-interface Document extends Fields {
+interface Document extends Record<string, unknown> {
   workloads: Record<string, Record<string, unknown>>;
   mesh: { workloads: Record<string, Record<string, unknown>> };
 }
@@ -174,6 +174,32 @@ describe('setting an application', () => {
     expect(allowed).toMatchObject({ code: 0, stderr: saying('DOWNGRADE: posts: minimumTcb') });
   });
 
+  it('lists the protections of all that a change concerns (I13)', async () => {
+    await deploy('shop', pod('orders'));
+    await deploy('blog', pod('posts'), '--no-policy');
+    const unprotected = /MISSING .*posts.*no guest policy/;
+    expect((await set('blog')).stderr).toMatch(unprotected);
+    expect((await set('shop')).stderr).not.toContain('posts');
+    const settings = await edit((document) => (document['tokenIssuer'] = 'https://id.example'));
+    expect(settings.stderr).toMatch(unprotected);
+  });
+
+  it('keeps the initdata with the context, for the commands that get no file', async () => {
+    await deploy('shop', pod('orders'));
+    await deploy('shop-2', pod('orders', 2));
+    await sign('application', 'retire', 'shop');
+    const { stderr } = await sign('rollback', 'shop');
+    expect(stderr).toMatch(/orders - .*"v2".*orders \+ .*"v1"/s);
+    expect(stderr).not.toMatch(/orders.*initdata not found/);
+  });
+
+  it('says that the cluster domain stays', async () => {
+    await deploy('shop', pod('orders'), ...MESH);
+    await edit((document) => Object.assign(document.mesh, { clusterDomain: 'corp.example' }));
+    expect((await deploy('blog', pod('posts'), ...MESH)).stderr).toContain('mesh.clusterDomain');
+    expect(active().mesh?.clusterDomain).toBe('corp.example');
+  });
+
   it('is verified by its file, but a new cluster only with its owners (I12)', async () => {
     const verify = (out: string, ...more: string[]): Promise<Said> =>
       read('verify', '--manifest', path(out, 'manifest.json'), ...more);
@@ -218,6 +244,21 @@ describe('clashing names', () => {
     const { code, stderr } = await deploy('blog', shared, '--share-secret', 'token');
     expect([code, stderr]).toEqual([0, saying('both receive the imported secret token')]);
     expect(await deploy('blog-2', shared.replace('v1', 'v2'))).toMatchObject(OK);
+    const verified = await read('verify', '--manifest', path('shop', 'manifest.json'));
+    expect(verified.stdout).toContain('x (application blog) both receive the imported secret');
+  });
+
+  it('include a secret that the key broker would release', async () => {
+    const name = 'shop/registry/login';
+    await deploy('shop', pod('orders'));
+    await edit(({ workloads }) =>
+      Object.assign(workloads['orders'] ?? {}, { importedSecrets: [name] }),
+    );
+    await generate('blog', pod('posts'));
+    const file = JSON.parse(await test.desk.read('blog', 'manifest.json')) as Document;
+    Object.assign(file.workloads['posts'] ?? {}, { brokerSecrets: [name] });
+    await test.desk.write('blog.json', { ...file, keyBroker: { dnsName: 'witan.witan.svc' } });
+    expect(await test.set('blog.json')).toMatchObject(failing(2, `imported secret ${name}`));
   });
 
   it('include those of a removed application, whose secrets outlive it', async () => {
@@ -231,7 +272,9 @@ describe('clashing names', () => {
       OK,
     ]);
     expect(await deploy('blog', shop)).toMatchObject(failing(2, 'orders of generation 3'));
-    expect(await deploy('blog', shop, '--adopt')).toMatchObject(OK);
+    const inherits = 'orders takes over the secrets and volumes that it had in application shop';
+    const adopted = await deploy('blog', shop, '--adopt');
+    expect(adopted).toMatchObject({ code: 0, stderr: saying(inherits) });
   });
 
   it('do not keep an application from adopting workloads that have none', async () => {

@@ -88,9 +88,13 @@ export function refuseTakenClaims(
   }
 }
 
-/** For signers: the overlaps with other applications that `refuseTakenClaims` has allowed. */
+/**
+ * The overlaps with other applications that `refuseTakenClaims` has allowed.
+ *
+ * @param active whose overlaps are known already; undefined lists all
+ */
 export function adviceOnOverlaps(
-  active: ValidatedManifest,
+  active: ValidatedManifest | undefined,
   merged: ValidatedManifest,
   application: string | undefined,
 ): readonly string[] {
@@ -106,14 +110,14 @@ export function adviceOnOverlaps(
 }
 
 function newOverlaps(
-  active: ValidatedManifest,
+  active: ValidatedManifest | undefined,
   merged: ValidatedManifest,
   application: string | undefined,
 ): readonly (readonly [own: Claim, other: Claim])[] {
   const isOwn = (one: Workload | undefined): boolean =>
     one !== undefined && one.application === application;
   const keyOf = ({ kind, name }: Claim): string => `${kind} ${name}`;
-  const formers = [...active.workloads.values()].filter(
+  const formers = [...(active?.workloads.values() ?? [])].filter(
     (one) => isOwn(one) || isOwn(merged.workloads.get(one.name)),
   );
   const known = new Set(formers.flatMap(claimsOf).map(keyOf));
@@ -131,7 +135,7 @@ function newOverlaps(
 }
 
 function claimsOf(workload: Workload): readonly Claim[] {
-  const { dnsNames, ordinals, ipAddresses, secrets, importedSecrets } = workload;
+  const { dnsNames, ordinals, ipAddresses, secrets, importedSecrets, brokerSecrets } = workload;
   const claims = (kind: Claim['kind'], names: readonly string[]): readonly Claim[] =>
     names.map((name) => ({ kind, name, workload }));
   const shared = secrets.filter(({ kind }) => kind === 'shared').map(({ name }) => name);
@@ -142,7 +146,7 @@ function claimsOf(workload: Workload): readonly Claim[] {
       ipAddresses.map((one) => ipAddressKey(one) ?? one),
     ),
     ...claims('shared secret', shared),
-    ...claims('imported secret', importedSecrets),
+    ...claims('imported secret', [...importedSecrets, ...brokerSecrets]),
   ];
 }
 

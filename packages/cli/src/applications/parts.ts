@@ -171,7 +171,10 @@ export function ownerText(application: string | undefined): string {
 /** The cluster settings in which an application file differs from the active manifest. */
 export function otherSettings(active: ValidatedManifest, file: ValidatedManifest): string[] {
   const [before, given] = [contentsOf(active).settings, contentsOf(file).settings];
-  return Object.keys(given).filter((key) => !isDeepStrictEqual(given[key], before[key]));
+  const names = Object.keys(given).filter((key) => !isDeepStrictEqual(given[key], before[key]));
+  const isOtherDomain =
+    active.mesh && file.mesh && active.mesh.clusterDomain !== file.mesh.clusterDomain;
+  return isOtherDomain ? [...names, 'mesh.clusterDomain'] : names;
 }
 
 /** For reports: a manifest without the workloads of other applications. Undefined keeps all. */

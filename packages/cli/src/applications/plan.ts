@@ -39,6 +39,14 @@ export interface FileOptions {
   readonly application?: string | undefined;
 }
 
+/** A new workload with the name of one that another application has removed. */
+interface Heir {
+  readonly name: string;
+  readonly former: string | undefined;
+  /** The last one in which the former workload had secrets, keys or volumes. */
+  readonly generation: number;
+}
+
 const STALE =
   'the application has changed since this file was generated; save the active manifest with ' +
   'witan manifest, and generate again with --keep';
@@ -91,18 +99,39 @@ export async function checkedPlan(
 ): Promise<Plan> {
   const active = target.deployment.manifest;
   refuseForbiddenCalls(active, manifest);
-  if (allowed.adopt !== true) await refuseInheriting(target, manifest);
+  const heirs = await heirsIn(target, manifest);
+  const [heir] = heirs;
+  if (heir !== undefined && allowed.adopt !== true)
+    throw clash(`workload ${heir.name} of generation ${heir.generation}`, heir.former, ADOPT);
   if (allowed.allowDowngrade !== true) {
     refuseDowngrades(loosenedBy(active, manifest));
     refuseDowngrades(await retiredImages(target, manifest, allowed.guestImages ?? []));
   }
-  return { ...proposedPlan(target.deployment, manifest), application };
+  return { manifest, application, advice: adviceOnChange(active, manifest, heirs) };
 }
 
 /** What the other signers of a proposal are told about it. */
-export function proposedPlan(deployment: Deployment, manifest: ValidatedManifest): Plan {
+export async function proposedPlan(
+  { deployment, ...target }: Target,
+  manifest: ValidatedManifest,
+): Promise<Plan> {
   if (deployment.kind === 'founded') return { manifest, application: undefined, advice: [] };
   const active = deployment.manifest;
+  const hasApplications = [active, manifest].some((one) => applicationsOf(one).length > 0);
+  const heirs = hasApplications ? await heirsIn({ ...target, deployment }, manifest) : [];
+  return { manifest, application: undefined, advice: adviceOnChange(active, manifest, heirs) };
+}
+
+function adviceOnChange(
+  active: ValidatedManifest,
+  manifest: ValidatedManifest,
+  heirs: readonly Heir[],
+): readonly string[] {
+  const inherited = heirs.map(
+    ({ name, former, generation }) =>
+      `Workload ${name} takes over the secrets and volumes that it had in ${ownerText(former)}, ` +
+      `until generation ${generation}.`,
+  );
   const moved = [...manifest.workloads.values()].flatMap(({ name, application }) => {
     const before = active.workloads.get(name);
     if (before === undefined || before.application === application) return [];
@@ -112,8 +141,7 @@ export function proposedPlan(deployment: Deployment, manifest: ValidatedManifest
   const overlaps = changedApplications(active, manifest).flatMap((name) =>
     adviceOnOverlaps(active, manifest, name),
   );
-  const advice = [...moved, ...overlaps, ...adviceOnCalls(active, manifest)];
-  return { manifest, application: undefined, advice };
+  return [...moved, ...inherited, ...overlaps, ...adviceOnCalls(active, manifest)];
 }
 
 async function planWhole(
@@ -125,7 +153,7 @@ async function planWhole(
   if (target.options.previous === undefined) await refuseReverting(target, manifest);
   const names = applicationsOf(active).join(', ');
   const kept = `The file names no application, so these stay: ${names}.`;
-  const plan = proposedPlan(target.deployment, manifest);
+  const plan = await proposedPlan(target, manifest);
   return { ...plan, advice: [...(manifest === next ? [] : [kept]), ...plan.advice], file: next };
 }
 
@@ -155,28 +183,30 @@ async function refuseReverting(
 }
 
 /** Secrets and volumes outlive a workload, and go to the next one that has its name. */
-async function refuseInheriting(
+async function heirsIn(
   { context, options, client, deployment }: Target<SettledDeployment>,
   next: ValidatedManifest,
-): Promise<void> {
+): Promise<readonly Heir[]> {
   const active = contentsOf(deployment.manifest).workloads;
   const open = new Map(
     [...contentsOf(next).workloads].filter(
       ([name, now]) => hasKeys(now) && !hasKeys(active.get(name)),
     ),
   );
-  if (open.size === 0) return;
+  if (open.size === 0) return [];
   const history = await openHistory(context, options, client);
+  const heirs: Heir[] = [];
   for await (const { generation, manifest } of bytesBefore(history, deployment.mark.generation)) {
     for (const [name, { application }] of open) {
       const former = contentsOf(manifest).workloads.get(name);
       if (!hasKeys(former)) continue;
       open.delete(name);
-      if (former?.application === application) continue;
-      throw clash(`workload ${name} of generation ${generation}`, former?.application, ADOPT);
+      if (former?.application !== application)
+        heirs.push({ name, former: former?.application, generation });
     }
-    if (open.size === 0) return;
+    if (open.size === 0) break;
   }
+  return heirs;
 }
 
 function hasKeys(workload: WorkloadJson | undefined): boolean {

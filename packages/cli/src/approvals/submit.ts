@@ -25,9 +25,10 @@ import { dealtSince, keepShares } from '../dealt-shares.ts';
 import { CliError } from '../errors.ts';
 import { requireKept } from '../kept.ts';
 import { openSigners, type Signer } from '../owner-keys/signer.ts';
-import { readDocuments } from '../protections/documents.ts';
+import { readDocuments, type Documents } from '../protections/documents.ts';
 import { showReview, type Review } from '../protections/review.ts';
 import { sharesDirectory } from '../share-files.ts';
+import { keepDocuments } from '../workspace/initdata.ts';
 import { storedKeys, withStoredInitdata } from '../workspace/stored.ts';
 import { manifestChange } from './change.ts';
 import { describeDiff, refuseLockout, withoutRepeats } from './changes.ts';
@@ -153,7 +154,8 @@ async function carryOut(attempt: Attempt, plan: Plan): Promise<Updated> {
   refuseLockout(manifest, options.allowNoUpdates);
   if (deployment.kind === 'settled') noteClocks(context, deployment.mark.timeMs);
   const keys = ownersOf(attempt.signers, active ?? manifest, { othersFollow: true });
-  const review = await reviewOfPlan(attempt, plan);
+  const documents = await readDocuments(options);
+  const review = await reviewOfPlan(attempt, plan, documents);
   if (deployment.kind === 'settled' && deployment.manifest.digest === manifest.digest) {
     showReview(context, review);
     const isFirst = deployment.mark.generation === 1;
@@ -172,15 +174,19 @@ async function carryOut(attempt: Attempt, plan: Plan): Promise<Updated> {
     return { ...dryRunOf(deployment, changes), manifest, review };
   }
   await confirmRemoval(attempt, plan);
-  return { ...(await signAndSend(attempt, manifest, keys)), manifest, review };
+  const outcome = await signAndSend(attempt, manifest, keys);
+  if (plan.application !== undefined) await keepDocuments(context, options, manifest, documents);
+  return { ...outcome, manifest, review };
 }
 
 /** The list of protections for a planned manifest, checked against the cluster's history. */
 export async function reviewOfPlan(
   { options, client, deployment }: Target & { readonly options: UpdateOptions },
   { manifest, application, advice, file }: Plan,
+  known?: Documents,
 ): Promise<Review> {
-  const listed = reviewOfChange(deployment, manifest, await readDocuments(options));
+  const documents = known ?? (await readDocuments(options));
+  const listed = reviewOfChange(deployment, manifest, documents, application);
   const proposed = { client, deployment, manifest, ...(file && { file }) };
   // The base of an application file has been checked by its plan.
   const review = await checkAgainstHistory(listed, proposed, application ? {} : options);

@@ -229,7 +229,7 @@ async function signAndSend(
   given.printer.note(change.note);
   const next = change.action.kind === 'manifest' ? change.action.manifest : undefined;
   const target = { context: given, options, client, deployment };
-  const planned = next && (plan ?? proposedPlan(deployment, next));
+  const planned = next && (plan ?? (await proposedPlan(target, next)));
   const review = planned && (await reviewOfPlan(target, planned));
   const context = review === undefined ? given : showReview(given, review);
   const summary = `${change.summary}${review === undefined ? '' : describeReview(review)}`;

@@ -9,6 +9,7 @@ import type {
   VerifyReport,
 } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
+import { adviceOnOverlaps } from '../applications/clashes.ts';
 import { onlyApplication } from '../applications/parts.ts';
 import { parseStored, type CommandContext } from '../context.ts';
 import { describeKeeper, newestKeeper } from '../floor-text.ts';
@@ -60,7 +61,9 @@ export async function verify(context: CommandContext, options: VerifyOptions): P
       ? NO_MANIFEST
       : inCluster(reviewOf(inForce, documents), checked, inForce, documents);
   const items = inOrder([attestedReplicas(checked, statuses), ...listed.items]);
-  const review = { ...listed, items };
+  const shared =
+    application && found.inForce && adviceOnOverlaps(undefined, found.inForce, application.name);
+  const review = { ...listed, items, advice: [...listed.advice, ...(shared ?? [])] };
   const report = options.strict === true ? strictly(checked, review) : checked;
   // The floor keeper status is informational; it is not one of the checks.
   const keeper = newestKeeper(statuses)?.floorKeeper;

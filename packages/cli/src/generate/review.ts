@@ -17,6 +17,7 @@ import {
 import { recordsFor } from '../protections/launches.ts';
 import { reviewOf, type Review } from '../protections/review.ts';
 import type { ReferenceValuesFile } from '../reference-values-file.ts';
+import type { FormerOptions } from './former-manifest.ts';
 
 /** What `generate` has made, and the files that it was given. */
 export interface Generated {
@@ -37,7 +38,7 @@ export interface Reviewed {
 /** Compares with the manifest of `--keep`; a dry run without it, with the one it would replace. */
 export async function reviewGenerated(
   { manifest, workloads, path, valuesPath, values }: Generated,
-  { keep, dryRun }: { readonly keep?: string; readonly dryRun?: boolean },
+  { keep, dryRun, application }: FormerOptions & { readonly dryRun?: boolean },
   keptText?: string,
 ): Promise<Reviewed> {
   const former = keep ?? (dryRun === true && (await exists(path)) ? path : undefined);
@@ -50,7 +51,7 @@ export async function reviewGenerated(
   ]);
   if (former === undefined) return { review: reviewOf(manifest, documents), documents };
   const before = keptText === undefined ? await readManifest(former) : parseStored(utf8(keptText));
-  return { review: reviewOfChanged(before, manifest, documents), documents };
+  return { review: reviewOfChanged(before, manifest, documents, application), documents };
 }
 
 /** Copies launch records and the initdata of Coordinators and former pods beside the manifest. */

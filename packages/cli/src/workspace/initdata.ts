@@ -4,11 +4,15 @@
  */
 import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { describeError } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
+import type { ClusterOptions, CommandContext } from '../context.ts';
 import { initdataOf, type KubeObject } from '../deploy/objects.ts';
 import type { Steps } from '../deploy/steps.ts';
 import { exists, writeUnsynced } from '../files.ts';
-import { configurationOf, readDocuments } from '../protections/documents.ts';
+import { configurationOf, readDocuments, type Documents } from '../protections/documents.ts';
+import { recordsFor } from '../protections/launches.ts';
+import { selectedContext, storedDirectory } from './stored.ts';
 
 /** Documents of earlier generations that stay, for the review of a rollback. */
 const UNLISTED_MAX = 100;
@@ -26,6 +30,30 @@ export async function storeInitdata(
   }
 }
 
+/** Stores a manifest's documents with the selected context. A failure is only reported. */
+export async function keepDocuments(
+  context: CommandContext,
+  options: ClusterOptions,
+  manifest: ValidatedManifest,
+  documents: Documents,
+): Promise<void> {
+  const records = new Set(recordsFor(manifest, documents));
+  const listed = digestsIn(manifest);
+  for (const [digest, document] of documents) if (records.has(document)) listed.add(digest);
+  try {
+    const named = await selectedContext(context, options);
+    if (named === undefined) return;
+    const directory = join(storedDirectory(context, options, named.name), 'initdata');
+    await prune(directory, listed);
+    for (const [digest, { bytes: content }] of documents) {
+      const path = join(directory, digest);
+      if (listed.has(digest) && !(await exists(path))) await writeUnsynced({ path, content });
+    }
+  } catch (error) {
+    context.printer.note(`Warning: the initdata was not stored: ${describeError(error)}\n`);
+  }
+}
+
 /**
  * Fetches the documents that are missing, such as those of another owner's updates. One that no
  * object has stays unknown, which the list of protections reports.
@@ -35,11 +63,10 @@ export async function storeInitdata(
 export async function syncInitdata(
   steps: Steps,
   directory: string,
-  { coordinators, workloads }: ValidatedManifest,
+  manifest: ValidatedManifest,
   namespaces: readonly string[],
 ): Promise<void> {
-  const ofPods = [...workloads.values()].flatMap(({ referenceValues }) => referenceValues);
-  const listed = new Set([...coordinators, ...ofPods].map(configurationOf));
+  const listed = digestsIn(manifest);
   await prune(join(directory, 'initdata'), listed);
   const known = await readDocuments({ manifest: join(directory, 'manifest.json') });
   if ([...listed].every((digest) => known.has(digest))) return;
@@ -49,6 +76,11 @@ export async function syncInitdata(
   };
   const objects = await steps.get(undefined, [KINDS]).catch(inEach);
   await storeInitdata(directory, objects, (digest) => listed.has(digest));
+}
+
+function digestsIn({ coordinators, workloads }: ValidatedManifest): Set<string> {
+  const ofPods = [...workloads.values()].flatMap(({ referenceValues }) => referenceValues);
+  return new Set([...coordinators, ...ofPods].map(configurationOf));
 }
 
 async function prune(directory: string, listed: ReadonlySet<string>): Promise<void> {
