@@ -185,6 +185,8 @@ static void append_value(const char *key, long key_length) {
   const char *path = append_text(&scratch, "/witan-variables/");
   append(&scratch, key, key_length);
   terminate(&scratch);
+  /* The host may have written the placeholder. Names of Secrets and keys never start with `..`. */
+  if (contains(path, "/..")) fail(EXIT_UNTRUSTED, "invalid placeholder", "");
   struct file value = read_file(path, VALUE_BYTES_MAX);
   if (!value.bytes) fail(EXIT_UNTRUSTED, "cannot read ", path);
   if (length_of(value.bytes) != value.size) fail(EXIT_UNTRUSTED, "NUL byte in ", path);

@@ -187,6 +187,15 @@ describe('values and files', skipUnless(hasNamespaces, 'no mount namespaces'), (
     expect(stderr).not.toContain('hidden');
   });
 
+  it.each(['../witan/key.pem', 'db/../../witan/key.pem'])(
+    'reads no other file for the forged placeholder %s (I13)',
+    (key) => {
+      const files = { ...values, 'witan/key.pem': 'hidden' };
+      const result = inRoot(files, ['--arguments', ...echo(`<witan-secret:${key}>`)]);
+      expect(result).toMatchObject({ status: 78, stderr: 'witan: invalid placeholder\n' });
+    },
+  );
+
   it('stops at values that do not fit, and at an unknown option', () => {
     const files = { 'witan-variables/db/password': large };
     const result = inRoot(files, ['--arguments', ...echo(PASSWORD.repeat(9))]);

@@ -24,11 +24,25 @@ const fromSecret = (name: string, secret: string, key: string): object => ({
   name,
   valueFrom: { secretKeyRef: { name: secret, key } },
 });
+const IN_MESH = {
+  'witan.dev/mesh': 'true',
+  'witan.dev/renewer': 'true',
+  'witan.dev/token-files': 'aws=sts.amazonaws.com, azure=api://AzureADTokenExchange',
+  // Tokens are then replaced after half a minute.
+  'witan.dev/certificate-lifetime': '60s',
+};
+/** Not in the deployment's files, so its value is the host's. */
+const FORGED_SECRET = {
+  apiVersion: 'v1',
+  kind: 'Secret',
+  metadata: { name: 'forged' },
+  stringData: { value: '<witan-secret:../witan/key.pem>' },
+};
 const HELD_VARIABLE = fromSecret('PASSWORD', 'db', 'password');
 const CONFIGURATION_FILE = { name: 'conf', subPath: 'app.conf', mountPath: '/etc/app.conf' };
 
 /** A pod without root and with a read-only image, as in Bitnami's charts. */
-function pod(name: string, image: string, own: object, spec: object = {}, changing = ''): object {
+function pod(name: string, image: string, own: object, spec: object = {}, more = {}): object {
   const { volumeMounts = [], ...rest } = own as { readonly volumeMounts?: readonly object[] };
   const container = {
     name: 'app',
@@ -43,7 +57,7 @@ function pod(name: string, image: string, own: object, spec: object = {}, changi
   const annotations = {
     'witan.dev/logs': '*',
     'witan.dev/renewer': 'false',
-    'witan.dev/changing': changing,
+    ...more,
   };
   const token = { serviceAccountToken: { path: 'token' } };
   const volumes = [
@@ -67,7 +81,7 @@ function pod(name: string, image: string, own: object, spec: object = {}, changi
   };
 }
 
-function everyUse(image: string): object {
+function everyUse(name: string, image: string, spec: object = {}, annotations = {}): object {
   const setting = { configMapKeyRef: { name: 'conf', key: 'app.conf' } };
   const container = {
     args: ['main', '--password=$(PASSWORD)'],
@@ -87,7 +101,7 @@ function everyUse(image: string): object {
   };
   const volumeMounts = [{ name: 'out', mountPath: '/out' }];
   const prepare = { name: 'prepare', image, args: ['prepare'], env: [HELD_VARIABLE], volumeMounts };
-  return pod('every-use', image, container, { initContainers: [prepare] });
+  return pod(name, image, container, { ...spec, initContainers: [prepare] }, annotations);
 }
 
 function yamlWith(image: string): string {
@@ -98,6 +112,13 @@ function yamlWith(image: string): string {
   });
   const env = [fromSecret('PLAIN', 'changed', 'value')];
   const volumeMounts = [CONFIGURATION_FILE];
+  const combined = [
+    fromSecret('PLAIN', 'plain', 'value'),
+    fromSecret('SERVER', 'forged', 'value'),
+    { name: 'URL', value: 'http://$(SERVER)/$(PLAIN)' },
+  ];
+  // Without fsGroup, only Witan's own group gives this user the values.
+  const securityContext = { runAsUser: 1001, runAsGroup: 1002 };
   return [
     {
       kind: 'Secret',
@@ -107,11 +128,13 @@ function yamlWith(image: string): string {
     unheld('plain', 'measured'),
     unheld('changed', PLAIN),
     { kind: 'ConfigMap', metadata: { name: 'conf' }, data: { 'app.conf': CONFIGURATION } },
-    everyUse(image),
+    everyUse('every-use', image),
+    everyUse('meshed', image, { securityContext }, IN_MESH),
     pod('changed-file', image, { volumeMounts }),
     pod('bound-file', image, { volumeMounts }, { securityContext: { runAsUser: 0 } }),
     pod('changed-variable', image, { env }),
-    pod('unprotected', image, { env, volumeMounts }, {}, '*'),
+    pod('unprotected', image, { env, volumeMounts }, {}, { 'witan.dev/changing': '*' }),
+    pod('forged', image, { env: combined }),
   ]
     .map((object) => JSON.stringify({ apiVersion: 'v1', ...object }))
     .join('\n---\n');
@@ -152,13 +175,15 @@ async function deploy(rig: Rig, owner: Owner): Promise<void> {
   files.push(`--namespace=${owner.cluster.namespace}`);
   const images = owner.write('images.json', JSON.stringify(registry.configurations));
   const key = `--owner=${owner.keyFile.replace('.key.', '.pub.')}`;
-  await owner.witan(['generate', ...files, key, '--out=made', `--image-configurations=${images}`]);
+  const options = ['--out=made', '--kubernetes=1.34', `--image-configurations=${images}`];
+  await owner.witan(['generate', ...files, key, ...options]);
   await owner.ask(['set', '--manifest=made/manifest.json', `--owner-key=${owner.keyFile}`]);
   await owner.ask(['secret', 'set', ...files, `--owner-key=${owner.keyFile}`]);
   const made = owner.read('made/app.yaml');
   assert.doesNotMatch(made, new RegExp(`${USER}|\\(word\\)`));
   const filled = made.replaceAll(/"(password|user)": ?""/g, '"$1":"of-the-host"');
   assert.notEqual(filled, made);
+  await owner.cluster.apply(JSON.stringify(FORGED_SECRET));
   await owner.cluster.apply(filled.replace(PLAIN, HOST_PLAIN));
 }
 
@@ -168,7 +193,7 @@ async function seenIn(owner: Owner, name: string): Promise<readonly Record<strin
   return JSON.parse(/seen (\[.*\])/.exec(log)?.[1] ?? '') as Record<string, unknown>[];
 }
 
-async function checkEveryUse(owner: Owner): Promise<void> {
+async function checkEveryUse(owner: Owner, name: string): Promise<void> {
   const expected = {
     PASSWORD: sha256(PASSWORD),
     DB_user: sha256(USER),
@@ -183,7 +208,14 @@ async function checkEveryUse(owner: Owner): Promise<void> {
     token: true,
   };
   const main = { ...expected, argument: sha256(`--password=${PASSWORD}`) };
-  assert.deepEqual(await seenIn(owner, 'every-use'), [main, expected, expected]);
+  assert.deepEqual(await seenIn(owner, name), [main, expected, expected]);
+}
+
+async function checkTokenFiles(owner: Owner): Promise<void> {
+  const log = await logMatching(owner, 'meshed', 'app', /replaced.*replaced/s);
+  for (const token of ['aws ES256 sts.amazonaws.com', 'azure RS256 api://AzureADTokenExchange']) {
+    for (const event of ['found', 'replaced']) assert.ok(log.includes(`${event} ${token}\n`), log);
+  }
 }
 
 export async function secretUsesScenario(rig: Rig): Promise<void> {
@@ -193,7 +225,9 @@ export async function secretUsesScenario(rig: Rig): Promise<void> {
   hypervisor.interceptor = (name) => (name === 'every-use' ? changeVariable(replies) : changeFile);
   try {
     await step('generated the pods, and imported the held values', () => deploy(rig, owner));
-    await step('a process, its probe and its hook got every value', () => checkEveryUse(owner));
+    await step('a process, its probe and its hook got every value', () =>
+      checkEveryUse(owner, 'every-use'),
+    );
     await step('the policy refused another value for a placeholder', async () => {
       for (const method of ['CreateContainer', 'ExecProcess']) {
         const reply = await until(method, WAIT_MS, () => Promise.resolve(replies.get(method)));
@@ -215,6 +249,14 @@ export async function secretUsesScenario(rig: Rig): Promise<void> {
       const [main] = await seenIn(owner, 'unprotected');
       const found = [main?.['/etc/app.conf'], main?.['PLAIN']];
       assert.deepEqual(found, [HOST_CONFIGURATION, HOST_PLAIN].map(sha256));
+    });
+    await step('a pod in the mesh got every value', () => checkEveryUse(owner, 'meshed'));
+    await step('its token files were there at its start, and were replaced', () =>
+      checkTokenFiles(owner),
+    );
+    await step("the host's placeholder did not put the pod's key into a variable", async () => {
+      const log = await logMatching(owner, 'forged', 'app', /seen \[|invalid placeholder/);
+      assert.doesNotMatch(log, /seen/);
     });
   } finally {
     hypervisor.interceptor = () => undefined;
