@@ -47,6 +47,23 @@ it('holds the Secrets of the configuration file, under the names that are import
   await expect(readKubernetesValues(output, {}, undefined)).rejects.toThrow('only empty values');
 });
 
+it('lists each Secret that is measured but not held among the protections (I13)', async () => {
+  const env = [{ name: 'KEY', valueFrom: { secretKeyRef: { name: 'variable', key: 'key' } } }];
+  const file = { name: 'file', mountPath: '/etc/key', subPath: 'key' };
+  const volumeMounts = [file, { name: 'db', mountPath: '/db' }];
+  const volumes = [...spec.volumes, { name: 'file', secret: { secretName: 'file' } }];
+  const containers = [{ name: 'app', image: IMAGE, env, volumeMounts }];
+  const secrets = ['db', 'file', 'variable'].map(secret).join('');
+  const listed = async (...more: readonly string[]): Promise<string | undefined> => {
+    const text = deployment('web', { containers, volumes }) + secrets;
+    const { stdout } = await scene.generate(text, ...more);
+    return /which are not held: ([^"]*)/.exec(stdout)?.[1];
+  };
+  expect(await listed()).toBe('db/key, file/key, variable/key');
+  expect(await listed('--config', config)).toBe('file/key, variable/key');
+  expect(await listed('--hold-secrets')).toBeUndefined();
+});
+
 it('refuses a rule without a Secret, and an output that replaces the only copy', async () => {
   const wrong = await scene.write('wrong.yaml', 'secrets: [{ name: bd }]\n');
   expect((await scene.generate(TEXT, '--config', wrong)).error?.description).toContain('no match');

@@ -46,6 +46,7 @@ export {
   type PodDemand,
   type Sizing,
 } from './machine-size.ts';
+export { measuredSecretKeys } from './held/measured.ts';
 export { EMPTY_GUEST_FILE, INITIALIZER_NAME, OUTPUT_PATH } from './names.ts';
 export {
   CONTAINER as COORDINATOR_NAME,

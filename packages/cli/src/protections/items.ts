@@ -9,6 +9,7 @@ import {
   INITIALIZER_NAME,
   isPinned,
   lostWritesOf,
+  measuredSecretKeys,
   SANDBOX,
   usesOfVolume,
   type HostInput,
@@ -154,6 +155,11 @@ export const WORKLOAD_ITEMS: Items<Initdata> = {
     ];
   },
   variables: hostInputs('variable', 'host', 'the host sets the environment variables'),
+  secrets: ({ settings, spec }) => {
+    const keys = measuredSecretKeys(settings, spec);
+    const text = `the host reads these keys of Secrets, which are not held: ${keys.join(', ')}`;
+    return when(keys.length > 0, 'host', text);
+  },
   'sealed-variables': ({ rules }) =>
     containersOf(rules).flatMap(([name, { environment }]) => {
       const names = environment.flatMap(sealedVariableIn).toSorted();

@@ -78,6 +78,7 @@ const MISSING: readonly Row[] = [
 ];
 
 const EXPOSED: readonly Row[] = [
+  ['secrets', 'Secrets that are not held', 'generate with --hold-secrets'],
   [
     'files',
     'files from the host',
