@@ -71,7 +71,12 @@ function editMap(
   depth: number,
 ): boolean {
   const { text, changes } = editor;
-  if (!Object.keys(before).every((key) => Object.hasOwn(after, key))) return false;
+  for (const key of Object.keys(before).filter((one) => !Object.hasOwn(after, one))) {
+    // Any map but the root is replaced as a whole.
+    const removal = depth === 0 ? removeField(text, map, key) : undefined;
+    if (removal === undefined) return false;
+    changes.push({ ...removal, depth });
+  }
   const missing: [string, unknown][] = [];
   for (const [key, value] of Object.entries(after)) {
     if (isDeepStrictEqual(before[key], value)) continue;
@@ -147,6 +152,18 @@ function addFields(
   }
   const column = columnOf(text, startOf(map));
   return appendLines(text, map, column, Object.fromEntries(fields));
+}
+
+/** Undefined for the first field of a map in flow style, and for an inherited one. */
+function removeField(text: string, map: YAMLMap, key: string): Change | undefined {
+  const index = map.items.findIndex((item) => isScalar(item.key) && item.key.value === key);
+  const [previous, pair] = [map.items[index - 1], map.items[index]];
+  if (pair === undefined) return undefined;
+  if (map.flow === true) {
+    return previous && { start: endOf(previous.value), end: endOf(pair.value), text: '' };
+  }
+  const column = columnOf(text, startOf(pair.key));
+  return { start: startOf(pair.key) - column, end: lineBehind(text, pair.value, column), text: '' };
 }
 
 function insertItem(text: string, list: YAMLSeq, index: number, value: unknown): Change {

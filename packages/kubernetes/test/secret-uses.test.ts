@@ -122,6 +122,23 @@ describe('a variable from a Secret', () => {
     }
   });
 
+  it.each(['ENC[AES256_GCM,data:AAAA,type:str]', '${PASSWORD}'])(
+    'is left to the host if data has %s without base64',
+    (value) => {
+      const text = deployment({ env: [from('PASS', 'password')] }, 'false')
+        .replace('stringData', 'data')
+        .replace(PASSWORD, value);
+      const { files, warnings } = generated(text);
+      expect([files, warnings]).toEqual([[], expect.stringContaining('sees and can change')]);
+    },
+  );
+
+  it('gets no warning for an optional key that the Secret lacks', () => {
+    const secretKeyRef = { name: 'db', key: 'absent', optional: true };
+    const env = [{ name: 'EXTRA', valueFrom: { secretKeyRef } }];
+    expect(generated(deployment({ env })).warnings).toBe('');
+  });
+
   it('follows the precedence of env and envFrom, and reaches only its container', () => {
     const envFrom = [{ secretRef: { name: 'db' } }, { configMapRef: { name: 'conf' } }];
     const initContainers = [{ name: 'first', image: IMAGE, env: [from('USER', 'user')] }];
@@ -262,7 +279,7 @@ describe('a single file', () => {
   it.each([
     ['server.properties', {}],
     ['passwd', {}],
-    ['Caddyfile', { 'witan.dev/sub-path-files': 'files/Caddyfile' }],
+    ['config', { 'witan.dev/sub-path-files': 'files/config' }],
   ])('%s of an emptyDir is copied and bound', async (name, annotations) => {
     const text = ofEmptyDir(name, annotations);
     const { pod, warnings } = generated(text, { images, strict: true });
@@ -275,6 +292,17 @@ describe('a single file', () => {
       '',
     ]);
     await expectToRun(text);
+  });
+
+  it.each([
+    ['keystore.p12', true],
+    ['Caddyfile', true],
+    ['.env', true],
+    ['conf.d', false],
+    ['.cache', false],
+    ['profile', false],
+  ])('goes by the name %s', (name, isFile) => {
+    expect(transform(ofEmptyDir(name), { images }).yaml.includes('witan-file-')).toBe(isFile);
   });
 
   it('cannot be planted as a link by copying a directory', () => {
@@ -338,8 +366,29 @@ describe('holding all Secrets', () => {
       'value-of-pull',
     ]);
     expect(warnings).toEqual([
+      expect.stringContaining('default/plain is held, but no pod in the files uses it'),
       expect.stringContaining('default/front is not held, because the controller of Ingress web'),
       expect.stringContaining('default/pull is not held, because Kubernetes'),
     ]);
+  });
+
+  it.each([
+    deployment({ envFrom: [{ secretRef: { name: 'db' } }] }, ''),
+    deployment({}, '', { volumes: [{ name: 'db', secret: { secretName: 'db' } }] }),
+  ])('says nothing about a Secret that a pod uses (%#)', (text) => {
+    expect(holdAll(readSources([{ name: 'a.yaml', text }]), 'default').warnings).toEqual([]);
+  });
+
+  it.each([
+    ['true', false],
+    ['password', true],
+  ])('keeps the metadata of SOPS only while a value needs it (held: %s)', (held, isKept) => {
+    const sops = { age: [{ enc: 'two\nlines\n' }], version: '3.9.0' };
+    const metadata = { name: 'db', annotations: { 'witan.dev/held': held } };
+    const object = secret('db', { metadata, stringData: { password: 'a', user: 'b' }, sops });
+    for (const text of [stringify(object), JSON.stringify(object, undefined, 2)]) {
+      const [pod] = deployment({}).split('---');
+      expect(generated(`${pod}---\n${text}`).yaml.includes('sops')).toBe(isKept);
+    }
   });
 });

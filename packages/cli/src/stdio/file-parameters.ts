@@ -34,6 +34,7 @@ const MEANINGS: ReadonlyMap<string, Meaning> = new Map([
   ['generate --out', { role: 'printed' }],
   ['share get --out', { role: 'printed' }],
   ['share open --out', { role: 'printed' }],
+  ['--kubeconfig', { role: 'refused', reason: 'a file, because Helm and kubectl open it' }],
   ['--lock', UPDATED],
   ['--simulated-keys', UPDATED],
   ['install --reference-values', UPDATED],

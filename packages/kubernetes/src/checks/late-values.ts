@@ -6,9 +6,16 @@ import type { Fields, Located } from '../fields.ts';
 import { HELD_ANNOTATION, secretsIn } from '../held/secrets.ts';
 import { HOST_PREFIX } from '../names.ts';
 import { mapIn, textIn } from '../pods.ts';
+import { readContents } from '../policy/contents.ts';
 import { containersOf, fromEach, mapsAt } from './deployment.ts';
 import type { CheckedDeployment, CheckedPod, NamedObject } from './deployment.ts';
-import { KATA_SEALED, placeholdersOf, SOPS, VARIABLE_IN_LINE } from '../held/placeholders.ts';
+import {
+  isFinal,
+  KATA_SEALED,
+  placeholdersOf,
+  SOPS,
+  VARIABLE_IN_LINE,
+} from '../held/placeholders.ts';
 import type { Placeholder } from '../held/placeholders.ts';
 
 /** A pod's reference to a Secret or ConfigMap. */
@@ -84,13 +91,15 @@ function usesOf(user: CheckedPod): readonly Use[] {
         mapsAt(container, path).map((source) => use(source)),
       ),
     );
-    return [...files, ...variables];
+    const isLeft = ({ name }: Use): boolean =>
+      kind === 'Secret' && isChanging(user, `secret/${String(name)}`);
+    return [...files, ...variables.filter((one) => !isLeft(one))];
   });
 }
 
-function isChanging({ pod }: CheckedPod, volume: string): boolean {
+function isChanging({ pod }: CheckedPod, item: string): boolean {
   const listed = (textIn(pod.annotations, ANNOTATIONS.changing) ?? '').split(/[\s,]+/);
-  return listed.includes(volume) || listed.includes('*');
+  return listed.includes(item) || listed.includes('*');
 }
 
 function ofValues(
@@ -119,7 +128,7 @@ function ofValues(
   if (first === undefined) return [];
   const { description, command } = first.placeholder;
   const start = `${object.title}: the value of ${clip(first.key)} is ${description}, `;
-  const users = open.flatMap((one) => one.users);
+  const users = open.flatMap((one) => one.users.map((use) => ({ ...use, keys: [one.key] })));
   if (open.length > 0) return [start + consequence(object, users)];
   const pipe = command === undefined ? '' : `${command} | `;
   return [`${start}so import the real values: ${pipe}witan secret set -f -`];
@@ -146,16 +155,34 @@ function isReplaced(
   return isSubstituted || (kind === 'Secret' && placeholder === VARIABLE_IN_LINE);
 }
 
-function consequence({ kind }: Pick<NamedObject, 'kind'>, uses: readonly Use[]): string {
-  const users = [...new Set(uses.map(({ user }) => user.title))].join(', ');
-  const volumes = [...new Set(uses.flatMap(({ volume }) => volume ?? []))].join(', ');
+function consequence(object: NamedObject, uses: readonly Use[]): string {
+  const isSecret = object.kind === 'Secret';
+  const measured = uses.filter((use) => isMeasured(object, use));
+  if (measured.length === 0) {
+    return `and the host sees and can change what ${titlesOf(uses)} gets; ${HOLD}`;
+  }
+  const items = measured.flatMap(
+    ({ volume }) => volume ?? (isSecret ? `secret/${object.name}` : []),
+  );
+  const changing = [...new Set(items)].join(', ');
   const ways = [
-    kind === 'Secret' ? HOLD : 'run generate on the final values',
-    ...(volumes === ''
+    isSecret ? HOLD : 'run generate on the final values',
+    ...(changing === ''
       ? []
-      : [`let the host supply the files with "${ANNOTATIONS.changing}: ${volumes}"`]),
+      : [`let the host supply them with "${ANNOTATIONS.changing}: ${changing}"`]),
   ];
-  return `but ${users} accepts only the contents in the files; ${ways.join(', or ')}`;
+  return `but ${titlesOf(measured)} accepts only the contents in the files; ${ways.join(', or ')}`;
+}
+
+/** A variable from a Secret stays with the host unless its value looks final. */
+function isMeasured({ kind, top }: NamedObject, { volume, keys }: Use): boolean {
+  if (kind !== 'Secret' || volume !== undefined) return true;
+  const values = [...(readContents(kind, top).environment ?? [])];
+  return values.some(([key, value]) => (keys?.includes(key) ?? true) && isFinal(value));
+}
+
+function titlesOf(uses: readonly Use[]): string {
+  return [...new Set(uses.map(({ user }) => user.title))].join(', ');
 }
 
 function productsOf({ type, top, name }: NamedObject): readonly string[] {

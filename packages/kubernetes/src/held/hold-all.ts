@@ -1,11 +1,13 @@
 /** `--hold-secrets`: marks every Secret of a deployment that only pods need to read. */
 import { isObject } from '@witan/core';
 import { objectsOf, type KubernetesObject } from '../objects.ts';
-import { mapIn, textIn } from '../pods.ts';
+import { mapIn, templatesOf, textIn } from '../pods.ts';
+import { contentsOf } from '../policy/contents.ts';
 import { attempt } from '../report.ts';
 import { withChanges } from '../source-changes.ts';
 import type { Source } from '../yaml-source.ts';
-import { HELD_ANNOTATION, NODE_TYPES, secretsIn, type FoundSecret } from './secrets.ts';
+import { HELD_ANNOTATION, heldIn, NODE_TYPES, secretsIn, type FoundSecret } from './secrets.ts';
+import { heldInPod } from './uses.ts';
 
 /** The fields in which objects for a proxy outside the pods name its certificate. */
 const CERTIFICATE_FIELDS: Readonly<Record<string, readonly string[]>> = {
@@ -33,12 +35,44 @@ export function holdAll(
       path: [...at, 'metadata', 'annotations', HELD_ANNOTATION],
       value: 'true',
     }));
-  const warnings = secrets.flatMap(({ namespace: own, name, reader }) =>
-    reader === undefined
+  const used = usedByPods(secrets, objects, namespace);
+  const warnings = secrets.flatMap((secret) => {
+    const title = titleOf(secret);
+    if (secret.reader !== undefined) {
+      return `${title} is not held, because ${secret.reader} reads it; the host sees its values`;
+    }
+    return used.has(title)
       ? []
-      : `Secret ${own}/${name} is not held, because ${reader} reads it; the host sees its values`,
-  );
+      : `${title} is held, but no pod in the files uses it; if a program reads it from ` +
+          `Kubernetes, annotate the Secret with ${HELD_ANNOTATION}: "false"`;
+  });
   return { sources: withChanges(sources, changes), warnings };
+}
+
+function titleOf({ namespace, name }: FoundSecret): string {
+  return `Secret ${namespace}/${name}`;
+}
+
+/** The titles of the Secrets of which some pod mounts a key, or has one in a variable. */
+function usedByPods(
+  secrets: readonly FoundSecret[],
+  objects: readonly KubernetesObject[],
+  defaultNamespace: string,
+): ReadonlySet<string> {
+  const titles = (one: FoundSecret): FoundSecret['held'] =>
+    new Map([...one.contents.keys()].map((key) => [key, titleOf(one)]));
+  const titlesIn = heldIn(secrets.map((one) => ({ ...one, held: titles(one) })));
+  const contentsIn = contentsOf(
+    secrets.map(({ object }) => object),
+    defaultNamespace,
+  );
+  const usedBy = (object: KubernetesObject): readonly string[] => {
+    const namespace = textIn(mapIn(object.top, 'metadata'), 'namespace') ?? defaultNamespace;
+    return templatesOf(object).flatMap(({ template }) =>
+      heldInPod(mapIn(template, 'spec'), contentsIn(namespace), titlesIn(namespace)),
+    );
+  };
+  return new Set(objects.flatMap((object) => attempt(ignore, () => usedBy(object)) ?? []));
 }
 
 function isMarked({ top }: KubernetesObject): boolean {

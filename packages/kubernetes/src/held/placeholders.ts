@@ -67,6 +67,11 @@ export function placeholderIn(text: string): Placeholder | undefined {
   return found === VARIABLE_IN_LINE && text.trimEnd().includes('\n') ? VARIABLE_IN_FILE : found;
 }
 
+/** False for a value that is empty or a placeholder, because it is probably filled in later. */
+export function isFinal(value: Uint8Array = new Uint8Array()): boolean {
+  return value.length > 0 && placeholderIn(Buffer.from(value).toString()) === undefined;
+}
+
 /** The placeholders of a Secret or ConfigMap, by key. They may stand in `data` without base64. */
 export function placeholdersOf(
   kind: string,

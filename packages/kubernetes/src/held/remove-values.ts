@@ -77,7 +77,7 @@ export function withoutHeldValues(
 }
 
 /** The keys stay, so that the kubelet can mount the Secret and `generate` can run again. */
-function emptied({ object, held }: FoundSecret): readonly Change[] {
+function emptied({ object, contents, held }: FoundSecret): readonly Change[] {
   const { document, at, top } = object;
   const values = ['data', 'stringData'].flatMap((map) =>
     Object.entries(mapIn(top, map).value)
@@ -86,7 +86,14 @@ function emptied({ object, held }: FoundSecret): readonly Change[] {
   );
   const isLeaking = (key: string, value: unknown): boolean =>
     key === LAST_APPLIED || isDigest(key, value);
-  return [...values, ...withoutAnnotations(object, [], top, isLeaking).changes];
+  // Nothing is left to decrypt, and neither SOPS nor kubectl would accept the object.
+  const { sops, ...plain } = top.value;
+  const dropsSops = sops !== undefined && held.size === contents.size;
+  return [
+    ...(dropsSops ? [{ document, path: at, value: plain }] : []),
+    ...values,
+    ...withoutAnnotations(object, [], top, isLeaking).changes,
+  ];
 }
 
 function podChanges(

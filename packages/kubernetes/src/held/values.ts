@@ -3,6 +3,7 @@ import { heldName } from '@witan/manifest';
 import { placeholdersOf, type Placeholder } from './placeholders.ts';
 import { objectsOf } from '../objects.ts';
 import { mapIn, textIn } from '../pods.ts';
+import { isBase64 } from '../policy/contents.ts';
 import type { Report } from '../report.ts';
 import type { Source } from '../yaml-source.ts';
 import { secretsIn } from './secrets.ts';
@@ -38,10 +39,4 @@ export function secretKeysIn(
       });
     },
   );
-}
-
-/** Node.js decodes any text. Kubernetes skips only line breaks, and requires padding. */
-function isBase64(text: string): boolean {
-  const joined = text.replaceAll(/[\r\n]/g, '');
-  return joined.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(joined);
 }

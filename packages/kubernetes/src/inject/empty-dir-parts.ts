@@ -20,7 +20,12 @@ export interface UsedVolume {
 }
 
 /** Only the running pod shows whether a part is a file. This leaves out `.cache` and `conf.d`. */
-const FILE_PATH = /[^/]\.[a-z]{2,10}$|^\/etc\/(?:passwd|group|shadow)$|\/s?bin\/[^/]+$/i;
+const FILE_PATHS: readonly RegExp[] = [
+  /[^/]\.[a-z][a-z0-9]{1,9}$/i,
+  /(?:^|\/)(?:[A-Z][a-z]+file|\.?htpasswd|\.(?:env|gitconfig|netrc|npmrc|pgpass))$/,
+  /^\/etc\/(?:passwd|group|shadow)$/,
+  /\/s?bin\/[^/]+$/,
+];
 
 /** How the mounts above a part see it. */
 interface Access {
@@ -108,7 +113,7 @@ function isCopiedFile(
     throw invalid(above.mount, 'a volume that no other container mounts with subPathExpr');
   }
   const isListed = pod.wishes.subPathFiles.includes(`${volume}/${subPath}`);
-  const isLikely = FILE_PATH.test(subPath) || FILE_PATH.test(mountPathOf(mount));
+  const isLikely = FILE_PATHS.some((form) => form.test(subPath) || form.test(mountPathOf(mount)));
   if (!isListed && !isLikely) return false;
   const { isCopied, inside } = accessTo(pod, uses, subPath, writer);
   const hasParts = uses.some((use) => below(subPath, use.subPath) !== undefined);

@@ -4,7 +4,7 @@
  * like any other, and from which the launcher reads the value.
  */
 import { createHash } from 'node:crypto';
-import { placeholderIn } from '../held/placeholders.ts';
+import { isFinal } from '../held/placeholders.ts';
 import { KubernetesError, clip } from '../errors.ts';
 import { asFields, optionalList } from '../fields.ts';
 import { HELD_ANNOTATION } from '../held/secrets.ts';
@@ -25,7 +25,11 @@ function inject(pod: PodDraft): void {
   const [seen, chosen] = [new Set<string>(), new Set<string>()];
   const note = (variable: SecretKeyName & { readonly name: string }, isMeasured: boolean): void => {
     const { name, secret, key } = variable;
-    if (findHeld(secret)?.has(key) === true || valueOf(pod, variable).startsWith('sealed.')) return;
+    const values = source.contents('Secret', secret, 'environment');
+    const isSealed = Buffer.from(values?.get(key) ?? [])
+      .toString()
+      .startsWith('sealed.');
+    if (findHeld(secret)?.has(key) === true || values?.has(key) === false || isSealed) return;
     (isMeasured ? seen : chosen).add(`${clip(name)} (Secret ${clip(secret)})`);
   };
   for (const container of applications) {
@@ -56,22 +60,13 @@ function inject(pod: PodDraft): void {
   warn(seen, 'sees');
 }
 
-function valueOf({ source }: PodDraft, { secret, key }: SecretKeyName): string {
-  return Buffer.from(source.contents('Secret', secret, 'environment')?.get(key) ?? []).toString();
-}
-
-/**
- * Without a policy, measuring would protect nothing. Other tools fill in an empty value or a
- * template later, and Kata unseals a sealed one.
- */
+/** Without a policy, measuring would protect nothing. */
 function isProtected(pod: PodDraft, variable: SecretVariable): boolean {
   const { findHeld, isEnforced, source } = pod;
   if (findHeld(variable.secret)?.has(variable.key) === true) return true;
   const isChanging = [variable.secret, '*'].some((name) => source.changing.has(`secret/${name}`));
-  const value = valueOf(pod, variable);
-  const isFinal =
-    value !== '' && !value.startsWith('sealed.') && placeholderIn(value) === undefined;
-  return isEnforced && !isChanging && isFinal;
+  const value = source.contents('Secret', variable.secret, 'environment')?.get(variable.key);
+  return isEnforced && !isChanging && isFinal(value);
 }
 
 /**

@@ -53,6 +53,12 @@ function keyOf(kind: string, namespace: string, name: string): string {
   return JSON.stringify([kind, namespace, name]);
 }
 
+/** Node.js decodes any text. Kubernetes skips only line breaks, and requires padding. */
+export function isBase64(text: string): boolean {
+  const joined = text.replaceAll(/[\r\n]/g, '');
+  return joined.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(joined);
+}
+
 /** The data of one ConfigMap or Secret. */
 export function readContents(kind: ContentKind, top: Located<Fields>): ContentsByUse {
   const [plain, encoded] = kind === 'ConfigMap' ? ['data', 'binaryData'] : ['stringData', 'data'];
@@ -63,8 +69,9 @@ export function readContents(kind: ContentKind, top: Located<Fields>): ContentsB
       return [name, value === undefined ? '' : asText(value)] as const;
     });
   };
+  // Kubernetes rejects other text, so it is a placeholder that a tool such as SOPS replaces first.
   const decoded = textsOf(encoded).map(
-    ([key, text]) => [key, Buffer.from(text, 'base64')] as const,
+    ([key, text]) => [key, Buffer.from(text, isBase64(text) ? 'base64' : 'utf8')] as const,
   );
   const texts = textsOf(plain).map(([key, text]) => [key, Buffer.from(text, 'utf8')] as const);
   // Where both have a key, stringData replaces data; a ConfigMap cannot have it in both.

@@ -82,8 +82,20 @@ it('says how to import a held Secret that is encrypted', () => {
 
 it('names a variable from such a Secret, unless the agent unseals it', () => {
   const web = workload('web', {}, { envFrom: [{ secretRef: { name: 'login' } }] });
-  expect(warningsOf([web, secret(ENC)])).toEqual([expect.stringContaining('SOPS')]);
+  for (const data of [secret(ENC), encoded(ENC)]) {
+    expect(warningsOf([web, data])).toEqual([
+      expect.stringContaining('SOPS, and the host sees and can change what Deployment web gets'),
+    ]);
+  }
   expect(warningsOf([web, secret('sealed.e30.e30.c2ln')])).toEqual([]);
+});
+
+it('advises on a measured variable that a controller replaces', () => {
+  const web = (annotations?: Annotations): object =>
+    workload('web', annotations, { envFrom: [{ secretRef: { name: 'login' } }] });
+  const advice = adviceIn(warningsOf([web(), secret('stub'), SEALED_SECRET]).join());
+  expect(advice).toEqual([{ 'witan.dev/changing': 'secret/login' }]);
+  expect(warningsOf([web(advice[0]), secret('stub'), SEALED_SECRET])).toEqual([]);
 });
 
 it('names a document that SOPS has encrypted as a whole', () => {
