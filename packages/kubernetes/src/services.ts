@@ -155,7 +155,8 @@ export function ordinalsOf(pod: ConfidentialPod): Ordinals {
   };
 }
 
-function scoped(name: string, namespace: string): readonly string[] {
+/** The names of a Service or pod in a namespace, from the short to the full one. */
+export function scoped(name: string, namespace: string): readonly string[] {
   const full = `${name}.${namespace}`;
   return [name, full, `${full}.svc`, `${full}.svc.cluster.local`];
 }

@@ -22,6 +22,7 @@ import { guestComponentsOf, pullAccountsOf } from './key-broker.ts';
 import { describeLostWrites, lostWritesOf } from './lost-writes.ts';
 import { moveRulesToObject } from './mesh/rule-annotations.ts';
 import { servicePorts, withServiceLinks, type FindPort } from './service-links.ts';
+import { tooManyNames, withServiceNames } from './mesh/certificate-names.ts';
 import { planMesh, type Candidate, type MeshPlan } from './mesh/plan.ts';
 import { objectsOf, type KubernetesObject } from './objects.ts';
 import { importedFiles, type HostVolume } from './inject/pinned-contents.ts';
@@ -196,7 +197,9 @@ export function transformDeployment(
     emptiedFiles: cleaned.emptiedFiles,
     mesh: plan.mesh,
     meshWarnings: plan.warnings,
-    workloads: prepared.map(({ workload }) => workload),
+    workloads: prepared.map(({ workload, listsNames }) =>
+      listsNames ? workload : withServiceNames(workload, plan.mesh),
+    ),
     outside,
   };
 }
@@ -213,6 +216,8 @@ interface Known {
 
 interface Prepared extends Candidate {
   readonly workload: DeployedWorkload;
+  /** Whether the owner has chosen the names in its certificates. */
+  readonly listsNames: boolean;
   /** The initdata annotation, and its placeholder in the draft. */
   readonly annotation: string;
   readonly standIn: string;
@@ -261,6 +266,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
     name: wishes.name,
     pod,
     wishes: wishes.mesh,
+    listsNames: wishes.dnsNames !== undefined,
     workload: {
       name: wishes.name,
       object: `${kind} ${namespace}/${name}`,
@@ -316,12 +322,7 @@ function identityOf(
   if (dnsNames !== undefined)
     return { dnsNames, ordinals: ordinals && { ...ordinals, dnsNames: [] } };
   const names = known.namesOf(pod, ordinals !== undefined);
-  if (names.length > NAMES_MAX) {
-    warnings.push(
-      `a certificate has at most ${NAMES_MAX} DNS names, so it lacks ${names[NAMES_MAX]} and all ` +
-        'later ones; list the names that clients use, or a wildcard, in witan.dev/dns-names',
-    );
-  }
+  if (names.length > NAMES_MAX) warnings.push(tooManyNames(names));
   return { dnsNames: names.length > 0 ? names.slice(0, NAMES_MAX) : [wishes.name], ordinals };
 }
 

@@ -70,6 +70,10 @@ describe('calls: auto', () => {
     ],
     [env({ NAME: 'ledger', PORT: '3306', URL: 'tcp://$(NAME):$(PORT)' }), 'ledger.default:3306'],
     [env({ PEER: 'https://$(HOSTNAME).db:8201' }), 'db.default:8201'],
+    [
+      { container: { lifecycle: { preStop: { exec: { command: ['curl', 'ledger:80/leave'] } } } } },
+      'ledger.default:80',
+    ],
     [args('--db-host', 'ledger', '--db-port', '3306'), 'ledger.default:3306'],
   ])('finds the call in %j', (web, call) => {
     expect(callsOf(generate({ ...web, annotations: AUTO }).mesh, 'web')).toEqual([call]);

@@ -42,6 +42,9 @@ const DB = workload('StatefulSet', 'db', { spec: { replicas: 3, serviceName: 'pe
 const PEERS = service('peers', { clusterIP: 'None', selector: { app: 'db' } });
 const POD_NAME = 'statefulset.kubernetes.io/pod-name';
 const CALLER = web({ 'witan.dev/calls': 'main:80' });
+const AT_EGRESS = expect.objectContaining({
+  fields: expect.objectContaining({ path: expect.stringContaining('egress') as string }) as object,
+}) as Error;
 const OF_DB = [{ port: 80, targets: [{ name: 'db', port: 80 }] }];
 
 describe('a Service of one member', () => {
@@ -125,6 +128,17 @@ it.each([
   const { mesh } = generate(workload('Rollout', 'db', { spec: { strategy } }), ...services);
   expect([...mesh.services.values()].map((one) => one.headless)).toEqual([undefined, 'all-witan']);
 });
+
+it.each([{ [POD_NAME]: 'db-1' }, { app: 'db', role: 'primary' }])(
+  'certificates have the names of a Service that selects %j, unless the pod lists its own',
+  (selector) => {
+    const namesOf = (db: object): unknown =>
+      generate(db, service('main', { selector })).workloads[0]?.dnsNames;
+    expect(namesOf(DB)).toEqual(expect.arrayContaining(['main', 'main.default.svc.cluster.local']));
+    const own = { annotations: { 'witan.dev/dns-names': 'own' }, spec: { replicas: 3 } };
+    expect(namesOf(workload('StatefulSet', 'db', own))).toEqual(['own']);
+  },
+);
 
 it('a Service for the pods of the same node has no twin', () => {
   const main = service('main', { selector: { app: 'db' }, internalTrafficPolicy: 'Local' });
@@ -212,7 +226,7 @@ describe('an exception', () => {
 
   it.each(['10.0.0.256', '10.0.0.0/33', '[10.0.0.5]', 'fd00::5', '[fd00::/129]', '010.0.0.5'])(
     'cannot allow %s',
-    (name) => expect(() => generate(web({ 'witan.dev/egress': `${name}:443` }))).toThrow(/egress/),
+    (name) => expect(() => generate(web({ 'witan.dev/egress': `${name}:443` }))).toThrow(AT_EGRESS),
   );
 
   it('cannot allow an address at the port of a call to pods', () => {

@@ -10,7 +10,7 @@
  *   sender alone is not enough, because the proxy also sends plaintext to applications. The flow
  *   alone is not enough, because an application can reuse the ports of an earlier flow.
  */
-import { MESH_GROUP, MESH_PORTS, type MeshFirewall } from '@witan/manifest';
+import { MESH_GROUP, MESH_PORTS, UDP_RELAY_PORT, type MeshFirewall } from '@witan/manifest';
 import { VIRTUAL_IPV4, VIRTUAL_IPV6 } from './addresses.ts';
 
 /** Packet marks: who sent a packet. Packets of applications have the mark 0. */
@@ -41,9 +41,6 @@ const RANGES = [
   { ip: 'ip', virtual: VIRTUAL_IPV4, loopback: '127.0.0.0/8' },
   { ip: 'ip6', virtual: VIRTUAL_IPV6, loopback: '::1' },
 ] as const;
-
-/** The sidecar's UDP port for the first of `udpOut`. Each further one has the next port. */
-export const UDP_RELAY_PORT: number = 15100;
 
 /**
  * A script for `nft -f`, which applies it in one transaction. Applying it again changes nothing.

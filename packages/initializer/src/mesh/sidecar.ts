@@ -2,7 +2,7 @@
 import type { Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
-import { MESH_PORTS, type MeshSettings } from '@witan/manifest';
+import { MESH_PORTS, UDP_RELAY_PORT, type MeshSettings } from '@witan/manifest';
 import { InitializerError } from '../errors.ts';
 import type { LiveCredentials } from '../live-credentials.ts';
 import type { Pod } from '../session.ts';
@@ -11,7 +11,6 @@ import { dialApplication } from './dial.ts';
 import { createTcpResolver, createUdpResolver } from './dns-server.ts';
 import { recordsAtHost } from './egress/records.ts';
 import { UdpRelay } from './egress/udp-relay.ts';
-import { UDP_RELAY_PORT } from './firewall-rules.ts';
 import { lookUpAtHost } from './hints.ts';
 import { Proxy } from './proxy.ts';
 import { startReporter } from './reports/pod-reporter.ts';

@@ -1,4 +1,5 @@
 /** Finds pods in the mesh that have Kubernetes API permissions but may not reach the API server. */
+import type { MeshEndpoint } from '@witan/manifest';
 import type { Warning } from '../report.ts';
 import { optionalList } from '../fields.ts';
 import { MESH_ANNOTATIONS } from '../mesh/annotations.ts';
@@ -7,7 +8,7 @@ import { fromEach, mapsAt } from './deployment.ts';
 import type { CheckedDeployment, CheckedPod, NamedObject } from './deployment.ts';
 
 const API_SERVER = 'kubernetes.default.svc:443';
-const API_SERVER_NAME = /^kubernetes(?:\.default(?:\.svc(?:\..+)?)?)?$/;
+const API_SERVER_ENTRY = /^kubernetes\.default(?:\.svc(?:\..+)?)?:443$/;
 
 /** One warning for each such pod, at the binding that grants the permissions. */
 export function blockedApiClients(deployment: CheckedDeployment): readonly Warning[] {
@@ -15,9 +16,11 @@ export function blockedApiClients(deployment: CheckedDeployment): readonly Warni
   const bindings = fromEach(all, (one) => (grantsRequests(deployment, one) ? [one] : []));
   return fromEach(deployment.pods, (client) => {
     const egress = client.mesh?.egress;
-    if (egress === undefined || egress.some(({ value }) => API_SERVER_NAME.test(value.name))) {
-      return [];
-    }
+    const isListed = ({ name, port }: MeshEndpoint): boolean =>
+      API_SERVER_ENTRY.test(
+        `${name.includes('.') ? name : `${name}.${client.pod.namespace}`}:${port}`,
+      );
+    if (egress === undefined || egress.some(({ value }) => isListed(value))) return [];
     const [binding] = fromEach(bindings, (one) => (isSubject(client, one) ? [one] : []));
     if (binding === undefined || !hasToken(deployment, client)) return [];
     const text =

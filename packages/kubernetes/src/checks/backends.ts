@@ -61,6 +61,26 @@ const virtualService: ReadBackends = (top) =>
       return { path: destination.path, name, namespace, port };
     });
 
+const nginxUpstreams: ReadBackends = (top) =>
+  mapsAt(top, 'spec.upstreams[]').map(({ path, value: { service, port } }) => ({
+    path,
+    name: service,
+    port,
+  }));
+
+/** Emissary names a Service as `[SCHEME://]NAME[.NAMESPACE][:PORT]`. */
+const mapping: ReadBackends = (top) =>
+  mapsAt(top, 'spec').map((spec) => {
+    const pattern = /^(?:(https?):\/\/)?([^.:]*)(?:\.([^.:]+))?[^:]*(?::(\d+))?/;
+    const [, scheme, name, namespace, port] = pattern.exec(textIn(spec, 'service') ?? '') ?? [];
+    return {
+      path: spec.path,
+      name,
+      namespace,
+      port: port ?? (scheme === 'https' ? HTTPS_PORT : 80),
+    };
+  });
+
 /** By `NamedObject.type`. Groups under k8s.io, such as the Gateway API's, count as built in. */
 const READERS: ReadonlyMap<string, ReadBackends> = new Map([
   ['Ingress', ingress],
@@ -86,6 +106,10 @@ const READERS: ReadonlyMap<string, ReadBackends> = new Map([
     references(['spec.routes[].services[]', 'spec.tcpproxy.services[]']),
   ],
   ['VirtualService.networking.istio.io', virtualService],
+  ['VirtualServer.k8s.nginx.org', nginxUpstreams],
+  ['VirtualServerRoute.k8s.nginx.org', nginxUpstreams],
+  ['Mapping.getambassador.io', mapping],
+  ['TargetGroupBinding.elbv2.k8s.aws', references(['spec.serviceRef'])],
 ]);
 
 /** Traffic from ingress controllers, gateways and the API server. */

@@ -6,6 +6,7 @@ import { exposedTraffic, routedTraffic } from './backends.ts';
 import type { CheckedDeployment } from './deployment.ts';
 import type { Inflow } from './ports.ts';
 import { scrapeTraffic } from './scrapes.ts';
+import { mistakenPorts } from './service-ports.ts';
 
 const DNS_PORT = 53;
 
@@ -17,7 +18,7 @@ export function closedPorts(deployment: CheckedDeployment): readonly Warning[] {
   const groups = Map.groupBy(closed, (one) =>
     JSON.stringify([one.sender, one.target.workload.name, one.protocol, obstacleOf(one)]),
   );
-  return [...groups.values()].flatMap((group) => {
+  const warnings = [...groups.values()].flatMap((group) => {
     const [first] = group;
     if (first === undefined) return [];
     const ports = [...new Set(group.map(({ port }) => port))];
@@ -28,6 +29,7 @@ export function closedPorts(deployment: CheckedDeployment): readonly Warning[] {
       `outside callers; ${obstacleOf(first) ?? remedyOf(first, ports)}`;
     return [{ path, text }];
   });
+  return [...warnings, ...mistakenPorts(deployment, closed)];
 }
 
 function isClosed(inflow: Inflow, { pods }: CheckedDeployment): boolean {

@@ -9,15 +9,18 @@ import type { Inflow, PodPort } from './ports.ts';
 const SCRAPE = 'prometheus.io/scrape';
 const PORT = 'prometheus.io/port';
 
-/** Requests through annotations, and through the resources of the Prometheus and VM operators. */
+/** Requests through annotations, and through the resources of Prometheus operators. */
 export function scrapeTraffic(deployment: CheckedDeployment): readonly Inflow[] {
   const { find, pods } = deployment;
   const serviceMonitors = [
     ...find('ServiceMonitor.monitoring.coreos.com'),
+    ...find('ServiceMonitor.azmonitoring.coreos.com'),
     ...find('VMServiceScrape.operator.victoriametrics.com'),
   ];
   const podMonitors = [
     ...find('PodMonitor.monitoring.coreos.com'),
+    ...find('PodMonitor.azmonitoring.coreos.com'),
+    ...find('PodMonitoring.monitoring.googleapis.com'),
     ...find('VMPodScrape.operator.victoriametrics.com'),
   ];
   return [
@@ -74,11 +77,14 @@ function ofServiceMonitor(deployment: CheckedDeployment, monitor: NamedObject): 
 
 function ofPodMonitor({ pods }: CheckedDeployment, monitor: NamedObject): readonly Inflow[] {
   const targets = pods.filter(({ pod }) => selects(monitor, pod.namespace, pod.labels));
-  return mapsAt(monitor.top, 'spec.podMetricsEndpoints[]').flatMap(({ path, value }) => {
-    const port = value['port'] || value['portNumber'] || value['targetPort'];
-    const ports = fromEach(targets, (one) => (port ? podPort(one, port) : declaredPorts(one)));
-    return scraped(ports, path, monitor.title);
-  });
+  const lists = ['spec.podMetricsEndpoints[]', 'spec.endpoints[]'];
+  return lists
+    .flatMap((list) => mapsAt(monitor.top, list))
+    .flatMap(({ path, value }) => {
+      const port = value['port'] || value['portNumber'] || value['targetPort'];
+      const ports = fromEach(targets, (one) => (port ? podPort(one, port) : declaredPorts(one)));
+      return scraped(ports, path, monitor.title);
+    });
 }
 
 function selects(monitor: NamedObject, namespace: string, labels: Fields): boolean {

@@ -6,6 +6,7 @@ import {
   isReservedMeshPort,
   MESH_LIST_MAX,
   parseEndpoint,
+  UDP_RELAY_PORT,
   type MeshEndpoint,
   type MeshFirewall,
   type MeshIngress,
@@ -81,6 +82,7 @@ export function readMeshWishes(pod: ConfidentialPod, isDefault: boolean): MeshWi
     some.filter(({ value }) => value !== AUTO).map((one) => readEndpoint(one, 'SERVICE:PORT'));
   const ofTemplate = itemsOf(valueIn(pod.annotations, MESH_ANNOTATIONS.calls));
   const udpOut = items(MESH_ANNOTATIONS.udpOut).map(readUdpTarget);
+  const portsOut = [...new Set(udpOut.map(({ port }) => port))];
   return {
     calls: callsOf(calls),
     templateCalls: callsOf(ofTemplate).map(({ value }) => value),
@@ -90,8 +92,8 @@ export function readMeshWishes(pod: ConfidentialPod, isDefault: boolean): MeshWi
     egress: items(MESH_ANNOTATIONS.egress).map(readEgress),
     udpNames: udpOut.flatMap(({ name }) => name ?? []),
     firewall: {
-      udpIn: items(MESH_ANNOTATIONS.udpIn).map(readUdpPort),
-      udpOut: [...new Set(udpOut.map(({ port }) => port))],
+      udpIn: items(MESH_ANNOTATIONS.udpIn).map((one) => readUdpInPort(one, portsOut.length)),
+      udpOut: portsOut,
       metrics: find(MESH_ANNOTATIONS.metrics).some(asSwitch),
       evidence: find(MESH_ANNOTATIONS.evidence).some(asSwitch),
     },
@@ -156,6 +158,12 @@ function readUdpTarget(item: Located<string>): { readonly name?: string; readonl
   const { name, port } = readEndpoint(item, 'PORT or NAME:PORT').value;
   if (!isDnsName(name)) throw invalid(item, 'PORT, or NAME:PORT with a host name or a wildcard');
   return { name, port: readUdpPort({ ...item, value: String(port) }) };
+}
+
+function readUdpInPort(item: Located<string>, relays: number): number {
+  const port = readUdpPort(item);
+  if (port < UDP_RELAY_PORT || port >= UDP_RELAY_PORT + relays) return port;
+  throw invalid(item, `another port; the sidecar uses ${port} for ${MESH_ANNOTATIONS.udpOut}`);
 }
 
 function readUdpPort(item: Located<string>): number {

@@ -2,7 +2,7 @@
  * Sets the rule that lets an application's workloads call each other. Once owners have replaced it
  * with the calls that they observed, every update keeps those instead (I15).
  */
-import { endpointText, targetsOfCall } from '@witan/manifest';
+import { addressRangeOf, endpointText, targetsOfCall } from '@witan/manifest';
 import type { Mesh, MeshEndpoint, MeshWorkload } from '@witan/manifest';
 
 /** What decides the rule. */
@@ -41,18 +41,39 @@ export function withApplicationCalls(
     const observed = applicationCalls === 'listed' ? (before?.observed ?? []) : [];
     const services = observed.filter((call) => targetsOfCall(mesh, call).length > 0);
     const pods = observed.filter((call) => mesh.workloads.has(call.name));
-    return [
-      name,
-      {
-        ...now,
-        applicationCalls,
-        calls: union(now.calls, services),
-        callsPods: union(now.callsPods, pods),
-        observed: [...services, ...pods],
-      },
-    ];
+    const workload = {
+      ...now,
+      applicationCalls,
+      calls: union(now.calls, services),
+      callsPods: union(now.callsPods, pods),
+      observed: [...services, ...pods],
+    };
+    warnings.push(...ambiguousAddresses(workload, mesh));
+    return [name, workload];
   });
   return { ...mesh, workloads: new Map(workloads) };
+}
+
+/** A sidecar cannot tell the address of a pod from that of another server. */
+function ambiguousAddresses(workload: MeshWorkload, { services }: Mesh): readonly string[] {
+  const { name, egress, callsPods, applicationCalls } = workload;
+  return egress
+    .filter((entry) => addressRangeOf(entry.name) !== undefined)
+    .flatMap((entry) => {
+      const start = `workload ${name} may connect to ${endpointText(entry)}`;
+      const remedy = 'name the server in hostAliases and witan.dev/egress instead';
+      if (callsPods.some((call) => call.port === entry.port)) {
+        return `${start}, but its observed calls send that port to pods only; ${remedy}`;
+      }
+      const server = [...services.values()]
+        .flatMap(({ ports }) => ports.flatMap(({ targets }) => targets))
+        .find(({ port }) => port === entry.port);
+      if (applicationCalls !== 'any' || server === undefined) return [];
+      return (
+        `${start}, and ${server.name} serves port ${entry.port} too; if the host gives a pod such ` +
+        `an address, calls to that address are unencrypted; ${remedy}`
+      );
+    });
 }
 
 /** The distinct calls of several lists. */

@@ -1,5 +1,5 @@
 /**
- * Finds the host names in a pod's arguments, variables and mounted ConfigMaps. Secrets are not
+ * Finds the host names in a pod's commands, variables and mounted ConfigMaps. Secrets are not
  * read, because the result is published.
  */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
@@ -42,6 +42,8 @@ const HOST_KEY = new RegExp(
 const PORT_SETTING = /port\w{0,16}["']?[:=\s][\s"'=]{0,8}([0-9]{1,5})\b/gi;
 const SCHEME = /([a-z][a-z0-9]*)(?:\+[a-z]+)?:\/\/(?:[^\s/]*@)?$/;
 const CONTEXT_CHARACTERS = 160;
+const PROBES = ['startupProbe', 'readinessProbe', 'livenessProbe'];
+const HOOKS = ['postStart', 'preStop'];
 const SCHEME_PORTS: ReadonlyMap<string, number> = new Map(
   Object.entries({
     http: 80,
@@ -147,7 +149,14 @@ function settingsOf(spec: Located<Fields>, contents: FindContents): readonly Set
       .map(([key, bytes]) => ({ key, text: new TextDecoder().decode(bytes) }));
   };
   const ofContainer = (container: Located<Fields>): readonly Setting[] => {
-    const words = ['command', 'args'].flatMap((key) => optionalList(container, key));
+    const handlers = [
+      ...PROBES.map((key) => mapIn(container, key)),
+      ...HOOKS.map((key) => mapIn(mapIn(container, 'lifecycle'), key)),
+    ];
+    const words = [
+      ...['command', 'args'].flatMap((key) => optionalList(container, key)),
+      ...handlers.flatMap((handler) => optionalList(mapIn(handler, 'exec'), 'command')),
+    ];
     return [
       ...words.map(({ value }, at) => ({
         key: (at === 0 ? '' : String(words[at - 1]?.value)).slice(-CONTEXT_CHARACTERS),

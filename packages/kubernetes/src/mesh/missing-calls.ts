@@ -1,21 +1,15 @@
 /** Adds the proposed calls of workloads with `auto`, and warns of those that the others lack. */
 import { endpointText, MESH_LIST_MAX, workloadsBehind } from '@witan/manifest';
 import type { Mesh, MeshEndpoint, MeshWorkload } from '@witan/manifest';
-import type { FindContents } from '../policy/contents.ts';
 import type { MeshWishes } from './annotations.ts';
 import { union } from './application-calls.ts';
-import { leadsOutside, outsideAdvice } from './outside-services.ts';
-import { isHeadless, proposeCalls, servicesNamed, type Proposals } from './proposals.ts';
-import type { FoundService, NamedPod } from './services.ts';
+import { missingExceptions, type ExceptionInputs } from './missing-exceptions.ts';
+import { isCallable, isHeadless, proposeCalls, type Proposals } from './proposals.ts';
+import type { NamedPod } from './services.ts';
 
 /** The deployment around the mesh. */
-export interface ProposalInputs {
+export interface ProposalInputs extends ExceptionInputs {
   readonly members: readonly (NamedPod & { readonly wishes: MeshWishes })[];
-  /** The Services that lead to something else than pods. */
-  readonly outside: readonly FoundService[];
-  readonly contentsIn: (namespace: string) => FindContents;
-  /** The mesh of the active manifest. */
-  readonly former: Mesh | undefined;
   readonly warnings: string[];
 }
 
@@ -23,7 +17,6 @@ export function withProposedCalls(given: Mesh, inputs: ProposalInputs): Mesh {
   const { members, contentsIn, former, warnings } = inputs;
   const workloads = new Map(given.workloads);
   const named = new Set<string>();
-  const outside = new Map(inputs.outside.map((one) => [`${one.name}.${one.namespace}`, one]));
   for (const member of members) {
     const before = workloads.get(member.name);
     if (before === undefined) continue;
@@ -32,8 +25,7 @@ export function withProposedCalls(given: Mesh, inputs: ProposalInputs): Mesh {
     const now = member.wishes.allowsProposals ? accepting(before, proposals) : before;
     workloads.set(member.name, now);
     for (const { name } of [...proposals.calls, ...proposals.unclear]) named.add(name);
-    if (outside.size > 0)
-      warnings.push(...missingEgress(now, servicesNamed(member, outside, contents)));
+    warnings.push(...missingExceptions(given, member, inputs));
     // Observed traffic says more than the settings do, except about what is new.
     const isOpen = (service: string): boolean =>
       now.applicationCalls === undefined ||
@@ -100,22 +92,6 @@ function isBetweenMembers(call: MeshEndpoint, { callsPods }: Proposals): boolean
   return callsPods.some(({ port }) => port === call.port);
 }
 
-function missingEgress(
-  { name, egress }: MeshWorkload,
-  mentions: ReturnType<typeof servicesNamed<FoundService>>,
-): readonly string[] {
-  const lines = mentions.flatMap(({ found: { service }, port, hints }) => {
-    const host = `${service.name}.${service.namespace}.svc`;
-    const isListed = egress.some(
-      (one) => `${one.name}.`.startsWith(`${host}.`) || one.name === service.name,
-    );
-    if (isListed || !leadsOutside(service)) return [];
-    const advice = outsideAdvice(service, port ?? hints[0]);
-    return `workload ${name} names the Service ${service.name}, which needs ${advice}`;
-  });
-  return [...new Set(lines)];
-}
-
 /** Catches the names that are built into programs. */
 function uncalledServices(
   { workloads, services }: Mesh,
@@ -137,7 +113,7 @@ function uncalledServices(
   ]);
   const names = [...services.values()]
     .filter((one) => !used.includes(one) && !(rule === 'listed' && former?.services.has(one.name)))
-    .filter((one) => one.callers === undefined)
+    .filter((one) => one.callers === undefined && isCallable(one))
     // A StatefulSet must have a headless Service, whether or not anything calls it.
     .filter((one) => !(isHeadless(one) && workloadsBehind(one).every((name) => reached.has(name))))
     .map(({ name }) => name);

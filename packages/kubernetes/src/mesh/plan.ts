@@ -5,7 +5,13 @@ import {
   DEFAULT_CLUSTER_DOMAIN,
   endpointText,
 } from '@witan/manifest';
-import type { Mesh, MeshEndpoint, MeshService, MeshWorkload } from '@witan/manifest';
+import type {
+  Mesh,
+  MeshEndpoint,
+  MeshService,
+  MeshServicePort,
+  MeshWorkload,
+} from '@witan/manifest';
 import { objectDraftOf, type Drafts } from '../drafts.ts';
 import { invalid, type Fields, type Located } from '../fields.ts';
 import type { KubernetesObject } from '../objects.ts';
@@ -22,8 +28,9 @@ import { callersOf, externalCall } from './other-applications.ts';
 import { aliasOf, findService, leadsOutside, outsideAdvice } from './outside-services.ts';
 import { udpServiceNames, withExternalNames } from './outside-services.ts';
 import { serviceOf, servicesNamed, type Services } from './proposals.ts';
-import { selectorOf, type Selection } from './selection.ts';
-import { planService, readService, twinOf } from './services.ts';
+import type { ExceptionInputs } from './missing-exceptions.ts';
+import { selectorOf, SERVED_BY, type Selection } from './selection.ts';
+import { planService, readService, twinOf, udpPortsOf } from './services.ts';
 import type { FoundService, NamedPod, PlannedService } from './services.ts';
 
 /** A confidential pod, with its settings if it is in the mesh. */
@@ -49,7 +56,7 @@ export interface MeshPlan {
   readonly warnings: readonly string[];
 }
 
-interface PlannedServices {
+interface PlannedServices extends Pick<ExceptionInputs, 'byName' | 'udpPorts'> {
   readonly services: Services;
   /** All Services in the files. */
   readonly found: readonly FoundService[];
@@ -102,9 +109,12 @@ function planServices(
     members.flatMap((one) => attempt(report, () => portsCalled(one, byName, contentsIn)) ?? []),
     ({ service }) => service,
   );
+  const udpPorts = new Map<FoundService, readonly MeshServicePort[]>();
   const plan = (service: FoundService): void => {
     const selection = select(service);
+    udpPorts.set(service, attempt(ignore, () => udpPortsOf(service, selection.behind)) ?? []);
     const behind = selection.behind.filter(({ wishes }) => wishes !== undefined);
+    if (selection.isUnmatched && !service.isTwin) warnings.push(unmatched(service));
     if (service.isTwin || behind.length === 0) return;
     const ports = (called.get(service) ?? []).map(({ port }) => port);
     const planned = planService(service, { ...selection, behind }, ports);
@@ -125,7 +135,17 @@ function planServices(
     if (alias !== undefined) services.set(name, alias);
     return alias === undefined;
   });
-  return { services, found, outside, twins };
+  return { services, found, byName, udpPorts, outside, twins };
+}
+
+/** A UDP port that the mesh reserves is no obstacle to the TCP ports beside it. */
+function ignore(): void {}
+
+function unmatched({ name, namespace }: FoundService): string {
+  return (
+    `Service ${namespace}/${name} selects no pod in the files, so it is not in the mesh; if pods ` +
+    `get its labels at run time, name their workloads in its annotation ${SERVED_BY}`
+  );
 }
 
 /** A headless Service gets every port at which it is called, even if no pod declares it. */

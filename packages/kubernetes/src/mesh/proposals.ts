@@ -103,8 +103,13 @@ export function proposeCalls(
   return {
     calls: [...ports].flatMap(([{ name }, some]) => [...some].map((port) => ({ name, port }))),
     callsPods: [...new Map(callsPods.map((one) => [endpointText(one), one])).values()],
-    unclear: [...ports].flatMap(([service, some]) => (some.size === 0 ? service : [])),
+    unclear: [...ports].flatMap(([one, some]) => (some.size === 0 && isCallable(one) ? one : [])),
   };
+}
+
+/** False for a Service that has only UDP ports. */
+export function isCallable(service: PlannedService): boolean {
+  return service.ports.length > 0 || isHeadless(service);
 }
 
 /** Whether the Service's name stands for the addresses of its pods. */

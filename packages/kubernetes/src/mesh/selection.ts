@@ -18,6 +18,8 @@ export interface Selection<Pod extends NamedPod = NamedPod> {
   readonly roles: readonly string[];
   /** Whether a controller decides at run time which of these pods get its traffic. */
   readonly isDynamic: boolean;
+  /** Whether it has a selector that matches no pod in the files, confidential or not. */
+  readonly isUnmatched: boolean;
 }
 
 const POD_NAME = 'statefulset.kubernetes.io/pod-name';
@@ -58,7 +60,13 @@ export function selectorOf<Pod extends NamedPod>(
     const { name, namespace, spec } = service;
     const near = byNamespace.get(namespace) ?? [];
     const selector = mapIn(spec, 'selector').value;
-    const none = { behind: [], ordinal: undefined, roles: [], isDynamic: false };
+    const none = {
+      behind: [],
+      ordinal: undefined,
+      roles: [],
+      isDynamic: false,
+      isUnmatched: false,
+    };
     if (textIn(spec, 'type') === 'ExternalName') return none;
     const named = namedBy(service, near);
     if (named !== undefined) return { ...none, behind: named, isDynamic: true };
@@ -75,6 +83,7 @@ export function selectorOf<Pod extends NamedPod>(
       behind: found.map(({ one }) => one),
       ordinal: isMember ? ordinal : undefined,
       roles,
+      isUnmatched: found.length === 0 && !isElsewhere(),
       isDynamic:
         roles.length > 0 || ordinal !== undefined || ofRollouts.has(`${name}.${namespace}`),
     };

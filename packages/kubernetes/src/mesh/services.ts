@@ -123,6 +123,19 @@ export function namedPort(
   return found && numberIn(found, 'containerPort');
 }
 
+/** The UDP ports of a Service. A headless one translates none. */
+export function udpPortsOf(
+  { spec }: FoundService,
+  behind: readonly NamedPod[],
+): readonly MeshServicePort[] {
+  const listed = optionalList(spec, 'ports')
+    .map(asFields)
+    .filter((entry) => textIn(entry, 'protocol') === 'UDP')
+    .map((entry) => portOf(entry, behind));
+  if (textIn(spec, 'clusterIP') !== 'None') return listed;
+  return listed.map((one) => ({ ...one, port: one.targets[0]?.port ?? one.port }));
+}
+
 function twinName(name: string): string {
   const room = LABEL_CHARACTERS_MAX - TWIN_SUFFIX.length;
   if (name.length <= room) return name + TWIN_SUFFIX;

@@ -92,6 +92,27 @@ const CLOSED: readonly Case[] = [
       http: [{ route: [{ destination: { host: 'web.default.svc', port: { number: 80 } } }] }],
     }),
   ],
+  ['port 8080', routed('Mapping.getambassador.io', { service: 'http://web.default:80' })],
+  [
+    'port 8443',
+    routed('VirtualServer.k8s.nginx.org', { upstreams: [{ service: 'web', port: 443 }] }),
+  ],
+  [
+    'port 8080',
+    routed('TargetGroupBinding.elbv2.k8s.aws', { serviceRef: { name: 'web', port: 80 } }),
+  ],
+  [
+    'port 9102',
+    routed('PodMonitoring.monitoring.googleapis.com', { endpoints: [{ port: 'metrics' }] }),
+  ],
+  ['is a port of the Service web', [service()], { 'witan.dev/ingress': '80/tls' }],
+  ['is a port of the Service web', [service()], { 'witan.dev/udp-in': '514' }],
+  ['is a port of the Service web', [service()], { 'witan.dev/calls-pods': 'web:90' }],
+  [
+    'kubernetes.default.svc:443',
+    [binding(ACCOUNT)],
+    { 'witan.dev/egress': 'kubernetes.default:6443' },
+  ],
   ['(NodePort) needs port 8080', [service({ type: 'NodePort', ...ONE_PORT })]],
   [
     '(LoadBalancer) needs UDP port 5514',
@@ -134,12 +155,14 @@ describe.each(CLOSED)('a warning with %j (case %#)', (says, others, own = {}, co
     const advice = adviceIn(found.join());
     expect(advice).not.toEqual([]);
     for (const one of advice) {
-      expect('witan.dev/calls-pods' in one ? warnings({}, one) : warnings(one)).toEqual([]);
+      const isForScraper = 'witan.dev/calls-pods' in one && !('witan.dev/calls-pods' in own);
+      expect(isForScraper ? warnings({}, one) : warnings(one)).toEqual([]);
     }
   });
 
   it('is absent without the mesh', () => {
-    const web = workload('web', { ...own, 'witan.dev/ingress': '' }, container);
+    const kept = Object.entries(own).filter(([key]) => !key.startsWith('witan.dev/'));
+    const web = workload('web', Object.fromEntries(kept), container);
     expect(warningsOf([web, ...others], {})).toEqual([]);
   });
 });

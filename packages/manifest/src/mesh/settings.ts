@@ -33,6 +33,9 @@ export const MESH_PORTS = {
   evidence: 8006,
 } as const;
 
+/** The sidecar's UDP port for the first of `udpOut`. Each further one has the next port. */
+export const UDP_RELAY_PORT: number = 15100;
+
 /** A probe or HTTP hook that the sidecar runs on behalf of the kubelet. */
 export type MeshProbe = {
   readonly port: number;
