@@ -6,6 +6,9 @@ import type { Image } from './images/index.ts';
 
 const PATIENCE_MS = 240_000;
 
+/** Kubernetes annotations. */
+export type Annotations = Readonly<Record<string, string>>;
+
 /** What a chart's values depend on. */
 export interface Setup {
   /** A random value that is the same throughout one release. The scan searches for each one. */
@@ -30,7 +33,7 @@ export interface Application {
   readonly images: readonly Image[];
   readonly values: (setup: Setup) => object;
   /** Witan's annotations for traffic to and from the outside, by the name of the workload. */
-  readonly exceptions?: Readonly<Record<string, Readonly<Record<string, string>>>>;
+  readonly exceptions?: Readonly<Record<string, Annotations>>;
   /** A Prometheus query that has one result for each of `pods` healthy pods. */
   readonly metric?: { readonly query: string; readonly pods: number };
   /** What `check` shows, for the test's output. */
@@ -46,7 +49,7 @@ export const API_CLIENT = { 'witan.dev/egress': 'kubernetes.default.svc:443' } a
 export const PATIENT = { periodSeconds: 15, timeoutSeconds: 15, failureThreshold: 20 } as const;
 
 /** The pod annotations that Prometheus's chart looks for. */
-export function scraped(port: number): Readonly<Record<string, string>> {
+export function scraped(port: number): Annotations {
   return { 'prometheus.io/scrape': 'true', 'prometheus.io/port': String(port) };
 }
 

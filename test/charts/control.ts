@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { Kubernetes, run } from '@witan/suite';
 import { step } from '../kata/rig.ts';
-import { IN_GUEST, Release, type Site } from './release.ts';
+import { IN_GUEST, placeOf, Release, type Site } from './release.ts';
 
 const HELM_MS = 960_000;
 
@@ -21,9 +21,7 @@ export async function runControl(site: Site): Promise<void> {
     () => {
       const findings = release.scan(IN_GUEST);
       for (const name of release.secrets.keys()) {
-        const places = findings
-          .filter(({ secret }) => secret === name)
-          .map(({ path, form }) => (path.startsWith('/run/etcd/') ? `etcd ${form}` : 'node'));
+        const places = findings.filter(({ secret }) => secret === name).map(placeOf);
         for (const place of ['etcd plain', 'etcd gzip', 'node']) {
           assert.ok(places.includes(place), `the scan finds ${name} in: ${place}`);
         }

@@ -4,8 +4,8 @@ import { appendFileSync } from 'node:fs';
 import { Kubernetes, Owner } from '@witan/suite';
 import { DIST } from '../kata/registry.ts';
 import { step } from '../kata/rig.ts';
-import { eventually } from './application.ts';
-import { addVolumes, IN_GUEST, Release, type Site } from './release.ts';
+import { eventually, type Annotations } from './application.ts';
+import { addVolumes, IN_GUEST, placeOf, Release, type Site } from './release.ts';
 
 /** Running Coordinators, and how their pods are confined. */
 export interface Installation {
@@ -16,9 +16,10 @@ export interface Installation {
   readonly inGuest: readonly RegExp[];
 }
 
-type Witan = (...args: readonly string[]) => Promise<string>;
+type Witan = (...args: readonly string[]) => Promise<Record<'stdout' | 'stderr', string>>;
 
 const NAMESPACE = 'charts';
+const REPLACE_MS = 900_000;
 /** No check calls the client's own Service from inside. */
 const UNUSED = 'http://shop-client:8080/UNSET';
 
@@ -30,17 +31,30 @@ function commandLine({ owner, hasContext }: Installation): Witan {
     const { code, stdout, stderr } = await owner.tryWitan([...args, ...access]);
     appendFileSync(owner.path('witan.log'), `$ witan ${args.join(' ')}\n${stderr}${stdout}\n`);
     assert.equal(code, 0, `witan ${args.slice(0, 2).join(' ')}: ${stderr.slice(-2_000)}`);
-    return stdout;
+    return { stdout, stderr };
   };
 }
 
+function exceptionsOf({ applications }: Site): readonly (readonly [string, Annotations])[] {
+  return [...applications.values()].flatMap((one) => Object.entries(one.exceptions ?? {}));
+}
+
+/** A user does not have to guess an exception: without it, a warning names it and its workload. */
+function assertAdvised(site: Site, warnings: string): void {
+  for (const [workload, annotations] of exceptionsOf(site)) {
+    const own = warnings.split('\n').filter((line) => line.includes(` ${workload}`));
+    for (const [key, values] of Object.entries(annotations)) {
+      for (const value of values.split(', ')) {
+        assert.match(own.join('\n'), new RegExp(`"${key}: [^"]*${value}[^"]*"`));
+      }
+    }
+  }
+}
+
 /** The only settings: traffic from outside the mesh, and to the Kubernetes API. No calls. */
-function configurationOf({ applications }: Site): string {
-  const exceptions = [...applications.values()].flatMap((one) =>
-    Object.entries(one.exceptions ?? {}),
-  );
+function configurationOf(site: Site): string {
   const client = ['shop-client', { 'witan.dev/ingress': '8080/open' }] as const;
-  const workloads = [client, ...exceptions].map(([name, annotations]) => {
+  const workloads = [client, ...exceptionsOf(site)].map(([name, annotations]) => {
     return { match: { name }, annotations };
   });
   return JSON.stringify({ workloads });
@@ -56,14 +70,14 @@ async function tighten(witan: Witan, release: Release): Promise<void> {
   const { client, cluster } = await release.shop();
   const before = await membersIn(cluster);
   await witan('calls', 'tighten', '--application=shop');
-  const { mesh } = JSON.parse(await witan('manifest')) as {
+  const { mesh } = JSON.parse((await witan('manifest')).stdout) as {
     readonly mesh: { readonly workloads: Record<string, { readonly applicationCalls?: string }> };
   };
   const rules = Object.values(mesh.workloads).map(({ applicationCalls }) => applicationCalls);
   assert.deepEqual([...new Set(rules)], ['listed']);
   await eventually(() => assert.rejects(client.json(UNUSED)));
   await eventually(async () => {
-    const { denied } = JSON.parse(await witan('calls', 'list', '--json')) as {
+    const { denied } = JSON.parse((await witan('calls', 'list', '--json')).stdout) as {
       readonly denied: readonly { readonly target: string }[];
     };
     assert.ok(
@@ -74,41 +88,66 @@ async function tighten(witan: Witan, release: Release): Promise<void> {
   assert.deepEqual(await membersIn(cluster), before);
 }
 
+/** New pods have no connection from before the rules were tightened. */
+async function replacePods(cluster: Kubernetes): Promise<void> {
+  const running = '!batch.kubernetes.io/job-name';
+  await cluster.kubectl('delete', 'pods', '--field-selector=status.phase=Succeeded');
+  const names = (await cluster.pods(running)).map(({ metadata }) => metadata.name);
+  await cluster.kubectl('delete', 'pods', ...names, '--wait=false', '--grace-period=15');
+  await cluster.ready(running, names.length, REPLACE_MS);
+}
+
+/** The placeholders show that the scan has read the Secrets and the release in this run. */
+function assertNoSecret(release: Release, inGuest: readonly RegExp[]): void {
+  const findings = release.scan(inGuest, { placeholder: 'held-by-witan-' });
+  assert.deepEqual(
+    findings.filter(({ secret }) => secret !== 'placeholder'),
+    [],
+  );
+  for (const place of ['etcd plain', 'etcd gzip']) {
+    assert.ok(findings.map(placeOf).includes(place), `the scan finds a placeholder in: ${place}`);
+  }
+}
+
 /** Installs the charts with `witan helm`, and checks them. */
 export async function runInMesh(site: Site, installation: Installation): Promise<void> {
   const witan = commandLine(installation);
   const cluster = new Kubernetes(NAMESPACE);
   const release = new Release(site, cluster);
-  const config = installation.owner.write('witan.json', configurationOf(site));
-  const install = ['helm', ...(await release.prepare()), `--config=${config}`];
-  const test = (): Promise<unknown> =>
-    step("the charts' own tests passed", () =>
+  const config = `--config=${installation.owner.write('witan.json', configurationOf(site))}`;
+  const chart = ['helm', ...(await release.prepare())];
+  const protect = ['--mesh', '--hold-secrets'];
+  const install = async (...options: readonly string[]): Promise<void> =>
+    assert.match((await witan(...chart, config, ...options)).stdout, /Verified/);
+  const check = async (): Promise<void> => {
+    await release.check();
+    await step("the charts' own tests passed", () =>
       witan('helm', 'test', 'shop', `--namespace=${NAMESPACE}`, '--timeout=10m'),
     );
-  await step('installed the charts with witan helm', async () => {
-    assert.match(await witan(...install, '--mesh', '--hold-secrets'), /Verified/);
-  });
-  await release.check();
-  await test();
+  };
+  await step('a dry run named each exception', async () =>
+    assertAdvised(site, (await witan(...chart, ...protect, '--dry-run')).stderr),
+  );
+  await step('installed the charts with witan helm', () => install(...protect));
+  await check();
   await step('an upgrade restarted no StatefulSet', async () => {
     const before = await membersIn(cluster);
-    assert.match(await witan(...install), /Verified/);
+    await install();
     assert.deepEqual(await membersIn(cluster), before);
   });
   await step('tightened the rules; another call was denied and reported', () =>
     tighten(witan, release),
   );
-  await release.check();
-  await test();
+  await step('replaced all pods', () => replacePods(cluster));
+  await check();
   await step('opened the rules again, and the denied call succeeded', async () => {
     const { client } = await release.shop();
     await witan('calls', 'open', '--application=shop');
     await eventually(() => client.json(UNUSED));
   });
-  await step(`the scan found none of ${release.secrets.size} secrets`, () => {
-    assert.deepEqual(release.scan(installation.inGuest), []);
-    return Promise.resolve();
-  });
+  await step(`the scan found none of ${release.secrets.size} secrets`, () =>
+    Promise.resolve(assertNoSecret(release, installation.inGuest)),
+  );
 }
 
 /** The same under runc, with one simulated Coordinator. */

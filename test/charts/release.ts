@@ -54,6 +54,11 @@ export async function addVolumes({ directory }: Site, count: number): Promise<vo
   await new Kubernetes('default').apply(JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
 }
 
+/** Helm compresses its releases, and Kubernetes stores Secrets as they are. */
+export function placeOf({ path, form }: Finding): string {
+  return path.startsWith('/run/etcd/') ? `etcd ${form}` : 'node';
+}
+
 /** See above. Its name is `shop`, and its secrets are new. */
 export class Release implements Setup {
   readonly applications: ReadonlyMap<string, Application>;
@@ -131,11 +136,16 @@ export class Release implements Setup {
    * claims. `isolate.sh` has given the node its own /run, /var/lib and /var/log.
    *
    * @param inGuest paths that a confidential pod would have inside its guest
+   * @param more other values to search for, by name
    */
-  scan(inGuest: readonly RegExp[]): readonly Finding[] {
+  scan(
+    inGuest: readonly RegExp[],
+    more: Readonly<Record<string, string>> = {},
+  ): readonly Finding[] {
     const own = ['node', 'volumes'].map((name) => join(this.#site.directory, name));
     const except = [/^\/run\/netns$/, /io\.containerd\.content\.v1\.content$/, ...inGuest];
     const directories = ['/run', '/var/lib', '/var/log', ...own];
-    return scan({ directories, except, sinceMs: this.#createdMs }, this.secrets);
+    const values = new Map([...this.secrets, ...Object.entries(more)]);
+    return scan({ directories, except, sinceMs: this.#createdMs }, values);
   }
 }

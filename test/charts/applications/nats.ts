@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { eventually, scraped, type Application, type Shop } from '../application.ts';
+import { reloader } from '../images/index.ts';
 
 const member = (ordinal: number): string => `shop-nats-${ordinal}.shop-nats-headless:4222`;
 const login = (token: string): string =>
@@ -28,6 +29,7 @@ async function send({ client, secret }: Shop, from: number, to: number): Promise
 export const nats: Application = {
   images: [
     { name: 'docker.io/library/nats', layer: 'nats', entrypoint: ['nats-server'] },
+    reloader('docker.io/natsio/nats-server-config-reloader'),
     {
       name: 'docker.io/natsio/prometheus-nats-exporter',
       layer: 'node',
@@ -50,7 +52,6 @@ export const nats: Application = {
       merge: { metadata: { annotations: scraped(7777) } },
     },
     promExporter: { enabled: true },
-    reloader: { enabled: false },
     natsBox: { enabled: false },
   }),
   metric: { query: 'nats_varz_routes >= 2', pods: 3 },

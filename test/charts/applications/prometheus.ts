@@ -1,6 +1,7 @@
 /** Prometheus: finds pods in the Kubernetes API, and reads a password mounted with `subPath`. */
 import assert from 'node:assert/strict';
 import { API_CLIENT, eventually, PATIENT, type Application } from '../application.ts';
+import { reloader } from '../images/index.ts';
 
 const OFF = { enabled: false };
 const PASSWORD_FILE = '/etc/miniflux-password';
@@ -28,13 +29,13 @@ const MINIFLUX = {
 export const prometheus: Application = {
   images: [
     { name: 'quay.io/prometheus/prometheus', layer: 'prometheus', entrypoint: ['prometheus'] },
+    reloader('quay.io/prometheus-operator/prometheus-config-reloader'),
   ],
   values: ({ applications }) => ({
     alertmanager: OFF,
     'kube-state-metrics': OFF,
     'prometheus-node-exporter': OFF,
     'prometheus-pushgateway': OFF,
-    configmapReload: { prometheus: OFF },
     scrapeConfigs: {
       'kubernetes-api-servers': OFF,
       'kubernetes-nodes': OFF,

@@ -17,6 +17,15 @@ export interface Image {
 
 const REGISTRIES = ['docker.io', 'ghcr.io', 'quay.io', 'registry.example.com', 'localhost'];
 
+/** Keeps the pod's default shape. Neither Debian nor conda-forge has the charts' reloaders. */
+export function reloader(name: string): Image {
+  return {
+    name,
+    files: { 'reloader.sh': 'reloader.sh', 'www/healthz': 'reloader.sh' },
+    entrypoint: ['/reloader.sh'],
+  };
+}
+
 function packedLayer(cache: string, name: string): Layer {
   const path = join(cache, 'charts', name);
   const diffId = `sha256:${readFileSync(`${path}.diff-id`, 'utf8').trim()}`;
