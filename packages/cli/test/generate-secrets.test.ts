@@ -112,3 +112,12 @@ it('holds all Secrets with one option, also in variables, and imports the same k
   expect([...(await read('in.yaml')).keys()]).toEqual(names);
   await expect(read('made/in.yaml')).rejects.toThrow('only empty values');
 });
+
+it('reports a tag once, and does not ask for the entrypoint of its placeholder', async () => {
+  const env = [{ name: 'KEY', valueFrom: { secretKeyRef: { name: 'db', key: 'key' } } }];
+  const containers = [{ name: 'app', image: 'registry.example.com/unlisted:1', env }];
+  const text = deployment('web', { containers }) + secret('db');
+  const { error, stdout, stderr } = await scene.generate(text, '--hold-secrets', '--no-policy');
+  expect(error?.code).toBe('KUBERNETES_IMAGE_NOT_PINNED');
+  expect(stdout + stderr).not.toContain('placeholder.invalid');
+});

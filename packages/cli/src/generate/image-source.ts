@@ -202,7 +202,9 @@ async function readEntrypoints(
   const references = imagesForLauncher(sources, namespace);
   if (references.length === 0) return { sources, images: undefined };
   const known = await readKnown(imageConfigurations);
-  const wanted = references.map((reference) => ({ reference, isUserWanted: false }));
+  const wanted = references
+    .filter((reference) => reference !== PLACEHOLDER_IMAGE)
+    .map((reference) => ({ reference, isUserWanted: false }));
   const answers = await askRegistries(wanted, async (one) => {
     const reference = known ? one.reference : await (await lookup.reader()).resolve(one.reference);
     const locked = known ? undefined : lookup.lock.configurationOf({ ...one, reference });
