@@ -12,6 +12,8 @@ export interface Installation {
   readonly owner: Owner;
   /** Whether `witan install --apply` has stored the cluster and the owner's key in a context. */
   readonly hasContext: boolean;
+  /** Whether the pods get guest policies. */
+  readonly hasPolicies: boolean;
   /** The paths that the scan leaves out. */
   readonly inGuest: readonly RegExp[];
 }
@@ -58,6 +60,16 @@ function configurationOf(site: Site): string {
     return { match: { name }, annotations };
   });
   return JSON.stringify({ workloads });
+}
+
+/** With simulated evidence, pods get a policy only if a file has their images' configurations. */
+function policyOptions(
+  { registry }: Site,
+  { owner, hasPolicies }: Installation,
+): readonly string[] {
+  if (!hasPolicies) return [];
+  const images = owner.write('images.json', JSON.stringify(registry.configurations));
+  return ['--resolve-tags', `--image-configurations=${images}`];
 }
 
 /** The UIDs of the pods of StatefulSets, which have nothing to change in an upgrade. */
@@ -115,7 +127,7 @@ export async function runInMesh(site: Site, installation: Installation): Promise
   const cluster = new Kubernetes(NAMESPACE);
   const release = new Release(site, cluster);
   const config = `--config=${installation.owner.write('witan.json', configurationOf(site))}`;
-  const chart = ['helm', ...(await release.prepare())];
+  const chart = ['helm', ...(await release.prepare()), ...policyOptions(site, installation)];
   const protect = ['--mesh', '--hold-secrets'];
   const install = async (...options: readonly string[]): Promise<void> =>
     assert.match((await witan(...chart, config, ...options)).stdout, /Verified/);
@@ -153,7 +165,7 @@ export async function runInMesh(site: Site, installation: Installation): Promise
 /** The same under runc, with one simulated Coordinator. */
 export async function runSimulated(site: Site): Promise<void> {
   const owner = new Owner(new Kubernetes('witan'), `${site.directory}/owner`, DIST);
-  const installation = { owner, hasContext: true, inGuest: IN_GUEST };
+  const installation = { owner, hasContext: true, hasPolicies: false, inGuest: IN_GUEST };
   await addVolumes(site, 1);
   const install = ['install', '--simulated', '--apply', '--replicas=1', '--namespace=witan'];
   await step('started a Coordinator', () => commandLine(installation)(...install));

@@ -14,7 +14,9 @@ export async function chartsScenario(rig: Rig): Promise<string | undefined> {
   const { registry, hypervisor } = await clusterOf(rig);
   const owner = await installCoordinators(rig, 'witan', 1);
   const earlier = hypervisor.guests.length;
-  await runInMesh({ ...rig, registry, applications }, { owner, hasContext: false, inGuest: [] });
+  const installation = { owner, hasContext: false, hasPolicies: true, inGuest: [] };
+  await runInMesh({ ...rig, registry, applications }, installation);
+  assert.doesNotMatch(owner.read('witan.log'), /no guest policy/);
   const guests = hypervisor.guests.slice(earlier);
   const pods = await owner.cluster.kubectl('get', 'pods', '--namespace=charts', '-o=name');
   for (const pod of pods.trim().split('\n')) hypervisor.guestOf(pod.replace('pod/', ''));
