@@ -5,7 +5,8 @@ import { readInitdata } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
 import type { PodSpec } from '../src/api-types.ts';
-import { advising, IMAGE, transform } from './support/deployments.ts';
+import { readSources, transformDeployment } from '../src/index.ts';
+import { advising, IMAGE, SETTINGS, transform } from './support/deployments.ts';
 import { guestsOf, refusalsOf } from './support/guest.ts';
 
 const PASSWORD = 'correct-horse-battery';
@@ -179,6 +180,27 @@ describe('traces of a held value', () => {
   ])('a copy is found %s', (_what, password, object) => {
     const text = withObject({ metadata: { name: 'copy' }, ...object }, { password });
     expect(transform(text).secretWarnings.join()).toContain('copy of default/db/password');
+  });
+
+  it('copies get one warning for each key, and none for the name of a user', () => {
+    const stringData = { username: 'postgres', password: 'postgres' };
+    const secret = { kind: 'Secret', stringData };
+    const metadata = { name: 'db', annotations: { 'witan.dev/held': 'true' } };
+    const copies = ['a', 'b', 'c', 'd'].map((name) => ({
+      name,
+      text: stringify({
+        apiVersion: 'v1',
+        kind: 'Service',
+        metadata: { name: `postgres-${name}` },
+      }),
+    }));
+    const files = [
+      { name: 'app', text: deployment({ secret: { ...secret, metadata } }) },
+      ...copies,
+    ];
+    expect(transformDeployment(readSources(files), SETTINGS).secretWarnings).toEqual([
+      'a, b, c and 1 more have another copy of default/db/password or its hash, which the host sees',
+    ]);
   });
 
   it.each([

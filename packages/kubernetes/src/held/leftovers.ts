@@ -18,6 +18,9 @@ const TRUNCATED_KEY = /checksum|hash/i;
 /** Shorter values occur in any text by chance. */
 const SEARCHED_CHARS_MIN = 8;
 const NAMED_MAX = 10;
+const FILES_MAX = 3;
+/** Charts keep such settings in their Secrets, and repeat them in other objects. */
+const HARMLESS_KEY = /(?:^|[-_.])(?:(?:user|host|db)?name|user|database|db|host|crt|pub)$/i;
 
 /** Whether an annotation or a label looks like a chart's checksum. */
 export function isDigest(key: string, value: unknown): boolean {
@@ -44,10 +47,13 @@ export function leftoverWarnings(
   });
   const copies = held.flatMap(({ contents, held: names }) =>
     [...names].flatMap(([key, name]) => {
-      const needles = formsOf(Buffer.from(contents.get(key) ?? []));
-      return searched
+      const needles = HARMLESS_KEY.test(key) ? [] : formsOf(Buffer.from(contents.get(key) ?? []));
+      const found = searched
         .filter(({ text }) => needles.some((needle) => text.includes(needle)))
-        .map((file) => `${file.name} has another copy of ${name} or its hash, which the host sees`);
+        .map((file) => file.name);
+      if (found.length === 0) return [];
+      const subject = `${shortList(found, FILES_MAX)} ${found.length === 1 ? 'has' : 'have'}`;
+      return `${subject} another copy of ${name} or its hash, which the host sees`;
     }),
   );
   return [...copies, ...checksumWarnings(sources)];
@@ -71,11 +77,15 @@ function checksumWarnings(sources: readonly Source[]): readonly string[] {
   });
   const all = [...new Set(found)];
   if (all.length === 0) return [];
-  const more = all.length > NAMED_MAX ? ` and ${all.length - NAMED_MAX} more` : '';
   return [
-    `the host sees the checksums ${all.slice(0, NAMED_MAX).join(', ')}${more}; ` +
+    `the host sees the checksums ${shortList(all, NAMED_MAX)}; ` +
       'remove those that cover a held Secret, because they confirm guesses of its values',
   ];
+}
+
+function shortList(items: readonly string[], most: number): string {
+  const more = items.length > most ? ` and ${items.length - most} more` : '';
+  return items.slice(0, most).join(', ') + more;
 }
 
 /** A string, with its key and the key of the map that contains it. */
