@@ -472,8 +472,10 @@ function warningsOf(
 function formerPrograms(
   { coordinators, workloads }: ValidatedManifest,
   values: ReferenceValuesFile,
-  { application }: GenerateOptions,
+  { application, isApplied }: GenerateOptions,
 ): readonly string[] {
+  // `deploy` and `witan helm` retire an application's earlier pods themselves.
+  if (isApplied === true && application !== undefined) return [];
   const own = [...workloads.values()].filter((one) => one.application === application);
   const current = values.guests === undefined ? values.workloads.length : 1;
   const kept = [
