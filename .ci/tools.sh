@@ -8,7 +8,8 @@ debian=(git:git npm:npm openssl:openssl ip:iproute2 nft:nftables swtpm:swtpm xz:
 unpacked=(promtool:prometheus docker-registry:docker-registry etcd:etcd-server etcdctl:etcd-client)
 # From conda-forge into $tools, because Debian lacks them or needs many dependencies for them.
 conda=(vault:vault opa:opa traefik:traefik skopeo:skopeo kubectl:kubernetes-client zsh:zsh
-  fish:fish pwsh:powershell cargo-clippy:rust helm:kubernetes-helm)
+  fish:fish pwsh:powershell cargo-clippy:rust helm:kubernetes-helm
+  kube-apiserver:kubernetes-server)
 
 has() { command -v "$1" >/dev/null; }
 
