@@ -5,8 +5,10 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { useClusterDesk } from './support/cluster-desk.ts';
 import type { Said } from './support/desk.ts';
 import { FakeKubectl } from './support/fake-kubectl.ts';
+import { deployment } from './support/generate-scene.ts';
 
 const SHOP = new URL('../../../deploy/examples/shop.yaml', import.meta.url).pathname;
+const APPLY = 'apply --server-side --force-conflicts';
 const test = useClusterDesk();
 let kubectl: FakeKubectl;
 
@@ -23,6 +25,7 @@ beforeEach(async () => {
     coordinatorEndpoints: ['witan.default.svc:7070'],
     simulated: { secretName: 'witan-simulated-tee', runtimeClassName: 'kata-simulated' },
   });
+  await desk.write('witan-simulated-tee.json', { data: { 'root.pem': btoa('root') } });
   const digest = `sha256:${'12'.repeat(32)}`;
   const image = { name: 'localhost/witan/simulated-initializer', digest };
   await desk.write('images.json', { images: { 'simulated-initializer': image } });
@@ -69,30 +72,27 @@ describe('deploy', () => {
     const said = await deploy();
     expect(said.stderr).not.toContain('witan:');
     expect(said.code).toBe(0);
-    const steps = said.stderr.split('\n').filter((line) => line.startsWith('$ '));
-    expect(steps.map((line) => line.split(' ').slice(1, 3).join(' '))).toEqual([
-      'witan owner',
-      'witan generate',
+    const steps = said.stderr.split('\n').filter((line) => /^(?:\$ |Generation )/.test(line));
+    expect(steps.map((line) => line.split(' --')[0])).toEqual([
       // The namespace, then the dry runs of the objects and of their pods.
-      'kubectl apply',
-      'kubectl apply',
-      'kubectl create',
-      'witan set',
-      'kubectl apply',
-      'kubectl apply',
-      'witan verify',
+      '$ kubectl apply',
+      '$ kubectl apply',
+      '$ kubectl create',
+      'Generation 1 is active.',
+      '$ kubectl apply',
     ]);
-    expect(steps[1]).toContain('--kubernetes 1.31');
+    expect(said.stdout).toContain('Verified');
+    // The oldest kubelet has native sidecars.
+    expect(await test.desk.read('out/made/shop.yaml')).toContain('restartPolicy: Always');
     const key = test.desk.path('out/keys/owner.key.pem');
     expect((await stat(key)).mode & 0o777).toBe(0o600);
     expect(said.stdout).toContain(`Keep ${key}`);
     expect(said.stderr).toMatch(/^Recovery share of owner: .*owner\.share\.jwe$/m);
-    expect(said.stderr).toContain('--namespace shop --filename witan-simulated-tee.json');
 
     // kubectl refuses objects of another namespace than one that it is given.
     const { lines } = await kubectl.calls();
     const applied = lines.findLast((line) => line.startsWith('apply'));
-    expect(applied).toBe(`apply --filename ${test.desk.path('out/made/shop.yaml')}`);
+    expect(applied).toBe(`${APPLY} --filename ${test.desk.path('out/made/shop.yaml')}`);
 
     const before = await readFile(key, 'utf8');
     expect(await deploy()).toMatchObject({ code: 0 });
@@ -119,7 +119,7 @@ describe('deploy', () => {
     const said = await deploy('-f', file);
     expect(said).toMatchObject({ code: 0 });
     // Before anything is applied, people see what counts from now on.
-    const [before = ''] = said.stderr.split('$ kubectl apply --filename /');
+    const [before = ''] = said.stderr.split(`$ kubectl ${APPLY} --filename /`);
     const kept =
       'former reference values still count, until --upgrade-done: workload storefront (1)';
     expect(before).toContain(kept);
@@ -129,6 +129,23 @@ describe('deploy', () => {
     expect(await counted()).toEqual({ owners: ['owner', 'bob'], storefront: 2 });
     expect(await deploy('-f', file, '--upgrade-done')).toMatchObject({ code: 0 });
     expect(await counted()).toEqual({ owners: ['owner', 'bob'], storefront: 1 });
+  }, 120_000);
+
+  it('retires the old pods of an application, and keeps another application', async () => {
+    const shop = await readFile(SHOP, 'utf8');
+    const deployAs = async (name: string, text: string): Promise<void> => {
+      const file = await test.desk.write(`${name}.yaml`, text);
+      const { code, stderr } = await deploy('-f', file, '--application', name);
+      expect(code, stderr).toBe(0);
+      expect(stderr).not.toContain('--upgrade-done');
+    };
+    await deployAs('shop', shop);
+    await deployAs('blog', deployment('blog'));
+    await deployAs('shop', shop.replace('args: [', 'args: [--new, '));
+    const versions = test.scene.cluster.manifests.map(({ workloads }) =>
+      ['storefront', 'blog'].map((name) => workloads.get(name)?.referenceValues.length).join(),
+    );
+    expect(versions).toEqual(['1,', '1,1', '2,1', '1,1']);
   }, 120_000);
 
   it('takes every option of generate', async () => {
@@ -148,7 +165,7 @@ describe('deploy', () => {
     const more = ['--threshold', '2', '--no-policy', '--config-dir', desk.path('elsewhere')];
     const said = await deploy('--owner', 'alice', ...bob, ...more);
     expect(said).toMatchObject({ code: 0 });
-    expect(said.stderr).toContain(more.join(' '));
+    expect(await desk.read('out/made/initdata/storefront.toml')).not.toContain('agent_policy');
     expect(await inForce()).toMatchObject({
       owners: [{ name: 'alice' }, { name: 'bob' }],
       updateThreshold: 2,
@@ -163,7 +180,6 @@ describe('deploy', () => {
     const { code, stderr } = await deploy('--dry-run', '--config', config);
     expect(code, stderr).toBe(0);
     expect(stderr).toContain('--namespace team');
-    expect(stderr).not.toContain('--kubernetes');
   });
 
   it('writes and applies nothing in a dry run', async () => {
@@ -177,7 +193,7 @@ describe('deploy', () => {
     await expect(stat(test.desk.path('out'))).rejects.toMatchObject({ code: 'ENOENT' });
     expect(said.stderr).toContain('Namespace shop does not exist yet');
     expect(said.stderr).not.toMatch(/^\$ kubectl (?!.*--dry-run=server)/m);
-    await isRunBy(test.scene, { refuses: { 'apply --dry-run': 'The Service "a" is invalid' } });
+    await isRunBy(test.scene, { refuses: { 'apply .*--dry-run': 'The Service "a" is invalid' } });
     expect((await deploy('--dry-run')).stderr).toContain('CLI_DEPLOYMENT_REJECTED');
     expect(test.scene.cluster.manifests).toHaveLength(0);
   });
@@ -198,14 +214,14 @@ describe('deploy', () => {
     }
   }, 120_000);
 
-  it('runs set, which reports the cause, if the Coordinators never become ready', async () => {
+  it('reports the cause if the Coordinators never become ready', async () => {
     const metadata = { name: 'witan', namespace: 'default' };
     const live = [{ kind: 'StatefulSet', metadata, spec: { replicas: 3 } }];
     await kubectl.has({ 'witan-0': 0 }, '', { live });
     const said = await deploy('--timeout', '1');
     expect(said.code).toBe(1);
     expect(said.stderr).toContain('StatefulSet default/witan (0 of 3 pods are updated)');
-    expect(said.stderr).toContain('command=witan set');
+    expect(said.stderr).toMatch(/witan: CLIENT_UNREACHABLE.*pod is not running/);
   });
 
   it('reports every object that Kubernetes rejects, before the manifest changes', async () => {
@@ -214,7 +230,7 @@ describe('deploy', () => {
     const podSecurity = 'pods "orders-dry-run" is forbidden: violates PodSecurity "restricted"';
     const quota = 'pods "receipts-dry-run" is forbidden: exceeded quota';
     const refuses = {
-      'apply --dry-run': `${invalid}\n${patch}\nThe Service "orders" is invalid`,
+      'apply .*--dry-run': `${invalid}\n${patch}\nThe Service "orders" is invalid`,
       'create --dry-run': `${podSecurity}\n${quota}`,
     };
     await isRunBy(test.scene, { refuses });
@@ -252,8 +268,7 @@ describe('deploy', () => {
   it('ends at a step that fails, with its exit code, and applies nothing', async () => {
     const said = await deploy('--timeout', '1', '--endpoint', '127.0.0.1:1');
     expect(said.code).toBe(1);
-    expect(said.stderr).toContain('CLI_STEP_FAILED');
-    expect(said.stderr).toContain('command=witan set');
-    expect(said.stderr).not.toContain('$ kubectl apply --filename /');
+    expect(said.stderr).toContain('witan: CLIENT_UNREACHABLE');
+    expect(said.stderr).not.toContain(`$ kubectl ${APPLY} --filename /`);
   });
 });
