@@ -62,6 +62,8 @@ const ERRORS = {
     'the previous values cannot be reused, because no current owner has signed them or your key cannot decrypt them; pass all values with --values and --set, or pass --reset-values',
   CLI_HELM_REVISION_UNSIGNED:
     'no current owner has installed this revision with witan helm, so nothing was changed; install its chart and values with witan helm upgrade',
+  CLI_HELM_LOOKUP_UNTRUSTED:
+    'the chart takes these fields from the cluster, where the host chooses them, so nothing was signed; set them in the values, or check them with --dry-run and pass --trust-lookup',
   CLI_HELD_VALUE_EXPOSED:
     'the chart copies a held value into an object that the host reads, so nothing was changed; make the chart take it from the Secret, or exclude that Secret in the --config file',
   CLI_NOT_INSTALLED:
