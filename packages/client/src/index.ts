@@ -12,6 +12,7 @@ export type {
 export type { KeptState } from './floor-wait.ts';
 export { backoffMs, pause, type BackoffLimits } from './backoff.ts';
 export { createClient, type Client, type EndpointStatus } from './client.ts';
+export { createPodClient, type PodClient } from './pod/pod-client.ts';
 export type {
   ChangeSlotsRequest,
   ClusterMember,
@@ -50,12 +51,12 @@ export type {
 export type {
   RefusedAttestation,
   ReplicaMember,
-  ReplicaPhase,
   ReplicaStatus,
   FloorKeeperView,
   SealingView,
   StatusMark,
 } from './status.ts';
+export type { ReplicaPhase } from './why-not-served.ts';
 export { configDirectory, fileFloorStore } from './store/file-store.ts';
 export { decodeRecord } from './store/record.ts';
 export { memoryFloorStore, type FloorStore, type PinnedDeployment } from './store/store.ts';
@@ -72,12 +73,11 @@ export type {
   CaProgress,
   SeedProgress,
   RecordedRotation,
-  RevocationsAnswer,
-  RevokedIdentity,
   RotateRequest,
   RootCertificates,
   RotationsAnswer,
 } from './rotations.ts';
+export type { RevocationsAnswer, RevokedIdentity } from './pod/revocations.ts';
 export {
   prepareSecrets,
   type ChangeSecretsRequest,

@@ -1,4 +1,4 @@
-/** Rotation status, rotation steps and revocations. */
+/** Rotation status and rotation steps. */
 import { fromHex, toHex, type ClusterId, type Sha256Hex } from '@witan/core';
 import { rotationText, type Approval, type RotationStep } from '@witan/manifest';
 import {
@@ -81,28 +81,6 @@ export interface RotateRequest {
   readonly approvals: readonly Approval[];
 }
 
-/** A revoked certificate. */
-export interface RevokedIdentity {
-  /** 32 hex digits. */
-  readonly serial: string;
-  readonly workload: string;
-  readonly revokedMs: number;
-  readonly notAfterMs: number;
-}
-
-/** The revoked certificates and the CRLs. */
-export interface RevocationsAnswer {
-  readonly clusterId: ClusterId;
-  readonly number: number;
-  /** Only the newest, if there are too many for one response. */
-  readonly revoked: readonly RevokedIdentity[];
-  readonly revokedCount: number;
-  /** DER CRLs, one for each CA whose certificates may still be in use. */
-  readonly revocationLists: readonly Uint8Array[];
-  /** Number of CAs with too many revoked certificates for a CRL. */
-  readonly listsLeftOut: number;
-}
-
 const TEXT_CHARS_MAX = 100;
 
 /** @throws ClientError; errors of the channel */
@@ -164,27 +142,6 @@ export async function sendRotation(
     throw new ClientError('CLIENT_ANSWER_MALFORMED', fields);
   }
   return record;
-}
-
-/** @throws ClientError; errors of the channel */
-export async function fetchRevocations({
-  connection,
-  timeoutMs,
-}: Attempt): Promise<RevocationsAnswer> {
-  const wire = await connection.unary(RotationService.method.getRevocations, {}, { timeoutMs });
-  return {
-    clusterId: clusterIdFromWire(wire.clusterId),
-    number: Number(wire.number),
-    revoked: wire.revoked.map((one) => ({
-      serial: toHex(one.serial),
-      workload: plain(one.workload),
-      revokedMs: Number(one.revokedMs),
-      notAfterMs: Number(one.notAfterMs),
-    })),
-    revokedCount: Number(wire.revokedCount),
-    revocationLists: wire.revocationLists,
-    listsLeftOut: wire.listsLeftOut,
-  };
 }
 
 function recordFromWire(wire: RotationRecord): RecordedRotation {

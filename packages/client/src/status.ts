@@ -6,7 +6,6 @@ import { toBase64, toHex } from '@witan/core';
 import { certificatePem } from '@witan/keys';
 import { compareToFloor, type Floor } from '@witan/manifest';
 import {
-  GetStatusResponse_Phase,
   UserService,
   type FloorKeeperStatus,
   type GetStatusResponse,
@@ -15,11 +14,8 @@ import {
 import type { Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import { recoveryView, type RecoveryView } from './recovery.ts';
+import { type ReplicaPhase, phaseOf } from './why-not-served.ts';
 import { markFromWire, plainText } from './wire.ts';
-
-/** The lifecycle phase of a replica. */
-export type ReplicaPhase =
-  'unknown' | 'discovering' | 'founded' | 'joining' | 'serving' | 'sealed' | 'removed';
 
 /** A member as the answering replica sees it. */
 export interface ReplicaMember {
@@ -133,21 +129,6 @@ export interface StatusMark {
   readonly transitionHash: string;
   /** Milliseconds since 1970, by the replica's clock. */
   readonly timeMs: number;
-}
-
-const PHASES: Readonly<Record<GetStatusResponse_Phase, ReplicaPhase>> = {
-  [GetStatusResponse_Phase.UNSPECIFIED]: 'unknown',
-  [GetStatusResponse_Phase.DISCOVERING]: 'discovering',
-  [GetStatusResponse_Phase.FOUNDED]: 'founded',
-  [GetStatusResponse_Phase.JOINING]: 'joining',
-  [GetStatusResponse_Phase.SERVING]: 'serving',
-  [GetStatusResponse_Phase.SEALED]: 'sealed',
-  [GetStatusResponse_Phase.REMOVED]: 'removed',
-};
-
-/** A phase as this package names it. */
-export function phaseOf(phase: GetStatusResponse_Phase): ReplicaPhase {
-  return PHASES[phase] ?? 'unknown';
 }
 
 const TEXT_CHARS_MAX = 500;

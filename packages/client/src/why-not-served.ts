@@ -10,7 +10,6 @@ import {
   type ConnectOptions,
 } from '@witan/transport';
 import { ClientError } from './errors.ts';
-import { phaseOf } from './status.ts';
 import { plainText } from './wire.ts';
 
 const TEXT_CHARS_MAX = 300;
@@ -44,4 +43,23 @@ export async function whyNotServed<Claims>(
     if (error instanceof TransportError || error instanceof RemoteError) return refused;
     throw error;
   }
+}
+
+/** The lifecycle phase of a replica. */
+export type ReplicaPhase =
+  'unknown' | 'discovering' | 'founded' | 'joining' | 'serving' | 'sealed' | 'removed';
+
+const PHASES: Readonly<Record<GetStatusResponse_Phase, ReplicaPhase>> = {
+  [GetStatusResponse_Phase.UNSPECIFIED]: 'unknown',
+  [GetStatusResponse_Phase.DISCOVERING]: 'discovering',
+  [GetStatusResponse_Phase.FOUNDED]: 'founded',
+  [GetStatusResponse_Phase.JOINING]: 'joining',
+  [GetStatusResponse_Phase.SERVING]: 'serving',
+  [GetStatusResponse_Phase.SEALED]: 'sealed',
+  [GetStatusResponse_Phase.REMOVED]: 'removed',
+};
+
+/** A phase as this package names it. */
+export function phaseOf(phase: GetStatusResponse_Phase): ReplicaPhase {
+  return PHASES[phase] ?? 'unknown';
 }

@@ -5,7 +5,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ClientError, type Client } from '@witan/client';
+import { ClientError, type PodClient } from '@witan/client';
 import { writeOutput, type OutputPlace } from './files.ts';
 import { meshFiles, type MeshedPod } from './mesh-rules.ts';
 import { crlFiles } from './output.ts';
@@ -19,7 +19,7 @@ import { isListed } from './renew.ts';
  * @throws InitializerError INITIALIZER_OUTPUT_FAILED
  */
 export async function writeRemoval(
-  connect: () => Promise<Client>,
+  connect: () => Promise<PodClient>,
   cluster: OwnCluster,
   pod: MeshedPod,
   place: OutputPlace,

@@ -3,8 +3,8 @@ import type { KeyObject } from 'node:crypto';
 import { encodeEvidence } from '@witan/attestation';
 import {
   ClientError,
-  createClient,
-  type Client,
+  createPodClient,
+  type PodClient,
   type ClientEvent,
   type ClientOptions,
   type Credentials,
@@ -63,7 +63,7 @@ export type Pod = Omit<Task, 'announcer'>;
 export class Session {
   readonly #task: Task;
   readonly #privateKey: KeyObject;
-  #client: Client | undefined;
+  #client: PodClient | undefined;
   #timeoutMs = ATTEMPT_MS;
   #live: WrittenCredentials | undefined;
   #isRemoved = false;
@@ -145,7 +145,7 @@ export class Session {
     const { announcer, cluster, initdata, settings, stderr } = this.#task;
     announcer.refused();
     if (this.#isRemoved) return;
-    const connect = (): Promise<Client> => anonymousClientFor(this.#task);
+    const connect = (): Promise<PodClient> => anonymousClientFor(this.#task);
     this.#isRemoved = await writeRemoval(connect, cluster, initdata, placeOf(settings));
     if (!this.#isRemoved) return;
     const proxy = initdata.mesh === undefined ? '' : ', and the proxy denies all connections';
@@ -216,7 +216,7 @@ export class Session {
     await announcer.written();
   }
 
-  async #ask<Value>(use: (client: Client) => Promise<Value>): Promise<Value> {
+  async #ask<Value>(use: (client: PodClient) => Promise<Value>): Promise<Value> {
     const client = this.#client ?? (await clientFor(this.#task, this.#timeoutMs));
     this.#client = client;
     try {
@@ -250,9 +250,9 @@ export function placeOf({ outputDirectory, outputGroup }: Settings): OutputPlace
 }
 
 /** A client that attests this pod, and accepts only the pod's own cluster. */
-export async function clientFor(task: Pod, timeoutMs: number): Promise<Client> {
+export async function clientFor(task: Pod, timeoutMs: number): Promise<PodClient> {
   const evidenceProvider = task.endorsements.provider(task.evidenceProvider);
-  return createClient({
+  return createPodClient({
     ...connectionOptions(task, timeoutMs),
     prover: {
       evidenceTypes: [evidenceProvider.kind],
@@ -267,9 +267,9 @@ export async function clientFor(task: Pod, timeoutMs: number): Promise<Client> {
 }
 
 /** A client of the pod's own cluster that presents no evidence, and records nothing. */
-async function anonymousClientFor(task: Pod): Promise<Client> {
+async function anonymousClientFor(task: Pod): Promise<PodClient> {
   const { expected, approvedBuilds } = await task.cluster.clientOptions();
-  return createClient({
+  return createPodClient({
     ...connectionOptions(task, ANONYMOUS_MS),
     ...(approvedBuilds && { coordinators: approvedBuilds.known.coordinators }),
     ...(expected && { expected }),

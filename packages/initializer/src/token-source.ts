@@ -2,19 +2,19 @@
  * Requests JWT-SVIDs over a connection of their own, with a short timeout, so that they neither
  * wait for a renewal nor disturb one. A pod that uses no tokens never opens it.
  */
-import { ClientError, type Client } from '@witan/client';
+import { ClientError, type PodClient } from '@witan/client';
 import { clientFor, podInstance, type Pod } from './session.ts';
 
 const TIMEOUT_MS = 10_000;
 /** The connection outlasts the interval at which a token in use is replaced. */
 const IDLE_MS = 300_000;
 
-type PodRequest = Omit<Parameters<Client['issueToken']>[0], 'audiences'>;
-type Send<Value> = (client: Client, pod: PodRequest) => Promise<Value>;
+type PodRequest = Omit<Parameters<PodClient['issueToken']>[0], 'audiences'>;
+type Send<Value> = (client: PodClient, pod: PodRequest) => Promise<Value>;
 
 export class TokenSource {
   readonly #pod: Pod;
-  #client: Client | undefined;
+  #client: PodClient | undefined;
   #idle: NodeJS.Timeout | undefined;
   /** Requests take turns: concurrent ones would each attest a new connection after a failure. */
   #last: Promise<unknown> = Promise.resolve();
@@ -29,7 +29,7 @@ export class TokenSource {
   }
 
   /** The same with a second token, signed with RS256. @throws ClientError */
-  issueRsa(audiences: readonly string[]): ReturnType<Client['issueTokenPair']> {
+  issueRsa(audiences: readonly string[]): ReturnType<PodClient['issueTokenPair']> {
     return this.#inTurn((client, pod) => client.issueTokenPair({ ...pod, audiences }));
   }
 

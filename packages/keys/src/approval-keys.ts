@@ -80,7 +80,7 @@ export async function signJws(
   content: Uint8Array,
 ): Promise<Uint8Array> {
   const { algorithm: alg, expiresSeconds: exp, owner: kid, use: typ } = header;
-  const { FlattenedSign } = await import('jose');
+  const { FlattenedSign } = await import('jose/jws/flattened/sign');
   const made = await new FlattenedSign(content)
     .setProtectedHeader({ alg, exp, kid, typ })
     .sign(key);

@@ -97,7 +97,7 @@ function algorithmOf(key: KeyObject): string {
 
 /** @param request its audiences must have passed `checkAudiences` */
 export async function signJwtSvid(key: KeyObject, request: TokenRequest): Promise<string> {
-  const { SignJWT } = await import('jose');
+  const { SignJWT } = await import('jose/jwt/sign');
   const { spiffeId, audiences, issuer, now, lifetimeSeconds, simulated } = request;
   const iat = Math.floor(now / 1000);
   return await new SignJWT({
@@ -121,13 +121,15 @@ export async function validateJwtSvid(
   { keySet, trustDomain, audience }: TokenExpectations,
 ): Promise<ValidToken> {
   if (token.length > TOKEN_CHARS_MAX) throw invalid(`more than ${TOKEN_CHARS_MAX} characters`);
-  const { createLocalJWKSet, errors, jwtVerify } = await import('jose');
+  const { jwtVerify } = await import('jose/jwt/verify');
+  const { createLocalJWKSet } = await import('jose/jwks/local');
+  const { JOSEError } = await import('jose/errors');
   // `jose` selects only keys whose `use` is `sig`.
   const keys = createLocalJWKSet({ keys: keySet.keys.map((key) => ({ ...key, use: 'sig' })) });
   const options = { algorithms: [ALGORITHM], audience, requiredClaims: ['sub', 'aud', 'exp'] };
   const { payload, protectedHeader: header } = await jwtVerify(token, keys, options).catch(
     (error: unknown) => {
-      if (!(error instanceof errors.JOSEError)) throw error;
+      if (!(error instanceof JOSEError)) throw error;
       throw invalid('claim' in error ? `${error.code} (${String(error.claim)})` : error.code);
     },
   );

@@ -16,7 +16,7 @@ export async function issueTicket(
   claims: JWTPayload,
   expiresMs: number,
 ): Promise<string> {
-  const { SignJWT } = await import('jose');
+  const { SignJWT } = await import('jose/jwt/sign');
   return await new SignJWT(claims)
     .setProtectedHeader({ alg: 'HS256', typ: 'JWT' })
     .setAudience(audienceOf(kind))
@@ -31,12 +31,13 @@ export async function openTicket(
   ticket: string,
   nowMs: number,
 ): Promise<JWTPayload | undefined> {
-  const { errors, jwtVerify } = await import('jose');
+  const { jwtVerify } = await import('jose/jwt/verify');
+  const { JOSEError } = await import('jose/errors');
   const rules = { algorithms: ['HS256'], audience: audienceOf(kind), currentDate: new Date(nowMs) };
   try {
     return (await jwtVerify(ticket, key.expose(), rules)).payload;
   } catch (error) {
-    if (error instanceof errors.JOSEError) return undefined;
+    if (error instanceof JOSEError) return undefined;
     throw error;
   }
 }
@@ -80,7 +81,7 @@ export type GuestJwe = Readonly<
  * depend on the header's bytes. The result is a standard JWE.
  */
 export async function encryptToGuest(jwk: GuestJwk, value: Uint8Array): Promise<GuestJwe> {
-  const { FlattenedEncrypt } = await import('jose');
+  const { FlattenedEncrypt } = await import('jose/jwe/flattened/encrypt');
   const contentKey = randomBytes(32);
   const wrapped = await new FlattenedEncrypt(new Uint8Array(0))
     .setProtectedHeader({ alg: jwk.alg, enc: 'A256GCM' })

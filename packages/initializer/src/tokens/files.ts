@@ -1,7 +1,7 @@
 /** Keeps JWT-SVIDs in files, for cloud SDKs that read a web identity token from a path. */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pause, type Client } from '@witan/client';
+import { pause, type PodClient } from '@witan/client';
 import { explainError, type JsonField } from '@witan/core';
 import { validateJwtSvid } from '@witan/keys';
 import { removeFile, writeOutput, type OutputPlace } from '../files.ts';
@@ -18,7 +18,7 @@ export interface TokenFile {
 /** Requests tokens from a Coordinator. */
 interface Source {
   issue(audiences: readonly string[]): Promise<string>;
-  issueRsa(audiences: readonly string[]): ReturnType<Client['issueTokenPair']>;
+  issueRsa(audiences: readonly string[]): ReturnType<PodClient['issueTokenPair']>;
 }
 
 const FILES_MAX = 16;

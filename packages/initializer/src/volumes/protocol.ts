@@ -3,7 +3,7 @@
  * whether a disk is formatted, opened or refused. This file orders the writes so that the true disk
  * opens after a crash at any step, and so that nothing is written to a disk that is refused.
  */
-import type { Client, IssuedLabel, VolumeRef } from '@witan/client';
+import type { PodClient, IssuedLabel, VolumeRef } from '@witan/client';
 import type { Secret } from '@witan/core';
 import {
   encodeVolumeSlot,
@@ -17,7 +17,7 @@ import type { Disk } from './disk.ts';
 
 /** The Coordinator calls that the sidecar makes. */
 export type VolumeCoordinator = Pick<
-  Client,
+  PodClient,
   'openVolume' | 'markVolumeReady' | 'advanceVolume' | 'confirmVolume'
 >;
 

@@ -45,7 +45,7 @@ export async function sealShare(share: RecoveryShare, publicKey: Uint8Array): Pr
     'witan-share': `${share.index} of ${share.count}, ${share.threshold} needed`,
     'witan-commitment': commitmentOf(share),
   };
-  const { CompactEncrypt } = await import('jose');
+  const { CompactEncrypt } = await import('jose/jwe/compact/encrypt');
   const bytes = encodeShare(share);
   try {
     return await new CompactEncrypt(bytes.expose()).setProtectedHeader(header).encrypt(key);
@@ -91,7 +91,7 @@ export function ownerFingerprint(publicKey: Uint8Array): Sha256Hex {
 
 async function decrypt(jwe: string, privateKey: KeyObject, owner: Sha256Hex): Promise<Secret> {
   const alg = shareAlgorithmOf(privateKey);
-  const { compactDecrypt } = await import('jose');
+  const { compactDecrypt } = await import('jose/jwe/compact/decrypt');
   try {
     if (!jwe.split('.').every(isCanonical)) throw new RangeError('not canonical base64url');
     const { plaintext, protectedHeader } = await compactDecrypt(jwe, privateKey, {

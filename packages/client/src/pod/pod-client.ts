@@ -1,0 +1,125 @@
+/** The calls that a pod makes. The initializer contains these, and none of the owners' calls. */
+import { Anchors } from '../anchors.ts';
+import { sendCalls, type CallReport } from '../calls.ts';
+import type { Attempt } from '../connector.ts';
+import type { AppraisalSettings } from '../coordinator-verifier.ts';
+import { fetchCredentials, type Credentials, type CredentialsRequest } from '../credentials.ts';
+import type { ClientOptions, Expectations } from '../options.ts';
+import { CallRunner, PIN, WITH_MANIFEST } from '../runner/call-runner.ts';
+import { whileResponsive } from '../stalls.ts';
+import { fetchRevocations, type RevocationsAnswer } from './revocations.ts';
+import { fetchToken, type TokenPair, type TokenRequest } from '../tokens.ts';
+import { fetchTrust, type Trust, type TrustRequest } from '../trust.ts';
+import { volumeCalls, type RunVolumeCall, type VolumeCalls } from '../volumes.ts';
+
+/** See `createPodClient`. All methods throw ClientError. */
+export interface PodClient extends VolumeCalls {
+  /** The client's current expectations of the deployment. */
+  readonly known: Expectations;
+  /** For initializers: needs a prover. */
+  issueCredentials(request: CredentialsRequest): Promise<Credentials>;
+  /** For initializers: a JWT-SVID, which the caller validates with its trust bundle. */
+  issueToken(request: TokenRequest): Promise<string>;
+  /** For proxies of the mesh: reports calls that they carried or denied. */
+  reportCalls(report: CallReport): Promise<void>;
+  /** As `issueToken`, with a second token that is signed with RS256. */
+  issueTokenPair(request: TokenRequest): Promise<TokenPair>;
+  /** For initializers: the current trust bundle, and a version that signals when to renew. */
+  getTrust(request?: TrustRequest): Promise<Trust>;
+  /** The revoked certificates and the CRLs. */
+  getRevocations(): Promise<RevocationsAnswer>;
+  /** Closes the connection that is reused between calls. */
+  close(): void;
+}
+
+/**
+ * Creates a client that has only a pod's calls. Nothing is sent before the first call.
+ *
+ * @throws ClientError CLIENT_ENDPOINTS_INVALID
+ */
+export function createPodClient(options: ClientOptions): PodClient {
+  return new PodCalls(new CallRunner(options));
+}
+
+/** Implements `PodClient`. The owners' client extends it. */
+export class PodCalls implements PodClient {
+  readonly #calls: CallRunner;
+  readonly #anchors: Anchors;
+  readonly #settings: AppraisalSettings;
+
+  readonly #runVolumeCall: RunVolumeCall = async (call) => {
+    const { result, ...seen } = await this.#calls.runAsWorkload<Awaited<ReturnType<typeof call>>>(
+      (attempt) => call({ ...attempt, anchors: this.#anchors, settings: this.#settings }),
+      WITH_MANIFEST,
+    );
+    this.#calls.learnBuilds(seen);
+    return result;
+  };
+  readonly #volumes: VolumeCalls = volumeCalls(this.#runVolumeCall);
+  readonly openVolume: VolumeCalls['openVolume'] = this.#volumes.openVolume;
+  readonly markVolumeReady: VolumeCalls['markVolumeReady'] = this.#volumes.markVolumeReady;
+  readonly advanceVolume: VolumeCalls['advanceVolume'] = this.#volumes.advanceVolume;
+  readonly confirmVolume: VolumeCalls['confirmVolume'] = this.#volumes.confirmVolume;
+
+  constructor(calls: CallRunner) {
+    this.#calls = calls;
+    this.#anchors = calls.anchors;
+    this.#settings = calls.settings;
+  }
+
+  get known(): Expectations {
+    return this.#anchors.known;
+  }
+
+  async issueCredentials(request: CredentialsRequest): Promise<Credentials> {
+    const requestKey = this.#calls.requestKey();
+    const credentials = await this.#calls.runAsWorkload<Credentials>(
+      (attempt) =>
+        whileResponsive(attempt, () =>
+          fetchCredentials(attempt, request, requestKey, this.#settings),
+        ),
+      WITH_MANIFEST,
+    );
+    this.#calls.learnBuilds(credentials);
+    return credentials;
+  }
+
+  async issueToken(request: TokenRequest): Promise<string> {
+    return (await this.#issueToken(request, false)).token;
+  }
+
+  issueTokenPair(request: TokenRequest): Promise<TokenPair> {
+    return this.#issueToken(request, true);
+  }
+
+  #issueToken(request: TokenRequest, withRsa: boolean): Promise<TokenPair> {
+    const keep = { pins: true, otherFloor: request.floor };
+    return this.#calls.runAsWorkload(
+      (one) => fetchToken(one, request, this.#anchors, withRsa),
+      keep,
+    );
+  }
+
+  reportCalls(report: CallReport): Promise<void> {
+    return this.#calls.runAsWorkload((attempt) => sendCalls(attempt, report, this.#anchors));
+  }
+
+  getTrust(request: TrustRequest = {}): Promise<Trust> {
+    const endsAtMs = performance.now() + (request.waitMs ?? 0);
+    const ask = (attempt: Attempt, signal = request.signal): ReturnType<typeof fetchTrust> => {
+      const rest = { ...request, ...(signal && { signal }), waitMs: endsAtMs - performance.now() };
+      return fetchTrust(attempt, rest, this.#settings);
+    };
+    return request.isHedged === true
+      ? this.#calls.hedge(ask, request.signal)
+      : this.#calls.runAsWorkload(ask, PIN);
+  }
+
+  getRevocations(): Promise<RevocationsAnswer> {
+    return this.#calls.runPinned(fetchRevocations);
+  }
+
+  close(): void {
+    this.#calls.close();
+  }
+}

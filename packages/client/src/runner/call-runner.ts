@@ -1,0 +1,174 @@
+/**
+ * Runs the calls of a client, for pods and owners alike. Every response is verified before it is
+ * returned, and each verified response raises the floor (I6).
+ */
+import type { ClusterId } from '@witan/core';
+import type { Floor } from '@witan/manifest';
+import { Anchors } from '../anchors.ts';
+import { Connector, type Attempt } from '../connector.ts';
+import type { AppraisalSettings } from '../coordinator-verifier.ts';
+import { fetchDeployment, type Deployment } from '../deployment.ts';
+import { ClientError } from '../errors.ts';
+import { checkFirstOwners, fetchFirstTransition } from '../first-manifest.ts';
+import { askAsOwner, askAsWorkload } from '../history.ts';
+import type { ClientOptions } from '../options.ts';
+import { ResponseGuard, type CheckedState } from '../response-guard.ts';
+import { ConnectorPair, type HedgedRequest } from '../standby.ts';
+import { recordOf, type SeenManifest } from '../to-record.ts';
+
+const REQUEST_KEY_BYTES = 16;
+
+/** Requests to one replica. They may be repeated on others. */
+export type Operation<Value> = (attempt: Attempt) => Promise<Value>;
+
+/** What the client keeps of an operation's responses. A pinned cluster's floor always rises. */
+export interface Keep<Value> {
+  /** Whether a cluster that is not pinned yet becomes the client's. */
+  readonly pins?: boolean;
+  /** The manifest that the operation has verified. A cluster's first record needs one. */
+  readonly manifestOf?: (value: Value) => SeenManifest | undefined;
+  /** Applies in addition to the client's own floor. */
+  readonly otherFloor?: Floor | undefined;
+}
+
+/** Makes the cluster that responds the client's. */
+export const PIN = { pins: true };
+/** As `PIN`, for a result that has a verified manifest. */
+export const WITH_MANIFEST: Keep<SeenManifest> = { pins: true, manifestOf: (value) => value };
+
+export class CallRunner {
+  readonly options: ClientOptions;
+  readonly settings: AppraisalSettings;
+  readonly anchors: Anchors;
+  readonly guard: ResponseGuard;
+  #connector: Connector;
+  #pair: ConnectorPair | undefined;
+  #recalled: Promise<void> | undefined;
+  #isOwnersCluster = false;
+
+  /** @throws ClientError CLIENT_ENDPOINTS_INVALID */
+  constructor(options: ClientOptions) {
+    this.options = options;
+    this.#connector = new Connector(options, () => this.anchors.known.clusterId);
+    this.settings = this.#connector.settings;
+    this.anchors = new Anchors(options.expected ?? {}, this.settings.crypto);
+    const ask = options.prover === undefined ? askAsOwner : askAsWorkload;
+    this.guard = new ResponseGuard(this.anchors, this.settings, ask);
+  }
+
+  /** The connector that gets the next request. */
+  get connector(): Connector {
+    return this.#connector;
+  }
+
+  close(): void {
+    this.#connector.close();
+    this.#pair?.close();
+  }
+
+  /** Fetches and pins the cluster's description of itself. */
+  getDeployment(): Promise<Deployment> {
+    return this.run((attempt) => fetchDeployment(attempt, this.settings), {
+      pins: true,
+      manifestOf: (deployment) => (deployment.kind === 'settled' ? deployment : undefined),
+    });
+  }
+
+  /** Runs an operation on some replica, and keeps what its responses have proved. */
+  async run<Value>(operation: Operation<Value>, keep: Keep<Value> = {}): Promise<Value> {
+    await this.recallOnce();
+    const { value, states } = await this.#connector.run((attempt) =>
+      this.guard.run(attempt, operation, keep.otherFloor),
+    );
+    await this.keep(states, keep.pins === true, keep.manifestOf?.(value));
+    return value;
+  }
+
+  /** For responses that do not carry the history key. @throws ClientError CLIENT_NO_MANIFEST */
+  async runPinned<Value>(operation: Operation<Value>): Promise<Value> {
+    if (this.anchors.known.historyPublicKey === undefined) await this.getDeployment();
+    if (this.anchors.known.historyPublicKey === undefined)
+      throw new ClientError('CLIENT_NO_MANIFEST');
+    return await this.run(operation, PIN);
+  }
+
+  /** A cluster that the first owners did not approve is not asked for anything else. */
+  runAsWorkload<Value>(operation: Operation<Value>, keep?: Keep<Value>): Promise<Value> {
+    return this.run(async (attempt) => {
+      const approvedFor = this.options.approvedBuilds?.clusterId;
+      if (approvedFor !== undefined) this.anchors.bind(approvedFor);
+      await this.#checkOwners(attempt, 'workload');
+      return await operation(attempt);
+    }, keep);
+  }
+
+  /** Asks two replicas. The one that responds first gets the following requests. */
+  async hedge<Value>(request: HedgedRequest<Value>, signal?: AbortSignal): Promise<Value> {
+    // The checks of the first contact run once, on one connection.
+    if (this.#pair === undefined) await this.runAsWorkload(() => Promise.resolve());
+    this.#pair ??= new ConnectorPair(
+      this.#connector,
+      new Connector(this.options, () => this.anchors.known.clusterId),
+    );
+    const { value: checked, connector } = await this.#pair.race(
+      (attempt, ended) => this.guard.run(attempt, (guarded) => request(guarded, ended)),
+      signal,
+    );
+    this.#connector = connector;
+    await this.keep(checked.states, true);
+    return checked.value;
+  }
+
+  /** Accepts the Coordinator builds of a verified manifest from now on. */
+  learnBuilds({ mark, manifest: { bytes } }: SeenManifest): void {
+    this.options.approvedBuilds?.learn(mark, bytes, this.anchors.known.lossEpoch);
+  }
+
+  async #checkOwners(attempt: Attempt, role: 'owner' | 'workload'): Promise<void> {
+    const { firstOwners } = this.options;
+    if (firstOwners === undefined || this.#isOwnersCluster) return;
+    const first = await fetchFirstTransition(attempt, this.anchors, role);
+    this.anchors.bind(checkFirstOwners(first, firstOwners, this.settings));
+    this.#isOwnersCluster = true;
+  }
+
+  /** The stored record is an owner's trust anchor, so a cluster is checked before it gets one. */
+  async #checkFirstContact(cluster: ClusterId): Promise<void> {
+    const { firstOwners, store } = this.options;
+    if (firstOwners === undefined || this.#isOwnersCluster) return;
+    if ((await store?.load(cluster)) !== undefined) return;
+    this.anchors.bind(cluster);
+    await this.run((attempt) => this.#checkOwners(attempt, 'owner'));
+  }
+
+  /** Reads the store before the first request, so that its floors hold for every replica. */
+  async recallOnce(): Promise<void> {
+    const { store } = this.options;
+    if (store === undefined) return;
+    this.#recalled ??= store.list().then((records) => {
+      this.anchors.recall(new Map(records.map((record) => [record.clusterId, record])));
+    });
+    await this.#recalled;
+  }
+
+  /** A new idempotency key. */
+  requestKey(): Uint8Array {
+    return this.#connector.random.bytes(REQUEST_KEY_BYTES);
+  }
+
+  /** Raises the floor to the states of an operation that has succeeded, and stores it. */
+  async keep(states: readonly CheckedState[], pins: boolean, seen?: SeenManifest): Promise<void> {
+    const cluster = states.at(-1)?.clusterId;
+    if (cluster === undefined) return;
+    if (seen !== undefined) await this.#checkFirstContact(cluster);
+    if (pins) this.anchors.bind(cluster);
+    else if (this.anchors.knownOf(cluster).historyPublicKey === undefined) return;
+    for (const state of states) this.anchors.accept(state);
+    const { store } = this.options;
+    if (store === undefined) return;
+    const known = this.anchors.knownOf(cluster);
+    const { endpoints } = this.#connector;
+    const record = recordOf({ known, states, seen, endpoints }, await store.load(cluster));
+    if (record !== undefined) await store.save(record);
+  }
+}
