@@ -6,7 +6,7 @@ import type { Crypto } from '@witan/core';
 import type { AppraisalResult, Refusal } from './appraise.ts';
 import type { Check } from './claims.ts';
 import type { AttestationErrorCode } from './errors.ts';
-import { vcpuDifference } from './snp/launch/digest.ts';
+import { vcpuDifference } from './snp/launch-digest/vcpu-difference.ts';
 
 /** Number of closest reference value entries to report. */
 const REFUSALS_SHOWN = 3;

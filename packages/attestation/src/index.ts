@@ -71,8 +71,6 @@ export {
   type TdxVerdict,
 } from './tdx/verify.ts';
 export {
-  CPU_SIGNATURES,
-  cpuSignature,
   measureFirmware,
   snpFirmwareDigest,
   snpLaunchDigests,
@@ -81,6 +79,7 @@ export {
   type SnpLaunchDigest,
   type SnpLaunchPlan,
 } from './snp/launch/digest.ts';
+export { CPU_SIGNATURES, cpuSignature } from './snp/launch/vmsa.ts';
 export type { DirectBoot } from './snp/launch/kernel-hashes.ts';
 export type { VmmKind } from './snp/launch/vmsa.ts';
 export { parseTdvf, tdxMrTd, type TdvfSection } from './tdx/launch/firmware.ts';
@@ -89,7 +88,8 @@ export { rtmrOf, tdxRtmr1, tdxRtmr2, utf16 } from './tdx/launch/registers.ts';
 export * from './azure/appraise.ts';
 export type { AzureClaims } from './azure/claims.ts';
 export * from './azure/evidence.ts';
-export { HCL_MAGIC, HCL_OFFSETS, parseHclReport, type HclReport } from './azure/hcl-report.ts';
+export { HCL_MAGIC, parseHclReport, type HclReport } from './azure/hcl-report.ts';
+export { HCL_OFFSETS } from './azure/hcl-offsets.ts';
 export {
   azureExpectationOf,
   appraiseAzureFreshness,

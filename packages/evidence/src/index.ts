@@ -38,10 +38,9 @@ export { VENDOR_URLS, type BaseUrls } from './endorsements/sources.ts';
 export {
   createEndorsementStore,
   type EndorsementStore,
-  type EndorsementStoreOptions,
-  type GatherOptions,
   type StoredItem,
-} from './endorsements/store.ts';
+} from './endorsements/managed-store.ts';
+export type { EndorsementStoreOptions, GatherOptions } from './endorsements/store.ts';
 export type { BundleSelection, ExportReport, ImportReport } from './endorsements/transfer.ts';
 export { isBundle, readBundleUnverified, type ManifestEntry } from './endorsements/bundle.ts';
 export { BUNDLE_BYTES_MAX } from './endorsements/limits.ts';

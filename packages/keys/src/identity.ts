@@ -7,10 +7,9 @@ import { X509Certificate, generateKeyPairSync, type KeyObject } from 'node:crypt
 import { incarnationId, unixMillis, type IncarnationId, type Secret } from '@witan/core';
 import { randomSerial } from './x509/certificate-fields.ts';
 import { plainName } from './x509/certificate-parts.ts';
-import { selfSignedTls } from './x509/certificates.ts';
+import { selfSignedTls } from './x509/sign-certificate.ts';
 import { systemClock } from './node-crypto.ts';
-import { privateKeyPemOf } from './owner-keys.ts';
-import { spkiFingerprint, spkiOf } from './p256.ts';
+import { privateKeyPemOf, spkiFingerprint, spkiOf } from './p256.ts';
 
 const DAY_MS = 86_400_000;
 

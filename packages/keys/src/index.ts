@@ -50,11 +50,11 @@ export {
   loadOwnerPrivateKey,
   loadShareOwnerPrivateKey,
   loadShareOwnerPublicKey,
-  privateKeyPemOf,
   publicKeyPemOf,
   type OwnerKeyPair,
   type OwnerKeyType,
 } from './owner-keys.ts';
+export { privateKeyPemOf } from './p256.ts';
 export {
   loadApprovalKey,
   loadApprovalPublicKey,
@@ -81,11 +81,11 @@ export {
   loadCertificateAuthority,
   meshCaSigner,
   type CertificateAuthority,
-  type CertificateSigner,
   type LeafCertificateRequest,
   type MeshCaCertificateRequest,
   type RootCertificateRequest,
 } from './x509/certificates.ts';
+export type { CertificateSigner } from './x509/sign-certificate.ts';
 export {
   createRevocationList,
   type RevocationListRequest,
@@ -108,7 +108,8 @@ export {
   type ShareBinding,
 } from './recovery/share.ts';
 export { ShareCollector, type ShareProgress } from './recovery/share-collector.ts';
-export { openShare, ownerFingerprint } from './recovery/share-envelope.ts';
+export { ownerFingerprint } from './recovery/share-envelope.ts';
+export { openShare } from './recovery/open-share.ts';
 export {
   checkShare,
   checkShareAgainstJwe,
@@ -138,3 +139,9 @@ export {
 export { workloadIdentityOf, type WorkloadIdentity } from './x509/workload-identity.ts';
 export * from './volume-disk.ts';
 export * from './volume-label.ts';
+export {
+  decodeVolumeLabelUnverified,
+  VOLUME_LABEL_BYTES_MAX,
+  type VolumeDescription,
+  type VolumeLabel,
+} from './volume-label-format.ts';

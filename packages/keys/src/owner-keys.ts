@@ -3,9 +3,9 @@
  * Encrypted private keys are not supported; the user has to decrypt them first.
  */
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
-import { Secret, unreachable, utf8, type Sha256Hex } from '@witan/core';
+import { Secret, unreachable, type Sha256Hex } from '@witan/core';
 import { readPrivateKey, readPublicKey, type KeyPurpose } from './key-text.ts';
-import { assertP256, spkiFingerprint, spkiOf } from './p256.ts';
+import { assertP256, spkiFingerprint, spkiOf, privateKeyPemOf } from './p256.ts';
 import { assertHoldsShares, shareAlgorithmOf } from './recovery/share-envelope.ts';
 
 /** A new owner key. */
@@ -49,11 +49,6 @@ function generatePair(type: OwnerKeyType): {
     default:
       return unreachable(type);
   }
-}
-
-/** A private key as PKCS #8 PEM in UTF-8. */
-export function privateKeyPemOf(privateKey: KeyObject): Secret {
-  return new Secret(utf8(privateKey.export({ format: 'pem', type: 'pkcs8' }).toString()));
 }
 
 /** A public key as SubjectPublicKeyInfo PEM. */

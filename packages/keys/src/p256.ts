@@ -18,8 +18,9 @@ import {
   concatBytes,
   fromHex,
   sha256Hex,
-  type Secret,
   type Sha256Hex,
+  Secret,
+  utf8,
 } from '@witan/core';
 import { KeysError } from './errors.ts';
 import { isUsualEcEncoding, nodeCrypto } from './node-crypto.ts';
@@ -135,4 +136,9 @@ export function isP256Spki(spki: Uint8Array): boolean {
 /** A key's fingerprint: SHA-256 of its DER SubjectPublicKeyInfo. */
 export function spkiFingerprint(spki: Uint8Array): Sha256Hex {
   return sha256Hex(createHash('sha256').update(spki).digest('hex'));
+}
+
+/** A private key as PKCS #8 PEM in UTF-8. */
+export function privateKeyPemOf(privateKey: KeyObject): Secret {
+  return new Secret(utf8(privateKey.export({ format: 'pem', type: 'pkcs8' }).toString()));
 }

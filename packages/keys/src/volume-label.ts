@@ -15,64 +15,26 @@ import {
   timingSafeEqual,
   type KeyObject,
 } from 'node:crypto';
-import {
-  CanonicalError,
-  CanonicalReader,
-  CanonicalWriter,
-  clusterId,
-  concatBytes,
-  fromHex,
-  Secret,
-  toHex,
-  type ClusterId,
-} from '@witan/core';
-import {
-  RECOVERY_HEADER_BYTES_MAX,
-  VOLUME_CHANGE_CHARS_MAX,
-  VOLUME_ID_BYTES,
-  volumeNameOfText,
-  volumeNameText,
-  type VolumeName,
-} from '@witan/manifest';
+import { CanonicalWriter, concatBytes, fromHex, Secret, toHex } from '@witan/core';
+import { VOLUME_ID_BYTES, volumeNameText } from '@witan/manifest';
 import { derive } from './derivations.ts';
 import { KeysError } from './errors.ts';
 import { nodeRandom } from './node-crypto.ts';
 import { decodeRecoveryHeaderUnverified } from './recovery/recovery-header.ts';
 import { ShareCollector } from './recovery/share-collector.ts';
-import { openShare, ownerFingerprint } from './recovery/share-envelope.ts';
+import { ownerFingerprint } from './recovery/share-envelope.ts';
+import { openShare } from './recovery/open-share.ts';
 import { encodeShare, type RecoveryShare } from './recovery/share.ts';
 import { spkiOf } from './p256.ts';
 import { SEED_BYTES, seedFromBytes, type Seed } from './seed.ts';
-
-const FORMAT = 'witan/volume-label/v1';
-const NONCE_BYTES = 12;
-const TAG_BYTES = 16;
-const MAC_BYTES = 32;
-const WRAPPED_KEY_BYTES = NONCE_BYTES + SEED_BYTES + TAG_BYTES;
-
-/** Size of a label with the largest recovery header. */
-export const VOLUME_LABEL_BYTES_MAX: number = RECOVERY_HEADER_BYTES_MAX + 4096;
-
-/** The fields of a label that describe the volume. */
-export interface VolumeDescription extends VolumeName {
-  readonly clusterId: ClusterId;
-  /** 32 hex digits. */
-  readonly id: string;
-  readonly counter: number;
-  /** The size that the holder has initialized. 0 in the label of a volume that is being created. */
-  readonly sizeBytes: number;
-}
-
-/** A decoded label. */
-export interface VolumeLabel extends VolumeDescription {
-  /** Number of the seed that wraps the key. */
-  readonly seedNumber: number;
-  readonly wrappedKey: Uint8Array;
-  /** Absent if the manifest had no recovery owners. */
-  readonly recoveryHeader: Uint8Array | undefined;
-  /** The encoded label, which ends with the MAC. */
-  readonly bytes: Uint8Array;
-}
+import {
+  FORMAT,
+  NONCE_BYTES,
+  TAG_BYTES,
+  MAC_BYTES,
+  type VolumeDescription,
+  type VolumeLabel,
+} from './volume-label-format.ts';
 
 /** The active seed, and the recovery header that wraps it. */
 export interface VolumeEscrow extends Pick<VolumeLabel, 'seedNumber' | 'recoveryHeader'> {
@@ -112,33 +74,6 @@ export function issueVolumeLabel(
     .optional(recoveryHeader, (writer, header) => writer.bytes(header))
     .finish();
   return concatBytes(body, macOf(body, key, volume));
-}
-
-/** Decodes a label without authenticating it. @throws KeysError KEYS_VOLUME_LABEL_MALFORMED */
-export function decodeVolumeLabelUnverified(bytes: Uint8Array): VolumeLabel {
-  try {
-    const reader = new CanonicalReader(bytes);
-    if (reader.text(FORMAT.length) !== FORMAT) throw malformed('format');
-    const cluster = clusterId(toHex(reader.fixed(32)));
-    const name = volumeNameOfText(reader.text(VOLUME_CHANGE_CHARS_MAX));
-    if (name === undefined) throw malformed('name');
-    const label: VolumeLabel = {
-      clusterId: cluster,
-      ...name,
-      id: toHex(reader.fixed(VOLUME_ID_BYTES)),
-      counter: reader.u64(),
-      sizeBytes: reader.u64(),
-      seedNumber: reader.u64(),
-      wrappedKey: reader.fixed(WRAPPED_KEY_BYTES),
-      recoveryHeader: reader.optional((from) => from.bytes(RECOVERY_HEADER_BYTES_MAX)),
-      bytes,
-    };
-    reader.fixed(MAC_BYTES);
-    reader.end();
-    return label;
-  } catch (error) {
-    throw error instanceof CanonicalError ? malformed(error.code, error) : error;
-  }
 }
 
 /** Returns true if the label was issued under this volume key. */
@@ -222,10 +157,6 @@ function fromVolumeKey(key: Secret, row: 'volume/data' | 'volume/label', volume:
   const derived = derive(root, volume.clusterId, row, [volume.id]);
   root.wipe();
   return derived;
-}
-
-function malformed(check: string, cause?: unknown): KeysError {
-  return new KeysError('KEYS_VOLUME_LABEL_MALFORMED', { fields: { check }, cause });
 }
 
 function unusable(found: string): KeysError {

@@ -67,3 +67,6 @@ export function decodeRecord<Value>(
     throw new ManifestError('RECORD_MALFORMED', fields, error);
   }
 }
+
+/** Length of a hash of the audit log, in bytes. */
+export const MERKLE_HASH_BYTES = 32;

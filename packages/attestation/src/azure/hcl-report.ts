@@ -9,6 +9,7 @@
 import { isAllZero } from '@witan/core';
 import { AttestationError } from '../errors.ts';
 import { HCL_REPORT_BYTES_MAX } from '../limits.ts';
+import { HCL_OFFSETS } from './hcl-offsets.ts';
 
 /** A parsed, unverified HCL report. */
 export interface HclReport {
@@ -20,23 +21,6 @@ export interface HclReport {
   /** The JSON document exactly as it was hashed. */
   readonly runtimeData: Uint8Array;
 }
-
-/** Where each part begins, in bytes. */
-export const HCL_OFFSETS = {
-  magic: 0,
-  version: 4,
-  reportSize: 8,
-  requestType: 12,
-  status: 16,
-  reserved: 20,
-  hardwareReport: 32,
-  dataSize: 1216,
-  dataVersion: 1220,
-  reportType: 1224,
-  hashType: 1228,
-  runtimeDataSize: 1232,
-  runtimeData: 1236,
-} as const;
 
 /** `HCLA` as a little-endian number. */
 export const HCL_MAGIC = 0x414c4348;

@@ -5,12 +5,9 @@
 import type { SnpEvidence, TdxEvidence } from '@witan/attestation';
 import type { ItemState } from './acquire.ts';
 import type { GatheredPart } from './gather/choose.ts';
+import { createEndorsementStore, type EndorsementStore } from './managed-store.ts';
 import type { EndorsementKind, EndorsementRequest } from './request.ts';
-import {
-  createEndorsementStore,
-  type EndorsementStore,
-  type EndorsementStoreOptions,
-} from './store.ts';
+import type { EndorsementStoreOptions } from './store.ts';
 import type { ExportReport, ImportReport } from './transfer.ts';
 
 /** Options of a store that has a cache directory. */

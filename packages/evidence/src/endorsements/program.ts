@@ -9,7 +9,7 @@ import type { AnyEvidenceKind, EvidenceProvider } from '../guest/provider.ts';
 import type { OnEndorsementEvent } from './events.ts';
 import type { EndorsementSettings } from './settings.ts';
 import { endorsedProvider, endorsementSource, type EndorsementSource } from './source.ts';
-import { createEndorsementStore } from './store.ts';
+import { openGatherer } from './store.ts';
 
 /** Maximum wait of a handshake for a download, in milliseconds. The download continues. */
 const HANDSHAKE_DOWNLOAD_TIMEOUT_MS = 3_000;
@@ -47,7 +47,7 @@ export function openEndorsements(options: ProgramOptions): ProgramEndorsements {
   }
   const { given: _given, ...chosen } = settings;
   const development = profile === 'development' ? options.developmentRoots : [];
-  const store = createEndorsementStore({
+  const { gatherer: store } = openGatherer({
     ...chosen,
     clock,
     roots: {

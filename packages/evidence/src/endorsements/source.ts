@@ -19,7 +19,7 @@ import type {
   EvidenceOf,
   EvidenceProvider,
 } from '../guest/provider.ts';
-import type { EndorsementStore, GatherOptions } from './store.ts';
+import type { EndorsementGatherer, GatherOptions } from './store.ts';
 
 /** Supplies endorsements that the evidence does not include. */
 export interface EndorsementSource {
@@ -39,7 +39,7 @@ const ENDORSEMENTS_BYTES_MAX: number = EVIDENCE_BYTES_MAX - 64 * 1024;
  *   download continues and serves the next handshake
  */
 export function endorsementSource(
-  store: EndorsementStore,
+  store: EndorsementGatherer,
   options: GatherOptions = {},
 ): EndorsementSource {
   return {
@@ -53,7 +53,7 @@ export function endorsementSource(
 }
 
 async function endorsementsOf(
-  store: EndorsementStore,
+  store: EndorsementGatherer,
   evidence: AnyEvidence,
   options: GatherOptions,
 ): Promise<SnpEndorsements | TdxEndorsements> {

@@ -18,22 +18,18 @@ import type {
   TdxRoots,
 } from '@witan/attestation';
 import { nodeCrypto, nodeRandom } from '@witan/keys';
-import { Acquirer, stateOf, type AgeOptions, type ItemState } from './acquire.ts';
+import { Acquirer, type AgeOptions } from './acquire.ts';
 import { EndorsementsError } from './errors.ts';
 import type { OnEndorsementEvent } from './events.ts';
-import type { GatherContext, Gathered, GatheredPart } from './gather/choose.ts';
-import { obtain } from './gather/obtain.ts';
+import type { GatherContext, Gathered } from './gather/choose.ts';
 import { gatherSnp } from './gather/snp.ts';
 import { gatherTdx } from './gather/tdx.ts';
-import { EndorsementCache, type ListedItem } from './endorsement-cache.ts';
+import { EndorsementCache } from './endorsement-cache.ts';
 import { downloadOptionsOf, type DownloadOptions } from './net/download.ts';
 import { createHttpFetch, type HttpFetch } from './net/http.ts';
 import { RateLimiter, type RateLimiterOptions } from './net/rate-limiter.ts';
 import { systemTimer, type Timer } from './net/timer.ts';
-import type { EndorsementRequest } from './request.ts';
 import { baseUrlsOf, type BaseUrls } from './sources.ts';
-import { exportBundle, importBundle } from './transfer.ts';
-import type { BundleSelection, ExportReport, ImportReport } from './transfer.ts';
 import { VENDOR_ROOTS, type Trust } from './verify/trust.ts';
 
 /** Options of a store. Times are in milliseconds. */
@@ -77,19 +73,14 @@ export interface EndorsementStoreOptions {
   readonly onEvent?: OnEndorsementEvent;
 }
 
-/** An endorsement in the cache directory. */
-export interface StoredItem extends ListedItem {
-  readonly state: ItemState;
-}
-
 /** Options of one gathering. */
 export interface GatherOptions {
   /** Maximum wait for downloads, which continue afterwards. Default: no limit. */
   readonly patienceMs?: number;
 }
 
-/** Endorsements for evidence. */
-export interface EndorsementStore {
+/** Endorsements for evidence. This is all that a TEE program uses. */
+export interface EndorsementGatherer {
   /**
    * Gathers the endorsements for a report or quote from the evidence, then the cache, then the
    * network. Never throws for bad evidence or for network or disk failures: missing items are
@@ -107,17 +98,6 @@ export interface EndorsementStore {
     evidence: SnpEvidence | TdxEvidence,
     options?: GatherOptions,
   ): Promise<Gathered<SnpEndorsements> | Gathered<TdxEndorsements>>;
-  /**
-   * Fetches specific endorsements into the cache, issuer chains first. Never throws for network or
-   * disk failures.
-   */
-  obtain(requests: readonly EndorsementRequest[]): Promise<readonly GatheredPart[]>;
-  /** Lists the cache directory, ordered by key. */
-  list(): Promise<readonly StoredItem[]>;
-  /** Writes a bundle. Throws EndorsementsError as `transfer.ts` says. */
-  exportBundle(file: string, selection?: BundleSelection): Promise<ExportReport>;
-  /** Imports a bundle. Throws EndorsementsError as `transfer.ts` says. */
-  importBundle(file: string): Promise<ImportReport>;
   /** Resolves when no download runs, not even one in the background. */
   idle(): Promise<void>;
   /** Cancels downloads; later requests get ENDORSEMENTS_CLOSED. */
@@ -127,12 +107,19 @@ export interface EndorsementStore {
 const DAY_MS: number = 24 * 60 * 60 * 1000;
 const FAILURE_DELAY_MS_MAX: number = 10 * 60 * 1000;
 
+/** A gatherer, and the parts that `createEndorsementStore` needs for its other methods. */
+export interface OpenedGatherer {
+  readonly gatherer: EndorsementGatherer;
+  readonly context: GatherContext;
+  readonly ages: AgeOptions;
+}
+
 /**
- * Creates a store. It does no I/O until first use.
+ * Creates a gatherer. It does no I/O until first use.
  *
  * @throws EndorsementsError ENDORSEMENTS_OPTION_INVALID
  */
-export function createEndorsementStore(options: EndorsementStoreOptions): EndorsementStore {
+export function openGatherer(options: EndorsementStoreOptions): OpenedGatherer {
   const { clock, timer = systemTimer } = options;
   const ages = agesOf(options);
   const onEvent = options.onEvent ?? ((): void => undefined);
@@ -169,20 +156,14 @@ export function createEndorsementStore(options: EndorsementStoreOptions): Endors
     const context: GatherContext = { ...patient, patienceMs };
     return evidence.kind === 'snp' ? gatherSnp(evidence, context) : gatherTdx(evidence, context);
   };
-  return {
+  const gatherer = {
     endorsementsFor,
-    list: async () => {
-      const items = await keeper.list();
-      return items.map((each) => ({ ...each, state: stateOf(each, clock.now(), ages) }));
-    },
-    obtain: (requests) => obtain(requests, patient),
-    exportBundle: (file, selection) => exportBundle(keeper, trust, file, selection),
-    importBundle: (file) => importBundle(keeper, trust, clock, file),
     idle: () => acquirer.idle(),
     close: () => {
       acquirer.close();
     },
   };
+  return { gatherer, context: patient, ages };
 }
 
 function agesOf(options: EndorsementStoreOptions): AgeOptions {

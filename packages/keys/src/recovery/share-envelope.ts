@@ -5,17 +5,10 @@
  * JWE; only the binding inside the share is authoritative.
  */
 import { createPublicKey, type KeyObject } from 'node:crypto';
-import { Secret, sha256Hex, toHex, type Sha256Hex } from '@witan/core';
-import { SHARE_JWE_CHARS_MAX } from '@witan/manifest';
+import { sha256Hex, toHex, type Sha256Hex } from '@witan/core';
 import { KeysError } from '../errors.ts';
 import { nodeCrypto } from '../node-crypto.ts';
-import {
-  commitmentOf,
-  decodeShare,
-  encodeShare,
-  malformedShare,
-  type RecoveryShare,
-} from './share.ts';
+import { commitmentOf, encodeShare, type RecoveryShare } from './share.ts';
 
 /** The type that the protected header of every share names. */
 export const SHARE_JWE_TYPE = 'witan-recovery-share+jwe';
@@ -55,27 +48,6 @@ export async function sealShare(share: RecoveryShare, publicKey: Uint8Array): Pr
 }
 
 /**
- * Decrypts a share with its owner's private key.
- *
- * @throws KeysError KEYS_SHARE_MALFORMED if it is not a share; KEYS_SHARE_NOT_FOR_KEY if the key is
- *   wrong or the JWE was modified; KEYS_SHARE_OWNER_KEY_UNSUPPORTED
- */
-export async function openShare(jwe: string, privateKey: KeyObject): Promise<RecoveryShare> {
-  const owner = ownerOf(privateKey);
-  if (jwe.length > SHARE_JWE_CHARS_MAX || !/^[\w-]+(?:\.[\w-]+){4}$/.test(jwe)) {
-    throw malformedShare('compact JWE');
-  }
-  const bytes = await decrypt(jwe, privateKey, owner);
-  try {
-    const share = decodeShare(bytes);
-    if (share.owner !== owner) throw malformedShare('owner');
-    return share;
-  } finally {
-    bytes.wipe();
-  }
-}
-
-/**
  * Requires a key that a share can be encrypted to.
  *
  * @throws KeysError KEYS_SHARE_OWNER_KEY_UNSUPPORTED
@@ -87,40 +59,6 @@ export function assertHoldsShares(key: KeyObject): void {
 /** An owner's fingerprint: SHA-256 of the DER SubjectPublicKeyInfo. */
 export function ownerFingerprint(publicKey: Uint8Array): Sha256Hex {
   return sha256Hex(toHex(nodeCrypto.hash('sha256', publicKey)));
-}
-
-async function decrypt(jwe: string, privateKey: KeyObject, owner: Sha256Hex): Promise<Secret> {
-  const alg = shareAlgorithmOf(privateKey);
-  const { compactDecrypt } = await import('jose/jwe/compact/decrypt');
-  try {
-    if (!jwe.split('.').every(isCanonical)) throw new RangeError('not canonical base64url');
-    const { plaintext, protectedHeader } = await compactDecrypt(jwe, privateKey, {
-      keyManagementAlgorithms: [alg],
-      contentEncryptionAlgorithms: ['A256GCM'],
-    });
-    const secret = new Secret(plaintext);
-    plaintext.fill(0);
-    if (protectedHeader.typ !== SHARE_JWE_TYPE) throw malformedShare('type');
-    return secret;
-  } catch (cause) {
-    if (cause instanceof KeysError) throw cause;
-    const [header = ''] = jwe.split('.', 1);
-    if (!Buffer.from(header, 'base64url').includes(owner)) {
-      throw new KeysError('KEYS_SHARE_NOT_FOR_KEY', { fields: { owner }, cause });
-    }
-    const message =
-      'the share was encrypted to this key, but its content has been altered; use another copy, ' +
-      'or download it again with witan share get';
-    throw new KeysError('KEYS_SHARE_NOT_FOR_KEY', message, {
-      fields: { owner, altered: true },
-      cause,
-    });
-  }
-}
-
-/** Decoders ignore the unused bits of a last character, so a change to them would go unnoticed. */
-function isCanonical(part: string): boolean {
-  return Buffer.from(part, 'base64url').toString('base64url') === part;
 }
 
 /** @throws KeysError KEYS_SHARE_OWNER_KEY_UNSUPPORTED */
@@ -143,11 +81,6 @@ export function shareAlgorithmOf(key: KeyObject): KeyAlgorithm {
   const isRsa = key.asymmetricKeyType === 'rsa';
   if (isRsa && bits >= RSA_BITS_MIN && bits <= RSA_BITS_MAX) return 'RSA-OAEP-256';
   throw unsupported(`${String(key.asymmetricKeyType)} ${namedCurve ?? (isRsa ? bits : '')}`.trim());
-}
-
-function ownerOf(privateKey: KeyObject): Sha256Hex {
-  const der = createPublicKey(privateKey).export({ format: 'der', type: 'spki' });
-  return ownerFingerprint(Uint8Array.from(der));
 }
 
 function unsupported(found: string, cause?: unknown): KeysError {

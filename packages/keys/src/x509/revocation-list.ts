@@ -6,7 +6,7 @@
  * and cheap per entry (I10).
  */
 import { derTime, type Der, type UnixMillis } from '@witan/core';
-import type { CertificateSigner } from './certificates.ts';
+import type { CertificateSigner } from './sign-certificate.ts';
 import { checkSerial, checkValidity, dateOf } from './certificate-fields.ts';
 import {
   authorityKeyId,

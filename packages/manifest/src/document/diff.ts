@@ -5,9 +5,9 @@
  * Lists are unordered in the schema, so items are matched by value, and owners by name. Whitespace
  * and key order affect only the digest.
  */
-import { inKeyOrder, isObject, itemPath, keyPath } from '@witan/core';
+import { isObject, itemPath, keyPath } from '@witan/core';
+import { identityOf, readJson, type JsonArray, type JsonObject, type JsonValue } from './json.ts';
 import type { ManifestContent } from './types.ts';
-import { readJson, type JsonArray, type JsonObject, type JsonValue } from './json.ts';
 
 /** One difference. Item positions in paths are those of the document that has the item. */
 export type ManifestChange =
@@ -109,11 +109,6 @@ function byName(owners: JsonArray): JsonObject {
     if (typeof name === 'string') members[name] = owner;
   }
   return members;
-}
-
-/** Canonical string of a value, independent of key order. */
-export function identityOf(value: JsonValue): string {
-  return JSON.stringify(value, inKeyOrder);
 }
 
 function isArray(value: JsonValue): value is JsonArray {

@@ -13,6 +13,7 @@ import {
   BytesError,
   fromUtf8,
   type Slices,
+  inKeyOrder,
 } from '@witan/core';
 import { ManifestError, type ManifestErrorCode } from '../errors.ts';
 import { JSON_DEPTH_MAX } from '../limits.ts';
@@ -233,4 +234,9 @@ class JsonReader {
       cause,
     );
   }
+}
+
+/** Canonical string of a value, independent of key order. */
+export function identityOf(value: JsonValue): string {
+  return JSON.stringify(value, inKeyOrder);
 }

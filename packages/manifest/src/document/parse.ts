@@ -19,7 +19,7 @@ import {
   type Slices,
 } from '@witan/core';
 import { ManifestError } from '../errors.ts';
-import { identityOf } from './diff.ts';
+import { identityOf, ROOT_PATH, type JsonValue } from './json.ts';
 import { checkUnique, readDocumentSlices } from './field.ts';
 import {
   checkVolumeCount,
@@ -28,7 +28,6 @@ import {
   parseTransitKeys,
   SINGLE_ORDINAL,
 } from './instances.ts';
-import { ROOT_PATH, type JsonValue } from './json.ts';
 import { parseBrokerSecrets, parseKeyBroker } from './key-broker.ts';
 import * as limits from '../limits.ts';
 import { hasLaterFields, parseMesh } from './mesh.ts';

@@ -33,12 +33,6 @@ export const BACKUP_CHUNK_BYTES: number = 64 * 1024;
 export const BACKUP_BYTES_MAX: number = STATE_BYTES_MAX + HEADER_BYTES_MAX + FIELD_BYTES_MAX;
 
 /**
- * In a recovery record: a threshold of owners gave up all changes after the recovered state, so
- * clients follow the cluster below their floors (I6).
- */
-export const NEWER_STATE_GIVEN_UP: SlotName = slotName('newer-state');
-
-/**
  * The name under which an owner gives up all changes after one state, like a missing slot. It
  * identifies that state, because the host chooses the disks of every replica that gets the share.
  */

@@ -6,7 +6,9 @@ import {
   type Crypto,
   type Sha256Hex,
   type Slices,
+  type Generation,
 } from '@witan/core';
+import { approvalBytes, checkApprovalsAt, type ApprovalRules } from '../approvals/approvals.ts';
 import { ManifestError, type ManifestErrorCode } from '../errors.ts';
 import type { Floor, FloorVerdict } from './high-water-mark.ts';
 import { TRANSITIONS_MAX } from '../limits.ts';
@@ -140,4 +142,32 @@ export function compareHistoryToFloor(history: VerifiedHistory, floor: Floor): F
     return { kind: 'fork', expected: floor.transitionHash, found };
   }
   return { kind: 'ok' };
+}
+
+/** The parts of a manifest needed to verify approvals of the next one. */
+export type Approvers = ApprovalRules;
+
+/**
+ * Verifies approvals where possible: the first manifest against its own owners, and each later one
+ * against the owners of its predecessor.
+ *
+ * @param manifestOf the manifest of a generation; undefined if it has been pruned
+ * @returns the generations that could not be checked, ascending
+ * @throws ManifestError as `checkApprovals`, with the generation in its path
+ */
+export function checkApprovalsOfHistory(
+  history: VerifiedHistory,
+  manifestOf: (generation: number) => Approvers | undefined,
+  crypto: Crypto,
+): readonly Generation[] {
+  return history.transitions.flatMap((transition) => {
+    const { generation, clusterId, previous, manifestDigest, approvals, timeMs } = transition;
+    const isFirst = generation === 1;
+    const inForce = manifestOf(isFirst ? 1 : generation - 1);
+    if (inForce === undefined) return [generation];
+    const subject = { clusterId, previousTransition: previous, manifestDigest };
+    const check = { inForce, isFirst, approvals, timeMs, crypto };
+    checkApprovalsAt(itemPath('transitions', generation - 1), approvalBytes(subject), check);
+    return [];
+  });
 }

@@ -1,16 +1,5 @@
-/**
- * History checks beyond the hash chain: recoveries continue from it, and each manifest was approved
- * by the owners of the previous one (I6, I7).
- */
-import {
-  itemPath,
-  type ClusterId,
-  type Crypto,
-  type Epoch,
-  type Generation,
-  type Sha256Hex,
-} from '@witan/core';
-import { approvalBytes, checkApprovalsAt, type ApprovalRules } from '../approvals/approvals.ts';
+/** Checks that the recoveries continue from the history, and from the floor (I6, I7). */
+import { itemPath, type ClusterId, type Crypto, type Epoch, type Sha256Hex } from '@witan/core';
 import { ManifestError } from '../errors.ts';
 import type { Floor, FloorVerdict } from './high-water-mark.ts';
 import type { VerifiedHistory } from './chain.ts';
@@ -112,32 +101,4 @@ export function compareRecoveriesToFloor(
     return { kind: 'lower-index', expected: floor.commitIndex, found: next.index };
   }
   return { kind: 'ok' };
-}
-
-/** The parts of a manifest needed to verify approvals of the next one. */
-export type Approvers = ApprovalRules;
-
-/**
- * Verifies approvals where possible: the first manifest against its own owners, and each later one
- * against the owners of its predecessor.
- *
- * @param manifestOf the manifest of a generation; undefined if it has been pruned
- * @returns the generations that could not be checked, ascending
- * @throws ManifestError as `checkApprovals`, with the generation in its path
- */
-export function checkApprovalsOfHistory(
-  history: VerifiedHistory,
-  manifestOf: (generation: number) => Approvers | undefined,
-  crypto: Crypto,
-): readonly Generation[] {
-  return history.transitions.flatMap((transition) => {
-    const { generation, clusterId, previous, manifestDigest, approvals, timeMs } = transition;
-    const isFirst = generation === 1;
-    const inForce = manifestOf(isFirst ? 1 : generation - 1);
-    if (inForce === undefined) return [generation];
-    const subject = { clusterId, previousTransition: previous, manifestDigest };
-    const check = { inForce, isFirst, approvals, timeMs, crypto };
-    checkApprovalsAt(itemPath('transitions', generation - 1), approvalBytes(subject), check);
-    return [];
-  });
 }

@@ -5,9 +5,6 @@
  */
 import type { Crypto } from '@witan/core';
 
-/** Length of a hash in bytes. */
-export const MERKLE_HASH_BYTES = 32;
-
 const LEAF_PREFIX = Uint8Array.of(0x00);
 const NODE_PREFIX = Uint8Array.of(0x01);
 

@@ -12,13 +12,8 @@ import {
   type Slices,
 } from '@witan/core';
 import { ManifestError } from '../errors.ts';
-import {
-  frontierShape,
-  MERKLE_HASH_BYTES,
-  nodeHash,
-  rootOfFrontier,
-  splitPoint,
-} from './hashing.ts';
+import { frontierShape, nodeHash, rootOfFrontier, splitPoint } from './hashing.ts';
+import { MERKLE_HASH_BYTES } from '../records.ts';
 import { NodeStore } from './node-store.ts';
 import type { TreeHead } from './proofs.ts';
 

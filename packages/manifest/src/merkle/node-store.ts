@@ -3,7 +3,7 @@
  * older ones. Level 0 holds leaf hashes; a node of level k covers 2^k leaves.
  */
 import { assert } from '@witan/core';
-import { MERKLE_HASH_BYTES } from './hashing.ts';
+import { MERKLE_HASH_BYTES } from '../records.ts';
 
 const CAPACITY_MIN = 64;
 

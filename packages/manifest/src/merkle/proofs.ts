@@ -4,13 +4,8 @@
  */
 import { bytesEqual, toHex, type Crypto } from '@witan/core';
 import { ManifestError } from '../errors.ts';
-import {
-  emptyRoot,
-  MERKLE_HASH_BYTES,
-  nodeHash,
-  rootOfFrontier,
-  frontierShape,
-} from './hashing.ts';
+import { emptyRoot, nodeHash, rootOfFrontier, frontierShape } from './hashing.ts';
+import { MERKLE_HASH_BYTES } from '../records.ts';
 
 /** A proof has at most this many hashes: one for each level on either side. */
 export const MERKLE_PROOF_HASHES_MAX = 106;

@@ -251,3 +251,9 @@ function checkLists({ owners, participants, acceptedMissing }: Recovery): void {
 function malformed(part: string, expected: string, found: string | number): ManifestError {
   return new ManifestError('RECORD_MALFORMED', { path: `recovery.${part}`, expected, found });
 }
+
+/**
+ * In a recovery record: a threshold of owners gave up all changes after the recovered state, so
+ * clients follow the cluster below their floors (I6).
+ */
+export const NEWER_STATE_GIVEN_UP: SlotName = slotName('newer-state');

@@ -13,7 +13,7 @@ import {
 } from 'node:tls';
 import { assert, unreachable, type Clock } from '@witan/core';
 import { CALL_OVER } from '../abortable.ts';
-import { AdmissionControl } from '../admission/admission.ts';
+import { AdmissionControl } from '../admission/admission-control.ts';
 import { addressKey, Attempt } from './pending-connection.ts';
 import { CallGuards, type CallGuard } from './call-guard.ts';
 import type {

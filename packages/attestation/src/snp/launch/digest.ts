@@ -8,7 +8,13 @@
 import { fromHex, toHex, type Crypto } from '@witan/core';
 import { AttestationError } from '../../errors.ts';
 import {
+  PAGE_TYPE,
+  VMSA_GPA,
+  ZERO_DIGEST,
+  LaunchDigest,
   PAGE_BYTES,
+} from '../launch-digest/running-digest.ts';
+import {
   SECTION_TYPE,
   parseFirmware,
   type FirmwareImage,
@@ -61,38 +67,10 @@ export interface SnpLaunchDigest {
   readonly guestFeatures: bigint;
 }
 
-const PAGE_TYPE = { normal: 1, vmsa: 2, zero: 3, unmeasured: 4, secrets: 5, cpuid: 6 } as const;
-const DIGEST_BYTES = 48;
-const PAGE_INFO_BYTES = 0x70;
-const VMSA_GPA = 0xffff_ffff_f000n;
 const FOUR_GIB = 0x1_0000_0000;
-const ZERO_DIGEST = new Uint8Array(DIGEST_BYTES);
 const VCPUS_MAX = 512;
-/** Where OVMF starts all vCPUs but the first. */
-const OVMF_RESET_EIP = 0x80b004;
-/** Bounds the work for one refusal. */
-const HINT_STEPS_MAX = 32;
 /** vCPU pages of all combinations together, which bounds the work. */
 const VCPU_PAGES_MAX = 100_000;
-
-/** Product, model and stepping as CPUID Fn0000_0001 EAX has them. */
-export function cpuSignature(family: number, model: number, stepping: number): number {
-  const [low, extended] = family > 0xf ? [0xf, family - 0xf] : [family, 0];
-  return (
-    (extended << 20) | ((model >> 4) << 16) | (low << 8) | ((model & 0xf) << 4) | (stepping & 0xf)
-  );
-}
-
-/** Signatures of the processor models that QEMU names so. */
-export const CPU_SIGNATURES: Readonly<
-  Record<'EPYC' | 'EPYC-Rome' | 'EPYC-Milan' | 'EPYC-Genoa' | 'EPYC-Turin', number>
-> = {
-  EPYC: cpuSignature(23, 1, 2),
-  'EPYC-Rome': cpuSignature(23, 49, 0),
-  'EPYC-Milan': cpuSignature(25, 1, 1),
-  'EPYC-Genoa': cpuSignature(25, 17, 0),
-  'EPYC-Turin': cpuSignature(26, 0, 0),
-};
 
 /**
  * Calculates the digests of all combinations of the plan's lists.
@@ -140,32 +118,6 @@ export function snpLaunchDigestsOf(
 /** The digest after the pages of an image, which `SnpLaunchPlan.firmwareDigest` stands for. */
 export function snpFirmwareDigest(firmware: Uint8Array, crypto: Crypto): string {
   return toHex(extendImage(parseFirmware(firmware), crypto));
-}
-
-/**
- * How many vCPUs more a guest has than another one of the same image, from their digests alone:
- * each further vCPU is one more step of the same chain. It assumes Kata's QEMU and OVMF, so it only
- * serves as a hint.
- *
- * @returns negative for fewer; undefined if the digests differ in something else
- */
-export function vcpuDifference(
-  expected: string,
-  found: string,
-  crypto: Crypto,
-): number | undefined {
-  for (const guestFeatures of [0x1n, 0x21n]) {
-    const plan = { vmm: 'qemu', eip: OVMF_RESET_EIP, vcpuSignature: CPU_SIGNATURES.EPYC } as const;
-    const vcpu = crypto.hash('sha384', vmsaPage({ ...plan, guestFeatures }));
-    const more = new LaunchDigest(fromHex(expected), crypto);
-    const fewer = new LaunchDigest(fromHex(found), crypto);
-    for (let steps = 1; steps <= HINT_STEPS_MAX; steps += 1) {
-      for (const digest of [more, fewer]) digest.hashed(PAGE_TYPE.vmsa, VMSA_GPA, vcpu);
-      if (toHex(more.value) === found) return steps;
-      if (toHex(fewer.value) === expected) return -steps;
-    }
-  }
-  return undefined;
 }
 
 /** The image lies right below 4 GiB. */
@@ -261,42 +213,6 @@ function extendVcpus(
     after.push(toHex(digest.value));
   }
   return counts.map((vcpuCount) => ({ digest: after[vcpuCount - 1] ?? '', ...kind, vcpuCount }));
-}
-
-/** A running launch digest, extended page by page. */
-class LaunchDigest {
-  #value: Uint8Array;
-  readonly #crypto: Crypto;
-
-  constructor(value: Uint8Array, crypto: Crypto) {
-    this.#value = value;
-    this.#crypto = crypto;
-  }
-
-  get value(): Uint8Array {
-    return this.#value;
-  }
-
-  page(type: number, gpa: bigint, contents?: Uint8Array): void {
-    const hash = contents === undefined ? ZERO_DIGEST : this.#crypto.hash('sha384', contents);
-    this.hashed(type, gpa, hash);
-  }
-
-  /** Pages whose contents are not measured, or are zeros by their type. */
-  range(type: number, gpa: number, byteLength: number): void {
-    for (let at = 0; at < byteLength; at += PAGE_BYTES) this.page(type, BigInt(gpa + at));
-  }
-
-  hashed(type: number, gpa: bigint, contentsHash: Uint8Array): void {
-    const info = new Uint8Array(PAGE_INFO_BYTES);
-    info.set(this.#value);
-    info.set(contentsHash, DIGEST_BYTES);
-    const view = new DataView(info.buffer);
-    view.setUint16(0x60, PAGE_INFO_BYTES, true);
-    view.setUint8(0x62, type);
-    view.setBigUint64(0x68, gpa, true);
-    this.#value = this.#crypto.hash('sha384', info);
-  }
 }
 
 function checkPlan(plan: SnpDigestPlan): void {

@@ -4,6 +4,7 @@
  */
 import { toHex } from '@witan/core';
 import { AttestationError } from '../../errors.ts';
+import { PAGE_BYTES } from '../launch-digest/running-digest.ts';
 
 /** Section types, numbered as in the metadata. */
 export const SECTION_TYPE = {
@@ -35,8 +36,6 @@ export interface FirmwareImage {
 
 /** Largest firmware image in bytes. */
 export const FIRMWARE_BYTES_MAX: number = 64 * 1024 * 1024;
-export const PAGE_BYTES = 4096;
-
 const ENTRY_HEADER_BYTES = 18;
 /** Bytes after the table's footer: the reset vector. */
 const BEHIND_FOOTER_BYTES = 32;

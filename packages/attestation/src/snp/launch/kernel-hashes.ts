@@ -3,7 +3,8 @@
  * verifies them at boot (QEMU target/i386/sev.c, edk2 OvmfPkg BlobVerifierLibSevHashes).
  */
 import { concatBytes, fromHex, toHex, utf8, type Crypto } from '@witan/core';
-import { guidBytes, PAGE_BYTES } from './firmware.ts';
+import { guidBytes } from './firmware.ts';
+import { PAGE_BYTES } from '../launch-digest/running-digest.ts';
 import { AttestationError } from '../../errors.ts';
 
 /** Inputs of a direct kernel boot. */

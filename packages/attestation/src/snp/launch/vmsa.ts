@@ -2,7 +2,7 @@
  * The save area of a vCPU at launch (AMD64 Architecture Programmer's Manual, volume 2, appendix B,
  * table B-4), as the three supported virtual machine monitors fill it.
  */
-import { PAGE_BYTES } from './firmware.ts';
+import { PAGE_BYTES } from '../launch-digest/running-digest.ts';
 
 /** Virtual machine monitors whose initial register values are known. */
 export type VmmKind = 'qemu' | 'ec2' | 'gce';
@@ -107,3 +107,22 @@ export function vmsaPage(plan: VmsaPlan): Uint8Array {
   view.setUint16(0x410, registers.fcw, true);
   return page;
 }
+
+/** Product, model and stepping as CPUID Fn0000_0001 EAX has them. */
+export function cpuSignature(family: number, model: number, stepping: number): number {
+  const [low, extended] = family > 0xf ? [0xf, family - 0xf] : [family, 0];
+  return (
+    (extended << 20) | ((model >> 4) << 16) | (low << 8) | ((model & 0xf) << 4) | (stepping & 0xf)
+  );
+}
+
+/** Signatures of the processor models that QEMU names so. */
+export const CPU_SIGNATURES: Readonly<
+  Record<'EPYC' | 'EPYC-Rome' | 'EPYC-Milan' | 'EPYC-Genoa' | 'EPYC-Turin', number>
+> = {
+  EPYC: cpuSignature(23, 1, 2),
+  'EPYC-Rome': cpuSignature(23, 49, 0),
+  'EPYC-Milan': cpuSignature(25, 1, 1),
+  'EPYC-Genoa': cpuSignature(25, 17, 0),
+  'EPYC-Turin': cpuSignature(26, 0, 0),
+};

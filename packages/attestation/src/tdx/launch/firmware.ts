@@ -3,13 +3,8 @@
  * metadata; TDX module specification, TDH.MEM.PAGE.ADD and TDH.MR.EXTEND).
  */
 import { toHex, utf8, type Crypto } from '@witan/core';
-import {
-  guidBytes,
-  malformed,
-  PAGE_BYTES,
-  readGuidTable,
-  viewOf,
-} from '../../snp/launch/firmware.ts';
+import { guidBytes, malformed, readGuidTable, viewOf } from '../../snp/launch/firmware.ts';
+import { PAGE_BYTES } from '../../snp/launch-digest/running-digest.ts';
 
 /** A range of guest memory that the host fills before the TD starts. */
 export interface TdvfSection {
