@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
 
 const loaded = vi.hoisted(() => vi.fn<() => void>());
-vi.mock('jose', (importOriginal) => {
+vi.mock('jose/jwt/verify', (importOriginal) => {
   loaded();
   return importOriginal();
 });
