@@ -7,6 +7,7 @@ import { parseArgs } from 'node:util';
 import { fuzzAll as fuzzEvidence } from './attestation/run.ts';
 import { fuzzAll } from './client/run.ts';
 import { dnsTargets } from './dns.ts';
+import { meshTargets } from './mesh.ts';
 import { tokenTargets } from './tokens.ts';
 import { keyBrokerTargets } from './key-broker.ts';
 import { imageTargets } from './images.ts';
@@ -50,6 +51,7 @@ async function main(): Promise<number> {
     ...policyTargets(),
     ...kataTargets(),
     ...dnsTargets(),
+    ...meshTargets(),
     ...tokenTargets(),
     ...keyBrokerTargets(),
     ...volumeTargets(),

@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { fuzzAll } from './client/run.ts';
 import { dnsTargets } from './dns.ts';
+import { meshTargets } from './mesh.ts';
 import { tokenTargets } from './tokens.ts';
 import { keyBrokerTargets } from './key-broker.ts';
 import { imageTargets } from './images.ts';
@@ -17,6 +18,7 @@ it('refuses damaged files with typed errors that hold no secret (I10)', async ()
     ...policyTargets(),
     ...kataTargets(),
     ...dnsTargets(),
+    ...meshTargets(),
     ...tokenTargets(),
     ...keyBrokerTargets(),
     ...volumeTargets(),
