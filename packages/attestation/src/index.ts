@@ -79,9 +79,9 @@ export {
   type SnpLaunchDigest,
   type SnpLaunchPlan,
 } from './snp/launch/digest.ts';
-export { CPU_SIGNATURES, cpuSignature } from './snp/launch/vmsa.ts';
+export { CPU_SIGNATURES, cpuSignature } from './snp/launch-digest/vmsa.ts';
 export type { DirectBoot } from './snp/launch/kernel-hashes.ts';
-export type { VmmKind } from './snp/launch/vmsa.ts';
+export type { VmmKind } from './snp/launch-digest/vmsa.ts';
 export { parseTdvf, tdxMrTd, type TdvfSection } from './tdx/launch/firmware.ts';
 export { kernelImageDigest } from './tdx/launch/kernel.ts';
 export { rtmrOf, tdxRtmr1, tdxRtmr2, utf16 } from './tdx/launch/registers.ts';

@@ -14,7 +14,7 @@ import {
   type FetchedLeaves,
   type LeafRange,
   type ReceiptOf,
-} from './audit-log.ts';
+} from './owner/audit-log.ts';
 import {
   fetchPending,
   sendApproval,
@@ -23,8 +23,8 @@ import {
   type ApproveResult,
   type PendingChanges,
   type WithdrawRequest,
-} from './approvals.ts';
-import { fetchBackup, sendBackup, type SavedBackup } from './backup.ts';
+} from './owner/approvals.ts';
+import { fetchBackup, sendBackup, type SavedBackup } from './owner/backup.ts';
 import { fetchCalls, type ListCallsRequest, type ObservedCalls } from './calls.ts';
 import {
   askCanStop,
@@ -38,15 +38,15 @@ import {
   type StepDownAnswer,
   type StopAnswer,
   type WorkloadCertificates,
-} from './cluster.ts';
+} from './owner/cluster.ts';
 import { Connector, type Attempt } from './connector.ts';
 import type { AppraisalSettings } from './coordinator-verifier.ts';
 import type { Deployment } from './deployment.ts';
 import { ClientError } from './errors.ts';
-import { waitUntilKept, type KeptState } from './floor-wait.ts';
+import { waitUntilKept, type KeptState } from './owner/floor-wait.ts';
 import { fetchFirstTransition } from './first-manifest.ts';
 import { fetchHistory, type FetchedHistory } from './history.ts';
-import { fetchIdentities, IDENTITIES_MAX, type RecordedIdentity } from './identities.ts';
+import { fetchIdentities, IDENTITIES_MAX, type RecordedIdentity } from './owner/identities.ts';
 import { fetchManifests, type GenerationRange, type ManifestsOfHistory } from './manifests.ts';
 import type { ClientOptions } from './options.ts';
 import { PodCalls, type PodClient } from './pod/pod-client.ts';
@@ -55,7 +55,7 @@ import {
   sendShare,
   type ShareSubmission,
   type SubmittedShare,
-} from './recovery.ts';
+} from './owner/recovery.ts';
 import type { CheckedState } from './response-guard.ts';
 import { CallRunner, PIN, type Keep, type Operation } from './runner/call-runner.ts';
 import {
@@ -64,14 +64,14 @@ import {
   sendSecretChange,
   type ChangeSecretsRequest,
   type SecretList,
-} from './secrets.ts';
+} from './owner/secrets.ts';
 import {
   askAboutManifest,
   sendManifest,
   type CheckManifestRequest,
   type SetManifestRequest,
   type SetManifestResult,
-} from './set-manifest.ts';
+} from './owner/set-manifest.ts';
 import type { ExpectedPart } from './verify/facts.ts';
 import {
   fetchRootCertificates,
@@ -81,8 +81,8 @@ import {
   type RootCertificates,
   type RotateRequest,
   type RotationsAnswer,
-} from './rotations.ts';
-import { fetchStatus, type ReplicaStatus } from './status.ts';
+} from './owner/rotations.ts';
+import { fetchStatus, type ReplicaStatus } from './owner/status.ts';
 import { fetchTokenKeys, type TokenKeys } from './tokens.ts';
 import { partToKeep } from './verify/kept-part.ts';
 import type { VerifyReport } from './verify/report.ts';
@@ -92,7 +92,7 @@ import {
   sendVolumeChange,
   type ChangeVolumeRequest,
   type VolumeList,
-} from './volume-admin.ts';
+} from './owner/volume-admin.ts';
 
 /** One endpoint's answer, or why there is none. */
 export type EndpointStatus =

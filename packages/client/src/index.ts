@@ -1,6 +1,6 @@
 /** SDK: find a replica, verify it, follow the leader, retry safely, keep the floor. */
 export type { CallReport, ListCallsRequest, ObservedCalls } from './calls.ts';
-export type { FetchedLeaves, LeafRange, NumberedLeaf, ReceiptOf } from './audit-log.ts';
+export type { FetchedLeaves, LeafRange, NumberedLeaf, ReceiptOf } from './owner/audit-log.ts';
 export type {
   ApprovedAction,
   ApproveRequest,
@@ -8,8 +8,8 @@ export type {
   PendingChange,
   PendingChanges,
   WithdrawRequest,
-} from './approvals.ts';
-export type { KeptState } from './floor-wait.ts';
+} from './owner/approvals.ts';
+export type { KeptState } from './owner/floor-wait.ts';
 export { backoffMs, pause, type BackoffLimits } from './backoff.ts';
 export { createClient, type Client, type EndpointStatus } from './client.ts';
 export { createPodClient, type PodClient } from './pod/pod-client.ts';
@@ -21,7 +21,7 @@ export type {
   StepDownAnswer,
   StopAnswer,
   WorkloadCertificates,
-} from './cluster.ts';
+} from './owner/cluster.ts';
 export type { Credentials, CredentialsRequest } from './credentials.ts';
 export type {
   AnsweringReplica,
@@ -33,21 +33,21 @@ export { isSimulated } from './deployment.ts';
 export { ClientError, isTrustFailure, type ClientErrorCode } from './errors.ts';
 export { isAddress } from './failures.ts';
 export type { FetchedHistory } from './history.ts';
-export type { RecordedIdentity } from './identities.ts';
+export type { RecordedIdentity } from './owner/identities.ts';
 export type { ClientEvent, ClientOptions, Expectations } from './options.ts';
 export type {
   RecoveryObstacleView,
   RecoveryView,
   ShareSubmission,
   SubmittedShare,
-} from './recovery.ts';
+} from './owner/recovery.ts';
 export type { GenerationRange } from './manifests.ts';
 export type { ExpectedPart } from './verify/facts.ts';
 export type {
   CheckManifestRequest,
   SetManifestRequest,
   SetManifestResult,
-} from './set-manifest.ts';
+} from './owner/set-manifest.ts';
 export type {
   RefusedAttestation,
   ReplicaMember,
@@ -55,7 +55,7 @@ export type {
   FloorKeeperView,
   SealingView,
   StatusMark,
-} from './status.ts';
+} from './owner/status.ts';
 export type { ReplicaPhase } from './why-not-served.ts';
 export { configDirectory, fileFloorStore } from './store/file-store.ts';
 export { decodeRecord } from './store/record.ts';
@@ -76,7 +76,7 @@ export type {
   RotateRequest,
   RootCertificates,
   RotationsAnswer,
-} from './rotations.ts';
+} from './owner/rotations.ts';
 export type { RevocationsAnswer, RevokedIdentity } from './pod/revocations.ts';
 export {
   prepareSecrets,
@@ -84,9 +84,9 @@ export {
   type PreparedSecrets,
   type SecretList,
   type SecretStatus,
-} from './secrets.ts';
-export type { SavedBackup } from './backup.ts';
-export type { ChangeVolumeRequest, VolumeList, VolumeStatus } from './volume-admin.ts';
+} from './owner/secrets.ts';
+export type { SavedBackup } from './owner/backup.ts';
+export type { ChangeVolumeRequest, VolumeList, VolumeStatus } from './owner/volume-admin.ts';
 export {
   volumeRefusalOf,
   volumeRefusalText,

@@ -10,8 +10,8 @@ import {
 } from '@witan/core';
 import { encodeSignedKeptMark, NO_TRANSITION } from '@witan/manifest';
 import { expect, it } from 'vitest';
-import { waitUntilKept } from '../src/floor-wait.ts';
-import type { ReplicaStatus, StatusMark } from '../src/status.ts';
+import { waitUntilKept } from '../src/owner/floor-wait.ts';
+import type { ReplicaStatus, StatusMark } from '../src/owner/status.ts';
 
 /** A replica at index 10 of epoch 2, whose keeper holds the given place. */
 function statusOf(

@@ -5,7 +5,7 @@ import { GetRotationsResponseSchema } from '@witan/protocol';
 import { expect, it } from 'vitest';
 import { Anchors } from '../src/anchors.ts';
 import type { Attempt } from '../src/connector.ts';
-import { fetchRootCertificates } from '../src/rotations.ts';
+import { fetchRootCertificates } from '../src/owner/rotations.ts';
 import { code, Stage } from './support/stage.ts';
 
 const stage = new Stage();

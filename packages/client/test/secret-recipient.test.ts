@@ -1,6 +1,6 @@
 import { clusterId } from '@witan/core';
 import { expect, it, vi } from 'vitest';
-import { checkRecipient } from '../src/secrets.ts';
+import { checkRecipient } from '../src/owner/secrets.ts';
 
 vi.mock('../src/deployment.ts', () => ({
   fetchDeployment: () => ({ kind: 'settled', unconfirmed: true }),

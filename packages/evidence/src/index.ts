@@ -21,7 +21,7 @@ export type { RetryOptions } from './guest/retry.ts';
 
 export { EndorsementsError, type EndorsementsErrorCode } from './endorsements/errors.ts';
 export type { ItemState } from './endorsements/acquire.ts';
-export * from './endorsements/cli-commands.ts';
+export * from './endorsements/offline/cli-commands.ts';
 export type { EndorsementEvent, OnEndorsementEvent } from './endorsements/events.ts';
 export type { Gathered, GatheredPart, PartSource } from './endorsements/gather/choose.ts';
 export type { DownloadOptions } from './endorsements/net/download.ts';
@@ -39,10 +39,18 @@ export {
   createEndorsementStore,
   type EndorsementStore,
   type StoredItem,
-} from './endorsements/managed-store.ts';
+} from './endorsements/offline/managed-store.ts';
 export type { EndorsementStoreOptions, GatherOptions } from './endorsements/store.ts';
-export type { BundleSelection, ExportReport, ImportReport } from './endorsements/transfer.ts';
-export { isBundle, readBundleUnverified, type ManifestEntry } from './endorsements/bundle.ts';
+export type {
+  BundleSelection,
+  ExportReport,
+  ImportReport,
+} from './endorsements/offline/transfer.ts';
+export {
+  isBundle,
+  readBundleUnverified,
+  type ManifestEntry,
+} from './endorsements/offline/bundle.ts';
 export { BUNDLE_BYTES_MAX } from './endorsements/limits.ts';
 export { decodeContent as readCachedUnverified, type Content } from './endorsements/content.ts';
 export * from './endorsements/settings.ts';

@@ -53,7 +53,7 @@ export {
   publicKeyPemOf,
   type OwnerKeyPair,
   type OwnerKeyType,
-} from './owner-keys.ts';
+} from './owner/owner-keys.ts';
 export { privateKeyPemOf } from './p256.ts';
 export {
   loadApprovalKey,
@@ -62,7 +62,7 @@ export {
   readForeignSignature,
   signingHint,
   signJws,
-} from './approval-keys.ts';
+} from './owner/approval-keys.ts';
 export {
   DNS_NAMES_MAX,
   IP_ADDRESSES_MAX,
@@ -109,7 +109,7 @@ export {
 } from './recovery/share.ts';
 export { ShareCollector, type ShareProgress } from './recovery/share-collector.ts';
 export { ownerFingerprint } from './recovery/share-envelope.ts';
-export { openShare } from './recovery/open-share.ts';
+export { openShare } from './owner/open-share.ts';
 export {
   checkShare,
   checkShareAgainstJwe,

@@ -23,7 +23,7 @@ import { nodeRandom } from './node-crypto.ts';
 import { decodeRecoveryHeaderUnverified } from './recovery/recovery-header.ts';
 import { ShareCollector } from './recovery/share-collector.ts';
 import { ownerFingerprint } from './recovery/share-envelope.ts';
-import { openShare } from './recovery/open-share.ts';
+import { openShare } from './owner/open-share.ts';
 import { encodeShare, type RecoveryShare } from './recovery/share.ts';
 import { spkiOf } from './p256.ts';
 import { SEED_BYTES, seedFromBytes, type Seed } from './seed.ts';

@@ -54,7 +54,7 @@ export const PLANTED_IN_CUSTODY: readonly PlantedInCustody[] = [
     breaks: 'the client sends a share to a member of another cluster',
     attack: 'shuffle',
     from: 1,
-    file: 'packages/client/src/recovery.ts',
+    file: 'packages/client/src/owner/recovery.ts',
     changes: [['anchors.checkCluster(clusterIdFromWire(joined));', 'void joined;']],
   },
   {
@@ -62,7 +62,7 @@ export const PLANTED_IN_CUSTODY: readonly PlantedInCustody[] = [
     breaks: 'the client sends an imported value to a genuine replica of another cluster',
     attack: 'relay-through-stranger',
     from: 1,
-    file: 'packages/client/src/secrets.ts',
+    file: 'packages/client/src/owner/secrets.ts',
     changes: [['await fetchDeployment(attempt, settings);', "{ kind: 'settled' };"]],
   },
   {
@@ -129,7 +129,7 @@ export const PLANTED_IN_CUSTODY: readonly PlantedInCustody[] = [
     breaks: 'owners take a build for retired while the keeper still confirms the old manifest',
     attack: 'survivor-meets-retired',
     from: 298,
-    file: 'packages/client/src/floor-wait.ts',
+    file: 'packages/client/src/owner/floor-wait.ts',
     changes: [['if (floorKeeper === undefined) return', 'if (true) return']],
   },
   {

@@ -5,7 +5,7 @@ import type { Deployment, SettledDeployment } from '../deployment.ts';
 import type { ClientError } from '../errors.ts';
 import type { FetchedHistory } from '../history.ts';
 import type { ManifestsOfHistory } from '../manifests.ts';
-import type { RecordedChanges } from '../recorded-changes.ts';
+import type { RecordedChanges } from '../owner/recorded-changes.ts';
 import { newestOf } from '../store/verified-part.ts';
 import type { FollowedLog } from './follow-log.ts';
 

@@ -10,7 +10,7 @@ import { ClientError, isTrustFailure } from '../errors.ts';
 import { askAsOwner, fetchHistory, type FetchedHistory } from '../history.ts';
 import { knownFromOther, knownFromPart } from '../known-history.ts';
 import { fetchManifests, type ManifestsOfHistory } from '../manifests.ts';
-import { fetchRecordedChanges } from '../recorded-changes.ts';
+import { fetchRecordedChanges } from '../owner/recorded-changes.ts';
 import { checkAgreement } from './checks/agreement.ts';
 import { checkAnchors } from './checks/anchors.ts';
 import { checkOwnerApprovals } from './checks/approvals.ts';

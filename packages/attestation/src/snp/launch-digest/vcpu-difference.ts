@@ -1,6 +1,6 @@
 /** Explains an unknown launch digest by a different number of vCPUs. */
 import { fromHex, toHex, type Crypto } from '@witan/core';
-import { CPU_SIGNATURES, vmsaPage } from '../launch/vmsa.ts';
+import { CPU_SIGNATURES, vmsaPage } from './vmsa.ts';
 import { PAGE_TYPE, VMSA_GPA, LaunchDigest } from './running-digest.ts';
 
 /** Where OVMF starts all vCPUs but the first. */

@@ -26,7 +26,7 @@ import {
   type BootDigests,
   type DirectBoot,
 } from './kernel-hashes.ts';
-import { BOOT_EIP, vmsaPage, type VmmKind } from './vmsa.ts';
+import { BOOT_EIP, vmsaPage, type VmmKind } from '../launch-digest/vmsa.ts';
 
 /** Everything on which launch digests depend. Each list holds the values that may occur. */
 export interface SnpLaunchPlan {

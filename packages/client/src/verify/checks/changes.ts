@@ -4,7 +4,7 @@
  */
 import { nodeCrypto } from '@witan/keys';
 import { ManifestError, checkRecordedChanges, rotationText } from '@witan/manifest';
-import type { RecordedChanges } from '../../recorded-changes.ts';
+import type { RecordedChanges } from '../../owner/recorded-changes.ts';
 import type { FollowedLog } from '../follow-log.ts';
 import type { SettledFacts, VerifyFacts } from '../facts.ts';
 import { failed, passed, skipped, type Outcome } from './outcome.ts';

@@ -5,8 +5,8 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { Secret, unreachable, type Sha256Hex } from '@witan/core';
 import { readPrivateKey, readPublicKey, type KeyPurpose } from './key-text.ts';
-import { assertP256, spkiFingerprint, spkiOf, privateKeyPemOf } from './p256.ts';
-import { assertHoldsShares, shareAlgorithmOf } from './recovery/share-envelope.ts';
+import { assertP256, spkiFingerprint, spkiOf, privateKeyPemOf } from '../p256.ts';
+import { assertHoldsShares, shareAlgorithmOf } from '../recovery/share-envelope.ts';
 
 /** A new owner key. */
 export interface OwnerKeyPair {

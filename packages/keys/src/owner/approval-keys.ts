@@ -12,9 +12,9 @@ import {
   type ApprovalHeader,
   type OwnerKeyKind,
 } from '@witan/manifest';
-import { KeysError } from './errors.ts';
+import { KeysError } from '../errors.ts';
 import { readPrivateKey, readPublicKey, type KeyPurpose } from './key-text.ts';
-import { describeKey } from './p256.ts';
+import { describeKey } from '../p256.ts';
 
 const RSA_BITS_MIN = 3072;
 const RSA_BITS_MAX = 8192;

@@ -3,8 +3,8 @@ import { createPublicKey, type KeyObject } from 'node:crypto';
 import { Secret, type Sha256Hex } from '@witan/core';
 import { SHARE_JWE_CHARS_MAX } from '@witan/manifest';
 import { KeysError } from '../errors.ts';
-import { SHARE_JWE_TYPE, ownerFingerprint, shareAlgorithmOf } from './share-envelope.ts';
-import { decodeShare, malformedShare, type RecoveryShare } from './share.ts';
+import { SHARE_JWE_TYPE, ownerFingerprint, shareAlgorithmOf } from '../recovery/share-envelope.ts';
+import { decodeShare, malformedShare, type RecoveryShare } from '../recovery/share.ts';
 
 /**
  * Decrypts a share with its owner's private key.

@@ -1,7 +1,7 @@
 /** Fetches endorsements by name, without evidence, for export. */
 import { keyOf, type EndorsementRequest } from '../request.ts';
 import type { VerifiedItem } from '../verify/trust.ts';
-import { choose, type GatherContext, type GatheredPart } from './choose.ts';
+import { choose, type GatherContext, type GatheredPart } from '../gather/choose.ts';
 
 type Ask = (request: EndorsementRequest) => Promise<VerifiedItem | undefined>;
 

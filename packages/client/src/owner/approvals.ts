@@ -23,11 +23,11 @@ import {
   withdrawMessage,
   type ActionToSend,
 } from '@witan/transport';
-import type { Anchors } from './anchors.ts';
-import type { Attempt } from './connector.ts';
-import { checkListed, type AppraisalSettings } from './coordinator-verifier.ts';
-import { ClientError } from './errors.ts';
-import { digestFromWire, plainText, transitionFromWire } from './wire.ts';
+import type { Anchors } from '../anchors.ts';
+import type { Attempt } from '../connector.ts';
+import { checkListed, type AppraisalSettings } from '../coordinator-verifier.ts';
+import { ClientError } from '../errors.ts';
+import { digestFromWire, plainText, transitionFromWire } from '../wire.ts';
 
 /** The change that an owner approves. */
 export type ApprovedAction =

@@ -1,10 +1,10 @@
 /** The endorsement store as the CLI uses it: it also lists, fills, exports and imports its cache. */
-import { stateOf, type ItemState } from './acquire.ts';
-import type { ListedItem } from './endorsement-cache.ts';
-import type { GatheredPart } from './gather/choose.ts';
-import { obtain } from './gather/obtain.ts';
-import type { EndorsementRequest } from './request.ts';
-import { openGatherer, type EndorsementGatherer, type EndorsementStoreOptions } from './store.ts';
+import { stateOf, type ItemState } from '../acquire.ts';
+import type { ListedItem } from '../endorsement-cache.ts';
+import type { GatheredPart } from '../gather/choose.ts';
+import { obtain } from './obtain.ts';
+import type { EndorsementRequest } from '../request.ts';
+import { openGatherer, type EndorsementGatherer, type EndorsementStoreOptions } from '../store.ts';
 import { exportBundle, importBundle } from './transfer.ts';
 import type { BundleSelection, ExportReport, ImportReport } from './transfer.ts';
 

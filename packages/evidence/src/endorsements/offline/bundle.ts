@@ -10,13 +10,13 @@
 import { PEM_BYTES_MAX } from '@witan/attestation';
 import { BytesError, IdError, fromBase64, fromUtf8, toBase64, unixMillis, utf8 } from '@witan/core';
 import type { UnixMillis } from '@witan/core';
-import type { HeldItem } from './cache/memory.ts';
-import { digestOf, encodeContent, type Content } from './content.ts';
-import { EndorsementsError } from './errors.ts';
-import { BODY_BYTES_MAX, BUNDLE_BYTES_MAX, BUNDLE_ITEMS_MAX } from './limits.ts';
-import { parseKey } from './request.ts';
-import { verifyItem } from './verify/item.ts';
-import type { Trust } from './verify/trust.ts';
+import type { HeldItem } from '../cache/memory.ts';
+import { digestOf, encodeContent, type Content } from '../content.ts';
+import { EndorsementsError } from '../errors.ts';
+import { BODY_BYTES_MAX, BUNDLE_BYTES_MAX, BUNDLE_ITEMS_MAX } from '../limits.ts';
+import { parseKey } from '../request.ts';
+import { verifyItem } from '../verify/item.ts';
+import type { Trust } from '../verify/trust.ts';
 
 const FORMAT = 'witan-endorsements';
 const VERSION = 1;

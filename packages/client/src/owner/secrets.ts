@@ -15,12 +15,12 @@ import {
 } from '@witan/manifest';
 import { SecretService } from '@witan/protocol';
 import { approvalMessage, secretUpdateMessage } from '@witan/transport';
-import type { Anchors } from './anchors.ts';
-import type { Attempt } from './connector.ts';
-import type { AppraisalSettings } from './coordinator-verifier.ts';
-import { fetchDeployment } from './deployment.ts';
-import { ClientError } from './errors.ts';
-import { markFromWire, plainText } from './wire.ts';
+import type { Anchors } from '../anchors.ts';
+import type { Attempt } from '../connector.ts';
+import type { AppraisalSettings } from '../coordinator-verifier.ts';
+import { fetchDeployment } from '../deployment.ts';
+import { ClientError } from '../errors.ts';
+import { markFromWire, plainText } from '../wire.ts';
 
 /** More pages than a cluster's secrets can fill. */
 const PAGES_MAX = 100;

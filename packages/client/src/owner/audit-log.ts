@@ -19,10 +19,10 @@ import {
   type TreeHead,
 } from '@witan/manifest';
 import { AuditService } from '@witan/protocol';
-import type { Anchors } from './anchors.ts';
-import type { Attempt } from './connector.ts';
-import { ClientError } from './errors.ts';
-import { markFromWire, read } from './wire.ts';
+import type { Anchors } from '../anchors.ts';
+import type { Attempt } from '../connector.ts';
+import { ClientError } from '../errors.ts';
+import { markFromWire, read } from '../wire.ts';
 
 /** Selects the leaf for a receipt. */
 export type ReceiptOf =

@@ -3,10 +3,10 @@ import { fromHex, toHex, type ClusterId, type Sha256Hex } from '@witan/core';
 import type { Approval } from '@witan/manifest';
 import { ClusterService, GetMembersResponse_Role, type SlotChange } from '@witan/protocol';
 import { approvalMessage } from '@witan/transport';
-import type { Anchors } from './anchors.ts';
-import type { Attempt } from './connector.ts';
-import { ClientError } from './errors.ts';
-import { clusterIdFromWire, digestFromWire, plainText } from './wire.ts';
+import type { Anchors } from '../anchors.ts';
+import type { Attempt } from '../connector.ts';
+import { ClientError } from '../errors.ts';
+import { clusterIdFromWire, digestFromWire, plainText } from '../wire.ts';
 
 /** A member as the leader sees it. */
 export interface ClusterMember {

@@ -5,7 +5,7 @@
  */
 import { createPrivateKey, createPublicKey, sign, verify, type KeyObject } from 'node:crypto';
 import { privateMemberOf } from '@witan/manifest';
-import { KeysError } from './errors.ts';
+import { KeysError } from '../errors.ts';
 
 /** A JWK whose members are not validated yet. */
 type Jwk = Readonly<Record<string, unknown>>;

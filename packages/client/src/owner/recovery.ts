@@ -19,10 +19,10 @@ import {
   type RecoveryProgress as WireProgress,
 } from '@witan/protocol';
 import { approvalMessage, packManifest } from '@witan/transport';
-import type { Anchors } from './anchors.ts';
-import type { Attempt } from './connector.ts';
-import { ClientError } from './errors.ts';
-import { clusterIdFromWire, plainText } from './wire.ts';
+import type { Anchors } from '../anchors.ts';
+import type { Attempt } from '../connector.ts';
+import { ClientError } from '../errors.ts';
+import { clusterIdFromWire, plainText } from '../wire.ts';
 
 /** An owner's share and authorisation. */
 export interface ShareSubmission {

@@ -2,7 +2,7 @@
  * The save area of a vCPU at launch (AMD64 Architecture Programmer's Manual, volume 2, appendix B,
  * table B-4), as the three supported virtual machine monitors fill it.
  */
-import { PAGE_BYTES } from '../launch-digest/running-digest.ts';
+import { PAGE_BYTES } from './running-digest.ts';
 
 /** Virtual machine monitors whose initial register values are known. */
 export type VmmKind = 'qemu' | 'ec2' | 'gce';

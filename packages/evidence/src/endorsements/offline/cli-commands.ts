@@ -3,11 +3,11 @@
  * Printing, reading of arguments and exit codes belong to the command line.
  */
 import type { SnpEvidence, TdxEvidence } from '@witan/attestation';
-import type { ItemState } from './acquire.ts';
-import type { GatheredPart } from './gather/choose.ts';
+import type { ItemState } from '../acquire.ts';
+import type { GatheredPart } from '../gather/choose.ts';
 import { createEndorsementStore, type EndorsementStore } from './managed-store.ts';
-import type { EndorsementKind, EndorsementRequest } from './request.ts';
-import type { EndorsementStoreOptions } from './store.ts';
+import type { EndorsementKind, EndorsementRequest } from '../request.ts';
+import type { EndorsementStoreOptions } from '../store.ts';
 import type { ExportReport, ImportReport } from './transfer.ts';
 
 /** Options of a store that has a cache directory. */

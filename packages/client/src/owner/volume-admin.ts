@@ -10,10 +10,10 @@ import {
 } from '@witan/manifest';
 import { VolumeAdminService, type Volume as WireVolume } from '@witan/protocol';
 import { approvalMessage } from '@witan/transport';
-import type { Anchors } from './anchors.ts';
-import type { Attempt } from './connector.ts';
-import { ClientError } from './errors.ts';
-import { markFromWire, plainText } from './wire.ts';
+import type { Anchors } from '../anchors.ts';
+import type { Attempt } from '../connector.ts';
+import { ClientError } from '../errors.ts';
+import { markFromWire, plainText } from '../wire.ts';
 
 const STATES = ['creating', 'ready', 'accepted', 'reset', 'erased', 'unknown'] as const;
 /** More pages than a cluster's records can fill. */

@@ -1,15 +1,15 @@
 /** Export and import of bundles: between the cache directory and one file. */
 import { decodeTextFile, utf8, type Clock, type UnixMillis } from '@witan/core';
 import { errnoOf, readBounded, writeAtomically } from '@witan/downloads';
-import type { HeldItem } from './cache/memory.ts';
+import type { HeldItem } from '../cache/memory.ts';
 import { decodeBundle, encodeBundle, type ManifestEntry } from './bundle.ts';
-import { digestOf } from './content.ts';
-import { EndorsementsError } from './errors.ts';
-import type { EndorsementCache } from './endorsement-cache.ts';
-import { BUNDLE_BYTES_MAX } from './limits.ts';
-import { ENDORSEMENT_KINDS, type EndorsementKind } from './request.ts';
-import { refuseRollback } from './verify/item.ts';
-import type { Trust } from './verify/trust.ts';
+import { digestOf } from '../content.ts';
+import { EndorsementsError } from '../errors.ts';
+import type { EndorsementCache } from '../endorsement-cache.ts';
+import { BUNDLE_BYTES_MAX } from '../limits.ts';
+import { ENDORSEMENT_KINDS, type EndorsementKind } from '../request.ts';
+import { refuseRollback } from '../verify/item.ts';
+import type { Trust } from '../verify/trust.ts';
 
 /** Selects the items of a bundle; everything by default. */
 export interface BundleSelection {

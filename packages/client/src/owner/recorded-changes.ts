@@ -2,9 +2,9 @@
 import { sha256Hex, slotName, toHex, unixMillis } from '@witan/core';
 import { rotationOfText, type RecordedChange } from '@witan/manifest';
 import { AuditService, type GetApprovedChangesResponse_Change as Change } from '@witan/protocol';
-import type { Attempt } from './connector.ts';
-import { ClientError } from './errors.ts';
-import { digestFromWire, markFromWire, plainText } from './wire.ts';
+import type { Attempt } from '../connector.ts';
+import { ClientError } from '../errors.ts';
+import { digestFromWire, markFromWire, plainText } from '../wire.ts';
 
 /** One replica's records, each kind oldest first. Their contents are not verified yet. */
 export interface RecordedChanges {

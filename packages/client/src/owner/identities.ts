@@ -1,8 +1,8 @@
 /** Asks which certificates the cluster has recorded. */
 import { fromHex, toHex } from '@witan/core';
 import { AuditService } from '@witan/protocol';
-import type { Attempt } from './connector.ts';
-import { ClientError } from './errors.ts';
+import type { Attempt } from '../connector.ts';
+import { ClientError } from '../errors.ts';
 
 /** A certificate that the cluster agreed to issue. Hex in lower case. */
 export interface RecordedIdentity {
