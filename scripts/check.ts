@@ -20,14 +20,15 @@ function verdict(name: string, report: GateReport, seconds: string): string {
   return `FAILED ${name}: ${count} findings in ${counted} (${seconds} s)`;
 }
 
-function runGate(name: string): boolean {
+async function runGate(name: string): Promise<boolean> {
   const gate = gates[name];
   if (gate === undefined) {
     console.error(`no gate ${name}; there are: ${Object.keys(gates).join(', ')}`);
     return false;
   }
   const started = performance.now();
-  const report = gate(root);
+  const report = await gate(root);
+  for (const figure of report.figures ?? []) console.log(`  ${figure}`);
   for (const finding of report.findings) console.log(render(finding));
   console.log(verdict(name, report, ((performance.now() - started) / 1000).toFixed(1)));
   return report.checkedCount > 0 && report.findings.length === 0;
@@ -35,6 +36,7 @@ function runGate(name: string): boolean {
 
 const wanted = process.argv.slice(2);
 const names = wanted.length > 0 ? wanted : Object.keys(gates);
-const failed = names.filter((name) => !runGate(name));
+const failed: string[] = [];
+for (const name of names) if (!(await runGate(name))) failed.push(name);
 console.log(`${names.length - failed.length} gates passed, ${failed.length} failed`);
 process.exitCode = failed.length === 0 ? 0 : 1;

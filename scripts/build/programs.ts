@@ -48,7 +48,7 @@ function refuseSimulation(metafile: Metafile, program: string, files: ReadonlySe
 }
 
 /** The entry and every chunk that it loads, directly or not, at once or later. */
-function loadedFiles(metafile: Metafile, entry: string): Set<string> {
+export function loadedFiles(metafile: Metafile, entry: string): Set<string> {
   const found = new Set<string>([entry]);
   for (const file of found) {
     const output = metafile.outputs[file];

@@ -20,10 +20,12 @@ export interface GateReport {
   /** What was counted, in the plural. */
   readonly checkedUnit: string;
   readonly findings: readonly Finding[];
+  /** Lines to print even if the gate passes. */
+  readonly figures?: readonly string[];
 }
 
 /** @param root absolute path of the source tree */
-export type Gate = (root: string) => GateReport;
+export type Gate = (root: string) => GateReport | Promise<GateReport>;
 
 /** The repository that the gates themselves belong to; its tools are used for every tree. */
 export const toolRoot: string = join(import.meta.dirname, '..', '..');

@@ -6,12 +6,14 @@ import { checkGenerated } from './generated.ts';
 import { checkImports } from './imports.ts';
 import { checkTidy } from './tidy.ts';
 import { checkFormat, checkLint, checkTypes, checkUnused } from './tools.ts';
+import { checkTrusted } from './trusted.ts';
 
 export const gates: Readonly<Record<string, Gate>> = {
   imports: checkImports,
   tidy: checkTidy,
   errors: checkErrors,
   docs: checkDocs,
+  trusted: checkTrusted,
   generated: checkGenerated,
   format: checkFormat,
   unused: checkUnused,

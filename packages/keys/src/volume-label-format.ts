@@ -1,4 +1,4 @@
-/** Decodes an encrypted volume's label. This takes no key; `volume-label.ts` has the cryptography. */
+/** Decodes a volume's label, which takes no key. `volume-label.ts` has the cryptography. */
 import { CanonicalError, CanonicalReader, clusterId, toHex, type ClusterId } from '@witan/core';
 import {
   RECOVERY_HEADER_BYTES_MAX,

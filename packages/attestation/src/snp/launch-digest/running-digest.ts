@@ -1,4 +1,4 @@
-/** The hash chain of a launch digest (AMD SEV-SNP firmware ABI, SNP_LAUNCH_UPDATE and PAGE_INFO). */
+/** The hash chain of a launch digest (SEV-SNP firmware ABI, SNP_LAUNCH_UPDATE and PAGE_INFO). */
 import type { Crypto } from '@witan/core';
 
 export const PAGE_BYTES = 4096;

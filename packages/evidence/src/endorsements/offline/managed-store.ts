@@ -1,4 +1,4 @@
-/** The endorsement store as the CLI uses it: it also lists, fills, exports and imports its cache. */
+/** The endorsement store of the CLI, which also lists, fills, exports and imports its cache. */
 import { stateOf, type ItemState } from '../acquire.ts';
 import type { ListedItem } from '../endorsement-cache.ts';
 import type { GatheredPart } from '../gather/choose.ts';
