@@ -23,6 +23,7 @@ import {
   type ChannelProver,
 } from '@witan/transport';
 import { CallStore } from './calls/store.ts';
+import { capacityFor } from './capacity.ts';
 import { withAddresses, type CoordinatorConfig } from './config.ts';
 import { CoordinatorError } from './errors.ts';
 import { KeeperAccess } from './floor/access.ts';
@@ -153,7 +154,8 @@ class Wiring {
   readonly #storage: SlotStorage;
   readonly #sealing: SeedWrapping | undefined;
   readonly #signing = new Signing(systemClock);
-  readonly #trustWatch = new TrustWatch();
+  readonly #capacity = capacityFor(process.constrainedMemory());
+  readonly #trustWatch = new TrustWatch(this.#capacity.watchesMax);
   readonly #floor: FloorKeeping | undefined;
   readonly #rules: Rules;
   readonly #network: PeerNetwork;
@@ -260,6 +262,7 @@ class Wiring {
       port,
       incarnation: this.#peer.incarnation,
       sealedStateFound: this.#directory.holdsSealedState,
+      connectionsMax: this.#capacity.connectionsMax,
     });
     this.#replica.start();
     this.#reverification.start();
@@ -409,6 +412,7 @@ class Wiring {
       clock: systemClock,
       helloClusterId: () => idBytesOf(this.#replica.cluster?.clusterId ?? this.#replica.boundTo),
       services: (peer) => services[peer.role],
+      limits: { connectionsMax: this.#capacity.connectionsMax },
       onEvent: channelLog({
         ...this.#options,
         onListenerFailed: (error) => {

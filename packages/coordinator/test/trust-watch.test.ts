@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
+import { capacityFor } from '../src/capacity.ts';
 import { TrustWatch } from '../src/services/trust-watch.ts';
 import { LeaderState } from './support/state.ts';
 
@@ -65,4 +66,14 @@ it('spreads many responses over event loop iterations', async () => {
   await setImmediate();
   expect(sent).toBeLessThan(20);
   await Promise.all(all);
+});
+
+it.for([
+  [128, 1024, 853],
+  [1024, 3072, 2560],
+  [2048, 6144, 5120],
+  [2 ** 44, 6144, 5120],
+  [0, 6144, 5120],
+] as const)('fits into a memory limit of %d MiB (I10)', ([mib, connectionsMax, watchesMax]) => {
+  expect(capacityFor(mib * 2 ** 20)).toEqual({ connectionsMax, watchesMax });
 });

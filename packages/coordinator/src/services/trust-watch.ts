@@ -6,8 +6,6 @@ import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import type { StateView } from '@witan/state-machine';
 import { trustVersion } from './revocations.ts';
 
-/** Maximum held requests; each connection takes about 130 KiB. Further workloads poll. */
-const WAITING_MAX = 5_120;
 /** Longest wait, after which the workload is sent the unchanged bundle. */
 const WAIT_MS_MAX = 60_000;
 /** Long waits end together at this interval, so that their responses share a ReadIndex round. */
@@ -37,7 +35,8 @@ export class TrustWatch {
   #turn: Promise<void> = Promise.resolve();
   #paced = 0;
 
-  constructor(waitingMax: number = WAITING_MAX) {
+  /** @param waitingMax maximum held requests; further workloads poll */
+  constructor(waitingMax: number = Infinity) {
     this.#waitingMax = waitingMax;
   }
 
