@@ -302,9 +302,19 @@ function digestsOf(volume: string, files: Files): Readonly<Record<string, string
   const entries = [...files].map(([path, { content, isSecret, imported }]) => {
     if (imported !== undefined) return [path, IMPORTED + imported] as const;
     const digest = isSecret
-      ? scryptSync(content, `${volume}/${path}`, 32)
+      ? slowDigestOf(content, `${volume}/${path}`)
       : createHash('sha256').update(content).digest();
     return [path, `${isSecret ? 'scrypt' : 'sha256'}:${digest.toString('hex')}`] as const;
   });
   return Object.fromEntries(entries);
+}
+
+/** By value and salt. Many workloads of a chart often take the same keys from one Secret. */
+const slowDigests = new WeakMap<Uint8Array, Map<string, Buffer>>();
+
+function slowDigestOf(content: Uint8Array, salt: string): Buffer {
+  const known = slowDigests.get(content) ?? new Map<string, Buffer>();
+  const digest = known.get(salt) ?? scryptSync(content, salt, 32);
+  slowDigests.set(content, known.set(salt, digest));
+  return digest;
 }
