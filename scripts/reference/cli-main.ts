@@ -1,5 +1,6 @@
 /** Prints docs/cli.md: the `--help` text of every command of the shipped programs. */
-import { EXIT_CODES_HELP } from '../../packages/cli/src/exit-codes.ts';
+import { COMMAND_GROUPS } from '../../packages/cli/src/help/command-groups.ts';
+import { exitCodesHelp } from '../../packages/cli/src/help/exit-code-help.ts';
 import type { ExtraCommands } from '../../packages/cli/src/program.ts';
 import { run } from '../../packages/cli/src/run.ts';
 import { COORDINATOR_USAGE } from '../../packages/coordinator/src/config.ts';
@@ -22,6 +23,10 @@ function subcommands(command: Command): readonly Command[] {
     .sort((a, b) => (a.name() < b.name() ? -1 : 1));
 }
 
+function codesIn(list: string): string {
+  return (list.match(/(?<=^ +)\d+/gm) ?? []).join(', ');
+}
+
 function sections(command: Command, path: readonly string[]): readonly string[] {
   let help = '';
   command.configureOutput({
@@ -34,15 +39,20 @@ function sections(command: Command, path: readonly string[]): readonly string[] 
   command.outputHelp();
   return [
     `${'#'.repeat(path.length)} ${path.join(' ')}`,
-    fenced(help.replace(`${EXIT_CODES_HELP}\n`, '')),
+    fenced(help.replace(/^Exit codes:\n(?: .*\n)+/m, (list) => `Exit codes: ${codesIn(list)}\n`)),
     ...subcommands(command).flatMap((one) => sections(one, [...path, one.name()])),
   ];
 }
 
 function page(program: Command): string {
   const commands = subcommands(program);
-  const rows = commands.map(
-    (one) => `| [\`witan ${one.name()}\`](#witan-${one.name()}) | ${one.description()} |`,
+  const rows = [...COMMAND_GROUPS].flatMap(([task, names]) =>
+    names
+      .flatMap((name) => commands.filter((one) => one.name() === name))
+      .map((one, at) => {
+        const link = `[\`witan ${one.name()}\`](#witan-${one.name()})`;
+        return `| ${at === 0 ? task : ''} | ${link} | ${one.description()} |`;
+      }),
   );
   return [
     '# Command-line reference',
@@ -50,9 +60,10 @@ function page(program: Command): string {
     'This page has the `--help` text of `witan`, [`witan-coordinator`](#witan-coordinator) and\n' +
       '[`witan-initializer`](#witan-initializer). See also the ' +
       '[environment variables](environment.md).',
-    ['| Command | Description |', '| --- | --- |', ...rows].join('\n'),
+    ['| Task | Command | Description |', '| --- | --- | --- |', ...rows].join('\n'),
     '## Exit codes',
-    fenced(EXIT_CODES_HELP),
+    fenced(exitCodesHelp()),
+    'Each command below lists the codes that it can return.',
     ...commands.flatMap((one) => sections(one, ['witan', one.name()])),
     '## witan-coordinator',
     fenced(COORDINATOR_USAGE),

@@ -65,6 +65,28 @@ export async function commandTree(): Promise<Command> {
   return await promise;
 }
 
+/** The commands that the help shows and that have no subcommands. */
+export function leavesOf(command: Command): readonly Command[] {
+  if (command.commands.length === 0) return [command];
+  const visible = command.createHelp().visibleCommands(command);
+  return command.commands.filter((one) => visible.includes(one)).flatMap(leavesOf);
+}
+
+/** The text of a command's `--help`. */
+export function helpOf(command: Command): string {
+  let help = '';
+  const writeOut = (text: string): void => {
+    help += text;
+  };
+  command.configureOutput({ writeOut }).outputHelp();
+  return help;
+}
+
+/** Placeholders for the required arguments and options of a command. */
+export function requiredWords(command: Command): readonly string[] {
+  return argumentsIn([], command);
+}
+
 /** Stands for a value, such as `FILE`, `a.json` or `3`, as opposed to a word of the sentence. */
 const VALUE = /^(?!--)(?:.*[^a-z].*|new|json|yaml|snp|tdx|kubernetes)$/;
 

@@ -16,15 +16,3 @@ export const EXIT_UNSAFE = 5;
 export const EXIT_WAITING = 6;
 /** The change took effect, but the floor keeper has not confirmed it. */
 export const EXIT_NOT_KEPT = 7;
-
-/** Text for the end of every `--help`. */
-export const EXIT_CODES_HELP: string = `
-Exit codes:
-  0  success
-  1  failed: no Coordinator responded, or an unexpected error occurred
-  2  invalid option or file; nothing was sent
-  3  refused: attestation, verification or an approval failed
-  4  conflict: the update is not based on the latest transition
-  5  cluster can-stop: the replica must not stop now
-  6  waiting: recover needs more shares, or upgrade or scale needs approvals or an apply
-  7  the change is active, but the floor keeper has not confirmed it`;

@@ -2,7 +2,8 @@
 import type { Command } from 'commander';
 import type { CommandContext } from './context.ts';
 import { wrongOption } from './errors.ts';
-import { EXIT_CODES_HELP } from './exit-codes.ts';
+import { pathOf } from './help/command-path.ts';
+import { exitCodesHelp } from './help/exit-code-help.ts';
 import { OUTPUT_FORMATS, type OutputFormat } from './output-formats.ts';
 
 /** Makes a command's context from its options, and runs it. */
@@ -24,7 +25,7 @@ export function finish(command: Command, example: string): Command {
   return command
     .option('-o, --output <format>', `output format: ${OUTPUT_FORMATS.join(', ')}`, 'text')
     .option('--json', 'alias for --output json')
-    .addHelpText('after', `${EXIT_CODES_HELP}\n\nExample:\n  ${example}\n`);
+    .addHelpText('after', () => `${exitCodesHelp(pathOf(command))}\n\nExample:\n  ${example}\n`);
 }
 
 /** @throws CliError CLI_USAGE */

@@ -11,7 +11,6 @@ import type { StatusOptions } from './commands/status.ts';
 import type { VerifyOptions } from './commands/verify.ts';
 import type { DashboardOptions } from './dashboard/serve.ts';
 import type { DoctorOptions } from './doctor/doctor.ts';
-import { EXIT_CODES_HELP } from './exit-codes.ts';
 import {
   finish,
   INITDATA,
@@ -54,7 +53,7 @@ export function createProgram(run: RunCommand, commitOf?: () => string): Command
   const program = new Command('witan');
   program
     .description('Set up, verify and operate a cluster of Witan Coordinators.')
-    .addHelpText('after', EXIT_CODES_HELP)
+    .addHelpText('after', '\nRun witan COMMAND --help for its options, exit codes and an example.')
     .option('-V, --version', 'print the version')
     .on('option:version', () => {
       program.configureOutput().writeOut?.(versionLine(commitOf?.()));
@@ -192,7 +191,7 @@ function addReaders(program: Command, run: RunCommand): void {
     program
       .command('manifest')
       .description('print the active manifest, or that of an earlier generation')
-      .option('--generation <number>', 'print this generation, verified against the history')
+      .option('--generation <n>', 'print this generation, verified against the history')
       .option(...expected),
   );
   finish(manifestCommand, 'witan manifest --endpoint witan-0:7070 > manifest-in-force.json').action(

@@ -22,6 +22,8 @@ import { addEvidence } from './evidence/add-evidence.ts';
 import type { ProviderOf } from './evidence/collect.ts';
 import { addDeploy } from './deploy/add-deploy.ts';
 import { addHelm } from './helm/add-helm.ts';
+import { groupCommands } from './help/command-groups.ts';
+import { addFlagAliases } from './help/flag-aliases.ts';
 import { addInstall } from './install/add-install.ts';
 import { addRecover } from './recovery/add-recover.ts';
 import { EXIT_OK, EXIT_USAGE } from './exit-codes.ts';
@@ -112,6 +114,8 @@ export async function run(options: RunOptions): Promise<number> {
   addUpgrade(program, runCommand, options.simulatedTee);
   addCompletion(program, runCommand);
   options.extraCommands?.(program, runCommand);
+  groupCommands(program);
+  addFlagAliases(program);
   program.hook('preAction', (_, command) => {
     kind = kindOf(command);
     parsed = command;

@@ -74,7 +74,7 @@ function addUpAndDown(
   finish(
     inDirectory(dev.command('up').description('start a new cluster, or resume a stopped one'))
       .option(
-        '--slots <n>',
+        '--replicas <n>',
         'number of Coordinators: 1, 3, 5 or 7 (default: 3, or the stopped cluster’s)',
       )
       .option(

@@ -23,7 +23,7 @@ const MIXED_HINT =
 /** Options of `witan dev up`. */
 export interface UpCommandOptions {
   readonly directory: string;
-  readonly slots?: string;
+  readonly replicas?: string;
   readonly tee?: string;
   readonly keyBroker?: string;
   readonly json?: boolean;
@@ -38,7 +38,7 @@ export interface DownCommandOptions {
 
 /** Restarts the cluster stored in the directory, or starts a new one. */
 export async function up(context: CommandContext, options: UpCommandOptions): Promise<void> {
-  const slotCount = slotCountOf(options.slots ?? '3');
+  const slotCount = slotCountOf(options.replicas ?? '3');
   const tee = oneOf(TEE_CHOICES, options.tee ?? 'snp');
   const layout = layoutOf(options.directory);
   const kept = await readKept(layout);
@@ -216,7 +216,7 @@ function keyNameOf(share: string): string {
 /** @throws DevClusterError DEVCLUSTER_KEPT_DIFFERS */
 function refuseOther(options: UpCommandOptions, { endpoints, tee }: KeptCluster): void {
   const asked = [
-    ['--slots', options.slots, String(endpoints.length)],
+    ['--replicas', options.replicas, String(endpoints.length)],
     ['--tee', options.tee, tee],
   ] as const;
   for (const [option, found, expected] of asked) {

@@ -77,7 +77,7 @@ it('comes back with its data, owners and context once an owner hands in a share'
 
   // Bad input first: nothing of it may change what is kept.
   const other = await witan('dev', 'up', '--slots', '3');
-  expect(other.stderr).toMatch(/DEVCLUSTER_KEPT_DIFFERS.*--slots/s);
+  expect(other.stderr).toMatch(/DEVCLUSTER_KEPT_DIFFERS.*--replicas/s);
   const port = Number(first.endpoints[0]?.split(':')[1]);
   const taken = createServer().listen(port, '127.0.0.1');
   await new Promise((resolve) => taken.once('listening', resolve));

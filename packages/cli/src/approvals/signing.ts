@@ -83,7 +83,7 @@ export async function signAs(
   const isLocal = path !== undefined && name === undefined && prepare === undefined;
   if (isLocal && attach === undefined) return await signHere(context, path, options, inForce, what);
   if (path !== undefined || prepare === undefined) {
-    const expected = '--key FILE, or --prepare FILE with --owner NAME or with --attach FILE';
+    const expected = '--owner-key FILE, or --prepare FILE with --owner NAME or with --attach FILE';
     const found = 'a different combination';
     throw new CliError('CLI_USAGE', 'no key and no signature was given', {
       fields: { expected, found },

@@ -31,7 +31,7 @@ export function addCalls(program: Command, run: RunCommand): void {
     .option('--add-denied', 'also allow its denied calls to its own Services')
     .option('--except <call>', 'leave out a call, as in web=db.shop:5432 (repeatable)', list)
     .option('--expect <digest>', 'fail unless the rules are those of an earlier --dry-run')
-    .option('--yes', 'do not ask before signing')
+    .option('-y, --yes', 'do not ask before signing')
     .option('--allow-incomplete', 'proceed although some calls may not have been reported')
     .addHelpText('after', TIGHTEN_HELP);
   add(withChange(tighten), 'tighten');

@@ -12,6 +12,9 @@ import type { ApprovalsOptions } from './approvals.ts';
 import type { ApproveOptions } from './approve.ts';
 import { withValues } from './secret-group.ts';
 
+/** Unlike in other commands, `--owner-key` is given once. */
+type GivenOptions = Omit<ApproveOptions, 'key'> & JsonOption & { readonly ownerKey?: string };
+
 const ELSEWHERE = `
 To sign with another program, such as OpenSSL or a hardware module:
   witan approve --manifest next.json --owner carol --prepare to-sign
@@ -19,7 +22,7 @@ To sign with another program, such as OpenSSL or a hardware module:
   witan approve --manifest next.json --prepare to-sign --attach to-sign.sig
 
 To approve the first manifest of a cluster one by one:
-  witan approve --manifest first.json --key alice.key.pem --out alice.jws
+  witan approve --manifest first.json --owner-key alice.key.pem --out alice.jws
   witan set --manifest first.json --approval alice.jws --approval bob.jws`;
 
 /** Adds both commands. */
@@ -32,7 +35,7 @@ export function addApprovals(program: Command, run: RunCommand): void {
         .option('--manifest <file>', 'new manifest or application file to approve')
         .option('-y, --yes', 'do not ask on a terminal before removing workloads')
         .option('--proposal <id>', 'pending change to approve, by its id in witan approvals')
-        .option('--key <file>', 'private key of the owner, as PEM or JWK')
+        .option('--owner-key <file>', 'private key of the owner, as PEM or JWK')
         .option('--owner <name>', 'owner who signs with another program; use with --prepare')
         .option(
           '--prepare <file>',
@@ -51,10 +54,13 @@ export function addApprovals(program: Command, run: RunCommand): void {
         .option('--allow-no-updates', 'approve a manifest that can never be updated'),
     ),
   ).addHelpText('after', ELSEWHERE);
-  const example = 'witan approve --manifest next.json --key bob.key.pem --endpoint witan-1:7070';
-  finish(approving, example).action((options: ApproveOptions & JsonOption) =>
-    run(options, async (context) => (await import('./approve.ts')).approve(context, options)),
-  );
+  const example =
+    'witan approve --manifest next.json --owner-key bob.key.pem --endpoint witan-1:7070';
+  finish(approving, example).action((given: GivenOptions) => {
+    const { ownerKey: key, ...rest } = given;
+    const options = { ...rest, ...(key !== undefined && { key }) };
+    return run(given, async (context) => (await import('./approve.ts')).approve(context, options));
+  });
   const listing = withCluster(
     program
       .command('approvals')

@@ -88,7 +88,10 @@ function addSlots(group: Command, run: RunCommand): void {
       'wait up to this many seconds until members have joined and left',
       '0',
     ),
-  ).addHelpText('after', `\n  n: ${COUNT}`);
+  ).addHelpText(
+    'after',
+    `\n  n: ${COUNT}\n  On Kubernetes, use witan scale, which also changes the StatefulSet.`,
+  );
   finish(scaling, 'witan cluster scale 5 --owner-key alice.key.pem --endpoint witan-0:7070').action(
     (count: string, options: SlotOptions & JsonOption) =>
       run(options, async (context) => (await import('./slots.ts')).scale(context, count, options)),

@@ -37,7 +37,7 @@ export function addGenerate(program: Command, run: RunCommand): void {
     )
     .option('--adopt', 'take over workloads of no application, or of one that was removed')
     .option('--share-secret <name>', 'secret that another application also uses (repeatable)', list)
-    .option('--keep <manifest>', 'manifest in force, whose reference values and owners stay valid')
+    .option('--keep <manifest>', 'active manifest; keeps its reference values and owners')
     .option(
       '--upgrade-done',
       'with --keep or --application: drop replaced reference values, ' +
@@ -58,7 +58,10 @@ export function addGenerate(program: Command, run: RunCommand): void {
       'number of shares that recover the cluster (default: a majority)',
     )
     .option('--no-shares', 'do not give recovery shares to the owners of --owner')
-    .option('--namespace <name>', 'namespace of objects that do not name one (default: default)')
+    .option(
+      '-n, --namespace <name>',
+      'namespace of objects that do not name one (default: default)',
+    )
     .option(
       '--runtime-class <name>',
       'runtime class for all confidential pods (default: their own)',

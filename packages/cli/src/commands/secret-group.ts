@@ -31,7 +31,7 @@ export function withValues(command: Command): Command {
     )
     .option('--config <file>', 'configuration file of witan generate that marks Secrets as held')
     .option('--hold-secrets', 'hold all Secrets of the files, as witan generate does')
-    .option('--namespace <name>', 'namespace of Secrets that name none (default: default)')
+    .option('-n, --namespace <name>', 'namespace of Secrets that name none (default: default)')
     .option('--salt-file <file>', 'private file shared by owners who approve a secret separately');
 }
 

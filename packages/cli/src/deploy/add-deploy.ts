@@ -28,7 +28,7 @@ export function addDeploy(program: Command, run: RunCommand): void {
       'show the manifest changes and run the server-side checks; write and apply nothing',
     )
     .option(
-      '--namespace <name>',
+      '-n, --namespace <name>',
       'namespace for objects without one (default: from the kubectl context)',
     )
     .option(

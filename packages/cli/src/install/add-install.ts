@@ -45,7 +45,7 @@ export function addInstall(
     )
     .option('--threshold <n>', 'number of these owners who must approve it (default: 1)')
     .option('--name <name>', 'name of the Kubernetes objects (default: witan)')
-    .option('--namespace <name>', 'namespace of the Kubernetes objects (default: default)')
+    .option('-n, --namespace <name>', 'namespace of the Kubernetes objects (default: default)')
     .option('--replicas <n>', 'number of Coordinators: 1, 3, 5 or 7 (default: 3)')
     .option('--image <image>', 'Coordinator image, pinned by digest (default: from this build)')
     .option('--registry <prefix>', 'registry prefix under which this build’s images were pushed')
@@ -119,7 +119,7 @@ export function withPlacement(command: Command): Command {
 function withHardware(command: Command): Command {
   return command
     .option('--simulated', 'use a simulated TEE, which provides no protection (development only)')
-    .option('--tee <type>', 'TEE of the nodes: snp or tdx')
+    .option('--tee <kind>', 'TEE of the nodes: snp or tdx')
     .option(
       '--reference-values-from <file>',
       'output of witan evidence reference-values; required with --tee',

@@ -1,6 +1,8 @@
 /** What `-` means for each option and argument that names a file, derived from the command tree. */
 import type { Command } from 'commander';
 import { wrongOption } from '../errors.ts';
+import { pathOf } from '../help/command-path.ts';
+import { FlagAlias } from '../help/flag-aliases.ts';
 
 /** An option or argument that names a file or a directory. */
 export interface FileParameter {
@@ -47,7 +49,8 @@ const MEANINGS: ReadonlyMap<string, Meaning> = new Map([
 /** The parameters of a command that name files, with their values once it has been parsed. */
 export function fileParametersOf(command: Command): readonly FileParameter[] {
   const given = command.opts<Readonly<Record<string, unknown>>>();
-  const options = command.options.map((one) => ({
+  const flags = command.options.filter((one) => !(one instanceof FlagAlias));
+  const options = flags.map((one) => ({
     name: one.long ?? one.flags,
     form: one.flags,
     value: given[one.attributeName()],
@@ -71,11 +74,6 @@ function usualMeaning(command: Command, name: string, form: string): Meaning | u
   }
   const isAttached = name === '--prepare' && command.getOptionValue('attach') !== undefined;
   return (isAttached ? undefined : MEANINGS.get(name)) ?? { role: 'input' };
-}
-
-function pathOf(command: Command): string {
-  const { parent } = command;
-  return parent?.parent ? `${pathOf(parent)} ${command.name()}` : command.name();
 }
 
 /**

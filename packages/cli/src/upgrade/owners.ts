@@ -122,7 +122,11 @@ export class Owners {
     this.review(state, next, documents);
     for (const one of [manifest, next]) await storeManifest(this.#context, this.#options, one);
     const change = manifestChange({ clusterId, previousTransition }, next, manifest);
-    await this.#approve(state, change, `witan approve --manifest ${shellWord(path)} --key KEY`);
+    await this.#approve(
+      state,
+      change,
+      `witan approve --manifest ${shellWord(path)} --owner-key KEY`,
+    );
   }
 
   /** @throws CliError CLI_UPGRADE_WAITING if other owners have to approve */
@@ -166,7 +170,7 @@ export class Owners {
     if (!inEffect) {
       throw waiting(
         `${count} of ${needed} owners have approved this step`,
-        `have the others run witan approve --proposal ${change.proposal} --key KEY`,
+        `have the others run witan approve --proposal ${change.proposal} --owner-key KEY`,
       );
     }
     // Stores the new manifest, which the next step verifies the Coordinators against.

@@ -1,0 +1,53 @@
+/** The conventions of the CLI's help: groups by task, and one spelling for each flag. */
+import { expect, it } from 'vitest';
+import { COMMAND_GROUPS } from '../../packages/cli/src/help/command-groups.ts';
+import { pathOf } from '../../packages/cli/src/help/command-path.ts';
+import { fileParametersOf } from '../../packages/cli/src/stdio/file-parameters.ts';
+import { commandTree, helpOf, leavesOf } from './command-lines.ts';
+
+const tree = await commandTree();
+
+it('lists every command under one task, the everyday commands first', () => {
+  const help = helpOf(tree);
+  const listed = help.slice(help.indexOf('Everyday')).match(/(?<=^ {2})[a-z][\w-]*/gm);
+  expect(listed?.slice(0, 5)).toEqual(['install', 'helm', 'deploy', 'doctor', 'verify']);
+  expect(listed).toEqual([...COMMAND_GROUPS.values()].flat());
+  const headings = help.match(/^[A-Z].*(?=:$)/gm);
+  expect(headings).toEqual(['Options', ...COMMAND_GROUPS.keys()]);
+});
+
+it('gives each flag the same short form in all commands', () => {
+  const spellings = leavesOf(tree).flatMap((command) =>
+    command.options
+      // For Helm, -l means --labels.
+      .filter(({ long }) => long !== '--selector' || !pathOf(command).startsWith('helm '))
+      .map(({ long = '', short = '' }) => `${long} ${short}`),
+  );
+  const byFlag = Map.groupBy(new Set(spellings), (one) => one.split(' ')[0]);
+  expect([...byFlag.values()].filter((forms) => forms.length > 1)).toEqual([]);
+});
+
+it('shows --key only for keys that decrypt shares', () => {
+  const showing = leavesOf(tree).filter((command) => /^ +--key /m.test(helpOf(command)));
+  const expected = ['backup restore', 'backup verify', 'recover', 'share open', 'volume restore'];
+  expect(showing.map(pathOf).toSorted()).toEqual(expected);
+});
+
+it.each([
+  ['approve', '--key a', { ownerKey: 'a' }],
+  ['approve', '--owner-key a', { ownerKey: 'a' }],
+  ['set', '--key a --owner-key b --key=c', { ownerKey: ['a', 'b', 'c'] }],
+  ['recover', '--key a --owner-key b', { key: ['a'], ownerKey: ['b'] }],
+  ['dev up', '--slots 5', { replicas: '5' }],
+])('%s reads %s', async (path, flags, expected) => {
+  const command = leavesOf(await commandTree()).find((one) => pathOf(one) === path);
+  expect(command?.parseOptions(flags.split(' ')).unknown).toEqual([]);
+  expect(command?.opts()).toMatchObject(expected);
+});
+
+it('counts standard input once if it is given to an alias', async () => {
+  const command = leavesOf(await commandTree()).find((one) => pathOf(one) === 'approve');
+  command?.parseOptions(['--key', '-']);
+  const dashes = command && fileParametersOf(command).filter(({ values }) => values.includes('-'));
+  expect(dashes?.map(({ name }) => name)).toEqual(['--owner-key']);
+});
