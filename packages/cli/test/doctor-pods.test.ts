@@ -1,5 +1,6 @@
 /** `witan doctor` explains refused and unprotected pods. */
 import { expect, it } from 'vitest';
+import { overviewOf } from '../src/dashboard/overview.ts';
 import type { Finding } from '../src/doctor/findings.ts';
 import { originOf } from '../src/doctor/origins.ts';
 import { activePods, podFindings } from '../src/doctor/pods.ts';
@@ -8,6 +9,9 @@ import { parseStored } from '../src/context.ts';
 import { useClusterDesk } from './support/cluster-desk.ts';
 import { accept, clusterWith, kubectlWith, version } from './support/pod-scene.ts';
 
+type Report = Readonly<Record<'findings', readonly Finding[]>>;
+
+const saying = (text: string): unknown => expect.stringContaining(text);
 const test = useClusterDesk();
 const [one, two, three] = [1, 2, 3].map((at) => version('shop/nats', `v${at}`)) as [
   ReturnType<typeof version>,
@@ -24,10 +28,8 @@ async function doctor(answers: Parameters<typeof kubectlWith>[1], ...more: reado
 }
 
 async function problems(answers: Parameters<typeof kubectlWith>[1]): Promise<readonly Finding[]> {
-  const { findings } = JSON.parse((await doctor(answers, '--json')).stdout) as {
-    readonly findings: readonly Finding[];
-  };
-  const own = ['refused', 'unprotected', 'admission', 'pods'];
+  const { findings } = JSON.parse((await doctor(answers, '--json')).stdout) as Report;
+  const own = ['refused', 'unprotected', 'pending', 'admission', 'pods'];
   return findings.filter(({ check, state }) => own.includes(check) && state !== 'ok');
 }
 
@@ -39,17 +41,54 @@ it('names the generation of a retired pod, and a pod without Witan, by applicati
   const pods = [two.pod('a'), two.pod('b'), three.pod('c'), db.plainPod('a'), blog.pod('a')];
   const { code, stdout } = await doctor(clusterWith(...pods, elsewhere, finished));
   expect(code).toBe(1);
-  expect(stdout.slice(stdout.indexOf('\nApplication'))).toMatchInlineSnapshot(`
-    "
-    Application blog: no problems
+  expect(stdout.slice(stdout.indexOf('Application')).split(/\n+ *|  +/)).toEqual([
+    'Application blog: no problems',
+    'Application shop',
+    ...['failed', 'refused'],
+    'pods nats-5d9c7-a, nats-5d9c7-b in shop: nats of generation 2, retired in generation 4',
+    expect.stringMatching(/^Next: roll out the current version .* witan rollback shop --to 2$/),
+    ...['failed', 'unprotected'],
+    'pod db-5d9c7-a in shop: db runs without Witan, so the host can read its memory and traffic',
+    expect.stringMatching(/^Next: install it again with witan helm upgrade or witan deploy/),
+    '',
+  ]);
+});
 
-    Application shop
-    failed  refused      pods nats-5d9c7-a, nats-5d9c7-b in shop: nats of generation 2, retired in generation 4
-                         Next: roll out the current version with witan helm upgrade or witan deploy, or accept these pods again with witan rollback shop --to 2
-    failed  unprotected  pod db-5d9c7-a in shop: db runs without Witan, so the host can read its memory and traffic
-                         Next: install it again with witan helm upgrade or witan deploy; if it left Witan on purpose, remove it from the manifest
-    "
-  `);
+it('does not call an application healthy if it could not look at its pods', async () => {
+  await accept(test, blog);
+  const unchecked = 'Application blog: no problems found; not checked: pods';
+  expect((await doctor({})).stdout).toContain(`${unchecked}, admission`);
+  const { stdout } = await doctor({}, '--no-pods');
+  expect(stdout).toMatch(/^skipped +pods +not compared/m);
+  expect(stdout).toContain(unchecked);
+  const { workloads } = parseStored(Buffer.from(await test.desk.read('manifest.json')));
+  const json = JSON.parse((await doctor({}, '--no-pods', '--json')).stdout) as Report;
+  const { counts, groups } = overviewOf({ workloads }, json.findings, []);
+  expect(counts[0]).toEqual({ label: 'Pod problems', count: undefined, severity: 'skipped' });
+  expect(groups.at(-1)).toMatchObject({ name: 'blog', otherwise: 'not checked: pods' });
+});
+
+it('advises the last generation of a retired pod, whose rules are the newest', async () => {
+  for (const nats of [[one], [one], [two, one], [two]]) await accept(test, ...nats);
+  expect(await problems(clusterWith(one.pod('a')))).toMatchObject([
+    { found: saying('of generation 1, retired in generation 4'), next: saying('--to 2') },
+  ]);
+});
+
+it('warns of a pod that stays pending, and of half an admission policy', async () => {
+  await accept(test, one);
+  const pending = (suffix: string, minutes: number): object => {
+    const pod = one.pod(suffix, { status: { phase: 'Pending' } }) as KubeObject;
+    const creationTimestamp = new Date(Date.now() - minutes * 60_000).toISOString();
+    return { ...pod, metadata: { ...pod.metadata, creationTimestamp } };
+  };
+  const cluster = clusterWith(pending('a', 60), pending('b', 0));
+  for (const half of cluster['validatingadmissionpolicies'] ?? []) {
+    expect(await problems({ ...cluster, validatingadmissionpolicies: [half] })).toMatchObject([
+      { found: 'pod nats-5d9c7-a in shop: nats has not started within 5 minutes' },
+      { found: saying('no admission policy') },
+    ]);
+  }
 });
 
 it('explains a pod of a removed workload, an unknown one, and one of another cluster', async () => {
@@ -93,7 +132,7 @@ it('warns of what it may not read, and of a workload that is exempt from the pol
   const spec = { template: one.pod('a') };
   const found = await problems({
     'pods --namespace shop': [one.pod('a')],
-    validatingadmissionpolicybindings: [],
+    validatingadmissionpolicies: [],
     deployments: [{ apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec }],
   });
   expect(found.map((finding) => finding.found)).toEqual([

@@ -77,9 +77,10 @@ describe('generate', () => {
       /^Deployment shop\/catalogue stays outside.*\nno initializer image/,
     );
     expect(said.code).toBe(0);
-    expect(desk.plain(said.stdout)).toMatchInlineSnapshot(`
+    const size = '3 vCPUs (2 without Witan’s containers), 2752 MiB';
+    expect(desk.plain(said.stdout).replace(size, 'LARGE')).toMatchInlineSnapshot(`
       "3 confidential workloads
-        storefront  Deployment shop/storefront  3 names  no secrets         SHORT  3 vCPUs (2 without Witan’s containers), 2752 MiB
+        storefront  Deployment shop/storefront  3 names  no secrets         SHORT  LARGE
         orders      StatefulSet shop/orders     8 names  secrets: database  SHORT  1 vCPU, 2048 MiB
         receipts    Deployment shop/receipts    1 name   no secrets         SHORT  1 vCPU, 2048 MiB
       manifest    DESK/made/manifest.json

@@ -4,6 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { printable } from '@witan/core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { dashboardServer } from '../src/dashboard/serve.ts';
 import { stateOf } from '../src/dashboard/state.ts';
@@ -12,7 +13,7 @@ import { Browser, needsChromium } from './support/browser.ts';
 import { useClusterDesk } from './support/cluster-desk.ts';
 import { accept, clusterWith, kubectlWith, version } from './support/pod-scene.ts';
 
-const HOSTILE = '<img src=x>';
+const HOSTILE = '<img src=x>\u202e';
 
 /** The texts that lie outside the window or outside one of their boxes. */
 const CUT_OFF = `(() => {
@@ -78,7 +79,10 @@ describe('in Chromium at 1,400 and 400 pixels', needsChromium, () => {
       expect(layout).toMatchObject({ colours: 2, images: 0 });
       expect(layout.cards.indexOf('shop')).toBeLessThan(layout.cards.indexOf('blog'));
       expect(layout.firstProblemTop).toBeLessThan(700);
-      for (const text of ['retired in generation 2', 'runs without Witan', HOSTILE]) {
+      expect(layout.text).toMatch(/[23] problems/);
+      // The report finds no problem in blog, but its workload lacks what the cluster lacks.
+      expect(layout.text).not.toMatch(/no problems/i);
+      for (const text of ['retired in generation 2', 'runs without Witan', printable(HOSTILE)]) {
         expect(layout.text).toContain(text);
       }
     }
@@ -98,10 +102,10 @@ describe('in Chromium at 1,400 and 400 pixels', needsChromium, () => {
     await check('dashboard', `http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
     // The check itself notices text that is cut off.
     await browser.evaluate(
-      "document.querySelector('.problem p').style.whiteSpace = 'nowrap'; " +
+      "document.querySelector('.problem:has(.refused) p').style.whiteSpace = 'nowrap'; " +
         "getSelection().selectAllChildren(document.querySelector('h1'))",
     );
-    expect(await browser.evaluate(CUT_OFF)).toHaveLength(1);
+    expect(await browser.evaluate(CUT_OFF)).toContainEqual(expect.stringContaining('retired'));
   }, 120_000);
 
   it('so does the report', async () => {

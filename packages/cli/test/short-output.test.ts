@@ -2,7 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { describeDiff, withoutRepeats } from '../src/approvals/changes.ts';
+import { describeDiff } from '../src/approvals/changes.ts';
+import { withoutRepeats } from '../src/approvals/short-diff.ts';
 import { summarizeReview } from '../src/protections/describe.ts';
 import { kindOf } from '../src/protections/kinds.ts';
 import type { Protection, Review } from '../src/protections/list.ts';
@@ -70,6 +71,15 @@ describe('generate for a chart of seven workloads', () => {
     expect(update).toMatch(/MISSING.*lost.*EXPOSED {2}unchanged: files from the host/s);
     expect(update).not.toContain('signing-key');
   }, 60_000);
+
+  it('also fits if the workloads are alike, so that their list of protections is short', async () => {
+    const env = [{ name: 'PASSWORD', valueFrom: { secretKeyRef: { name: 'db', key: 'db' } } }];
+    const spec = { containers: [{ name: 'app', image: IMAGE, env }] };
+    const pod = { annotations: { 'witan.dev/calls-pods': 'core:80' } };
+    const short = await generate(NAMES.map((name) => deployment(name, spec, { pod })).join(''));
+    expect(short.split('\n').length, short).toBeLessThanOrEqual(32);
+    expect(short).toContain(`${NAMES.join(', ')} may call *:80`);
+  }, 60_000);
 });
 
 describe('a long list', () => {
@@ -126,8 +136,12 @@ it('has a remedy for every missing protection in the manual', () => {
   const table = page.slice(page.indexOf('## Missing protections'), page.indexOf('### Conditions'));
   const ids = [...table.matchAll(/^\| `([a-z-]+)`/gm)].map(([, id = '']) => id);
   expect(ids.length).toBeGreaterThan(30);
-  const item = { level: 'missing', text: '', subjects: [], isNew: false } as const;
+  const item = { level: 'missing', text: '', subjects: ['web'], isNew: false } as const;
   expect(ids.filter((id) => kindOf({ ...item, id }).remedy === '')).toEqual([]);
+  const ofCoordinators = ['policy', 'own-containers', 'images', 'binding'].map(
+    (id) => kindOf({ ...item, id, subjects: ['Coordinators'] }).remedy,
+  );
+  expect(ofCoordinators.join()).not.toContain('generate');
 });
 
 it('abbreviates only what added workloads repeat', () => {
@@ -142,4 +156,18 @@ it('abbreviates only what added workloads repeat', () => {
   expect(b).toContain('as in workloads.a');
   expect(b).toContain('["bank.example","b[.shop[.svc[.cluster.local]]]"]');
   expect(c).toContain(JSON.stringify(changes[2]?.after));
+});
+
+it('names the routine entries of a mesh, and prints a Service that others may call in full', () => {
+  const workloads = Object.fromEntries(NAMES.map((name) => [name, { namespace: 'a', address: 1 }]));
+  const service = { address: 2, ports: [{ port: 80, targets: ['core:8080'] }] };
+  const services = { 'api.a': { ...service, callers: ['*'] }, 'db.a': service };
+  const mesh = { clusterDomain: 'corp', workloads, services };
+  const lines = describeDiff(withoutRepeats([{ kind: 'added', path: 'mesh', after: mesh }]));
+  expect(lines.trimEnd().split('\n  ').slice(1)).toEqual([
+    'added mesh.clusterDomain + "corp"',
+    `added mesh.services["api.a"] + ${JSON.stringify(services['api.a'])}`,
+    `added mesh.workloads + ${JSON.stringify(NAMES)}`,
+    'added mesh.services + ["db.a (core)"]',
+  ]);
 });

@@ -1,7 +1,8 @@
 /** The top of the dashboard and of the report: counts, and the problems of each application. */
 
 /** From worst to best. */
-export type PageSeverity = 'failed' | 'refused' | 'missing' | 'warning' | 'exposed' | 'ok';
+export type PageSeverity =
+  'failed' | 'refused' | 'missing' | 'warning' | 'exposed' | 'skipped' | 'ok';
 
 /** Something that is wrong, and its remedy. */
 export interface PageProblem {
@@ -16,16 +17,19 @@ export interface PageProblem {
 export interface PageGroup {
   readonly name: string;
   readonly note: string;
-  /** That of its worst problem. */
+  /** That of its worst problem, or else of `otherwise`. */
   readonly severity: PageSeverity;
   readonly problems: readonly PageProblem[];
+  /** What to say if it has no problem of its own. */
+  readonly otherwise: string;
 }
 
 /** The data of the overview. */
 export interface PageOverview {
   readonly counts: readonly {
     readonly label: string;
-    readonly count: number;
+    /** Undefined if it is unknown. */
+    readonly count: number | undefined;
     readonly severity: PageSeverity;
   }[];
   /** Worst first. */
@@ -42,14 +46,14 @@ export const SIMULATED_BANNER: string = 'SIMULATED TEE: no hardware protects thi
 /** The markup of an overview, which both pages share. */
 export function overviewNodes({ counts, groups }: PageOverview): readonly PageNode[] {
   const tiles = counts.map(({ label, count, severity }): PageNode => {
-    return ['div', `tile ${severity}`, ['b', '', String(count)], label];
+    return ['div', `tile ${severity}`, ['b', '', String(count ?? 'not checked')], label];
   });
   const top: PageNode[] = tiles.length === 0 ? [] : [['div', 'tiles', ...tiles]];
   return [...top, ...groups.map(groupNode)];
 }
 
-function groupNode({ name, note, severity, problems }: PageGroup): PageNode {
-  const state: PageNode[] = problems.length === 0 ? [['span', 'badge ok', 'no problems']] : [];
+function groupNode({ name, note, severity, problems, otherwise }: PageGroup): PageNode {
+  const state: PageNode[] = problems.length === 0 ? [['span', `badge ${severity}`, otherwise]] : [];
   const header: PageNode = ['header', '', ['h2', '', name], ['span', 'soft', note], ...state];
   return ['section', `card ${severity}`, header, ...problems.map(problemNode)];
 }

@@ -26,14 +26,16 @@ p { margin: .15rem 0; } .soft { color: var(--soft); } .source { margin-top: 2rem
 .tile { padding: .6rem 1rem; color: var(--soft); }
 .tile b { display: block; font-size: 1.75rem; line-height: 1.2; color: var(--tone); }
 .tile.ok b { color: var(--soft); font-weight: 400; }
+.tile.skipped b { font-size: 1rem; line-height: 2.1; }
 .card { margin: .75rem 0; border-left: .25rem solid var(--tone); }
 .card header { display: flex; flex-wrap: wrap; align-items: baseline; gap: 0 .75rem;
   padding: .6rem 1rem; }
-.card h2 { margin: 0; } header .badge { margin-left: auto; }
+.card h2 { margin: 0; } header .badge { margin-left: auto; white-space: normal; }
 .problem { display: grid; grid-template-columns: 5.5rem minmax(0, 1fr); gap: .25rem 1rem;
   align-items: baseline; padding: .65rem 1rem; border-top: 1px solid var(--line); }
 .fix { color: var(--soft); } .fix b { color: var(--ink); margin-right: .2em; }
-code { padding: .1em .3em; border-radius: .25rem; font: .875em ui-monospace, monospace;
+code { display: inline-block; max-width: 100%; padding: .1em .3em; border-radius: .25rem;
+  font: .875em ui-monospace, monospace;
   color: var(--ink); background: color-mix(in srgb, var(--soft) 12%, var(--panel)); }
 .badge { display: inline-block; min-width: 5.5rem; padding: .1rem .6rem; border-radius: 1rem;
   font-size: .72rem; font-weight: 700; letter-spacing: .04em; text-align: center;
@@ -51,7 +53,7 @@ td { border-top: 1px solid var(--line); }
 dl { display: grid; grid-template-columns: repeat(auto-fit, minmax(9rem, 1fr)); gap: .75rem 1.5rem;
   margin: 0; padding: .75rem 1rem; } dd { margin: 0; }
 svg { display: block; max-width: 54rem; margin: 1rem auto; }
-@media (max-width: 60rem) { thead, td:empty { display: none; } table, tbody, tr { display: block; }
+@media (max-width: 60rem) { thead, tr td:empty { display: none; } table, tbody, tr { display: block; }
   tr { padding: .5rem 1rem; } tr + tr { border-top: 1px solid var(--line); }
   td, td.short { display: grid; grid-template-columns: 6.5rem minmax(0, 1fr); gap: .75rem;
     justify-items: start; padding: .1rem 0; border: 0; overflow-wrap: anywhere; }

@@ -1,5 +1,4 @@
 /** A human-readable diff of two manifests, for the owners who approve the change. */
-import { isObject } from '@witan/core';
 import type { ManifestChange, ValidatedManifest } from '@witan/manifest';
 import { CliError } from '../errors.ts';
 import type { Output } from '../printer.ts';
@@ -33,42 +32,6 @@ export function describeDiff(
   const rest = changes.length - lines.length;
   const more = rest > 0 ? `  and ${rest} more\n` : '';
   return `Changes to ${from}:\n${lines.join('\n')}\n${more}`;
-}
-
-/**
- * Abbreviates what added workloads repeat: reference values that differ only in the initdata, which
- * the list of protections explains, and the four names of a Service.
- */
-export function withoutRepeats(changes: readonly ManifestChange[]): readonly ManifestChange[] {
-  const firstWith = new Map<string, string>();
-  return changes.map((change) => {
-    if (change.kind !== 'added' || !/^workloads\.[^.]+$/.test(change.path)) return change;
-    if (!isObject(change.after)) return change;
-    const { referenceValues, dnsNames } = change.after;
-    const platform = JSON.stringify(referenceValues, (key, value: unknown) =>
-      key === 'hostData' || key === 'mrConfigId' ? undefined : value,
-    );
-    const first = firstWith.get(platform);
-    firstWith.set(platform, first ?? change.path);
-    const after = {
-      ...change.after,
-      ...(first !== undefined && { referenceValues: `as in ${first}, with its own initdata` }),
-      ...(Array.isArray(dnsNames) && { dnsNames: foldedNames(dnsNames.map(String)) }),
-    };
-    return { ...change, after };
-  });
-}
-
-function foldedNames(names: readonly string[]): readonly string[] {
-  const folded = new Set(names);
-  for (const name of names) {
-    const [, service = '', namespace] = /^(.+)\.([^.]+)\.svc\.cluster\.local$/.exec(name) ?? [];
-    const forms = [service, `${service}.${namespace}`, `${service}.${namespace}.svc`, name];
-    if (!forms.every((form) => folded.has(form))) continue;
-    for (const form of forms) folded.delete(form);
-    folded.add(`${service}[.${namespace}[.svc[.cluster.local]]]`);
-  }
-  return [...folded];
 }
 
 /** Shortens digests and keys alone: the names and secrets of a workload are shown in full. */

@@ -31,9 +31,10 @@ import { sharesDirectory } from '../share-files.ts';
 import { keepDocuments } from '../workspace/initdata.ts';
 import { storedKeys, withStoredInitdata } from '../workspace/stored.ts';
 import { manifestChange } from './change.ts';
-import { describeDiff, refuseLockout, withoutRepeats } from './changes.ts';
+import { describeDiff, refuseLockout } from './changes.ts';
 import { sendEach } from './one-by-one.ts';
 import { dryRunOf, pendingOf, setOf, unchangedOf, type Outcome } from './outcomes.ts';
+import { withoutRepeats } from './short-diff.ts';
 import { secondsOf } from './signing.ts';
 
 /** Options of every command that sets a manifest. */
@@ -256,7 +257,7 @@ async function rehearseUpdate(
     subject: { clusterId, previousTransition, manifestDigest: manifest.digest },
     keys,
     given,
-    othersFollow: options.propose === true,
+    othersFollow: options.propose === true && deployment.kind === 'settled',
     sharesDirectory: options.shares ?? sharesDirectory(context, options, clusterId),
   });
 }

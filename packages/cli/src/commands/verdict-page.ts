@@ -65,7 +65,9 @@ export function verdictPage(report: VerifyReport, context: PageContext): string 
   const groups = overview.groups.filter(({ problems }) => problems.length > 0);
   const top = overviewNodes(findings === undefined ? { counts: [], groups } : overview);
   const qualification = review ? qualificationOf(review) : '';
-  const verdict = ok ? `Verified${qualification}` : 'Not verified';
+  const { length: wrong } = (findings ?? []).filter(({ state }) => state !== 'ok');
+  const problems = wrong === 0 ? '' : `; ${wrong} problem${wrong === 1 ? '' : 's'}`;
+  const verdict = ok ? `Verified${qualification}${problems}` : 'Not verified';
   const time = new Date(nowMs).toISOString().slice(0, 19).replace('T', ' ');
   return `<!doctype html>
 <html lang="en">
@@ -75,7 +77,7 @@ export function verdictPage(report: VerifyReport, context: PageContext): string 
 <style>${PAGE_STYLE}</style>
 <main>
 <p class="soft">Verification report · witan ${escaped(VERSION)} · ${escaped(time)} UTC</p>
-<h1${ok && qualification === '' ? '' : ' class="bad"'}>${verdict}</h1>
+<h1${verdict === 'Verified' ? '' : ' class="bad"'}>${verdict}</h1>
 ${simulated ? `<p class="banner bad">${SIMULATED_BANNER}</p>` : ''}
 ${top.map(htmlOf).join('\n')}
 <h2>Deployment</h2>

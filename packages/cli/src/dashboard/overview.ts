@@ -1,7 +1,8 @@
 /** What the dashboard and the report show first: the problems of each application, worst first. */
+import { printable } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import type { PageGroup, PageOverview, PageProblem, PageSeverity } from '@witan/telemetry';
-import type { Finding } from '../doctor/findings.ts';
+import { skippedIn, type Finding } from '../doctor/findings.ts';
 import { kindsOf, type Kind } from '../protections/kinds.ts';
 import type { Protection } from '../protections/list.ts';
 
@@ -11,10 +12,19 @@ type Placed = PageProblem & { readonly group: string };
 /** No application's name has a capital. */
 const CLUSTER = 'Cluster';
 const UNNAMED = 'Workloads without an application';
-const ORDER: readonly PageSeverity[] = ['failed', 'refused', 'missing', 'warning', 'exposed', 'ok'];
+const ORDER: readonly PageSeverity[] = [
+  'failed',
+  'refused',
+  'missing',
+  'warning',
+  'exposed',
+  'skipped',
+  'ok',
+];
 const TITLES: Readonly<Record<string, string>> = {
   refused: 'Refused attestation',
   unprotected: 'Unprotected pod',
+  pending: 'Pending pod',
   calls: 'Denied call',
   secrets: 'Secret without a value',
   approvals: 'Pending approval',
@@ -34,38 +44,66 @@ export function overviewOf(
     ({ application = UNNAMED }) => application,
   );
   const names = new Set([...workloads.keys(), ...problems.map(({ group }) => group)]);
+  const missing = items.filter(({ level }) => level === 'missing');
   const groups = [...names].toSorted().map((name): PageGroup => {
     const own = problems.filter(({ group }) => group === name).toSorted(bySeverity);
-    const { length } = workloads.get(name) ?? [];
+    const members = new Set(workloads.get(name)?.map((one) => one.name));
+    const lacking = missing.filter(({ subjects }) =>
+      subjects.some((one) => members.has(workloadOf(one))),
+    );
+    const [severity, otherwise] = withoutProblems(lacking.length, skippedIn(findings));
     return {
       name,
-      note: name === CLUSTER ? '' : `${length} workload${length === 1 ? '' : 's'}`,
-      severity: own[0]?.severity ?? 'ok',
-      problems: own.map(({ group: _group, ...problem }) => problem),
+      note: name === CLUSTER ? '' : `${members.size} workload${members.size === 1 ? '' : 's'}`,
+      severity: own[0]?.severity ?? severity,
+      otherwise,
+      problems: own.map(({ group: _group, lines, fix, ...rest }) => {
+        return { ...rest, lines: lines.map((line) => printable(line)), fix: printable(fix) };
+      }),
     };
   });
-  const countOf = (label: string, ...checks: readonly string[]) => {
-    const own = wrong.filter(({ check }) => checks.includes(check)).map(ofFinding);
+  return { counts: countsOf(findings, missing.length), groups: groups.toSorted(bySeverity) };
+}
+
+/** An application is not healthy if it lacks protections with the cluster, or was not checked. */
+function withoutProblems(missing: number, skipped: readonly string[]): [PageSeverity, string] {
+  if (missing > 0) return ['missing', `${missing} missing, see ${CLUSTER}`];
+  if (skipped.length > 0) return ['skipped', `not checked: ${skipped.join(', ')}`];
+  return ['ok', 'no problems'];
+}
+
+function countsOf(findings: readonly Finding[], missing: number): PageOverview['counts'] {
+  const skipped = skippedIn(findings);
+  const countOf = (label: string, ...checks: readonly string[]): PageOverview['counts'][number] => {
+    const own = findings
+      .filter((one) => one.state !== 'ok' && !one.skipped && checks.includes(one.check))
+      .map(ofFinding);
+    const isSkipped = ['applications', ...checks].some((check) => skipped.includes(check));
+    if (own.length === 0 && isSkipped) return { label, count: undefined, severity: 'skipped' };
     return { label, count: own.length, severity: own.toSorted(bySeverity)[0]?.severity ?? 'ok' };
   };
-  const { length: count } = items.filter(({ level }) => level === 'missing');
-  const counts: PageOverview['counts'] = [
-    countOf('Pod problems', 'refused', 'unprotected'),
-    { label: 'Missing protections', count, severity: count === 0 ? 'ok' : 'missing' },
+  return [
+    countOf('Pod problems', 'pods', 'refused', 'unprotected', 'pending'),
+    { label: 'Missing protections', count: missing, severity: missing === 0 ? 'ok' : 'missing' },
     countOf('Pending approvals', 'approvals'),
     countOf('Secret problems', 'secrets'),
-    // Only owners can read calls, so without a finding their number is unknown.
+    // Without a mesh, and in a report, calls are not read.
     ...(findings.some(({ check }) => check === 'calls') ? [countOf('Denied calls', 'calls')] : []),
   ];
-  return { counts, groups: groups.toSorted(bySeverity) };
+}
+
+function workloadOf(subject: string): string {
+  return subject.replace(/@.*/, '');
 }
 
 function bySeverity(one: { severity: PageSeverity }, other: { severity: PageSeverity }): number {
   return ORDER.indexOf(one.severity) - ORDER.indexOf(other.severity);
 }
 
-function ofFinding({ check, state, found, next, application = CLUSTER }: Finding): Placed {
-  const title = check === 'refused' && state === 'failed' ? 'Refused pod' : TITLES[check];
+function ofFinding(finding: Finding): Placed {
+  const { check, state, found, next, skipped, application = CLUSTER } = finding;
+  const known = check === 'refused' && state === 'failed' ? 'Refused pod' : TITLES[check];
+  const title = skipped ? `Not checked: ${check}` : known;
   const lines = [found];
   const severity = check === 'refused' ? check : state;
   return { group: application, severity, title: title ?? capital(check), lines, fix: next };
@@ -74,7 +112,7 @@ function ofFinding({ check, state, found, next, application = CLUSTER }: Finding
 /** An item that also applies to the Coordinators is shown once, for the cluster. */
 function ofProtections(manifest: Manifest, items: readonly Protection[]): readonly Placed[] {
   const groupOf = (subject: string): string => {
-    const workload = manifest?.workloads.get(subject.replace(/@.*/, ''));
+    const workload = manifest?.workloads.get(workloadOf(subject));
     return workload === undefined ? CLUSTER : (workload.application ?? UNNAMED);
   };
   const parts = items.flatMap((item) => {
@@ -111,7 +149,7 @@ export function protectionRows(items: readonly Protection[]): readonly Record<st
     same.map(({ subjects, text }) => ({
       severity,
       for: subjects.join(', '),
-      finding: text,
+      finding: printable(text),
       fix: text.includes(remedy) ? '' : remedy,
     })),
   );

@@ -67,6 +67,7 @@ export interface KubeObject extends PodLike {
     readonly namespace: string;
     readonly uid?: string;
     readonly generation?: number;
+    readonly creationTimestamp?: string;
     readonly deletionTimestamp?: string;
     readonly labels?: Labels;
     readonly annotations?: Labels;

@@ -80,7 +80,7 @@ export async function diagnoseActive(
     return { findings, applications: workloads.flatMap(({ application }) => application ?? []) };
   } catch (error) {
     if (context.signal.aborted) throw error;
-    return { findings: skip('pods', error) };
+    return { findings: skip('applications', error) };
   }
 }
 
@@ -145,7 +145,7 @@ export async function diagnoseApplications(
 function notCompared(surroundings: Surroundings): readonly Finding[] {
   if (surroundings.readPods !== undefined) return [];
   const found = 'not compared with the manifest; --pods reads them with kubectl';
-  return [{ check: 'pods', state: 'ok', found, next: '' }];
+  return [{ check: 'pods', state: 'ok', skipped: true, found, next: '' }];
 }
 
 /** Coordinators that do not know a call have nothing to report through it. */
@@ -153,7 +153,7 @@ function skip(check: string, error: unknown): readonly Finding[] {
   if (!(error instanceof CodedError)) throw error;
   if (error instanceof ClientError && error.fields['status'] === 'UNIMPLEMENTED') return [];
   const found = `cannot check ${check}: ${describeError(error)}`;
-  return [{ check: 'skipped', state: 'warning', found, next: stepOf(error) }];
+  return [{ check, state: 'warning', skipped: true, found, next: stepOf(error) }];
 }
 
 async function readPending(client: Client): Promise<{

@@ -41,7 +41,7 @@ export async function callFindings(
   const signers = await openKey();
   if (signers.length === 0) {
     const found = 'denied calls are shown only to owners; give --owner-key';
-    return [{ check: 'mesh', state: 'ok', found, next: '' }];
+    return [{ check: 'calls', state: 'ok', skipped: true, found, next: '' }];
   }
   const { denied } = await readCalls(client, signers, deployment);
   if (denied.length === 0) {

@@ -13,13 +13,21 @@ import { stepOf } from '../next-steps.ts';
 import { table } from '../printer.ts';
 import { diagnoseActive, type ApplicationOptions } from './applications.ts';
 import { ownerKeyOf, type CallOptions } from './calls.ts';
-import { findingsOf, unreachable, type Finding } from './findings.ts';
+import { findingsOf, skippedIn, unreachable, type Finding } from './findings.ts';
 import { firmwareFindings } from './firmware.ts';
 
 /** Options of `witan doctor`. */
 export type DoctorOptions = StatusOptions & ApplicationOptions & CallOptions;
 
 const PROBE_MS = 3_000;
+
+const UNCONFIRMED: Finding = {
+  check: 'applications',
+  state: 'warning',
+  skipped: true,
+  found: 'not checked, because no quorum has confirmed the active manifest',
+  next: 'run witan doctor again when a majority of the replicas is serving',
+};
 
 interface Diagnosis {
   readonly findings: readonly Finding[];
@@ -53,9 +61,11 @@ export async function doctor(context: CommandContext, options: DoctorOptions): P
 function describe(findings: readonly Finding[], listed: readonly string[]): string {
   const groups = Map.groupBy(findings, ({ application }) => application);
   const names = new Set([...listed, ...findings.flatMap(({ application }) => application ?? [])]);
+  const skipped = skippedIn(findings).join(', ');
+  const none = `: no problems${skipped === '' ? '' : ` found; not checked: ${skipped}`}\n`;
   const sections = [...names].toSorted().map((name) => {
     const own = groups.get(name);
-    const problems = own === undefined ? ': no problems\n' : `\n${table(rowsOf(own))}`;
+    const problems = own === undefined ? none : `\n${table(rowsOf(own))}`;
     return `\nApplication ${name}${problems}`;
   });
   const head = ['STATE', 'CHECK', 'FOUND'];
@@ -64,8 +74,8 @@ function describe(findings: readonly Finding[], listed: readonly string[]): stri
 
 /** Consecutive findings with the same remedy share it. A finding cannot forge a line. */
 function rowsOf(findings: readonly Finding[]): readonly (readonly string[])[] {
-  return findings.flatMap(({ state, check, found, next }, at) => [
-    [state, check, printable(found)],
+  return findings.flatMap(({ state, check, found, next, skipped }, at) => [
+    [skipped && state === 'ok' ? 'skipped' : state, check, printable(found)],
     ...(next === '' || next === findings[at + 1]?.next
       ? []
       : [['', '', printable(`Next: ${next}`)]]),
@@ -103,7 +113,10 @@ async function diagnoseCluster(
       const isServing = answers.some(
         (one) => one.kind === 'ok' && one.status.mark?.confirmed === true,
       );
-      if (!isServing) return { findings };
+      if (!isServing) {
+        const hasManifest = answers.some((one) => one.kind === 'ok' && one.status.mark);
+        return { findings: hasManifest ? [...findings, UNCONFIRMED] : findings };
+      }
       const firmware = await diagnoseFirmware(context, options, client);
       const pods = await diagnoseActive(context, options, {
         client,

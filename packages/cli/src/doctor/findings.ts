@@ -13,6 +13,13 @@ export interface Finding {
   readonly next: string;
   /** The application that it concerns, if there is exactly one. */
   readonly application?: string;
+  /** The check did not run, or not in full. Its state is `ok` if the user left it out. */
+  readonly skipped?: true;
+}
+
+/** The checks that did not run in full. Without them, no application is known to be healthy. */
+export function skippedIn(findings: readonly Finding[]): readonly string[] {
+  return [...new Set(findings.filter(({ skipped }) => skipped).map(({ check }) => check))];
 }
 
 const CLOCKS_APART_MS = 60_000;

@@ -17,6 +17,7 @@ export interface LivePods {
 type Listed = { readonly items: readonly KubeObject[] } | { readonly error: string };
 
 const WORKLOADS = 'deployments,statefulsets,daemonsets,cronjobs';
+const POLICIES = 'validatingadmissionpolicies,validatingadmissionpolicybindings';
 
 /**
  * @param namespaces searched one by one if the user may not list the pods of all namespaces
@@ -26,12 +27,12 @@ export async function readPods(
   context: CommandContext,
   namespaces: readonly string[],
 ): Promise<LivePods> {
-  const [all, workloads, bindings] = await Promise.all([
+  const [all, workloads, policies] = await Promise.all([
     list(context, ['pods', '--all-namespaces']),
     list(context, [WORKLOADS, '--all-namespaces']),
-    list(context, ['validatingadmissionpolicybindings']),
+    list(context, [POLICIES]),
   ]);
-  const admission = [...policyFindings(bindings), ...itemsOf(workloads).flatMap(exemption)];
+  const admission = [...policyFindings(policies), ...exemptions(workloads)];
   if ('items' in all) return { pods: all.items, findings: admission };
   const pods: KubeObject[] = [];
   const read: string[] = [];
@@ -43,7 +44,8 @@ export async function readPods(
   const extent = read.length === 0 ? 'no pod was' : `only the pods in ${read.join(', ')} were`;
   const found = `${extent} compared with the manifest: ${all.error}`;
   const next = 'use a kubeconfig that may list the pods of all namespaces';
-  return { pods, findings: [{ check: 'pods', state: 'warning', found, next }, ...admission] };
+  const partial: Finding = { check: 'pods', state: 'warning', skipped: true, found, next };
+  return { pods, findings: [partial, ...admission] };
 }
 
 async function list(
@@ -68,19 +70,31 @@ function itemsOf(listed: Listed): readonly KubeObject[] {
   return 'items' in listed ? listed.items : [];
 }
 
-function policyFindings(bindings: Listed): readonly Finding[] {
+function policyFindings(policies: Listed): readonly Finding[] {
   const check = 'admission';
-  if ('error' in bindings) {
-    const found = `cannot read the admission policy: ${bindings.error}`;
+  if ('error' in policies) {
+    const found = `cannot read the admission policy: ${policies.error}`;
     const next = `it needs Kubernetes 1.${ADMISSION_POLICY_MINOR}; see docs/admission-policy.md`;
-    return [{ check, state: 'warning', found, next }];
+    return [{ check, state: 'warning', skipped: true, found, next }];
   }
-  if (bindings.items.some(({ metadata }) => metadata.name === ADMISSION_POLICY)) {
+  const own = policies.items.filter(({ metadata }) => metadata.name === ADMISSION_POLICY);
+  const denies = own.some(({ spec }) =>
+    [fieldsOf(spec)['validationActions']].flat().includes('Deny'),
+  );
+  if (denies && own.some(({ kind }) => kind === 'ValidatingAdmissionPolicy')) {
     return [{ check, state: 'ok', found: `policy ${ADMISSION_POLICY} is installed`, next: '' }];
   }
-  const found = 'no admission policy: a plain helm upgrade would remove Witan from a workload';
+  const found =
+    'no admission policy is enforced: a plain helm upgrade would remove Witan from a workload';
   const next = 'witan helm and witan deploy install it; for GitOps, see docs/admission-policy.md';
   return [{ check, state: 'warning', found, next }];
+}
+
+function exemptions(workloads: Listed): readonly Finding[] {
+  if ('items' in workloads) return workloads.items.flatMap(exemption);
+  const found = `cannot tell whether a workload is exempt from the policy: ${workloads.error}`;
+  const next = 'use a kubeconfig that may list the workloads of all namespaces';
+  return [{ check: 'admission', state: 'warning', skipped: true, found, next }];
 }
 
 function exemption(object: KubeObject): readonly Finding[] {

@@ -56,10 +56,16 @@ export function originOf(
   const orEarlier = before === -1 && first > 1 ? ' or earlier' : '';
   const isListed = history[0]?.workloads.has(workload.name) === true;
   const end = `${isListed ? 'retired' : 'removed'} in generation ${generation - last + 1}`;
+  // A rollback restores the newest pods of a generation, and all its rules.
+  const newest = found.findIndex((one) => {
+    const [values] = one?.referenceValues ?? [];
+    return values !== undefined && configurationOf(values) === digest;
+  });
+  const target = newest === -1 ? first : generation - newest;
   return {
     workload,
     reason: `${workload.name} of generation ${first}${orEarlier}, ${end}`,
-    next: `${isListed ? ROLL_OUT : 'delete the workload'}, or ${returnTo(workload, first)}`,
+    next: `${isListed ? ROLL_OUT : 'delete the workload'}, or ${returnTo(workload, target)}`,
   };
 }
 

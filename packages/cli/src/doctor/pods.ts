@@ -32,6 +32,7 @@ interface Problem extends Omit<Finding, 'found' | 'application'> {
 }
 
 const PODS_NAMED_MAX = 5;
+const PENDING_MINUTES_MAX = 5;
 const REDEPLOY = 'install it again with witan helm upgrade or witan deploy';
 
 /** Parses each distinct initdata annotation once. */
@@ -87,7 +88,7 @@ function refused({ object, initdata }: Pod, expected: Expected): Problem | undef
   const isPinnedElsewhere = clusterId !== expected.clusterId;
   const workload = workloadWith(expected.active, initdata.digest);
   if (workload !== undefined) {
-    if (!isPinnedElsewhere) return notStarted(object, workload);
+    if (!isPinnedElsewhere) return notStarted(object, workload) ?? stuck(object, workload);
     const reason = `${workload.name} accepts only cluster ${clusterId}`;
     return { ...failed, workload, reason, next: `generate it for this cluster: ${REDEPLOY}` };
   }
@@ -131,6 +132,20 @@ function notStarted({ status, metadata }: KubeObject, workload: Workload): Probl
     return { ...problem, reason: `the initializer of ${workload.name} fails: ${why}`, next };
   }
   return undefined;
+}
+
+/** A pod that cannot be scheduled, mount a volume or pull an image never asks a Coordinator. */
+function stuck({ status, metadata }: KubeObject, workload: Workload): Problem | undefined {
+  const { name, namespace, creationTimestamp = '' } = metadata;
+  const isOld = Date.now() - Date.parse(creationTimestamp) > PENDING_MINUTES_MAX * 60_000;
+  if (status?.phase !== 'Pending' || !isOld) return undefined;
+  return {
+    check: 'pending',
+    state: 'warning',
+    workload,
+    reason: `${workload.name} has not started within ${PENDING_MINUTES_MAX} minutes`,
+    next: `kubectl describe pod --namespace ${namespace} ${name}`,
+  };
 }
 
 /** How Kata's agent refuses a request. */

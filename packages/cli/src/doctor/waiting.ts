@@ -27,10 +27,12 @@ export function approvalFindings(
         (name) => (next?.workloads.get(name) ?? active.workloads.get(name))?.application,
       ),
     );
+    const names = [...new Set(workloads)].join(', ');
+    const title = next && names !== '' ? `the update of ${names}` : what;
     return {
       check: 'approvals',
       state: 'warning',
-      found: `${what} has ${count} of ${change.needed} approvals`,
+      found: `${title} has ${count} of ${change.needed} approvals`,
       next: `ask ${missing.join(' or ')} to run witan approve --proposal ${change.id}`,
       ...(others.length === 0 && application && { application }),
     };

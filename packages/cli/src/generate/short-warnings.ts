@@ -1,7 +1,7 @@
 /** Shortens the warnings of a large deployment. JSON and `--verbose` have all of them. */
 
 /** This many warnings are printed as they are. */
-const WARNINGS_MAX = 8;
+const WARNINGS_MAX = 6;
 
 /** Warnings that repeat for many containers with the same remedy. No other is ever left out. */
 const REPEATED: readonly RegExp[] = [

@@ -4,7 +4,7 @@
  * would add (I13).
  */
 import { printable } from '@witan/core';
-import { describeChangeSets, regrouped } from './changes.ts';
+import { describeChangeSets, regrouped, type ChangeSet } from './changes.ts';
 import { kindsOf, type Kind, type Severity } from './kinds.ts';
 import type { Protection, Review } from './list.ts';
 import { describeCalls, type MeshCall } from './mesh.ts';
@@ -20,6 +20,8 @@ export const SIGNS: Readonly<Record<Severity, string>> = {
 
 /** Lists up to these lengths are not shortened. */
 const ITEMS_MAX = 16;
+/** With more workloads than `OTHER_SUBJECTS_MAX`, whose table and calls share the screen. */
+const CHART_ITEMS_MAX = 6;
 const CHANGES_MAX = 12;
 const CALLS_MAX = 6;
 /** Subjects that are named for an item that is neither missing nor new. */
@@ -45,9 +47,11 @@ export function summarizeReview(review: Review): string {
   const { items, changes, advice } = review;
   const count = changes.reduce((sum, one) => sum + one.changes.length, 0);
   const above =
-    describeChangeSets(count > CHANGES_MAX ? regrouped(changes) : changes) + summarizeCalls(review);
+    describeChangeSets(count > CHANGES_MAX ? regrouped(changes.map(byContainer)) : changes) +
+    summarizeCalls(review);
   const kinds = kindsOf(items);
-  const shown = new Set(kinds.flatMap((kind) => chosenOf(kind, review)));
+  const max = workloadsIn(items).size > OTHER_SUBJECTS_MAX ? CHART_ITEMS_MAX : ITEMS_MAX;
+  const shown = new Set(kinds.flatMap((kind) => chosenOf(kind, review, max)));
   const nameOf = shortSubjects(items);
   const lines = kinds.flatMap((kind) => {
     const own = kind.items.filter((item) => shown.has(item));
@@ -60,10 +64,10 @@ export function summarizeReview(review: Review): string {
 }
 
 /** The items of a kind that the short form prints. */
-function chosenOf({ severity, items }: Kind, review: Review): readonly Protection[] {
+function chosenOf({ severity, items }: Kind, review: Review, max: number): readonly Protection[] {
   const isAdded = ({ isNew }: Protection): boolean => isNew || review.proposal === 'first';
   const isCurrent = ({ isNew }: Protection): boolean => isNew || review.proposal !== 'update';
-  const fits = review.items.filter(isCurrent).length <= ITEMS_MAX;
+  const fits = review.items.filter(isCurrent).length <= max;
   const needed = items.filter((item) =>
     fits ? isCurrent(item) : isAdded(item) && (severity === 'missing' || DECISIONS.has(item.id)),
   );
@@ -115,12 +119,17 @@ function subjectsOf({ level, subjects, isNew }: Protection): string {
   return someOf(subjects, level === 'missing' || isNew ? Infinity : SUBJECTS_MAX);
 }
 
-/** Abbreviates a list that has every workload. */
-function shortSubjects(items: readonly Protection[]): (item: Protection) => string {
+function workloadsIn(items: readonly Protection[]): ReadonlySet<string> {
   const workloads = new Set(
     items.flatMap(({ subjects }) => subjects.map((one) => one.replace(/@.*/, ''))),
   );
   for (const other of [COORDINATORS, 'all pods']) workloads.delete(other);
+  return workloads;
+}
+
+/** Abbreviates a list that has every workload. */
+function shortSubjects(items: readonly Protection[]): (item: Protection) => string {
+  const workloads = workloadsIn(items);
   return (item) => {
     const rest = item.subjects.filter((one) => !workloads.has(one));
     const hasAll = item.subjects.length - rest.length === workloads.size;
@@ -137,7 +146,29 @@ function someOf(subjects: readonly string[], max: number): string {
 /** An update shows only the calls that it changes. Many calls take one line for each caller. */
 function summarizeCalls({ calls, proposal }: Review): string {
   const shown = calls.filter(({ change }) => proposal !== 'update' || change !== 'none');
-  return describeCalls(shown.length > CALLS_MAX ? byCaller(shown) : shown);
+  return describeCalls(shown.length > CALLS_MAX ? byCallee(byCaller(shown)) : shown);
+}
+
+/** Callers with the same calls share a line. */
+function byCallee(calls: readonly MeshCall[]): readonly MeshCall[] {
+  const groups = Map.groupBy(calls, (call) => JSON.stringify({ ...call, from: '' }));
+  return [...groups.values()].flatMap((same) =>
+    same.slice(0, 1).map((first) => ({ ...first, from: same.map(({ from }) => from).join(', ') })),
+  );
+}
+
+/** Puts the image and the arguments of an added container on one line. */
+function byContainer({ subjects, changes }: ChangeSet): ChangeSet {
+  const groups = Map.groupBy(changes, ({ kind, path }, at) => {
+    const [, container] = /^(containers\.[^.]+)\.(?:image|arguments)$/.exec(path) ?? [];
+    return kind === 'added' ? (container ?? at) : at;
+  });
+  const joined = [...groups].flatMap(([path, same]) => {
+    if (same.length === 1) return same;
+    const value = same.toReversed().map((one) => one.value);
+    return { kind: 'added', path: String(path), value: value.join(' ') } as const;
+  });
+  return { subjects, changes: joined };
 }
 
 function byCaller(calls: readonly MeshCall[]): readonly MeshCall[] {

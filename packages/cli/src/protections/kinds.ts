@@ -1,5 +1,6 @@
 /** How much harm each kind of item in the list of protections can do, and its remedy. */
 import type { Protection } from './list.ts';
+import { COORDINATORS } from './subjects.ts';
 
 /**
  * `missing` is the level of that name. The level `host` has two severities: `exposed` if the host
@@ -42,11 +43,13 @@ const MISSING: readonly Row[] = [
   [
     'policy',
     'guest policy',
-    'generate again without --no-policy, roll out, and retire the old pods',
+    'generate without --no-policy; simulated hardware also needs --image-configurations',
+    /^no guest policy/,
   ],
+  ['policy', 'guest policy', AGAIN],
   ['own-containers', 'Witan’s containers', AGAIN],
   ['images', 'image tags', 'pin the images by digest, or generate with --resolve-tags'],
-  ['binding', 'cluster binding', 'generate without --any-cluster, and install with --owner'],
+  ['binding', 'cluster binding', 'generate without --any-cluster'],
   ['tdx-kernel', 'old TDX kernels', 'use Linux 6.16 or later, and drop allow-old-tdx-kernel'],
   [
     'migration',
@@ -65,6 +68,7 @@ const MISSING: readonly Row[] = [
   ['start-gate', 'start gate', AGAIN],
   ['mount-order', 'mount order', 'write both mount paths with /run'],
   ['contents', 'measured volumes', AGAIN],
+  ['mesh', 'service mesh', 'give these pods a current guest policy', /no current guest policy/],
   ['mesh', 'service mesh', AGAIN],
   ['encrypted-volumes', 'encrypted volumes', AGAIN],
   ['volume-keys', 'volume keys', AGAIN],
@@ -120,6 +124,14 @@ const MINOR: readonly Row[] = [
   ['infrastructure', 'network and clock', ''],
 ];
 
+/** `witan generate` does not write the Coordinators' pods. */
+const FOR_COORDINATORS: Readonly<Record<string, string>> = {
+  policy: 'on real hardware, witan install and witan upgrade give them the current policy',
+  'own-containers': 'replace the Coordinators with witan upgrade',
+  images: 'run witan upgrade with images that are pinned by digest',
+  binding: 'install with --owner',
+};
+
 const ROWS: Readonly<Record<Severity, readonly Row[]>> = {
   missing: MISSING,
   exposed: EXPOSED,
@@ -135,21 +147,27 @@ const ROWS: Readonly<Record<Severity, readonly Row[]>> = {
 const SEVERITIES: readonly Severity[] = ['missing', 'exposed', 'minor', 'ok'];
 
 /** An id that is not listed comes first in the highest severity of its level. */
-export function kindOf({ id, level, text }: Protection): Omit<Kind, 'items'> & { rank: number } {
+export function kindOf(item: Protection): Omit<Kind, 'items'> & { rank: number } {
+  const { id, level, text, subjects } = item;
+  const isOfCoordinators = subjects.every((one) => one.startsWith(COORDINATORS));
+  const own = level === 'missing' && isOfCoordinators ? FOR_COORDINATORS[id] : undefined;
   const highest: Severity = level === 'host' ? 'exposed' : level;
   for (const severity of level === 'host' ? (['minor', highest] as const) : [highest]) {
     const rank = ROWS[severity].findIndex(
       ([known, , , pattern]) => known === id && (pattern?.test(text) ?? true),
     );
     const [, label, remedy = ''] = ROWS[severity][rank] ?? [];
-    if (label !== undefined) return { severity, label, remedy, rank };
+    if (label !== undefined) return { severity, label, remedy: own ?? remedy, rank };
   }
   return { severity: highest, label: id, remedy: '', rank: -1 };
 }
 
 /** Groups items by kind, the most harmful first. */
 export function kindsOf(items: readonly Protection[]): readonly Kind[] {
-  const groups = Map.groupBy(items, (item) => `${item.level} ${kindOf(item).label}`);
+  const groups = Map.groupBy(items, (item) => {
+    const { label, remedy } = kindOf(item);
+    return `${item.level} ${label} ${remedy}`;
+  });
   return [...groups.values()]
     .flatMap((same) => same.slice(0, 1).map((first) => ({ ...kindOf(first), items: same })))
     .toSorted(

@@ -1,7 +1,7 @@
 /** Applications in a test cluster's manifest, and their pods as a `kubectl` lists them. */
 import { chmod, mkdir } from 'node:fs/promises';
 import { COORDINATOR } from '@witan/client/testing';
-import { readSources, transformDeployment } from '@witan/kubernetes';
+import { admissionPolicy, readSources, transformDeployment } from '@witan/kubernetes';
 import { objectsIn, podOf } from '../../src/deploy/objects.ts';
 import type { ClusterDesk } from './cluster-desk.ts';
 import { deployment, IMAGE, INITIALIZER } from './generate-scene.ts';
@@ -83,5 +83,6 @@ export async function kubectlWith(
 
 /** The answers of a cluster that has the admission policy and these pods. */
 export function clusterWith(...pods: readonly object[]): Record<string, readonly object[]> {
-  return { pods, validatingadmissionpolicybindings: [{ metadata: { name: 'witan-injection' } }] };
+  const validatingadmissionpolicies = admissionPolicy(34).map(({ object }) => object);
+  return { pods, deployments: [], validatingadmissionpolicies };
 }
