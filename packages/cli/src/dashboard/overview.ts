@@ -143,14 +143,14 @@ function ofKind(group: string, { severity, label, remedy, items }: Kind): readon
   return [{ group, severity, title: capital(label), lines, fix: isSaid ? '' : remedy }];
 }
 
-/** Rows for the table of all protections, the most harmful first. */
+/** Rows for the table of all protections, the most harmful first. A kind has one fix. */
 export function protectionRows(items: readonly Protection[]): readonly Record<string, string>[] {
   return kindsOf(items).flatMap(({ severity, remedy, items: same }) =>
-    same.map(({ subjects, text }) => ({
+    same.map(({ subjects, text }, at) => ({
       severity,
       for: subjects.join(', '),
       finding: printable(text),
-      fix: text.includes(remedy) ? '' : remedy,
+      fix: at > 0 || text.includes(remedy) ? '' : remedy,
     })),
   );
 }

@@ -126,7 +126,7 @@ const MINOR: readonly Row[] = [
 
 /** `witan generate` does not write the Coordinators' pods. */
 const FOR_COORDINATORS: Readonly<Record<string, string>> = {
-  policy: 'on real hardware, witan install and witan upgrade give them the current policy',
+  policy: 'install them on real hardware, or update them with witan upgrade',
   'own-containers': 'replace the Coordinators with witan upgrade',
   images: 'run witan upgrade with images that are pinned by digest',
   binding: 'install with --owner',
