@@ -1,6 +1,6 @@
 # An unchanged PostgreSQL on an encrypted volume. See docs/encrypted-volumes.md for what the cluster needs.
 #
-#   witan deploy -f postgres.yaml
+#   witan deploy -f postgres.yaml --application postgres
 #
 # Clients log in with the certificate that Witan gives them: the workload `orders` is the database user `orders`.
 apiVersion: v1

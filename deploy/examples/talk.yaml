@@ -1,6 +1,6 @@
 # Two confidential workloads that talk over mutual TLS, on any cluster that has Witan's images.
 #
-#   witan deploy -f talk.yaml
+#   witan deploy -f talk.yaml --application talk
 #   kubectl logs deployment/client      # shows the identity in the server's certificate
 #
 # Keys, certificates and the secret `greeting` are written to /witan before the program starts. Both programs

@@ -193,6 +193,13 @@ describe('setting an application', () => {
     expect(stderr).not.toMatch(/orders.*initdata not found/);
   });
 
+  it('fails a dry run of a first manifest, which cannot wait for other owners', async () => {
+    const bob = await test.desk.write('bob.pub.pem', makeOwner('bob').pair.publicKeyPem);
+    await generate('shop', pod('orders'), '--owner', bob, '--threshold', '2');
+    const said = await set('shop', '--propose', '--dry-run');
+    expect(said).toMatchObject(failing(2, 'CLI_THRESHOLD_NOT_MET'));
+  });
+
   it('says that the cluster domain stays', async () => {
     await deploy('shop', pod('orders'), ...MESH);
     await edit((document) => Object.assign(document.mesh, { clusterDomain: 'corp.example' }));

@@ -120,6 +120,7 @@ function itemsOf(initdata: Uint8Array, isCoordinator = false): readonly string[]
     egress: [],
     udpIn: [],
     udpOut: [],
+    udpNames: [],
   };
   const manifest = isCoordinator
     ? { coordinators: referenceValues, workloads: new Map() }
