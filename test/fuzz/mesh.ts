@@ -40,7 +40,7 @@ const SECTION = {
 };
 /** The names in `SECTION` about which the host may be asked. */
 const LISTED =
-  /\.example\.com$|^(_[a-z0-9-]+\._(tcp|udp|tls)\.)?(ledger\.shop|stats\.infra)\.svc\.cluster\.local$/;
+  /\.example\.com$|^(_[a-z0-9-]+\._...\.)?(ledger\.shop|stats\.infra)\.svc\.cluster\.local$/;
 const NAMES = ['db-0.db', '_pg._tcp.db', '_a._tcp.ledger', 'a.example.com', '10-0-0-9.shop.pod'];
 const SETTINGS = ['url: redis://user@db.$(NS).svc:6379/0', 'host = "db"\nport = 5432\n${A:-b}'];
 

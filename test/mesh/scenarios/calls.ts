@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { inspect } from 'node:util';
 import { MESH_PORTS } from '@witan/manifest';
 import { until } from '../machine.ts';
 import type { Pod } from '../pod.ts';
@@ -35,6 +36,10 @@ async function reaches(from: Pod, target: string, server: Pod): Promise<void> {
 async function isRefused(from: Pod, target: string): Promise<void> {
   const { code, output } = await from.try(`timeout 20 bash -c '${download(target)}'`);
   assert.ok(code !== 0 && code !== 124 && !/^store-0$/m.test(output), `${target}: ${output}`);
+}
+
+async function failsWith(command: Promise<unknown>, output: string): Promise<void> {
+  await assert.rejects(command, (error) => inspect(error).includes(output));
 }
 
 async function reported(stage: Stage, list: keyof CallList, ...wanted: string[]): Promise<void> {
@@ -97,7 +102,7 @@ export const CALLS: Readonly<Record<string, Scenario>> = {
       await reported(stage, 'denied', `front ${PRIVATE_NAME}`, `stranger ${store.ipv4}:7003`);
 
       const tighten = ['calls', 'tighten', '--application', 'shop'];
-      await assert.rejects(stage.witan(...tighten), /no pod has reported for job/);
+      await failsWith(stage.witan(...tighten), 'no pod has reported for job');
       const job = await stage.pod('job');
       await reaches(job, 'orders:81', store);
       await job.stopSidecar('SIGTERM');
@@ -106,7 +111,7 @@ export const CALLS: Readonly<Record<string, Scenario>> = {
       await restartReplicas(stage);
 
       const stale = stage.witan(...tighten, '--expect', '0'.repeat(32));
-      await assert.rejects(stale, /differ from those of the dry run/);
+      await failsWith(stale, 'CLI_CALLS_NOT_APPROVED');
       await reaches(front, `${store.ipv4}:7004`, store);
       await reported(stage, 'carried', 'front store:7004');
       await renewing(stage, () => stage.witan(...tighten, ...EXCEPT));

@@ -106,7 +106,7 @@ describe('the mesh proxy', NEEDS_FFI, () => {
     expect(pods.accepted).toHaveLength(1);
   });
 
-  test('under the application rule, a server outside the mesh is a denial with advice', async () => {
+  test('under the application rule, an outside server is a denial with advice', async () => {
     const web = { namespace: 'shop', address: 1, applicationCalls: 'any' };
     const pod = new TestPod(new Authority(), viewOf({ workloads: { web } }, 'web'));
     const port = await listen((socket) => void socket.end('220 mail\r\n'));

@@ -70,8 +70,8 @@ function ambiguousAddresses(workload: MeshWorkload, { services }: Mesh): readonl
         .find(({ port }) => port === entry.port);
       if (applicationCalls !== 'any' || server === undefined) return [];
       return (
-        `${start}, and ${server.name} serves port ${entry.port} too; if the host gives a pod such ` +
-        `an address, calls to that address are unencrypted; ${remedy}`
+        `${start}, and ${server.name} serves port ${entry.port} too; if the host gives a pod ` +
+        `such an address, calls to that address are unencrypted; ${remedy}`
       );
     });
 }

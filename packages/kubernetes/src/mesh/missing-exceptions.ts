@@ -109,8 +109,8 @@ function missingForUnknown(mention: Mention<string>, scope: Scope): readonly str
     externalCalls.some((call) => call.name === name) ||
     udpNames.some((one) => covers(one, name, scope));
   if (isListed || port === DNS_PORT || (port ?? 1) < 1 || (port ?? 1) > 65_535) return [];
-  const egress = `"${MESH_ANNOTATIONS.egress}: ${name}.svc:${port ?? 'PORT'}" if it is outside the mesh`;
-  const advice = callAdvice(mention, scope) ?? egress;
+  const egress = `"${MESH_ANNOTATIONS.egress}: ${name}.svc:${port ?? 'PORT'}"`;
+  const advice = callAdvice(mention, scope) ?? `${egress} if it is outside the mesh`;
   return [`names the Service ${name}, which is not in the files; it needs ${advice}`];
 }
 
