@@ -7,6 +7,8 @@ import { RemoteError } from '@witan/transport';
 import type { Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import { ClientError } from './errors.ts';
+import { askAsWorkload } from './history.ts';
+import { EMPTY_PAGE } from './response-guard.ts';
 import { checkPeerCluster } from './volumes.ts';
 import { plainText } from './wire.ts';
 
@@ -35,7 +37,12 @@ export interface ObservedCalls {
   readonly missingSlots: readonly string[];
 }
 
-/** The names go only to the pod's own cluster (I12). @throws ClientError; errors of the channel */
+/**
+ * The names go only to the pod's own cluster, and not to a copy from old disks, whose owners may
+ * have been removed since (I12, I15).
+ *
+ * @throws ClientError; errors of the channel
+ */
 export async function sendCalls(
   attempt: Attempt,
   { workload, calls }: CallReport,
@@ -44,6 +51,7 @@ export async function sendCalls(
   const { connection, timeoutMs } = attempt;
   if (connection.peer.clusterId === undefined) throw notServed(attempt, 'a replica of a cluster');
   checkPeerCluster({ connection, anchors });
+  await askAsWorkload(connection, EMPTY_PAGE, { timeoutMs });
   const request = { workload, calls: [...calls] };
   await served(
     attempt,

@@ -46,7 +46,9 @@ interface Run {
 }
 
 /** A page of the history that has a mark but no records. */
-const EMPTY_PAGE = { fromGeneration: BigInt(TRANSITIONS_MAX + 1) };
+export const EMPTY_PAGE: { readonly fromGeneration: bigint } = {
+  fromGeneration: BigInt(TRANSITIONS_MAX + 1),
+};
 
 export class ResponseGuard {
   readonly #anchors: Anchors;

@@ -27,7 +27,7 @@ const EXCEPTIONS: ReadonlyMap<DescMethod, ResponseRule> = new Map<DescMethod, Re
   [RecoveryService.method.getRecovery, 'stateless'],
   [RecoveryService.method.submitShare, 'stateless'],
   [BackupService.method.restoreBackup, 'stateless'],
-  // The response is empty, and a report must not raise the floor under the pod's renewer.
+  // The response is empty. The state is checked before the report is sent.
   [CallReportService.method.reportCalls, 'stateless'],
   // These have no mark before the first manifest, or from older Coordinators.
   [ApprovalService.method.getProposals, 'unmarked'],

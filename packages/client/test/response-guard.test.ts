@@ -170,6 +170,21 @@ describe('a client (I15)', () => {
     expect(client.known.floor?.epoch).toBe(3);
   });
 
+  it('in a pod reports its calls to no state below its floor, and raises none', async () => {
+    await stage.settled();
+    const { cluster, replicas } = stage.scene;
+    const client = pod(memoryFloorStore());
+    await client.getTrust();
+    const { floor } = client.known;
+    const report = { workload: '', calls: [] };
+    cluster.index += 1;
+    await client.reportCalls(report);
+    expect(client.known.floor).toEqual(floor);
+    rollBack(2);
+    await expect(client.reportCalls(report)).rejects.toThrow(code('CLIENT_BELOW_FLOOR'));
+    expect(replicas[0]?.calls.filter((name) => name === 'reportCalls')).toHaveLength(1);
+  });
+
   it('in a pod refuses a second recovery into the epoch that it has seen', async () => {
     await stage.settled();
     const { cluster } = stage.scene;

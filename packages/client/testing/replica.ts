@@ -14,6 +14,7 @@ import {
 import { encodeSeedLink } from '@witan/manifest';
 import type { DescMessage, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 import {
+  CallReportService,
   GetStatusResponse_Phase,
   UserService,
   WorkloadService,
@@ -111,7 +112,12 @@ export async function startReplica(options: TestReplicaOptions): Promise<TestRep
     helloClusterId: () => cluster.idBytes(),
     services: (peer) =>
       peer.role === 'initializer'
-        ? [workloadService(cluster, faults, enter)]
+        ? [
+            workloadService(cluster, faults, enter),
+            serviceRegistration<typeof CallReportService, Claims>(CallReportService, {
+              reportCalls: () => enter('reportCalls').then(() => ({})),
+            }),
+          ]
         : [
             userService(cluster, faults, enter, options.slot),
             recoveryService(cluster, enter),

@@ -101,7 +101,10 @@ export class PodCalls implements PodClient {
   }
 
   reportCalls(report: CallReport): Promise<void> {
-    return this.#calls.runAsWorkload((attempt) => sendCalls(attempt, report, this.#anchors));
+    // A report must not raise the floor under the pod's renewer.
+    return this.#calls.runAsWorkload((attempt) => sendCalls(attempt, report, this.#anchors), {
+      checksOnly: true,
+    });
   }
 
   getTrust(request: TrustRequest = {}): Promise<Trust> {

@@ -21,10 +21,12 @@ const REQUEST_KEY_BYTES = 16;
 /** Requests to one replica. They may be repeated on others. */
 export type Operation<Value> = (attempt: Attempt) => Promise<Value>;
 
-/** What the client keeps of an operation's responses. A pinned cluster's floor always rises. */
+/** What the client keeps of an operation's responses. By default, a pinned cluster's floor rises. */
 export interface Keep<Value> {
   /** Whether a cluster that is not pinned yet becomes the client's. */
   readonly pins?: boolean;
+  /** Whether the responses are only checked, and raise no floor. */
+  readonly checksOnly?: boolean;
   /** The manifest that the operation has verified. A cluster's first record needs one. */
   readonly manifestOf?: (value: Value) => SeenManifest | undefined;
   /** Applies in addition to the client's own floor. */
@@ -80,6 +82,7 @@ export class CallRunner {
     const { value, states } = await this.#connector.run((attempt) =>
       this.guard.run(attempt, operation, keep.otherFloor),
     );
+    if (keep.checksOnly === true) return value;
     await this.keep(states, keep.pins === true, keep.manifestOf?.(value));
     return value;
   }
