@@ -10,7 +10,6 @@ import {
   type Mesh,
   type MeshView,
 } from '../src/index.ts';
-import { hasLaterFields } from '../src/document/mesh.ts';
 import { bytesOf, codeOf, draftManifest, edited, parse, testKey } from '../testing/index.ts';
 
 const SECTION = {
@@ -56,6 +55,24 @@ function changed(path: readonly (string | number)[], value: unknown): unknown {
   return copy;
 }
 
+const DRAFT = draftManifest([testKey()]);
+
+/** The state version of a manifest with this section. */
+function versionOf(mesh: unknown): number {
+  const [entry] = Object.values(DRAFT.workloads);
+  const workloads = Object.fromEntries(Object.keys(SECTION.workloads).map((name) => [name, entry]));
+  return parse(bytesOf({ ...DRAFT, workloads, mesh })).stateVersion;
+}
+
+it.each(['transitKeys', 'brokerSecrets', 'encryptedVolumes', 'importedSecrets'])(
+  'needs state version 3 even for an empty list of %s, which older replicas reject',
+  (name) => {
+    const [entry] = Object.values(DRAFT.workloads);
+    const workloads = { web: { ...entry, [name]: [] } };
+    expect(parse(bytesOf({ ...DRAFT, workloads })).stateVersion).toBe(3);
+  },
+);
+
 describe('the mesh section', () => {
   it.each<[readonly (string | number)[], unknown]>([
     [['services', 'cache.infra', 'ordinal'], 0],
@@ -64,10 +81,33 @@ describe('the mesh section', () => {
     [['workloads', 'web', 'egress'], ['10.0.0.0/8:443']],
     [['workloads', 'web', 'udpNames'], ['time.example.com']],
   ])('with %j set to %j is too new for 0.2.0, whose pods do not get it', (path, value) => {
-    const mesh = read(changed(path, value));
-    expect([hasLaterFields(MESH), hasLaterFields(mesh)]).toEqual([false, true]);
-    expect(hasLaterFields(readMesh(meshExcerpt(mesh, 'web')))).toBe(true);
-    expect(hasLaterFields(readMesh(meshExcerpt(mesh, 'web', 0)))).toBe(false);
+    const section = changed(path, value);
+    const excerpts = [1, 0].map((version): unknown =>
+      JSON.parse(fromUtf8(meshExcerpt(read(section), 'web', version))),
+    );
+    expect([SECTION, section, ...excerpts].map(versionOf)).toEqual([3, 4, 4, 3]);
+  });
+
+  it.each<[readonly (string | number)[], unknown]>([
+    [['workloads', 'web', 'observed'], []],
+    [['workloads', 'web', 'udpNames'], []],
+    [['workloads', 'web', 'externalCalls'], []],
+    [['services', 'db.shop', 'callers'], []],
+    [['services', 'db.shop', 'members', 0, 'anyPod'], false],
+  ])('with %j set to its default %j is too new for replicas of 0.2.0', (path, value) => {
+    expect(versionOf(changed(path, value))).toBe(4);
+  });
+
+  it('is parsed in slices, because anybody can send one to a replica (I10)', () => {
+    const slicesWith = (count: number): number => {
+      const services = Array.from({ length: count }, (_, at) => [`s${at}.n`, { address: 1 + at }]);
+      const mesh = { workloads: {}, services: Object.fromEntries(services) as object };
+      const slices = parse.slices?.(bytesOf({ ...DRAFT, mesh }));
+      let steps = 0;
+      while (slices?.next().done === false) steps += 1;
+      return steps;
+    };
+    expect(slicesWith(100) - slicesWith(0)).toBeGreaterThanOrEqual(200);
   });
 
   it('is written as it was read', () => {
@@ -196,6 +236,24 @@ describe('the rule for a whole application', () => {
     const [web, db] = excerpts.map(readMesh);
     expect(allowedIn(meshViewOf(web, 'web'))).toEqual(['db.shop:5432', 'db.shop:8008']);
     expect(meshViewOf(db, 'db').callers[0]).toMatchObject({ workload: 'web', ports: [5432, 8008] });
+  });
+
+  it('gives pods of version 0.2.0 all callers of a large application', () => {
+    const names = Array.from({ length: 250 }, (_, at) => `workload-${at}`);
+    const workloads = names.map((name, at) => [
+      name,
+      { namespace: 'shop', address: 1 + at, applicationCalls: 'any' },
+    ]);
+    const services = names.map((name, at) => [
+      `${name}.shop`,
+      { address: 1000 + at, ports: [{ port: 80, targets: [`${name}:80`] }] },
+    ]);
+    const mesh = read({
+      workloads: Object.fromEntries(workloads) as object,
+      services: Object.fromEntries(services) as object,
+    });
+    const view = meshViewOf(readMesh(meshExcerpt(mesh, 'workload-249', 0)), 'workload-249');
+    expect(view.callers).toHaveLength(names.length);
   });
 
   it.each([{ applicationCalls: 'any' }, { callsPods: ['web:1', 'db:1'] }])(

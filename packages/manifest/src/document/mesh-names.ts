@@ -1,4 +1,5 @@
 /** The DNS names of the mesh's Services, and the names and addresses of egress entries. */
+import { finishSlices, type Slices } from '@witan/core';
 import type { Mesh, MeshEndpoint, MeshView } from './mesh-types.ts';
 import { ipAddressKey, isDnsName } from './names.ts';
 
@@ -55,9 +56,17 @@ export function addressRangeOf(name: string): { address: string; bits: number } 
  * A pod knows only the Services that it may call. If an egress entry covered another one, a call to
  * it would not be denied, but sent to the host in plaintext.
  */
-export function coveredServices({ services, clusterDomain }: Omit<Mesh, 'workloads'>): FindCovered {
+export function coveredServices(mesh: Omit<Mesh, 'workloads'>): FindCovered {
+  return finishSlices(coveredServicesSlices(mesh));
+}
+
+/** Incremental version of `coveredServices`. */
+export function* coveredServicesSlices({
+  services,
+  clusterDomain,
+}: Omit<Mesh, 'workloads'>): Slices<FindCovered> {
   // A short name is followed by `@NAMESPACE`, and `?` stands for a member.
-  const index = new Map<string, string>();
+  const index = new Map<string, Map<number, string>>();
   for (const { name, ports, members } of services.values()) {
     const qualified = qualifiedNames(name, clusterDomain);
     const own = [...qualified, name.replace('.', '@')];
@@ -66,12 +75,17 @@ export function coveredServices({ services, clusterDomain }: Omit<Mesh, 'workloa
       ...qualified.flatMap(wildcardsOver),
       ...(members.length > 0 ? own.flatMap((one) => [`?.${one}`, `*.${one}`]) : []),
     ];
-    for (const { port } of ports) for (const one of patterns) index.set(`${one}:${port}`, name);
+    for (const one of ports.length > 0 ? patterns : []) {
+      const byPort = index.get(one) ?? new Map<number, string>();
+      index.set(one, byPort);
+      for (const { port } of ports) byPort.set(port, name);
+    }
+    yield;
   }
   return ({ name, port }, namespace) =>
     [name, name.replace(/^[^.]+\./, '?.')]
       .flatMap((one) => [one, `${one}@${namespace}`])
-      .map((one) => index.get(`${one}:${port}`))
+      .map((one) => index.get(one)?.get(port))
       .find((service) => service !== undefined);
 }
 

@@ -1,7 +1,14 @@
 /** Parses and validates a `mesh` section: a manifest's, or the excerpt that a pod receives. */
-import { itemPath, utf8, type JsonField, type JsonFields } from '@witan/core';
+import {
+  finishSlices,
+  itemPath,
+  utf8,
+  type JsonField,
+  type JsonFields,
+  type Slices,
+} from '@witan/core';
 import { checkUnique, readDocument } from './field.ts';
-import { coveredServices, isEgressName, type FindCovered } from './mesh-names.ts';
+import { coveredServicesSlices, isEgressName, type FindCovered } from './mesh-names.ts';
 import { isDnsName, isLabel, isWildcard, readDnsName, readLabel } from './names.ts';
 import { ManifestError } from '../errors.ts';
 import * as limits from '../limits.ts';
@@ -19,32 +26,32 @@ import type {
 /** The cluster domain of a section that names none. */
 export const DEFAULT_CLUSTER_DOMAIN = 'cluster.local';
 
+/** The fields that Witan 0.2.0 knows. */
+const FIRST_FIELDS = {
+  workload: [
+    'namespace',
+    'address',
+    'calls',
+    'callsPods',
+    'ingress',
+    'egress',
+    'udpIn',
+    'udpOut',
+    'metrics',
+    'evidence',
+  ],
+  service: ['address', 'headless', 'publishNotReady', 'ports', 'members'],
+  member: ['name', 'workload', 'address'],
+};
 const WORKLOAD_FIELDS = [
-  'namespace',
-  'address',
-  'calls',
+  ...FIRST_FIELDS.workload,
   'externalCalls',
-  'callsPods',
   'applicationCalls',
   'observed',
-  'ingress',
-  'egress',
-  'udpIn',
-  'udpOut',
   'udpNames',
-  'metrics',
-  'evidence',
 ];
-const SERVICE_FIELDS = [
-  'address',
-  'headless',
-  'publishNotReady',
-  'ordinal',
-  'ports',
-  'members',
-  'application',
-  'callers',
-];
+const SERVICE_FIELDS = [...FIRST_FIELDS.service, 'ordinal', 'application', 'callers'];
+const MEMBER_FIELDS = [...FIRST_FIELDS.member, 'anyPod'];
 const PORT_MAX = 65_535;
 const ENDPOINT = /^([^:]{1,253}|\[[0-9a-f:/]{2,43}\]):([1-9][0-9]{0,4})$/;
 const MEMBER = /-(0|[1-9][0-9]{0,8})$/;
@@ -60,14 +67,17 @@ interface Scope {
 /** Parses a section that is a document of its own. @throws ManifestError */
 export function readMesh(bytes: Uint8Array): Mesh {
   checkSize(bytes.byteLength);
-  return parseMesh(readDocument(bytes), () => ({ application: undefined }));
+  return finishSlices(parseMesh(readDocument(bytes), () => ({ application: undefined })));
 }
 
 /**
  * @param entryOf the manifest's workload of this name, if there is one
  * @throws ManifestError
  */
-export function parseMesh(field: JsonField, entryOf: (name: string) => Entry | undefined): Mesh {
+export function* parseMesh(
+  field: JsonField,
+  entryOf: (name: string) => Entry | undefined,
+): Slices<Mesh> {
   const section = field.object(['clusterDomain', 'workloads', 'services']);
   checkSize(utf8(JSON.stringify(field.value)).byteLength);
   const entries = section.required('workloads').object().entries(limits.WORKLOADS_MAX);
@@ -77,16 +87,20 @@ export function parseMesh(field: JsonField, entryOf: (name: string) => Entry | u
   }
   const scope: Scope = { workloads: new Set(entries.map(([name]) => name)), addresses: new Set() };
   const listed = section.field('services', {}).object().entries(limits.WORKLOADS_MAX);
-  const services = new Map(listed.map(([name, entry]) => [name, parseService(name, entry, scope)]));
+  const services = new Map<string, MeshService>();
+  for (const [name, entry] of listed) {
+    services.set(name, parseService(name, entry, scope));
+    yield;
+  }
   const clusterDomain = readDomain(section.field('clusterDomain', DEFAULT_CLUSTER_DOMAIN));
-  const known = { ...scope, services, findCovered: coveredServices({ services, clusterDomain }) };
-  const workloads = new Map(
-    entries.map(([name, entry]) => {
-      const { application } = entryOf(name) ?? {};
-      const workload = { ...parseWorkload(name, entry, known), application };
-      return [name, withExternalCalls(workload, entry.object(), services)];
-    }),
-  );
+  const findCovered = yield* coveredServicesSlices({ services, clusterDomain });
+  const workloads = new Map<string, MeshWorkload>();
+  for (const [name, entry] of entries) {
+    const { application } = entryOf(name) ?? {};
+    const own = parseWorkload(name, entry, { ...scope, services, findCovered });
+    workloads.set(name, withExternalCalls({ ...own, application }, entry.object(), services));
+    yield;
+  }
   return { clusterDomain, services, workloads };
 }
 
@@ -120,21 +134,31 @@ function isServiceName(name: string): boolean {
   return labels.length === 2 && labels.every(isLabel);
 }
 
-/** Whether the mesh has something that Witan 0.2.0 rejects, and so needs state version 4. */
-export function hasLaterFields({ workloads, services }: Mesh): boolean {
-  const hasLaterService = [...services.values()].some(
-    (one) =>
-      (one.ordinal ?? one.application ?? one.callers) !== undefined ||
-      firstVersionMembers(one).length < one.members.length,
+/**
+ * Whether the mesh has something that Witan 0.2.0 rejects, and so needs state version 4. That
+ * includes a later field with its default value, which only the section itself shows.
+ */
+export function hasLaterFields(section: JsonField, { workloads, services }: Mesh): boolean {
+  const itemsOf = (name: string): readonly JsonField[] =>
+    section
+      .object()
+      .field(name, {})
+      .object()
+      .entries(limits.WORKLOADS_MAX)
+      .map(([, item]) => item);
+  const members = itemsOf('services').flatMap((service) =>
+    service.object().field('members', []).list(0, limits.MESH_LIST_MAX),
   );
+  const hasOther = (items: readonly JsonField[], known: readonly string[]): boolean =>
+    items.some((item) => Object.keys(item.object().value).some((name) => !known.includes(name)));
   return (
-    hasLaterService ||
+    hasOther(itemsOf('workloads'), FIRST_FIELDS.workload) ||
+    hasOther(itemsOf('services'), FIRST_FIELDS.service) ||
+    hasOther(members, FIRST_FIELDS.member) ||
+    [...services.values()].some((one) => firstVersionMembers(one).length < one.members.length) ||
     [...workloads.values()].some(
-      ({ applicationCalls, externalCalls, observed, callsPods, egress, udpNames }) =>
-        udpNames.length > 0 ||
+      ({ callsPods, egress }) =>
         egress.some(({ name }) => !isDnsName(name)) ||
-        (applicationCalls ?? externalCalls) !== undefined ||
-        observed.length > 0 ||
         new Set(callsPods.map(portOf)).size < callsPods.length,
     )
   );
@@ -223,7 +247,7 @@ function parsePort(field: JsonField, scope: Scope): MeshServicePort {
 }
 
 function parseMember(field: JsonField, scope: Scope): MeshMember {
-  const member = field.object(['name', 'workload', 'address', 'anyPod']);
+  const member = field.object(MEMBER_FIELDS);
   const [name, workload] = [member.required('name'), member.required('workload')];
   const isAnyPod = member.field('anyPod', false).boolean();
   const ordinal = isAnyPod ? undefined : ordinalOf(name.string());

@@ -11,11 +11,19 @@ import { applicationServices } from './application.ts';
  * @param mesh the excerpt of the workload `own`
  */
 export function asFirstVersion(mesh: Mesh, own: string): Mesh {
+  // Of the others' calls, the pod needs only those that it serves. All would exceed the size limit.
+  const served = [...mesh.services].map(([name, one]) => {
+    const ports = one.ports.filter(({ targets }) => targets.some((to) => to.name === own));
+    return [name, { ...one, ports }] as const;
+  });
+  const inbound = { ...mesh, services: new Map(served.filter(([, one]) => one.ports.length > 0)) };
   const lower = (workload: MeshWorkload): MeshWorkload => {
+    const isOwn = workload.name === own;
     // Such a pod would not check which member answers.
-    const all = [...workload.calls, ...applicationServices(mesh, workload)].filter(
-      ({ name }) => workload.name !== own || mesh.services.get(name)?.ordinal === undefined,
-    );
+    const all = [
+      ...workload.calls,
+      ...applicationServices(isOwn ? mesh : inbound, workload),
+    ].filter(({ name }) => !isOwn || mesh.services.get(name)?.ordinal === undefined);
     const calls = [...new Map(all.map((call) => [endpointText(call), call])).values()];
     return {
       ...workload,
