@@ -11,9 +11,11 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { parseCLI } from 'vitest/node';
 import type { TestReport } from './test-counts-reporter.ts';
+import { countOf, skipDetails, skipSummary } from './test-skips.ts';
 import { SUITES } from './test-suites.ts';
 
 const root = join(import.meta.dirname, '..');
+const SKIP_LINES_MAX = 5;
 const COMPILE_CACHE = join(root, 'node_modules/.cache/witan/compile-cache');
 
 /** Makes paths relative to the root, as vitest expects its filters; options are unchanged. */
@@ -56,17 +58,27 @@ function writeDurations(name: string, { durations }: TestReport): void {
   console.log(`durations: ${file}`);
 }
 
+/** A long list goes to a file, except in CI, where only the log remains. */
+function printSkips(name: string, { skips }: TestReport): void {
+  const details = skipDetails(skips);
+  const file = `tmp/test-skips-${name}.txt`;
+  writeFileSync(join(root, file), details.map((line) => `${line}\n`).join(''));
+  const isListed = details.length <= SKIP_LINES_MAX || process.env['CI'] !== undefined;
+  for (const line of isListed ? details : skipSummary(skips)) console.log(line);
+  console.log(`${countOf(skips)} skipped${isListed ? '' : `; ${file} lists them`}`);
+}
+
 function main([name, ...argv]: readonly string[]): number {
   const suite = name === 'e2e' ? 'e2e' : 'fast';
   const { filter, options } = parseCLI(['vitest', 'run', ...argv], { allowUnknownOptions: true });
   const isWholeSuite = filter.length === 0 && options.project === undefined;
   const projects = isWholeSuite ? SUITES[suite].map((project) => `--project=${project}`) : [];
   const report = runVitest([...projects, ...vitestArguments(argv)]);
-  const { passed, failed, failures, skips } = report;
-  writeDurations(isWholeSuite ? suite : 'selected', report);
+  const { passed, failed, failures } = report;
+  const runName = isWholeSuite ? suite : 'selected';
+  writeDurations(runName, report);
   if (isWholeSuite && suite === 'fast') console.log('`npm run test:e2e` runs the other tests');
-  for (const { count, file, label } of skips) console.log(`SKIPPED ${count} in ${file}: ${label}`);
-  console.log(`${skips.reduce((sum, { count }) => sum + count, 0)} skipped`);
+  printSkips(runName, report);
   for (const failure of failures) console.log(`FAILED ${failure}`);
   if (passed + failed === 0) console.log('no test ran');
   console.log(`${passed} passed, ${failed} failed`);

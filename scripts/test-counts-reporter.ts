@@ -8,10 +8,11 @@ import { basename } from 'node:path';
 import type { Reporter, SerializedError, TestCase, TestModule } from 'vitest/node';
 
 /** Skipped tests of one file that have the same suite and reason. */
-interface Skip {
+export interface Skip {
   readonly file: string;
   readonly count: number;
-  readonly label: string;
+  readonly suite: string;
+  readonly reason: string;
 }
 
 /** Wall-clock time of one file: loading its modules, and running its hooks and tests. */
@@ -95,14 +96,16 @@ function summaryOf([error]: readonly SerializedError[] = []): string {
 }
 
 function skipsOf(module: TestModule): readonly Skip[] {
-  const counts = new Map<string, number>();
+  const skips = new Map<string, Skip>();
   for (const test of module.children.allTests()) {
     if (['passed', 'failed'].includes(test.result().state)) continue;
     const suite = test.parent.type === 'suite' ? test.parent.fullName : test.name;
-    const label = `${suite} (${reasonOf(test)})`;
-    counts.set(label, (counts.get(label) ?? 0) + 1);
+    const reason = reasonOf(test);
+    const key = `${suite} ${reason}`;
+    const count = (skips.get(key)?.count ?? 0) + 1;
+    skips.set(key, { file: module.relativeModuleId, count, suite, reason });
   }
-  return [...counts].map(([label, count]) => ({ file: module.relativeModuleId, count, label }));
+  return [...skips.values()];
 }
 
 /** The reason given to `context.skip` or to `skipUnless`. */
