@@ -4,8 +4,8 @@
  */
 import { createHash } from 'node:crypto';
 import type { Drawing } from './call-graph.ts';
-import { SIMULATED_BANNER, type PageNode } from './page-overview.ts';
-import { PAGE_STYLE } from './page-style.ts';
+import type { PageNode } from './page-overview.ts';
+import { PAGE_STYLE, SIMULATED_BANNER } from './page-style.ts';
 
 /** One row of a table, by the names of its columns. */
 export type PageRow = Readonly<Record<string, string>>;

@@ -40,9 +40,6 @@ export interface PageOverview {
 export type PageNode = string | PageElement;
 type PageElement = readonly [string, string, ...PageNode[]];
 
-/** The first line of a page in a simulated cluster (I11). */
-export const SIMULATED_BANNER: string = 'SIMULATED TEE: no hardware protects this cluster.';
-
 /** The markup of an overview, which both pages share. */
 export function overviewNodes({ counts, groups }: PageOverview): readonly PageNode[] {
   const tiles = counts.map(({ label, count, severity }): PageNode => {

@@ -65,3 +65,6 @@ svg { display: block; max-width: 54rem; margin: 1rem auto; }
 @media print { body { max-width: none; padding: 0; background: none; }
   .problem, tr { break-inside: avoid; } }
 `;
+
+/** The first line of a page in a simulated cluster (I11). */
+export const SIMULATED_BANNER: string = 'SIMULATED TEE: no hardware protects this cluster.';
