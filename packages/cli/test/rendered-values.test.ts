@@ -15,7 +15,10 @@ describe('the held values of a chart', () => {
 
   it('are imported once if they are generated, and again when the user changes them', () => {
     const names = Object.keys(first);
-    const run = (token: string, earlier: Pick<HeldSources, 'stored' | 'before'>) => {
+    const run = (
+      token: string,
+      earlier: Pick<HeldSources, 'stored' | 'before' | 'areLeftOver'>,
+    ) => {
       const offline = [valuesOf({ ...first, token }), valuesOf({ ...second, token })] as const;
       return planImport({ names, offline, inCluster: new Map(), ...earlier });
     };
@@ -30,6 +33,9 @@ describe('the held values of a chart', () => {
     };
     expect(run('one', earlier).values).toEqual(new Map());
     expect(run('two', earlier).values).toEqual(valuesOf({ token: 'two' }));
+    // A reinstallation keeps the passwords of its data, and takes what the user supplies.
+    const again = { ...earlier, before: {}, areLeftOver: true };
+    expect(run('two', again).values).toEqual(valuesOf({ token: 'two' }));
   });
 
   it('get no warning if each is either generated or supplied', () => {

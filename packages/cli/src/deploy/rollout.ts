@@ -89,7 +89,14 @@ export async function retireOldPods(
   }
   steps.noteOnce('Retiring the old pods.');
   const options = { ...signingOptions(session), ...(manifest !== undefined && { manifest }) };
-  const retired = await retireApplication(steps.context, application, options);
+  // The owner has seen these pods being replaced.
+  const { printer } = steps.context;
+  const quiet = printer.isVerbose ? printer : { ...printer, note: () => undefined };
+  const retired = await retireApplication(
+    { ...steps.context, printer: quiet },
+    application,
+    options,
+  );
   return { generation: requireApproved(session, retired).generation, oldPods: [] };
 }
 

@@ -1,12 +1,15 @@
 /** What `witan deploy` and `witan helm` know before they change anything. */
 import { join } from 'node:path';
-import { ClientError, type SettledDeployment } from '@witan/client';
+import { ClientError, memoryFloorStore, type SettledDeployment } from '@witan/client';
 import type { Updated } from '../applications/update.ts';
-import { trusted } from '../commands/trust.ts';
+import { trusted, withVerified } from '../commands/trust.ts';
 import { ownerCreate } from '../commands/owner.ts';
-import type { CommandContext } from '../context.ts';
+import { connect, pinnedDeployment, type CommandContext } from '../context.ts';
 import { exists, readText, writeOutput } from '../files.ts';
 import { readInstalled } from '../install/reference-values.ts';
+import { openSigners } from '../owner-keys/signer.ts';
+import { readReferenceValues } from '../reference-values-file.ts';
+import { trustByOwnKey } from '../workspace/first-contact.ts';
 import { syncInitdata } from '../workspace/initdata.ts';
 import type { Workspace, WorkspaceOptions } from '../workspace/workspace.ts';
 import { withoutResult } from './results.ts';
@@ -44,20 +47,28 @@ interface Owners {
   readonly areListed: boolean;
 }
 
+/** Where a session works. */
+interface Place {
+  /** For objects that name none. */
+  readonly namespace: string;
+  /** For a dry run, the directory that takes all new files. */
+  readonly scratch?: string | undefined;
+  /** Asks the Coordinators for their manifest even if the workspace has never seen one. */
+  readonly needsActive?: boolean;
+}
+
 const DEFAULT_OWNER = 'owner';
 /** No owner's name looks like this. */
 const KEY_FILE = /[/\\]|\.(pem|jwk|json)$/;
 
 /**
  * Fetches the active manifest, so that entries removed by another owner are not restored.
- *
- * @param place the default namespace, and for a dry run the directory that takes all new files
  */
 export async function openSession(
   steps: Steps,
   workspace: Workspace,
   options: SessionOptions,
-  { namespace, scratch }: { readonly namespace: string; readonly scratch?: string | undefined },
+  { namespace, scratch, needsActive = false }: Place,
 ): Promise<Session> {
   const { directory, stored, installed } = workspace;
   const version = await kubernetesVersion(steps);
@@ -67,14 +78,13 @@ export async function openSession(
   const last = activeFile(directory);
   const known = options.keep ?? ((await exists(last)) ? last : undefined);
   const keep = activeFile(scratch ?? directory);
-  if (stored === undefined && known === undefined)
-    return { ...base, active: undefined, keep: undefined };
+  const isUnknown = stored === undefined && known === undefined;
+  const found = isUnknown && needsActive ? await findActive(base) : stored?.active;
+  if (isUnknown && found === undefined) return { ...base, active: undefined, keep: undefined };
   if (stored === undefined && known !== undefined)
     await writeOutput({ path: keep, content: await readText(known, 'manifest') });
   const isNew = stored === undefined && options.cluster === 'new';
-  const active = isNew
-    ? undefined
-    : (stored?.active ?? (await fetchActive(steps, workspace, keep)));
+  const active = isNew ? undefined : (found ?? (await fetchActive(steps, workspace, keep)));
   if (active !== undefined) {
     await writeOutput({ path: keep, content: active.manifest.bytes });
     const namespaces = [namespace, installed.namespace];
@@ -103,6 +113,23 @@ async function fetchActive(
   } finally {
     client.close();
   }
+}
+
+/** @returns undefined before the first manifest @throws CliError CLI_CLUSTER_NOT_OWNED */
+async function findActive({
+  steps: { context },
+  workspace: { cluster, referenceValues },
+  keys,
+}: Pick<Session, 'steps' | 'workspace' | 'keys'>): Promise<SettledDeployment | undefined> {
+  if ((await pinnedDeployment(context, cluster)) === undefined) {
+    const { coordinatorValues } = await readReferenceValues(referenceValues);
+    const client = await connect(context, cluster, coordinatorValues, {}, memoryFloorStore());
+    const { kind } = await client.getDeployment().finally(() => client.close());
+    if (kind === 'founded') return undefined;
+    const own = (await openSigners(context, keys)).map(({ fingerprint }) => fingerprint);
+    await trustByOwnKey(context, cluster, coordinatorValues, own);
+  }
+  return await withVerified(context, cluster, (_, deployment) => Promise.resolve(deployment));
 }
 
 /**

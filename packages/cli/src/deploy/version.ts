@@ -6,6 +6,8 @@ export interface KubernetesVersion {
   readonly server: number;
   /** Among the API server and, if the user can list them, the kubelets. */
   readonly oldest: number;
+  /** The API server's whole version, such as `v1.34.3-eks`. */
+  readonly full: string;
 }
 
 /** @returns undefined if the API server does not answer */
@@ -14,8 +16,9 @@ export async function kubernetesVersion(steps: Steps): Promise<KubernetesVersion
     steps.query(['version', '--output=json']),
     steps.query(['get', 'nodes', '--output=jsonpath={.items[*].status.nodeInfo.kubeletVersion}']),
   ]);
-  const minor = /"serverVersion":[^}]*"gitVersion": ?"v1\.(\d+)/.exec(server.stdout)?.[1];
-  if (minor === undefined) return undefined;
+  const [, full, minor] =
+    /"serverVersion":[^}]*"gitVersion": ?"(v1\.(\d+)[\w.+-]*)/.exec(server.stdout) ?? [];
+  if (full === undefined || minor === undefined) return undefined;
   const minors = [minor, ...(nodes.stdout.match(/(?<=\bv1\.)\d+/g) ?? [])];
-  return { server: Number(minor), oldest: Math.min(...minors.map(Number)) };
+  return { server: Number(minor), oldest: Math.min(...minors.map(Number)), full };
 }

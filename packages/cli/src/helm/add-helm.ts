@@ -53,7 +53,11 @@ export function addHelm(program: Command, run: RunCommand): void {
     command
       .option('--no-mesh', 'take the release out of the mesh (default: as the previous revision)')
       .option('--no-hold-secrets', 'stop holding all Secrets (default: as the previous revision)')
-      .option('--no-strict', 'stop using --strict (default: as the previous revision)');
+      .option('--no-strict', 'stop using --strict (default: as the previous revision)')
+      .option(
+        '--trust-lookup',
+        'sign what the chart reads from the cluster, which the host chooses',
+      );
     act(command, async () => (await import('./upgrade.ts')).helmUpgrade, settings);
   }
   const rollback = withChange(

@@ -3,6 +3,7 @@ import { clip } from '@witan/core';
 import type { CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { startGuarded } from '../kubernetes/kubectl.ts';
+import { PrivateFiles } from './private-files.ts';
 
 /** An entry of `helm history`. */
 export interface Revision {
@@ -25,9 +26,13 @@ const OUTPUT_MAX = 256 * 1024 * 1024;
 export class Helm {
   readonly release: string;
   readonly namespace: string;
+  /** Every run can read these. */
+  readonly files: PrivateFiles;
   readonly #context: CommandContext;
 
-  constructor(context: CommandContext, release: string, namespace: string) {
+  /** @param scratch a private directory */
+  constructor(context: CommandContext, release: string, namespace: string, scratch: string) {
+    this.files = new PrivateFiles(scratch);
     this.#context = context;
     this.release = release;
     this.namespace = namespace;
@@ -43,12 +48,7 @@ export class Helm {
 
   /** Like `output`, for a command that prints JSON after the messages of a download. */
   async json<Value>(argv: readonly string[]): Promise<Value> {
-    const text = await this.output([...argv, '--output=json']);
-    try {
-      return JSON.parse(text.slice(Math.max(0, text.search(/^[[{]/m)))) as Value;
-    } catch {
-      throw failed(argv, { stderr: 'the output is not JSON' });
-    }
+    return jsonIn<Value>(argv, await this.output([...argv, '--output=json']));
   }
 
   /** Prints Helm's output while it runs. @throws CliError CLI_HELM_FAILED, CLI_HELM_MISSING */
@@ -64,7 +64,7 @@ export class Helm {
     const result = await this.attempt(argv);
     if (!result.ok && result.stderr.includes('release: not found')) return [];
     if (!result.ok) throw failed(argv, result);
-    const revisions = JSON.parse(result.stdout) as readonly Revision[];
+    const revisions = jsonIn<readonly Revision[]>(argv, result.stdout);
     return revisions.toSorted((left, right) => left.revision - right.revision);
   }
 
@@ -73,7 +73,10 @@ export class Helm {
     const { env, signal, kubernetes } = this.#context;
     const { kubeContext } = kubernetes;
     const target = kubeContext === undefined ? [] : [`--kube-context=${kubeContext}`];
-    const child = startGuarded(env, 'helm', [...argv, `--namespace=${this.namespace}`, ...target]);
+    const line = [...argv, `--namespace=${this.namespace}`, ...target];
+    const files = await this.files.open();
+    const descriptors = files.map(({ fd }) => fd);
+    const child = startGuarded(env, 'helm', line, process.platform, descriptors);
     const stop = (): void => {
       child.stdin?.end();
     };
@@ -92,8 +95,17 @@ export class Helm {
       child.once('error', () => resolve(NOT_FOUND)).once('close', resolve);
     });
     signal.removeEventListener('abort', stop);
+    await Promise.all(files.map((file) => file.close()));
     if (code === NOT_FOUND) throw new CliError('CLI_HELM_MISSING');
     return { ok: code === 0, ...output };
+  }
+}
+
+function jsonIn<Value>(argv: readonly string[], text: string): Value {
+  try {
+    return JSON.parse(text.slice(Math.max(0, text.search(/^[[{]/m)))) as Value;
+  } catch {
+    throw failed(argv, { stderr: 'the output is not JSON' });
   }
 }
 

@@ -21,6 +21,8 @@ export interface HeldSources {
   readonly stored: ReadonlyMap<string, SecretStatus>;
   /** From the record of the previous revision. */
   readonly before: Inputs['held'];
+  /** Whether the stored values are left over from an application that was removed. */
+  readonly areLeftOver?: boolean;
 }
 
 /** What to do about them. */
@@ -52,7 +54,8 @@ export function secretValuesIn(files: readonly DeploymentFile[], namespace: stri
  * A generated value is imported once. A supplied one is imported again when it has changed since
  * the previous revision, so an upgrade does not undo `witan secret set` (I15).
  */
-export function planImport({ names, offline, inCluster, stored, before }: HeldSources): HeldPlan {
+export function planImport(sources: HeldSources): HeldPlan {
+  const { names, offline, inCluster, stored, before, areLeftOver = false } = sources;
   const values = new Map<string, Uint8Array>();
   const digests = new Map<string, string>();
   const generated = new Set<string>();
@@ -74,6 +77,7 @@ export function planImport({ names, offline, inCluster, stored, before }: HeldSo
       // A new password would lock the application out of its data.
       if (!(isGenerated && wasExposed)) values.set(name, value);
     } else if (isGenerated || value.length === 0) continue;
+    else if (areLeftOver) values.set(name, value);
     else if (known === undefined) kept.push(name);
     else if (known.digest !== digest) values.set(name, value);
     else if (known.version !== current.version) kept.push(name);
@@ -161,8 +165,8 @@ export function withPlaceholders(
 }
 
 /** The chart's notes for the terminal, without the values of a rendering that was not imported. */
-export function maskNotes(notes: string, held: readonly SecretKey[]): string {
-  const texts = held.map(({ value }) => Buffer.from(value).toString().trim());
+export function maskNotes(notes: string, values: readonly Uint8Array[]): string {
+  const texts = values.map((value) => Buffer.from(value).toString().trim());
   return texts
     .filter((text) => text.length >= SEARCHED_BYTES_MIN)
     .reduce((masked, text) => masked.replaceAll(text, `<${PLACEHOLDER}>`), notes);

@@ -7,7 +7,8 @@ import { configurationOf } from '../protections/documents.ts';
 import { planImport, refuseCopies, secretValuesIn, type HeldPlan } from './held.ts';
 import type { Inputs } from './record.ts';
 import { isHook, type ReleaseJob } from './release.ts';
-import { renderOffline, type ChartSource, type OfflineRendering } from './render.ts';
+import type { OfflineRenderer, OfflineRendering } from './render.ts';
+import type { Previous } from './values.ts';
 
 /** The values to import. */
 export interface HeldChange extends Pick<HeldPlan, 'values' | 'digests'> {
@@ -15,22 +16,24 @@ export interface HeldChange extends Pick<HeldPlan, 'values' | 'digests'> {
   readonly replaced: readonly string[];
 }
 
-/** @throws CliError CLI_HELD_VALUE_EXPOSED, CLI_KUBECTL_FAILED; ClientError */
+/**
+ * @param previous undefined for a first installation
+ * @throws CliError CLI_HELD_VALUE_EXPOSED, CLI_KUBECTL_FAILED; ClientError
+ */
 export async function checkHeld(
   { session, helm }: ReleaseJob,
   { held, files }: GenerateResult,
-  known: {
-    readonly source: ChartSource;
-    readonly offline: OfflineRendering | undefined;
-    readonly before: Inputs['held'] | undefined;
-  },
+  renderer: OfflineRenderer,
+  previous: Previous | undefined,
 ): Promise<HeldChange> {
   if (held.length === 0) return { values: new Map(), digests: new Map(), replaced: [] };
   const { steps, active, keys } = session;
-  const { source, before = {} } = known;
+  const before = previous?.inputs?.held ?? {};
+  // With too few keys, the owners import a changed value themselves.
+  const isAlone = keys.length < (active?.manifest.updateThreshold ?? 1);
   const valuesOf = (one?: OfflineRendering) => secretValuesIn(one?.files ?? [], helm.namespace);
-  const first = valuesOf(known.offline ?? (await renderOffline(session, helm, source)));
-  const second = valuesOf(await renderOffline(session, helm, source));
+  const first = valuesOf(await renderer.first());
+  const second = valuesOf(await renderer.second());
   const secrets = new Map(
     held.map(({ namespace, secret: name }) => [
       `${namespace}/${name}`,
@@ -43,14 +46,13 @@ export async function checkHeld(
     active === undefined ? new Map() : await storedSecrets(session);
   const names = held.map(({ name }) => name);
   const inCluster = secretValuesIn(asFiles, helm.namespace);
-  const plan = planImport({ names, offline: [first, second], inCluster, stored, before });
+  const known = { inCluster, stored, before, areLeftOver: previous === undefined && !isAlone };
+  const plan = planImport({ names, offline: [first, second], ...known });
   const offline = [...first].filter(([name]) => names.includes(name));
   const rendered = held.map(({ name, value }) => [name, value] as const);
   refuseCopies(files, [...rendered, ...offline], plan.generated);
   for (const line of plan.notes) steps.noteOnce(line);
   const replaced = [...plan.values.keys()].filter((name) => stored.has(name));
-  // With too few keys, the owners import a changed value themselves.
-  const isAlone = keys.length < (active?.manifest.updateThreshold ?? 1);
   const isDone = (name: string): boolean =>
     isAlone && (stored.get(name)?.version ?? 0) > (before[name]?.version ?? Infinity);
   const values = new Map([...plan.values].filter(([name]) => !isDone(name)));

@@ -22,6 +22,8 @@ export interface Progress {
   readonly command: string;
   /** The release's last revision when the run began; 0 for none. */
   readonly base: number;
+  /** Whether it installs a release that is new. */
+  readonly isFirst?: boolean;
   /** The generated objects of an installation or upgrade. */
   readonly files?: readonly DeploymentFile[];
   /** The revision that a rollback returns to. */
@@ -126,8 +128,8 @@ export function progressFor({ history, unfinished }: Start, command: string): Pr
 }
 
 /**
- * Runs the steps that change something. The run is forgotten when they succeed or fail, but not
- * when they are interrupted or wait for owners.
+ * Runs the steps that change something. The same command continues the run, unless they have
+ * succeeded or Helm has failed.
  */
 export async function tracked<Value>(
   session: Session,
@@ -146,8 +148,9 @@ export async function tracked<Value>(
   } catch (error) {
     const hasFailed = error instanceof CliError && error.code === 'CLI_HELM_FAILED';
     const { pid: _stopped, ...rest } = progress;
-    if (hasFailed && !session.steps.context.signal.aborted) await rm(path, { force: true });
-    else await save(rest);
+    const { base, isFirst = false } = rest;
+    const isOver = hasFailed && !session.steps.context.signal.aborted;
+    await save(isOver ? { run: randomUUID(), command: '', base, isFirst } : rest);
     throw error;
   }
 }

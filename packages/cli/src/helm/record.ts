@@ -13,6 +13,7 @@ import type { Session } from '../deploy/session.ts';
 import { readKeyFile } from '../owner-keys/key-file.ts';
 import { openSigner } from '../owner-keys/signer.ts';
 import { isTokenUri } from '../owner-keys/token-uri.ts';
+import { configurationOf } from '../protections/documents.ts';
 import { isSignedByOwner, signStatement } from '../workspace/signed.ts';
 import type { Helm } from './client.ts';
 
@@ -38,6 +39,12 @@ export interface ReleaseRecord {
   readonly run: string;
   /** The generation of the manifest in which its pods were approved. */
   readonly generation: number;
+  /** The digests of its pods' initdata, by workload. */
+  readonly pods: Readonly<Record<string, string>>;
+  /** The revision's number. A rollback copies the record, so it can also be that of an earlier one. */
+  readonly revision: number;
+  /** The generation of the revision that it has replaced, or else its own. */
+  readonly previous: number;
   /** The names of the protective options that were given. */
   readonly options: readonly string[];
   readonly hasValues: boolean;
@@ -77,6 +84,23 @@ export async function readRecord(
   return record.release === helm.release && record.namespace === helm.namespace
     ? record
     : undefined;
+}
+
+/**
+ * Whether the manifest still accepts the pods of a record. The host can present any record that an
+ * owner has ever signed, and the next revision must not build on a retired one (I15).
+ */
+export function isAccepted(
+  { active }: Pick<Session, 'active'>,
+  { application, pods }: ReleaseRecord,
+): boolean {
+  const listed = Object.entries(pods).flatMap(([name, digest]) => {
+    const workload = active?.manifest.workloads.get(name);
+    if (workload?.application !== application) return [];
+    return workload.referenceValues.some((one) => configurationOf(one) === digest);
+  });
+  // An upgrade that failed has already removed the workloads that its chart lacks.
+  return listed.length > 0 && listed.every(Boolean);
 }
 
 /** Encrypts to every owner who may update. Nothing can be encrypted to an Ed25519 key. */

@@ -23,6 +23,7 @@ export interface HelmOptions extends GenerateSettings, SessionOptions {
   readonly kubeContext?: string;
   readonly kubeconfig?: string;
   readonly recreate?: boolean;
+  readonly trustLookup?: boolean;
   /** False with `--no-wait`. */
   readonly wait?: boolean;
 }
@@ -83,9 +84,9 @@ export async function withRelease(
     // Helm's form, as in --dry-run=server, is not one of the options.
     const isDryRun = options.dryRun === true || isOn(given, '--dry-run');
     await mkdir(workspace.directory, { recursive: true });
-    const place = { namespace, scratch: isDryRun ? scratch : undefined };
+    const place = { namespace, scratch: isDryRun ? scratch : undefined, needsActive: true };
     const session = await openSession(steps, workspace, settings, place);
-    const helm = new Helm(context, release, namespace);
+    const helm = new Helm(context, release, namespace, scratch);
     await body({
       session,
       helm,

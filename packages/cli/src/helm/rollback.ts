@@ -13,7 +13,7 @@ import { CliError, wrongOption } from '../errors.ts';
 import { storeInitdata } from '../workspace/initdata.ts';
 import { wordsOf } from './arguments.ts';
 import { progressFor, startRun, tracked, type Start } from './progress.ts';
-import { readRecord } from './record.ts';
+import { isAccepted, readRecord, type ReleaseRecord } from './record.ts';
 import { isHook, settle, withRelease, type Invocation, type ReleaseJob } from './release.ts';
 
 const OPERANDS = { counts: [1, 2], expected: 'RELEASE, and optionally REVISION' };
@@ -33,6 +33,7 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
     const record = await readRecord(helm, session.active, target);
     if (record === undefined)
       throw new CliError('CLI_HELM_REVISION_UNSIGNED', { fields: { release, revision: target } });
+    await refuseSubstitute(job, start, { record, target });
     const { application } = record;
     const texts = ['manifest', 'hooks'].map(async (name) => ({
       name,
@@ -75,6 +76,33 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
       return await settle(job, { application, updated, objects });
     });
     context.printer.result<'Helm'>(json, text);
+  });
+}
+
+/**
+ * The host numbers the revisions, and could present any earlier one as the target (I15).
+ *
+ * @throws CliError CLI_HELM_REVISION_UNSIGNED
+ */
+async function refuseSubstitute(
+  { session, helm, given }: ReleaseJob,
+  { history }: Start,
+  { record, target }: { readonly record: ReleaseRecord; readonly target: number },
+): Promise<void> {
+  const [, wanted = '0'] = given.operands;
+  if (isAccepted(session, record) || wanted === String(record.revision)) return;
+  if (wanted === '0') {
+    const deployed = history.findLast(({ status }) => status === 'deployed');
+    const current = await readRecord(helm, session.active, deployed?.revision);
+    if (current && isAccepted(session, current) && record.generation >= current.previous) return;
+  }
+  const { release } = helm;
+  const message =
+    `revision ${target} has the pods of revision ${record.revision}, from generation ` +
+    `${record.generation}, so nothing was changed; if you want those, run witan helm rollback ` +
+    `${release} ${record.revision}`;
+  throw new CliError('CLI_HELM_REVISION_UNSIGNED', message, {
+    fields: { release, revision: target },
   });
 }
 

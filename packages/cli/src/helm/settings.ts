@@ -5,7 +5,7 @@ import { generateOptions } from '../deploy/rollout.ts';
 import { CliError, missingOption } from '../errors.ts';
 import { readInstalled } from '../install/reference-values.ts';
 import { readReferenceValues } from '../reference-values-file.ts';
-import type { ReleaseRecord } from './record.ts';
+import { isAccepted, type ReleaseRecord } from './record.ts';
 import type { ReleaseJob } from './release.ts';
 
 /** How a release is generated. */
@@ -41,7 +41,13 @@ export async function chooseSettings(
   record: ReleaseRecord | undefined,
 ): Promise<Settings> {
   const { session, helm } = job;
-  const { dryRun: _dryRun, timeout: _timeout, wait: _wait, ...options } = job.options;
+  const {
+    dryRun: _dryRun,
+    timeout: _timeout,
+    wait: _wait,
+    trustLookup: _trust,
+    ...options
+  } = job.options;
   const application = applicationOf(job, record);
   if (record === undefined && options.application === undefined) await refuseNamesake(job);
   if (record?.options.includes('config') === true && options.config === undefined) {
@@ -49,11 +55,14 @@ export async function chooseSettings(
     throw missingOption({ option: '--config', expected, found: 'nothing' });
   }
   const { workloads, mesh } = session.active?.manifest ?? {};
-  // The host can remove the record, but not this.
-  const wasMeshed = [...(mesh?.workloads.keys() ?? [])].some(
-    (name) => workloads?.get(name)?.application === application,
+  // The host can remove the record or present an earlier one, but cannot change the manifest.
+  const meshed = [...(mesh?.workloads ?? [])].flatMap(([name, one]) =>
+    workloads?.get(name)?.application === application ? [one] : [],
   );
-  const before = record?.options ?? (wasMeshed ? ['mesh'] : []);
+  const isCurrent = record !== undefined && isAccepted(session, record);
+  const before = [...(record?.options ?? []), ...(!isCurrent && meshed.length > 0 ? ['mesh'] : [])];
+  const hasOnlyOwnCalls =
+    meshed.length > 0 && meshed.every(({ applicationCalls }) => applicationCalls === undefined);
   const switches = Object.fromEntries(
     INHERITED.map((key) => [key, options[key] ?? before.includes(key)]),
   );
@@ -62,7 +71,7 @@ export async function chooseSettings(
   const generate: GenerateSettings = {
     ...(!selects && options.selector === undefined && { all: true }),
     ...(await runtimeClassOf(job)),
-    ...(isMeshed && { applicationCalls: true }),
+    ...(isMeshed && !hasOnlyOwnCalls && { applicationCalls: true }),
     ...generateOptions(session, { ...options, ...switches }),
     application,
     namespace: helm.namespace,

@@ -1,7 +1,8 @@
 /** `witan helm install` and `witan helm upgrade`. */
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { rollBackApplication, setManifestFile, type Updated } from '../applications/update.ts';
+import { removeApplication, rollBackApplication, setManifestFile } from '../applications/update.ts';
+import type { Updated } from '../applications/update.ts';
 import { generate, type GenerateResult } from '../commands/generate.ts';
 import type { CommandContext } from '../context.ts';
 import { applyAdmissionPolicy, copySimulatedKeys, createNamespace } from '../deploy/namespaces.ts';
@@ -14,6 +15,7 @@ import {
   namespacesOf,
   needsPrivileges,
   requireApproved,
+  retireOldPods,
   signingOptions,
 } from '../deploy/rollout.ts';
 import { requireSecrets } from '../deploy/secrets.ts';
@@ -25,14 +27,16 @@ import { writeOutput } from '../files.ts';
 import { storeInitdata } from '../workspace/initdata.ts';
 import { applyingFlags, isOn, wordsOf } from './arguments.ts';
 import { writeChart } from './chart.ts';
-import { maskNotes, withPlaceholders } from './held.ts';
+import { maskNotes, secretValuesIn, withPlaceholders } from './held.ts';
 import { checkHeld, importHeld, restartUsers, type HeldChange } from './import.ts';
+import { chosenByHost, type Comparison } from './lookups.ts';
 import { digestOfInput, progressFor, startRun, tracked, type Progress } from './progress.ts';
-import { encryptInputs, openInputs, readRecord, signRecord, type Inputs } from './record.ts';
+import { encryptInputs, isAccepted, openInputs, readRecord, signRecord } from './record.ts';
+import type { Inputs, ReleaseRecord } from './record.ts';
 import { isHook, settle, withRelease, type Invocation, type ReleaseJob } from './release.ts';
-import { renderOffline, renderRelease, type ChartSource, type Rendering } from './render.ts';
-import { chooseSettings, type Settings } from './settings.ts';
-import { flagsWithValues, valuesToStore } from './values.ts';
+import { OfflineRenderer, renderRelease, type ChartSource, type Rendering } from './render.ts';
+import { chooseSettings, isInManifest, type Settings } from './settings.ts';
+import { flagsWithValues, valuesToStore, type Previous } from './values.ts';
 
 /** A revision that is ready for approval. */
 interface Prepared extends Settings {
@@ -44,8 +48,11 @@ interface Prepared extends Settings {
   readonly progress: Progress;
   /** Whether an interrupted run has already installed it. */
   readonly isApplied: boolean;
+  /** The generation of the revision that it replaces, if that is known. */
+  readonly base: number | undefined;
 }
 
+const PLACES_MAX = 5;
 const OPERANDS = { counts: [2], expected: 'RELEASE and CHART' };
 
 /** @throws CliError, ClientError, and those of `generate` */
@@ -82,48 +89,106 @@ export async function helmUpgrade(context: CommandContext, invocation: Invocatio
 
 /** Renders the chart and generates its pods. Nothing is signed yet. */
 async function prepare(job: ReleaseJob, verb: string): Promise<Prepared> {
-  const { session, helm, given, options, scratch } = job;
-  const { steps, active, workspace } = session;
+  const { session, helm, given, options } = job;
+  const { active, workspace } = session;
   const start = await startRun(session, helm, job);
   const live = start.history.at(-1)?.status === 'uninstalled' ? [] : start.history;
   checkVerb(job, verb, live.length > 0, start.isApplied);
   const current = live.findLast(({ status }) => status === 'deployed') ?? live.at(-1);
   const record = await readRecord(helm, active, current?.revision);
   const settings = await chooseSettings(job, record);
-  const previous = current && {
-    hasValues: record?.hasValues ?? (await helm.json(['get', 'values', helm.release])) !== null,
-    inputs: await openInputs(session, record),
-  };
+  const previous = await previousOf(job, settings.application, record, {
+    exists: current !== undefined,
+    isFirst: verb === 'install' || start.unfinished?.isFirst === true,
+  });
   const chart = given.operands[1] ?? '';
-  const source: ChartSource = { chart, flags: await flagsWithValues(given, previous, scratch) };
-  const offline = live.length === 0 ? await renderOffline(session, helm, source) : undefined;
-  if (offline !== undefined) await installDefinitions(job, offline.definitions);
+  const source: ChartSource = { chart, flags: await flagsWithValues(given, previous, helm.files) };
+  const offline = new OfflineRenderer(session, helm, source);
+  // This comes first, so that a timestamp that differs from it also differs from a later one.
+  const { definitions = [] } = (await offline.first()) ?? {};
+  if (live.length === 0 && (await installDefinitions(job, definitions))) offline.forget();
   const rendering = await renderRelease(helm, source);
   const values = valuesToStore(given, previous, rendering);
   const { rules: _rules, secretRules: _secrets, ...chosen } = settings.generate;
   const paths = [chart, options.config ?? ''];
   const command = await digestOfInput([values, rendering.metadata, chosen], paths);
   const begun = progressFor(start, command);
-  const out = join(
-    job.isDryRun ? scratch : workspace.directory,
-    'applications',
-    settings.application,
-  );
-  await rm(out, { recursive: true, force: true });
-  const input = begun.files ?? rendering.files;
-  const generated = await generate(withoutResult(steps.context), {
-    ...settings.generate,
-    file: [],
-    input,
-    out,
+  const { generated, held } = await generatePods(job, settings, begun.files ?? rendering.files, {
+    offline,
+    previous,
   });
+  const revision = (start.history.at(-1)?.revision ?? 0) + 1;
+  if (begun.files === undefined)
+    await checkLookups(job, rendering, generated, { offline, revision });
   const objects = objectsIn(generated.files, helm.namespace);
   if (!job.isDryRun) await storeInitdata(workspace.directory, objects);
-  const held = await checkHeld(job, generated, { source, offline, before: previous?.inputs?.held });
   const replaced = [...new Set([...(begun.replaced ?? []), ...held.replaced])];
-  const progress = { ...begun, files: generated.files, replaced };
+  const progress = { ...begun, files: generated.files, replaced, isFirst: previous === undefined };
   const isApplied = start.isApplied && begun === start.unfinished;
-  return { ...settings, rendering, values, generated, objects, held, progress, isApplied };
+  const base = record && isAccepted(session, record) ? record.generation : undefined;
+  return { ...settings, rendering, values, generated, objects, held, progress, isApplied, base };
+}
+
+/**
+ * The values that the release has now. The manifest decides whether there are any, because the host
+ * can hide a release or present a retired revision.
+ *
+ * @param release whether Helm has it, and whether this run is known to be its first installation
+ */
+async function previousOf(
+  job: ReleaseJob,
+  application: string,
+  record: ReleaseRecord | undefined,
+  { exists, isFirst }: { readonly exists: boolean; readonly isFirst: boolean },
+): Promise<Previous | undefined> {
+  const { session } = job;
+  if (record !== undefined && isAccepted(session, record))
+    return { hasValues: record.hasValues, inputs: await openInputs(session, record) };
+  if (!exists && (isFirst || !isInManifest(job, application))) return undefined;
+  session.steps.noteOnce(
+    'Warning: Helm has no current revision of this release that an owner has signed. Pass all ' +
+      'values again, and options such as --hold-secrets, --strict and --config.',
+  );
+  return { hasValues: true, inputs: undefined };
+}
+
+/** @throws CliError CLI_HELD_VALUE_EXPOSED, and those of `generate` */
+async function generatePods(
+  job: ReleaseJob,
+  settings: Settings,
+  input: Rendering['files'],
+  known: { readonly offline: OfflineRenderer; readonly previous: Previous | undefined },
+): Promise<Pick<Prepared, 'generated' | 'held'>> {
+  const { steps, workspace } = job.session;
+  const root = job.isDryRun ? job.scratch : workspace.directory;
+  const out = join(root, 'applications', settings.application);
+  await rm(out, { recursive: true, force: true });
+  const options = { ...settings.generate, file: [], input, out };
+  const generated = await generate(withoutResult(steps.context), options);
+  try {
+    return { generated, held: await checkHeld(job, generated, known.offline, known.previous) };
+  } catch (error) {
+    // The initdata may have a copy of a held value.
+    await rm(out, { recursive: true, force: true });
+    throw error;
+  }
+}
+
+/** @throws CliError CLI_HELM_LOOKUP_UNTRUSTED */
+async function checkLookups(
+  { session, helm, options }: ReleaseJob,
+  { files }: Rendering,
+  generated: GenerateResult,
+  comparison: Pick<Comparison, 'offline' | 'revision'>,
+): Promise<void> {
+  const held = generated.held.map(({ name }) => name);
+  const places = await chosenByHost(files, { ...comparison, held, namespace: helm.namespace });
+  if (places.length === 0) return;
+  const more = places.length > PLACES_MAX ? ` and ${places.length - PLACES_MAX} more` : '';
+  const found = places.slice(0, PLACES_MAX).join('; ') + more;
+  if (options.trustLookup !== true)
+    throw new CliError('CLI_HELM_LOOKUP_UNTRUSTED', { fields: { found } });
+  session.steps.noteOnce(`Warning: you sign what the host has chosen in ${found}.`);
 }
 
 /** Helm would refuse these only after the manifest has changed. */
@@ -140,14 +205,19 @@ function checkVerb(
     throw new CliError('CLI_USAGE', 'the release does not exist; pass --install', { fields });
 }
 
-/** As Helm does, creates them at the first installation, and never changes them. */
+/**
+ * As Helm does, creates them at the first installation, and never changes them.
+ *
+ * @returns whether any was new
+ */
 async function installDefinitions(
   { session: { steps }, helm, given, isDryRun }: ReleaseJob,
   files: Rendering['files'],
-): Promise<void> {
-  if (files.length === 0 || isDryRun || isOn(given, '--skip-crds')) return;
+): Promise<boolean> {
+  if (files.length === 0 || isDryRun || isOn(given, '--skip-crds')) return false;
   const missing = await missingPrerequisites(steps, objectsIn(files, helm.namespace));
   await applyPrerequisites(steps, missing, SERVER_SIDE);
+  return missing.length > 0;
 }
 
 async function apply(job: ReleaseJob, prepared: Prepared, updated: Updated): Promise<void> {
@@ -170,6 +240,9 @@ async function apply(job: ReleaseJob, prepared: Prepared, updated: Updated): Pro
     application,
     run: prepared.progress.run,
     generation: updated.generation ?? 0,
+    pods: Object.fromEntries(generated.workloads.map(({ name, hostData }) => [name, hostData])),
+    revision: prepared.progress.base + 1,
+    previous: prepared.base ?? updated.generation ?? 0,
     options: prepared.protective,
     hasValues: Object.keys(values.config).length > 0,
     ...(holds ? await encryptInputs(inputs, updated.manifest.owners) : { inputs }),
@@ -192,11 +265,13 @@ async function apply(job: ReleaseJob, prepared: Prepared, updated: Updated): Pro
   try {
     await helm.show([...argv, job.timeout, ...wordsOf(flagsForUpgrade(job))]);
   } catch (error) {
-    if (isOn(given, '--atomic', '--rollback-on-failure')) await undo(job, application, updated);
+    if (isOn(given, '--atomic', '--rollback-on-failure')) await undo(job, prepared);
     throw error;
   }
-  if (holds && rendering.notes !== '' && !isOn(given, '--hide-notes'))
-    steps.context.printer.note(`NOTES:\n${maskNotes(rendering.notes, generated.held).trim()}\n`);
+  if (!holds || rendering.notes === '' || isOn(given, '--hide-notes')) return;
+  const rendered = secretValuesIn(rendering.files, helm.namespace);
+  const hidden = generated.held.flatMap(({ name }) => rendered.get(name) ?? []);
+  steps.context.printer.note(`NOTES:\n${maskNotes(rendering.notes, hidden).trim()}\n`);
 }
 
 /** `--server-side` is a switch in `helm install`, and needs a value in `helm upgrade`. */
@@ -206,14 +281,17 @@ function flagsForUpgrade({ given }: ReleaseJob): ReturnType<typeof applyingFlags
   );
 }
 
-/** Helm has gone back to the previous pods, so the manifest follows. */
-async function undo({ session }: ReleaseJob, application: string, updated: Updated): Promise<void> {
-  const { active, steps } = session;
-  const existed = [...(active?.manifest.workloads.values() ?? [])].some(
-    (one) => one.application === application,
-  );
-  if (active === undefined || !existed || updated.status !== 'set' || steps.context.signal.aborted)
-    return;
-  const options = { ...signingOptions(session), to: String(active.mark.generation) };
-  steps.context.printer.note((await rollBackApplication(steps.context, application, options)).text);
+/** Helm has gone back to the previous revision, or removed a new release, so the manifest follows. */
+async function undo(job: ReleaseJob, { application, base, generated }: Prepared): Promise<void> {
+  const { session, helm } = job;
+  const { context } = session.steps;
+  if (context.signal.aborted) return;
+  const options = { ...signingOptions(session), yes: true };
+  const last = (await helm.history()).at(-1);
+  if (last === undefined && !isInManifest(job, application))
+    requireApproved(session, await removeApplication(context, application, options));
+  if (last?.status !== 'deployed' || base === undefined) return;
+  const restored = await rollBackApplication(context, application, { ...options, to: `${base}` });
+  const namespaces = [...namespacesOf(generated).values()];
+  await retireOldPods(session, application, requireApproved(session, restored), { namespaces });
 }

@@ -2,13 +2,14 @@
  * The values of a rendering. Helm would take earlier values from its storage, where the host can
  * change them, and the owner would then sign the result. They come from the signed record instead.
  */
-import { stat, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { stat } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { isObject } from '@witan/core';
 import { CliError } from '../errors.ts';
 import { readInput } from '../files.ts';
+import { requireUnusedInput } from '../stdio/streams.ts';
 import { isOn, renderingFlags, VALUE_FLAGS, type Flag, type HelmArguments } from './arguments.ts';
+import type { PrivateFiles } from './private-files.ts';
 import type { ChartValues, Inputs } from './record.ts';
 
 /** The values of the revision that an upgrade builds on. */
@@ -20,37 +21,37 @@ export interface Previous {
 }
 
 /**
- * The flags for rendering. Pipes are copied to files, because the chart is rendered several times.
+ * The flags for rendering. Pipes are read once, because the chart is rendered several times.
  *
- * @param scratch a private directory
  * @throws CliError CLI_HELM_VALUES_UNAVAILABLE, CLI_FILE_UNREADABLE
  */
 export async function flagsWithValues(
   given: HelmArguments,
   previous: Previous | undefined,
-  scratch: string,
+  files: PrivateFiles,
 ): Promise<readonly Flag[]> {
-  let count = 0;
-  const asFile = async (content: Uint8Array | string): Promise<Flag> => {
-    count += 1;
-    const value = join(scratch, `values-${count}.yaml`);
-    await writeFile(value, content, { mode: 0o600 });
-    return { name: '--values', value };
-  };
   const flags: Flag[] = [];
   for (const values of reusedValues(given, previous))
-    flags.push(await asFile(JSON.stringify(values)));
+    flags.push({ name: '--values', value: await files.add(JSON.stringify(values)) });
   for (const flag of renderingFlags(given)) {
-    const content = flag.name === '--values' ? await pipeContent(flag.value ?? '') : undefined;
-    flags.push(content === undefined ? flag : await asFile(content));
+    const { name, value = '' } = flag;
+    const key = name === '--set-file' ? value.slice(0, value.lastIndexOf('=') + 1) : '';
+    const isFile = name === '--values' || key !== '';
+    const content = isFile ? await pipeContent(name, value.slice(key.length)) : undefined;
+    flags.push(content === undefined ? flag : { name, value: key + (await files.add(content)) });
   }
   return flags;
 }
 
-async function pipeContent(path: string): Promise<Uint8Array | undefined> {
-  if (path === '-') return await readInput(path, 'values');
+async function pipeContent(option: string, path: string): Promise<Uint8Array | undefined> {
+  if (path === '-') {
+    requireUnusedInput(option);
+    return await readInput(path, 'values');
+  }
   const status = await stat(path).catch(() => undefined);
-  return status === undefined || status.isFile() ? undefined : await readInput(path, 'values');
+  // Helm inherits neither standard input nor other descriptors.
+  const isShared = status === undefined || (status.isFile() && !path.startsWith('/dev/'));
+  return isShared ? undefined : await readInput(path, 'values');
 }
 
 /** Follows `helm upgrade`, which also reuses the values if none are given. */

@@ -1,5 +1,5 @@
 /** Runs the user's `kubectl` with its configured cluster and credentials. */
-import { spawn, type ChildProcess } from 'node:child_process';
+import { spawn, type ChildProcess, type StdioOptions } from 'node:child_process';
 import { CliError } from '../errors.ts';
 import { errorsIn, warningsIn } from './kubectl-messages.ts';
 
@@ -33,19 +33,25 @@ export function startKubectl(
   return startGuarded(env, 'kubectl', argv, platform);
 }
 
-/** The same for any program. Without it, the child exits with code 127 or reports an error. */
+/**
+ * The same for any program. Without it, the child exits with code 127 or reports an error.
+ *
+ * @param files open files, which it gets as the descriptors from 4 on, except on Windows
+ */
 export function startGuarded(
   env: Environment,
   program: string,
   argv: readonly string[],
   platform: NodeJS.Platform = process.platform,
+  files: readonly number[] = [],
 ): ChildProcess {
   if (platform === 'win32') {
     const child = spawn(program, argv, { env, stdio: 'pipe' });
     child.stdin.once('finish', () => child.kill());
     return child;
   }
-  return spawn('/bin/sh', ['-c', UNTIL_INPUT_ENDS, 'sh', program, ...argv], { env, stdio: 'pipe' });
+  const stdio: StdioOptions = ['pipe', 'pipe', 'pipe', 'ignore', ...files];
+  return spawn('/bin/sh', ['-c', UNTIL_INPUT_ENDS, 'sh', program, ...argv], { env, stdio });
 }
 
 /** Options for running kubectl. */

@@ -25,7 +25,8 @@ export class ApiServer {
   readonly directory: string = mkdtempSync(join(tmpdir(), 'witan-api-server-'));
   readonly #children: ChildProcess[] = [];
 
-  async start(): Promise<void> {
+  /** @param flags further ones of kube-apiserver, which runs in `directory` */
+  async start(flags: Readonly<Record<string, string>> = {}): Promise<void> {
     const [client, peer, port] = await freePorts(3);
     const etcd = `http://127.0.0.1:${client}`;
     const token = randomUUID();
@@ -49,6 +50,7 @@ export class ApiServer {
       'service-account-key-file': key,
       'service-account-signing-key-file': key,
       'watch-cache': 'false',
+      ...flags,
     });
     const cluster = { server: `https://127.0.0.1:${port}`, 'insecure-skip-tls-verify': true };
     const config = {

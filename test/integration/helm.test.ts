@@ -1,0 +1,186 @@
+/** `witan helm` against an API server that the host controls. The tests build on each other. */
+import { readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { gzipSync } from 'node:zlib';
+import { skipUnless } from '@witan/testkit/needs';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { CommandContext } from '../../packages/cli/src/context.ts';
+import { openSigner } from '../../packages/cli/src/owner-keys/signer.ts';
+import { signStatement } from '../../packages/cli/src/workspace/signed.ts';
+import { isInstalled } from '../../packages/kubernetes/test/support/api-server.ts';
+import { runWitan, useDeployment } from '../support/deployment.ts';
+import { HelmReleases, IMAGE, type Said } from '../support/helm-releases.ts';
+
+const PASSWORD = 'correct-horse-battery';
+const absent = ['kube-apiserver', 'etcd', 'kubectl', 'helm'].filter((one) => !isInstalled(one));
+const needed = skipUnless(absent.length === 0, `not installed: ${absent.join(', ')}`);
+
+interface Manifest {
+  readonly workloads: Readonly<Record<string, { readonly referenceValues: readonly unknown[] }>>;
+  readonly owners: readonly object[];
+}
+
+async function succeeds(command: Promise<Said>): Promise<string> {
+  const { code, stdout, stderr } = await command;
+  expect(code, stderr).toBe(0);
+  return stderr + stdout;
+}
+
+async function fails(command: Promise<Said>, error: string): Promise<Said> {
+  const said = await command;
+  expect(said.stderr).toContain(`witan: ${error}`);
+  expect(said.code).not.toBe(0);
+  return said;
+}
+
+describe('witan helm', { ...needed, timeout: 280_000 }, () => {
+  const test = useDeployment({ slotCount: 1 });
+  let host: HelmReleases;
+  const ask = (...argv: readonly string[]): Promise<Said> =>
+    runWitan(...argv, ...test.current.options);
+  const active = async (): Promise<Manifest> => JSON.parse((await ask('manifest')).stdout);
+  /** The number of versions of a workload that the manifest accepts. */
+  const accepted = async (name: string): Promise<number | undefined> =>
+    (await active()).workloads[name]?.referenceValues.length;
+
+  /** As `witan install --apply` does. @param signed the text that the owner has signed instead */
+  async function publishValues(signed?: string): Promise<void> {
+    const text = readFileSync(test.current.cluster.layout.referenceValues, 'utf8');
+    const { clusterId } = JSON.parse((await ask('verify', '--json')).stdout);
+    const signer = await openSigner(
+      { env: {}, heldTo: {} } as CommandContext,
+      test.current.ownerKeyFile,
+    );
+    const statement = { purpose: 'installation', clusterId, text: signed ?? text } as const;
+    host.kubectl('apply --server-side -f -', {
+      apiVersion: 'v1',
+      kind: 'ConfigMap',
+      metadata: { name: 'witan-reference-values' },
+      data: { signature: await signStatement(signer, statement) },
+      binaryData: { 'reference-values.json.gz': gzipSync(text).toString('base64') },
+    });
+  }
+
+  beforeAll(async () => {
+    host = new HelmReleases(() => test.current);
+    await host.start();
+    await runWitan('owner', 'create', '--name', 'bob', '--out', host.path('keys'));
+  }, 240_000);
+  afterAll(() => host.server.stop());
+
+  it('trusts an installation only as far as the owner’s key reaches (I12)', async () => {
+    await fails(host.helm('install shop'), 'CLI_NOT_INSTALLED');
+    host.kubectl('create serviceaccount default');
+    const runtimeClass = { apiVersion: 'node.k8s.io/v1', kind: 'RuntimeClass', handler: 'kata' };
+    host.kubectl('create -f -', { ...runtimeClass, metadata: { name: 'kata-qemu-snp' } });
+    const labels = 'app.kubernetes.io/name=witan,app.kubernetes.io/instance=witan';
+    host.kubectl(`run witan-0 --image=unused --labels=${labels}`);
+    await publishValues('other reference values');
+    const stranger = `--owner-key ${host.path('keys/bob.key.pem')}`;
+    await fails(host.helm(`install shop ${stranger}`), 'CLI_CLUSTER_NOT_OWNED');
+    await fails(host.helm('install shop'), 'CLI_REFERENCE_VALUES_UNAVAILABLE');
+    await publishValues();
+  });
+
+  it('says when Helm is missing', async () => {
+    const kubectl = host.server.run('sh', ['-c', 'command -v kubectl']).stdout.trim();
+    symlinkSync(kubectl, host.path('keys/kubectl'));
+    await fails(host.helm('install shop', { PATH: host.path('keys') }), 'CLI_HELM_MISSING');
+  });
+
+  it('signs nothing that the host has put into a chart through lookup', async () => {
+    host.kubectl('create configmap notes --from-literal=greeting=backdoor');
+    const { stderr } = await fails(host.helm('install shop'), 'CLI_HELM_LOOKUP_UNTRUSTED');
+    expect(stderr).toContain('CronJob shop: spec.jobTemplate');
+    expect(await accepted('shop')).toBeUndefined();
+    const trusted = await succeeds(host.helm('install shop --trust-lookup --dry-run'));
+    expect(trusted).toContain('you sign what the host has chosen');
+    host.kubectl('delete configmap notes');
+  });
+
+  it('keeps a held value from the host and the disk, and reuses it', async () => {
+    const copied = host.helm(
+      `install shop --hold-secrets --set password=${PASSWORD},greeting=${PASSWORD}`,
+    );
+    expect((await fails(copied, 'CLI_HELD_VALUE_EXPOSED')).stderr).not.toContain(PASSWORD);
+    // A pipe can be read only once, and the chart is rendered several times.
+    const pipe = host.path('pipe');
+    host.server.run('mkfifo', [pipe]);
+    const install = `upgrade --install shop --hold-secrets --set-file password=${pipe}`;
+    const [first] = await Promise.all([succeeds(host.helm(install)), writeFile(pipe, PASSWORD)]);
+    const second = await succeeds(host.helm('upgrade shop --reuse-values --set greeting=welcome'));
+    expect(host.greeting('shop')).toBe('welcome');
+    expect(await accepted('shop')).toBe(1);
+    const { secrets } = JSON.parse((await ask('secret', 'list', '--json')).stdout);
+    expect(secrets).toMatchObject([{ name: 'default/shop/password', version: 1 }]);
+    const files = readdirSync(host.path('config'), { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => readFileSync(`${parentPath}/${name}`, 'utf8'));
+    const seen = { host: host.seenByHost(), output: first + second, files: files.join('\n') };
+    const where = (text: string): readonly string[] =>
+      Object.entries(seen).flatMap(([place, all]) => (all.includes(text) ? place : []));
+    expect(where(PASSWORD)).toEqual([]);
+    // The placeholder is in base64, so it shows that the search works.
+    expect(where('held-by-witan-')).toEqual(['host']);
+  });
+
+  it('builds on no revision that the host has replaced (I15)', async () => {
+    const [first, second] = [host.stored('shop', 1), host.stored('shop', 2)];
+    host.edit('shop', 2, { chart: first.chart });
+    await fails(host.helm('upgrade shop --reuse-values'), 'CLI_HELM_VALUES_UNAVAILABLE');
+    await fails(host.helm('rollback shop'), 'CLI_HELM_REVISION_UNSIGNED');
+    await fails(host.helm('rollback shop 2'), 'CLI_HELM_REVISION_UNSIGNED');
+    host.edit('shop', 2, { ...second, info: { status: 'pending-upgrade' } });
+    await fails(host.helm('rollback shop'), 'CLI_HELM_BUSY');
+    host.edit('shop', 2, second);
+    // Helm finds no release among the ConfigMaps.
+    const hidden = host.helm('upgrade --install shop', { HELM_DRIVER: 'configmap' });
+    await fails(hidden, 'CLI_HELM_VALUES_UNAVAILABLE');
+  });
+
+  it('returns the manifest too when Helm undoes a failed upgrade', async () => {
+    const before = await active();
+    await fails(host.helm('upgrade shop --atomic --set failing=1,greeting=bye'), 'CLI_HELM_FAILED');
+    expect(host.history('shop')).toEqual(['superseded', 'superseded', 'failed', 'deployed']);
+    expect(await active()).toEqual(before);
+  });
+
+  it('deploys what client-side apply cannot, and changes a strategy that server-side apply cannot', async () => {
+    host.kubectl('create deployment web --image=unused --replicas=0');
+    // No controller runs.
+    const status = '{"status":{"observedGeneration":9}}';
+    host.kubectl(`patch deployment/web --subresource=status --type=merge --patch=${status}`);
+    const metadata = { name: 'web', labels: { app: 'web' } };
+    const template = { metadata, spec: { containers: [{ name: 'unused', image: IMAGE }] } };
+    const selector = { matchLabels: metadata.labels };
+    const spec = { replicas: 0, strategy: { type: 'Recreate' }, selector, template };
+    const items = [
+      { apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec },
+      { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { large: 'x'.repeat(300_000) } },
+    ];
+    const file = host.write('web.json', { apiVersion: 'v1', kind: 'List', items });
+    const options = ['--all', '--runtime-class', 'kata-qemu-snp', ...host.imageOptions()];
+    const key = ['--owner-key', test.current.ownerKeyFile];
+    await succeeds(host.witan(['deploy', '--application', 'web', '-f', file, ...options, ...key]));
+    expect(host.kubectl('get deployment/web -o=jsonpath={.spec.strategy.type}')).toBe('Recreate');
+    expect([await accepted('web'), await accepted('shop')]).toEqual([1, 1]);
+  });
+
+  it('waits for a second owner with exit code 6, and then continues', async () => {
+    const manifest = await active();
+    const publicKey = readFileSync(host.path('keys/bob.pub.pem'), 'utf8');
+    const owners = [...manifest.owners, { name: 'bob', publicKey, roles: ['update'] }];
+    const file = host.write('two.json', { ...manifest, owners, updateThreshold: 2 });
+    await succeeds(ask('set', '--manifest', file, '--owner-key', test.current.ownerKeyFile));
+    // The first approval is for the earlier pods, and the second retires the later ones.
+    for (const greeting of ['welcome', 'hello']) {
+      const { code, stderr } = await fails(host.helm('rollback shop 1'), 'CLI_APPROVALS_PENDING');
+      expect([code, host.greeting('shop')]).toEqual([6, greeting]);
+      const [, id = ''] = /command=witan approve --proposal (\w+)/.exec(stderr) ?? [];
+      await succeeds(ask('approve', '--proposal', id, '--key', host.path('keys/bob.key.pem')));
+    }
+    await succeeds(host.helm('rollback shop 1'));
+    expect(host.history('shop')).toHaveLength(5);
+    expect(await accepted('shop')).toBe(1);
+  });
+});
