@@ -91,7 +91,9 @@ async function visibleToHost(): Promise<string> {
 }
 
 async function fiveCommands(owner: Owner): Promise<void> {
-  await witan(owner, 'install --simulated --apply');
+  const install = 'install --simulated --apply';
+  assert.notEqual((await owner.tryWitan(install.split(' '), /Waiting for the/)).code, 0);
+  await witan(owner, install);
   await witan(owner, `${SHOP} --mesh`);
   await witan(owner, BLOG);
   await witan(owner, 'doctor');
@@ -128,7 +130,9 @@ async function updateBlogElsewhere(owner: Owner, key: string): Promise<void> {
   const pods = (): Promise<readonly string[]> =>
     Promise.all([podsOf(shop, 'shop-db', 'shop-web'), podsOf(blog, 'blog-reader')]);
   const before = await pods();
-  assert.match(await witan(owner, `${BLOG} --set title=news --owner-key ${key}`), /First contact/);
+  // The other steps may have a second installation.
+  const upgrade = `${BLOG} --set title=news --owner-key ${key} --endpoint ${owner.endpoint}`;
+  assert.match(await witan(owner, upgrade), /First contact/);
   await says(blog, 'blog-reader', 'read news on connection 2');
   await says(shop, 'shop-web', 'hello: the database says ok on connection 1');
   assert.deepEqual(await pods(), before);
@@ -181,8 +185,6 @@ export async function checkApplications({
     await fiveCommands(first);
     await updateShop(first);
     const key = first.path('config/installations/witan/keys/owner.key.pem');
-    // The cluster has a second installation, that of the other steps.
-    await witan(second, `context set witan --endpoint ${first.endpoint}`);
     await updateBlogElsewhere(second, key);
     await holdSecrets(first);
     await witan(first, 'doctor');

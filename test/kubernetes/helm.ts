@@ -1,4 +1,4 @@
-/** Runs the installed Helm, version 3 or 4, with `witan post-render` as docs/helm.md describes. */
+/** Runs the installed Helm, version 3 or 4, with `witan post-render` as the manual describes. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { run } from '@witan/suite';

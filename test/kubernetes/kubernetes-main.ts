@@ -63,9 +63,10 @@ function settingsOf(values: Values): Settings {
 async function play(stage: Stage, settings: Settings): Promise<number> {
   let passed = 0;
   let failed = 0;
+  const isAlone = settings.only.every((name) => STEPS[name]?.isAlone);
   for (const [name, step] of Object.entries(STEPS)) {
     // Nothing can follow an installation that failed.
-    if (failed > 0 || !(settings.only.includes(name) || step.isNeeded)) continue;
+    if (failed > 0 || !(settings.only.includes(name) || (step.isNeeded && !isAlone))) continue;
     try {
       const skipped = await step.run(stage, settings);
       if (skipped === undefined) passed += 1;

@@ -34,6 +34,8 @@ export interface Settings {
 export interface Step {
   /** Whether all others stand on it. */
   readonly isNeeded?: true;
+  /** Whether it installs its own Coordinators, and needs no other step. */
+  readonly isAlone?: true;
   readonly run: (stage: Stage, settings: Settings) => Promise<string | undefined>;
 }
 
@@ -83,7 +85,13 @@ export const STEPS: Readonly<Record<string, Step>> = {
   reapply: plain(checkReapply),
   chart: { run: checkChart },
   'post-render': { run: checkPostRenderer },
-  applications: { run: checkApplications },
+  applications: {
+    isAlone: true,
+    run: async (stage, settings) => {
+      await load(settings, first.archive);
+      return await checkApplications(stage);
+    },
+  },
   deploy: plain(checkDeploy),
   secrets: plain(checkHeldSecrets),
   mesh: plain(checkMesh),
