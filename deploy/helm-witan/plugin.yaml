@@ -1,4 +1,5 @@
-# Makes `witan post-render` available to Helm 4 as `--post-renderer witan`. See docs/helm.md.
+# Makes `witan post-render` available to Helm 4 as `--post-renderer witan`.
+# See docs/helm-post-renderer.md.
 apiVersion: v1
 type: postrenderer/v1
 name: witan
