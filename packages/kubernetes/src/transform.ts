@@ -104,6 +104,8 @@ export interface DeployedWorkload {
   /** Whether the guest enforces a policy on host requests. */
   readonly isEnforced: boolean;
   readonly isMeshed: boolean;
+  /** Whether its application's workloads call it without annotations. */
+  readonly hasApplicationCalls?: boolean;
   /** Volumes whose contents the host decides. */
   readonly hostVolumes: readonly string[];
   readonly encryptedVolumes: readonly string[];
@@ -197,11 +199,16 @@ export function transformDeployment(
     emptiedFiles: cleaned.emptiedFiles,
     mesh: plan.mesh,
     meshWarnings: plan.warnings,
-    workloads: prepared.map(({ workload, listsNames }) =>
-      listsNames ? workload : withServiceNames(workload, plan.mesh),
-    ),
+    workloads: prepared.map((one) => inMesh(one, plan.mesh)),
     outside,
   };
+}
+
+/** Adds what is known only once the mesh is planned. */
+function inMesh({ workload, listsNames }: Prepared, mesh: Mesh | undefined): DeployedWorkload {
+  const named = listsNames ? workload : withServiceNames(workload, mesh);
+  const rule = mesh?.workloads.get(workload.name)?.applicationCalls;
+  return rule === undefined ? named : { ...named, hasApplicationCalls: true };
 }
 
 /** Information about a pod from the deployment's other objects. */

@@ -21,6 +21,8 @@ interface Backend {
 type ReadBackends = (top: Located<Fields>) => readonly Backend[];
 
 const HTTPS_PORT = 443;
+/** The kinds whose traffic comes from the API server or a cloud's load balancer. */
+const NOT_FROM_PODS = /Webhook|^(?:CustomResourceDefinition|APIService|TargetGroupBinding)$/;
 
 /** Reads references with the fields `name`, `namespace` and `port` at each of the paths. */
 function references(paths: readonly string[], defaultPort?: number): ReadBackends {
@@ -131,6 +133,7 @@ function inflowsOf(
     .findLast((one) => one.name === name);
   if (service === undefined) return [];
   const protocol = sender.kind.includes('UDP') ? 'UDP' : 'TCP';
+  const program = NOT_FROM_PODS.test(sender.kind) ? {} : ({ program: 'controller' } as const);
   const isAny = port === undefined || port === null;
   const isNamed = typeof port === 'string' && !/^\d+$/.test(port);
   const entries = portsOf(service)
@@ -141,7 +144,7 @@ function inflowsOf(
     });
   return targetsOf(deployment, service, entries)
     .filter((one) => isAny || isNamed || !isTargetPort || one.port === Number(port))
-    .map((one) => ({ ...one, path, sender: sender.title }));
+    .map((one) => ({ ...one, path, sender: sender.title, ...program }));
 }
 
 /** Traffic through node ports, load balancers, external IPs and host ports. */

@@ -9,6 +9,7 @@ import { scrapeTraffic } from './scrapes.ts';
 import { mistakenPorts } from './service-ports.ts';
 
 const DNS_PORT = 53;
+const OR_TLS = 'or /tls instead of /open to terminate TLS';
 
 /** One warning for each sender and workload, with the annotation that opens the ports. */
 export function closedPorts(deployment: CheckedDeployment): readonly Warning[] {
@@ -33,7 +34,7 @@ export function closedPorts(deployment: CheckedDeployment): readonly Warning[] {
 }
 
 function isClosed(inflow: Inflow, { pods }: CheckedDeployment): boolean {
-  const { target, port, protocol, isScrape } = inflow;
+  const { target, port, protocol, program } = inflow;
   const { mesh, workload } = target;
   if (mesh === undefined) return false;
   if (protocol !== 'TCP') return protocol !== 'UDP' || !mesh.firewall.udpIn.includes(port);
@@ -42,7 +43,7 @@ function isClosed(inflow: Inflow, { pods }: CheckedDeployment): boolean {
   const isCalled = pods.some((caller) =>
     caller.mesh?.callsPods.some(({ value }) => value.name === workload.name && value.port === port),
   );
-  return !(isScrape === true && isCalled);
+  return !(program === 'scraper' && isCalled);
 }
 
 /** The remedy for a port that `witan.dev/ingress` and `witan.dev/udp-in` cannot open. */
@@ -55,15 +56,17 @@ function obstacleOf({ port, protocol }: Inflow): string | undefined {
   return isReserved ? 'the mesh reserves this port, so listen on another one' : undefined;
 }
 
-function remedyOf({ protocol, target, isScrape }: Inflow, ports: readonly number[]): string {
+function remedyOf({ protocol, target, program }: Inflow, ports: readonly number[]): string {
   const { ingress, udpIn, callsPods } = MESH_ANNOTATIONS;
   if (protocol === 'UDP') {
     return `to let anyone send to it, add "${udpIn}: ${ports.join(', ')}" to its pod template`;
   }
   const open = `"${ingress}: ${ports.map((port) => `${port}/open`).join(', ')}"`;
-  if (isScrape !== true) {
-    return `to let anyone connect, add ${open} to it, or /tls instead of /open to terminate TLS`;
+  const anyone = `to let anyone connect, add ${open} to it, ${OR_TLS}`;
+  if (program !== undefined && target.workload.hasApplicationCalls === true) {
+    return `a ${program} in this application needs no setting; otherwise, ${anyone}`;
   }
+  if (program !== 'scraper') return anyone;
   const calls = ports.map((port) => `${target.workload.name}:${port}`).join(', ');
   return (
     `allow a scraper in the mesh with "${callsPods}: ${calls}" on the scraper, or let anyone ` +

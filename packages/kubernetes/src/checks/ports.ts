@@ -20,8 +20,8 @@ export interface Inflow extends PodPort {
   readonly path: string;
   /** Who sends it, such as `Ingress shop`. */
   readonly sender: string;
-  /** Whether the sender is a metrics scraper, which may run in the mesh. */
-  readonly isScrape?: boolean;
+  /** Set if the traffic comes from pods, which may run in the mesh. */
+  readonly program?: 'controller' | 'scraper';
 }
 
 /** The entries of a Service's `ports`. */

@@ -98,5 +98,5 @@ function selects(monitor: NamedObject, namespace: string, labels: Fields): boole
 }
 
 function scraped(ports: readonly PodPort[], path: string, sender: string): readonly Inflow[] {
-  return ports.map((one) => ({ ...one, path, sender, isScrape: true }));
+  return ports.map((one) => ({ ...one, path, sender, program: 'scraper' }));
 }

@@ -189,6 +189,16 @@ it.each<readonly [string, readonly object[]]>([
   expect(warningsOf([workload('web'), ...others])).toEqual([]);
 });
 
+it.each<[readonly object[], string]>([
+  [ingress({ number: 80 }), 'a controller in this application needs no setting; otherwise'],
+  [monitor({ port: 'stats' }), 'a scraper in this application needs no setting; otherwise'],
+  [webhook('Validating'), 'outside callers; to let anyone connect'],
+  [[service({ type: 'NodePort', ...ONE_PORT })], 'outside callers; to let anyone connect'],
+])('under the application rule, says first who needs no open port (case %#)', (others, says) => {
+  const found = warningsOf([workload('web'), ...others], { mesh: true, applicationCalls: true });
+  expect(found).toEqual([expect.stringContaining(says)]);
+});
+
 it('advises no annotation for a port that none can open', () => {
   const found = warningsOf([workload('web', { ...SCRAPE, 'prometheus.io/port': '15020' })]);
   expect(found).toEqual([expect.stringContaining('reserves this port')]);

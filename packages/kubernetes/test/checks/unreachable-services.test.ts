@@ -32,7 +32,7 @@ const web = (value: string, annotations: Annotations = {}): object =>
   workload('web', annotations, { env: [{ name: 'PEER_HOST', value }] });
 
 describe('a Service outside the mesh', () => {
-  it.each<readonly [string, readonly object[], Annotations?]>([
+  it.each<[string, readonly object[], Annotations?]>([
     ['legacy', LEGACY],
     ['http://legacy.default.svc.cluster.local', LEGACY],
     ['legacy:80', LEGACY, { 'witan.dev/egress': 'legacy:81' }],
