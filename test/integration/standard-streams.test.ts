@@ -78,13 +78,14 @@ const COMPANIONS: readonly (readonly [RegExp, string])[] = [
   [/^install /, '--reference-values-from guest.json --runtime-class kata-qemu-snp'],
 ];
 
-/** These need more than this cluster has, such as Kubernetes, a volume or a pending change. */
+/** These need more than this cluster has, such as Kubernetes, a mesh or a pending change. */
 const NOT_REACHED = new RegExp(
   `^(?:${[
     '(?:deploy|helm|upgrade|scale|volume|rollback|application remove) ',
     'cluster (?:remove|confirm) --(?:owner-key|prepare|attach)',
     'approve --(?:from-file|file|config|salt-file)',
     'approvals --out',
+    'doctor --owner-key',
     'install --owner-key',
     'recover --owner-key',
     'backup extract --(?:settings|reference-values-from)',

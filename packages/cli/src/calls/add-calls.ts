@@ -14,16 +14,16 @@ export function addCalls(program: Command, run: RunCommand): void {
     .description('show the calls that the mesh carried and denied, and turn them into rules');
   const add = (command: Command, verb: 'list' | 'tighten' | 'open'): void => {
     const example = `witan calls ${verb} --application shop --owner-key alice.key.pem`;
-    finish(withCluster(command.option(...MANIFEST)), example).action(
-      (options: TightenOptions & JsonOption) =>
-        run(options, async (context) => (await import('./commands.ts'))[verb](context, options)),
+    finish(withCluster(command), example).action((options: TightenOptions & JsonOption) =>
+      run(options, async (context) => (await import('./commands.ts'))[verb](context, options)),
     );
   };
   const listCommand = group
     .command('list')
     .description('list the calls that pods have reported, and how to allow the denied ones')
     .option('--application <name>', 'list only the calls of this application')
-    .option('--owner-key <file>', 'private key of an owner; nobody else may read calls', list);
+    .option('--owner-key <file>', 'private key of an owner; nobody else may read calls', list)
+    .option(...MANIFEST);
   add(listCommand, 'list');
   const tighten = group
     .command('tighten')
