@@ -98,6 +98,12 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     host.kubectl('delete configmap notes');
   });
 
+  it('creates no namespace in a dry run', async () => {
+    const output = await succeeds(host.helm('install shop --namespace new --dry-run=server'));
+    expect(output.match(/Namespace new does not exist yet/g)).toHaveLength(1);
+    expect(host.kubectl('get namespace/new --ignore-not-found')).toBe('');
+  });
+
   it('keeps a held value from the host and the disk, and reuses it', async () => {
     const copied = host.helm(
       `install shop --hold-secrets --set password=${PASSWORD},greeting=${PASSWORD}`,

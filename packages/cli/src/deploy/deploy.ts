@@ -254,10 +254,13 @@ async function scaleHint({ steps, workspace, keys }: Session, manifest: string):
 async function dryRun(session: Session, options: DeployOptions, namespace: string): Promise<void> {
   const { steps, workspace } = session;
   let files: GenerateResult['files'] = [];
+  let created: readonly string[] = [];
   const { value, text } = await resultOf<'Generate'>(steps.context, async (context) => {
-    ({ files } = await generate(context, optionsFor(session, options, namespace)));
+    const generated = await generate(context, optionsFor(session, options, namespace));
+    ({ files } = generated);
+    created = [...namespacesOf(generated).values()];
   });
-  const mode = { ...modeOf(options), mayRecreate: options.recreate === true };
+  const mode = { ...modeOf(options), mayRecreate: options.recreate === true, created };
   const serverChecked = await previewOnServer(steps, objectsIn(files, namespace), mode);
   const result = { ...value, folder: workspace.directory, serverChecked };
   steps.context.printer.result<'Deploy'>(result, text);

@@ -24,6 +24,13 @@ export interface ApplyMode {
   readonly isForHelm?: boolean;
 }
 
+/** How objects would be applied. */
+export interface PreviewMode extends ApplyMode {
+  readonly mayRecreate: boolean;
+  /** Namespaces that the real run creates if they are missing. */
+  readonly created?: readonly string[];
+}
+
 /** Rejections of a sample pod that would also apply to the pods of its controller. */
 const POD_REJECTED = /violates PodSecurity|RuntimeClass .* not found|no PriorityClass with name/;
 /** Errors of kubectl's connection, which say nothing about the objects. */
@@ -58,7 +65,7 @@ export async function dryRunOnServer(steps: Steps, plan: Plan, mode: ApplyMode):
 export async function previewOnServer(
   steps: Steps,
   objects: readonly KubeObject[],
-  { mayRecreate, ...mode }: ApplyMode & { readonly mayRecreate: boolean },
+  { mayRecreate, created = [], ...mode }: PreviewMode,
 ): Promise<boolean> {
   const skip = (subject: string, reason: string): false => {
     steps.noteOnce(`Warning: Kubernetes has not checked ${subject}: ${reason}`);
@@ -66,11 +73,17 @@ export async function previewOnServer(
   };
   try {
     const { apply, recreate } = await planChanges(steps, objects, mayRecreate);
-    const missing = await missingPrerequisites(steps, apply);
+    const namespaces = [...new Set(created)].map((name) => ({
+      apiVersion: 'v1',
+      kind: 'Namespace',
+      metadata: { name, namespace: name },
+    }));
+    const missing = await missingPrerequisites(steps, [...apply, ...namespaces]);
     const checked = apply.filter((object) => {
       const needed = missing.find((one) => dependsOn(object, one));
       if (needed === undefined) return true;
-      return skip(titleOf(object), `${needed.kind} ${needed.metadata.name} does not exist yet`);
+      const subject = needed.kind === 'Namespace' ? 'some objects' : titleOf(object);
+      return skip(subject, `${needed.kind} ${needed.metadata.name} does not exist yet`);
     });
     const problems = await rejections(steps, { apply: checked, recreate }, mode, missing);
     const denied = problems.filter((line) => NO_PERMISSION.test(line));

@@ -63,7 +63,9 @@ export async function helmUpgrade(context: CommandContext, invocation: Invocatio
     const { application, generated, objects } = prepared;
     if (!isDryRun) await createNamespace(session.steps, helm.namespace, needsPrivileges(generated));
     const regular = objects.filter((one) => !isHook(one));
-    const mode = { namespace: [], isForHelm: true, mayRecreate: job.options.recreate === true };
+    const mayRecreate = job.options.recreate === true;
+    const created = isDryRun ? [helm.namespace] : [];
+    const mode = { namespace: [], isForHelm: true, mayRecreate, created };
     if (!prepared.isApplied) await previewOnServer(session.steps, regular, mode);
     const signing = { ...signingOptions(session), manifest: generated.manifest, application };
     if (isDryRun) {
