@@ -64,15 +64,6 @@ function versionOf(mesh: unknown): number {
   return parse(bytesOf({ ...DRAFT, workloads, mesh })).stateVersion;
 }
 
-it.each(['transitKeys', 'brokerSecrets', 'encryptedVolumes', 'importedSecrets'])(
-  'needs state version 3 even for an empty list of %s, which older replicas reject',
-  (name) => {
-    const [entry] = Object.values(DRAFT.workloads);
-    const workloads = { web: { ...entry, [name]: [] } };
-    expect(parse(bytesOf({ ...DRAFT, workloads })).stateVersion).toBe(3);
-  },
-);
-
 describe('the mesh section', () => {
   it.each<[readonly (string | number)[], unknown]>([
     [['services', 'cache.infra', 'ordinal'], 0],

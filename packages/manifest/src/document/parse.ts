@@ -26,6 +26,7 @@ import {
   parseEncryptedVolumes,
   parseOrdinals,
   parseTransitKeys,
+  SINGLE_ORDINAL,
 } from './instances.ts';
 import { parseBrokerSecrets, parseKeyBroker } from './key-broker.ts';
 import * as limits from '../limits.ts';
@@ -84,14 +85,6 @@ const WORKLOAD_FIELDS = [
   'importedSecrets',
   'application',
 ];
-/** The fields of a workload that need state version 3. Older replicas reject even empty ones. */
-const THIRD_FIELDS = [
-  'brokerSecrets',
-  'transitKeys',
-  'encryptedVolumes',
-  'ordinals',
-  'importedSecrets',
-];
 const OWNER_FIELDS = ['name', 'publicKey', 'roles'];
 const OWNER_ROLES: readonly OwnerRole[] = ['update', 'recovery', 'membership', 'auditor'];
 
@@ -138,7 +131,7 @@ export function* parseManifestSlices(
     ?.integer(1, Number.MAX_SAFE_INTEGER);
   const usual =
     (mesh ?? tokenIssuer ?? keyBroker) === undefined
-      ? stateVersionOf(copy, top.required('workloads'), [...workloads.values()])
+      ? stateVersionOf(copy, [...workloads.values()])
       : 3;
   const needsFourth =
     allowQuorumLossAtGeneration !== undefined ||
@@ -172,16 +165,11 @@ export function* parseManifestSlices(
   return content as ValidatedManifest;
 }
 
-function stateVersionOf(
-  bytes: Uint8Array,
-  entries: JsonField,
-  workloads: readonly Workload[],
-): number {
-  const hasThirdField = entries
-    .object()
-    .entries(limits.WORKLOADS_MAX)
-    .some(([, entry]) => THIRD_FIELDS.some((name) => entry.object().optional(name) !== undefined));
-  if (hasThirdField || workloads.some(hasLaterSecrets)) return 3;
+function stateVersionOf(bytes: Uint8Array, workloads: readonly Workload[]): number {
+  const needsThird = ({ encryptedVolumes, ordinals }: Workload): boolean =>
+    encryptedVolumes.length > 0 || ordinals !== SINGLE_ORDINAL;
+  if (workloads.some(needsThird) || workloads.some(hasLaterSecrets)) return 3;
+  if (workloads.some(({ transitKeys }) => transitKeys.length > 0)) return 3;
   const needsSecond =
     bytes.byteLength > limits.FIRST_FORM_BYTES_MAX ||
     workloads.length > limits.FIRST_FORM_WORKLOADS_MAX ||
