@@ -282,6 +282,7 @@ describe('verify', () => {
         MISSING  Coordinators, web: simulated hardware, which protects nothing
                  Fix: use SEV-SNP or TDX hardware for real data.
         MISSING  Coordinators, web: initdata not found, policy unknown; give --initdata DIR
+                 Fix: supply it; until then, these pods may lack more than is listed.
         MISSING  Coordinators, web: minimum TCB is zero: vulnerable firmware is accepted
                  Fix: set the firmware level of your platform in the reference values.
         host     all pods: the host controls network, DNS, clock, and whether pods run

@@ -39,7 +39,11 @@ const MISSING: readonly Row[] = [
   ],
   ['kernel-parameters', 'kernel parameters', 'remove them from kernel_params, and measure again'],
   ['registers', 'unchecked registers', 'list the values of rtmr0 to rtmr2'],
-  ['initdata', 'unknown initdata', 'give --initdata DIR'],
+  [
+    'initdata',
+    'unknown initdata',
+    'supply it; until then, these pods may lack more than is listed',
+  ],
   [
     'policy',
     'guest policy',

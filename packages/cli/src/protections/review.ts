@@ -213,9 +213,7 @@ export function withReview(context: CommandContext, review: Review): CommandCont
   ) => {
     printer.result<Kind>({ ...value, protections: reviewToJson(review) }, text);
     if (length > 0 && printer.format !== 'json') {
-      const isPartial = review.items.some(({ id }) => id === UNKNOWN_INITDATA.id);
-      const caveat = isPartial ? ' Without the initdata, more may be missing.' : '';
-      printer.note(`Missing protections: ${length}; see the list above.${caveat}\n`);
+      printer.note(`Missing protections: ${length}; see the list above.\n`);
     }
   };
   return { ...context, printer: { ...printer, result } };
