@@ -30,5 +30,6 @@ export async function runControl(site: Site): Promise<void> {
     },
   );
   await helm('uninstall', 'shop', `--namespace=${cluster.namespace}`);
+  await cluster.kubectl('delete', 'customresourcedefinitions', '--all');
   await cluster.remove(false);
 }

@@ -21,6 +21,8 @@ export interface Installation {
 type Witan = (...args: readonly string[]) => Promise<Record<'stdout' | 'stderr', string>>;
 
 const NAMESPACE = 'charts';
+/** Helm's dry run fails for an object whose definition the same release would install. */
+const DRY_RUN = ['--dry-run', '--set=traefik.ingressRoute.healthcheck.enabled=false'];
 const REPLACE_MS = 900_000;
 /** No check calls the client's own Service from inside. */
 const UNUSED = 'http://shop-client:8080/UNSET';
@@ -138,7 +140,7 @@ export async function runInMesh(site: Site, installation: Installation): Promise
     );
   };
   await step('a dry run named each exception', async () =>
-    assertAdvised(site, (await witan(...chart, ...protect, '--dry-run')).stderr),
+    assertAdvised(site, (await witan(...chart, ...protect, ...DRY_RUN)).stderr),
   );
   await step('installed the charts with witan helm', () => install(...protect));
   await check();
