@@ -35,7 +35,8 @@ for number in {0..15}; do
 done
 
 openssl req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=kubernetes \
-  -addext "subjectAltName=IP:$address,IP:10.96.0.1" -keyout server.key -out server.crt 2>/dev/null
+  -addext "subjectAltName=IP:$address,IP:10.96.0.1,DNS:kubernetes.default.svc" \
+  -keyout server.key -out server.crt 2>/dev/null
 echo 'admin,admin,admin,system:masters' >tokens
 echo "nameserver $address" >resolv.conf
 mkdir -p cni hosts/_default
