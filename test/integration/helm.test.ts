@@ -151,7 +151,7 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     expect(await active()).toEqual(before);
   });
 
-  it('deploys what client-side apply cannot, and changes a strategy that server-side apply cannot', async () => {
+  it('deploys a large ConfigMap, and changes a Deployment to the strategy Recreate', async () => {
     host.kubectl('create deployment web --image=unused --replicas=0');
     // No controller runs.
     const status = '{"status":{"observedGeneration":9}}';

@@ -261,6 +261,7 @@ describe('deploy', () => {
     await isRunBy(test.scene, { live });
     const said = await deploy('--timeout', '3');
     expect(said.code).toBe(1);
+    expect(said.stderr).toContain('witan: CLI_STEP_FAILED');
     expect(said.stderr).toContain('found=ReplicaSet catalogue-5d8f: FailedCreate: exceeded quota');
     expect(said.stdout + said.stderr).not.toMatch(/Verified|unrelated/);
   }, 60_000);

@@ -1,5 +1,5 @@
 /**
- * The host answers a chart's `lookup`, and could add anything to the pods that the owner signs. So a
+ * The host answers a chart's `lookup`, and could add anything to the pods that the owner signs. A
  * rendering may differ from one without the cluster only where the chart generates a value.
  */
 import { clip, isObject } from '@witan/core';

@@ -27,7 +27,7 @@ export class PrivateFiles {
     return path;
   }
 
-  /** The files for one run of Helm, which the caller closes. On macOS, a reader moves their position. */
+  /** New files for each run, because on macOS a reader moves their position. Close them after. */
   async open(): Promise<readonly FileHandle[]> {
     const handles: FileHandle[] = [];
     for (const content of this.#contents) {

@@ -41,7 +41,7 @@ export interface ReleaseRecord {
   readonly generation: number;
   /** The digests of its pods' initdata, by workload. */
   readonly pods: Readonly<Record<string, string>>;
-  /** The revision's number. A rollback copies the record, so it can also be that of an earlier one. */
+  /** The number of the revision that it was signed for. A rollback copies it to a later one. */
   readonly revision: number;
   /** The generation of the revision that it has replaced, or else its own. */
   readonly previous: number;

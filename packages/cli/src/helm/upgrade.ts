@@ -283,7 +283,7 @@ function flagsForUpgrade({ given }: ReleaseJob): ReturnType<typeof applyingFlags
   );
 }
 
-/** Helm has gone back to the previous revision, or removed a new release, so the manifest follows. */
+/** Helm has restored the previous revision or removed a new release, so the manifest follows. */
 async function undo(job: ReleaseJob, { application, base, generated }: Prepared): Promise<void> {
   const { session, helm } = job;
   const { context } = session.steps;
