@@ -49,7 +49,7 @@ export function requireApproved({ steps }: Session, updated: Updated, initdata?:
   if (updated.status !== 'pending') return updated;
   steps.context.printer.note(updated.text);
   const review = initdata === undefined ? '' : ` --initdata ${shellWord(initdata)}`;
-  const command = `witan approve --proposal ${updated.proposal ?? ''} --key KEY${review}`;
+  const command = `witan approve --proposal ${updated.proposal ?? ''} --owner-key KEY${review}`;
   throw new CliError('CLI_APPROVALS_PENDING', { fields: { command } });
 }
 
