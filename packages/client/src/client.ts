@@ -7,7 +7,7 @@ import type {
   Receipt,
   Transition,
 } from '@witan/manifest';
-import { Anchors } from './anchors.ts';
+import type { Anchors } from './anchors.ts';
 import {
   fetchLeaves,
   fetchReceipt,

@@ -1,5 +1,5 @@
 /** Groups the commands in `witan --help` by task, with the everyday ones first. */
-import type { Command, Help } from 'commander';
+import type { Command } from 'commander';
 
 /** The names of the commands under each heading, in the order of the help. */
 export const COMMAND_GROUPS: ReadonlyMap<string, readonly string[]> = new Map([
@@ -40,7 +40,7 @@ export function groupCommands(program: Command): void {
     visibleCommands: (command) =>
       usual.visibleCommands(command).toSorted((a, b) => rank(a) - rank(b)),
     // Commander would order the groups by the registration of their commands.
-    groupItems: ((_all, visible, groupOf) => Map.groupBy(visible, groupOf)) as Help['groupItems'],
+    groupItems: (_all, visible, groupOf) => Map.groupBy(visible, groupOf),
   });
   program.commandsGroup('Settings and help:').helpCommand(true);
   for (const [heading, names] of COMMAND_GROUPS) {

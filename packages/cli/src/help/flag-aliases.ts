@@ -1,4 +1,4 @@
-/** Accepts the earlier spellings of flags. The help and the completion show only the current one. */
+/** Accepts the earlier spellings of flags. Help and completion show only the current one. */
 import { Option, type Command } from 'commander';
 
 /**

@@ -203,7 +203,8 @@ async function setFirstManifest(job: Job): Promise<void> {
   if (kind === 'settled') return;
   if (ownerKey.length < (thresholds.updateThreshold ?? 1)) {
     const file = `--manifest ${shellWord(manifest)} --endpoint ${endpoint.join()}`;
-    const command = `witan approve ${file} --owner-key KEY --out FILE; witan set ${file} --approval FILE`;
+    const command =
+      `witan approve ${file} --owner-key KEY --out FILE; ` + `witan set ${file} --approval FILE`;
     throw new CliError('CLI_APPROVALS_PENDING', { fields: { command } });
   }
   const { json } = await setManifestFile(context, { ...place, manifest, ownerKey });

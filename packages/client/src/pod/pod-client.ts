@@ -1,5 +1,5 @@
 /** The calls that a pod makes. The initializer contains these, and none of the owners' calls. */
-import { Anchors } from '../anchors.ts';
+import type { Anchors } from '../anchors.ts';
 import { sendCalls, type CallReport } from '../calls.ts';
 import type { Attempt } from '../connector.ts';
 import type { AppraisalSettings } from '../coordinator-verifier.ts';

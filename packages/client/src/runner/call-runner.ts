@@ -21,7 +21,7 @@ const REQUEST_KEY_BYTES = 16;
 /** Requests to one replica. They may be repeated on others. */
 export type Operation<Value> = (attempt: Attempt) => Promise<Value>;
 
-/** What the client keeps of an operation's responses. By default, a pinned cluster's floor rises. */
+/** What the client keeps of the responses. By default, a pinned cluster's floor rises. */
 export interface Keep<Value> {
   /** Whether a cluster that is not pinned yet becomes the client's. */
   readonly pins?: boolean;

@@ -3,7 +3,7 @@
  * Encrypted private keys are not supported; the user has to decrypt them first.
  */
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
-import { Secret, unreachable, type Sha256Hex } from '@witan/core';
+import { unreachable, type Secret, type Sha256Hex } from '@witan/core';
 import { readPrivateKey, readPublicKey, type KeyPurpose } from './key-text.ts';
 import { assertP256, spkiFingerprint, spkiOf, privateKeyPemOf } from '../p256.ts';
 import { assertHoldsShares, shareAlgorithmOf } from '../recovery/share-envelope.ts';
