@@ -15,6 +15,8 @@ export interface Setup {
   readonly secret: (name: string) => string;
   /** The charts of the release, by name. */
   readonly applications: ReadonlyMap<string, Application>;
+  /** Whether pods can keep data in a claim. */
+  readonly hasClaims: boolean;
 }
 
 /** An installed release. */

@@ -1,4 +1,4 @@
-/** `npm run test:charts`: runs public charts in the mesh. See docs/chart-tests.md. */
+/** `npm run test:charts`: runs public charts in the mesh. See docs/public-charts.md. */
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startNode } from '../kata/cluster.ts';
@@ -50,7 +50,8 @@ async function main(): Promise<number> {
   if (values.inside === undefined) return await isolate(values, [PREPARE_IMAGES]);
   const workspace = { cache: CACHE, directory: values.inside };
   const registry = await step('started Kubernetes', () => startNode(workspace, []));
-  return await play({ ...workspace, registry, charts, applications }, scenarios, values);
+  const site = { ...workspace, registry, charts, applications, hasClaims: true };
+  return await play(site, scenarios, values);
 }
 
 await exitWith('test:charts', main);

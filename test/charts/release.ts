@@ -14,11 +14,10 @@ import { serveImages, type Image } from './images/index.ts';
 import { scan, type Finding } from './scan.ts';
 
 /** A running node, and the charts to install on it. */
-export interface Site extends Workspace {
+export interface Site extends Workspace, Omit<Setup, 'secret'> {
   readonly registry: Registry;
   /** The directory with the public charts. */
   readonly charts: string;
-  readonly applications: ReadonlyMap<string, Application>;
 }
 
 /** Under runc, the node has the volumes that a guest would keep in its memory or encrypt. */
@@ -62,6 +61,7 @@ export function placeOf({ path, form }: Finding): string {
 /** See above. Its name is `shop`, and its secrets are new. */
 export class Release implements Setup {
   readonly applications: ReadonlyMap<string, Application>;
+  readonly hasClaims: boolean;
   /** The values so far, by name. */
   readonly secrets: Map<string, string> = new Map();
   readonly #site: Site;
@@ -71,6 +71,7 @@ export class Release implements Setup {
 
   constructor(site: Site, cluster: Kubernetes) {
     this.applications = site.applications;
+    this.hasClaims = site.hasClaims;
     this.#site = site;
     this.#cluster = cluster;
   }
@@ -106,14 +107,18 @@ export class Release implements Setup {
 
   /** The installed release. */
   async shop(): Promise<Shop> {
-    const [cluster, { cache }, { applications, secret }] = [this.#cluster, this.#site, this];
+    const [cluster, { cache }, { applications, hasClaims, secret }] = [
+      this.#cluster,
+      this.#site,
+      this,
+    ];
     const address = ['service/shop-client', '-o=jsonpath={.spec.clusterIP}'];
     const learn = (name: string, value: string): void => {
       assert.equal(value, this.secrets.get(name) ?? value, `the secret ${name} has not changed`);
       this.secrets.set(name, value);
     };
     const client = new Client(await cluster.kubectl('get', ...address));
-    return (this.#shop ??= { cluster, cache, applications, secret, learn, client });
+    return (this.#shop ??= { cluster, cache, applications, hasClaims, secret, learn, client });
   }
 
   /** Checks each application's own function. */

@@ -6,7 +6,8 @@ import { findRelease, protocolsOf } from './release.ts';
 import { CACHE, exitWith, isolate, play, print, RUN_OPTIONS, RUN_USAGE } from './runner.ts';
 import { SCENARIOS } from './scenarios/index.ts';
 
-const CHARTS = 'nats,valkey,postgres,prometheus';
+/** Those that work without a claim: native guests have no block devices. */
+const CHARTS = 'nats,postgres,etcd,prometheus';
 
 const USAGE = `Usage: npm run test:kata -- [options]
 

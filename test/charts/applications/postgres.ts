@@ -51,7 +51,8 @@ export const postgres: Application = {
       entrypoint: ['prometheus-postgres-exporter'],
     },
   ],
-  values: ({ secret }) => ({
+  values: ({ secret, hasClaims }) => ({
+    persistence: { enabled: hasClaims },
     // The chart pins both images by digest.
     image: { tag: '18.6' },
     metrics: { enabled: true, image: { tag: 'v0.20.1' } },

@@ -31,7 +31,7 @@ export const prometheus: Application = {
     { name: 'quay.io/prometheus/prometheus', layer: 'prometheus', entrypoint: ['prometheus'] },
     reloader('quay.io/prometheus-operator/prometheus-config-reloader'),
   ],
-  values: ({ applications }) => ({
+  values: ({ applications, hasClaims }) => ({
     alertmanager: OFF,
     'kube-state-metrics': OFF,
     'prometheus-node-exporter': OFF,
@@ -43,6 +43,7 @@ export const prometheus: Application = {
       ...(applications.has('miniflux') && { miniflux: MINIFLUX.job }),
     },
     server: {
+      persistentVolume: { enabled: hasClaims },
       global: { scrape_interval: '15s' },
       extraSecretMounts: applications.has('miniflux') ? [MINIFLUX.mount] : [],
       readinessProbeInitialDelay: 5,

@@ -1,4 +1,4 @@
-/** Public charts run under their guest policies. See docs/chart-tests.md. */
+/** Public charts run under their guest policies. See docs/public-charts.md. */
 import assert from 'node:assert/strict';
 import { select } from '../../charts/applications/index.ts';
 import { runInMesh } from '../../charts/mesh.ts';
@@ -15,7 +15,7 @@ export async function chartsScenario(rig: Rig): Promise<string | undefined> {
   const owner = await installCoordinators(rig, 'witan', 1);
   const earlier = hypervisor.guests.length;
   const installation = { owner, hasContext: false, hasPolicies: true, inGuest: [] };
-  await runInMesh({ ...rig, registry, applications }, installation);
+  await runInMesh({ ...rig, registry, applications, hasClaims: false }, installation);
   assert.doesNotMatch(owner.read('witan.log'), /no guest policy/);
   const guests = hypervisor.guests.slice(earlier);
   const pods = await owner.cluster.kubectl('get', 'pods', '--namespace=charts', '-o=name');
