@@ -262,7 +262,6 @@ class Wiring {
       port,
       incarnation: this.#peer.incarnation,
       sealedStateFound: this.#directory.holdsSealedState,
-      connectionsMax: this.#capacity.connectionsMax,
     });
     this.#replica.start();
     this.#reverification.start();
