@@ -1,5 +1,5 @@
 /**
- * `npm run generate` writes all generated files: the protocol's types from proto/, docs/errors.md
+ * `npm run generate` writes all generated files: the protocol's types from proto/, docs/reference/errors.md
  * from each package's error table, the other reference pages (scripts/reference), and the output
  * of `witan install` in deploy/. `--baseline` also records proto/ as the version that later changes
  * must not break; use it at a release, or state a reason. `--policy` also compiles rules.rego,
@@ -30,7 +30,7 @@ if (process.argv.includes('--policy')) {
   await import('../packages/kubernetes/testing/compile-rules-main.ts');
 }
 if (process.argv.includes('--launcher')) writeFileSync(LAUNCHER_MODULE, launcherModule());
-writeFileSync(join(root, 'docs/errors.md'), errorsPage(root));
+writeFileSync(join(root, 'docs/reference/errors.md'), errorsPage(root));
 for (const [path, text] of referencePages(root)) writeFileSync(join(root, path), text);
 for (const [path, text] of Object.entries(deployFiles())) {
   const file = join(root, 'deploy', path);

@@ -1,4 +1,4 @@
-# Saves an encrypted backup every hour (docs/backup.md). The job needs no key: only a threshold of
+# Saves an encrypted backup every hour (docs/operate/backup.md). The job needs no key: only a threshold of
 # recovery owners can restore what it writes. Create the manifest that it trusts first:
 #   kubectl create configmap witan-manifest --from-file=manifest.json=PATH
 apiVersion: v1

@@ -1,4 +1,4 @@
-# An unchanged PostgreSQL on an encrypted volume. See docs/encrypted-volumes.md for what the cluster needs.
+# An unchanged PostgreSQL on an encrypted volume. See docs/deploy/encrypted-volumes.md for what the cluster needs.
 #
 #   witan deploy -f postgres.yaml --application postgres
 #

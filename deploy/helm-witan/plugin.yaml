@@ -1,5 +1,5 @@
 # Makes `witan post-render` available to Helm 4 as `--post-renderer witan`.
-# See docs/helm-post-renderer.md.
+# See docs/deploy/helm-post-renderer.md.
 apiVersion: v1
 type: postrenderer/v1
 name: witan

@@ -123,7 +123,7 @@ spec:
             description: >-
               The volume of {{ $labels.pod }} has {{ $value | humanizePercentage }} left. Volumes
               are alike, so the others fill up too. Enlarge all of them while the replicas run;
-              docs/volumes.md says how.
+              docs/install/coordinator-storage.md says how.
         - alert: WitanSealingProviderFails
           expr: time() - witan_sealing_success_timestamp_seconds > 3 * 3600
           for: 10m

@@ -1,6 +1,6 @@
 /**
  * Checks error codes and invariants: each code has a text, belongs to one package and is named by
- * a test; docs/errors.md is up to date; and a test cites each invariant of docs/threat-model.md.
+ * a test; docs/reference/errors.md is up to date; and a test cites each invariant of docs/security/threat-model.md.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { listPackages, readText } from './files.ts';
 import { type Finding, type GateReport } from './gate.ts';
 
 const invariantCount = 15;
-const pagePath = 'docs/errors.md';
+const pagePath = 'docs/reference/errors.md';
 
 interface Loose {
   readonly name?: { readonly text?: string };
@@ -100,12 +100,12 @@ function invariantFindings(root: string): readonly Finding[] {
   for (let number = 1; number <= invariantCount; number += 1) {
     if (cited.has(number)) continue;
     const message = `no test name cites invariant I${number}`;
-    findings.push({ file: 'docs/threat-model.md', message });
+    findings.push({ file: 'docs/security/threat-model.md', message });
   }
   return findings;
 }
 
-/** The text of docs/errors.md. */
+/** The text of docs/reference/errors.md. */
 export function errorsPage(root: string): string {
   const lines = [
     '# Error codes',

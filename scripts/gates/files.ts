@@ -41,7 +41,7 @@ export function isGenerated(file: string): boolean {
     'packages/cli/src/gen/',
     'packages/initializer/src/gen/',
   ];
-  const isPage = /^docs\/(annotations|cli|environment|errors)\.md$/.test(file);
+  const isPage = /^docs\/reference\/(annotations|cli|environment|errors)\.md$/.test(file);
   return isPage || directories.some((directory) => file.startsWith(directory));
 }
 

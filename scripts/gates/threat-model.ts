@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { readText } from './files.ts';
 import { type Finding } from './gate.ts';
 
-const FILE = 'docs/threat-model.md';
+const FILE = 'docs/security/threat-model.md';
 
 /** Looks at the tables whose last column is headed `tests`; none where there is no such file. */
 export function threatModelFindings(root: string): readonly Finding[] {

@@ -1,4 +1,4 @@
-/** Prints docs/cli.md: the `--help` text of every command of the shipped programs. */
+/** Prints docs/reference/cli.md: the `--help` text of every command of the shipped programs. */
 import { COMMAND_GROUPS } from '../../packages/cli/src/help/command-groups.ts';
 import { exitCodesHelp } from '../../packages/cli/src/help/exit-code-help.ts';
 import type { ExtraCommands } from '../../packages/cli/src/program.ts';

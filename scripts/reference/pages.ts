@@ -12,7 +12,7 @@ export function referencePages(root: string): ReadonlyMap<string, string> {
   // A child process, so that the other gates do not pay for loading the programs.
   const main = join(import.meta.dirname, 'cli-main.ts');
   const pages = new Map([
-    ['docs/cli.md', execFileSync(process.execPath, [main], { encoding: 'utf8' })],
+    ['docs/reference/cli.md', execFileSync(process.execPath, [main], { encoding: 'utf8' })],
     ...SETTING_KINDS.map((kind) => [kind.page, settingsPage(root, kind)] as const),
   ]);
   if (existsSync(join(root, RESULT_SCHEMA))) pages.set(RESULT_TYPES, resultTypes(root));

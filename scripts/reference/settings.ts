@@ -32,14 +32,14 @@ interface Entry {
 
 export const SETTING_KINDS: readonly SettingKind[] = [
   {
-    page: 'docs/environment.md',
+    page: 'docs/reference/environment.md',
     descriptions: 'scripts/reference/environment.json',
     title: 'Environment variables',
     introduction: 'A [command-line option](cli.md) takes precedence over its environment variable.',
     pattern: /\b(WITAN_[A-Z0-9_]*[A-Z0-9]|[A-Z]+_PROXY)\b|\b(?:env\[|set\()'([A-Z_]+)'/g,
   },
   {
-    page: 'docs/annotations.md',
+    page: 'docs/reference/annotations.md',
     descriptions: 'scripts/reference/annotations.json',
     title: 'Annotations',
     introduction: 'Annotations configure how Witan prepares a confidential pod.',

@@ -1,4 +1,4 @@
-/** `npm run test:charts`: runs public charts in the mesh. See docs/public-charts.md. */
+/** `npm run test:charts`: runs public charts in the mesh. See docs/deploy/public-charts.md. */
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startNode } from '../kata/cluster.ts';

@@ -1,4 +1,4 @@
-/** Where the public charts and their programs come from. See docs/public-charts.md. */
+/** Where the public charts and their programs come from. See docs/deploy/public-charts.md. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { run } from '@witan/suite';
@@ -15,7 +15,7 @@ export async function missingFor(
 ): Promise<string | undefined> {
   const missing = names.filter((name) => !existsSync(join(directory, name, 'Chart.yaml')));
   if (missing.length > 0) {
-    return `${directory} lacks the charts ${missing.join(', ')}; see docs/public-charts.md`;
+    return `${directory} lacks the charts ${missing.join(', ')}; see docs/deploy/public-charts.md`;
   }
   const version = await run('helm', ['version', '--short']).catch(() => '');
   return version.startsWith('v4.') ? undefined : 'Helm 4 is not installed';

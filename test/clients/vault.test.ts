@@ -1,5 +1,5 @@
 /**
- * A real Vault with the configuration and commands of docs/vault.md and docs/tokens.md. The tests
+ * A real Vault with the configuration and commands of docs/deploy/run-vault.md and docs/deploy/tokens.md. The tests
  * build on each other.
  */
 import { execFile, spawn, type ChildProcess } from 'node:child_process';
@@ -28,7 +28,7 @@ import {
 
 /** The code block of a page that contains `text`. */
 function documented(page: string, text: string): string {
-  const source = readFileSync(join(import.meta.dirname, '../../docs', page), 'utf8');
+  const source = readFileSync(join(import.meta.dirname, '../../docs/deploy', page), 'utf8');
   const block = source.split(/```\w*/).find((part, at) => at % 2 === 1 && part.includes(text));
   if (block === undefined) throw new Error(`${page} has no code block with ${text}`);
   return block;
@@ -69,7 +69,7 @@ describe('Vault', skipUnless(hasVault, 'vault is not installed'), () => {
 
   async function startVault(keyName = 'unseal'): Promise<ChildProcess> {
     await stopVault();
-    const seal = documented('vault.md', 'seal "transit"')
+    const seal = documented('run-vault.md', 'seal "transit"')
       .replace('8209', String(transitPort))
       .replace('/witan', pod.directory)
       .replace('"unseal"', `"${keyName}"`);
@@ -104,7 +104,7 @@ describe('Vault', skipUnless(hasVault, 'vault is not installed'), () => {
   }
 
   const logIn = ({ directory }: RunningPod): Promise<string> =>
-    shell(documented('vault.md', 'vault login').replaceAll('/witan', directory), {
+    shell(documented('run-vault.md', 'vault login').replaceAll('/witan', directory), {
       VAULT_TOKEN: '',
     });
 
@@ -192,7 +192,7 @@ describe('Vault', skipUnless(hasVault, 'vault is not installed'), () => {
   it('accepts the certificate of one workload', async () => {
     orders = await startPod(test, 'orders');
     await copyFile(join(orders.directory, 'ca.pem'), path('ca.pem'));
-    await shell(documented('vault.md', 'auth enable cert'));
+    await shell(documented('run-vault.md', 'auth enable cert'));
     expect(await policiesOf(await logIn(orders))).toContain('orders');
     await expect(logIn(pod)).rejects.toThrow('failed to match all constraints');
   });
@@ -246,7 +246,9 @@ describe('Vault', skipUnless(hasVault, 'vault is not installed'), () => {
   it('accepts the new root and token key once they are configured and published', async () => {
     orders = await startPod(test, 'orders');
     await expect(logIn(orders)).rejects.toThrow('failed to match all constraints');
-    await shell(documented('vault.md', 'auth enable cert').replace('vault auth enable cert', ''));
+    await shell(
+      documented('run-vault.md', 'auth enable cert').replace('vault auth enable cert', ''),
+    );
     expect(await policiesOf(await logIn(orders))).toContain('orders');
     await expect(logInWithToken(orders)).rejects.toThrow('signature');
     await witan(test, 'jwks', '--out', path('public', 'shop'));

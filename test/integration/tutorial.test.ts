@@ -40,7 +40,7 @@ async function runBlocks(blocks: readonly string[]): Promise<string> {
 }
 
 it('runs the tutorial, and parses the hints that it prints', { timeout: 600_000 }, async () => {
-  const page = await readFile(join(ROOT, 'docs/getting-started.md'), 'utf8');
+  const page = await readFile(join(ROOT, 'docs/tutorial/getting-started.md'), 'utf8');
   const blocks = page
     .split(/^## /m)
     .filter((section) => !ELSEWHERE.some((title) => section.startsWith(title)))

@@ -1,4 +1,4 @@
-/** `npm run test:kata`: runs Witan's pods on Kata's real shim and agent. See docs/kata-tests.md. */
+/** `npm run test:kata`: runs Witan's pods on Kata's real shim and agent. See docs/development/kata-tests.md. */
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { CHARTS_DIRECTORY, PREPARE_IMAGES } from '../charts/sources.ts';
@@ -38,12 +38,15 @@ async function main(): Promise<number> {
   const unknown = names.find((name) => !Object.hasOwn(SCENARIOS, name));
   if (unknown !== undefined) throw new Error(`--only: there is no scenario ${unknown}; see --help`);
   if (values.kata === '') {
-    print('SKIPPED test:kata: pass --kata DIR or set WITAN_TEST_KATA; see docs/kata-tests.md');
+    print(
+      'SKIPPED test:kata: pass --kata DIR or set WITAN_TEST_KATA; see docs/development/kata-tests.md',
+    );
     print(`0 passed, 0 failed, ${names.length} skipped`);
     return 0;
   }
   const release = findRelease(values.kata);
-  if (typeof release === 'string') throw new Error(`${release}; see docs/kata-tests.md`);
+  if (typeof release === 'string')
+    throw new Error(`${release}; see docs/development/kata-tests.md`);
   if (values.inside === undefined) {
     const needsVm = names.some((name) => name.startsWith('vm-'));
     return await isolate(values, [

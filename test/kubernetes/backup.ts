@@ -39,7 +39,7 @@ export async function checkBackup(stage: Stage): Promise<void> {
   });
 }
 
-/** Restores a backup from before a scaling, in both ways that docs/backup.md describes. */
+/** Restores a backup from before a scaling, in both ways that docs/operate/backup.md describes. */
 export async function checkRestoreAfterScale(stage: Stage): Promise<void> {
   await inOtherNamespace(stage, 'scaled', async (owner) => {
     const { cluster } = owner;

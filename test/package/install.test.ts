@@ -22,7 +22,7 @@ const WITAN = 'node_modules/.bin/witan';
 /** Directory of a cluster that is to be stopped. */
 let kept: string | undefined;
 
-const MANUAL = readFileSync(join(ROOT, 'docs/installing.md'), 'utf8');
+const MANUAL = readFileSync(join(ROOT, 'docs/install/cli.md'), 'utf8');
 const EXAMPLE = /```ts\n([^]*?)```/.exec(MANUAL)?.[1] ?? '';
 const ENDPOINTS = /endpoints: \[.*?\]/;
 

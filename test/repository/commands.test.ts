@@ -69,7 +69,7 @@ it('accepts the shell blocks of the manual, and the examples in the help', async
   const inExamples: Find = (text) =>
     (text.match(/(?<=^Example:\n)[^`]*/gm) ?? []).flatMap(commandsInScript);
   expect(await problemsIn(files('*.md', 'docs/**/*.md'), inBlocks)).toEqual([]);
-  expect(await problemsIn(files('docs/cli.md'), inExamples)).toEqual([]);
+  expect(await problemsIn(files('docs/reference/cli.md'), inExamples)).toEqual([]);
 });
 
 it.each([

@@ -58,7 +58,7 @@ describe('the documentation gate', () => {
     const numbered = Array.from({ length: 12 }, (_, at) => `| A${at + 1} x | I2 | keys/a |`);
     const found = (text: string): string =>
       findings({
-        'docs/threat-model.md': text,
+        'docs/security/threat-model.md': text,
         'packages/keys/test/a.test.ts': '',
         'packages/keys/test/b.test.ts': '',
         'test/integration/c.test.ts': '',
@@ -73,7 +73,7 @@ describe('the documentation gate', () => {
     it.each(['keys/gone', 'keys/a, gone', 'integration/a', 'scenarios/c', 'a', ''])(
       'refuses the tests %s',
       (tests) => {
-        expect(found(table(`| x | I1 | ${tests} |`))).toContain('docs/threat-model.md:3');
+        expect(found(table(`| x | I1 | ${tests} |`))).toContain('docs/security/threat-model.md:3');
       },
     );
 

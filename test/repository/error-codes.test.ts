@@ -16,7 +16,7 @@ function repository(changes: Readonly<Record<string, string>>): string {
     'packages/a/test/a.test.ts': tests,
     ...changes,
   };
-  return tree({ 'docs/errors.md': errorsPage(tree(files)), ...files });
+  return tree({ 'docs/reference/errors.md': errorsPage(tree(files)), ...files });
 }
 
 function findings(changes: Readonly<Record<string, string>>): string {
@@ -42,7 +42,9 @@ describe('the gate of error codes', () => {
   });
 
   it('refuses a page that is not what would be made today', () => {
-    expect(findings({ 'docs/errors.md': '# Error codes\n' })).toContain('run npm run generate');
+    expect(findings({ 'docs/reference/errors.md': '# Error codes\n' })).toContain(
+      'run npm run generate',
+    );
   });
 
   it('refuses a code in two packages', () => {

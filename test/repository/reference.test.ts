@@ -31,14 +31,14 @@ describe('the generated reference pages', () => {
   it('reports the pages that were edited, and only those', () => {
     const root = project(USES);
     for (const [path, text] of referencePages(root)) writeFileSync(join(root, path), text);
-    const cli = readFileSync(join(root, 'docs/cli.md'), 'utf8');
+    const cli = readFileSync(join(root, 'docs/reference/cli.md'), 'utf8');
     for (const heading of ['### witan cluster can-stop', '## witan quickstart']) {
       expect(cli).toContain(`\n${heading}\n`);
     }
-    writeFileSync(join(root, 'docs/cli.md'), cli.replace('--strict', '--lenient'));
-    writeFileSync(join(root, 'docs/annotations.md'), '# Annotations\n');
+    writeFileSync(join(root, 'docs/reference/cli.md'), cli.replace('--strict', '--lenient'));
+    writeFileSync(join(root, 'docs/reference/annotations.md'), '# Annotations\n');
     const files = referenceFindings(root).map((finding) => finding.file);
-    expect(files).toEqual(['docs/cli.md', 'docs/annotations.md']);
+    expect(files).toEqual(['docs/reference/cli.md', 'docs/reference/annotations.md']);
   }, 120_000);
 
   it('reports variables and annotations without a description', () => {

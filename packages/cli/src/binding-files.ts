@@ -47,6 +47,6 @@ export async function warnOfRefusingPods(
   if (name === undefined) return '';
   return (
     `Warning: pods such as those of ${name} will not start: they were generated for another ` +
-    'cluster, or for other first owners. See docs/trust.md.\n'
+    'cluster, or for other first owners. See docs/security/pod-binding.md.\n'
   );
 }

@@ -3,10 +3,10 @@ import { CodedError, type CodedErrorOptions, type ErrorFields } from '@witan/cor
 
 const ERRORS = {
   CLI_NO_FLOOR_KEEPER:
-    'these Coordinators have no floor keeper; configure floorKeeper in their initdata (docs/floor-keeper.md)',
+    'these Coordinators have no floor keeper; configure floorKeeper in their initdata (docs/operate/floor-keeper.md)',
   CLI_USAGE: 'invalid usage; see --help',
   CLI_APPLICATION_CLASH:
-    'a name or secret is already in use outside this application; choose another one (docs/applications.md)',
+    'a name or secret is already in use outside this application; choose another one (docs/deploy/applications.md)',
   CLI_APPLICATION_DROPPED:
     'the manifest lacks applications of the active one; save the active manifest with witan manifest and edit that, or remove them with witan application remove',
   CLI_APPLICATION_UNKNOWN: 'no application has this name; list them with witan application list',
@@ -23,11 +23,11 @@ const ERRORS = {
   CLI_REMOVAL_DECLINED:
     'the removal was not confirmed, and nothing was sent; to keep those workloads, generate with --application NAME',
   CLI_BACKUP_FOREIGN:
-    'the backup is not signed by the verified cluster; use a backup that was taken after the last seed rotation (docs/backup.md)',
+    'the backup is not signed by the verified cluster; use a backup that was taken after the last seed rotation (docs/operate/backup.md)',
   CLI_BACKUP_ROOT_OUTDATED:
-    'the backup is from before a root CA rotation, so clients and pods would reject the restored cluster; use a later backup, or restore with an empty --config-dir and replace all pods (docs/backup.md)',
+    'the backup is from before a root CA rotation, so clients and pods would reject the restored cluster; use a later backup, or restore with an empty --config-dir and replace all pods (docs/operate/backup.md)',
   CLI_BACKUP_NO_INSTALLATION:
-    "cannot reproduce the backup's Coordinators; use the version of witan and the --settings that installed them, or restore into other ones (docs/backup.md)",
+    "cannot reproduce the backup's Coordinators; use the version of witan and the --settings that installed them, or restore into other ones (docs/operate/backup.md)",
   CLI_MANIFEST_NOT_ACTIVE:
     'the cluster is serving, but not with the approved manifest; check it with witan manifest, and set the approved one with witan set',
   CLI_OTHER_FIRST_OWNERS:
@@ -47,9 +47,9 @@ const ERRORS = {
   CLI_RECEIPT_REFUSED:
     'the receipt failed verification; do not rely on it, and compare it with a new one from witan receipt get',
   CLI_REFERENCE_VALUES_INVALID:
-    'the reference values file is invalid; create it with witan evidence reference-values (docs/reference-values.md)',
+    'the reference values file is invalid; create it with witan evidence reference-values (docs/install/reference-values.md)',
   CLI_FORWARDER_FAILED:
-    'the forwarder pod did not start; grant the RBAC permissions in docs/kubernetes.md, or run witan in a pod of the cluster',
+    'the forwarder pod did not start; grant the RBAC permissions in docs/install/kubernetes.md, or run witan in a pod of the cluster',
   CLI_GUEST_WITHOUT_SYSTEMD:
     'the service mesh and encrypted volumes cannot start in a guest without systemd, such as Kata’s GPU guests; annotate the pod with witan.dev/mesh: "false" and remove witan.dev/encrypted-volumes, or use another runtime class',
   CLI_GUEST_NOT_MEASURED:
@@ -74,9 +74,9 @@ const ERRORS = {
     'the cluster has no valid copy of the reference values; rerun witan install --apply on a machine that has them, or pass --reference-values',
   CLI_IMAGES_INVALID: 'the image list is invalid; pass the images.json that npm run images wrote',
   CLI_KATA_INVALID:
-    'a file or setting of the Kata release is invalid; correct the setting with --drop-in, or see docs/reference-values.md',
+    'a file or setting of the Kata release is invalid; correct the setting with --drop-in, or see docs/install/reference-values.md',
   CLI_KATA_UNSAFE:
-    'the host could run code in this guest; change the setting on the nodes, and here with --drop-in (docs/reference-values.md)',
+    'the host could run code in this guest; change the setting on the nodes, and here with --drop-in (docs/install/reference-values.md)',
   CLI_KEY_LOCKED:
     'the private key is encrypted; enter the passphrase at a terminal, or set WITAN_PASSPHRASE_FILE or WITAN_PASSPHRASE_COMMAND',
   CLI_KEY_NOT_AN_OWNER:

@@ -13,7 +13,7 @@ const MAJORITY_STEP =
   'unreachable ones on their disks; witan recover --status shows the state of each';
 const QUORUM_STEP =
   'nothing was changed; update or restart the named replicas, or keep their Coordinator entries ' +
-  'and slots; see docs/operating.md, "Changes that would lose the quorum"';
+  'and slots; see docs/operate/cluster.md, "Changes that would lose the quorum"';
 const LOOPBACK = /^(?:localhost|127\.[0-9.]+|\[::1\]):/;
 
 /** Hints by the reason of CLIENT_UNREACHABLE. The tunnel hint applies only to loopback. */

@@ -243,7 +243,7 @@ describe('pods whose runtime has no port-forward', () => {
     const said = await set();
     expect(said.code).toBe(1);
     expect(said.stderr).toMatch(/CLI_FORWARDER_FAILED.*shop\/witan-forwarder-.*cannot create/s);
-    expect(said.stderr).toContain('docs/kubernetes.md');
+    expect(said.stderr).toContain('docs/install/kubernetes.md');
   });
 });
 

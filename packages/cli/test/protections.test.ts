@@ -481,7 +481,10 @@ describe('secrets and keys in a manifest', () => {
 });
 
 it('has every item in the manual', () => {
-  const page = readFileSync(new URL('../../../docs/protections.md', import.meta.url), 'utf8');
+  const page = readFileSync(
+    new URL('../../../docs/security/protections.md', import.meta.url),
+    'utf8',
+  );
   const ids = Object.keys({
     ...COORDINATOR_ITEMS,
     ...WORKLOAD_ITEMS,

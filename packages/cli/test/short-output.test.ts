@@ -132,7 +132,10 @@ describe('a long list', () => {
 });
 
 it('has a remedy for every missing protection in the manual', () => {
-  const page = readFileSync(join(import.meta.dirname, '../../../docs/protections.md'), 'utf8');
+  const page = readFileSync(
+    join(import.meta.dirname, '../../../docs/security/protections.md'),
+    'utf8',
+  );
   const table = page.slice(page.indexOf('## Missing protections'), page.indexOf('### Conditions'));
   const ids = [...table.matchAll(/^\| `([a-z-]+)`/gm)].map(([, id = '']) => id);
   expect(ids.length).toBeGreaterThan(30);

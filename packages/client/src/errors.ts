@@ -36,7 +36,7 @@ const ERRORS = {
   CLIENT_OTHER_CLUSTER:
     'the response is from a different cluster than expected; check the address, or pass --cluster new to the CLI if you expect a new cluster',
   CLIENT_FIRST_OWNERS_DIFFER:
-    "the owners in the pods' initdata did not approve this cluster's first manifest; check the endpoint, and see docs/trust.md",
+    "the owners in the pods' initdata did not approve this cluster's first manifest; check the endpoint, and see docs/security/pod-binding.md",
   CLIENT_PIN_MISMATCH:
     'the root certificate or history key is not the pinned one; do not trust the response, because no owner-approved rotation leads to these keys',
   CLIENT_SEED_LINK_UNCHECKED:

@@ -3,7 +3,7 @@
  *
  * Each package has one subclass and one table, `ERRORS`, that maps each code to its text:
  * `message; next step`, or only a message. The type of the codes, the CLI's hints and
- * docs/errors.md are derived from that table. Codes are API and are never reused. Texts are
+ * docs/reference/errors.md are derived from that table. Codes are API and are never reused. Texts are
  * constant; variable values go into `fields`, which must never hold a secret (I10).
  */
 

@@ -14,7 +14,8 @@ const ERRORS = {
     'the journal is too large to read; raise the limit if they are genuine',
   JOURNAL_SYNC_FAILED:
     'disk sync failed, so the process must exit; check the disk before restarting it',
-  JOURNAL_DISK_FULL: 'the journal disk is full; free or add space (docs/volumes.md)',
+  JOURNAL_DISK_FULL:
+    'the journal disk is full; free or add space (docs/install/coordinator-storage.md)',
   JOURNAL_WRITE_FAILED: 'a journal file could not be written',
   JOURNAL_NOT_STARTED: 'no segment was started in this journal',
   JOURNAL_CLOSED: 'the journal is closed',
@@ -25,9 +26,9 @@ const ERRORS = {
   JOURNAL_DEVICE_DAMAGED:
     "both copies of the volume's catalogue are corrupt, and the volume was not modified; check the disk, and overwrite it with zeros only if other replicas have the state",
   JOURNAL_DEVICE_TOO_SMALL:
-    'the block device is too small for a journal; see docs/volumes.md for the minimum size',
+    'the block device is too small for a journal; see docs/install/coordinator-storage.md for the minimum size',
   JOURNAL_DEVICE_UNUSABLE:
-    "the block device cannot be used; for EACCES, let the container's user own the device (docs/volumes.md)",
+    "the block device cannot be used; for EACCES, let the container's user own the device (docs/install/coordinator-storage.md)",
 } as const;
 
 /** Codes of `JournalError`. */

@@ -1,5 +1,5 @@
 /**
- * The disk format of an encrypted volume; docs/volume-format.md describes it. Every parameter is a
+ * The disk format of an encrypted volume; docs/reference/volume-format.md describes it. Every parameter is a
  * constant. Bytes from the disk are compared with the constants and never select one.
  *
  *     label slot 0 | label slot 1 | dm-integrity superblock | journal | (tags | data) ...

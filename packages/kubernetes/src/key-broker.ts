@@ -58,7 +58,7 @@ const KERNEL_PARAMETERS = 'io.katacontainers.config.hypervisor.kernel_params';
 
 const PRIVATE_IMAGE =
   'has imagePullSecrets, which the guest does not receive, so it cannot pull a private image; ' +
-  `set ${KEY_BROKER_ANNOTATIONS.registryCredentials} (docs/private-images.md)`;
+  `set ${KEY_BROKER_ANNOTATIONS.registryCredentials} (docs/deploy/private-images.md)`;
 const NO_ROOT =
   "cannot pull its images yet, because the key broker's root CA is unknown; set this manifest, " +
   'then generate again with --pin-cluster ID';

@@ -1,4 +1,4 @@
-/** deploy/monitoring fits the cluster of deploy/, and docs/telemetry.md lists its alerts. */
+/** deploy/monitoring fits the cluster of deploy/, and docs/operate/monitoring.md lists its alerts. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -64,8 +64,8 @@ describe('alerts', () => {
   const [rules] = documents<Rules>(read('deploy/monitoring/alerts.yaml'));
   const alerts = rules?.spec.groups.flatMap((group) => group.rules) ?? [];
 
-  it('are those of docs/telemetry.md', () => {
-    const rows = read('docs/telemetry.md')
+  it('are those of docs/operate/monitoring.md', () => {
+    const rows = read('docs/operate/monitoring.md')
       .split('\n')
       .filter((line) => line.startsWith('| `Witan'))
       .map((line) => line.split('|').map((cell) => cell.trim().replaceAll('`', '')))

@@ -1,6 +1,6 @@
 /**
  * The audit log: an append-only Merkle log of the cluster's actions. All replicas append the same
- * leaves for the same commands, so their tree heads are equal (docs/decisions.md).
+ * leaves for the same commands, so their tree heads are equal (docs/development/decisions.md).
  */
 import {
   assert,

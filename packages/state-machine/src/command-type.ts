@@ -1,4 +1,4 @@
-/** The interface that each replicated command implements. See docs/extending.md. */
+/** The interface that each replicated command implements. See docs/development/extending.md. */
 import type { CanonicalWriter, Crypto, UnixMillis } from '@witan/core';
 import type { LeafEvent, ParseManifest, RotationStep } from '@witan/manifest';
 import type { Codec, Variant } from './fields.ts';

@@ -1,7 +1,7 @@
 /**
  * The table of replicated commands. The leader proposes a command and every replica applies it.
  * Anything that needs a clock, random numbers or private keys is computed by the leader and stored
- * in the command. To add a command, see docs/extending.md.
+ * in the command. To add a command, see docs/development/extending.md.
  */
 import { CanonicalWriter, sha256Hex, toHex, type Crypto, type Sha256Hex } from '@witan/core';
 import {
@@ -81,7 +81,7 @@ export type {
  * The highest state version that this build supports. Raise it by one when you add a command or
  * change the effect of one. Replicas of different builds must reach the same state, so a leader
  * proposes a command only when every member supports its version; after that, older replicas cannot
- * join (docs/decisions.md). A new cluster starts at version 0.
+ * join (docs/development/decisions.md). A new cluster starts at version 0.
  */
 export const STATE_VERSION: number = 4;
 

@@ -5,7 +5,7 @@
  * A seed rotates in three steps. After `prepare`, the leader generates the next seed, sends it to
  * every member outside the log, and records the candidate and its holders. `activate` switches to
  * the candidate whose commitment the owners approved. `retire` discards the previous seed once
- * nothing derives from it. See docs/decisions.md.
+ * nothing derives from it. See docs/development/decisions.md.
  */
 import {
   assert,

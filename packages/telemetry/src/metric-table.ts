@@ -1,5 +1,5 @@
 /**
- * Every metric of Witan, a row each. docs/telemetry.md lists the same rows and a test compares
+ * Every metric of Witan, a row each. docs/operate/monitoring.md lists the same rows and a test compares
  * them.
  */
 

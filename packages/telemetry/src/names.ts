@@ -4,7 +4,7 @@
  * logger.
  */
 
-/** Every field with its description. docs/telemetry.md lists the same rows. */
+/** Every field with its description. docs/operate/monitoring.md lists the same rows. */
 export const FIELDS = {
   accepted: 'whether the peer accepted the request',
   address: 'host and port that this process connects to',
@@ -13,7 +13,7 @@ export const FIELDS = {
   bytes: 'a size in bytes',
   closed: 'number of connections that were closed',
   clusterId: 'id of the cluster, 64 hex digits',
-  code: 'a stable code (docs/errors.md), or an exit code',
+  code: 'a stable code (docs/reference/errors.md), or an exit code',
   digest: 'SHA-256 of a manifest, 64 hex digits',
   directory: 'path of a directory on the disk',
   durationMs: 'how long something took, in milliseconds',

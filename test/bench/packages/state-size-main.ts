@@ -20,7 +20,7 @@ interface Measured {
 const VALID = 10_000;
 /**
  * What each further identity leaves behind until the limits of the log are reached: two entries and
- * their hashes (docs/decisions.md).
+ * their hashes (docs/development/decisions.md).
  */
 const BYTES_PER_IDENTITY_MAX = 1_024;
 /**

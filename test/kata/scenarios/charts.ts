@@ -1,4 +1,4 @@
-/** Public charts run under their guest policies. See docs/public-charts.md. */
+/** Public charts run under their guest policies. See docs/deploy/public-charts.md. */
 import assert from 'node:assert/strict';
 import { select } from '../../charts/applications/index.ts';
 import { runInMesh } from '../../charts/mesh.ts';

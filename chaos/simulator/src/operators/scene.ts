@@ -11,7 +11,7 @@ const SERVE_MS = 30_000;
 /** For a change to reach every member, and for the leader to notice one that has stopped. */
 export const SETTLE_MS = 3_000;
 
-/** An invariant of docs/threat-model.md does not hold. */
+/** An invariant of docs/security/threat-model.md does not hold. */
 export class Violation extends Stuck {}
 
 /** The state of a run. */

@@ -121,7 +121,7 @@ export async function recoverOldDisks(given: Turn): Promise<void> {
   }
   scene.noteRefusal(first);
   const loss = lossIn(first);
-  // Clients do not follow the loss of a rotation of these keys; see docs/backup.md.
+  // Clients do not follow the loss of a rotation of these keys; see docs/operate/backup.md.
   const isFinal = lost.some((fact) => /^rotation (root|seed)|^coordinators/.test(fact));
   if (!acceptsLoss || loss === undefined || isFinal) return await recover(turn, latest);
   scene.notes.push('accepts the loss');

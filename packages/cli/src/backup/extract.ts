@@ -190,6 +190,6 @@ function cannotReinstall(reason: string): CliError {
   const message = `cannot reproduce the backup's Coordinators: ${reason}`;
   return new CliError(
     'CLI_BACKUP_NO_INSTALLATION',
-    `${message}; or restore into other ones (docs/backup.md)`,
+    `${message}; or restore into other ones (docs/operate/backup.md)`,
   );
 }

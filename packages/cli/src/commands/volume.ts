@@ -33,7 +33,7 @@ const NEXT_STEPS: Readonly<Record<VolumeChange['action'], string>> = {
   reset: 'Delete the claim and the pod, so that the next pod gets a blank disk.',
   erase:
     "Copies of the disk and old Coordinator disks still contain the wrapped key; see 'Erase a " +
-    "volume' in docs/volume-operations.md.",
+    "volume' in docs/operate/volume-operations.md.",
 };
 
 /** @throws CliError, ClientError */

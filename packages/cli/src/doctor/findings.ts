@@ -155,8 +155,8 @@ function clockOf({ slot, mark }: ReplicaStatus, nowMs: number): readonly Finding
 /** Checks the services needed to recover from a total loss. */
 function servicesOf({ slot, sealing, floorKeeper }: ReplicaStatus): readonly Finding[] {
   const failures = [
-    ['sealing provider', sealing?.failure, 'docs/sealing.md'],
-    ['floor keeper', floorKeeper?.failure, 'docs/floor-keeper.md'],
+    ['sealing provider', sealing?.failure, 'docs/operate/auto-unseal.md'],
+    ['floor keeper', floorKeeper?.failure, 'docs/operate/floor-keeper.md'],
   ] as const;
   return failures.flatMap(([name, failure, page]): readonly Finding[] => {
     if (failure === undefined || failure === '') return [];

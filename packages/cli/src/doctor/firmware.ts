@@ -15,7 +15,7 @@ export function firmwareFindings(members: readonly MemberAppraisal[]): readonly 
       return { check, state: 'ok', found: `${slot}: ${level} (manifest: ${required})`, next: '' };
     }
     const found = `${slot}: ${level || 'unknown'} (refused by the manifest: ${required})`;
-    const next = 'update the nodes of the refused replicas; see docs/firmware-updates.md';
+    const next = 'update the nodes of the refused replicas; see docs/operate/firmware-updates.md';
     return { check, state: 'failed', found, next };
   });
 }

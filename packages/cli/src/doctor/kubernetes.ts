@@ -74,7 +74,7 @@ function policyFindings(policies: Listed): readonly Finding[] {
   const check = 'admission';
   if ('error' in policies) {
     const found = `cannot read the admission policy: ${policies.error}`;
-    const next = `it needs Kubernetes 1.${ADMISSION_POLICY_MINOR}; see docs/admission-policy.md`;
+    const next = `it needs Kubernetes 1.${ADMISSION_POLICY_MINOR}; see docs/deploy/admission-policy.md`;
     return [{ check, state: 'warning', skipped: true, found, next }];
   }
   const own = policies.items.filter(({ metadata }) => metadata.name === ADMISSION_POLICY);
@@ -86,7 +86,8 @@ function policyFindings(policies: Listed): readonly Finding[] {
   }
   const found =
     'no admission policy is enforced: a plain helm upgrade would remove Witan from a workload';
-  const next = 'witan helm and witan deploy install it; for GitOps, see docs/admission-policy.md';
+  const next =
+    'witan helm and witan deploy install it; for GitOps, see docs/deploy/admission-policy.md';
   return [{ check, state: 'warning', found, next }];
 }
 

@@ -22,7 +22,7 @@ export interface SizedWorkload extends DeployedWorkload {
   readonly machine: Machine;
 }
 
-/** The initializer's image, unpacked (docs/images.md). */
+/** The initializer's image, unpacked (docs/development/build-images.md). */
 const INITIALIZER_IMAGE_MIB = 150;
 
 /**

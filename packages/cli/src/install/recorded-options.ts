@@ -134,7 +134,7 @@ export function describeChanges(
   if (changed.includes('storage') || changed.includes('storageClass')) {
     lines.push(
       'Warning: Kubernetes rejects a change to the volume claim template of a StatefulSet. To ' +
-        'expand the volumes, see docs/volumes.md.\n',
+        'expand the volumes, see docs/install/coordinator-storage.md.\n',
     );
   }
   const assumed = (['replicas', 'storage', 'storageClass', 'registry'] as const)

@@ -36,7 +36,9 @@ function checkLogin(options: RiskOptions, tee: InstallTee, services: Services): 
   const safe = 'a login with jwtUrl, and an aa.toml with the https URL of the attestation service';
   if (tee !== 'simulated' && 'jwtUrl' in login && aaToml === undefined) {
     const fields = { option: '--settings', path: 'aa.toml', expected: safe, found: 'no aa.toml' };
-    throw new CliError('CLI_USAGE', 'jwtUrl needs aa.toml; see docs/sealing.md', { fields });
+    throw new CliError('CLI_USAGE', 'jwtUrl needs aa.toml; see docs/operate/auto-unseal.md', {
+      fields,
+    });
   }
   if (tee !== 'simulated' && options.allowHostReadableLogin !== true) {
     const expected = `${safe}; or --allow-host-readable-login`;

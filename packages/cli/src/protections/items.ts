@@ -27,7 +27,7 @@ export type Level = 'missing' | 'host' | 'ok';
 /** One statement about a guest. Equal statements about several guests are shown once. */
 export type Statement = readonly [level: Level, text: string];
 
-/** Functions by the id of their item; docs/protections.md explains each id. */
+/** Functions by the id of their item; docs/security/protections.md explains each id. */
 export type Items<Input> = Readonly<Record<string, (input: Input) => readonly Statement[]>>;
 
 /** The statement if the condition holds. */

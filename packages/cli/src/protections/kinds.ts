@@ -26,7 +26,7 @@ const ENCRYPT = 'set the annotation witan.dev/encrypted-volumes';
 const ONLY_TOKEN =
   /^container [\w-]+: [a-z ]+ \/var\/run\/secrets\/kubernetes\.io\/serviceaccount$/;
 
-/** Each list starts with the most harmful kind. docs/protections.md explains every id. */
+/** Each list starts with the most harmful kind. docs/security/protections.md explains every id. */
 const MISSING: readonly Row[] = [
   ['simulated', 'simulated hardware', 'use SEV-SNP or TDX hardware for real data'],
   ['manifest', 'unknown manifest', 'resolve the failed checks'],
@@ -35,7 +35,7 @@ const MISSING: readonly Row[] = [
   [
     'default-policy',
     'open guest',
-    'measure a closed guest (docs/reference-values.md), or give --initdata DIR',
+    'measure a closed guest (docs/install/reference-values.md), or give --initdata DIR',
   ],
   ['kernel-parameters', 'kernel parameters', 'remove them from kernel_params, and measure again'],
   ['registers', 'unchecked registers', 'list the values of rtmr0 to rtmr2'],
@@ -63,7 +63,7 @@ const MISSING: readonly Row[] = [
   ['isolation', 'guest isolation', 'remove vmpl or septVeClear from the reference values'],
   ['minimum-tcb', 'minimum TCB', 'set the firmware level of your platform in the reference values'],
   ['tcb-status', 'TCB status', 'update the platform, and accept only current firmware'],
-  ['sealing', 'sealing provider', 'use a login with jwtUrl (docs/sealing.md)'],
+  ['sealing', 'sealing provider', 'use a login with jwtUrl (docs/operate/auto-unseal.md)'],
   ['former-owners', 'former owners', 'generate with --pin-cluster'],
   ['former-approvers', 'former approvers', 'generate with --refuse-retired'],
   ['command', 'commands', 'let the program read the variable, or set it in the pod or a ConfigMap'],
@@ -78,7 +78,7 @@ const MISSING: readonly Row[] = [
   ['volume-keys', 'volume keys', AGAIN],
   ['key-broker', 'key broker name', 'use a name that ends in .svc or .internal'],
   ['transit-storage', 'Vault’s storage', ENCRYPT],
-  ['floor-keeper', 'floor keeper', 'add a floor keeper (docs/floor-keeper.md)'],
+  ['floor-keeper', 'floor keeper', 'add a floor keeper (docs/operate/floor-keeper.md)'],
   ['unconfirmed', 'unconfirmed recovery', 'run witan cluster confirm'],
   ['lost-writes', 'lost writes', ENCRYPT],
   ['volume-escrow', 'recovery owners', 'generate with --recovery-owner'],
@@ -117,7 +117,7 @@ const MINOR: readonly Row[] = [
   ['logs', 'container output', 'log no secrets, or remove the container from witan.dev/logs'],
   ['encrypted-volumes', 'sector replay', 'keep backups, and check freshness in the application'],
   ['volume-keys', 'volume rollback', 'keep backups, and check freshness in the application'],
-  ['floor-keeper', 'floor keeper', 'add a floor keeper (docs/floor-keeper.md)'],
+  ['floor-keeper', 'floor keeper', 'add a floor keeper (docs/operate/floor-keeper.md)'],
   [
     'builds',
     'earlier Coordinator builds',

@@ -249,7 +249,7 @@ async function checkBefore(
   if (slots.length === 1) {
     throw blocked(
       'a single replica cannot be replaced without a recovery',
-      'run witan scale 3, or see docs/coordinator-upgrades.md',
+      'run witan scale 3, or see docs/operate/upgrade.md',
     );
   }
   const stranger = live.pods.find((pod) => !known.includes(initdataOf(pod)?.digest ?? ''));
@@ -264,7 +264,7 @@ async function checkBefore(
   if (members.slots.join() !== usual.join()) {
     throw blocked(
       `the slots ${members.slots.join(', ')} are not those of a StatefulSet`,
-      'see docs/upgrading.md',
+      'see docs/operate/version-changes.md',
     );
   }
   if (live.release !== undefined && options.helm === undefined) {

@@ -45,7 +45,7 @@ export interface ShareSubmission {
 
 /** The reason why a cluster is still sealed, for display. */
 export interface RecoveryObstacleView {
-  /** Such as SHARES_MISSING, STATE_MISSING, BELOW_FLOOR; see docs/recovery.md. */
+  /** Such as SHARES_MISSING, STATE_MISSING, BELOW_FLOOR; see docs/operate/recovery.md. */
   readonly code: string;
   readonly slots: readonly string[];
   readonly expected: string;

@@ -34,7 +34,7 @@ import { isTwin } from './twin.ts';
  *   that the measured configuration lists.
  * - `listed`: this build and configuration on any other firmware, or another entry of the measured
  *   configuration. Such a peer may admit this replica to its cluster, but receives no secret, and
- *   the two never bootstrap a cluster together (docs/decisions.md).
+ *   the two never bootstrap a cluster together (docs/development/decisions.md).
  */
 export type PeerRule = 'manifest' | 'similar' | 'listed';
 

@@ -1,7 +1,7 @@
 /**
  * Derives reference values from a replica's own evidence: the same TEE, measurements and
  * configuration, and a TCB that is no worse. A cluster therefore bootstraps with one build on one
- * kind of TEE; others join through manifest entries (docs/decisions.md).
+ * kind of TEE; others join through manifest entries (docs/development/decisions.md).
  */
 import {
   parseSnpReferenceValues,

@@ -1,7 +1,7 @@
 /**
  * Calls to another replica over an established, attested connection (I1). Secrets go only to the
  * incarnation that was attested for them, and never to a peer that is only listed
- * (docs/decisions.md).
+ * (docs/development/decisions.md).
  */
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { describeError, type IncarnationId, type SlotName } from '@witan/core';
@@ -102,7 +102,7 @@ export async function deliverSeed(
 ): Promise<SeedReceipt> {
   // The seed goes to the member that was attested for it and to no other process (I1).
   if (incarnation !== receiver) return { accepted: false, code: 'ANOTHER_INCARNATION' };
-  // A peer that is only listed receives no secret (docs/decisions.md).
+  // A peer that is only listed receives no secret (docs/development/decisions.md).
   if (isListed(connection.peer.claims)) return { accepted: false, code: 'NOT_SIMILAR' };
   const request = seedDeliveryToWire(delivery);
   const options = { timeoutMs: SEED_MS };

@@ -118,7 +118,7 @@ export class PeerNetwork implements PeerCalls {
     // The seed goes only to the incarnation that the genesis lists (I1).
     if (line.incarnation !== receiver) return { accepted: false, code: 'ANOTHER_INCARNATION' };
     const { claims } = line.connection.peer;
-    // It never goes to a peer that is only listed (docs/decisions.md).
+    // It never goes to a peer that is only listed (docs/development/decisions.md).
     if (isListed(claims)) return { accepted: false, code: 'NOT_SIMILAR' };
     const { reopening } = genesis;
     if (reopening !== undefined) return deliverReopening(line, genesis, reopening);

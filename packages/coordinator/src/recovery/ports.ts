@@ -1,4 +1,4 @@
-/** Assembles the production dependencies of full recovery for the replica (docs/decisions.md). */
+/** Assembles the production dependencies of full recovery for the replica (docs/development/decisions.md). */
 import type { IncarnationId } from '@witan/core';
 import {
   deriveHistorySigningKey,

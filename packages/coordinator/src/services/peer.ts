@@ -169,7 +169,7 @@ export function clockService({ clock }: ServiceContext): ServiceRegistration<Pee
 
 /**
  * Without an active manifest, only similar replicas may bootstrap or join a cluster
- * (docs/decisions.md). A listed peer is refused until a manifest accepts it.
+ * (docs/development/decisions.md). A listed peer is refused until a manifest accepts it.
  */
 function refuseStranger(context: ServiceContext, peer: AttestedPeer<PeerClaims>): void {
   if (!isStranger(context, peer)) return;

@@ -5,7 +5,7 @@ const ERRORS = {
   ATTESTER_REPORT_DATA_SIZE: 'report data has the wrong size',
   ATTESTER_PRIVLEVEL_RANGE:
     'the privilege level is not a VMPL; set an integer from 0 to 3 or omit it',
-  ATTESTER_NO_TSM: 'this system has no configfs-tsm; see docs/attestation.md',
+  ATTESTER_NO_TSM: 'this system has no configfs-tsm; see docs/concepts/attestation.md',
   ATTESTER_NO_TEE:
     'the kernel has detected no TEE; start the VM as an SEV-SNP or TDX guest and load the module sev-guest or tdx-guest',
   ATTESTER_PROVIDER_UNKNOWN:

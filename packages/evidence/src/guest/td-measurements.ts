@@ -60,7 +60,7 @@ export async function requireLocalConfigId(
   if (register !== undefined || kind === 'snp' || allowOldKernel) return register;
   const nextStep =
     'use a guest kernel of Linux 6.16 or newer with /sys mounted, or accept the risk with ' +
-    'WITAN_ALLOW_OLD_TDX_KERNEL=true (docs/attestation.md)';
+    'WITAN_ALLOW_OLD_TDX_KERNEL=true (docs/concepts/attestation.md)';
   const fields = { expected: TD_CONFIG_ID_PATH, found: 'no such file', nextStep };
   throw new AttesterError('ATTESTER_REGISTER_MISSING', { fields });
 }

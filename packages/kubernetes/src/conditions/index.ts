@@ -47,7 +47,7 @@ export function requireConditions(guest: Guest, path: string): void {
   const [found] =
     problemsOfForm(guest.pod) ?? Object.values<Problems>({ ...unmetConditions(guest) }).flat();
   if (found === undefined) return;
-  const expected = 'a pod that keeps its protections (docs/protections.md)';
+  const expected = 'a pod that keeps its protections (docs/security/protections.md)';
   throw new KubernetesError('KUBERNETES_POLICY_IMPOSSIBLE', { path, expected, found });
 }
 

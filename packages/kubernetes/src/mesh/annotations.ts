@@ -24,7 +24,7 @@ export const RULE_ANNOTATIONS: Readonly<
   egress: 'witan.dev/egress',
 };
 
-/** All annotations of the mesh; docs/mesh.md describes them. */
+/** All annotations of the mesh; docs/deploy/mesh.md describes them. */
 export const MESH_ANNOTATIONS: Readonly<
   Record<keyof typeof RULE_ANNOTATIONS | keyof MeshFirewall | 'mesh', string>
 > = {

@@ -18,7 +18,7 @@ const ENTRIES_MAX = 64;
 /** The size limit of a description, compressed or not. */
 export const BACKUP_DESCRIPTION_BYTES_MAX: number = MANIFEST_BYTES_MAX + 4 * INITDATA_BYTES_MAX;
 
-/** See docs/backup.md. */
+/** See docs/operate/backup.md. */
 export interface BackupDescription {
   /** The Coordinator's version. */
   readonly version: string;

@@ -1,6 +1,6 @@
 /**
  * The dependencies of full recovery: the owners' shares, the disks of earlier incarnations, the
- * history key, and calls to the other replicas. See docs/decisions.md.
+ * history key, and calls to the other replicas. See docs/development/decisions.md.
  */
 import type { ClusterId, Epoch, IncarnationId, Secret, Sha256Hex, SlotName } from '@witan/core';
 import type { Recovery, SignedRecovery } from '@witan/manifest';

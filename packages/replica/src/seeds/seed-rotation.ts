@@ -1,6 +1,6 @@
 /**
  * Seed rotation: the leader generates the next seed, delivers it to every member and records who
- * holds it (docs/decisions.md). Every replica keeps its seeds in sync with the state.
+ * holds it (docs/development/decisions.md). Every replica keeps its seeds in sync with the state.
  *
  * The next seed never enters the log, which the active seed can decrypt: it is sent only over
  * attested channels (I1). The log decides between several candidates. A replica that lacks the seed

@@ -1,6 +1,6 @@
 /**
  * The kernel parameters that close Kata's stock guest: with them, the agent serves no request
- * unless the attestation agent has checked the initdata. See docs/reference-values.md.
+ * unless the attestation agent has checked the initdata. See docs/install/reference-values.md.
  */
 
 /** What the parameters depend on. */

@@ -555,7 +555,7 @@ export declare type GetStatusResponse = Message<"witan.user.v1.GetStatusResponse
   issuedIdentities: bigint;
 
   /**
-   * Counters since this incarnation started, by name (see docs/telemetry.md).
+   * Counters since this incarnation started, by name (see docs/operate/monitoring.md).
    *
    * @generated from field: map<string, uint64> counters = 17;
    */
