@@ -10,6 +10,7 @@ import { Rules } from '../../packages/initializer/src/mesh/rules.ts';
 import { Zone } from '../../packages/initializer/src/mesh/zone.ts';
 import { mentionsOf } from '../../packages/kubernetes/src/mesh/mentions.ts';
 import type { ConfidentialPod } from '../../packages/kubernetes/src/pods.ts';
+import { readDocument } from '../../packages/manifest/src/document/field.ts';
 import { hasLaterFields } from '../../packages/manifest/src/document/mesh.ts';
 import type { ImageTarget } from './images.ts';
 
@@ -56,7 +57,8 @@ function zoneOf(view: MeshView): Zone {
 function checkRules(mesh: Mesh, name: string): string | undefined {
   const view = meshViewOf(readMesh(meshExcerpt(mesh, name)), name);
   if (!isDeepStrictEqual(view, meshViewOf(mesh, name))) return 'the excerpt has other rules';
-  if (hasLaterFields(readMesh(meshExcerpt(mesh, name, 0)))) return 'version 0.2.0 cannot read it';
+  const first = meshExcerpt(mesh, name, 0);
+  if (hasLaterFields(readDocument(first), readMesh(first))) return 'version 0.2.0 cannot read it';
   const [zone, rules] = [zoneOf(view), new Rules(view, new EgressNames())];
   for (const { names, address, ports } of view.destinations) {
     if (names.some((one) => zone.outsideName(one))) return 'the host is asked about a Service';
