@@ -55,7 +55,7 @@ describe('the budget', () => {
   });
 });
 
-it('keeps room for others while the handlers of one address outlast their connections', async () => {
+it("keeps room for others while one address's handlers outlast its connections", async () => {
   const budget = new MemoryBudget(MIB);
   const guards = new CallGuards(budget);
   const { promise: slow, resolve: finish } = Promise.withResolvers<void>();
