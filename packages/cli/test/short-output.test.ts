@@ -72,7 +72,7 @@ describe('generate for a chart of seven workloads', () => {
     expect(update).not.toContain('signing-key');
   }, 60_000);
 
-  it('also fits if the workloads are alike, so that their list of protections is short', async () => {
+  it('also fits if the workloads are alike, so that their list is short', async () => {
     const env = [{ name: 'PASSWORD', valueFrom: { secretKeyRef: { name: 'db', key: 'db' } } }];
     const spec = { containers: [{ name: 'app', image: IMAGE, env }] };
     const pod = { annotations: { 'witan.dev/calls-pods': 'core:80' } };

@@ -53,7 +53,8 @@ td { border-top: 1px solid var(--line); } td[data-label=fix] { min-width: 14rem;
 dl { display: grid; grid-template-columns: repeat(auto-fit, minmax(9rem, 1fr)); gap: .75rem 1.5rem;
   margin: 0; padding: .75rem 1rem; } dd { margin: 0; }
 svg { display: block; max-width: 54rem; margin: 1rem auto; }
-@media (max-width: 60rem) { thead, tr td:empty { display: none; } table, tbody, tr { display: block; }
+@media (max-width: 60rem) { thead, tr td:empty { display: none; }
+  table, tbody, tr { display: block; }
   tr { padding: .5rem 1rem; } tr + tr { border-top: 1px solid var(--line); }
   td, td.short { display: grid; grid-template-columns: 6.5rem minmax(0, 1fr); gap: .75rem;
     justify-items: start; padding: .1rem 0; border: 0; overflow-wrap: anywhere; }
