@@ -1,9 +1,10 @@
 /**
- * `npm run generate` writes all generated files: the protocol's types from proto/, docs/reference/errors.md
- * from each package's error table, the other reference pages (scripts/reference), and the output
- * of `witan install` in deploy/. `--baseline` also records proto/ as the version that later changes
- * must not break; use it at a release, or state a reason. `--policy` also compiles rules.rego,
- * which needs `opa`, and `--launcher` the launcher, which needs gcc.
+ * `npm run generate` writes all generated files: the protocol's types from proto/,
+ * docs/reference/errors.md from each package's error table, the other reference pages
+ * (scripts/reference), and the output of `witan install` in deploy/. `--baseline` also records
+ * proto/ as the version that later changes must not break; use it at a release, or state a reason.
+ * `--policy` also compiles rules.rego, which needs `opa`, and `--launcher` the launcher, which
+ * needs gcc.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

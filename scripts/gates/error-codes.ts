@@ -1,6 +1,7 @@
 /**
  * Checks error codes and invariants: each code has a text, belongs to one package and is named by
- * a test; docs/reference/errors.md is up to date; and a test cites each invariant of docs/security/threat-model.md.
+ * a test; docs/reference/errors.md is up to date; and a test cites each invariant of
+ * docs/security/threat-model.md.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,7 +1,7 @@
 /**
  * Style rules that are a number or a pattern: length of functions and lines, exports of a package
- * that nothing explains, and text that may stand nowhere. docs/development/architecture.md ("House rules") has
- * them for people.
+ * that nothing explains, and text that may stand nowhere. docs/development/architecture.md ("House
+ * rules") has them for people.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';

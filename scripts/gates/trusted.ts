@@ -1,6 +1,7 @@
 /**
  * The `trusted` gate: bundles each TEE program, and compares the source files that contribute to it
- * with the scope and the line budgets in scripts/trusted-scope.json. See docs/security/audit-scope.md.
+ * with the scope and the line budgets in scripts/trusted-scope.json. See
+ * docs/security/audit-scope.md.
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,7 @@
 /**
  * `npm run images`: builds the programs and makes the container images, without a container engine.
- * `--renew-lock` looks up Node and Debian's packages anew instead. See docs/development/build-images.md.
+ * `--renew-lock` looks up Node and Debian's packages anew instead. See
+ * docs/development/build-images.md.
  */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * A real Vault with the configuration and commands of docs/deploy/run-vault.md and docs/deploy/tokens.md. The tests
- * build on each other.
+ * A real Vault with the configuration and commands of docs/deploy/run-vault.md and
+ * docs/deploy/tokens.md. The tests build on each other.
  */
 import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';

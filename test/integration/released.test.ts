@@ -1,7 +1,7 @@
 /**
- * What each release left on disk opens, whole, in this build (docs/operate/version-changes.md): directly,
- * where owners approve this build together with their shares, and by an upgrade in place from the
- * release itself. The upgrade in place needs the git history.
+ * What each release left on disk opens, whole, in this build (docs/operate/version-changes.md):
+ * directly, where owners approve this build together with their shares, and by an upgrade in place
+ * from the release itself. The upgrade in place needs the git history.
  */
 import { execFile } from 'node:child_process';
 import { globSync, readFileSync } from 'node:fs';

@@ -1,7 +1,8 @@
 /**
- * Coordinators are upgraded in place (docs/operate/version-changes.md): a manifest with both measurements,
- * replicas replaced one by one, a manifest without the old one. Meanwhile pods ask for certificates
- * and start; nothing acknowledged is lost (I3), and whoever is no longer listed is cut off (I1).
+ * Coordinators are upgraded in place (docs/operate/version-changes.md): a manifest with both
+ * measurements, replicas replaced one by one, a manifest without the old one. Meanwhile pods ask
+ * for certificates and start; nothing acknowledged is lost (I3), and whoever is no longer listed is
+ * cut off (I1).
  */
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
@@ -52,7 +53,10 @@ async function witan(...argv: readonly string[]) {
 const rotateSealing = () => witan('rotate', 'sealing', '--owner-key', test.current.ownerKeyFile);
 const membersNow = async () => (await witan('cluster', 'members')).json;
 
-/** What the next version alone applies is proposed by no leader that has it (docs/operate/version-changes.md). */
+/**
+ * What the next version alone applies is proposed by no leader that has it
+ * (docs/operate/version-changes.md).
+ */
 async function refusesWhatIsNewer(last: string, newer: number): Promise<void> {
   await witan('cluster', 'step-down', '--if-leader', last);
   // A new leader hears from everybody within a few beats.

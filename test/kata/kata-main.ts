@@ -1,4 +1,7 @@
-/** `npm run test:kata`: runs Witan's pods on Kata's real shim and agent. See docs/development/kata-tests.md. */
+/**
+ * `npm run test:kata`: runs Witan's pods on Kata's real shim and agent. See
+ * docs/development/kata-tests.md.
+ */
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { CHARTS_DIRECTORY, PREPARE_IMAGES } from '../charts/sources.ts';
@@ -39,7 +42,8 @@ async function main(): Promise<number> {
   if (unknown !== undefined) throw new Error(`--only: there is no scenario ${unknown}; see --help`);
   if (values.kata === '') {
     print(
-      'SKIPPED test:kata: pass --kata DIR or set WITAN_TEST_KATA; see docs/development/kata-tests.md',
+      'SKIPPED test:kata: pass --kata DIR or set WITAN_TEST_KATA; ' +
+        'see docs/development/kata-tests.md',
     );
     print(`0 passed, 0 failed, ${names.length} skipped`);
     return 0;

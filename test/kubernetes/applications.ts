@@ -157,7 +157,10 @@ async function holdSecrets(owner: Owner): Promise<void> {
   assert.ok(!(await visibleToHost()).includes(PASSWORD));
 }
 
-/** The commands of docs/install/kubernetes.md, which must not wait for the Coordinators' grace period. */
+/**
+ * The commands of docs/install/kubernetes.md, which must not wait for the Coordinators' grace
+ * period.
+ */
 async function uninstall(): Promise<void> {
   const own = ['--selector=app.kubernetes.io/instance=witan'];
   await run('helm', ['uninstall', 'shop', '--namespace=default', '--ignore-not-found']);

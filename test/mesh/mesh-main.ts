@@ -27,7 +27,8 @@ const SCENARIOS = {
 const ALWAYS_NEEDED = ['ip', 'ss', 'nft', 'nsenter', 'setpriv', 'socat', 'tcpdump', 'curl'];
 const USAGE = `Usage: npm run test:mesh -- [SCENARIO...]
 
-Runs all scenarios by default. Needs Linux, root, and the programs in docs/concepts/mesh-data-plane.md.
+Runs all scenarios by default. Needs Linux, root, and the programs in
+docs/concepts/mesh-data-plane.md.
 
 ${Object.entries(SCENARIOS)
   .map(([name, { summary }]) => `  ${name.padEnd(12)} ${summary}\n`)

@@ -1,4 +1,7 @@
-/** Sets up private images on a development cluster, with the commands of docs/deploy/private-images.md. */
+/**
+ * Sets up private images on a development cluster, with the commands of
+ * docs/deploy/private-images.md.
+ */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { statusesOf, waitForStatuses, type Deployment } from '@witan/devcluster';

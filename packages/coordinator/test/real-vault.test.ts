@@ -1,6 +1,7 @@
 /**
- * The sealing provider against a real Vault, with a token that may do what docs/operate/auto-unseal.md lists
- * and nothing else. Skipped, visibly, where `vault` is not installed.
+ * The sealing provider against a real Vault, with a token that may do what
+ * docs/operate/auto-unseal.md lists and nothing else. Skipped, visibly, where `vault` is not
+ * installed.
  */
 import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { generateKeyPairSync, sign, type KeyObject } from 'node:crypto';
@@ -139,7 +140,8 @@ describe('a real Vault', needsVault, () => {
     const pem = publicKey.export({ type: 'spki', format: 'pem' });
     vault('auth', 'enable', 'jwt');
     vault('write', 'auth/jwt/config', `jwt_validation_pubkeys=${pem.toString()}`);
-    // The claims are those of Trustee's attestation service, the role is that of docs/operate/auto-unseal.md.
+    // The claims are those of Trustee's attestation service, the role is that of
+    // docs/operate/auto-unseal.md.
     const claims = '/submods/cpu0/ear_attester_claims';
     const role = {
       role_type: 'jwt',

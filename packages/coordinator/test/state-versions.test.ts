@@ -1,7 +1,8 @@
 /**
  * Members of two builds in one cluster: nothing is proposed that one of them could not apply, and
- * once it is in use nobody comes in who could not (docs/development/decisions.md). The driver, Raft, state
- * machine and admission are real; an older build is one that announces an older version, or none.
+ * once it is in use nobody comes in who could not (docs/development/decisions.md). The driver,
+ * Raft, state machine and admission are real; an older build is one that announces an older
+ * version, or none.
  */
 import { describe, expect, it } from 'vitest';
 import type { Node } from '@witan/replica/testing';

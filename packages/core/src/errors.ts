@@ -3,8 +3,8 @@
  *
  * Each package has one subclass and one table, `ERRORS`, that maps each code to its text:
  * `message; next step`, or only a message. The type of the codes, the CLI's hints and
- * docs/reference/errors.md are derived from that table. Codes are API and are never reused. Texts are
- * constant; variable values go into `fields`, which must never hold a secret (I10).
+ * docs/reference/errors.md are derived from that table. Codes are API and are never reused. Texts
+ * are constant; variable values go into `fields`, which must never hold a secret (I10).
  */
 
 /** A value that may be logged beside an error. Never a secret. */

@@ -1,6 +1,7 @@
 /**
- * The disk format of an encrypted volume; docs/reference/volume-format.md describes it. Every parameter is a
- * constant. Bytes from the disk are compared with the constants and never select one.
+ * The disk format of an encrypted volume; docs/reference/volume-format.md describes it. Every
+ * parameter is a constant. Bytes from the disk are compared with the constants and never select
+ * one.
  *
  *     label slot 0 | label slot 1 | dm-integrity superblock | journal | (tags | data) ...
  */

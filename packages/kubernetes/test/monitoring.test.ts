@@ -1,4 +1,6 @@
-/** deploy/monitoring fits the cluster of deploy/, and docs/operate/monitoring.md lists its alerts. */
+/**
+ * deploy/monitoring fits the cluster of deploy/, and docs/operate/monitoring.md lists its alerts.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';

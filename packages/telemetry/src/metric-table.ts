@@ -1,6 +1,6 @@
 /**
- * Every metric of Witan, a row each. docs/operate/monitoring.md lists the same rows and a test compares
- * them.
+ * Every metric of Witan, a row each. docs/operate/monitoring.md lists the same rows and a test
+ * compares them.
  */
 
 /** Definition of a metric. */

@@ -1,6 +1,7 @@
 /**
  * `npm run bench -- raft`: replication against etcd on this machine, both as three processes with
- * fsync on, behind the same calls and the same client. See docs/reference/benchmarks.md for what is compared.
+ * fsync on, behind the same calls and the same client. See docs/reference/benchmarks.md for what is
+ * compared.
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { availableParallelism, tmpdir } from 'node:os';

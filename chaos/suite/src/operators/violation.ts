@@ -5,7 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 export const PATIENCE_MS = 120_000;
 const POLL_MS = 400;
 
-/** An invariant of docs/security/threat-model.md does not hold. Thrown if the sequence cannot go on. */
+/**
+ * An invariant of docs/security/threat-model.md does not hold. Thrown if the sequence cannot go on.
+ */
 export class Violation extends Error {
   constructor(invariant: 'I10' | 'I13' | 'I14' | 'I15', found: string) {
     super(`${invariant}: ${found}`);

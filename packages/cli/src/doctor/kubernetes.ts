@@ -74,7 +74,8 @@ function policyFindings(policies: Listed): readonly Finding[] {
   const check = 'admission';
   if ('error' in policies) {
     const found = `cannot read the admission policy: ${policies.error}`;
-    const next = `it needs Kubernetes 1.${ADMISSION_POLICY_MINOR}; see docs/deploy/admission-policy.md`;
+    const next =
+      `it needs Kubernetes 1.${ADMISSION_POLICY_MINOR}; ` + 'see docs/deploy/admission-policy.md';
     return [{ check, state: 'warning', skipped: true, found, next }];
   }
   const own = policies.items.filter(({ metadata }) => metadata.name === ADMISSION_POLICY);

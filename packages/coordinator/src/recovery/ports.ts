@@ -1,4 +1,7 @@
-/** Assembles the production dependencies of full recovery for the replica (docs/development/decisions.md). */
+/**
+ * Assembles the production dependencies of full recovery for the replica
+ * (docs/development/decisions.md).
+ */
 import type { IncarnationId } from '@witan/core';
 import {
   deriveHistorySigningKey,

@@ -128,7 +128,10 @@ function leastBytes(stateBytes: number): number {
   return 2 * stateBytes + 48 * MIB;
 }
 
-/** The size that docs/install/coordinator-storage.md recommends, with space for an earlier incarnation's journal. */
+/**
+ * The size that docs/install/coordinator-storage.md recommends, with space for an earlier
+ * incarnation's journal.
+ */
 function adequateBytes(stateBytes: number): number {
   return stateBytes <= 100 * MIB ? 1024 * MIB : 4 * stateBytes + 200 * MIB;
 }

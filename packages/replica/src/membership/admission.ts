@@ -184,8 +184,8 @@ export class Admission {
 
   /**
    * The measured slot lists must agree as long as the cluster can be bootstrapped again. After
-   * that, owners decide which slots exist (docs/development/decisions.md). The joining replica's list must
-   * still include its own slot, or the host could have chosen the slot.
+   * that, owners decide which slots exist (docs/development/decisions.md). The joining replica's
+   * list must still include its own slot, or the host could have chosen the slot.
    */
   #misfit({ self, slots }: JoinRequest): JoinRefusal | undefined {
     const approved = this.#options.slots();

@@ -1,6 +1,7 @@
 /**
  * The leader's side of state versions: tracks the version that each member announced on its
- * attested channel, and ensures that every member can apply every proposal (docs/development/decisions.md).
+ * attested channel, and ensures that every member can apply every proposal
+ * (docs/development/decisions.md).
  *
  * A version is activated by a command that lists all members. The command has no effect if the list
  * differs from the membership at its log position. So a joining replica is either on the list, or
