@@ -59,7 +59,7 @@ const DRAFT = draftManifest([testKey()]);
 
 /** The state version of a manifest with this section. */
 function versionOf(mesh: unknown): number {
-  const [entry] = Object.values(DRAFT.workloads);
+  const [entry] = Object.values(DRAFT['workloads'] as Record<string, object>);
   const workloads = Object.fromEntries(Object.keys(SECTION.workloads).map((name) => [name, entry]));
   return parse(bytesOf({ ...DRAFT, workloads, mesh })).stateVersion;
 }
