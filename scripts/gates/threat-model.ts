@@ -1,5 +1,5 @@
 /**
- * The threat model: every test that its tables name exists, and attacks are numbered from A1 on,
+ * The attack tables: every test that they name exists, and attacks are numbered from A1 on,
  * without a gap. Names are `package/file` and `integration/file`; a bare file is of the package
  * named before it in the same cell. Whether a test tests what it is named for, only people can say.
  */
@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { readText } from './files.ts';
 import { type Finding } from './gate.ts';
 
-const FILE = 'docs/security/threat-model.md';
+const FILE = 'docs/development/attack-tests.md';
 
 /** Looks at the tables whose last column is headed `tests`; none where there is no such file. */
 export function threatModelFindings(root: string): readonly Finding[] {

@@ -52,13 +52,13 @@ describe('the documentation gate', () => {
     expect(text).toBe('docs/a.md:1 npm run bench has no gone');
   });
 
-  describe('in the threat model', () => {
+  describe('in the attack tables', () => {
     const table = (...rows: readonly string[]): string =>
       `| attack | held by | tests |\n| --- | --- | --- |\n${rows.join('\n')}\n`;
     const numbered = Array.from({ length: 12 }, (_, at) => `| A${at + 1} x | I2 | keys/a |`);
     const found = (text: string): string =>
       findings({
-        'docs/security/threat-model.md': text,
+        'docs/development/attack-tests.md': text,
         'packages/keys/test/a.test.ts': '',
         'packages/keys/test/b.test.ts': '',
         'test/integration/c.test.ts': '',
@@ -73,7 +73,9 @@ describe('the documentation gate', () => {
     it.each(['keys/gone', 'keys/a, gone', 'integration/a', 'scenarios/c', 'a', ''])(
       'refuses the tests %s',
       (tests) => {
-        expect(found(table(`| x | I1 | ${tests} |`))).toContain('docs/security/threat-model.md:3');
+        expect(found(table(`| x | I1 | ${tests} |`))).toContain(
+          'docs/development/attack-tests.md:3',
+        );
       },
     );
 
