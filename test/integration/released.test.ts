@@ -1,5 +1,5 @@
 /**
- * What each release left on disk opens, whole, in this build (docs/operate/version-changes.md):
+ * What each release left on disk opens, whole, in this build (docs/operate/upgrade.md):
  * directly, where owners approve this build together with their shares, and by an upgrade in place
  * from the release itself. The upgrade in place needs the git history.
  */

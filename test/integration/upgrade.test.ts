@@ -1,5 +1,5 @@
 /**
- * Coordinators are upgraded in place (docs/operate/version-changes.md): a manifest with both
+ * Coordinators are upgraded in place (docs/operate/upgrade.md): a manifest with both
  * measurements, replicas replaced one by one, a manifest without the old one. Meanwhile pods ask
  * for certificates and start; nothing acknowledged is lost (I3), and whoever is no longer listed is
  * cut off (I1).
@@ -55,7 +55,7 @@ const membersNow = async () => (await witan('cluster', 'members')).json;
 
 /**
  * What the next version alone applies is proposed by no leader that has it
- * (docs/operate/version-changes.md).
+ * (docs/operate/upgrade.md).
  */
 async function refusesWhatIsNewer(last: string, newer: number): Promise<void> {
   await witan('cluster', 'step-down', '--if-leader', last);

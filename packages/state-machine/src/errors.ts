@@ -12,7 +12,7 @@ const ERRORS = {
   SNAPSHOT_VERSION_UNKNOWN:
     'unsupported snapshot format version; run the version that wrote the snapshot',
   STATE_VERSION_UNKNOWN:
-    'the cluster uses a state version that this build does not support; run a build that supports at least the version in the error (docs/operate/version-changes.md)',
+    'the cluster uses a state version that this build does not support; run a build that supports at least the version in the error (docs/operate/upgrade.md)',
 } as const;
 
 /** Stable error codes. */

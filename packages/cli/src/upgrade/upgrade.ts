@@ -264,7 +264,7 @@ async function checkBefore(
   if (members.slots.join() !== usual.join()) {
     throw blocked(
       `the slots ${members.slots.join(', ')} are not those of a StatefulSet`,
-      'see docs/operate/version-changes.md',
+      'see "Upgrade by hand" in docs/operate/upgrade.md',
     );
   }
   if (live.release !== undefined && options.helm === undefined) {
