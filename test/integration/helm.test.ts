@@ -38,7 +38,8 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
   let host: HelmReleases;
   const ask = (...argv: readonly string[]): Promise<Said> =>
     runWitan(...argv, ...test.current.options);
-  const active = async (): Promise<Manifest> => JSON.parse((await ask('manifest')).stdout);
+  const active = async (): Promise<Manifest> =>
+    JSON.parse((await ask('manifest')).stdout) as Manifest;
   /** The number of versions of a workload that the manifest accepts. */
   const accepted = async (name: string): Promise<number | undefined> =>
     (await active()).workloads[name]?.referenceValues.length;
@@ -46,7 +47,9 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
   /** As `witan install --apply` does. @param signed the text that the owner has signed instead */
   async function publishValues(signed?: string): Promise<void> {
     const text = readFileSync(test.current.cluster.layout.referenceValues, 'utf8');
-    const { clusterId } = JSON.parse((await ask('verify', '--json')).stdout);
+    const { clusterId } = JSON.parse((await ask('verify', '--json')).stdout) as {
+      clusterId: string;
+    };
     const signer = await openSigner(
       { env: {}, heldTo: {} } as CommandContext,
       test.current.ownerKeyFile,
@@ -77,7 +80,8 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     host.kubectl(`run witan-0 --image=unused --labels=${labels}`);
     await publishValues('other reference values');
     const stranger = `--owner-key ${host.path('keys/bob.key.pem')}`;
-    await fails(host.helm(`install shop ${stranger}`), 'CLI_CLUSTER_NOT_OWNED');
+    const { code } = await fails(host.helm(`install shop ${stranger}`), 'CLI_CLUSTER_NOT_OWNED');
+    expect(code).toBe(3);
     await fails(host.helm('install shop'), 'CLI_REFERENCE_VALUES_UNAVAILABLE');
     await publishValues();
   });
@@ -85,7 +89,8 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
   it('says when Helm is missing', async () => {
     const kubectl = host.server.run('sh', ['-c', 'command -v kubectl']).stdout.trim();
     symlinkSync(kubectl, host.path('keys/kubectl'));
-    await fails(host.helm('install shop', { PATH: host.path('keys') }), 'CLI_HELM_MISSING');
+    const { stderr } = await host.helm('install shop', { PATH: host.path('keys') });
+    expect(stderr).toContain('witan: CLI_HELM_MISSING');
   });
 
   it('signs nothing that the host has put into a chart through lookup', async () => {
@@ -117,8 +122,8 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     const second = await succeeds(host.helm('upgrade shop --reuse-values --set greeting=welcome'));
     expect(host.greeting('shop')).toBe('welcome');
     expect(await accepted('shop')).toBe(1);
-    const { secrets } = JSON.parse((await ask('secret', 'list', '--json')).stdout);
-    expect(secrets).toMatchObject([{ name: 'default/shop/password', version: 1 }]);
+    const secrets = [{ name: 'default/shop/password', version: 1 }];
+    expect(JSON.parse((await ask('secret', 'list', '--json')).stdout)).toMatchObject({ secrets });
     const files = readdirSync(host.path('config'), { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile())
       .map(({ parentPath, name }) => readFileSync(`${parentPath}/${name}`, 'utf8'));
@@ -142,6 +147,7 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     // Helm finds no release among the ConfigMaps.
     const hidden = host.helm('upgrade --install shop', { HELM_DRIVER: 'configmap' });
     await fails(hidden, 'CLI_HELM_VALUES_UNAVAILABLE');
+    expect([await accepted('shop'), host.greeting('shop')]).toEqual([1, 'welcome']);
   });
 
   it('returns the manifest too when Helm undoes a failed upgrade', async () => {

@@ -1,5 +1,5 @@
 /**
- * The tutorial's commands, word for word and with real Helm. They use the namespaces `default` and
+ * The tutorial's commands and charts, with real Helm. They use the namespaces `default` and
  * `blog`. While one application changes, the other keeps its pods and its open connection.
  */
 import assert from 'node:assert/strict';

@@ -1,11 +1,11 @@
 /** `witan helm` with real Helm and kubectl, a real Coordinator, and an API server without nodes. */
+import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { run } from '@witan/cli';
 import { demandDescribed } from '@witan/cli/testing';
 import type { Deployment } from '@witan/devcluster';
-import { expect } from 'vitest';
 import { ApiServer } from '../../packages/kubernetes/test/support/api-server.ts';
 
 /** The result of a command. */
@@ -99,7 +99,7 @@ export class HelmReleases {
       line.split(' '),
       JSON.stringify(input),
     );
-    expect(status, stderr).toBe(0);
+    assert.equal(status, 0, stderr);
     return stdout;
   }
 
@@ -128,9 +128,14 @@ export class HelmReleases {
 
   /** The options with which `generate` needs no registry. */
   imageOptions(): readonly string[] {
+    const files = ['--image-configurations', this.path('images.json')];
     return [
-      ...['--image-configurations', this.path('images.json'), '--lock', this.path('witan.lock')],
-      ...['--initializer-image', IMAGE, '--no-policy'],
+      ...files,
+      '--lock',
+      this.path('witan.lock'),
+      '--initializer-image',
+      IMAGE,
+      '--no-policy',
     ];
   }
 
@@ -160,7 +165,8 @@ export class HelmReleases {
 
   stored(release: string, revision: number): StoredRelease {
     const name = `sh.helm.release.v1.${release}.v${revision}`;
-    return JSON.parse(unpack(this.kubectl(`get secret/${name} -o=jsonpath={.data.release}`)));
+    const data = this.kubectl(`get secret/${name} -o=jsonpath={.data.release}`);
+    return JSON.parse(unpack(data)) as StoredRelease;
   }
 
   /** Changes a revision in Helm's storage, as the host can. */

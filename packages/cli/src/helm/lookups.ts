@@ -75,7 +75,8 @@ function leavesOf(files: readonly DeploymentFile[], { namespace, held }: Compari
     for (const [index, { kind, top }] of signed.entries()) {
       const metadata = fieldsOf(top.value['metadata']);
       const name = String(metadata['name']);
-      const prefix = `${String(metadata['namespace'] || namespace)}/${name}/`;
+      const own = metadata['namespace'];
+      const prefix = `${typeof own === 'string' && own !== '' ? own : namespace}/${name}/`;
       for (const [path, value] of scalarsIn(top.value, [])) {
         const [map = '', key] = path;
         const isSecret = kind === 'Secret' && ['data', 'stringData'].includes(map);
