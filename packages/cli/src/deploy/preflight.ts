@@ -80,7 +80,7 @@ export async function previewOnServer(
     }));
     const missing = await missingPrerequisites(steps, [...apply, ...namespaces]);
     const checked = apply.filter((object) => {
-      const needed = missing.find((one) => dependsOn(object, one));
+      const needed = missing.findLast((one) => dependsOn(object, one));
       if (needed === undefined) return true;
       const subject = needed.kind === 'Namespace' ? 'some objects' : titleOf(object);
       return skip(subject, `${needed.kind} ${needed.metadata.name} does not exist yet`);
