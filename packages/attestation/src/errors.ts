@@ -226,6 +226,40 @@ const ERRORS = {
   EVENT_LOG_MALFORMED: 'event log is malformed; read it from /sys/firmware/acpi/tables/data/CCEL',
   EVENT_LOG_TOO_LARGE: 'event log exceeds a limit',
   EVENT_LOG_REGISTER: 'event log does not replay to the registers of the evidence',
+  GPU_EVIDENCE_MALFORMED:
+    'GPU evidence is malformed; collect it again from /aa/additional-evidence of the guest components',
+  GPU_REPORT_MALFORMED: 'GPU report is not an SPDM 1.1 measurement exchange; collect it again',
+  GPU_REPORT_ENCODING:
+    'GPU report has the NVDAOD encoding, which is not supported; use firmware with the earlier encoding',
+  GPU_ROOT_UNTRUSTED: "root certificate is not NVIDIA's; refuse the evidence",
+  GPU_CHAIN: 'NVIDIA certificate chain is incomplete or has an invalid link; refuse the evidence',
+  GPU_CERTIFICATE_VALIDITY: 'NVIDIA certificate is expired or not yet valid; check the clock',
+  GPU_REPORT_SIGNATURE: 'signature of the GPU report is wrong; refuse the evidence',
+  GPU_NONCE: 'GPU report is for another nonce; collect fresh evidence',
+  GPU_FWID: 'firmware digest of the GPU report differs from its certificate; refuse the evidence',
+  GPU_DUPLICATE: 'one device appears more than once; refuse the evidence',
+  GPU_COUNT:
+    'wrong number of GPUs answered; check that each is passed through and in confidential mode',
+  GPU_TOPOLOGY:
+    'devices in protected PCIe mode are not 8 GPUs and 4 NVSwitches that name each other; refuse the evidence',
+  GPU_PROTECTED_PCIE:
+    'protected PCIe mode is not supported; use one Hopper GPU in confidential mode, or Blackwell GPUs',
+  GPU_DRIVER:
+    'GPU model and driver are not among the reference values; add them with witan evidence gpu-values',
+  GPU_VBIOS:
+    'GPU model and VBIOS are not among the reference values; add them with witan evidence gpu-values',
+  GPU_MEASUREMENT:
+    'GPU measurements differ from the reference values of their version; fetch the current RIM',
+  GPU_RIM_MALFORMED: "reference integrity manifest (RIM) is not in NVIDIA's form; fetch it again",
+  GPU_RIM_DIGEST: 'RIM was changed after it was signed; fetch it again',
+  GPU_RIM_SIGNATURE: 'signature of the RIM is wrong; fetch it again',
+  GPU_OCSP_MALFORMED: 'OCSP response is malformed or reports an error; fetch it again',
+  GPU_OCSP_MISSING:
+    "no OCSP response for an NVIDIA certificate; allow access to NVIDIA's responder or a mirror, or import a bundle",
+  GPU_OCSP_SIGNATURE: 'OCSP response is not signed on behalf of the issuer; fetch it again',
+  GPU_OCSP_STALE:
+    'OCSP response is too old or not yet valid; check the clock and fetch a current one',
+  GPU_REVOKED: 'NVIDIA certificate is revoked, on hold or unknown to NVIDIA; do not use it',
 } as const;
 
 /** The closed union of this package's codes. */

@@ -109,3 +109,16 @@ export {
   type LogEvent,
 } from './event-log/log.ts';
 export { checkEventLog, isEventDataHashed, replayEventLog } from './event-log/replay.ts';
+export { CheckList } from './check-list.ts';
+export { checkNvidiaChain, NVIDIA_DEVICE_ROOT, NVIDIA_RIM_ROOT } from './nvidia/chain.ts';
+export * from './nvidia/evidence.ts';
+export {
+  ocspId,
+  ocspSigner,
+  parseOcspResponse,
+  type OcspResponse,
+  type OcspStatus,
+} from './nvidia/ocsp.ts';
+export * from './nvidia/reference-values.ts';
+export * from './nvidia/report.ts';
+export * from './nvidia/verify.ts';

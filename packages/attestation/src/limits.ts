@@ -41,3 +41,9 @@ export const EVENT_LOG_BYTES_MAX: number = 4 * 1024 * 1024;
 export const EVENT_LOG_EVENTS_MAX = 2048;
 /** Bytes of one event that are not hashed values. */
 export const EVENT_DATA_BYTES_MAX: number = 1024 * 1024;
+/** GPUs and NVSwitches of one guest. The largest systems have 8 and 4. */
+export const GPU_DEVICES_MAX = 16;
+/** GPU evidence as JSON; a device takes about 12 KB. */
+export const GPU_EVIDENCE_BYTES_MAX: number = 256 * 1024;
+/** An OCSP response with its responder's certificate; NVIDIA's have about 1 KiB. */
+export const OCSP_BYTES_MAX: number = 16 * 1024;

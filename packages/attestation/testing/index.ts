@@ -18,3 +18,4 @@ export { referenceJsonFor, withBodyType4 } from './tdx-vectors.ts';
 export { certificatesIn, readNamed } from './vector-files.ts';
 export * from './boot-files.ts';
 export * from './tdx-rtmr0.ts';
+export * from './nvidia/vendor.ts';

@@ -286,7 +286,7 @@ describe('what the host decides', () => {
     const resources = { limits: { 'nvidia.com/pgpu': 1 } };
     const app = { resources, readinessProbe: { exec: { command: ['/ready'] } } };
     const text = shown([], [await initdata({ app, annotations: { 'witan.dev/logs': 'app' } })]);
-    expect(text).toMatch(/EXPOSED +web: .*GPU.*not attested/);
+    expect(text).toMatch(/MISSING +web: .*GPU.*not attested/);
     expect(text).toContain('can run ["/ready"]');
     expect(text).toMatch(/reads the output of .*app/);
   });

@@ -29,7 +29,7 @@ export function addEvidence(program: Command, run: RunCommand, ports: EvidencePo
 function addShow(group: Command, run: RunCommand): void {
   const command = group
     .command('show <file>')
-    .description('print evidence, an event log or endorsements field by field, unverified');
+    .description('print evidence, an event log, endorsements or a RIM field by field, unverified');
   finish(command, 'witan evidence show report.bin').action((file: string, options: JsonOption) =>
     run(options, async (context) => (await import('./show.ts')).showEvidence(context, file)),
   );
@@ -43,7 +43,7 @@ function addVerify(group: Command, run: RunCommand, { clock }: EvidencePorts): v
     )
     .option(
       '--endorsements <path...>',
-      'files or directories with certificates, CRLs and collateral',
+      'files or directories with certificates, CRLs, collateral and OCSP responses',
     )
     .option('--collateral <file>', 'Intel collateral as one JSON object')
     .option(
@@ -53,10 +53,13 @@ function addVerify(group: Command, run: RunCommand, { clock }: EvidencePorts): v
     .option('--at <time>', 'verify as of this time, such as 2026-06-01T00:00:00Z (default: now)')
     .option(
       '--trust-root <file...>',
-      'also trust this root certificate, besides those of AMD and Intel (dangerous)',
+      'also trust this root certificate, besides those of the vendors (dangerous)',
     )
     .option('--report-data <hex>', 'the 64 bytes of report data that the evidence must contain')
-    .option('--nonce <text>', 'nonce given to witan evidence collect; replaces --report-data')
+    .option(
+      '--nonce <text>',
+      'nonce given to witan evidence collect, or for GPUs 32 bytes in hex; replaces --report-data',
+    )
     .option('--quote-nonce <hex>', 'Azure: nonce of the vTPM quote; replaces --nonce')
     .option(
       '--event-log <file>',

@@ -32,8 +32,17 @@ const EVIDENCE_MEMBERS = ['evidence', 'td_quote', 'quote', 'hcl_report', 'report
 
 /** @throws CliError CLI_FILE_UNREADABLE; AttestationError for malformed encoded evidence */
 export async function readEvidenceFile(path: string): Promise<EvidenceFile> {
+  return evidenceFileOf(path, await readEvidenceBytes(path));
+}
+
+/** @throws CliError CLI_FILE_UNREADABLE */
+export function readEvidenceBytes(path: string): Promise<Uint8Array> {
+  return readBounded({ path, what: 'evidence' }, FILE_BYTES_MAX);
+}
+
+/** Like `readEvidenceFile`, for a file that was already read. */
+export function evidenceFileOf(path: string, bytes: Uint8Array): EvidenceFile {
   const source: Source = { path, what: 'evidence' };
-  const bytes = await readBounded(source, FILE_BYTES_MAX);
   const content = decodeContent(bytes);
   const common = { path, fileBytes: bytes.byteLength };
   switch (content.kind) {

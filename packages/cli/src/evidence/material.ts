@@ -6,11 +6,15 @@ import {
   AttestationError,
   COLLATERAL_DOCUMENT_BYTES_MAX,
   CRL_BYTES_MAX,
+  DER_TAG,
+  DerReader,
   parseCertificate,
   parseCrl,
+  parseOcspResponse,
   parsePem,
   type Certificate,
   type CertificateRevocationList,
+  type OcspResponse,
 } from '@witan/attestation';
 import { fromUtf8, isObject, utf8 } from '@witan/core';
 import {
@@ -52,6 +56,7 @@ export interface Material {
   readonly certificates: readonly FoundCertificate[];
   readonly crls: readonly FoundCrl[];
   readonly documents: readonly FoundDocument[];
+  readonly ocspResponses?: readonly OcspResponse[];
 }
 
 /** Largest file of endorsements: a bundle with two revocation lists in hex and two documents. */
@@ -80,6 +85,7 @@ export function mergeMaterial(parts: readonly Material[]): Material {
     certificates: parts.flatMap(({ certificates }) => certificates),
     crls: parts.flatMap(({ crls }) => crls),
     documents: parts.flatMap(({ documents }) => documents),
+    ocspResponses: parts.flatMap(({ ocspResponses = [] }) => ocspResponses),
   };
 }
 
@@ -153,10 +159,13 @@ function materialOfPem({ path }: Source, text: string): Material {
   };
 }
 
-/** A DER certificate; else a DER revocation list. */
+/** An OCSP response, a revocation list or a certificate. */
 function materialOfDer(source: Source, der: Uint8Array): Material {
   const { path } = source;
   if (der[0] !== 0x30) throw unusable(source, EXPECTED, `${der.byteLength} other bytes`);
+  if (new DerReader(der).sequence().peek() === DER_TAG.enumerated) {
+    return { certificates: [], crls: [], documents: [], ocspResponses: [parseOcspResponse(der)] };
+  }
   try {
     const crl = parseCrl(der);
     return { certificates: [], crls: [{ path, der, crl }], documents: [] };

@@ -1,6 +1,7 @@
 /**
  * Files that are no evidence by themselves but belong to it: HCL reports, quotes of a vTPM, event
- * logs, certificates, revocation lists and Intel's collateral. Recognised by content.
+ * logs, certificates, revocation lists, Intel's collateral and NVIDIA's documents. Recognised by
+ * content.
  */
 import {
   AttestationError,
@@ -14,6 +15,7 @@ import {
   type TpmQuote,
 } from '@witan/attestation';
 import { decodeContent, type Content } from './encoding.ts';
+import { nvidiaDocumentOf } from './gpu/recognise.ts';
 import { readBounded } from './input.ts';
 import { materialOf, type FoundDocument, type Material } from './material.ts';
 import { attestSections, hclSections, plain, quoteSections } from './show-azure.ts';
@@ -38,6 +40,12 @@ const TPM_GENERATED = 0xff544347;
 export async function readOther(path: string): Promise<ShownOther | undefined> {
   const bytes = await readBounded({ path, what: 'evidence' }, FILE_BYTES_MAX);
   const content = decodeContent(bytes);
+  const nvidia = nvidiaDocumentOf(content);
+  if (nvidia !== undefined) {
+    const { showNvidia } = await import('./gpu/show.ts');
+    const { format, encoding } = nvidia;
+    return { format, encoding, fileBytes: bytes.byteLength, ...showNvidia(nvidia) };
+  }
   const known = sectionsOf(content) ?? materialSections(path, content);
   if (known === undefined) return undefined;
   const encoding = content.kind === 'bytes' ? content.encoding : content.kind.toUpperCase();

@@ -42,7 +42,8 @@ export function verificationToJson(verification: Verification): Output['Evidence
   };
 }
 
-function checkToJson({
+/** Absent values are null. */
+export function checkToJson({
   code,
   passed,
   expected,

@@ -44,7 +44,8 @@ function describeEntry({ name, accepted, checks }: AppraisedEntry): string {
   return `\n${title}\n${checkTable(checks)}${hint === undefined ? '' : `  ${hint}.\n`}`;
 }
 
-function checkTable(checks: readonly Check[]): string {
+/** One line for each check, and the values of those that failed. */
+export function checkTable(checks: readonly Check[]): string {
   if (checks.length === 0) return '  none was reached\n';
   const rows = checks.map((check) => [
     check.passed ? '  ok' : '  FAIL',

@@ -10,10 +10,12 @@ import type { CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { chooseSnp } from './choose-snp.ts';
 import { chooseTdx } from './choose-tdx.ts';
+import { decodeContent } from './encoding.ts';
 import { gatherEndorsements } from './endorsement-paths.ts';
 import { readEventLogFile } from './event-log-file.ts';
-import { readEvidenceFile, type EvidenceFile } from './evidence-file.ts';
+import { evidenceFileOf, readEvidenceBytes, type EvidenceFile } from './evidence-file.ts';
 import { readExpectedValues } from './expected-values.ts';
+import { nvidiaDocumentOf } from './gpu/recognise.ts';
 import { judge, type Appraisal } from './judge.ts';
 import { mergeMaterial, readMaterialFile, type Material } from './material.ts';
 import { nonceReportData, parseQuoteNonce, parseReportData } from './report-data.ts';
@@ -69,7 +71,15 @@ export async function verifyEvidence(
   clock: Clock = systemClock,
 ): Promise<void> {
   const token = await prepareToken(options);
-  const verification = await verificationOf(path, options, clock);
+  const now = timeOf(options, clock);
+  const bytes = await readEvidenceBytes(path);
+  const nvidia = nvidiaDocumentOf(decodeContent(bytes));
+  if (nvidia !== undefined) {
+    const { verifyNvidia } = await import('./gpu/verify.ts');
+    await verifyNvidia(context, { ...nvidia, path }, options, now);
+    return;
+  }
+  const verification = await verificationOf(path, options, clock, bytes);
   const { judgement } = verification;
   if (judgement.accepted && token !== undefined) await writeToken(token, verification, clock);
   const text = describeVerification(verification);
@@ -84,17 +94,22 @@ export async function verifyEvidence(
   throw new CliError('CLI_VERIFICATION_FAILED', 'the evidence is refused', { fields });
 }
 
-/** Verifies the evidence in a file without printing anything. */
+/**
+ * Verifies the evidence in a file without printing anything.
+ *
+ * @param bytes the file's content, if it was already read
+ */
 export async function verificationOf(
   path: string,
   options: VerifyEvidenceOptions,
   clock: Clock,
+  bytes?: Uint8Array,
 ): Promise<Verification> {
-  const now = options.at === undefined ? clock.now() : parseTime(options.at);
+  const now = timeOf(options, clock);
   const reportData = reportDataOf(options);
   const quoteNonce =
     options.quoteNonce === undefined ? undefined : parseQuoteNonce(options.quoteNonce);
-  const file = await readEvidenceFile(path);
+  const file = evidenceFileOf(path, bytes ?? (await readEvidenceBytes(path)));
   requireFitting(options, file.evidence);
   const eventLog =
     options.eventLog === undefined ? undefined : await readEventLogFile(options.eventLog);
@@ -187,8 +202,9 @@ function reportDataOf(options: VerifyEvidenceOptions): Uint8Array | undefined {
 
 const TIME = /^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d{1,3})?)?(Z|[+-]\d\d:\d\d))?$/;
 
-/** RFC 3339, or a day, which begins at midnight UTC. @throws CliError CLI_USAGE */
-function parseTime(text: string): UnixMillis {
+/** `--at` is RFC 3339, or a day, which begins at midnight UTC. @throws CliError CLI_USAGE */
+export function timeOf({ at: text }: Pick<VerifyEvidenceOptions, 'at'>, clock: Clock): UnixMillis {
+  if (text === undefined) return clock.now();
   const millis = TIME.test(text) ? Date.parse(text) : Number.NaN;
   if (!Number.isNaN(millis) && millis >= 0) return millis as UnixMillis;
   const fields = { option: '--at', expected: 'such as 2026-06-01T00:00:00Z', found: text };

@@ -178,7 +178,11 @@ export const WORKLOAD_ITEMS: Items<Initdata> = {
   ],
   gpu: ({ rules }) =>
     containersOf(rules).flatMap(([name, { gpus }]) =>
-      when(gpus > 0, 'host', `container ${name}: its GPUs are not attested, and open to the host`),
+      when(
+        gpus > 0,
+        'missing',
+        `container ${name}: its GPUs are not attested, so the host can read their data`,
+      ),
     ),
   logs: ({ rules }) => {
     const names = containersOf(rules).flatMap(([name, { logs }]) => (logs ? [name] : []));

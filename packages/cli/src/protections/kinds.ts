@@ -69,6 +69,7 @@ const MISSING: readonly Row[] = [
   ['command', 'commands', 'let the program read the variable, or set it in the pod or a ConfigMap'],
   ['loader', 'code loading', 'set the variable in the pod or a ConfigMap'],
   ['image-volume', 'image volumes', 'mount an emptyDir or a measured volume there'],
+  ['gpu', 'GPUs', 'attest the GPUs in the application'],
   ['start-gate', 'start gate', AGAIN],
   ['mount-order', 'mount order', 'write both mount paths with /run'],
   ['contents', 'measured volumes', AGAIN],
@@ -101,7 +102,6 @@ const EXPOSED: readonly Row[] = [
   ['attestation-agent', 'attestation agent', 'compare the launch record'],
   ['acpi', 'ACPI code', 'use a kernel that confines it, or measure with --disable-acpi-code'],
   ['devices', 'block devices', ENCRYPT],
-  ['gpu', 'GPUs', 'attest the GPUs in the application'],
   ['sealed-variables', 'sealed variables', 'make the program refuse a value that is still sealed'],
   [
     'mesh',
