@@ -33,6 +33,7 @@ export const SLOW: readonly string[] = [
   'packages/cli/test/{completion-shells,deploy,evidence-vtpm,generate-binding}.test.ts',
   'packages/cli/test/{kubernetes,pages,process-ends,recover,signers,softhsm}.test.ts',
   'packages/cli/test/generate.test.ts',
+  'packages/cli/test/gpu/values.test.ts',
   'packages/cli/test/applications.test.ts',
   'packages/client/test/{approved-builds,not-served,verify-again}.test.ts',
   'packages/coordinator/test/{ending,large-state,real-vault,seed-rotation}.test.ts',

@@ -113,12 +113,14 @@ export { CheckList } from './check-list.ts';
 export { checkNvidiaChain, NVIDIA_DEVICE_ROOT, NVIDIA_RIM_ROOT } from './nvidia/chain.ts';
 export * from './nvidia/evidence.ts';
 export {
+  OCSP_CLOCK_SKEW_MS,
   ocspId,
   ocspSigner,
   parseOcspResponse,
   type OcspResponse,
   type OcspStatus,
 } from './nvidia/ocsp.ts';
+export * from './nvidia/nonce.ts';
 export * from './nvidia/reference-values.ts';
 export * from './nvidia/report.ts';
 export * from './nvidia/verify.ts';

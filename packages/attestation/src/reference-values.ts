@@ -1,12 +1,17 @@
 /**
  * Reference values of any TEE, told apart by their field `tee`.
  */
+import { isObject } from '@witan/core';
 import { AttestationError } from './errors.ts';
+import { parseGpuReferenceValues, type GpuReferenceValues } from './nvidia/reference-values.ts';
 import { parseSnpReferenceValues, type SnpReferenceValues } from './snp/reference-values.ts';
 import { parseTdxReferenceValues, type TdxReferenceValues } from './tdx/reference-values.ts';
 
 /** A manifest's requirements on evidence; one variant per TEE. */
-export type ReferenceValues = SnpReferenceValues | TdxReferenceValues;
+export type ReferenceValues = (SnpReferenceValues | TdxReferenceValues) & {
+  /** The GPUs of a workload's pod. They have their own evidence, which `appraise` does not see. */
+  readonly gpus?: GpuReferenceValues;
+};
 
 /**
  * Validates reference values of whichever TEE they name.
@@ -16,6 +21,13 @@ export type ReferenceValues = SnpReferenceValues | TdxReferenceValues;
  * @throws AttestationError REFERENCE_VALUES_INVALID with `path`, `expected` and `found`
  */
 export function parseReferenceValues(value: unknown, path: string): ReferenceValues {
+  if (isObject(value) && value['gpus'] !== undefined) {
+    const { gpus: given, ...rest } = value;
+    const gpus = parseGpuReferenceValues(given, `${path}.gpus`);
+    if (gpus.count !== undefined) return { ...parseReferenceValues(rest, path), gpus };
+    const fields = { path: `${path}.gpus.count`, expected: 'a number of GPUs', found: 'nothing' };
+    throw new AttestationError('REFERENCE_VALUES_INVALID', fields);
+  }
   const tee: unknown =
     typeof value === 'object' && value !== null && 'tee' in value ? value.tee : undefined;
   if (tee === 'snp') return parseSnpReferenceValues(value, path);

@@ -50,6 +50,8 @@ const ERRORS = {
     'the reference values file is invalid; create it with witan evidence reference-values (docs/install/reference-values.md)',
   CLI_FORWARDER_FAILED:
     'the forwarder pod did not start; grant the RBAC permissions in docs/install/kubernetes.md, or run witan in a pod of the cluster',
+  CLI_GUEST_WITHOUT_GPU_EVIDENCE:
+    'the measured guest does not serve the evidence of its GPUs; measure its class again with witan evidence reference-values --serve-evidence',
   CLI_GUEST_WITHOUT_SYSTEMD:
     'the service mesh and encrypted volumes cannot start in a guest without systemd, such as Kata’s GPU guests; annotate the pod with witan.dev/mesh: "false" and remove witan.dev/encrypted-volumes, or use another runtime class',
   CLI_GUEST_NOT_MEASURED:

@@ -1,5 +1,5 @@
 /** The file of reference values that `install` writes and `generate` reads. */
-import type { EvidenceKind, ReferenceValues } from '@witan/attestation';
+import type { EvidenceKind, GpuReferenceValues, ReferenceValues } from '@witan/attestation';
 import { isAddress } from '@witan/client';
 import { isObject, JsonField } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
@@ -21,6 +21,8 @@ export interface ReferenceValuesFile {
   readonly workloads: readonly WorkloadValues[];
   /** Where present, each pod takes the values of its runtime class and size from here. */
   readonly guests?: readonly MeasuredGuest[];
+  /** Not in the file: `generate` adds those of `--gpu-values`. */
+  readonly gpus?: GpuReferenceValues;
   readonly coordinatorEndpoints: readonly string[];
   /** From `witan install --key-broker`. */
   readonly keyBrokerEndpoint?: string;

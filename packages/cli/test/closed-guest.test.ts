@@ -294,6 +294,15 @@ describe('with a release', () => {
     expect(await levels('attestation-agent')).toEqual(found);
   });
 
+  it('lets the guest serve evidence on request, and stays closed', async () => {
+    const { stdout } = await kata.measure(SNP_RS, ...TCB, ...SMALL, '--serve-evidence', '--json');
+    expect(stdout).toContain(' agent.guest_components_rest_api=attestation');
+    expect([await levels('default-policy'), await levels('kernel-parameters')]).toEqual([
+      ['ok'],
+      [],
+    ]);
+  });
+
   it('disables ACPI code on request, and names unknown parameters', async () => {
     await kata.measure(SNP_RS, ...TCB, ...SMALL);
     expect([await levels('acpi'), await levels('kernel-parameters')]).toEqual([['host'], []]);

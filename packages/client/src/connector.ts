@@ -38,7 +38,7 @@ import {
 export type Connection = AttestedConnection<CoordinatorClaims>;
 
 /** The context of one attempt. */
-export interface Attempt {
+export interface Attempt extends Pick<ClientOptions, 'gpuEvidence'> {
   readonly endpoint: string;
   readonly connection: Connection;
   /** Time remaining until the operation's deadline. */
@@ -216,7 +216,8 @@ export class Connector {
       const connectMs = performance.now() - startedAtMs;
       const leftMs = Math.max(1, times.leftMs - connectMs);
       const isImpatient = times.rival !== undefined;
-      const value = await operation({ ...connected, timeoutMs: leftMs, isImpatient, connectMs });
+      const attempt = { ...connected, timeoutMs: leftMs, isImpatient, connectMs };
+      const value = await operation({ ...attempt, gpuEvidence: this.#options.gpuEvidence });
       return { kind: 'done', value };
     } catch (caught) {
       if (this.#options.signal?.aborted === true) {

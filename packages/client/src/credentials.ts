@@ -32,6 +32,7 @@ import type { Attempt } from './connector.ts';
 import { checkListed, type AppraisalSettings } from './coordinator-verifier.ts';
 import { isSimulated, readManifest } from './deployment.ts';
 import { ClientError } from './errors.ts';
+import { gpuField } from './gpus.ts';
 import { trustFromWire, type Trust } from './trust.ts';
 import { clusterIdFromWire, generationFromWire, markFromWire, plainText } from './wire.ts';
 
@@ -112,6 +113,7 @@ export async function fetchCredentials(
       needsAllSecrets: request.needsAllSecrets ?? false,
       deferrable: true,
       meshVersion: MESH_VERSION,
+      ...(await gpuField(attempt)),
     },
     { timeoutMs },
   );

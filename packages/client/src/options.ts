@@ -50,6 +50,8 @@ export interface ClientOptions {
   readonly identity?: ChannelIdentity;
   /** Provides evidence, to connect as an initializer. Default: connect as a client without it. */
   readonly prover?: ChannelProver;
+  /** For a workload with attested GPUs: returns their evidence for a nonce of 32 bytes. */
+  readonly gpuEvidence?: ((nonce: Uint8Array) => Promise<Uint8Array>) | undefined;
   /** `refused`: no simulated TEE, whatever is listed (I11). Default `as-listed`. */
   readonly developmentRoots?: 'as-listed' | 'refused';
   /** Fetches endorsements that a Coordinator's evidence lacks. Default: nothing is fetched. */

@@ -8,6 +8,7 @@ import type { Anchors } from './anchors.ts';
 import type { Attempt } from './connector.ts';
 import type { CredentialsRequest } from './credentials.ts';
 import { ClientError } from './errors.ts';
+import { gpuField } from './gpus.ts';
 import { checkPeerCluster } from './volumes.ts';
 
 /** The signing key, and one more during a rotation. */
@@ -43,17 +44,18 @@ export interface TokenKeys {
  * @throws ClientError; errors of the channel
  */
 export async function fetchToken(
-  { connection, endpoint, timeoutMs }: Attempt,
+  attempt: Attempt,
   { workload = '', audiences, ordinal, volumeToken = new Uint8Array() }: TokenRequest,
   anchors: Anchors,
   withRsa = false,
 ): Promise<TokenPair> {
+  const { connection, endpoint, timeoutMs } = attempt;
   checkPeerCluster({ connection, anchors });
   const request = { workload, audiences: [...audiences], volumeToken, withRsa };
   try {
     const { token, rsaToken } = await connection.unary(
       TokenService.method.issueToken,
-      { ...request, ...(ordinal !== undefined && { ordinal }) },
+      { ...request, ...(ordinal !== undefined && { ordinal }), ...(await gpuField(attempt)) },
       { timeoutMs },
     );
     if (!withRsa || rsaToken !== '') return { token, rsaToken };

@@ -14,6 +14,7 @@ import type { Attempt } from './connector.ts';
 import { checkListed, type AppraisalSettings } from './coordinator-verifier.ts';
 import { readManifest } from './deployment.ts';
 import { ClientError } from './errors.ts';
+import { gpuField } from './gpus.ts';
 import { clusterIdFromWire, markFromWire } from './wire.ts';
 
 const DATA_KEY_BYTES = 96;
@@ -159,7 +160,7 @@ async function open(
   checkPeerCluster(attempt);
   const wire = await connection.unary(
     VolumeService.method.openVolume,
-    { reference: referenceOf(request), labels: [...labels] },
+    { reference: referenceOf(request), labels: [...labels], ...(await gpuField(attempt)) },
     { timeoutMs },
   );
   const verified = await verify(attempt, wire.anchors);

@@ -1,8 +1,9 @@
 /** The key broker's steps against a scripted state and clock, with real TDX appraisal. */
 import { createHash, generateKeyPairSync } from 'node:crypto';
 import { expect, it } from 'vitest';
-import type { Evidence } from '@witan/attestation';
-import { clusterId, inKeyOrder, Secret, toBase64, toHex, utf8 } from '@witan/core';
+import type { Evidence, ReferenceValues } from '@witan/attestation';
+import { GpuVendor, SIMULATED_GPU_VALUES } from '@witan/attestation/testing';
+import { clusterId, fromUtf8, inKeyOrder, Secret, toBase64, toHex, utf8 } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import { configIdOf } from '@witan/tee-sim';
 import { attest, challenge, release, TICKET_MS } from '../src/key-broker/broker.ts';
@@ -28,13 +29,24 @@ const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const KEY = { ...publicKey.export({ format: 'jwk' }), alg: 'ECDH-ES+A256KW' };
 
 /** A replica whose manifest grants `NAME` to these workloads, which all match one guest. */
-async function brokerOf(...names: readonly string[]) {
+const brokerOf = (...names: readonly string[]) => brokerWith(names);
+
+/** @param gpus the vendor of a GPU that the workloads need */
+async function brokerWith(names: readonly string[], gpus?: GpuVendor) {
   const initdata = initdataWith();
   const guest = tdx(initdata);
   const values = [{ ...tdxValues(), mrConfigId: toHex(configIdOf(digestOf(initdata))) }];
   const plain = manifestWith(values, Object.fromEntries(names.map((n) => [n, values])));
+  const withGpus = (one: ReferenceValues): ReferenceValues => ({
+    ...one,
+    developmentRoots: [...(one.developmentRoots ?? []), gpus?.rootFingerprint ?? ''],
+    gpus: { count: 1, ...SIMULATED_GPU_VALUES },
+  });
   const workloads = new Map(
-    [...plain.workloads].map(([name, entry]) => [name, { ...entry, brokerSecrets: [NAME] }]),
+    [...plain.workloads].map(([name, entry]) => {
+      const referenceValues = gpus ? entry.referenceValues.map(withGpus) : entry.referenceValues;
+      return [name, { ...entry, referenceValues, brokerSecrets: [NAME] }];
+    }),
   );
   const manifest: ValidatedManifest = { ...plain, workloads, keyBroker: { dnsName: 'a.svc' } };
   const rules = rulesOf(await selfOf(guest, initdata), initdata, manifest);
@@ -61,17 +73,22 @@ async function brokerOf(...names: readonly string[]) {
     rules: {
       complete: (evidence: Evidence) => Promise.resolve({ ...evidence, endorsements }),
       appraiseWorkload: rules.appraiseWorkload.bind(rules),
+      gpus: rules.gpus,
     },
   } as unknown as ServiceContext;
   /** @param meanwhile runs while the attest request's body arrives */
-  const begin = async (): Promise<(meanwhile?: () => unknown) => Promise<string>> => {
+  const begin = async (
+    devicesFor = (_nonce: Uint8Array): string => 'gpu',
+  ): Promise<(meanwhile?: () => unknown) => Promise<string>> => {
     const { nonce, ticket } = await challenge(context, utf8('{"version":"0.4.0","tee":"tdx"}'));
     const data = { nonce, 'tee-pubkey': KEY };
-    const bound = JSON.stringify({ ...data, 'additional-evidence': 'gpu' }, inKeyOrder);
+    const forDevices = createHash('sha384').update(JSON.stringify(data, inKeyOrder)).digest();
+    const devices = devicesFor(forDevices.subarray(0, 32));
+    const bound = JSON.stringify({ ...data, 'additional-evidence': devices }, inKeyOrder);
     const digest = createHash('sha384').update(bound).digest();
     const evidence = await guest.collect(Uint8Array.of(...digest, ...new Uint8Array(16)));
     const quote = evidence.kind === 'tdx' ? toBase64(evidence.quote) : '';
-    const all = { primary_evidence: { quote }, additional_evidence: 'gpu' };
+    const all = { primary_evidence: { quote }, additional_evidence: devices };
     const body = utf8(JSON.stringify({ 'runtime-data': data, 'tee-evidence': all }));
     return (meanwhile) =>
       attest(context, ticket, () => Promise.resolve(meanwhile?.()).then(() => body));
@@ -157,4 +174,16 @@ it.each([
   Object.assign(machine, { rootCertificate: new Uint8Array(1), rotations });
   const given = { ...cluster, ...state } as never;
   expect(new BrokerCertificate().contextFor(given, 'a.svc')).toBeUndefined();
+});
+
+it('opens a session for a workload with GPUs only if they answer its nonce', async () => {
+  const vendor = new GpuVendor();
+  const broker = await brokerWith(['llm'], vendor);
+  const answering = async (devicesFor: (nonce: Uint8Array) => Uint8Array) =>
+    (await broker.begin((nonce) => fromUtf8(devicesFor(nonce))))();
+  await broker.get(await answering((nonce) => vendor.evidence(nonce, 1)));
+  const refused = { code: 'KEY_BROKER_EVIDENCE_REFUSED' };
+  await expect(answering((nonce) => vendor.evidence(nonce, 0))).rejects.toMatchObject(refused);
+  const other = vendor.evidence(new Uint8Array(32), 1);
+  await expect(answering(() => other)).rejects.toMatchObject(refused);
 });

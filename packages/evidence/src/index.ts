@@ -10,6 +10,7 @@ export * from './guest/tsm-provider.ts';
 export { nodeTsmFileSystem, type TsmFileSystem } from './guest/file-system.ts';
 export * from './guest/detect.ts';
 export * from './guest/td-measurements.ts';
+export * from './guest/guest-components/gpus.ts';
 export * from './guest/guest-components/provider.ts';
 export * from './guest/guest-components/snp-json.ts';
 export * from './guest/azure/provider.ts';

@@ -4,7 +4,7 @@
  */
 import { readFile, stat } from 'node:fs/promises';
 import { gunzipSync } from 'node:zlib';
-import { parseReferenceValues, type ReferenceValues } from '@witan/attestation';
+import { GPU_DEVICES_MAX, parseReferenceValues, type ReferenceValues } from '@witan/attestation';
 import { clip, CodedError, JsonField, type JsonFields, type JsonProblem } from '@witan/core';
 import { developmentRootsOf } from '@witan/evidence';
 import { nodeCrypto } from '@witan/keys';
@@ -42,6 +42,8 @@ export interface WorkloadInitdata extends ClusterBinding {
   readonly mesh: MeshSettings | undefined;
   /** Whether the pod is a StatefulSet member whose certificate records its ordinal. */
   readonly hasOrdinal: boolean;
+  /** Number of attested GPUs; absent for none. */
+  readonly gpus?: number;
   /** The expected contents of volumes. */
   readonly contents: ExpectedContents;
   readonly modes: NonNullable<ContentAccess['modes']>;
@@ -88,8 +90,10 @@ export function parseWorkloadInitdata(bytes: Uint8Array): WorkloadInitdata {
     : referenceValuesOf(coordinator.field('referenceValues'));
   const roots = coordinator.field('developmentRoots', []).list(0, REFERENCE_VALUES_MAX);
   const volumes = settings.optional('volumes');
+  const gpus = settings.optional('gpus')?.integer(1, GPU_DEVICES_MAX);
   return {
     workload,
+    ...(gpus !== undefined && { gpus }),
     mesh: mesh && readMeshSettings(mesh),
     hasOrdinal: settings.field('ordinals', false).boolean(),
     endpoints: endpoints.map(({ value }) => String(value)),

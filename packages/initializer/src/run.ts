@@ -29,7 +29,7 @@ import { podOrdinal } from './ordinal.ts';
 import type { Sidecar } from './mesh/sidecar.ts';
 import { OwnCluster } from './own-cluster.ts';
 import type { Held } from './renew.ts';
-import { ATTEMPT_MS, clientFor, placeOf, Session, type Task } from './session.ts';
+import { ATTEMPT_MS, clientFor, placeOf, Session, type PodGpus, type Task } from './session.ts';
 import { INITIALIZER_USAGE, parseSettings } from './settings.ts';
 import { TokenSource } from './token-source.ts';
 import { isRefused } from './tokens/cache.ts';
@@ -48,6 +48,8 @@ export interface RunOptions {
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly evidenceProvider: EvidenceProvider<InitializerTee>;
+  /** Default: the guest components. */
+  readonly gpuProvider?: PodGpus;
   /** `production` accepts no development root, whatever the initdata lists (I11). */
   readonly profile: 'production' | 'development';
   readonly stdout?: (text: string) => void;

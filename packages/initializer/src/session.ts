@@ -13,7 +13,12 @@ import {
   type TrustRequest,
 } from '@witan/client';
 import { explainError } from '@witan/core';
-import type { EvidenceProvider, ProgramEndorsements } from '@witan/evidence';
+import {
+  AttesterError,
+  createGpuProvider,
+  type EvidenceProvider,
+  type ProgramEndorsements,
+} from '@witan/evidence';
 import type { Announcer } from './announcer.ts';
 import type { ContentPlaces } from './contents.ts';
 import { isWritten, removeOldVersions, writeOutput, type OutputPlace } from './files.ts';
@@ -41,6 +46,13 @@ export const ATTEMPT_MS = 120_000;
 /** Timeout for fetching the CRLs after a refusal. */
 const ANONYMOUS_MS = 10_000;
 
+/** Collects GPU evidence. Only simulated hardware needs `count`. @throws AttesterError */
+export type PodGpus = (
+  nonce: Uint8Array,
+  signal: AbortSignal,
+  count: number,
+) => Promise<Uint8Array>;
+
 /** The settings and dependencies of one run. */
 export interface Task {
   readonly settings: Settings;
@@ -48,6 +60,7 @@ export interface Task {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cluster: OwnCluster;
   readonly evidenceProvider: EvidenceProvider<'snp' | 'tdx'>;
+  readonly gpuProvider?: PodGpus;
   readonly endorsements: ProgramEndorsements;
   readonly announcer: Announcer;
   readonly profile: 'production' | 'development';
@@ -259,11 +272,25 @@ export async function clientFor(task: Pod, timeoutMs: number): Promise<PodClient
       prove: async (reportData, proveSignal) =>
         encodeEvidence(await evidenceProvider.collect(reportData, { signal: proveSignal })),
     },
+    gpuEvidence: gpuEvidenceOf(task),
     ...(await task.cluster.clientOptions()),
     onEvent: (event) => {
       task.stderr(describeEvent(event));
     },
   });
+}
+
+/** A failure yields no evidence, so that the request is refused and retried like any other. */
+function gpuEvidenceOf(task: Pod): ClientOptions['gpuEvidence'] {
+  const { gpus: count } = task.initdata;
+  if (count === undefined) return undefined;
+  const collect: PodGpus = task.gpuProvider ?? createGpuProvider();
+  return (nonce) =>
+    collect(nonce, task.signal, count).catch((error: unknown) => {
+      if (!(error instanceof AttesterError)) throw error;
+      task.stderr(`witan-initializer: ${explainError(error)}\n`);
+      return new Uint8Array();
+    });
 }
 
 /** A client of the pod's own cluster that presents no evidence, and records nothing. */

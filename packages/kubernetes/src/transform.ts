@@ -16,6 +16,7 @@ import { leftoverWarnings } from './held/leftovers.ts';
 import { withoutHeldValues } from './held/remove-values.ts';
 import { heldIn, type FindHeld } from './held/secrets.ts';
 import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from './initdata.ts';
+import { gpusOfPod } from './inject/gpus.ts';
 import { inject } from './inject/index.ts';
 import type { InjectionSettings, PodDraft } from './inject/injector.ts';
 import { guestComponentsOf, pullAccountsOf } from './key-broker.ts';
@@ -110,6 +111,8 @@ export interface DeployedWorkload {
   readonly hostVolumes: readonly string[];
   readonly encryptedVolumes: readonly string[];
   readonly transitKeys: readonly string[];
+  /** Number of GPUs that its pods get. */
+  readonly gpus: number;
   /** Undefined unless the pods' ordinals are part of their identity. */
   readonly ordinals: Ordinals | undefined;
   /** What the owner has to know about the changes to this pod. */
@@ -292,6 +295,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
       hostVolumes: injected.hostVolumes.map(({ volume }) => volume),
       encryptedVolumes: wishes.encryptedVolumes,
       transitKeys: wishes.transitKeys,
+      gpus: gpusOfPod(injected.applications),
       warnings: [...injected.warnings, ...guest.warnings, ...lostWrites],
       initdata,
       hostData: hostDataOf(initdata),

@@ -16,6 +16,7 @@ export * from './gen/witan/user/v1/secrets_pb.js';
 export * from './gen/witan/user/v1/user_pb.js';
 export * from './gen/witan/user/v1/volumes_pb.js';
 export * from './gen/witan/workload/v1/calls_pb.js';
+export * from './gen/witan/workload/v1/gpus_pb.js';
 export * from './gen/witan/workload/v1/tokens_pb.js';
 export * from './gen/witan/workload/v1/volumes_pb.js';
 export * from './gen/witan/workload/v1/workload_pb.js';

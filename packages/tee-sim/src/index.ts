@@ -10,6 +10,7 @@ export {
 } from './guest/provider.ts';
 export type { SnpCollateralPlan, TdxCollateralPlan } from './hardware/collateral.ts';
 export { configIdOf, tdMeasurements, type HardwarePlan } from './hardware/guest-hardware.ts';
+export { gpuVendorOf } from './hardware/gpus.ts';
 export type { SnpOverrides } from './hardware/snp-overrides.ts';
 export type { TdxOverrides } from './hardware/tdx-overrides.ts';
 export { treeFileSystem } from './hardware/tree-file-system.ts';

@@ -1,18 +1,11 @@
 /** `npm run bench -- gpus`: the processor time that eight GPUs add to a renewal. */
 import { randomBytes } from 'node:crypto';
 import { parseArgs } from 'node:util';
-import {
-  checkGpuReferenceValues,
-  checkGpusGenuine,
-  checkNvidiaRevocation,
-  gpuOcspChains,
-  parseGpuEvidence,
-  parseOcspResponse,
-  rememberingSignatures,
-} from '@witan/attestation';
+import { AMD_ROOTS, parseReferenceValues, rememberingSignatures } from '@witan/attestation';
 import { gpuEvidenceOf, GpuVendor, SIMULATED_GPU_VALUES } from '@witan/attestation/testing';
-import { unixMillis, type Crypto } from '@witan/core';
-import { nodeCrypto } from '@witan/keys';
+import { nodeCrypto, systemClock as clock } from '@witan/keys';
+import { GpuRules } from '../../../packages/coordinator/src/gpus/gpu-rules.ts';
+import { createEndorsementStore, endorsementSource } from '../../../packages/evidence/src/index.ts';
 
 const USAGE = `Usage: npm run bench -- gpus [--runs N] [--json]
 
@@ -26,31 +19,57 @@ const vendor = new GpuVendor();
 const numbers = Array.from({ length: GPUS }, (_, number) => number);
 const responses = vendor.ocspResponses(numbers);
 
-function millisOf(crypto: Crypto): number {
-  const nonce = randomBytes(32);
-  const bytes = gpuEvidenceOf(
-    numbers.map((one) => vendor.answer(one, nonce)),
-    responses,
-  );
-  const options = { nonce, crypto, now: unixMillis(Date.now()) };
-  const before = process.cpuUsage();
-  const { devices, ocspResponses } = parseGpuEvidence(bytes);
-  const checks = [
-    ...checkGpusGenuine(devices, { ...options, developmentRoots: [vendor.rootFingerprint] }),
-    ...checkNvidiaRevocation(gpuOcspChains(devices), ocspResponses.map(parseOcspResponse), options),
-    ...checkGpuReferenceValues(devices, { ...SIMULATED_GPU_VALUES, count: GPUS }),
-  ];
-  const { user, system } = process.cpuUsage(before);
-  if (checks.some(({ passed }) => !passed)) throw new Error('the evidence was refused');
-  return (user + system) / 1000;
+const development = [vendor.rootFingerprint];
+const entry = parseReferenceValues(
+  {
+    tee: 'snp',
+    measurement: ['11'.repeat(48)],
+    hostData: '22'.repeat(32),
+    products: ['Milan'],
+    minimumTcb: { bootloader: 0, tee: 0, snp: 0, microcode: 0 },
+    developmentRoots: development,
+    gpus: { count: GPUS, ...SIMULATED_GPU_VALUES },
+  },
+  '',
+);
+const store = createEndorsementStore({
+  clock,
+  maximumAgeMs: 86_400_000,
+  roots: { snp: { production: AMD_ROOTS, development } },
+  baseUrls: { nvidiaOcsp: 'http://responder.invalid' },
+  // A request ends with the certificate's ID.
+  fetch: ({ body = new Uint8Array() }) => {
+    const found = responses.find((one) => Buffer.from(one).includes(Buffer.from(body.slice(-120))));
+    return Promise.resolve({ status: 200, headers: {}, body: found ?? new Uint8Array() });
+  },
+});
+
+/** A replica that has verified no signature yet. */
+function newReplica(): GpuRules {
+  const crypto = rememberingSignatures(nodeCrypto, 16_384);
+  return new GpuRules({
+    profile: 'development',
+    crypto,
+    clock,
+    endorsements: endorsementSource(store),
+  });
 }
 
-function median(runs: number, measure: () => number): number {
-  const times = Array.from({ length: runs }, measure).toSorted((left, right) => left - right);
-  return Number((times[Math.floor(runs / 2)] ?? Number.NaN).toFixed(1));
+async function medianMs(runs: number, replica: () => GpuRules): Promise<number> {
+  const times: number[] = [];
+  while (times.length < runs) {
+    const nonce = randomBytes(32);
+    const evidence = gpuEvidenceOf(numbers.map((number) => vendor.answer(number, nonce)));
+    const before = process.cpuUsage();
+    await replica().require('llm', [entry], { evidence, nonce });
+    const { user, system } = process.cpuUsage(before);
+    times.push((user + system) / 1000);
+  }
+  const median = times.toSorted((left, right) => left - right)[Math.floor(runs / 2)];
+  return Number(median?.toFixed(1));
 }
 
-function main(): number {
+async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
       runs: { type: 'string', default: '100' },
@@ -63,10 +82,9 @@ function main(): number {
     (values.help === true ? process.stdout : process.stderr).write(USAGE);
     return values.help === true ? 0 : 2;
   }
-  const remembering = (): Crypto => rememberingSignatures(nodeCrypto, 16_384);
-  const firstMs = median(runs, () => millisOf(remembering()));
-  const warm = remembering();
-  const renewalMs = median(runs, () => millisOf(warm));
+  const firstMs = await medianMs(runs, newReplica);
+  const warm = newReplica();
+  const renewalMs = await medianMs(runs, () => warm);
   console.log(
     values.json === true
       ? JSON.stringify({ gpus: GPUS, firstMs, renewalMs, targetMs: TARGET_MS })
@@ -76,4 +94,4 @@ function main(): number {
   return renewalMs <= TARGET_MS ? 0 : 1;
 }
 
-process.exitCode = main();
+process.exitCode = await main();

@@ -1,7 +1,7 @@
 /** GPU evidence as the Confidential Containers guest components return it. */
 import { BytesError, fromBase64, fromUtf8, isObject } from '@witan/core';
 import { AttestationError } from '../errors.ts';
-import { GPU_DEVICES_MAX, GPU_EVIDENCE_BYTES_MAX } from '../limits.ts';
+import { GPU_DEVICES_MAX, GPU_EVIDENCE_BYTES_MAX, PEM_BLOCKS_MAX } from '../limits.ts';
 import { parseCertificate, type Certificate } from '../x509/certificate.ts';
 import { parsePemCertificates } from '../x509/pem.ts';
 import { parseGpuReport, type GpuReport } from './report.ts';
@@ -42,17 +42,27 @@ export function parseGpuEvidence(bytes: Uint8Array): GpuEvidence {
     const nvidia = memberOf(document, 'nvidia');
     const devices = listOf(memberOf(nvidia, 'device_evidence_list'), GPU_DEVICES_MAX);
     const responses = listOf(memberOf(nvidia, 'ocsp_responses') ?? [], 3 * GPU_DEVICES_MAX);
-    return { devices: devices.map(deviceOf), ocspResponses: responses.map(bytesOf) };
+    const known = new Map<string, readonly Certificate[]>();
+    return {
+      devices: devices.map((one) => deviceOf(one, known)),
+      ocspResponses: responses.map(bytesOf),
+    };
   } catch (error) {
     if (error instanceof SyntaxError) throw malformed('JSON');
     throw error instanceof BytesError ? malformed('UTF-8 and base64', error) : error;
   }
 }
 
-function deviceOf(value: unknown): GpuDevice {
+/** @param known certificates by their text, because the devices share most of their chains */
+function deviceOf(value: unknown, known: Map<string, readonly Certificate[]>): GpuDevice {
   const report = parseGpuReport(bytesOf(memberOf(value, 'evidence')));
   const pem = fromUtf8(bytesOf(memberOf(value, 'certificate')));
-  const chain = parsePemCertificates(pem).map(parseCertificate);
+  const blocks = pem.split(/(?=-----BEGIN )/, PEM_BLOCKS_MAX);
+  const chain = blocks.flatMap((block) => {
+    const parsed = known.get(block) ?? parsePemCertificates(block).map(parseCertificate);
+    known.set(block, parsed);
+    return parsed;
+  });
   // The leaf changes with the firmware. The second certificate identifies the device.
   const name = chain[1]?.subject.commonName ?? '';
   return { report, chain, name, model: name.split(' ')[0] ?? '', serial: chain[1]?.serial ?? '' };

@@ -51,7 +51,7 @@ const STATUS_TAGS: Readonly<Record<number, OcspStatus['status']>> = {
 };
 const ITEMS_MAX = 8;
 /** Responses are made on demand, so a clock that is slightly behind sees them in the future. */
-const CLOCK_SKEW_MS = 5 * 60_000;
+export const OCSP_CLOCK_SKEW_MS: number = 5 * 60_000;
 
 /** Identifies a certificate: the hashes of its issuer's name and key, and its serial number. */
 export function ocspId(serial: string, issuer: Certificate, crypto: Crypto): string {
@@ -118,7 +118,7 @@ export function checkOcsp(
   const { status, thisUpdate, nextUpdate, signer } = newest;
   checks.judge('GPU_REVOKED', status === 'good', 'good', `${status}: ${name}`);
   const end = maxAgeSeconds === undefined ? nextUpdate : thisUpdate + maxAgeSeconds * 1000;
-  const isFresh = thisUpdate - CLOCK_SKEW_MS <= now && now <= end && isValidAt(signer, now);
+  const isFresh = thisUpdate - OCSP_CLOCK_SKEW_MS <= now && now <= end && isValidAt(signer, now);
   const period = `${thisUpdate} to ${Math.min(end, signer.notAfter)} ms`;
   checks.judge('GPU_OCSP_STALE', isFresh, period, `${now} ms`);
 }

@@ -22,8 +22,8 @@ export const GPU_FIELD = {
 export interface GpuReport {
   /** The verifier's nonce, 32 bytes. */
   readonly nonce: Uint8Array;
-  /** Hex values by the index that reference manifests use, which is the block number minus 1. */
-  readonly measurements: ReadonlyMap<number, string>;
+  /** Values by the index that reference manifests use, which is the block number minus 1. */
+  readonly measurements: ReadonlyMap<number, Uint8Array>;
   /** Opaque fields by type. */
   readonly fields: ReadonlyMap<number, Uint8Array>;
   /** Empty on an NVSwitch. */
@@ -116,8 +116,8 @@ export function gpuText(bytes: Uint8Array = new Uint8Array()): string {
   return text.replaceAll(/[^ -~]/g, '?');
 }
 
-function readBlocks(blocks: Cursor, count: number): ReadonlyMap<number, string> {
-  const measurements = new Map<number, string>();
+function readBlocks(blocks: Cursor, count: number): ReadonlyMap<number, Uint8Array> {
+  const measurements = new Map<number, Uint8Array>();
   while (blocks.left > 0) {
     const index = blocks.number(1) - 1;
     const format = blocks.number(1);
@@ -127,7 +127,7 @@ function readBlocks(blocks: Cursor, count: number): ReadonlyMap<number, string> 
     if (index < 0 || measurements.has(index) || format !== DMTF_FORMAT || block.left > 0) {
       throw malformed('distinct DMTF measurement blocks', `block ${index + 1}`);
     }
-    measurements.set(index, toHex(value));
+    measurements.set(index, value);
   }
   if (measurements.size !== count) throw malformed(`${count} blocks`, measurements.size);
   return measurements;

@@ -3,7 +3,7 @@
  * are genuine, they are not revoked, and they match the reference values. The last two mean nothing
  * unless the first has passed.
  */
-import { toHex, type Crypto, type UnixMillis } from '@witan/core';
+import { bytesEqual, toHex, type Crypto, type UnixMillis } from '@witan/core';
 import { CheckList } from '../check-list.ts';
 import type { Check } from '../claims.ts';
 import type { Certificate } from '../x509/certificate.ts';
@@ -43,7 +43,8 @@ export function checkGpusGenuine(
   for (const { chain, report } of devices) {
     const [leaf] = chain;
     checks.judge('GPU_CHAIN', chain.length === CHAIN_LENGTH, CHAIN_LENGTH, chain.length);
-    checkNvidiaChain(chain, { roots, crypto, now }, checks);
+    // A longer chain would only cost more signature checks (I10).
+    if (chain.length <= CHAIN_LENGTH) checkNvidiaChain(chain, { roots, crypto, now }, checks);
     if (leaf === undefined) continue;
     const { signed: data, signature } = report;
     const signed = { publicKey: leaf.spki, data, signature };
@@ -54,7 +55,7 @@ export function checkGpusGenuine(
     const fwid = report.fields.get(GPU_FIELD.fwid);
     if (fwid !== undefined) compare(checks, 'GPU_FWID', fwidOf(leaf) ?? 'none', fwid);
   }
-  const keys = new Set(devices.map(({ chain }) => toHex(chain[1]?.spki ?? new Uint8Array())));
+  const keys = new Set(devices.map(({ chain }) => hexOf(chain[1]?.spki)));
   checks.judge('GPU_DUPLICATE', keys.size === devices.length, devices.length, keys.size);
   return checks.checks;
 }
@@ -62,9 +63,9 @@ export function checkGpusGenuine(
 /** Each certificate that has an OCSP status, once, followed by its issuers. Leaves have none. */
 export function gpuOcspChains(devices: readonly GpuDevice[]): readonly (readonly Certificate[])[] {
   const tails = devices.flatMap(({ chain }) => [1, 2, 3].map((from) => chain.slice(from)));
-  return [
-    ...new Map(tails.map((tail) => [toHex(tail[0]?.der ?? new Uint8Array()), tail])).values(),
-  ];
+  return tails.filter(
+    ([own], at) => own && tails.findIndex(([one]) => one && isSame(one, own)) === at,
+  );
 }
 
 /** Checks the OCSP status of the first certificate of each chain. */
@@ -117,9 +118,17 @@ export function mismatchedIndexes(
 ): readonly number[] {
   const skipped = fields.get(GPU_FIELD.nvdec0)?.[0] === DISABLED ? NVDEC0_INDEX : undefined;
   return Object.entries(release.measurements)
-    .filter(([index, values]) => !values.includes(measurements.get(Number(index)) ?? ''))
+    .filter(([index, values]) => !values.includes(hexOf(measurements.get(Number(index)))))
     .map(([index]) => Number(index))
     .filter((index) => index !== skipped);
+}
+
+function isSame(one: Certificate, other: Certificate): boolean {
+  return one.serial === other.serial && bytesEqual(one.der, other.der);
+}
+
+function hexOf(bytes: Uint8Array = new Uint8Array()): string {
+  return toHex(bytes);
 }
 
 function compare(

@@ -8,7 +8,7 @@ import type { CacheOptions, ExportOptions } from './endorsements.ts';
 export function addEndorsements(program: Command, run: RunCommand, clock?: Clock): void {
   const group = program
     .command('endorsements')
-    .description('manage AMD and Intel certificates, for example for air-gapped sites');
+    .description('manage the hardware vendors’ certificates, for example for air-gapped sites');
   addExport(group, run, clock);
   const importing = withCache(
     group.command('import <file>').description('verify a bundle and add it to the cache'),
@@ -52,15 +52,16 @@ function addExport(group: Command, run: RunCommand, clock: Clock | undefined): v
   );
 }
 
-function withCache(command: Command): Command {
+/** Adds the options for the cache and for downloads. */
+export function withCache(command: Command): Command {
   return command
     .option('--endorsements <dir>', 'cache directory (default: $WITAN_ENDORSEMENTS)')
-    .option('--mirror <name=url...>', 'mirror to use for kds, pcs, certificates or pccs')
+    .option('--mirror <name=url...>', 'mirror to use for kds, pcs, certificates, pccs or ocsp')
     .option('--proxy <url>', 'proxy to use, or none (default: $HTTPS_PROXY)')
     .option('--offline', 'do not use the network')
     .option('--max-age <days>', 'refresh CRLs and collateral after this many days (default: 30)')
     .option(
       '--trust-root <file...>',
-      'also trust this root certificate, besides those of AMD and Intel (dangerous)',
+      'also trust this root certificate, besides those of the vendors (dangerous)',
     );
 }

@@ -3,7 +3,15 @@
  * CRLs and collateral in one file for air-gapped sites.
  */
 import { join } from 'node:path';
-import { AMD_ROOTS, INTEL_ROOTS, SNP_PRODUCTS, type SnpProduct } from '@witan/attestation';
+import {
+  AMD_ROOTS,
+  gpuOcspChains,
+  INTEL_ROOTS,
+  parseGpuEvidence,
+  SNP_PRODUCTS,
+  type GpuDevice,
+  type SnpProduct,
+} from '@witan/attestation';
 import { configDirectory } from '@witan/client';
 import { describeError, type Clock } from '@witan/core';
 import {
@@ -21,7 +29,9 @@ import {
 import { systemClock } from '@witan/keys';
 import type { CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
-import { readEvidenceFile } from '../evidence/evidence-file.ts';
+import { decodeContent } from '../evidence/encoding.ts';
+import { evidenceFileOf, readEvidenceBytes } from '../evidence/evidence-file.ts';
+import { nvidiaDocumentOf } from '../evidence/gpu/recognise.ts';
 import { readTrustRoots, warnOfRoots } from '../evidence/trust-roots.ts';
 import { refuseExisting } from '../files.ts';
 import { withInputFile, withOutputFile } from '../stdio/temporary-file.ts';
@@ -60,12 +70,16 @@ export async function endorsementsExport(
   const requests = requestsOf(options);
   await refuseExisting([options.out]);
   const evidence: ReturnType<typeof hardwareEvidence>[] = [];
+  const devices: GpuDevice[] = [];
   for (const path of options.for ?? []) {
-    evidence.push(hardwareEvidence((await readEvidenceFile(path)).evidence));
+    const content = await readEvidenceBytes(path);
+    const nvidia = nvidiaDocumentOf(decodeContent(content));
+    if (nvidia?.kind === 'evidence') devices.push(...parseGpuEvidence(nvidia.bytes).devices);
+    else evidence.push(hardwareEvidence(evidenceFileOf(path, content).evidence));
   }
   const store = await storeOptions(context, options, clock);
   const done = await withOutputFile(options.out, (path) =>
-    exportCommand({ store, file: path, requests, evidence }),
+    exportCommand({ store, file: path, requests, evidence, ocspChains: gpuOcspChains(devices) }),
   );
   const missing = done.gathered.filter(({ source }) => source === 'missing');
   const { file, bytes, sha256, manifest } = { ...done, file: options.out };
@@ -135,7 +149,8 @@ export async function endorsementsList(
   );
 }
 
-async function storeOptions(
+/** The store that the options describe. @throws EndorsementsError, CliError */
+export async function storeOptions(
   { env, printer }: CommandContext,
   options: CacheOptions,
   clock: Clock,

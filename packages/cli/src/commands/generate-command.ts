@@ -115,6 +115,7 @@ export function addGenerate(program: Command, run: RunCommand): void {
       'generate no guest policy: the host can then run any program in the pods',
     )
     .option('--token-issuer <url>', 'issuer of JWT-SVIDs, or "" for none (default: that of --keep)')
+    .option('--gpu-values <file>', 'attest the pods’ GPUs; see witan evidence gpu-values')
     .option('--mesh', 'put all confidential pods in the service mesh (needs Kubernetes 1.29)')
     .option(
       '--application-calls',

@@ -41,6 +41,7 @@ import { completeManifest, type ApplicationOptions } from '../generate/applicati
 import { applyNotes, type ApplyOptions } from '../generate/apply-notes.ts';
 import { checkOutputs } from '../generate/check.ts';
 import { findingsOf, type FindingOptions } from '../generate/findings.ts';
+import { withGpuValues } from '../generate/gpus.ts';
 import { refuseLosingValues } from '../generate/held-secrets.ts';
 import { pinImages, type ImageSourceOptions } from '../generate/image-source.ts';
 import {
@@ -106,6 +107,8 @@ export interface GenerateOptions
   /** Refuses what would be left to the host. */
   readonly strict?: boolean;
   readonly mesh?: boolean;
+  /** File with the accepted GPU firmware. Without it, GPUs are not attested. */
+  readonly gpuValues?: string;
   /** Lets the meshed workloads call each other, until `witan calls tighten`. */
   readonly applicationCalls?: boolean;
   /** The registry that this build's images were pushed to. */
@@ -145,7 +148,7 @@ export async function generate(
   const isPrinted = options.out === '-';
   const out = await outputDirectory(context, options);
   const valuesPath = await referenceValuesPath(context, options);
-  const values = await readReferenceValues(valuesPath);
+  const values = await withGpuValues(await readReferenceValues(valuesPath), options);
   const former = await readFormer(options);
   const manifestPath = join(out, 'manifest.json');
   const files = await readInputFiles(options, out, valuesPath);
@@ -293,6 +296,7 @@ async function prepare(
     commandLines: new Map(values.guests?.map((one) => [one.runtimeClass, one.commandLine])),
     strict: options.strict === true,
     mesh: options.mesh === true,
+    attestsGpus: values.gpus !== undefined,
     application: options.application,
     applicationCalls: options.applicationCalls,
     formerMesh: former?.mesh,

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { Clock } from '@witan/core';
 import { finish, type JsonOption, list, type RunCommand } from '../options.ts';
 import type { CollectEvidenceOptions, ProviderOf } from './collect.ts';
+import { addGpuValues } from './gpu/add-gpu-values.ts';
 import type { ReferenceValuesOptions } from './kata/reference-values.ts';
 import type { MeasureOptions } from './measure.ts';
 import type { VerifyEvidenceOptions } from './verify.ts';
@@ -22,6 +23,7 @@ export function addEvidence(program: Command, run: RunCommand, ports: EvidencePo
   addShow(group, run);
   addVerify(group, run, ports);
   addReferenceValues(group, run, ports);
+  addGpuValues(group, run, ports.clock);
   addMeasure(group, run, ports);
   addCollect(group, run, ports);
 }
@@ -96,6 +98,7 @@ function addReferenceValues(group: Command, run: RunCommand, { clock }: Evidence
       '--disable-acpi-code',
       'also keep the guest from running the host’s ACPI code (untested on hardware)',
     )
+    .option('--serve-evidence', 'let pods get evidence from the guest components, as GPUs need')
     .option(
       '--allow-open-default-policy',
       'add no kernel parameters, and accept that the host can bypass the guest policy',

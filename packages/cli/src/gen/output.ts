@@ -123,6 +123,8 @@ export interface Output {
 
   readonly EvidenceCollect: { readonly "ok": boolean; readonly "tee": string; readonly "nonce": string | null; readonly "reportData": string; readonly "out"?: string | undefined; readonly "evidence"?: string | undefined };
 
+  readonly EvidenceGpuValues: { readonly "ok": boolean; readonly "out": string; readonly "drivers": readonly ({ readonly "model": string; readonly "version": string })[]; readonly "vbios": readonly ({ readonly "model": string; readonly "version": string })[] };
+
   readonly EvidenceMeasure: { readonly "ok": boolean; readonly "launches": readonly ({ readonly "digest": string; readonly "vmm": string; readonly "vcpuSignature": string; readonly "guestFeatures": string; readonly "vcpuCount": number })[]; readonly "referenceValues": { readonly [name: string]: Json | undefined }; readonly "unconfirmed": readonly (string)[]; readonly "warnings"?: readonly (string)[] | undefined; readonly "out"?: string | undefined };
 
   readonly EvidenceReferenceValues: { readonly "ok": boolean; readonly "out"?: string | undefined; readonly "runtimeClass"?: string | undefined; readonly "tee"?: string | undefined; readonly "kata"?: string | undefined; readonly "commandLine"?: string | undefined; readonly "dropIn"?: string | undefined; readonly "kataDeployValues"?: string | undefined; readonly "warnings"?: readonly (string)[] | undefined; readonly "explanations"?: readonly ({ readonly "register": string; readonly "isMatched": boolean; readonly "vcpus": number | null; readonly "differences": readonly (string)[] })[] | undefined };

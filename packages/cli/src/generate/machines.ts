@@ -6,6 +6,7 @@ import { guestOf, notMeasured, valuesFor, type MeasuredGuest } from '../guests.t
 import type { Output } from '../printer.ts';
 import type { ReferenceValuesFile, WorkloadValues } from '../reference-values-file.ts';
 import { isGpuClass } from '../runtime-class.ts';
+import { gpuFields } from './gpus.ts';
 
 /** One pod's machine. */
 export interface Machine extends MachineSize {
@@ -49,11 +50,15 @@ export function withMachines(
     const [size, alternative = null] = machineSizes(sizing, needs.demand);
     const fields = guest && valuesFor(guest, needs.demand, object);
     const memoryMiB = Math.min(size.memoryMiB, alternative?.memoryMiB ?? Infinity);
+    const values: readonly WorkloadValues[] = fields
+      ? [{ tee: fields['tee'] === 'tdx' ? 'tdx' : 'snp', fields }]
+      : file.workloads;
+    const gpus = gpuFields(workload, file.gpus, guest);
     return {
       ...size,
       alternative,
       applicationVcpus: machineSizes(sizing, needs.applicationDemand)[0].vcpus,
-      values: fields ? [{ tee: fields['tee'] === 'tdx' ? 'tdx' : 'snp', fields }] : file.workloads,
+      values: values.map((one) => ({ ...one, fields: { ...one.fields, ...gpus } })),
       warnings:
         file.simulated === undefined
           ? [

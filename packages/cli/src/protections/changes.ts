@@ -5,6 +5,7 @@ import { isObject, printable } from '@witan/core';
 import { diffPolicies, SANDBOX } from '@witan/kubernetes';
 import { GUEST_ENTRIES } from '@witan/manifest';
 import { configurationOf, fieldsOf, type Documents, type Initdata } from './documents.ts';
+import { summaryOfGpus } from './gpu-items.ts';
 import { labelOf, subjectsOf, type Guests } from './subjects.ts';
 
 /** One difference between a newly accepted guest and the most similar one accepted before. */
@@ -65,7 +66,8 @@ function nearest(
 
 function platformOf(values: ReferenceValues): object {
   const { hostData: _hostData, mrConfigId: _mrConfigId, ...referenceValues } = fieldsOf(values);
-  return { referenceValues };
+  const gpus = values.gpus && { gpus: summaryOfGpus(values.gpus) };
+  return { referenceValues: { ...referenceValues, ...gpus } };
 }
 
 function initdataChanges(

@@ -17,6 +17,8 @@ type IsLooser = (before: unknown, after: unknown, products: readonly SnpProduct[
 
 const hasMore = (before: unknown, after: unknown): boolean =>
   [after ?? []].flat().some((item) => ![before ?? []].flat().includes(item));
+const OCSP_LIFETIME_SECONDS = 86_400;
+
 const never: IsLooser = () => false;
 const raised: IsLooser = (before, after) => Number(after) > Number(before);
 const lowered: IsLooser = (before, after) => Number(after ?? 0) < Number(before ?? 0);
@@ -53,6 +55,8 @@ const RULES: readonly (readonly [IsLooser, readonly string[]])[] = [
   [hasMore, ['tcbStatuses', 'advisoriesTolerated', 'developmentRoots']],
   [shortened, ['platformRequired', 'platformForbidden']],
   [olderAbi, ['policy.abiMinimum']],
+  [lowered, ['GPU attestation']],
+  [raised, ['gpus.ocspMaxAgeSeconds']],
   [fewerBits, ['mitigationMask']],
 ];
 
@@ -62,7 +66,10 @@ const RULES: readonly (readonly [IsLooser, readonly string[]])[] = [
  */
 export function loosenedBy(before: Guests, after: Guests): readonly string[] {
   const formers = subjectsOf(before);
-  const ofWorkloads = [...before.workloads.values()].flatMap((one) => one.referenceValues);
+  // A new workload need not have GPUs because the others have.
+  const ofWorkloads = [...before.workloads.values()]
+    .flatMap((one) => one.referenceValues)
+    .map(({ gpus: _gpus, ...rest }) => rest);
   const found = [...subjectsOf(after)].flatMap(([subject, entries]) =>
     entries
       .flatMap((entry) => loosenedFrom(formers.get(subject) ?? ofWorkloads, entry))
@@ -108,11 +115,15 @@ function looserFields(before: ReferenceValues, after: ReferenceValues): string[]
 }
 
 function flattened(values: ReferenceValues): Readonly<Record<string, unknown>> {
-  const { policy, ...rest } = fieldsOf(values);
+  const { policy, gpus: _gpus, ...rest } = fieldsOf(values);
+  const gpus = values.gpus && {
+    'GPU attestation': true,
+    'gpus.ocspMaxAgeSeconds': values.gpus.ocspMaxAgeSeconds ?? OCSP_LIFETIME_SECONDS,
+  };
   const nested = Object.entries(fieldsOf(policy)).map(
     ([name, value]) => [`policy.${name}`, value] as const,
   );
-  return { ...rest, ...Object.fromEntries(nested) };
+  return { ...rest, ...gpus, ...Object.fromEntries(nested) };
 }
 
 function textOf(value: unknown): string {

@@ -176,14 +176,6 @@ export const WORKLOAD_ITEMS: Items<Initdata> = {
     ...hostInputs('device', 'host', 'the host can read and change the block device')(initdata),
     ...hostInputs('device-path', 'host', 'the host can read and change the devices at')(initdata),
   ],
-  gpu: ({ rules }) =>
-    containersOf(rules).flatMap(([name, { gpus }]) =>
-      when(
-        gpus > 0,
-        'missing',
-        `container ${name}: its GPUs are not attested, so the host can read their data`,
-      ),
-    ),
   logs: ({ rules }) => {
     const names = containersOf(rules).flatMap(([name, { logs }]) => (logs ? [name] : []));
     return when(names.length > 0, 'host', `the host reads the output of ${names.join(', ')}`);

@@ -69,7 +69,7 @@ const MISSING: readonly Row[] = [
   ['command', 'commands', 'let the program read the variable, or set it in the pod or a ConfigMap'],
   ['loader', 'code loading', 'set the variable in the pod or a ConfigMap'],
   ['image-volume', 'image volumes', 'mount an emptyDir or a measured volume there'],
-  ['gpu', 'GPUs', 'attest the GPUs in the application'],
+  ['gpu', 'GPUs', 'generate with --gpu-values (docs/deploy/gpus.md)'],
   ['start-gate', 'start gate', AGAIN],
   ['mount-order', 'mount order', 'write both mount paths with /run'],
   ['contents', 'measured volumes', AGAIN],
@@ -125,6 +125,7 @@ const MINOR: readonly Row[] = [
   ],
   ['mesh', 'network probes', 'make sure that they have no side effects', /^anyone can trigger /],
   ['files', 'service account tokens', 'set automountServiceAccountToken: false', ONLY_TOKEN],
+  ['gpu', 'limits of GPU attestation', ''],
   ['infrastructure', 'network and clock', ''],
 ];
 

@@ -10,6 +10,7 @@ import { changesOf } from './changes.ts';
 import { describeReview, summarizeReview } from './describe.ts';
 import { configurationOf, type Documents, type Initdata } from './documents.ts';
 import { formerOwnersOf } from './former-owners.ts';
+import { GPU_ITEMS } from './gpu-items.ts';
 import { COORDINATOR_ITEMS, WORKLOAD_ITEMS, type Items, type Level } from './items.ts';
 import { kindOf } from './kinds.ts';
 import { LAUNCH_ITEMS, launchesOf } from './launches.ts';
@@ -105,8 +106,9 @@ function findingsOf(
 ): readonly Finding[] {
   const document = documents.get(configurationOf(values));
   const items = subject === COORDINATORS ? COORDINATOR_ITEMS : WORKLOAD_ITEMS;
+  const own = document === undefined ? [UNKNOWN_INITDATA] : apply(items, document);
   return [
-    ...(document === undefined ? [UNKNOWN_INITDATA] : supported(apply(items, document))),
+    ...supported([...own, ...apply(GPU_ITEMS, { gpus: values.gpus, document })]),
     ...apply(PLATFORM_ITEMS, values),
     ...(isRealHardware(values) ? apply(LAUNCH_ITEMS, launchesOf(values, documents)) : []),
   ];

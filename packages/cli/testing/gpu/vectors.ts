@@ -27,7 +27,7 @@ type Read = (name: unknown) => Uint8Array;
 
 /** The codes for the index's names of checks. */
 const CHECKS: Readonly<Record<string, RegExp>> = {
-  chain: /^GPU_(CHAIN|ROOT_UNTRUSTED)$/,
+  chain: /^GPU_(CHAIN|ROOT_UNTRUSTED|CERTIFICATE_VALIDITY)$/,
   root: /^GPU_ROOT_UNTRUSTED$/,
   validity: /^GPU_CERTIFICATE_VALIDITY$/,
   signature: /^GPU_(REPORT|RIM)_SIGNATURE$/,

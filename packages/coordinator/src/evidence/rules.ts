@@ -23,6 +23,8 @@ import { CodedError, describeError, toHex, type Clock, type Crypto } from '@wita
 import type { ValidatedManifest, Workload } from '@witan/manifest';
 import type { PeerAppraisal } from '@witan/replica';
 import type { ChannelVerifier, Verification, VerificationRequest } from '@witan/transport';
+import { GpuRules } from '../gpus/gpu-rules.ts';
+import type { GpuClaims } from '../gpus/require-gpus.ts';
 import type { AttestationRefusal, CountedRefusal, RefusedAttestations } from './refused.ts';
 import { appraiseSameBuild, type SelfEvidence } from './self.ts';
 import { isTwin } from './twin.ts';
@@ -41,14 +43,14 @@ export type PeerRule = 'manifest' | 'similar' | 'listed';
 /** The appraised claims of a peer. */
 export type PeerClaims =
   | { readonly kind: 'replica'; readonly claims: Claims; readonly rule: PeerRule }
-  | {
+  | ({
       readonly kind: 'workload';
       readonly claims: Claims;
       /** Every workload of the manifest whose reference values the evidence meets. */
       readonly workloads: readonly string[];
       /** The generation of the manifest against which it was appraised. */
       readonly generation: number;
-    };
+    } & GpuClaims);
 
 /** Whether a peer is only listed, and so may only admit this replica. See `PeerRule`. */
 export function isListed(claims: PeerClaims | undefined): boolean {
@@ -106,6 +108,7 @@ function byConfiguration(manifest: ValidatedManifest): Configurations {
 }
 
 export class Rules implements PeerAppraisal {
+  readonly gpus: GpuRules;
   readonly #options: RulesOptions;
   readonly #chains = new RecentSnpChains(SNP_CHAINS_MAX);
   readonly #crypto: Crypto;
@@ -116,6 +119,7 @@ export class Rules implements PeerAppraisal {
   constructor(options: RulesOptions) {
     this.#options = options;
     this.#crypto = rememberingSignatures(options.crypto, SIGNATURES_MAX);
+    this.gpus = new GpuRules({ ...options, crypto: this.#crypto });
   }
 
   /** Whether this replica meets a manifest's rule for Coordinators. */
@@ -189,10 +193,18 @@ export class Rules implements PeerAppraisal {
     const digest = toHex(readConfigDigestUnverified(evidence));
     const fitting = this.#fitting(manifest, `${evidence.kind} ${digest}`);
     const candidates = fitting ?? [...manifest.workloads.values()].slice(0, WORKLOADS_TRIED);
+    const gpuEntries = new Map<string, readonly ReferenceValues[]>();
     for (const { name, referenceValues } of candidates) {
       const result = this.#appraise(evidence, expectedReportData, referenceValues);
       if (result.kind === 'accepted') accepted.push({ name, result });
       else if (refused.refusals.length === 0) refused = result;
+      if (result.kind !== 'accepted') continue;
+      const entries = referenceValues.slice(result.entryIndex);
+      if (entries[0]?.gpus === undefined) continue;
+      // During a firmware update, several entries for the same pod differ only in their GPUs.
+      const isMet = (entry: ReferenceValues, at: number): boolean =>
+        at === 0 || this.#appraise(evidence, expectedReportData, [entry]).kind === 'accepted';
+      gpuEntries.set(name, entries.filter(isMet));
     }
     const [first] = accepted;
     if (first === undefined) {
@@ -203,7 +215,13 @@ export class Rules implements PeerAppraisal {
     const { claims, validUntil } = first.result;
     return {
       ok: true,
-      claims: { kind: 'workload', claims, workloads, generation },
+      claims: {
+        kind: 'workload',
+        claims,
+        workloads,
+        generation,
+        ...(gpuEntries.size > 0 && { gpuEntries }),
+      },
       validUntilMs: validUntil,
     };
   }

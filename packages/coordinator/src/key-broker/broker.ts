@@ -136,7 +136,7 @@ async function claimsOf<Kind extends TicketKind>(
 async function appraise(
   { rules }: ServiceContext,
   { manifest, checkUnchanged }: Scope,
-  { evidence, reportData }: Attestation,
+  { evidence, reportData, gpus }: Attestation,
 ): Promise<{ readonly workload: string; readonly validUntilMs: number }> {
   const complete = await rules.complete(evidence);
   checkUnchanged();
@@ -149,6 +149,12 @@ async function appraise(
   if (workload === undefined) throw evidenceRefused('the workload has no brokerSecrets');
   // The protocol gives a guest no way to choose.
   if (other !== undefined) throw evidenceRefused(`it matches both ${workload} and ${other}`);
+  const entries = verdict.claims.kind === 'workload' && verdict.claims.gpuEntries?.get(workload);
+  if (entries) {
+    await rules.gpus.require(workload, entries, gpus).catch((error: unknown) => {
+      throw error instanceof PublicError ? evidenceRefused(describeError(error)) : error;
+    });
+  }
   return { workload, validUntilMs: verdict.validUntilMs };
 }
 

@@ -18,6 +18,7 @@ import { bytesInList, REPORT_DATA_BYTES, snpEvidenceOfJson } from '@witan/eviden
 import { importGuestKey, nodeCrypto, type GuestJwk } from '@witan/keys';
 import { PublicError } from '@witan/transport';
 import { measureJson } from '../json-size.ts';
+import type { GpuChallenge } from '../gpus/gpu-rules.ts';
 
 const PROTOCOL_VERSION = /^0\.4\.\d{1,4}$/;
 const TEES = ['snp', 'tdx'] as const;
@@ -39,6 +40,7 @@ export interface Attestation {
   readonly evidence: Evidence;
   /** The report data that binds the evidence to the nonce and the key. */
   readonly reportData: Uint8Array;
+  readonly gpus: GpuChallenge;
 }
 
 /** Parses the body of an `auth` request. @throws PublicError KEY_BROKER_REQUEST_INVALID */
@@ -51,7 +53,7 @@ export function parseAuth(body: Uint8Array): Tee {
 
 /**
  * Parses the body of an `attest` request. Its `init-data` is ignored: the manifest lists the digest
- * that the hardware reports. Device evidence is covered by the report data, but not appraised.
+ * that the hardware reports.
  *
  * @throws PublicError KEY_BROKER_REQUEST_INVALID
  */
@@ -69,7 +71,9 @@ export function parseAttest(body: Uint8Array, tee: Tee): Attestation {
   const bound = { 'additional-evidence': devices, nonce, 'tee-pubkey': key };
   const reportData = new Uint8Array(REPORT_DATA_BYTES);
   reportData.set(nodeCrypto.hash('sha384', utf8(JSON.stringify(bound, inKeyOrder))));
-  return { nonce, key, evidence, reportData };
+  const forDevices = utf8(JSON.stringify({ nonce, 'tee-pubkey': key }, inKeyOrder));
+  const gpuNonce = nodeCrypto.hash('sha384', forDevices).subarray(0, 32);
+  return { nonce, key, evidence, reportData, gpus: { evidence: utf8(devices), nonce: gpuNonce } };
 }
 
 function readKey(field: JsonField): GuestJwk {

@@ -26,6 +26,7 @@ import {
 } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
 import { isSimulated } from '../evidence/simulated.ts';
+import { requireGpus } from '../gpus/require-gpus.ts';
 import { clusterIdBytes, clusterOf, currentView, hostOf, type ServiceContext } from './context.ts';
 import { acceptable } from './refusals.ts';
 import { tokenKeysOf } from './token-keys.ts';
@@ -53,6 +54,7 @@ export async function issueToken(
   await currentView(context);
   const claims = await appraiseNow(context, peer);
   const name = chooseWorkload(claims, request.workload);
+  await requireGpus(context, peer, [claims, name], request.gpus);
   const cluster = clusterOf(context);
   const view = cluster.state.machine;
   const { manifest } = view;

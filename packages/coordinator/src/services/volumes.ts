@@ -13,6 +13,7 @@ import {
 } from '@witan/manifest';
 import {
   VolumeService,
+  type GpuProof,
   type UpdateVolumeRequest,
   type VolumeAnchorsSchema,
   type VolumeReference,
@@ -27,6 +28,7 @@ import {
 } from '@witan/transport';
 import { seedOf } from '../commands/seed-parts.ts';
 import type { PeerClaims } from '../evidence/rules.ts';
+import { requireGpus } from '../gpus/require-gpus.ts';
 import { toNumber } from '../peers/wire.ts';
 import {
   clusterIdBytes,
@@ -63,6 +65,8 @@ interface Call {
   readonly rate: VolumeRate;
   readonly peer: AttestedPeer<PeerClaims>;
   readonly reference: VolumeReference | undefined;
+  /** Present if the call releases a key. */
+  readonly opening?: { readonly gpus: GpuProof | undefined };
 }
 
 interface Committed extends OpeningStep {
@@ -74,13 +78,13 @@ export function volumeService(context: ServiceContext): ServiceRegistration<Peer
   const turns = new ConcurrencyLimiter(AT_ONCE_MAX);
   const rate = new VolumeRate();
   return serviceRegistration<typeof VolumeService, PeerClaims>(VolumeService, {
-    openVolume: ({ reference, labels }, { peer, signal }) =>
+    openVolume: ({ reference, labels, gpus }, { peer, signal }) =>
       turns.run(hostOf(peer), signal, async () => {
         if (labels.length > LABELS_MAX) throw invalid('labels', 'at most 2', labels.length);
         // The labels are checked against the record before the write, so it must be current (I5).
         await currentView(context);
         const { name, step, result, found } = await commit(
-          { context, rate, peer, reference },
+          { context, rate, peer, reference, opening: { gpus } },
           (volume, token) => openingStep(sourceOf(context), volume, token, labels),
         ).catch((error: unknown) => {
           const isRefusal = error instanceof PublicError && error.status === 'PERMISSION_DENIED';
@@ -115,7 +119,7 @@ export function volumeService(context: ServiceContext): ServiceRegistration<Peer
 
 /** Commits one step for the attested workload, and waits until this replica has applied it. */
 async function commit(
-  { context, rate, peer, reference }: Call,
+  { context, rate, peer, reference, opening }: Call,
   choose: (name: VolumeName, tokenSha256: Sha256Hex) => OpeningStep,
 ): Promise<Committed> {
   if (reference === undefined) throw invalid('reference', 'a volume', 'nothing');
@@ -123,6 +127,7 @@ async function commit(
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
     const claims = await appraiseNow(context, peer);
     const workload = chooseWorkload(claims, reference.workload);
+    if (opening) await requireGpus(context, peer, [claims, workload], opening.gpus);
     const name = volumeNameOfText(volumeNameText({ ...reference, workload }));
     if (name === undefined) throw invalid('volume', 'a DNS label and an ordinal', 'other values');
     const chosen = choose(name, tokenSha256);

@@ -36,6 +36,7 @@ import {
 } from '@witan/transport';
 import type { PeerClaims } from '../evidence/rules.ts';
 import { isSimulated } from '../evidence/simulated.ts';
+import { requireGpus } from '../gpus/require-gpus.ts';
 import type { Operation, Written } from '../commands/operations.ts';
 import {
   clusterIdBytes,
@@ -155,6 +156,7 @@ async function issueCredentials(
     const cluster = clusterOf(context);
     const claims = await appraiseNow(context, peer);
     const name = chooseWorkload(claims, request.workload);
+    await requireGpus(context, peer, [claims, name], request.gpus);
     await awaitSecrets(context, name, request.needsAllSecrets);
     const instance = instanceOf(cluster.state.machine.manifest?.workloads.get(name), request);
     await createTransitKeys(context, name);

@@ -64,6 +64,8 @@ export interface AcquireContext {
   readonly baseUrls: BaseUrls;
   readonly fetch: HttpFetch;
   readonly pace: RateLimiter;
+  /** For OCSP, where one pod needs a response for each of its GPUs. */
+  readonly ocspPace: RateLimiter;
   readonly download: Required<DownloadOptions>;
   readonly onEvent: OnEndorsementEvent;
 }
@@ -217,6 +219,7 @@ export class Acquirer {
     const key = keyOf(request);
     const context: DownloadContext = {
       ...this.#context,
+      ...(request.kind === 'nvidia-ocsp' && { pace: this.#context.ocspPace }),
       options: this.#context.download,
       signal: this.#closing.signal,
       now: () => clock.now(),

@@ -56,6 +56,13 @@ export interface IntelRootCrlRequest {
   readonly kind: 'intel-root-crl';
 }
 
+/** The OCSP status of one of NVIDIA's certificates. */
+export interface NvidiaOcspRequest {
+  readonly kind: 'nvidia-ocsp';
+  /** As `ocspId` of `@witan/attestation` returns it. */
+  readonly id: string;
+}
+
 /** One endorsement, by what it endorses. */
 export type EndorsementRequest =
   | AmdVcekRequest
@@ -64,7 +71,8 @@ export type EndorsementRequest =
   | IntelTcbInfoRequest
   | IntelQeIdentityRequest
   | IntelPckCrlRequest
-  | IntelRootCrlRequest;
+  | IntelRootCrlRequest
+  | NvidiaOcspRequest;
 
 /** Which kind of endorsement. */
 export type EndorsementKind = EndorsementRequest['kind'];
@@ -78,6 +86,7 @@ export const ENDORSEMENT_KINDS: readonly EndorsementKind[] = [
   'intel-qe-identity',
   'intel-pck-crl',
   'intel-root-crl',
+  'nvidia-ocsp',
 ];
 
 /** The name of a request, such as `amd-crl/Milan/VCEK`. */
@@ -94,6 +103,8 @@ export function keyOf(request: EndorsementRequest): string {
       return `intel-tcb-info/${request.fmspc}`;
     case 'intel-pck-crl':
       return `intel-pck-crl/${request.authority}`;
+    case 'nvidia-ocsp':
+      return `nvidia-ocsp/${request.id}`;
     default:
       return request.kind;
   }
@@ -132,6 +143,10 @@ function read([kind, ...rest]: readonly string[]): EndorsementRequest | undefine
     case 'intel-pck-crl': {
       const authority = (['platform', 'processor'] as const).find((name) => name === first);
       return authority === undefined ? undefined : { kind, authority };
+    }
+    case 'nvidia-ocsp': {
+      const id = rest.join('/');
+      return /^(?:[0-9a-f]{96}\/){2}(?:[0-9a-f]{2}){1,32}$/.test(id) ? { kind, id } : undefined;
     }
     case 'intel-qe-identity':
     case 'intel-root-crl':

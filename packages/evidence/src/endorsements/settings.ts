@@ -21,10 +21,10 @@ export const ENDORSEMENT_OPTIONS = {
 } as const;
 
 /** Lines for a program's `--help`. */
-export const ENDORSEMENT_USAGE = `Fetching AMD and Intel collateral:
+export const ENDORSEMENT_USAGE = `Fetching AMD, Intel and NVIDIA collateral:
   --endorsements DIR             cache directory; default memory only (WITAN_ENDORSEMENTS)
-  --endorsements-mirror NAME=URL use a mirror; repeatable. NAME is kds, pcs, certificates, or pccs
-                                 (Intel's caching service, which replaces pcs and certificates)
+  --endorsements-mirror NAME=URL use a mirror; repeatable. NAME is kds, pcs, certificates, ocsp, or
+                                 pccs (Intel's caching service, instead of pcs and certificates)
                                  (WITAN_ENDORSEMENTS_MIRROR, comma separated)
   --endorsements-proxy URL       proxy, or none; default HTTPS_PROXY (WITAN_ENDORSEMENTS_PROXY)
   --endorsements-offline         never use the network           (WITAN_ENDORSEMENTS_OFFLINE=true)
@@ -56,6 +56,7 @@ const MIRRORS: ReadonlyMap<string, keyof BaseUrls> = new Map([
   ['kds', 'amdKds'],
   ['pcs', 'intelPcs'],
   ['certificates', 'intelCertificates'],
+  ['ocsp', 'nvidiaOcsp'],
 ]);
 
 /**
@@ -115,7 +116,8 @@ function readMirrors(items: readonly string[]): Partial<BaseUrls> {
           : { [own]: url };
     const names = Object.keys(given);
     if (names.length === 0 || names.some((each) => each in urls)) {
-      const expected = 'NAME=URL, once for each of kds, pcs and certificates; pccs is the last two';
+      const expected =
+        'NAME=URL, once for each of ocsp, kds, pcs and certificates; pccs is the last two';
       throw invalid('endorsements-mirror', expected, name);
     }
     Object.assign(urls, given);

@@ -19,6 +19,7 @@ import type {
   EvidenceOf,
   EvidenceProvider,
 } from '../guest/provider.ts';
+import type { OcspChains } from './gather/nvidia.ts';
 import type { EndorsementGatherer, GatherOptions } from './store.ts';
 
 /** Supplies endorsements that the evidence does not include. */
@@ -29,6 +30,8 @@ export interface EndorsementSource {
    * evidence or for network or disk failures.
    */
   complete<Given extends AnyEvidence>(evidence: Given): Promise<Given>;
+  /** The OCSP responses that could be obtained for NVIDIA's certificates. Never rejects either. */
+  ocspResponses?(chains: OcspChains): Promise<readonly Uint8Array[]>;
 }
 
 /** Larger endorsements would exceed the channel's frame limit and are omitted. */
@@ -49,6 +52,7 @@ export function endorsementSource(
         ? evidence
         : { ...evidence, endorsements };
     },
+    ocspResponses: async (chains) => (await store.ocspResponsesFor(chains, options)).endorsements,
   };
 }
 

@@ -1,19 +1,23 @@
 /**
- * Sources of endorsements: AMD's key distribution service (KDS interface specification 57230) and
- * Intel's provisioning certification service (PCS API version 4), or mirrors with the same paths. A
- * mirror need not be trusted, because responses are verified against pinned roots, so `http:` is
- * allowed.
+ * Sources of endorsements: AMD's key distribution service (KDS interface specification 57230),
+ * Intel's provisioning certification service (PCS API version 4) and NVIDIA's OCSP responder, or
+ * mirrors with the same paths. A mirror need not be trusted, because responses are verified against
+ * pinned roots, so `http:` is allowed.
  */
 import {
   CERTIFICATE_BYTES_MAX,
   COLLATERAL_DOCUMENT_BYTES_MAX,
   CRL_BYTES_MAX,
+  DER_TAG,
+  OCSP_BYTES_MAX,
   PEM_BYTES_MAX,
   SNP_TCB_PARTS,
   type SnpTcb,
   type SnpTcbPart,
 } from '@witan/attestation';
+import { fromHex, objectIdentifier, tlv } from '@witan/core';
 import { EndorsementsError } from './errors.ts';
+import type { HttpRequest } from './net/http.ts';
 import type { EndorsementRequest } from './request.ts';
 
 /** Base URLs, without a final slash. */
@@ -27,6 +31,8 @@ export interface BaseUrls {
    * in `PCCS_ROOT_LIST` is the CRL itself, as served by Intel's caching service (PCCS).
    */
   readonly intelCertificates: string;
+  /** Default `https://ocsp.ndis.nvidia.com`. */
+  readonly nvidiaOcsp: string;
 }
 
 /** Path of the hex-encoded root CRL on a PCCS. */
@@ -37,6 +43,7 @@ export const VENDOR_URLS: BaseUrls = {
   amdKds: 'https://kdsintf.amd.com',
   intelPcs: 'https://api.trustedservices.intel.com',
   intelCertificates: 'https://certificates.trustedservices.intel.com',
+  nvidiaOcsp: 'https://ocsp.ndis.nvidia.com',
 };
 
 /** One HTTP request for one endorsement. */
@@ -47,6 +54,8 @@ export interface Source {
   readonly chainHeader: string | undefined;
   /** Whether the body is text in hex. */
   readonly isHex?: boolean;
+  /** Makes the request a POST. */
+  readonly post?: Pick<HttpRequest, 'body' | 'headers'>;
 }
 
 const SPL_NAMES: Readonly<Record<SnpTcbPart, string>> = {
@@ -82,6 +91,7 @@ export function baseUrlsOf(given: Partial<BaseUrls> = {}): BaseUrls {
     amdKds: urls.amdKds.replace(/\/+$/, ''),
     intelPcs: urls.intelPcs.replace(/\/+$/, ''),
     intelCertificates: urls.intelCertificates.replace(/\/+$/, ''),
+    nvidiaOcsp: urls.nvidiaOcsp,
   };
 }
 
@@ -115,6 +125,11 @@ export function sourceOf(request: EndorsementRequest, base: BaseUrls): Source {
         bytesMax: CRL_BYTES_MAX,
         chainHeader: 'sgx-pck-crl-issuer-chain',
       };
+    case 'nvidia-ocsp': {
+      const headers = { 'content-type': 'application/ocsp-request' };
+      const post = { headers, body: ocspRequestOf(request.id) };
+      return { ...plain(base.nvidiaOcsp, OCSP_BYTES_MAX), post };
+    }
     default: {
       const { intelCertificates: url } = base;
       return url.endsWith(PCCS_ROOT_LIST)
@@ -122,6 +137,19 @@ export function sourceOf(request: EndorsementRequest, base: BaseUrls): Source {
         : plain(`${url}/IntelSGXRootCA.der`, CRL_BYTES_MAX);
     }
   }
+}
+
+/** An unsigned request without a nonce, so that the response can be cached (RFC 6960 4.1.1). */
+function ocspRequestOf(id: string): Uint8Array {
+  const [name = '', key = '', serial = ''] = id.split('/');
+  const sequence = (...parts: readonly Uint8Array[]) => tlv(DER_TAG.sequence, ...parts);
+  const certificateId = sequence(
+    sequence(objectIdentifier('2.16.840.1.101.3.4.2.2'), tlv(DER_TAG.null)),
+    tlv(DER_TAG.octetString, fromHex(name)),
+    tlv(DER_TAG.octetString, fromHex(key)),
+    tlv(DER_TAG.integer, fromHex(serial >= '8' ? `00${serial}` : serial)),
+  );
+  return sequence(sequence(sequence(sequence(certificateId))));
 }
 
 function plain(url: string, bytesMax: number): Source {

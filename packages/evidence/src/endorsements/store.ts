@@ -22,6 +22,7 @@ import { Acquirer, type AgeOptions } from './acquire.ts';
 import { EndorsementsError } from './errors.ts';
 import type { OnEndorsementEvent } from './events.ts';
 import type { GatherContext, Gathered } from './gather/choose.ts';
+import { gatherOcsp, type OcspChains } from './gather/nvidia.ts';
 import { gatherSnp } from './gather/snp.ts';
 import { gatherTdx } from './gather/tdx.ts';
 import { EndorsementCache } from './endorsement-cache.ts';
@@ -98,12 +99,18 @@ export interface EndorsementGatherer {
     evidence: SnpEvidence | TdxEvidence,
     options?: GatherOptions,
   ): Promise<Gathered<SnpEndorsements> | Gathered<TdxEndorsements>>;
+  /** Gathers OCSP responses for NVIDIA's certificates in the same way. They may have expired. */
+  ocspResponsesFor(
+    chains: OcspChains,
+    options?: GatherOptions,
+  ): Promise<Gathered<readonly Uint8Array[]>>;
   /** Resolves when no download runs, not even one in the background. */
   idle(): Promise<void>;
   /** Cancels downloads; later requests get ENDORSEMENTS_CLOSED. */
   close(): void;
 }
 
+const OCSP_PACE: RateLimiterOptions = { burst: 32, intervalMs: 200 };
 const DAY_MS: number = 24 * 60 * 60 * 1000;
 const FAILURE_DELAY_MS_MAX: number = 10 * 60 * 1000;
 
@@ -144,6 +151,7 @@ export function openGatherer(options: EndorsementStoreOptions): OpenedGatherer {
     baseUrls: baseUrlsOf(options.baseUrls),
     fetch: options.fetch ?? createHttpFetch(proxyOf(options)),
     pace: new RateLimiter(options.pace, timer),
+    ocspPace: new RateLimiter({ ...OCSP_PACE, ...options.pace }, timer),
     download: downloadOptionsOf(options.download),
     onEvent,
   });
@@ -156,8 +164,10 @@ export function openGatherer(options: EndorsementStoreOptions): OpenedGatherer {
     const context: GatherContext = { ...patient, patienceMs };
     return evidence.kind === 'snp' ? gatherSnp(evidence, context) : gatherTdx(evidence, context);
   };
-  const gatherer = {
+  const gatherer: EndorsementGatherer = {
     endorsementsFor,
+    ocspResponsesFor: (chains, { patienceMs = Number.POSITIVE_INFINITY } = {}) =>
+      gatherOcsp(chains, { ...patient, patienceMs }, options.baseUrls?.nvidiaOcsp !== undefined),
     idle: () => acquirer.idle(),
     close: () => {
       acquirer.close();

@@ -3,6 +3,7 @@ import { asFields, optionalList, type Fields, type Located } from '../fields.ts'
 import { pinnedContents } from './pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
 import { encryptedVolumes } from './encrypted-volumes.ts';
+import { gpus } from './gpus.ts';
 import { heldMounts } from './held-mounts.ts';
 import { imageSettings } from './image-settings.ts';
 import { initializer } from './initializer.ts';
@@ -34,6 +35,7 @@ export const INJECTORS: readonly Injector[] = [
   renewer,
   transit,
   tokenFiles,
+  gpus,
   encryptedVolumes,
   mesh,
 ];

@@ -33,6 +33,8 @@ export interface InjectionSettings {
   readonly simulated?: { readonly secretName: string };
   /** Minor version of the oldest API server or kubelet that runs the pods, if known. */
   readonly kubernetesMinor?: number | undefined;
+  /** Whether the manifest will have reference values for GPUs. */
+  readonly attestsGpus?: boolean;
 }
 
 /** A container of the input, with its path there. */
@@ -73,6 +75,7 @@ export interface PodDraft {
     volumes?: VolumeSettings;
     mesh?: MeshSettings;
     tokenFiles?: readonly TokenFile[];
+    gpus?: number;
     /** Whether the certificate records the ordinal in the hostname. */
     ordinals?: true;
   };

@@ -42,7 +42,7 @@ function describeContainer(one: ContainerPolicy): readonly string[] {
     one.unmasked ? 'sees and changes the kernel of the guest' : '',
     ...Object.entries(one.mounts).map(([place, mount]) => `${place}: ${describeMount(mount)}`),
     ...one.devices.map((path) => `${path}: a block device of the host`),
-    one.gpus > 0 ? `GPUs: ${one.gpus}, from the host and not attested` : '',
+    one.gpus > 0 ? `GPUs: ${one.gpus}, passed through by the host` : '',
     ...one.commands.map((command) => `the host may run in it ${describeCommand(command)}`),
     one.logs ? 'the host reads its output' : 'its output stays in the guest',
     after.length === 0 ? '' : `starts after ${after.join(', ')}`,

@@ -1,4 +1,4 @@
-/** GPUs that the host passes through to a guest. The policy counts them; nothing attests them. */
+/** GPUs that the host passes through to a guest. The policy counts them. */
 import { field, invalid, type Fields, type Located } from '../fields.ts';
 import { mapIn } from '../pods.ts';
 

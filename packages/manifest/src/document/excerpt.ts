@@ -17,11 +17,24 @@ export function manifestFor(
   hasOrdinal: boolean = true,
 ): Uint8Array {
   if (stateVersion === 0) return bytes;
-  const entry = workloads.get(workload);
+  const found = workloads.get(workload);
+  const entry = found && hasGpus(found) ? { ...found, text: withoutGpus(found.text) } : found;
   const full = entry && hasLaterSecrets(entry) ? withoutLaterSecrets(entry) : entry?.text;
   const own = hasOrdinal || full === undefined ? full : withoutOrdinals(full);
   const texts = own === undefined ? '' : `${JSON.stringify(workload)}:${own}`;
   return utf8(`${textBeside.slice(0, -1)},"workloads":{${texts}}}`);
+}
+
+/** Whether any of the reference values requires GPUs. */
+export function hasGpus({ referenceValues }: Pick<Workload, 'referenceValues'>): boolean {
+  return referenceValues.some(({ gpus }) => gpus !== undefined);
+}
+
+/** Only Coordinators read `gpus`, and older pods of the same workload reject it. */
+function withoutGpus(entry: string): string {
+  const fields = JSON.parse(entry) as { readonly referenceValues: readonly object[] };
+  const referenceValues = fields.referenceValues.map((one) => ({ ...one, gpus: undefined }));
+  return JSON.stringify({ ...fields, referenceValues });
 }
 
 function withoutOrdinals(entry: string): string {

@@ -20,6 +20,7 @@ import {
 } from '@witan/core';
 import { ManifestError } from '../errors.ts';
 import { identityOf, ROOT_PATH, type JsonValue } from './json.ts';
+import { hasGpus } from './excerpt.ts';
 import { checkUnique, readDocumentSlices } from './field.ts';
 import {
   checkVolumeCount,
@@ -136,13 +137,13 @@ export function* parseManifestSlices(
   const needsFourth =
     allowQuorumLossAtGeneration !== undefined ||
     (section !== undefined && mesh !== undefined && hasLaterFields(section, mesh)) ||
-    [...workloads.values()].some(({ application }) => application !== undefined);
+    [...workloads.values()].some((one) => one.application !== undefined || hasGpus(one));
   yield;
   const content: ManifestContent = {
     bytes: copy,
     digest: digestOf(copy, crypto),
     apiVersion: 'witan.dev/v1',
-    coordinators: parseReferences(top.required('coordinators'), parseReferenceValues),
+    coordinators: parseCoordinators(top.required('coordinators'), parseReferenceValues),
     workloads,
     mesh,
     tokenIssuer,
@@ -184,6 +185,15 @@ export function manifestDigest(bytes: Uint8Array, crypto: Crypto): Sha256Hex {
 
 function digestOf(bytes: Uint8Array, crypto: Crypto): Sha256Hex {
   return sha256Hex(toHex(crypto.hash('sha256', bytes)));
+}
+
+function parseCoordinators(
+  field: JsonField,
+  parse: ParseReferenceValues,
+): readonly ReferenceValues[] {
+  const referenceValues = parseReferences(field, parse);
+  if (hasGpus({ referenceValues })) throw field.invalid('gpus only in workloads', 'gpus');
+  return referenceValues;
 }
 
 function parseReferences(

@@ -3,8 +3,10 @@
  * other end of the socket pair. A protocol violation closes the link.
  */
 import type { Duplex } from 'node:stream';
+import { GPU_DEVICES_MAX } from '@witan/attestation';
 import { toBase64 } from '@witan/core';
 import { TeeSimError } from '../errors.ts';
+import type { SimulatedGpus } from '../hardware/gpus.ts';
 import type { TsmResult, TsmTree } from '../hardware/tsm-tree.ts';
 import { FieldReader } from '../wire/fields.ts';
 import { LINK_LINE_BYTES_MAX, LINK_REQUESTS_MAX, type LinkAnswer } from '../wire/guest-link.ts';
@@ -19,6 +21,7 @@ const BUFFERED_BYTES_MAX: number = LINK_REQUESTS_MAX * LINK_LINE_BYTES_MAX;
 export interface LinkedHardware {
   readonly tree: TsmTree;
   readonly endorsements: () => Readonly<Record<string, Uint8Array>>;
+  readonly gpus: SimulatedGpus;
 }
 
 /** Serves until either end closes. */
@@ -45,7 +48,10 @@ export function serveGuestLink(link: Duplex, hardware: LinkedHardware): void {
 }
 
 /** @returns undefined for a malformed request */
-function answerTo(line: string, { tree, endorsements }: LinkedHardware): LinkAnswer | undefined {
+function answerTo(
+  line: string,
+  { tree, endorsements, gpus }: LinkedHardware,
+): LinkAnswer | undefined {
   const object = parseObject(line);
   if (object === undefined) return undefined;
   try {
@@ -55,6 +61,12 @@ function answerTo(line: string, { tree, endorsements }: LinkedHardware): LinkAns
       reader.end();
       const parts = Object.entries(endorsements()).map(([name, bytes]) => [name, toBase64(bytes)]);
       return { kind: 'endorsements', parts: Object.fromEntries(parts) as Record<string, string> };
+    }
+    if (op === 'gpus') {
+      const nonce = reader.bytes('nonce', 32);
+      const count = reader.integer('count', 0, GPU_DEVICES_MAX);
+      reader.end();
+      return { kind: 'data', data: toBase64(gpus(nonce, count)) };
     }
     const path = reader.text('path', PATH_CHARACTERS_MAX);
     const data = op === 'write' ? reader.bytes('data', WRITE_BYTES_MAX) : undefined;

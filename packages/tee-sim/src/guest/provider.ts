@@ -65,8 +65,7 @@ export function simulatedProgramProvider(
   program: string,
   env: NodeJS.ProcessEnv = process.env,
 ): EvidenceProvider<TsmKind> {
-  const isInPod = env[TSM_FD_VARIABLE] === undefined && env[KEYS_VARIABLE] !== undefined;
-  if (!isInPod) return simulatedEvidenceProvider(env);
+  if (!isInPod(env)) return simulatedEvidenceProvider(env);
   // Created lazily, because that measures the program. Always SEV-SNP.
   let launched: Promise<EvidenceProvider> | undefined;
   return {
@@ -81,6 +80,24 @@ export function simulatedProgramProvider(
       return await (await launched).collect(reportData, collectOptions);
     },
   };
+}
+
+/** The GPUs of a measured program, as many as its pod asks for. */
+export function simulatedGpuProvider(
+  program: string,
+  env: NodeJS.ProcessEnv = process.env,
+): (nonce: Uint8Array, signal: AbortSignal, count: number) => Promise<Uint8Array> {
+  let launched: ReturnType<typeof podHardware> | undefined;
+  return async (nonce, _signal, count) => {
+    if (isInPod(env)) return (await (launched ??= podHardware(program, env))).gpus(nonce, count);
+    const answer = await hardwareLink(env).request({ op: 'gpus', nonce: toBase64(nonce), count });
+    if (answer.kind !== 'data') throw unexpected();
+    return fromBase64(answer.data);
+  };
+}
+
+function isInPod(env: NodeJS.ProcessEnv): boolean {
+  return env[TSM_FD_VARIABLE] === undefined && env[KEYS_VARIABLE] !== undefined;
 }
 
 async function fetchEndorsements(link: HardwareLink): Promise<NamedEndorsements> {

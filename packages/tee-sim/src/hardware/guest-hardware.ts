@@ -4,6 +4,7 @@ import { concatBytes, utf8 } from '@witan/core';
 import type { SnpProduct } from '@witan/attestation';
 import type { NamedEndorsements } from './endorsed.ts';
 import type { SnpCollateralPlan, TdxCollateralPlan } from './collateral.ts';
+import { simulatedGpus, type SimulatedGpus } from './gpus.ts';
 import type { SimulatedHost } from './host.ts';
 import { snpGuest } from './reports.ts';
 import type { SnpOverrides } from './snp-overrides.ts';
@@ -47,6 +48,8 @@ export interface GuestHardware {
   readonly tee: 'snp' | 'tdx';
   readonly tree: TsmTree;
   readonly endorsements: () => NamedEndorsements;
+  /** Only SEV-SNP guests have any. */
+  readonly gpus: SimulatedGpus;
   /** Launch digest of SEV-SNP, or MRTD. */
   readonly measurement: Uint8Array;
   /** RTMR 0 to 3; empty for SEV-SNP. */
@@ -115,6 +118,7 @@ export function guestHardware(
     tee: 'snp',
     tree: new TsmTree({ privlevelFloor: overrides.vmpl ?? 0, makeReport, faults }),
     endorsements: () => ({ ...endorsements() }),
+    gpus: simulatedGpus(host.snp(product).hierarchy),
     measurement: overrides.measurement ?? program,
     rtmrs: [],
     configId: overrides.hostData ?? configDigest,
@@ -140,6 +144,7 @@ function tdxHardware(
       ...(withoutLocalMeasurements ? {} : { localConfigId: identity.mrConfigId }),
     }),
     endorsements: () => ({ ...guest.endorsements() }),
+    gpus: () => new Uint8Array(),
     measurement: overrides.mrTd ?? identity.mrTd,
     rtmrs: identity.rtmrs.map((rtmr, index) => forged[index] ?? rtmr),
     configId: overrides.mrConfigId ?? identity.mrConfigId,

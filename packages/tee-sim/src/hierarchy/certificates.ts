@@ -103,13 +103,21 @@ function extension(oid: string, value: Uint8Array, critical = false): der.Der {
   return der.sequence(der.objectIdentifier(oid), ...flag, der.octetString(value));
 }
 
+function pssSignature(data: Uint8Array, key: KeyObject): Uint8Array {
+  const padding = constants.RSA_PKCS1_PSS_PADDING;
+  return sign('sha384', data, { key, padding, saltLength: SALT_BYTES });
+}
+
 function signed(tbs: der.Der, algorithm: der.Der, key: KeyObject): der.Der {
-  const signature = sign('sha384', tbs, {
-    key,
-    padding: constants.RSA_PKCS1_PSS_PADDING,
-    saltLength: SALT_BYTES,
-  });
-  return der.sequence(tbs, algorithm, der.bitString(signature));
+  return der.sequence(tbs, algorithm, der.bitString(pssSignature(tbs, key)));
+}
+
+/** Signs as the root, for certificates that are built elsewhere. */
+export function rootSigner({ privateKey }: Authority): {
+  readonly algorithm: Uint8Array;
+  readonly sign: (data: Uint8Array) => Uint8Array;
+} {
+  return { algorithm: pssAlgorithm(false), sign: (data) => pssSignature(data, privateKey) };
 }
 
 interface CertificateFields {

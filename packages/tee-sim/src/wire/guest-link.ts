@@ -11,7 +11,7 @@ export const POWER_FD_VARIABLE = 'WITAN_SIM_POWER_FD';
 export const INITDATA_VARIABLE = 'WITAN_INITDATA';
 
 /** Limit of one request or answer in bytes; reports, tables and collateral are below 64 KiB. */
-export const LINK_LINE_BYTES_MAX: number = 128 * 1024;
+export const LINK_LINE_BYTES_MAX: number = 384 * 1024;
 /** Maximum in-flight requests per guest. */
 export const LINK_REQUESTS_MAX = 64;
 
@@ -19,6 +19,7 @@ export const LINK_REQUESTS_MAX = 64;
 export type LinkRequest =
   | { readonly op: 'mkdir' | 'rmdir' | 'read'; readonly path: string }
   | { readonly op: 'write'; readonly path: string; readonly data: string }
+  | { readonly op: 'gpus'; readonly nonce: string; readonly count: number }
   | { readonly op: 'endorsements' };
 
 export type LinkAnswer =

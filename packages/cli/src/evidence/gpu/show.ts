@@ -1,6 +1,6 @@
 /** `witan evidence show` for GPU evidence and RIMs. */
 import { AttestationError, parseGpuEvidence, type Certificate } from '@witan/attestation';
-import { toHex } from '@witan/core';
+import { isAllZero, toHex } from '@witan/core';
 import { plain, type ShownSection } from '../show-azure.ts';
 import { shownCertificate, type ShownCertificate } from '../show-certificates.ts';
 import { claimsOf } from './devices.ts';
@@ -30,8 +30,8 @@ function showDevices(bytes: Uint8Array): Shown {
       ...Object.entries(claimsOf(device)).map(([name, value]) => plain(name, String(value))),
       plain('nonce', toHex(device.report.nonce)),
       ...[...device.report.measurements]
-        .filter(([, value]) => /[^0]/.test(value))
-        .map(([index, value]) => plain(`measurement ${index}`, value)),
+        .filter(([, value]) => !isAllZero(value))
+        .map(([index, value]) => plain(`measurement ${index}`, toHex(value))),
     ],
   }));
   const all = devices.flatMap(({ chain }, at) => shownChain(`device ${at + 1}`, chain));

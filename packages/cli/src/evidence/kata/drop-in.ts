@@ -29,12 +29,16 @@ const DROP_IN = '90-witan.toml';
  *
  * @returns `guest` itself if there is nothing to add
  */
-export function withClosingParameters(guest: KataGuest, disableAcpiCode: boolean): KataGuest {
+export function withClosingParameters(
+  guest: KataGuest,
+  options: { readonly disableAcpiCode?: boolean; readonly serveEvidence?: boolean },
+): KataGuest {
   const line = kataCommandLine(guest, 1);
   const hasInitrd = guest.initrd !== undefined;
   const added = [
     ...(namesPolicyFile(line) ? [] : closingParametersFor(line, guest.tee, hasInitrd)),
-    ...(disableAcpiCode ? NO_ACPI_CODE : []),
+    ...(options.disableAcpiCode === true ? NO_ACPI_CODE : []),
+    ...(options.serveEvidence === true ? ['agent.guest_components_rest_api=attestation'] : []),
   ].filter((one) => !splitParameters(line).includes(one));
   if (added.length === 0) return guest;
   const text = dropInOf([...splitParameters(kernelParamsOf(guest)), ...added].join(' '));

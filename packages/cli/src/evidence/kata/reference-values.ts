@@ -35,6 +35,7 @@ export interface ReferenceValuesOptions extends ReleaseOptions, PlatformOptions 
   readonly defaultPolicyDenies?: boolean;
   readonly allowOpenDefaultPolicy?: boolean;
   readonly disableAcpiCode?: boolean;
+  readonly serveEvidence?: boolean;
   readonly commandLine?: string;
   readonly maxVcpus: string;
   readonly vcpuType?: string;
@@ -179,13 +180,17 @@ async function guestToMeasure(
     const expected = 'a closed guest without GPUs';
     throw wrongOption({ option: '--disable-acpi-code', expected, found });
   }
+  if (options.serveEvidence === true && isLeftOpen(options)) {
+    const found = 'an option for the default policy';
+    throw wrongOption({ option: '--serve-evidence', expected: 'a closed guest', found });
+  }
   const given = await readKataGuest(directory, options);
   const recorded =
     path === undefined
       ? undefined
       : recordedCommandLine(await readShortText(path, 'command line'), path);
   const isAsGiven = isLeftOpen(options) || (recorded !== undefined && !namesPolicyFile(recorded));
-  const guest = isAsGiven ? given : withClosingParameters(given, disableAcpiCode);
+  const guest = isAsGiven ? given : withClosingParameters(given, options);
   if (recorded !== undefined) {
     const warnings = compareRecorded(withVcpus(recorded, 1), kataCommandLine(guest, 1));
     return { given, guest, lineOf: (vcpus) => withVcpus(recorded, vcpus), warnings };

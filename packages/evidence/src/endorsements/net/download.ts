@@ -110,7 +110,7 @@ async function attemptOnce(
     const answer = await pace.run(host, deadlineMs, signal, () => {
       const leftMs = Math.max(1, deadlineMs - timer.nowMs());
       const timeoutMs = Math.min(options.requestTimeoutMs, Math.ceil(leftMs));
-      return fetch({ url, bytesMax, timeoutMs, signal });
+      return fetch({ url, bytesMax, timeoutMs, signal, ...source.post });
     });
     if (answer.status === 200) return read(answer, source);
     return refused(answer, host, pace, now());

@@ -6,6 +6,7 @@ import type { SnpEvidence, TdxEvidence } from '@witan/attestation';
 import type { ItemState } from '../acquire.ts';
 import type { GatheredPart } from '../gather/choose.ts';
 import { createEndorsementStore, type EndorsementStore } from './managed-store.ts';
+import type { OcspChains } from '../gather/nvidia.ts';
 import type { EndorsementKind, EndorsementRequest } from '../request.ts';
 import type { EndorsementStoreOptions } from '../store.ts';
 import type { ExportReport, ImportReport } from './transfer.ts';
@@ -20,6 +21,8 @@ export interface ExportCommandOptions {
   readonly file: string;
   /** Fetches and exports only the endorsements that this evidence needs. */
   readonly evidence?: readonly (SnpEvidence | TdxEvidence)[];
+  /** Fetches and exports the OCSP responses for these certificates of GPUs. */
+  readonly ocspChains?: OcspChains;
   /** Specific endorsements to fetch and export. */
   readonly requests?: readonly EndorsementRequest[];
 }
@@ -69,11 +72,12 @@ export interface ListCommandResult {
  */
 export async function exportCommand(options: ExportCommandOptions): Promise<ExportCommandResult> {
   return withStore(options.store, async (store) => {
-    const { file, evidence = [], requests = [] } = options;
-    if (evidence.length + requests.length === 0) {
+    const { file, evidence = [], requests = [], ocspChains = [] } = options;
+    if (evidence.length + requests.length + ocspChains.length === 0) {
       return { ...(await store.exportBundle(file)), gathered: [] };
     }
     const parts: GatheredPart[] = [...(await store.obtain(requests))];
+    parts.push(...(await store.ocspResponsesFor(ocspChains)).parts);
     for (const each of evidence) {
       // Drop the evidence's own endorsements, which would not end up in the cache.
       parts.push(...(await store.endorsementsFor({ ...each, endorsements: {} })).parts);

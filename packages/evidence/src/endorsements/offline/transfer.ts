@@ -81,7 +81,9 @@ export async function importBundle(
   const keptNewer: string[] = [];
   const expired: string[] = [];
   for (const { item, fetchedAt } of items) {
-    if (now < item.notBefore || now > item.notAfter) {
+    // The manifest can accept an OCSP response after its expiry.
+    const isExpired = now > item.notAfter && item.request.kind !== 'nvidia-ocsp';
+    if (now < item.notBefore || isExpired) {
       expired.push(item.key);
     } else if (await isNewerKept(keeper, { item, fetchedAt })) {
       keptNewer.push(item.key);

@@ -10,6 +10,7 @@ import {
   verifyIntelRootCrl,
   verifyIntelTcbInfo,
 } from './intel.ts';
+import { verifyNvidiaOcsp } from './nvidia.ts';
 import type { Findings, Trust, VerifiedItem, Version } from './trust.ts';
 
 /**
@@ -67,6 +68,8 @@ function findingsOf(request: EndorsementRequest, content: Content, trust: Trust)
       return verifyIntelPckCrl(request, content, trust);
     case 'intel-root-crl':
       return verifyIntelRootCrl(content, trust);
+    case 'nvidia-ocsp':
+      return verifyNvidiaOcsp(request, content, trust);
     default:
       return unreachable(request);
   }

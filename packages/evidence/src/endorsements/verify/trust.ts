@@ -34,6 +34,7 @@ export type ItemParts =
   | { readonly kind: 'certificate' }
   | { readonly kind: 'chain'; readonly intermediate: Uint8Array; readonly root: Uint8Array }
   | { readonly kind: 'crl' }
+  | { readonly kind: 'ocsp' }
   | { readonly kind: 'document'; readonly document: Uint8Array; readonly signature: Uint8Array };
 
 /** Version of an endorsement, for rollback protection. */

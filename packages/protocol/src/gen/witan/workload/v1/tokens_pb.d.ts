@@ -6,6 +6,7 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
+import type { GpuProof } from "./gpus_pb.js";
 import type { SignedHighWaterMark } from "../../common/v1/common_pb.js";
 
 /**
@@ -53,6 +54,13 @@ export declare type IssueTokenRequest = Message<"witan.workload.v1.IssueTokenReq
    * @generated from field: bool with_rsa = 5;
    */
   withRsa: boolean;
+
+  /**
+   * Required if the manifest lists GPUs for the pod.
+   *
+   * @generated from field: witan.workload.v1.GpuProof gpus = 6;
+   */
+  gpus?: GpuProof | undefined;
 };
 
 /**

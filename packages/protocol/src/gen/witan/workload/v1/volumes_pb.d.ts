@@ -7,6 +7,7 @@
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
 import type { RootLink, SignedHighWaterMark } from "../../common/v1/common_pb.js";
+import type { GpuProof } from "./gpus_pb.js";
 
 /**
  * Describes the file witan/workload/v1/volumes.proto.
@@ -128,6 +129,13 @@ export declare type OpenVolumeRequest = Message<"witan.workload.v1.OpenVolumeReq
    * @generated from field: repeated bytes labels = 2;
    */
   labels: Uint8Array[];
+
+  /**
+   * Required if the manifest lists GPUs for the pod.
+   *
+   * @generated from field: witan.workload.v1.GpuProof gpus = 3;
+   */
+  gpus?: GpuProof | undefined;
 };
 
 /**

@@ -7,6 +7,7 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
+import type { GpuProof } from "./gpus_pb.js";
 import type { RootLink, SignedHighWaterMark } from "../../common/v1/common_pb.js";
 import type { GetHistoryRequest, GetHistoryResponse, GetHistoryResponse_Record } from "../../user/v1/user_pb.js";
 
@@ -84,6 +85,13 @@ export declare type IssueCredentialsRequest = Message<"witan.workload.v1.IssueCr
    * @generated from field: uint32 mesh_version = 16;
    */
   meshVersion: number;
+
+  /**
+   * Required if the manifest lists GPUs for the pod.
+   *
+   * @generated from field: witan.workload.v1.GpuProof gpus = 30;
+   */
+  gpus?: GpuProof | undefined;
 };
 
 /**

@@ -1,0 +1,52 @@
+/** Roots and sources of OCSP responses; test/integration/gpus.test.ts has the requests. */
+import { parseReferenceValues, type ReferenceValues } from '@witan/attestation';
+import { gpuEvidenceOf, GpuVendor, SIMULATED_GPU_VALUES } from '@witan/attestation/testing';
+import { nodeCrypto, systemClock } from '@witan/keys';
+import { expect, it } from 'vitest';
+import { GpuRules, type GpuRulesOptions } from '../../src/gpus/gpu-rules.ts';
+
+const vendor = new GpuVendor();
+const nonce = new Uint8Array(32);
+const answers = [vendor.answer(0, nonce)];
+const entry = parseReferenceValues(
+  {
+    tee: 'snp',
+    measurement: ['11'.repeat(48)],
+    hostData: '22'.repeat(32),
+    products: ['Milan'],
+    minimumTcb: { bootloader: 0, tee: 0, snp: 0, microcode: 0 },
+    developmentRoots: [vendor.rootFingerprint],
+    gpus: { count: 1, ...SIMULATED_GPU_VALUES },
+  },
+  '',
+);
+
+function check(
+  options: Partial<GpuRulesOptions>,
+  evidence = gpuEvidenceOf(answers, vendor.ocspResponses([0], { thisUpdateMs: Date.now() - 1e5 })),
+  values: ReferenceValues = entry,
+): Promise<void> {
+  const usual = { profile: 'development', crypto: nodeCrypto, clock: systemClock } as const;
+  return new GpuRules({ ...usual, ...options }).require('llm', [values], { evidence, nonce });
+}
+
+function serving(responses: readonly Uint8Array[]): Partial<GpuRulesOptions> {
+  const ocspResponses = () => Promise.resolve(responses);
+  return { endorsements: { complete: (evidence) => Promise.resolve(evidence), ocspResponses } };
+}
+
+it('accepts a simulated GPU only in development, under a root of its entry (I11)', async () => {
+  const refused = { code: 'GPU_ROOT_UNTRUSTED' };
+  await check({});
+  await expect(check({ profile: 'production' })).rejects.toMatchObject(refused);
+  const real = { ...entry, developmentRoots: [] };
+  await expect(check({}, undefined, real)).rejects.toMatchObject(refused);
+});
+
+it('needs OCSP responses (I13), and prefers a newer one to that of the pod', async () => {
+  const plain = gpuEvidenceOf(answers);
+  await check(serving(vendor.ocspResponses([0])), plain);
+  await expect(check(serving([]), plain)).rejects.toMatchObject({ code: 'GPU_OCSP_MISSING' });
+  const revoked = serving(vendor.ocspResponses([0], { status: 'revoked' }));
+  await expect(check(revoked)).rejects.toMatchObject({ code: 'GPU_REVOKED' });
+});

@@ -1,0 +1,36 @@
+/** Gathers OCSP responses for NVIDIA's certificates. */
+import { certificateFingerprint, ocspId, toPem, type Certificate } from '@witan/attestation';
+import { utf8 } from '@witan/core';
+import { NVIDIA_ROOTS } from '../verify/nvidia.ts';
+import { choose, gathered, type GatherContext, type Gathered } from './choose.ts';
+
+/** Chains from a certificate to its root. */
+export type OcspChains = readonly (readonly Certificate[])[];
+
+/**
+ * One response for the first certificate of each chain, as far as there is one.
+ *
+ * @param hasMirror NVIDIA's own responder is not asked about other roots
+ */
+export async function gatherOcsp(
+  chains: OcspChains,
+  context: GatherContext,
+  hasMirror: boolean,
+): Promise<Gathered<readonly Uint8Array[]>> {
+  const { crypto } = context.trust;
+  const pems = new Map<Certificate, Uint8Array>();
+  const all = await Promise.all(
+    chains.flatMap(([certificate, ...issuers]) => {
+      const [issuer, root] = [issuers[0], issuers.at(-1)];
+      if (!certificate || !issuer || !root) return [];
+      if (!hasMirror && !NVIDIA_ROOTS.includes(certificateFingerprint(crypto, root.der))) return [];
+      const id = ocspId(certificate.serial, issuer, crypto);
+      const pem =
+        pems.get(issuer) ?? utf8(issuers.map(({ der }) => toPem('CERTIFICATE', der)).join(''));
+      pems.set(issuer, pem);
+      return choose({ kind: 'nvidia-ocsp', id }, undefined, pem, context);
+    }),
+  );
+  const responses = all.flatMap(({ item }) => item?.body ?? []);
+  return gathered(responses, all);
+}
