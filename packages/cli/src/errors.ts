@@ -53,7 +53,7 @@ const ERRORS = {
   CLI_GUEST_WITHOUT_GPU_EVIDENCE:
     'the measured guest does not serve the evidence of its GPUs; measure its class again with witan evidence reference-values --serve-evidence',
   CLI_GUEST_WITHOUT_SYSTEMD:
-    'the service mesh and encrypted volumes cannot start in a guest without systemd, such as Kata’s GPU guests; annotate the pod with witan.dev/mesh: "false" and remove witan.dev/encrypted-volumes, or use another runtime class',
+    'a guest without systemd, such as Kata’s GPU guests, cannot have encrypted volumes, and needs cgroup v2 for the mesh; remove witan.dev/encrypted-volumes, add the kernel parameter cgroup_no_v1=all, or use another runtime class',
   CLI_GUEST_NOT_MEASURED:
     'the reference values do not cover this pod; change the pod, or measure its guest with witan evidence reference-values --into FILE',
   CLI_HELM_MISSING: 'cannot start Helm; install Helm 3.13 or later, and put it on PATH',

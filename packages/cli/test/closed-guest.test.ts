@@ -183,7 +183,8 @@ describe('with a release', () => {
   it.each([
     ['a GPU class', 'kata-qemu-nvidia-gpu-snp', 'a'],
     ['another class that starts NVRC', 'kata-own', 'nvrc.smi.srs=1'],
-  ])('generate refuses the mesh and encrypted volumes in %s', async (_, runtimeClassName, line) => {
+    ['a GPU class with cgroup v2', 'kata-qemu-nvidia-gpu-snp', 'cgroup_no_v1=all'],
+  ])('generate refuses what needs systemd in %s', async (_, runtimeClassName, line) => {
     const config = await desk.write('own.toml', stockConfiguration('go', 'snp'));
     const dropIn = await kata.dropIn(`hypervisor.qemu.kernel_params = "${line}"`);
     await kata.measure(runtimeClassName, ...TCB, ...SMALL, '--config', config, ...dropIn);
@@ -207,7 +208,9 @@ describe('with a release', () => {
       `--file=${await desk.write('claim.json', claim)}`,
     );
     const meshed = await generate({ runtimeClassName }, {}, '--mesh');
-    for (const { code, stderr } of [stateful, meshed]) {
+    const hasMesh = line === 'cgroup_no_v1=all';
+    expect(meshed.code === 0).toBe(hasMesh);
+    for (const { code, stderr } of hasMesh ? [stateful] : [stateful, meshed]) {
       expect([code, stderr.includes('CLI_GUEST_WITHOUT_SYSTEMD')]).toEqual([2, true]);
     }
     expect(

@@ -1,6 +1,7 @@
 /** The scenarios, by their names on the command line, in the order in which they run. */
 import { policyMutants } from '../policy/mutants.ts';
 import type { Scenario } from '../rig.ts';
+import { agentAsInitScenario } from '../vm/agent-as-init.ts';
 import { kernelParametersScenario } from '../vm/kernel-parameters.ts';
 import { postgresScenario } from '../vm/postgres.ts';
 import { runtimeRsScenario } from '../vm/runtime-rs.ts';
@@ -20,5 +21,6 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   charts: chartsScenario,
   'vm-kernel-parameters': kernelParametersScenario,
   'vm-runtime-rs': runtimeRsScenario,
+  'vm-agent-as-init': agentAsInitScenario,
   'vm-postgres': postgresScenario,
 };

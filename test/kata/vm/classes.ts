@@ -20,7 +20,11 @@ const CLASSES = {
   'kata-qemu-tdx': ['kata-qemu-tdx'],
   // For SEV-SNP, runtime-rs asks the processor itself.
   'kata-qemu-tdx-runtime-rs': ['kata-qemu-tdx-runtime-rs'],
+  // The release's GPU classes need a GPU driver's image and the kubelet's device API.
+  'kata-qemu-nvidia-gpu-tdx': ['kata-qemu-tdx', '--serve-evidence'],
 } as const;
+/** As in the release's GPU classes. With `nvrc.`, the test's guest boots without systemd. */
+const GPU_DROP_IN = '[hypervisor.qemu]\nkernel_params = "cgroup_no_v1=all nvrc.smi.srs=1"\n';
 
 export type ClassName = keyof typeof CLASSES;
 
@@ -123,6 +127,7 @@ export async function setUpClass(rig: Rig, name: ClassName): Promise<string> {
   cpSync(original.configuration, configuration, { dereference: true });
   machines.writeLauncher(at('qemu'), name);
   writeFileSync(at('config.d/10-test.toml'), testDropIn(rig, base, at('qemu')));
+  if (name.includes('nvidia')) writeFileSync(at('config.d/20-gpu.toml'), GPU_DROP_IN);
 
   const command = ['evidence', 'reference-values', join(share, '..'), '--json', ...options];
   command.push('--runtime-class', base, '--config', configuration, ...PLATFORMS[tee]);

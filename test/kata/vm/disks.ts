@@ -81,6 +81,8 @@ function rootImage(rig: Rig, path: string): VerityImage {
   cpSync(join(import.meta.dirname, 'agent.conf'), join(units, 'kata-agent.service.d/vm.conf'));
   for (const unit of MASKED_UNITS) symlinkSync('/dev/null', join(units, unit));
   for (const name of ['images', 'usr/local/bin']) mkdirSync(join(layer, name), { recursive: true });
+  const init = 'agent-as-init.sh';
+  cpSync(join(import.meta.dirname, init), join(layer, 'usr/local/bin', init));
   // Outside dm-verity, where an emulated processor would have to hash it.
   symlinkSync('/images/node', join(layer, 'usr/local/bin/node'));
   // A release without these scripts cannot mount extensions.

@@ -31,7 +31,8 @@ async function launch(rig: Rig, name: ClassName, treatment: Treatment): Promise<
   return machine;
 }
 
-async function outcomeWithoutInitdata(rig: Rig, name: ClassName): Promise<string> {
+/** Whether a guest of the class serves requests if the host withholds the initdata. */
+export async function outcomeWithoutInitdata(rig: Rig, name: ClassName): Promise<string> {
   const machine = await launch(rig, name, 'boot without the shim');
   const agent = await machine.agent;
   assert.ok(agent !== undefined, `the guest has ended; see ${machine.directory}`);

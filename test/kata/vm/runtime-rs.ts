@@ -7,7 +7,7 @@ import { until } from '@witan/suite';
 import { clusterOf, NATIVE_CLASS } from '../cluster.ts';
 import { NODE_ADDRESS, step, type Rig } from '../rig.ts';
 import { missingFor } from './classes.ts';
-import { EMULATED_MS, recordMachine, withApplication } from './deployment.ts';
+import { EMULATED_MS, recordMachine, withApplication, type Application } from './deployment.ts';
 
 const CLASS = 'kata-qemu-tdx-runtime-rs';
 /** The registry is outside the mesh. Only the guest's own image pulls may reach it. */
@@ -27,7 +27,7 @@ function pod(name: string, runtimeClassName: string, container: object, annotati
   return { apiVersion: 'v1', kind: 'Pod', metadata, spec };
 }
 
-function yamlWith(callerImage: string, serverImage: string): string {
+function yamlWith(runtimeClass: string, callerImage: string, serverImage: string): string {
   const server = { image: serverImage, args: ['httpd', '-f', '-p', '8080', '-h', '/'] };
   const caller = {
     image: callerImage,
@@ -51,7 +51,7 @@ function yamlWith(callerImage: string, serverImage: string): string {
       stringData: { token: 'measured' },
     },
     pod('server', NATIVE_CLASS, server),
-    pod('caller', CLASS, caller, { 'witan.dev/calls': 'server:80', 'witan.dev/logs': '*' }),
+    pod('caller', runtimeClass, caller, { 'witan.dev/calls': 'server:80', 'witan.dev/logs': '*' }),
   ];
   return objects.map((object) => JSON.stringify(object)).join('\n---\n');
 }
@@ -59,6 +59,16 @@ function yamlWith(callerImage: string, serverImage: string): string {
 export async function runtimeRsScenario(rig: Rig): Promise<string | void> {
   const missing = missingFor(rig, CLASS);
   if (missing !== undefined) return missing;
+  const application = { namespace: 'runtime-rs', runtimeClass: CLASS } as const;
+  await meshedCaller(rig, application, 'runtime-rs/meshed-caller');
+}
+
+/** Runs the caller in a virtual machine. @param recording its name for `--record`, if any */
+export async function meshedCaller(
+  rig: Rig,
+  application: Omit<Application, 'yaml'>,
+  recording?: string,
+): Promise<void> {
   const { registry } = await clusterOf(rig);
   const content = readFileSync(join(rig.cache, 'vm/guest/usr/bin/busybox'));
   const busybox = { path: 'busybox', mode: 0o755, content };
@@ -67,9 +77,8 @@ export async function runtimeRsScenario(rig: Rig): Promise<string | void> {
   const entry = { entrypoint: ['/busybox'] };
   const image = await registry.add('registry.example.com/vm/caller', [busybox], entry);
   const served = await registry.add('registry.example.com/vm/server', [busybox, page], entry);
-  const yaml = yamlWith(image, served);
-  const application = { namespace: 'runtime-rs', runtimeClass: CLASS, yaml } as const;
-  return await withApplication(rig, application, async (owner, machines) => {
+  const yaml = yamlWith(application.runtimeClass, image, served);
+  await withApplication(rig, { ...application, yaml }, async (owner, machines) => {
     await step(
       'the pod pulled its image after the initializer, and called the server',
       async () => {
@@ -83,6 +92,6 @@ export async function runtimeRsScenario(rig: Rig): Promise<string | void> {
         assert.doesNotMatch(log, /registry: (?!denied)/);
       },
     );
-    await recordMachine(rig, owner, machines().at(-1), 'caller', 'runtime-rs/meshed-caller');
+    if (recording) await recordMachine(rig, owner, machines().at(-1), 'caller', recording);
   });
 }

@@ -25,6 +25,8 @@ export interface SizedWorkload extends DeployedWorkload {
 
 /** The initializer's image, unpacked (docs/development/build-images.md). */
 const INITIALIZER_IMAGE_MIB = 150;
+/** Kata's GPU classes have this parameter. */
+const CGROUP_V2 = /(?:^| )cgroup_no_v1=all(?: |$)/;
 
 /**
  * Without measured guests, sizes are those of an unchanged Kata release.
@@ -45,7 +47,8 @@ export function withMachines(
     if (guest !== undefined && annotation !== undefined) {
       throw notMeasured(object, 'kernel settings in a drop-in of the runtime class', annotation);
     }
-    if (file.simulated === undefined && !hasSystemd(name, guest)) refuseSystemdFeatures(workload);
+    if (file.simulated === undefined && !hasSystemd(name, guest))
+      refuseSystemdFeatures(workload, guest);
     const sizing = guest?.sizing ?? stockSizing(name);
     const [size, alternative = null] = machineSizes(sizing, needs.demand);
     const fields = guest && valuesFor(guest, needs.demand, object);
@@ -88,11 +91,12 @@ function hasSystemd(runtimeClass: string, guest: MeasuredGuest | undefined): boo
 
 /**
  * Only systemd makes the guest's mounts shared, which an encrypted volume needs to reach the
- * application, and gives the agent the cgroup by which the mesh's firewall knows it.
+ * application. The mesh's firewall needs cgroup v2, which the agent mounts only on request.
  */
-function refuseSystemdFeatures(workload: DeployedWorkload): void {
+function refuseSystemdFeatures(workload: DeployedWorkload, guest: MeasuredGuest | undefined): void {
+  const hasCgroupV2 = guest === undefined || CGROUP_V2.test(guest.commandLine);
   const features = [
-    ...(workload.isMeshed ? ['the service mesh'] : []),
+    ...(workload.isMeshed && !hasCgroupV2 ? ['the service mesh without cgroup_no_v1=all'] : []),
     ...(workload.encryptedVolumes.length > 0 ? ['encrypted volumes'] : []),
   ];
   if (features.length === 0) return;

@@ -137,6 +137,17 @@ describe('generate --gpu-values', () => {
     expect(await scene.desk.read('made/initdata/llm.toml')).toMatch(/"gpus": ?3,\s*"kind"/);
   });
 
+  it('prepares the vLLM example with its GPU and the mesh', async () => {
+    const example = await readFile(join(EXAMPLES, 'vllm.yaml'), 'utf8');
+    // The key broker needs the root CA of a running cluster.
+    const text = example
+      .replace(/(?<=image: )registry.*/, IMAGE)
+      .replace(/witan.dev\/image-keys/, 'a');
+    const { error, stdout } = await scene.generate(text, ...VALUES, '--mesh');
+    expect([error, stdout]).toEqual([undefined, expect.stringContaining('1 attested GPU:')]);
+    expect((await manifest()).mesh?.workloads.has('vllm')).toBe(true);
+  });
+
   it('names GPUs that the host could give to an init container alone', async () => {
     const spec = {
       runtimeClassName,

@@ -34,7 +34,7 @@ export function loadFirewall(settings: MeshFirewall, needsGuest: boolean): void 
   if (needsGuest && !hasGuest) {
     const message =
       'this container has no cgroup namespace, so the firewall would block image pulls; ' +
-      'use a guest image with systemd and cgroup v2';
+      'use a guest with cgroup v2';
     const fields = { expected: OWN_CGROUP, found: 'no such file' };
     throw new InitializerError('INITIALIZER_MESH_FAILED', message, { fields });
   }
