@@ -33,6 +33,8 @@ export interface GpuChallenge {
   readonly nonce: Uint8Array;
 }
 
+type GenuineUnder = (developmentRoots: readonly string[]) => readonly Check[];
+
 /** Decides whether a pod's GPUs are those that the manifest requires. */
 export class GpuRules {
   readonly #options: GpuRulesOptions;
@@ -54,8 +56,9 @@ export class GpuRules {
     let failure: Pick<Check, 'code' | 'expected' | 'found'> | undefined;
     try {
       const evidence = parseGpuEvidence(challenge.evidence);
+      const genuineUnder = this.#genuineChecks(evidence, challenge.nonce);
       for (const entry of entries) {
-        const failed = await this.#firstFailure(evidence, challenge.nonce, entry);
+        const failed = await this.#firstFailure(evidence, genuineUnder, entry);
         if (failed === undefined) return;
         failure ??= failed;
       }
@@ -69,16 +72,28 @@ export class GpuRules {
     throw new PublicError('PERMISSION_DENIED', code, new AttestationError(code).message, fields);
   }
 
+  /** Wrong signatures are not remembered, so they would be checked again for each entry (I10). */
+  #genuineChecks({ devices }: GpuEvidence, nonce: Uint8Array): GenuineUnder {
+    const { crypto, clock } = this.#options;
+    const known = new Map<string, readonly Check[]>();
+    return (developmentRoots) => {
+      const options = { nonce, crypto, now: clock.now(), developmentRoots };
+      const checks = known.get(developmentRoots.join()) ?? checkGpusGenuine(devices, options);
+      known.set(developmentRoots.join(), checks);
+      return checks;
+    };
+  }
+
   async #firstFailure(
     { devices, ocspResponses }: GpuEvidence,
-    nonce: Uint8Array,
+    genuineUnder: GenuineUnder,
     { gpus, developmentRoots: listed = [] }: ReferenceValues,
   ): Promise<Check | undefined> {
     if (gpus === undefined) return undefined;
     const { profile, crypto, clock, endorsements } = this.#options;
     const developmentRoots = profile === 'development' ? listed : [];
     const failure = [
-      ...checkGpusGenuine(devices, { nonce, crypto, now: clock.now(), developmentRoots }),
+      ...genuineUnder(developmentRoots),
       ...checkGpuReferenceValues(devices, gpus),
     ].find(({ passed }) => !passed);
     if (failure !== undefined) return failure;

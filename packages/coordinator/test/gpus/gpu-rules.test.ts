@@ -1,10 +1,12 @@
 /** Roots and sources of OCSP responses; test/integration/gpus.test.ts has the requests. */
-import { parseReferenceValues, type ReferenceValues } from '@witan/attestation';
+import { gpuNonce, parseReferenceValues, type ReferenceValues } from '@witan/attestation';
 import { gpuEvidenceOf, GpuVendor, SIMULATED_GPU_VALUES } from '@witan/attestation/testing';
 import { nodeCrypto, systemClock } from '@witan/keys';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { GpuRules, type GpuRulesOptions } from '../../src/gpus/gpu-rules.ts';
+import { requireGpus } from '../../src/gpus/require-gpus.ts';
 
+const usual = { profile: 'development', crypto: nodeCrypto, clock: systemClock } as const;
 const vendor = new GpuVendor();
 const nonce = new Uint8Array(32);
 const answers = [vendor.answer(0, nonce)];
@@ -26,7 +28,6 @@ function check(
   evidence = gpuEvidenceOf(answers, vendor.ocspResponses([0], { thisUpdateMs: Date.now() - 1e5 })),
   values: ReferenceValues = entry,
 ): Promise<void> {
-  const usual = { profile: 'development', crypto: nodeCrypto, clock: systemClock } as const;
   return new GpuRules({ ...usual, ...options }).require('llm', [values], { evidence, nonce });
 }
 
@@ -49,4 +50,28 @@ it('needs OCSP responses (I13), and prefers a newer one to that of the pod', asy
   await expect(check(serving([]), plain)).rejects.toMatchObject({ code: 'GPU_OCSP_MISSING' });
   const revoked = serving(vendor.ocspResponses([0], { status: 'revoked' }));
   await expect(check(revoked)).rejects.toMatchObject({ code: 'GPU_REVOKED' });
+});
+
+it('refuses the whole proof of another channel, with its salt (I1)', async () => {
+  const [own, other, salt] = [new Uint8Array(32), new Uint8Array(32).fill(1), new Uint8Array(16)];
+  const evidence = vendor.evidence(gpuNonce(own, salt, nodeCrypto), 1);
+  const proof = { $typeName: 'witan.workload.v1.GpuProof', salt, evidence } as const;
+  const context = { rules: { gpus: new GpuRules(usual) }, crypto: nodeCrypto };
+  const claims = { gpuEntries: new Map([['llm', [entry]]]) };
+  const on = (channelBinding: Uint8Array) =>
+    requireGpus(context, { channelBinding }, [claims, 'llm'], proof);
+  await on(own);
+  await expect(on(other)).rejects.toMatchObject({ code: 'GPU_NONCE' });
+});
+
+it('checks the signatures of forged evidence once, however many entries match (I10)', async () => {
+  const evidence = new GpuVendor().evidence(nonce, 1);
+  const checksFor = async (entries: readonly ReferenceValues[]): Promise<number> => {
+    const verify = vi.fn<typeof nodeCrypto.verify>((signed) => nodeCrypto.verify(signed));
+    const rules = new GpuRules({ ...usual, crypto: { ...nodeCrypto, verify } });
+    const refused = { code: 'GPU_ROOT_UNTRUSTED' };
+    await expect(rules.require('llm', entries, { evidence, nonce })).rejects.toMatchObject(refused);
+    return verify.mock.calls.length;
+  };
+  expect(await checksFor([entry, entry, entry])).toBe(await checksFor([entry]));
 });
