@@ -1,9 +1,10 @@
 /** What one entry of reference values, and the policy that it pins, say about GPUs. */
-import type { GpuFirmware, GpuReferenceValues } from '@witan/attestation';
-import { toHex, utf8 } from '@witan/core';
+import type { GpuFirmware, GpuReferenceValues, ReferenceValues } from '@witan/attestation';
+import { isObject, toHex, utf8 } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
+import { currentPod } from './conditions.ts';
 import type { Initdata } from './documents.ts';
-import { when, type Items } from './items.ts';
+import { when, type Items, type Statement } from './items.ts';
 
 interface GpuUse {
   readonly gpus: GpuReferenceValues | undefined;
@@ -11,6 +12,10 @@ interface GpuUse {
 }
 
 const DAY_SECONDS = 86_400;
+const OPEN_PORT =
+  'its programs can get the guest’s evidence on port 8006, ' +
+  'so a server-side request forgery reveals the pod’s secrets';
+const NOT_ENFORCED = 'no current guest policy keeps the host from relaying other GPUs’ evidence';
 
 export const GPU_ITEMS: Items<GpuUse> = {
   gpu: ({ gpus, document }) => {
@@ -23,14 +28,13 @@ export const GPU_ITEMS: Items<GpuUse> = {
         'its GPUs are not attested: the host can read their data',
       );
     }
-    const { count = 0, drivers, vbios, ocspMaxAgeSeconds = 0 } = gpus;
-    const firmware = `driver ${releases(drivers)}; VBIOS ${releases(vbios)}`;
-    const surplus = `its containers get ${allowed} GPUs in all, and only ${count} are attested`;
+    const { ocspMaxAgeSeconds = 0 } = gpus;
     const hours = Math.ceil(ocspMaxAgeSeconds / 3600);
+    // A meshed pod can open the port too, which is listed as an exception of the mesh.
+    const isUnmeshed = document !== undefined && !isObject(document.settings['mesh']);
     return [
-      allowed > count
-        ? ['missing', surplus]
-        : ['ok', `${count} attested GPU${count === 1 ? '' : 's'}: ${firmware}`],
+      attestationOf(gpus, allowed, document),
+      ...when(isUnmeshed, 'host', OPEN_PORT),
       ['host', 'GPUs are checked only at each renewal, and DevTools mode is not detected'],
       ...when(
         ocspMaxAgeSeconds > DAY_SECONDS,
@@ -41,13 +45,33 @@ export const GPU_ITEMS: Items<GpuUse> = {
   },
 };
 
+function attestationOf(
+  { count = 0, drivers, vbios }: GpuReferenceValues,
+  allowed: number,
+  document: Initdata | undefined,
+): Statement {
+  if (allowed > count)
+    return ['missing', `its containers get ${allowed} GPUs in all, and only ${count} are attested`];
+  const firmware = `driver ${releases(drivers)}; VBIOS ${releases(vbios)}`;
+  const text = `${count} attested GPU${count === 1 ? '' : 's'}: ${firmware}`;
+  const isOpen = document !== undefined && currentPod(document) === undefined;
+  return isOpen ? ['missing', `${text}; but ${NOT_ENFORCED}`] : ['ok', text];
+}
+
 /** For the list of changes: each release with a digest in place of its dozens of hashes. */
 export function summaryOfGpus({ drivers, vbios, ...rest }: GpuReferenceValues): object {
-  const named = ({ model, version, measurements }: GpuFirmware): string => {
-    const digest = toHex(nodeCrypto.hash('sha256', utf8(JSON.stringify(measurements))));
-    return `${model} ${version} (measurements sha256:${digest})`;
-  };
-  return { ...rest, drivers: drivers.map(named), vbios: vbios.map(named) };
+  return { ...rest, drivers: drivers.map(nameOf), vbios: vbios.map(nameOf) };
+}
+
+/** Identifies each driver and VBIOS that an entry accepts. */
+export function firmwareOf({ gpus }: ReferenceValues): readonly string[] {
+  const all = gpus === undefined ? [] : [...gpus.drivers, ...gpus.vbios];
+  return all.map((one) => `GPU firmware ${nameOf(one)}`);
+}
+
+function nameOf({ model, version, measurements }: GpuFirmware): string {
+  const digest = toHex(nodeCrypto.hash('sha256', utf8(JSON.stringify(measurements))));
+  return `${model} ${version} (measurements sha256:${digest})`;
 }
 
 function releases(list: readonly GpuFirmware[]): string {

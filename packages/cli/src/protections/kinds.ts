@@ -69,6 +69,7 @@ const MISSING: readonly Row[] = [
   ['command', 'commands', 'let the program read the variable, or set it in the pod or a ConfigMap'],
   ['loader', 'code loading', 'set the variable in the pod or a ConfigMap'],
   ['image-volume', 'image volumes', 'mount an emptyDir or a measured volume there'],
+  ['gpu', 'GPUs', AGAIN, /no current guest policy/],
   ['gpu', 'GPUs', 'generate with --gpu-values (docs/deploy/gpus.md)'],
   ['start-gate', 'start gate', AGAIN],
   ['mount-order', 'mount order', 'write both mount paths with /run'],
@@ -102,6 +103,7 @@ const EXPOSED: readonly Row[] = [
   ['attestation-agent', 'attestation agent', 'compare the launch record'],
   ['acpi', 'ACPI code', 'use a kernel that confines it, or measure with --disable-acpi-code'],
   ['devices', 'block devices', ENCRYPT],
+  ['gpu', 'evidence port', 'generate with --mesh, or make the programs block 127.0.0.1:8006'],
   ['sealed-variables', 'sealed variables', 'make the program refuse a value that is still sealed'],
   [
     'mesh',
@@ -125,7 +127,7 @@ const MINOR: readonly Row[] = [
   ],
   ['mesh', 'network probes', 'make sure that they have no side effects', /^anyone can trigger /],
   ['files', 'service account tokens', 'set automountServiceAccountToken: false', ONLY_TOKEN],
-  ['gpu', 'limits of GPU attestation', ''],
+  ['gpu', 'limits of GPU attestation', '', /DevTools|revocation/],
   ['infrastructure', 'network and clock', ''],
 ];
 

@@ -158,6 +158,17 @@ describe('generate --gpu-values', () => {
     expect(stdout).toContain('get 2 GPUs in all, and only 1 are attested');
   });
 
+  it('does not count attestation as a protection without a guest policy (I13)', async () => {
+    const { stdout } = await scene.generate(LLM, ...VALUES, '--no-policy');
+    expect(stdout).toContain('no current guest policy keeps the host from relaying');
+  });
+
+  it('tells signers if the pod’s programs can get its evidence (I13)', async () => {
+    const text = 'its programs can get the guest’s evidence';
+    expect((await scene.generate(LLM, ...VALUES)).stdout).toContain(text);
+    expect((await scene.generate(LLM, ...VALUES, '--mesh')).stdout).not.toContain(text);
+  });
+
   it('keeps unattested pods during the rollout, as a missing protection', async () => {
     expect((await scene.generate(LLM)).stdout).toContain('GPUs are not attested');
     expect((await scene.generate(LLM, ...VALUES, ...(await keep()))).stdout).toContain(
