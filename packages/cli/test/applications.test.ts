@@ -1,6 +1,7 @@
 /** Applications share a cluster: each is set, removed and rolled back without touching another. */
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import { gzipSync } from 'node:zlib';
+import { SIMULATED_GPU_VALUES } from '@witan/attestation/testing';
 import { COORDINATOR, makeOwner, WORKLOAD } from '@witan/client/testing';
 import { fromUtf8, utf8 } from '@witan/core';
 import { toYaml } from '@witan/kubernetes';
@@ -349,6 +350,54 @@ describe('a manifest without an application', () => {
     expect(names()).toEqual(['old', 'orders']);
     expect([await set('plain-2'), await set('plain', '--yes')]).toMatchObject([OK, OK]);
     expect(questions).toEqual([saying('certificates: old.'), saying('certificates: old.')]);
+  });
+});
+
+describe('GPU firmware', () => {
+  const [OLD, NEW] = ['96.00.00.00.01', '96.00.00.00.02'];
+  const llm = (version: number): string => {
+    const resources = { limits: { 'nvidia.com/pgpu': 1 } };
+    const containers = [{ name: 'app', image: IMAGE, args: [`v${version}`], resources }];
+    return deployment('llm', { containers });
+  };
+  const approving = async (...versions: readonly string[]): Promise<string[]> => {
+    const vbios = versions.map((version) => ({ ...SIMULATED_GPU_VALUES.vbios[0], version }));
+    const values = { ...SIMULATED_GPU_VALUES, vbios };
+    return ['--gpu-values', await test.desk.write('gpu-values.json', values)];
+  };
+  const accepted = (): unknown =>
+    active()
+      .workloads.get('llm')
+      ?.referenceValues.map(({ gpus }) => gpus?.vbios.map(({ version }) => version));
+
+  it.each(['shop', 'plain'])('is withdrawn at once, and does not return (I15): %s', async (out) => {
+    await deploy(out, llm(1), ...(await approving(OLD, NEW)));
+    await deploy(`${out}-2`, llm(1), ...(await approving(NEW)), ...(await keepActive()));
+    expect(accepted()).toEqual([[NEW]]);
+    const stale = [...(await approving(OLD, NEW)), ...(await keepActive())];
+    expect(await deploy(`${out}-3`, llm(1), ...stale)).toMatchObject(failing(2, `SIM100 ${OLD}`));
+    const allowed = await deploy(`${out}-4`, llm(1), ...stale, '--allow-downgrade');
+    expect(allowed).toMatchObject({ code: 0, stderr: saying('DOWNGRADE: GPU firmware') });
+  });
+
+  it('does not return with a rollback (I15)', async () => {
+    await deploy('shop', llm(1), ...(await approving(OLD)));
+    await deploy('shop-2', llm(2), ...(await approving(NEW)));
+    await sign('application', 'retire', 'shop');
+    expect(await sign('rollback', 'shop')).toMatchObject(failing(2, 'retired in generation 3'));
+  });
+
+  it('is not withdrawn by a file from before its approval (I15)', async () => {
+    await deploy('shop', llm(1), ...(await approving(OLD)));
+    await generate('shop-2', llm(2), ...(await approving(OLD)), ...(await keepActive()));
+    await deploy('shop-3', llm(1), ...(await approving(OLD, NEW)));
+    expect(await set('shop-2')).toMatchObject({ stderr: saying('CLI_TRANSITION_STALE') });
+  });
+
+  it('stays required if the option is forgotten while older pods are accepted (I13)', async () => {
+    await deploy('shop', llm(1));
+    await deploy('shop-2', llm(1), ...(await approving(OLD)));
+    expect(await deploy('shop-3', llm(2))).toMatchObject(failing(2, 'GPU attestation is loosened'));
   });
 });
 

@@ -142,14 +142,15 @@ export function initdataIn(entry: unknown): string {
 }
 
 /**
- * Identifies a version of an application: its newest pods, names and rules. It is the same for an
- * application file and for the active manifest, before and after old pods are retired.
+ * Identifies a version of an application: its newest pods, their GPUs, names and rules. It is the
+ * same for an application file and for the active manifest, before and after old pods are retired.
  */
 export function revisionOf({ workloads, meshWorkloads, services }: Part): Sha256Hex {
-  const newest = [...workloads].map(
-    ([name, one]) =>
-      [name, { ...one, referenceValues: initdataIn(one.referenceValues[0]) }] as const,
-  );
+  const newest = [...workloads].map(([name, one]) => {
+    const values = parseReferenceValues(one.referenceValues[0], 'referenceValues');
+    const gpus = values.gpus && { gpus: values.gpus };
+    return [name, { ...one, referenceValues: configurationOf(values), ...gpus }] as const;
+  });
   const maps = [newest, meshWorkloads, services].map((entries) =>
     Object.fromEntries([...entries].map(([name, one]) => [name, inRevision(one)])),
   );

@@ -1,11 +1,13 @@
 /** Determines the manifest that an owner signs for a file, and checks it against the history. */
 import { isDeepStrictEqual } from 'node:util';
+import type { ReferenceValues } from '@witan/attestation';
 import type { Client, Deployment, SettledDeployment } from '@witan/client';
 import type { ValidatedManifest, Workload } from '@witan/manifest';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { readBase, type ManifestBase } from '../manifest-base.ts';
 import { loosenedBy, measurementsOf, refuseDowngrades } from '../protections/downgrades.ts';
+import { firmwareOf } from '../protections/gpu-items.ts';
 import { adviceOnCalls, refuseForbiddenCalls } from './calls.ts';
 import { ADOPT, adviceOnOverlaps, clash } from './clashes.ts';
 import type { ManifestFile } from './file.ts';
@@ -106,6 +108,7 @@ export async function checkedPlan(
   if (allowed.allowDowngrade !== true) {
     refuseDowngrades(loosenedBy(active, manifest));
     refuseDowngrades(await retiredImages(target, manifest, allowed.guestImages ?? []));
+    refuseDowngrades(await retiredItems(target, manifest, firmwareOf, (name) => name));
   }
   return { manifest, application, advice: adviceOnChange(active, manifest, heirs) };
 }
@@ -215,26 +218,42 @@ function hasKeys(workload: WorkloadJson | undefined): boolean {
 }
 
 /**
- * The guest images that return although owners have replaced them. One that left the manifest with
- * its last workload was not retired.
- *
- * @param listed those of the reference values file. If one is still accepted, the file is current,
- *   and only a pod's size has changed back, which is measured too
+ * @param listed the guest images of the reference values file. If one is still accepted, the file
+ *   is current, and only a pod's size has changed back, which is measured too
  */
 async function retiredImages(
-  { context, options, client, deployment }: Target<SettledDeployment>,
+  target: Target<SettledDeployment>,
   next: ValidatedManifest,
   listed: readonly string[],
 ): Promise<readonly string[]> {
-  const imagesOf = ({ referenceValues }: Workload): readonly string[] =>
-    referenceValues.flatMap(measurementsOf);
-  const accepted = new Set([...deployment.manifest.workloads.values()].flatMap(imagesOf));
-  const open = new Set([...next.workloads.values()].flatMap(imagesOf));
-  for (const image of accepted) open.delete(image);
-  const isCurrent = [...deployment.manifest.workloads.values()]
+  const isCurrent = [...target.deployment.manifest.workloads.values()]
     .flatMap(({ referenceValues }) => referenceValues)
     .some((entry) => measurementsOf(entry).every((one) => listed.includes(one)));
-  if (open.size === 0 || isCurrent) return [];
+  if (isCurrent) return [];
+  return await retiredItems(
+    target,
+    next,
+    measurementsOf,
+    (one) => `guest image ${one.slice(0, 12)}`,
+  );
+}
+
+/**
+ * The guest images or the GPU firmware that return although owners have replaced them. What left
+ * the manifest with its last workload was not retired.
+ */
+async function retiredItems(
+  { context, options, client, deployment }: Target<SettledDeployment>,
+  next: ValidatedManifest,
+  itemsIn: (entry: ReferenceValues) => readonly string[],
+  nameOf: (item: string) => string,
+): Promise<readonly string[]> {
+  const itemsOf = ({ referenceValues }: Workload): readonly string[] =>
+    referenceValues.flatMap(itemsIn);
+  const accepted = new Set([...deployment.manifest.workloads.values()].flatMap(itemsOf));
+  const open = new Set([...next.workloads.values()].flatMap(itemsOf));
+  for (const item of accepted) open.delete(item);
+  if (open.size === 0) return [];
   const history = await openHistory(context, options, client);
   const retired: string[] = [];
   let later = deployment.manifest;
@@ -242,13 +261,11 @@ async function retiredImages(
     history,
     deployment.mark.generation,
   )) {
-    for (const image of open) {
-      const users = [...manifest.workloads.values()].filter((one) => imagesOf(one).includes(image));
-      if (users.length > 0) open.delete(image);
+    for (const item of open) {
+      const users = [...manifest.workloads.values()].filter((one) => itemsOf(one).includes(item));
+      if (users.length > 0) open.delete(item);
       if (users.some(({ name }) => later.workloads.has(name)))
-        retired.push(
-          `guest image ${image.slice(0, 12)} was retired in generation ${generation + 1}`,
-        );
+        retired.push(`${nameOf(item)} was retired in generation ${generation + 1}`);
     }
     if (open.size === 0) break;
     later = manifest;

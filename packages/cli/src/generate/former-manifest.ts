@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { bytesEqual, fromUtf8, utf8 } from '@witan/core';
+import { bytesEqual, fromUtf8, isObject, utf8 } from '@witan/core';
 import type { DeployedWorkload } from '@witan/kubernetes';
 import type { Mesh } from '@witan/manifest';
 import { parseStored } from '../context.ts';
@@ -77,7 +77,9 @@ export async function readFormer(options: FormerOptions): Promise<FormerManifest
 }
 
 /**
- * The new values, followed by the previous ones that are not among them.
+ * The new values, followed by the previous ones that are not among them. An entry that differs only
+ * in its GPUs is for the same pods, and is replaced: no rollout would ever retire it.
+ *
  * @param isDone drops the previous values. They are still kept if the new values are newer than
  *   that manifest: those were never rolled out, so the old pods are still running
  */
@@ -87,10 +89,13 @@ export function withFormer(
   isDone = false,
 ): readonly unknown[] {
   if (isDone && isDeepStrictEqual(former.slice(0, values.length), values)) return values;
-  return [
-    ...values,
-    ...former.filter((one) => !values.some((value) => isDeepStrictEqual(value, one))),
-  ];
+  const pods = values.map(withoutGpus);
+  const isReplaced = (entry: unknown): boolean => pods.some((one) => isDeepStrictEqual(one, entry));
+  return [...values, ...former.filter((entry) => !isReplaced(withoutGpus(entry)))];
+}
+
+function withoutGpus(entry: unknown): unknown {
+  return isObject(entry) ? { ...entry, gpus: undefined } : entry;
 }
 
 /** A workload's secrets in the manifest, with the versions and kinds of the former manifest. */

@@ -10,6 +10,7 @@ import {
 import { printable } from '@witan/core';
 import { CliError } from '../errors.ts';
 import { configurationOf, fieldsOf } from './documents.ts';
+import { firmwareOf } from './gpu-items.ts';
 import { COORDINATORS, subjectsOf, type Guests } from './subjects.ts';
 
 /** Whether a field's new value accepts something that its old value refused. */
@@ -67,14 +68,17 @@ const RULES: readonly (readonly [IsLooser, readonly string[]])[] = [
 export function loosenedBy(before: Guests, after: Guests): readonly string[] {
   const formers = subjectsOf(before);
   // A new workload need not have GPUs because the others have.
-  const ofWorkloads = [...before.workloads.values()]
+  const ofWorkloads: readonly ReferenceValues[] = [...before.workloads.values()]
     .flatMap((one) => one.referenceValues)
     .map(({ gpus: _gpus, ...rest }) => rest);
-  const found = [...subjectsOf(after)].flatMap(([subject, entries]) =>
-    entries
-      .flatMap((entry) => loosenedFrom(formers.get(subject) ?? ofWorkloads, entry))
-      .map((text) => ({ subject, text })),
-  );
+  const found = [...subjectsOf(after)].flatMap(([subject, entries]) => {
+    const earlier = formers.get(subject) ?? ofWorkloads;
+    // Older pods without attested GPUs may still be accepted, but are no model for the newest.
+    const forNewest = earlier[0]?.gpus ? earlier.filter(({ gpus }) => gpus) : earlier;
+    return entries
+      .flatMap((entry, at) => loosenedFrom(at === 0 ? forNewest : earlier, entry))
+      .map((text) => ({ subject, text }));
+  });
   return [...Map.groupBy([...found, ...widenedCalls(before, after)], ({ text }) => text)].map(
     ([text, same]) => `${[...new Set(same.map((one) => one.subject))].join(', ')}: ${text}`,
   );
@@ -132,7 +136,7 @@ function textOf(value: unknown): string {
 
 /** Something that a manifest accepts, and that owners can remove. */
 export interface Accepted {
-  readonly kind: 'owner' | 'coordinator' | 'guest-image';
+  readonly kind: 'owner' | 'coordinator' | 'guest-image' | 'gpu-firmware';
   readonly name: string;
 }
 
@@ -142,7 +146,7 @@ export function addedBy(before: Guests, after: Guests): ReadonlyMap<string, Acce
   return new Map([...acceptedIn(after)].filter(([id]) => !known.has(id)));
 }
 
-/** The owners' roles, the Coordinator builds and the guest images of a manifest, by identity. */
+/** The owners' roles, Coordinator builds, guest images and GPU firmware, by identity. */
 export function acceptedIn(manifest: Guests): ReadonlyMap<string, Accepted> {
   const accepted = new Map<string, Accepted>();
   for (const { name, fingerprint, roles } of manifest.owners ?? []) {
@@ -157,6 +161,8 @@ export function acceptedIn(manifest: Guests): ReadonlyMap<string, Accepted> {
     for (const digest of [...configurations, ...entries.flatMap(measurementsOf)]) {
       accepted.set(`${kind} ${digest}`, { kind, name: `${what} ${digest.slice(0, 12)}` });
     }
+    for (const name of entries.flatMap(firmwareOf))
+      accepted.set(name, { kind: 'gpu-firmware', name });
   }
   return accepted;
 }
