@@ -10,6 +10,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { withApplication } from '../src/applications/merge.ts';
 import { NO_PART, partOf } from '../src/applications/parts.ts';
 import { parseStored } from '../src/context.ts';
+import { stateOf } from '../src/dashboard/state.ts';
 import { useClusterDesk } from './support/cluster-desk.ts';
 import type { Said } from './support/desk.ts';
 import { deployment, IMAGE } from './support/generate-scene.ts';
@@ -369,6 +370,16 @@ describe('GPU firmware', () => {
     active()
       .workloads.get('llm')
       ?.referenceValues.map(({ gpus }) => gpus?.vbios.map(({ version }) => version));
+
+  it('is shown by verify, its report and the dashboard', async () => {
+    await deploy('shop', llm(1), ...(await approving(OLD)));
+    const text = `1 attested GPU: driver SIM100 595.58.03; VBIOS SIM100 ${OLD}`;
+    const argv = ['--manifest', path('shop/manifest.json'), '--report', path('report.html')];
+    expect((await read('verify', '--verbose', ...argv)).stdout).toContain(text);
+    expect(await test.desk.read('report.html')).toContain(text);
+    const { protections } = await stateOf(test.scene.client());
+    expect(protections).toContainEqual(expect.objectContaining({ finding: text }));
+  });
 
   it.each(['shop', 'plain'])('is withdrawn at once, and does not return (I15): %s', async (out) => {
     await deploy(out, llm(1), ...(await approving(OLD, NEW)));
