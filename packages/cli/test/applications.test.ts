@@ -9,11 +9,15 @@ import type { ValidatedManifest } from '@witan/manifest';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { withApplication } from '../src/applications/merge.ts';
 import { NO_PART, partOf } from '../src/applications/parts.ts';
+import type { Updated } from '../src/applications/update.ts';
 import { parseStored } from '../src/context.ts';
 import { stateOf } from '../src/dashboard/state.ts';
+import { retireOldPods } from '../src/deploy/rollout.ts';
+import type { Session } from '../src/deploy/session.ts';
 import { useClusterDesk } from './support/cluster-desk.ts';
 import type { Said } from './support/desk.ts';
 import { deployment, IMAGE } from './support/generate-scene.ts';
+import { surroundings } from './support/surroundings.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 interface Document extends Record<string, unknown> {
@@ -352,6 +356,32 @@ describe('a manifest without an application', () => {
     expect([await set('plain-2'), await set('plain', '--yes')]).toMatchObject([OK, OK]);
     expect(questions).toEqual([saying('certificates: old.'), saying('certificates: old.')]);
   });
+});
+
+describe('a rollout with a higher minimum TCB', () => {
+  it.each([
+    ['no pod', 1, 2],
+    ['another pod', 2, 1],
+  ])(
+    'keeps and names the values of an unchanged pod if it replaces %s',
+    async (_, web, entries) => {
+      await deploy('shop', pod('web') + pod('db'));
+      await writeValues({ minimumTcb: { ...TCB, snp: 9 } });
+      expect(await deploy('shop-2', pod('web', web) + pod('db'))).toMatchObject(OK);
+
+      const { context, notes } = surroundings({ WITAN_CONFIG_HOME: path('config') });
+      const session = {
+        steps: { context, pods: () => [], noteOnce: context.printer.note },
+        workspace: { cluster: { endpoint: test.endpoints().slice(1) }, directory: path('shop-2') },
+        keys: [path('alice.key.pem')],
+      } as unknown as Session;
+      const where = { namespaces: ['shop'], manifest: path('shop-2', 'manifest.json') };
+      await retireOldPods(session, 'shop', { manifest: active() } as Updated, where);
+
+      expect([podsOf('web').length, podsOf('db').length]).toEqual([entries, 2]);
+      expect(notes.join('')).toMatch(/stay accepted for (web, )?db, .* --upgrade-done/);
+    },
+  );
 });
 
 describe('GPU firmware', () => {

@@ -38,18 +38,23 @@ export async function setManifestFile(
 /**
  * Drops the reference values of all but the newest pods of an application. If `options.manifest` is
  * its application file, exactly those stay, and a later update of the application is a conflict.
+ *
+ * @param except workloads that keep all their reference values
  */
 export async function retireApplication(
   context: CommandContext,
   application: string,
   options: UpdateOptions,
+  except: readonly string[] = [],
 ): Promise<Updated> {
   const file =
     options.manifest === undefined ? undefined : await readManifestFile(options.manifest);
   return await change(context, options, ({ deployment: { manifest: active } }) => {
     const now = existingPart(active, application);
     const isOwn = file?.application === application;
-    const part = isOwn ? partOf(file.manifest, application) : newestPods(now);
+    const newest = isOwn ? partOf(file.manifest, application) : newestPods(now);
+    const kept = [...now.workloads].filter(([name]) => except.includes(name));
+    const part = { ...newest, workloads: new Map([...newest.workloads, ...kept]) };
     if (!isActive(active, application, part)) {
       const message = 'the application was updated again, so its pods were not retired';
       throw new CliError('CLI_TRANSITION_STALE', message, { fields: { application } });

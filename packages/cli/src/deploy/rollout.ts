@@ -1,6 +1,7 @@
 /** The steps that `witan deploy` and `witan helm` share: generate, approve, retire and verify. */
 import { pause } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
+import { readManifestFile } from '../applications/file.ts';
 import { retireApplication, type Updated, type UpdateOptions } from '../applications/update.ts';
 import type { GenerateOptions, GenerateResult } from '../commands/generate.ts';
 import { verify } from '../commands/verify.ts';
@@ -69,6 +70,14 @@ export async function retireOldPods(
 ): Promise<{ readonly generation: number | undefined; readonly oldPods: readonly string[] }> {
   const { steps } = session;
   const old = oldDigests(rolledOut, application);
+  const unreplaced = manifest === undefined ? [] : await unreplacedWorkloads(rolledOut, manifest);
+  if (unreplaced.length > 0) {
+    steps.noteOnce(
+      'Warning: the previous guest image or platform requirements stay accepted for ' +
+        `${unreplaced.join(', ')}, whose pods were not replaced. When they all meet the new ` +
+        'ones, run this command again with --upgrade-done.',
+    );
+  }
   if (old.size === 0) return { generation, oldPods: [] };
   const deadlineMs = performance.now() + steps.timeoutMs;
   for (;;) {
@@ -96,8 +105,18 @@ export async function retireOldPods(
     { ...steps.context, printer: quiet },
     application,
     options,
+    unreplaced,
   );
   return { generation: requireApproved(session, retired).generation, oldPods: [] };
+}
+
+/** Workloads with new reference values but the same initdata, which Kubernetes does not restart. */
+async function unreplacedWorkloads(rolledOut: ValidatedManifest, path: string): Promise<string[]> {
+  const { manifest } = await readManifestFile(path);
+  return [...manifest.workloads].flatMap(([name, { referenceValues }]) => {
+    const digests = rolledOut.workloads.get(name)?.referenceValues.map(configurationOf) ?? [];
+    return digests.length > referenceValues.length && new Set(digests).size === 1 ? [name] : [];
+  });
 }
 
 function hasFinished({ status }: KubeObject): boolean {
