@@ -11,7 +11,7 @@ import {
 import { GpuVendor, issueGpuCertificate, SIMULATED_GPU_VALUES } from '@witan/attestation/testing';
 import { bytesEqual, unixMillis, utf8 } from '@witan/core';
 import { nodeCrypto as crypto } from '@witan/keys';
-import { checkRim, parseRim } from '../../packages/cli/src/evidence/gpu/rim.ts';
+import { checkRim, parseRim } from '../../packages/cli/src/commands/evidence/gpu/rim.ts';
 import { signedRim } from '../../packages/cli/testing/gpu/signed-rim.ts';
 import type { ImageTarget } from './images.ts';
 

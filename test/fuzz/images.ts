@@ -1,10 +1,10 @@
 /** Parsers of images for `npm run fuzz`, each with good inputs and what must hold of it. */
 import { Readable } from 'node:stream';
-import { parseChallenges } from '../../packages/kubernetes/src/images/challenge.ts';
-import { fromFile } from '../../packages/kubernetes/src/images/credentials.ts';
-import { readUserFiles } from '../../packages/kubernetes/src/images/image-files.ts';
+import { parseChallenges } from '../../packages/kubernetes/src/images/registry/challenge.ts';
+import { fromFile } from '../../packages/kubernetes/src/images/registry/credentials.ts';
+import { readUserFiles } from '../../packages/kubernetes/src/images/layers/image-files.ts';
 import { parseJson } from '../../packages/kubernetes/src/images/json.ts';
-import { readLayer } from '../../packages/kubernetes/src/images/layer.ts';
+import { readLayer } from '../../packages/kubernetes/src/images/layers/layer.ts';
 import {
   chooseEntry,
   parseConfiguration,

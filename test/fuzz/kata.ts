@@ -3,12 +3,12 @@ import { kernelImageDigest, parseTdvf, tdxMrTd } from '@witan/attestation';
 import { sampleFirmware, sampleKernel } from '@witan/attestation/testing';
 import { utf8 } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
-import { checkGuest } from '../../packages/cli/src/evidence/kata/closed-guest.ts';
-import { kataCommandLine } from '../../packages/cli/src/evidence/kata/command-line.ts';
-import { recordedCommandLine } from '../../packages/cli/src/evidence/kata/recorded-line.ts';
-import { compareRecorded } from '../../packages/cli/src/evidence/kata/safety.ts';
-import { sizingOf } from '../../packages/cli/src/evidence/kata/settings.ts';
-import { parseToml } from '../../packages/cli/src/evidence/kata/toml.ts';
+import { checkGuest } from '../../packages/cli/src/kata/closed-guest.ts';
+import { kataCommandLine } from '../../packages/cli/src/kata/command-line.ts';
+import { recordedCommandLine } from '../../packages/cli/src/kata/recorded-line.ts';
+import { compareRecorded } from '../../packages/cli/src/kata/safety.ts';
+import { sizingOf } from '../../packages/cli/src/kata/settings.ts';
+import { parseToml } from '../../packages/cli/src/kata/toml.ts';
 import { stockConfiguration } from '../../packages/cli/testing/kata-release.ts';
 import { TOML_SAMPLE } from '../../packages/cli/testing/toml-sample.ts';
 

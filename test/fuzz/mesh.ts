@@ -2,14 +2,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { meshExcerpt, meshViewOf, readMesh, readReportedCall } from '@witan/manifest';
 import type { Mesh, MeshView } from '@witan/manifest';
-import { deniedCalls } from '../../packages/cli/src/calls/denied.ts';
+import { deniedCalls } from '../../packages/cli/src/commands/calls/denied.ts';
 import { virtualAddress } from '../../packages/initializer/src/mesh/addresses.ts';
 import { DNS_TYPE } from '../../packages/initializer/src/mesh/dns-message.ts';
 import { EgressNames } from '../../packages/initializer/src/mesh/egress-names.ts';
 import { Rules } from '../../packages/initializer/src/mesh/rules.ts';
 import { Zone } from '../../packages/initializer/src/mesh/zone.ts';
 import { mentionsOf } from '../../packages/kubernetes/src/mesh/mentions.ts';
-import type { ConfidentialPod } from '../../packages/kubernetes/src/pods.ts';
+import type { ConfidentialPod } from '../../packages/kubernetes/src/objects/pods.ts';
 import { readDocument } from '../../packages/manifest/src/document/field.ts';
 import { hasLaterFields } from '../../packages/manifest/src/document/mesh.ts';
 import type { ImageTarget } from './images.ts';

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { clientOf, LOAD_PROGRAM, runInitializer } from '@witan/devcluster';
 import { skipUnless } from '@witan/testkit/needs';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { stateOf } from '../../packages/cli/src/dashboard/state.ts';
+import { stateOf } from '../../packages/cli/src/commands/dashboard/state.ts';
 import { runWitan, useDeployment } from '../support/deployment.ts';
 
 const test = useDeployment({ operators: true });

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { until } from '@witan/suite';
-import { closingParameters } from '../../packages/cli/src/evidence/kata/closing-parameters.ts';
+import { closingParameters } from '../../packages/cli/src/kata/closing-parameters.ts';
 import { guestLayer, nativeLayer } from './guest-root.ts';
 import type { Rig } from './rig.ts';
 import { dial, type Connection } from './ttrpc.ts';

@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { nextCommands } from '../../packages/cli/src/install/next-commands.ts';
+import { nextCommands } from '../../packages/cli/src/commands/install/next-commands.ts';
 import {
   commandsInScript,
   commandsInSentence,

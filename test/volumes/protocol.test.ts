@@ -4,7 +4,7 @@ import { CodedError, unixMillis } from '@witan/core';
 import { encodeVolumeSlot, parseVolumeHead, VOLUME_LAYOUT } from '@witan/keys';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { VolumeTable } from '../../packages/state-machine/src/volume-table.ts';
+import type { VolumeTable } from '../../packages/state-machine/src/state/tables/volume-table.ts';
 import { FAULTS, Interrupted, TestDisk, TestPod, type Fault } from './memory-host.ts';
 
 const { slotBytes, superblockOffset, diskBytesMin } = VOLUME_LAYOUT;

@@ -16,12 +16,12 @@ import { systemClock } from '@witan/keys';
 import type { ValidatedManifest } from '@witan/manifest';
 import { parseManifestFile } from './applications/file.ts';
 import { findTarget, settingsDirectory } from './contexts/find.ts';
-import { attemptNotes } from './attempt-notes.ts';
-import { tellOutage } from './outage.ts';
+import { attemptNotes } from './output/attempt-notes.ts';
+import { tellOutage } from './output/outage.ts';
 import { wrongOption } from './errors.ts';
 import { readNormalized } from './files.ts';
 import type { KubernetesPods } from './kubernetes/pods.ts';
-import type { Printer } from './printer.ts';
+import type { Printer } from './output/printer.ts';
 import { nearestNames, unknownName } from './unknown-name.ts';
 
 /** Options that every command with a cluster takes. */
@@ -163,7 +163,7 @@ async function firstContact(
   // A pipe, as from the shell's <(…), cannot be read a second time.
   if (typeof manifest !== 'string') return {};
   if (manifest !== '-' && !(await stat(manifest)).isFile()) return {};
-  const { bindingsOf } = await import('./binding-files.ts');
+  const { bindingsOf } = await import('./trust/binding-files.ts');
   const bindings = await bindingsOf(await readManifest(manifest), { manifest, initdata });
   const firstOwners = [...bindings.values()].find((one) => one.firstOwners)?.firstOwners;
   return firstOwners === undefined ? {} : { firstOwners };

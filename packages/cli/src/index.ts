@@ -1,12 +1,12 @@
 /** The witan command line, as a library for those who add commands to it. */
 export type { CommandContext } from './context.ts';
 export { CliError, type CliErrorCode } from './errors.ts';
-export { describeStatuses } from './commands/status.ts';
-export { table, type Output, type Printer } from './printer.ts';
+export { describeStatuses } from './commands/status/status.ts';
+export { table, type Output, type Printer } from './output/printer.ts';
 export { Forward, type PodName } from './kubernetes/forward.ts';
 export { finish, type RunCommand } from './options.ts';
 export type { ExtraCommands } from './program.ts';
 export { runProcess } from './process.ts';
 export { run, type RunOptions, type SimulatedTee, type SimulatedTeeFiles } from './run.ts';
 export { forget, remember } from './contexts/remember.ts';
-export { keptShares } from './share-files.ts';
+export { keptShares } from './shares/share-files.ts';

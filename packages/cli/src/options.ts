@@ -4,7 +4,7 @@ import type { CommandContext } from './context.ts';
 import { wrongOption } from './errors.ts';
 import { pathOf } from './help/command-path.ts';
 import { exitCodesHelp } from './help/exit-code-help.ts';
-import { OUTPUT_FORMATS, type OutputFormat } from './output-formats.ts';
+import { OUTPUT_FORMATS, type OutputFormat } from './output/output-formats.ts';
 
 /** Makes a command's context from its options, and runs it. */
 export type RunCommand = (

@@ -4,13 +4,13 @@
  */
 import { Command, CommanderError } from 'commander';
 import type { ClusterOptions } from './context.ts';
-import { addGenerate } from './commands/generate-command.ts';
-import type { OwnerCreateOptions } from './commands/owner.ts';
-import type { SetOptions } from './commands/set.ts';
-import type { StatusOptions } from './commands/status.ts';
-import type { VerifyOptions } from './commands/verify.ts';
-import type { DashboardOptions } from './dashboard/serve.ts';
-import type { DoctorOptions } from './doctor/doctor.ts';
+import { addGenerate } from './commands/generate/generate-command.ts';
+import type { OwnerCreateOptions } from './commands/owner/owner.ts';
+import type { SetOptions } from './commands/manifest/set.ts';
+import type { StatusOptions } from './commands/status/status.ts';
+import type { VerifyOptions } from './commands/verify/verify.ts';
+import type { DashboardOptions } from './commands/dashboard/serve.ts';
+import type { DoctorOptions } from './commands/doctor/doctor.ts';
 import {
   finish,
   INITDATA,
@@ -100,7 +100,7 @@ function addOwner(program: Command, run: RunCommand): void {
   finish(create, 'witan owner create --name alice --out keys').action(
     (options: OwnerCreateOptions & JsonOption) =>
       run(options, async (context) =>
-        (await import('./commands/owner.ts')).ownerCreate(context, options),
+        (await import('./commands/owner/owner.ts')).ownerCreate(context, options),
       ),
   );
 }
@@ -129,7 +129,9 @@ function addSet(program: Command, run: RunCommand): void {
   const example =
     'witan set --manifest manifest.json --owner-key alice.key.pem --endpoint witan-0:7070';
   finish(command, example).action((options: SetOptions & JsonOption) =>
-    run(options, async (context) => (await import('./commands/set.ts')).set(context, options)),
+    run(options, async (context) =>
+      (await import('./commands/manifest/set.ts')).set(context, options),
+    ),
   );
 }
 
@@ -156,7 +158,7 @@ function addReaders(program: Command, run: RunCommand): void {
   finish(verifyCommand, 'witan verify --manifest manifest.json --endpoint witan-0:7070').action(
     (options: VerifyOptions & JsonOption) =>
       run(options, async (context) =>
-        (await import('./commands/verify.ts')).verify(context, options),
+        (await import('./commands/verify/verify.ts')).verify(context, options),
       ),
   );
   const statusCommand = withCluster(
@@ -170,7 +172,7 @@ function addReaders(program: Command, run: RunCommand): void {
   finish(statusCommand, 'witan status --endpoint witan-0:7070,witan-1:7070').action(
     (options: StatusOptions & JsonOption) =>
       run(options, async (context) =>
-        (await import('./commands/status.ts')).status(context, options),
+        (await import('./commands/status/status.ts')).status(context, options),
       ),
   );
   addDoctor(program, run);
@@ -184,7 +186,7 @@ function addReaders(program: Command, run: RunCommand): void {
   finish(historyCommand, 'witan history --endpoint witan-0:7070 --json').action(
     (options: ClusterOptions & JsonOption) =>
       run(options, async (context) =>
-        (await import('./commands/history.ts')).history(context, options),
+        (await import('./commands/manifest/history.ts')).history(context, options),
       ),
   );
   const manifestCommand = withCluster(
@@ -197,7 +199,7 @@ function addReaders(program: Command, run: RunCommand): void {
   finish(manifestCommand, 'witan manifest --endpoint witan-0:7070 > manifest-in-force.json').action(
     (options: ClusterOptions & JsonOption) =>
       run(options, async (context) =>
-        (await import('./commands/manifest.ts')).manifest(context, options),
+        (await import('./commands/manifest/manifest.ts')).manifest(context, options),
       ),
   );
 }
@@ -218,7 +220,7 @@ function addDoctor(program: Command, run: RunCommand): void {
   finish(command, 'witan doctor --endpoint witan-0:7070,witan-1:7070').action(
     (options: DoctorOptions & JsonOption) =>
       run(options, async (context) =>
-        (await import('./doctor/doctor.ts')).doctor(context, options),
+        (await import('./commands/doctor/doctor.ts')).doctor(context, options),
       ),
   );
 }
@@ -239,7 +241,7 @@ function addDashboard(program: Command, run: RunCommand): void {
   finish(command, 'witan dashboard --endpoint kubernetes:shop').action(
     (options: DashboardOptions & JsonOption) =>
       run(options, async (context) => {
-        const { dashboard } = await import('./dashboard/serve.ts');
+        const { dashboard } = await import('./commands/dashboard/serve.ts');
         await dashboard(context, options);
       }),
   );

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ClientError, type ClientEvent } from '@witan/client';
-import { attemptNotes } from '../src/attempt-notes.ts';
+import { attemptNotes } from '../src/output/attempt-notes.ts';
 
 const failed = (endpoint: string, reason: string, slots: string): ClientEvent => ({
   kind: 'attempt-failed',

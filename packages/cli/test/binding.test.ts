@@ -3,7 +3,7 @@ import { makeOwner } from '@witan/client/testing';
 import { utf8 } from '@witan/core';
 import { writeInitdata } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
-import { bindingIn, describeBinding } from '../src/binding.ts';
+import { bindingIn, describeBinding } from '../src/trust/binding.ts';
 
 const { pair } = makeOwner('alice');
 const firstOwners = { keys: [pair.publicKeyPem], threshold: 1 };

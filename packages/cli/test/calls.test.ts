@@ -2,9 +2,14 @@
 import { fromUtf8, utf8 } from '@witan/core';
 import type { ObservedCall, ValidatedManifest } from '@witan/manifest';
 import { beforeAll, expect, it } from 'vitest';
-import { deniedCalls } from '../src/calls/denied.ts';
-import { meshedIn, opened, tightened } from '../src/calls/rules.ts';
-import { becomesRule, confirmRules, gapsIn, requireComplete } from '../src/calls/update.ts';
+import { deniedCalls } from '../src/commands/calls/denied.ts';
+import { meshedIn, opened, tightened } from '../src/commands/calls/rules.ts';
+import {
+  becomesRule,
+  confirmRules,
+  gapsIn,
+  requireComplete,
+} from '../src/commands/calls/update.ts';
 import { parseStored, readManifest } from '../src/context.ts';
 import { loosenedBy } from '../src/protections/downgrades.ts';
 import { summarizeReview } from '../src/protections/describe.ts';

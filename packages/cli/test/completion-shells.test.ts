@@ -10,7 +10,7 @@ import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { skipUnless } from '@witan/testkit/needs';
-import { SHELLS, type Shell } from '../src/completion/scripts.ts';
+import { SHELLS, type Shell } from '../src/commands/completion/scripts.ts';
 import { Desk } from './support/desk.ts';
 
 const SCRIPTS = join(import.meta.dirname, 'support/shells');

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
-import { SCRIPTS } from '../src/completion/scripts.ts';
+import { SCRIPTS } from '../src/commands/completion/scripts.ts';
 import { useClusterDesk } from './support/cluster-desk.ts';
 
 const test = useClusterDesk();

@@ -5,7 +5,7 @@ import { ClientError, type PinnedDeployment } from '@witan/client';
 import { clusterId } from '@witan/core';
 import { findTarget } from '../src/contexts/find.ts';
 import { remember } from '../src/contexts/remember.ts';
-import { describeHeld } from '../src/held-to.ts';
+import { describeHeld } from '../src/output/pinned-cluster-hint.ts';
 import { Desk } from './support/desk.ts';
 import { FakeKubectl } from './support/fake-kubectl.ts';
 import { surroundings, type Surroundings } from './support/surroundings.ts';

@@ -5,9 +5,9 @@ import { request, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { PageState } from '@witan/telemetry';
 import { afterEach, describe, expect, it } from 'vitest';
-import { verdictPage } from '../src/commands/verdict-page.ts';
-import { dashboardServer } from '../src/dashboard/serve.ts';
-import { stateOf } from '../src/dashboard/state.ts';
+import { verdictPage } from '../src/commands/verify/verdict-page.ts';
+import { dashboardServer } from '../src/commands/dashboard/serve.ts';
+import { stateOf } from '../src/commands/dashboard/state.ts';
 import { DEAD, useClusterDesk } from './support/cluster-desk.ts';
 
 const test = useClusterDesk();

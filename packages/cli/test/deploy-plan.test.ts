@@ -8,12 +8,12 @@ import {
   type ValidatedManifest,
 } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
-import { titleOf, type KubeObject } from '../src/deploy/objects.ts';
-import { planChanges } from '../src/deploy/plan.ts';
-import { previewOnServer, refuseOldPods } from '../src/deploy/preflight.ts';
-import { progressOf } from '../src/deploy/progress.ts';
-import { Steps } from '../src/deploy/steps.ts';
-import { waitForPods } from '../src/deploy/wait.ts';
+import { titleOf, type KubeObject } from '../src/kubernetes/objects.ts';
+import { planChanges } from '../src/commands/deploy/plan.ts';
+import { previewOnServer, refuseOldPods } from '../src/commands/deploy/preflight.ts';
+import { progressOf } from '../src/commands/deploy/progress.ts';
+import { Steps } from '../src/output/steps.ts';
+import { waitForPods } from '../src/commands/deploy/wait.ts';
 import type { KubectlResult } from '../src/kubernetes/kubectl.ts';
 import { surroundings } from './support/surroundings.ts';
 

@@ -1,10 +1,10 @@
 /** `witan doctor` explains refused and unprotected pods. */
 import { expect, it } from 'vitest';
-import { overviewOf } from '../src/dashboard/overview.ts';
-import type { Finding } from '../src/doctor/findings.ts';
-import { originOf } from '../src/doctor/origins.ts';
-import { activePods, podFindings } from '../src/doctor/pods.ts';
-import type { KubeObject } from '../src/deploy/objects.ts';
+import { overviewOf } from '../src/commands/dashboard/overview.ts';
+import type { Finding } from '../src/commands/doctor/findings.ts';
+import { originOf } from '../src/commands/doctor/origins.ts';
+import { activePods, podFindings } from '../src/commands/doctor/pods.ts';
+import type { KubeObject } from '../src/kubernetes/objects.ts';
 import { parseStored } from '../src/context.ts';
 import { useClusterDesk } from './support/cluster-desk.ts';
 import { accept, clusterWith, kubectlWith, version } from './support/pod-scene.ts';

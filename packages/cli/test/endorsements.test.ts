@@ -12,7 +12,7 @@ import {
   type IntelVendor,
   type Mirror,
 } from '@witan/evidence/testing';
-import { addEndorsements } from '../src/commands/endorsements-group.ts';
+import { addEndorsements } from '../src/commands/endorsements/endorsements-group.ts';
 import type { ExtraCommands } from '../src/index.ts';
 import { Desk } from './support/desk.ts';
 

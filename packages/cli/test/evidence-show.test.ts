@@ -3,7 +3,7 @@ import { encodeEvidence, parseCertificateTable } from '@witan/attestation';
 import { toBase64, toHex } from '@witan/core';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { shownCertificate } from '../src/evidence/show-certificates.ts';
+import { shownCertificate } from '../src/commands/evidence/show/show-certificates.ts';
 import { EvidenceScene, type Json } from './support/evidence-scene.ts';
 
 let scene: EvidenceScene;

@@ -10,7 +10,7 @@ import {
 } from 'jose';
 import { toHex } from '@witan/core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { earStatus } from '../src/evidence/ear.ts';
+import { earStatus } from '../src/commands/evidence/verify/ear.ts';
 import { EvidenceScene, REPORT_DATA } from './support/evidence-scene.ts';
 
 let scene: EvidenceScene;

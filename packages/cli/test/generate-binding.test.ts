@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { COORDINATOR } from '@witan/client/testing';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { bindingIn } from '../src/binding.ts';
+import { bindingIn } from '../src/trust/binding.ts';
 import { useClusterDesk } from './support/cluster-desk.ts';
 
 const test = useClusterDesk();

@@ -1,7 +1,7 @@
 /** Which differences from a rendering without the cluster count as the host's choice. */
 import { describe, expect, it } from 'vitest';
-import { chosenByHost } from '../src/helm/lookups.ts';
-import type { OfflineRenderer } from '../src/helm/render.ts';
+import { chosenByHost } from '../src/commands/helm/lookups.ts';
+import type { OfflineRenderer } from '../src/commands/helm/render.ts';
 
 type Objects = readonly object[] | undefined;
 

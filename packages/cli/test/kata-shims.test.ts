@@ -6,10 +6,10 @@
 import { readFileSync } from 'node:fs';
 import { machineSizes, podDemand } from '@witan/kubernetes';
 import { expect, it } from 'vitest';
-import { kataCommandLine } from '../src/evidence/kata/command-line.ts';
-import { checkCommandLine } from '../src/evidence/kata/safety.ts';
-import { sizingOf, type KataRuntime } from '../src/evidence/kata/settings.ts';
-import { mergeToml, parseToml } from '../src/evidence/kata/toml.ts';
+import { kataCommandLine } from '../src/kata/command-line.ts';
+import { checkCommandLine } from '../src/kata/safety.ts';
+import { sizingOf, type KataRuntime } from '../src/kata/settings.ts';
+import { mergeToml, parseToml } from '../src/kata/toml.ts';
 import { stockConfiguration } from '../testing/kata-release.ts';
 
 interface Launch {

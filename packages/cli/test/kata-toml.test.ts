@@ -1,6 +1,6 @@
 /** The reader of Kata's configuration files. */
 import { expect, it } from 'vitest';
-import { mergeToml, parseToml, type TomlValue } from '../src/evidence/kata/toml.ts';
+import { mergeToml, parseToml, type TomlValue } from '../src/kata/toml.ts';
 import { TOML_SAMPLE } from '../testing/toml-sample.ts';
 
 function plain(value: TomlValue): unknown {

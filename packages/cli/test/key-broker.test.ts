@@ -1,6 +1,6 @@
 /** The key broker's address in `witan generate`. */
 import { expect, it } from 'vitest';
-import { keyBrokerEndpoint, keyBrokerWarnings } from '../src/generate/key-broker.ts';
+import { keyBrokerEndpoint, keyBrokerWarnings } from '../src/reference-values/key-broker.ts';
 
 it('takes the address from the option, else from the reference values', () => {
   const values = { keyBrokerEndpoint: 'a.svc:7072' };

@@ -1,6 +1,6 @@
 import { ClientError } from '@witan/client';
 import { expect, it } from 'vitest';
-import { nextStepOf } from '../src/next-steps.ts';
+import { nextStepOf } from '../src/output/next-steps.ts';
 
 const unreachable = (reason: string, endpoint = 'witan-0:7070'): string =>
   nextStepOf(new ClientError('CLIENT_UNREACHABLE', { endpoint, reason }));

@@ -1,7 +1,11 @@
 /** `witan policy …`, and what other commands say about policies. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { readManifest } from '../src/context.ts';
-import { describePolicyChanges, documentsBeside, enforcementOf } from '../src/policies.ts';
+import {
+  describePolicyChanges,
+  documentsBeside,
+  enforcementOf,
+} from '../src/commands/verify/policies.ts';
 import { Desk, type Said } from './support/desk.ts';
 import { VALUES } from '../testing/reference-values.ts';
 

@@ -3,8 +3,8 @@ import { toYaml } from '@witan/kubernetes/yaml';
 import { expect, it } from 'vitest';
 import { CliError } from '../src/errors.ts';
 import { showsColours } from '../src/process.ts';
-import type { OutputFormat } from '../src/output-formats.ts';
-import { createPrinter, table } from '../src/printer.ts';
+import type { OutputFormat } from '../src/output/output-formats.ts';
+import { createPrinter, table } from '../src/output/printer.ts';
 
 const HOSTILE = 'web\u001b[2J\u009b31m\u202egnp\u0000\r\u2028\u{e0041}';
 const SHOWN = 'web\\u{1b}[2J\\u{9b}31m\\u{202e}gnp\\u{0}\\u{d}\\u{2028}\\u{e0041}';

@@ -2,7 +2,7 @@
 import type { SecretStatus } from '@witan/client';
 import { utf8 } from '@witan/core';
 import { describe, expect, it } from 'vitest';
-import { planImport, type HeldSources } from '../src/helm/held.ts';
+import { planImport, type HeldSources } from '../src/commands/helm/held.ts';
 import { generatedValueWarnings } from '../src/secrets/rendered-values.ts';
 
 const valuesOf = (texts: Readonly<Record<string, string>>): Map<string, Uint8Array> =>

@@ -1,6 +1,6 @@
 import type { MembersAnswer } from '@witan/client';
 import { expect, it } from 'vitest';
-import { requireHealthy } from '../src/upgrade/checks.ts';
+import { requireHealthy } from '../src/commands/upgrade/checks.ts';
 
 /** One letter for each slot: `v` votes, `u` is unreachable, `l` is a learner, `-` is vacant. */
 function check(states: string): void {

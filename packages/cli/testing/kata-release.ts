@@ -2,7 +2,7 @@
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { sampleFirmware, sampleKernel } from '@witan/attestation/testing';
-import type { KataRuntime } from '../src/evidence/kata/settings.ts';
+import type { KataRuntime } from '../src/kata/settings.ts';
 
 /** Verity parameters whose root hash repeats one byte. */
 export function verityOf(byte: string): string {

@@ -9,11 +9,11 @@ import type { Json, MemorySection } from '@witan/attestation/testing';
 import { describeError, fromHex, isObject, toHex } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { machineSize } from '@witan/kubernetes';
-import { kataCommandLine } from '../src/evidence/kata/command-line.ts';
-import { snpLaunches } from '../src/evidence/kata/registers.ts';
-import { sizingOf } from '../src/evidence/kata/settings.ts';
-import { mergeToml, parseToml, type TomlValue } from '../src/evidence/kata/toml.ts';
-import { snpHostOf } from '../src/evidence/measure.ts';
+import { kataCommandLine } from '../src/kata/command-line.ts';
+import { snpLaunches } from '../src/kata/registers.ts';
+import { sizingOf } from '../src/kata/settings.ts';
+import { mergeToml, parseToml, type TomlValue } from '../src/kata/toml.ts';
+import { snpHostOf } from '../src/commands/evidence/measure.ts';
 import { stockConfiguration } from './kata-release.ts';
 
 /** The result of one case. */

@@ -7,7 +7,7 @@ import type {
   Receipt,
   Transition,
 } from '@witan/manifest';
-import type { Anchors } from './anchors.ts';
+import type { Anchors } from './connection/anchors.ts';
 import {
   fetchLeaves,
   fetchReceipt,
@@ -25,7 +25,7 @@ import {
   type WithdrawRequest,
 } from './owner/approvals.ts';
 import { fetchBackup, sendBackup, type SavedBackup } from './owner/backup.ts';
-import { fetchCalls, type ListCallsRequest, type ObservedCalls } from './calls.ts';
+import { fetchCalls, type ListCallsRequest, type ObservedCalls } from './runner/calls.ts';
 import {
   askCanStop,
   askStepDown,
@@ -39,15 +39,19 @@ import {
   type StopAnswer,
   type WorkloadCertificates,
 } from './owner/cluster.ts';
-import { Connector, type Attempt } from './connector.ts';
-import type { AppraisalSettings } from './coordinator-verifier.ts';
-import type { Deployment } from './deployment.ts';
+import { Connector, type Attempt } from './connection/connector.ts';
+import type { AppraisalSettings } from './trust/coordinator-verifier.ts';
+import type { Deployment } from './responses/deployment.ts';
 import { ClientError } from './errors.ts';
 import { waitUntilKept, type KeptState } from './owner/floor-wait.ts';
-import { fetchFirstTransition } from './first-manifest.ts';
-import { fetchHistory, type FetchedHistory } from './history.ts';
+import { fetchFirstTransition } from './responses/first-manifest.ts';
+import { fetchHistory, type FetchedHistory } from './connection/history.ts';
 import { fetchIdentities, IDENTITIES_MAX, type RecordedIdentity } from './owner/identities.ts';
-import { fetchManifests, type GenerationRange, type ManifestsOfHistory } from './manifests.ts';
+import {
+  fetchManifests,
+  type GenerationRange,
+  type ManifestsOfHistory,
+} from './responses/manifests.ts';
 import type { ClientOptions } from './options.ts';
 import { PodCalls, type PodClient } from './pod/pod-client.ts';
 import {
@@ -56,7 +60,7 @@ import {
   type ShareSubmission,
   type SubmittedShare,
 } from './owner/recovery.ts';
-import type { CheckedState } from './response-guard.ts';
+import type { CheckedState } from './responses/response-guard.ts';
 import { CallRunner, PIN, type Keep, type Operation } from './runner/call-runner.ts';
 import {
   checkRecipient,
@@ -83,7 +87,7 @@ import {
   type RotationsAnswer,
 } from './owner/rotations.ts';
 import { fetchStatus, type ReplicaStatus } from './owner/status.ts';
-import { fetchTokenKeys, type TokenKeys } from './tokens.ts';
+import { fetchTokenKeys, type TokenKeys } from './workload/tokens.ts';
 import { partToKeep } from './verify/kept-part.ts';
 import type { VerifyReport } from './verify/report.ts';
 import { verifyReplicas, type RunAt } from './verify/verify.ts';

@@ -1,5 +1,5 @@
 /** SDK: find a replica, verify it, follow the leader, retry safely, keep the floor. */
-export type { CallReport, ListCallsRequest, ObservedCalls } from './calls.ts';
+export type { CallReport, ListCallsRequest, ObservedCalls } from './runner/calls.ts';
 export type { FetchedLeaves, LeafRange, NumberedLeaf, ReceiptOf } from './owner/audit-log.ts';
 export type {
   ApprovedAction,
@@ -10,7 +10,7 @@ export type {
   WithdrawRequest,
 } from './owner/approvals.ts';
 export type { KeptState } from './owner/floor-wait.ts';
-export { backoffMs, pause, type BackoffLimits } from './backoff.ts';
+export { backoffMs, pause, type BackoffLimits } from './connection/backoff.ts';
 export { createClient, type Client, type EndpointStatus } from './client.ts';
 export { createPodClient, type PodClient } from './pod/pod-client.ts';
 export type {
@@ -22,17 +22,17 @@ export type {
   StopAnswer,
   WorkloadCertificates,
 } from './owner/cluster.ts';
-export type { Credentials, CredentialsRequest } from './credentials.ts';
+export type { Credentials, CredentialsRequest } from './workload/credentials.ts';
 export type {
   AnsweringReplica,
   Deployment,
   FoundedDeployment,
   SettledDeployment,
-} from './deployment.ts';
-export { isSimulated } from './deployment.ts';
+} from './responses/deployment.ts';
+export { isSimulated } from './responses/deployment.ts';
 export { ClientError, isTrustFailure, type ClientErrorCode } from './errors.ts';
-export { isAddress } from './failures.ts';
-export type { FetchedHistory } from './history.ts';
+export { isAddress } from './connection/failures.ts';
+export type { FetchedHistory } from './connection/history.ts';
 export type { RecordedIdentity } from './owner/identities.ts';
 export type { ClientEvent, ClientOptions, Expectations } from './options.ts';
 export type {
@@ -41,7 +41,7 @@ export type {
   ShareSubmission,
   SubmittedShare,
 } from './owner/recovery.ts';
-export type { GenerationRange } from './manifests.ts';
+export type { GenerationRange } from './responses/manifests.ts';
 export type { ExpectedPart } from './verify/facts.ts';
 export type {
   CheckManifestRequest,
@@ -56,7 +56,7 @@ export type {
   SealingView,
   StatusMark,
 } from './owner/status.ts';
-export type { ReplicaPhase } from './why-not-served.ts';
+export type { ReplicaPhase } from './connection/why-not-served.ts';
 export { configDirectory, fileFloorStore } from './store/file-store.ts';
 export { decodeRecord } from './store/record.ts';
 export { memoryFloorStore, type FloorStore, type PinnedDeployment } from './store/store.ts';
@@ -95,6 +95,6 @@ export {
   type VolumeCalls,
   type VolumeRef,
   type VolumeRefusal,
-} from './volumes.ts';
-export type { Trust, TrustRequest } from './trust.ts';
-export { ApprovedBuilds } from './approved-builds.ts';
+} from './workload/volumes.ts';
+export type { Trust, TrustRequest } from './workload/trust.ts';
+export { ApprovedBuilds } from './trust/approved-builds.ts';

@@ -4,7 +4,7 @@ import { connect, createServer, type AddressInfo } from 'node:net';
 import { WORKLOAD } from '@witan/client/testing';
 import { PublicError } from '@witan/transport';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { withJitter } from '../src/backoff.ts';
+import { withJitter } from '../src/connection/backoff.ts';
 import type { ClientEvent } from '../src/index.ts';
 import { Stage } from './support/stage.ts';
 

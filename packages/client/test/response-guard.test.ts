@@ -7,11 +7,11 @@ import { nodeCrypto } from '@witan/keys';
 import { NEWER_STATE_GIVEN_UP, type Recovery } from '@witan/manifest';
 import * as protocol from '@witan/protocol';
 import { describe, expect, it } from 'vitest';
-import { Anchors } from '../src/anchors.ts';
-import type { Attempt } from '../src/connector.ts';
-import { askAsOwner } from '../src/history.ts';
+import { Anchors } from '../src/connection/anchors.ts';
+import type { Attempt } from '../src/connection/connector.ts';
+import { askAsOwner } from '../src/connection/history.ts';
 import { memoryFloorStore, type Client, type FloorStore } from '../src/index.ts';
-import { ResponseGuard } from '../src/response-guard.ts';
+import { ResponseGuard } from '../src/responses/response-guard.ts';
 import { code, Stage } from './support/stage.ts';
 
 const stage = new Stage();

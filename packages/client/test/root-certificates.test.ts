@@ -3,8 +3,8 @@ import { create } from '@bufbuild/protobuf';
 import { nodeCrypto } from '@witan/keys';
 import { GetRotationsResponseSchema } from '@witan/protocol';
 import { expect, it } from 'vitest';
-import { Anchors } from '../src/anchors.ts';
-import type { Attempt } from '../src/connector.ts';
+import { Anchors } from '../src/connection/anchors.ts';
+import type { Attempt } from '../src/connection/connector.ts';
 import { fetchRootCertificates } from '../src/owner/rotations.ts';
 import { code, Stage } from './support/stage.ts';
 

@@ -10,7 +10,7 @@ import {
   randomSerial,
   type CertificateAuthority,
 } from '@witan/keys';
-import { leadsTo, type RootLink } from '../src/root-links.ts';
+import { leadsTo, type RootLink } from '../src/trust/root-links.ts';
 import { Stage, code } from './support/stage.ts';
 
 const times = {

@@ -2,7 +2,7 @@ import { clusterId } from '@witan/core';
 import { expect, it, vi } from 'vitest';
 import { checkRecipient } from '../src/owner/secrets.ts';
 
-vi.mock('../src/deployment.ts', () => ({
+vi.mock('../src/responses/deployment.ts', () => ({
   fetchDeployment: () => ({ kind: 'settled', unconfirmed: true }),
 }));
 

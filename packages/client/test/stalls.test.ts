@@ -3,7 +3,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { WORKLOAD } from '@witan/client/testing';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
-import { whileResponsive } from '../src/stalls.ts';
+import { whileResponsive } from '../src/connection/stalls.ts';
 import { Stage } from './support/stage.ts';
 
 const stage = new Stage();

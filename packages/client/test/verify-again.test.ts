@@ -14,7 +14,7 @@ import {
   type Transition,
 } from '@witan/manifest';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { HistoryChain } from '../src/history-chain.ts';
+import { HistoryChain } from '../src/connection/history-chain.ts';
 import { memoryFloorStore, type FloorStore, type VerifyReport } from '../src/index.ts';
 import { Stage } from './support/stage.ts';
 

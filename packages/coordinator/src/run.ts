@@ -10,7 +10,7 @@ import { CoordinatorError } from './errors.ts';
 import { createLogger, Metrics, parseLogLevel, type EventLog } from '@witan/telemetry';
 import type { CoordinatorTee } from './evidence/self.ts';
 import { startNode, type CoordinatorNode } from './node.ts';
-import { openOperators, type Operators } from './operators/operators.ts';
+import { openOperators, type Operators } from './monitoring/operators.ts';
 
 /** The options of `run`. */
 export interface RunOptions {

@@ -6,7 +6,7 @@ import { nodeCrypto } from '@witan/keys';
 import { BACKUP_CHUNK_BYTES, backupPrefix, NO_TRANSITION, readBackup } from '@witan/manifest';
 import { ReplicaError, type BackupLog } from '@witan/replica';
 import { backupLog } from '../src/recovery/backup-log.ts';
-import { backupService } from '../src/services/backup.ts';
+import { backupService } from '../src/services/owner/backup.ts';
 import type { ServiceContext } from '../src/services/context.ts';
 
 const STATE_BYTES_MAX = 512 * 1024 * 1024;

@@ -1,7 +1,7 @@
 import { sleep } from '@witan/replica';
 import { VirtualScheduler } from '@witan/testkit';
 import { expect, it } from 'vitest';
-import { BatchWindow } from '../src/services/batch-window.ts';
+import { BatchWindow } from '../src/services/write/batch-window.ts';
 
 /** When requests start that arrive at these times and take 5 ms each. */
 async function starts(arrivalsMs: readonly number[]): Promise<readonly number[]> {

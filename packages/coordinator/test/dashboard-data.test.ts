@@ -3,7 +3,7 @@ import type { IssuedIdentity } from '@witan/state-machine';
 import { Metrics } from '@witan/telemetry';
 import { expect, it } from 'vitest';
 import { RefusedAttestations } from '../src/evidence/refused.ts';
-import { summarize } from '../src/services/valid-certificates.ts';
+import { summarize } from '../src/services/owner/valid-certificates.ts';
 
 it('counts a renewed certificate once for its key, and skips invalid ones', () => {
   const records = [

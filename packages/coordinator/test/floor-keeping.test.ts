@@ -9,8 +9,8 @@ import {
   NO_TRANSITION,
   type KeptMark,
 } from '@witan/manifest';
-import { FloorKeeping } from '../src/floor/keeping.ts';
-import { Signing } from '../src/services/signing.ts';
+import { FloorKeeping } from '../src/floor/checkpoint-writer.ts';
+import { Signing } from '../src/services/trust/signing.ts';
 import { RotatingWorld } from './support/rotating-world.ts';
 
 const clock: Clock = { now: () => 1_700_000_000_000 as ReturnType<Clock['now']> };

@@ -4,10 +4,10 @@ import { expect, it } from 'vitest';
 import { Secret, sha256Hex } from '@witan/core';
 import { spkiFingerprint, spkiOf } from '@witan/keys';
 import { decodeLeaf } from '@witan/manifest';
-import { rememberRevocations } from '../src/services/revocations.ts';
-import { Signing } from '../src/services/signing.ts';
-import { TrustWatch } from '../src/services/trust-watch.ts';
-import { handOut } from '../src/services/workload.ts';
+import { rememberRevocations } from '../src/services/trust/revocations.ts';
+import { Signing } from '../src/services/trust/signing.ts';
+import { TrustWatch } from '../src/services/trust/trust-watch.ts';
+import { handOut } from '../src/services/workload/workload.ts';
 import { LeaderState } from './support/state.ts';
 
 /** A workload's record in a state, and what it is handed. */

@@ -1,6 +1,6 @@
 /** Parts of a history that is longer than a message (I10). */
 import { expect, it } from 'vitest';
-import { historyPage } from '../src/services/whole-history.ts';
+import { historyPage } from '../src/services/trust/whole-history.ts';
 import { LeaderState } from './support/state.ts';
 
 const BYTES_MAX = 2 * 1024 * 1024;

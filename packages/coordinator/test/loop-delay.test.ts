@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { watchLoopDelay } from '../src/operators/loop-delay.ts';
+import { watchLoopDelay } from '../src/monitoring/loop-delay.ts';
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 

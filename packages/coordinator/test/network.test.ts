@@ -11,7 +11,7 @@ import { createAttestedServer, serviceRegistration, type ChannelVerifier } from 
 import type { PeerClaims } from '../src/evidence/rules.ts';
 import { attestedPeers, type PeerConnection } from '../src/peers/attested-peers.ts';
 import { PeerNetwork } from '../src/peers/network.ts';
-import { raftStreams, type RaftMember } from '../src/services/raft-streams.ts';
+import { raftStreams, type RaftMember } from '../src/services/peer/raft-streams.ts';
 
 const prover = { evidenceTypes: ['snp'], prove: () => Promise.resolve(Uint8Array.of(1)) };
 /** What is sent is looked at here, not who sends it. */

@@ -14,7 +14,7 @@ import {
 } from '@witan/manifest/testing';
 import { CallPageSchema } from '@witan/protocol';
 import type { PeerIdentity } from '@witan/replica';
-import { callCopyService, callReportService, callService } from '../src/services/calls.ts';
+import { callCopyService, callReportService, callService } from '../src/services/workload/calls.ts';
 import { CallStore } from '../src/calls/store.ts';
 import { CallTable } from '../src/calls/table.ts';
 import type { ServiceContext } from '../src/services/context.ts';

@@ -1,9 +1,9 @@
 /** What probes and load balancers are told, for every state that a replica can be in. */
 import { Metrics } from '@witan/telemetry';
 import { describe, expect, it } from 'vitest';
-import { healthOf } from '../src/operators/health.ts';
-import { answer } from '../src/operators/routes.ts';
-import type { ClusterView, ReplicaView } from '../src/operators/view.ts';
+import { healthOf } from '../src/monitoring/health.ts';
+import { answer } from '../src/monitoring/routes.ts';
+import type { ClusterView, ReplicaView } from '../src/monitoring/view.ts';
 
 const CLUSTER: ClusterView = {
   clusterId: 'ab'.repeat(32),

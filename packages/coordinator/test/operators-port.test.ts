@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { request } from 'node:http';
 import { connect, createServer, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
-import { json, openOperatorsPort, type OperatorsPort } from '../src/operators/http-server.ts';
+import { json, openOperatorsPort, type OperatorsPort } from '../src/monitoring/http-server.ts';
 
 const ANSWER_MS = 2_000;
 let port: OperatorsPort | undefined;

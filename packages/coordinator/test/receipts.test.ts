@@ -22,8 +22,8 @@ import {
 } from '@witan/manifest';
 import { AuditLog, LeafWindow } from '@witan/state-machine/testing';
 import type { ServiceContext } from '../src/services/context.ts';
-import { Signing } from '../src/services/signing.ts';
-import { consistencyOf, leavesOf, receiptOf } from '../src/services/receipts.ts';
+import { Signing } from '../src/services/trust/signing.ts';
+import { consistencyOf, leavesOf, receiptOf } from '../src/services/owner/receipts.ts';
 
 const CLUSTER = clusterId('c1'.repeat(32));
 const seed = createSeed();

@@ -26,8 +26,8 @@ import { requestKey } from '@witan/state-machine';
 import { packManifest } from '@witan/transport';
 import { measureJson } from '../src/json-size.ts';
 import type { ServiceContext } from '../src/services/context.ts';
-import { byApprovals, byShare, type CheckSender } from '../src/services/manifest-senders.ts';
-import { acceptableManifest } from '../src/services/received-manifests.ts';
+import { byApprovals, byShare, type CheckSender } from '../src/services/owner/manifest-senders.ts';
+import { acceptableManifest } from '../src/services/owner/received-manifests.ts';
 
 const CLUSTER = clusterId('c1'.repeat(32));
 const HEAD = sha256Hex('7a'.repeat(32));

@@ -10,7 +10,7 @@ import type { PeerClaims, PeerRule } from '../src/evidence/rules.ts';
 import { attestedPeers } from '../src/peers/attested-peers.ts';
 import { PeerNetwork } from '../src/peers/network.ts';
 import type { ServiceContext } from '../src/services/context.ts';
-import { recoveryCalls } from '../src/services/peer.ts';
+import { recoveryCalls } from '../src/services/peer/peer.ts';
 
 const CLUSTER = clusterId('c1'.repeat(32));
 const OPENING = sha256Hex('0f'.repeat(32));

@@ -29,7 +29,7 @@ import { Metrics } from '@witan/telemetry';
 import { CollectedShares } from '../src/recovery/collected-shares.ts';
 import type { ServiceContext } from '../src/services/context.ts';
 import { explainProgress, progressToWire } from '../src/recovery/progress.ts';
-import { recoveryService } from '../src/services/recovery.ts';
+import { recoveryService } from '../src/services/owner/recovery.ts';
 
 const CLUSTER = clusterId('c1'.repeat(32));
 const OWNER = sha256Hex('a1'.repeat(32));

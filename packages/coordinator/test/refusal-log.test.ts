@@ -2,7 +2,7 @@
 import { TransportError } from '@witan/transport';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { EventLog } from '@witan/telemetry';
-import { QUIET_MS, RefusalLog } from '../src/operators/channel-log.ts';
+import { QUIET_MS, RefusalLog } from '../src/monitoring/channel-log.ts';
 
 beforeEach(() => {
   vi.useFakeTimers();

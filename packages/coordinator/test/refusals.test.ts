@@ -14,9 +14,9 @@ import { ExchangeRequestSchema } from '@witan/protocol';
 import { REFUSAL_EVENTS, type PeerIdentity } from '@witan/replica';
 import { nodeIdOf } from '@witan/state-machine';
 import { Metrics } from '@witan/telemetry';
-import { eventLog } from '../src/operators/event-log.ts';
+import { eventLog } from '../src/monitoring/event-log.ts';
 import { memberToWire } from '../src/peers/wire.ts';
-import { raftStreams } from '../src/services/raft-streams.ts';
+import { raftStreams } from '../src/services/peer/raft-streams.ts';
 
 const incarnation = incarnationId('5a'.repeat(32));
 const self: PeerIdentity = {

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { finishSlices, Secret } from '@witan/core';
 import { MANIFESTS_KEPT_MAX } from '@witan/state-machine';
-import { ClusterRevocations, type Revocations } from '../src/services/revocations.ts';
+import { ClusterRevocations, type Revocations } from '../src/services/trust/revocations.ts';
 import { LeaderState } from './support/state.ts';
 
 const BYTES_MAX = 2 * 1024 * 1024;

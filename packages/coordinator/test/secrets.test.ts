@@ -4,7 +4,7 @@ import { clusterId, sha256Hex, toHex } from '@witan/core';
 import { createSeed } from '@witan/keys';
 import type { SecretGrant, SecretKind } from '@witan/manifest';
 import type { SeedsView } from '@witan/state-machine';
-import { releasedSecrets } from '../src/services/secrets.ts';
+import { releasedSecrets } from '../src/services/workload/secrets.ts';
 
 const seed = createSeed();
 const CLUSTER = clusterId('c1'.repeat(32));

@@ -31,7 +31,7 @@ import type { CallContext } from '@witan/transport';
 import { encodeMessage, makeMessage, nodeId } from 'raft-ts';
 import { originOf } from '../src/peers/lanes.ts';
 import { clusterOf, type ServiceContext } from '../src/services/context.ts';
-import { raftStreams } from '../src/services/raft-streams.ts';
+import { raftStreams } from '../src/services/peer/raft-streams.ts';
 import {
   SLOTS,
   StolenSeedWorld,

@@ -8,7 +8,7 @@ import type { PeerClaims } from '../src/evidence/rules.ts';
 import { holdStop } from '../src/peers/calls.ts';
 import { nodeScheduler } from '../src/scheduler.ts';
 import type { ServiceContext } from '../src/services/context.ts';
-import { stopService } from '../src/services/peer.ts';
+import { stopService } from '../src/services/peer/peer.ts';
 
 const SLOT = slotName('witan-1');
 const prover = { evidenceTypes: ['snp'], prove: () => Promise.resolve(Uint8Array.of(1)) };

@@ -5,7 +5,7 @@ import { clusterId, fromBase64Url, fromUtf8, Secret } from '@witan/core';
 import { SIMULATED_CLAIM } from '@witan/keys';
 import { IssueTokenRequestSchema } from '@witan/protocol';
 import type { ServiceContext } from '../src/services/context.ts';
-import { issueToken } from '../src/services/tokens.ts';
+import { issueToken } from '../src/services/workload/tokens.ts';
 
 it.each([true, false])('marks a token as its CA is marked: %s (I11)', async (simulated) => {
   const web = {

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { capacityFor } from '../src/capacity.ts';
-import { TrustWatch } from '../src/services/trust-watch.ts';
+import { TrustWatch } from '../src/services/trust/trust-watch.ts';
 import { LeaderState } from './support/state.ts';
 
 const HOUR_MS = 3_600_000;

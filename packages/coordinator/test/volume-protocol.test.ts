@@ -7,8 +7,8 @@ import type { CommandResult } from '@witan/state-machine';
 import { reopened, reopenedWithout, restored, type State } from '@witan/state-machine/testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { VolumeRate } from '../src/services/volume-rate.ts';
-import { tokenDigest } from '../src/services/volume-steps.ts';
+import { VolumeRate } from '../src/services/workload/volume-rate.ts';
+import { tokenDigest } from '../src/services/workload/volume-steps.ts';
 import { VolumeAuthority } from '../testing/index.ts';
 import { refusalOf, SIZE, VolumePod, type Disk } from '../testing/volume-pod.ts';
 

@@ -4,10 +4,10 @@ import { WorkloadService } from '@witan/protocol';
 import { ReplicaError } from '@witan/replica';
 import { expect, it, vi } from 'vitest';
 import type { ServiceContext } from '../src/services/context.ts';
-import { rememberRevocations } from '../src/services/revocations.ts';
-import { Signing } from '../src/services/signing.ts';
-import { trustTag, TrustWatch } from '../src/services/trust-watch.ts';
-import { workloadService } from '../src/services/workload.ts';
+import { rememberRevocations } from '../src/services/trust/revocations.ts';
+import { Signing } from '../src/services/trust/signing.ts';
+import { trustTag, TrustWatch } from '../src/services/trust/trust-watch.ts';
+import { workloadService } from '../src/services/workload/workload.ts';
 import { LeaderState } from './support/state.ts';
 
 const NO_QUORUM = { status: 'UNAVAILABLE', code: 'REPLICA_NO_LEADER' };

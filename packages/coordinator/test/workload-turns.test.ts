@@ -4,7 +4,7 @@ import { WorkloadService } from '@witan/protocol';
 import type { CallContext } from '@witan/transport';
 import type { PeerClaims } from '../src/evidence/rules.ts';
 import type { ServiceContext } from '../src/services/context.ts';
-import { workloadService } from '../src/services/workload.ts';
+import { workloadService } from '../src/services/workload/workload.ts';
 
 const REFUSED = { code: 'POSSESSION_NOT_PROVED' };
 

@@ -6,8 +6,8 @@ import { World, type Node } from '@witan/replica/testing';
 import { VirtualScheduler } from '@witan/testkit';
 import type { Operation, Forwarded } from '../src/commands/operations.ts';
 import type { Prepared } from '../src/commands/prepare.ts';
-import { notYetKept } from '../src/floor/keeping.ts';
-import { Writer } from '../src/services/writer.ts';
+import { notYetKept } from '../src/floor/checkpoint-writer.ts';
+import { Writer } from '../src/services/write/writer.ts';
 
 const SLOTS = ['witan-0', 'witan-1', 'witan-2'];
 const DONE = { index: 9, result: { kind: 'noop' } } as const;

@@ -25,7 +25,7 @@ import {
   tokenDigest,
   volumeRefusal,
   type VolumeSource,
-} from '../src/services/volume-steps.ts';
+} from '../src/services/workload/volume-steps.ts';
 
 /** Options of `VolumeAuthority`. The workload is `web`. */
 export interface AuthorityOptions {

@@ -27,8 +27,8 @@ export interface NextVersion extends Upgrade {
 }
 
 const VERSION_FILE = 'packages/coordinator/src/version.ts';
-const COMMANDS_FILE = 'packages/state-machine/src/commands.ts';
-const ROTATE_FILE = 'packages/state-machine/src/rotate.ts';
+const COMMANDS_FILE = 'packages/state-machine/src/state/commands/commands.ts';
+const ROTATE_FILE = 'packages/state-machine/src/state/commands/rotate.ts';
 /** The version that `status` shows for the next version. */
 export const NEXT_VERSION = '0.2.1-next';
 

@@ -19,7 +19,7 @@ import {
   type ClusterBinding,
   type MeshSettings,
 } from '@witan/manifest';
-import { importedIn, linkIn, type ContentAccess, type ExpectedContents } from './contents.ts';
+import { importedIn, linkIn, type ContentAccess, type ExpectedContents } from './files/contents.ts';
 import { InitializerError } from './errors.ts';
 import { readTokenFiles, type TokenFile } from './tokens/files.ts';
 import { readPodVolumes, type PodVolumes } from './volumes/claims.ts';

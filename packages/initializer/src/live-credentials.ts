@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { workloadIdentityOf, type WorkloadIdentity } from '@witan/keys';
 import { meshViewOf, readMesh, type MeshView } from '@witan/manifest';
 import { InitializerError } from './errors.ts';
-import { MESH_FILE } from './mesh-rules.ts';
+import { MESH_FILE } from './files/mesh-rules.ts';
 
 /** One consistent set of the pod's files. */
 export interface PodCredentials extends WorkloadIdentity {

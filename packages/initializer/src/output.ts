@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { toPem } from '@witan/attestation';
 import type { Credentials, Trust } from '@witan/client';
 import { certificatePem, tokenKeySet } from '@witan/keys';
-import { isWritten, removeFile, type OutputFile } from './files.ts';
+import { isWritten, removeFile, type OutputFile } from './files/files.ts';
 import { transitFiles } from './transit/files.ts';
 
 /** All files, in the order in which they must appear. */

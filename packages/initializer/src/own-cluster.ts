@@ -24,8 +24,8 @@ import {
   type Floor,
 } from '@witan/manifest';
 import { InitializerError } from './errors.ts';
-import { writeOutput } from './files.ts';
-import { withOutputLock } from './output-lock.ts';
+import { writeOutput } from './files/files.ts';
+import { withOutputLock } from './files/output-lock.ts';
 import type { Settings } from './settings.ts';
 
 /** Below the output directory, which is guest memory and read-only for the application. */

@@ -18,17 +18,17 @@ import {
   type EndorsementEvent,
   type EvidenceProvider,
 } from '@witan/evidence';
-import { openAnnouncer } from './announcer.ts';
-import { copyChecked, type ContentPlaces } from './contents.ts';
+import { openAnnouncer } from './renewer/announcer.ts';
+import { copyChecked, type ContentPlaces } from './files/contents.ts';
 import { InitializerError } from './errors.ts';
-import { writeOutput } from './files.ts';
+import { writeOutput } from './files/files.ts';
 import { openGate, waitForFiles, waitForGate } from './gate.ts';
 import { parseWorkloadInitdata, readUnmeasured } from './initdata.ts';
-import { launcherFiles } from './launcher.ts';
+import { launcherFiles } from './files/launcher.ts';
 import { podOrdinal } from './ordinal.ts';
 import type { Sidecar } from './mesh/sidecar.ts';
 import { OwnCluster } from './own-cluster.ts';
-import type { Held } from './renew.ts';
+import type { Held } from './renewer/renew.ts';
 import { ATTEMPT_MS, clientFor, placeOf, Session, type PodGpus, type Task } from './session.ts';
 import { INITIALIZER_USAGE, parseSettings } from './settings.ts';
 import { TokenSource } from './token-source.ts';

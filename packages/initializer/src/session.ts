@@ -19,13 +19,13 @@ import {
   type EvidenceProvider,
   type ProgramEndorsements,
 } from '@witan/evidence';
-import type { Announcer } from './announcer.ts';
-import type { ContentPlaces } from './contents.ts';
-import { isWritten, removeOldVersions, writeOutput, type OutputPlace } from './files.ts';
-import { missingSecrets, writeImported } from './imported.ts';
+import type { Announcer } from './renewer/announcer.ts';
+import type { ContentPlaces } from './files/contents.ts';
+import { isWritten, removeOldVersions, writeOutput, type OutputPlace } from './files/files.ts';
+import { missingSecrets, writeImported } from './files/imported.ts';
 import type { WorkloadInitdata } from './initdata.ts';
 import { WrittenCredentials, type LiveCredentials } from './live-credentials.ts';
-import { meshFiles, meshMismatch } from './mesh-rules.ts';
+import { meshFiles, meshMismatch } from './files/mesh-rules.ts';
 import { podOrdinal } from './ordinal.ts';
 import {
   outputFiles,
@@ -35,8 +35,8 @@ import {
   type WrittenOutput,
 } from './output.ts';
 import type { OwnCluster } from './own-cluster.ts';
-import { writeRemoval } from './removal.ts';
-import { Renewal, type Held, type RenewalOptions } from './renew.ts';
+import { writeRemoval } from './renewer/removal.ts';
+import { Renewal, type Held, type RenewalOptions } from './renewer/renew.ts';
 import type { Settings } from './settings.ts';
 import { isRefused } from './tokens/cache.ts';
 import { holderProof } from './volumes/gate.ts';

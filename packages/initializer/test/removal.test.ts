@@ -5,7 +5,7 @@ import { ClientError, type Client } from '@witan/client';
 import { expect, it, onTestFinished } from 'vitest';
 import { pemBlocks } from '../src/mesh/peer-verifier.ts';
 import { OwnCluster } from '../src/own-cluster.ts';
-import { writeRemoval } from '../src/removal.ts';
+import { writeRemoval } from '../src/renewer/removal.ts';
 import { Authority, newKey } from './mesh/support.ts';
 
 it('closes the mesh of a refused pod only if its own certificate is revoked', async () => {

@@ -4,7 +4,7 @@ import { ClientError, type Trust, type TrustRequest } from '@witan/client';
 import { clusterId, unixMillis } from '@witan/core';
 import { createRootCertificate, randomSerial } from '@witan/keys';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { Renewal } from '../src/renew.ts';
+import { Renewal } from '../src/renewer/renew.ts';
 
 const DAY_MS = 86_400_000;
 const serial = randomSerial();

@@ -28,7 +28,7 @@ import {
   workloadSpiffeId,
 } from '@witan/keys';
 import { skipUnless } from '@witan/testkit/needs';
-import { openAnnouncer } from '../src/announcer.ts';
+import { openAnnouncer } from '../src/renewer/announcer.ts';
 import { parseSettings } from '../src/settings.ts';
 
 const isInstalled = spawnSync('traefik', ['version']).error === undefined;

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Secret } from '@witan/core';
 import { beforeAll, expect, it } from 'vitest';
-import { writeOutput } from '../src/files.ts';
+import { writeOutput } from '../src/files/files.ts';
 import { parseSettings } from '../src/settings.ts';
 import { transitFiles } from '../src/transit/files.ts';
 import { serveTransit } from '../src/transit/server.ts';

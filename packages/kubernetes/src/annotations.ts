@@ -21,8 +21,8 @@ import {
 } from './fields.ts';
 import { KEY_BROKER_ANNOTATIONS } from './key-broker.ts';
 import { MESH_ANNOTATIONS, readMeshWishes, type MeshWishes } from './mesh/annotations.ts';
-import { readAmounts, type OwnResources } from './own-resources.ts';
-import type { ConfidentialPod } from './pods.ts';
+import { readAmounts, type OwnResources } from './objects/own-resources.ts';
+import type { ConfidentialPod } from './objects/pods.ts';
 
 const PREFIX = 'witan.dev/';
 

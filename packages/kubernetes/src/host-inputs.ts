@@ -9,7 +9,7 @@ import {
   type PodPolicy,
   type PolicyText,
 } from './policy/document.ts';
-import { TOKEN } from './policy/mounts.ts';
+import { TOKEN } from './policy/container/mounts.ts';
 
 /** One thing that the host decides. */
 export interface HostInput {

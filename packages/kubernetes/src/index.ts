@@ -45,20 +45,20 @@ export {
   type MachineSize,
   type PodDemand,
   type Sizing,
-} from './machine-size.ts';
+} from './objects/machine-size.ts';
 export { measuredSecretKeys } from './held/measured.ts';
-export { EMPTY_GUEST_FILE, INITIALIZER_NAME, OUTPUT_PATH } from './names.ts';
+export { EMPTY_GUEST_FILE, INITIALIZER_NAME, OUTPUT_PATH } from './objects/names.ts';
 export {
   CONTAINER as COORDINATOR_NAME,
   coordinatorDemand,
   RUNTIME_CLASSES,
 } from './install/stateful-set.ts';
-export { objectsOf } from './objects.ts';
-export { readSources, type DeploymentFile, type Source } from './yaml-source.ts';
+export { objectsOf } from './objects/objects.ts';
+export { readSources, type DeploymentFile, type Source } from './yaml/source.ts';
 export type { ImageConfiguration, ReadImage } from './images/configuration.ts';
 export { isPinned } from './policy.ts';
-export { unsupportedGuests } from './runtime-classes.ts';
-export { toYaml } from './to-yaml.ts';
+export { unsupportedGuests } from './objects/runtime-classes.ts';
+export { toYaml } from './yaml/to-yaml.ts';
 export { answersOf, readRequests, type Answer, type RecordedRequest } from './policy/explain.ts';
 export { describePolicy, diffPolicies, type PolicyChange } from './policy/describe.ts';
 export { SANDBOX, type PodPolicy } from './policy/document.ts';

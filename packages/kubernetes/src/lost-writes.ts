@@ -5,7 +5,7 @@
 import { isObject } from '@witan/core';
 import { ANNOTATIONS } from './annotations.ts';
 import type { Fields } from './fields.ts';
-import { GUEST_PATHS } from './policy/mounts.ts';
+import { GUEST_PATHS } from './policy/container/mounts.ts';
 
 /** A volume that a container can write to, although the data ends with the pod. */
 export interface LostWrites {

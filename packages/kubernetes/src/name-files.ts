@@ -1,9 +1,9 @@
 /** The files through which the host could tell a program in the mesh where a name leads. */
 import { isDeepStrictEqual } from 'node:util';
 import { MESH_RESOLVER_FILE } from '@witan/manifest';
-import type { Volume, VolumeMount } from './api-types.ts';
+import type { Volume, VolumeMount } from './objects/api-types.ts';
 import { guestPathOf } from './launcher/files.ts';
-import { EMPTY_GUEST_FILE, OUTPUT_VOLUME } from './names.ts';
+import { EMPTY_GUEST_FILE, OUTPUT_VOLUME } from './objects/names.ts';
 
 export const HOSTS_PATH = '/etc/hosts';
 export const RESOLVER_PATH = '/etc/resolv.conf';

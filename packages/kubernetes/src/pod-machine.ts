@@ -1,9 +1,9 @@
 /** What a prepared pod needs of its virtual machine. */
 import { asFields, field, optionalList, type Fields, type Located } from './fields.ts';
-import { HYPERVISOR_ANNOTATION, podDemand, type PodDemand } from './machine-size.ts';
+import { HYPERVISOR_ANNOTATION, podDemand, type PodDemand } from './objects/machine-size.ts';
 import { isOwnContainer } from './inject/index.ts';
-import { mapIn, type ConfidentialPod } from './pods.ts';
-import { asMillis } from './quantity.ts';
+import { mapIn, type ConfidentialPod } from './objects/pods.ts';
+import { asMillis } from './objects/quantity.ts';
 
 /** The limits, volumes and annotations of a pod that concern its virtual machine. */
 export interface PodMachine {

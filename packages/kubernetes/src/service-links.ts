@@ -1,10 +1,10 @@
 /** The mesh turns service links off. A pod that refers to one gets it whatever its rules are. */
 import type { WorkloadWishes } from './annotations.ts';
 import { asFields, optionalList } from './fields.ts';
-import type { KubernetesObject } from './objects.ts';
-import { isBuiltIn, type ConfidentialPod } from './pods.ts';
+import type { KubernetesObject } from './objects/objects.ts';
+import { isBuiltIn, type ConfidentialPod } from './objects/pods.ts';
 import type { FindContents } from './policy/contents.ts';
-import { numberIn } from './policy/security.ts';
+import { numberIn } from './policy/container/security.ts';
 import { linkedServices } from './mesh/mentions.ts';
 import { readService } from './mesh/services.ts';
 

@@ -1,10 +1,10 @@
 /** The DNS names under which a deployment's Services expose a pod. */
 import { MESH_LIST_MAX, type Ordinals } from '@witan/manifest';
 import { asFields, asText, requiredField, type Fields, type Located } from './fields.ts';
-import { TWIN_LABEL } from './names.ts';
-import type { KubernetesObject } from './objects.ts';
-import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from './pods.ts';
-import { numberIn } from './policy/security.ts';
+import { TWIN_LABEL } from './objects/names.ts';
+import type { KubernetesObject } from './objects/objects.ts';
+import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from './objects/pods.ts';
+import { numberIn } from './policy/container/security.ts';
 
 /** Maximum number of names per workload, as in the manifest. */
 export const NAMES_MAX = 64;

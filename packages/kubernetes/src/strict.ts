@@ -4,7 +4,7 @@ import { ANNOTATIONS } from './annotations.ts';
 import { KubernetesError, clip } from './errors.ts';
 import { asFields, field, optionalList, type Fields, type Located } from './fields.ts';
 import type { PodDraft } from './inject/injector.ts';
-import type { HostVolume } from './inject/pinned-contents.ts';
+import type { HostVolume } from './inject/volumes/pinned-contents.ts';
 import { hostInputsOf, type HostInput } from './host-inputs.ts';
 import { lostWritesOf } from './lost-writes.ts';
 import { readPolicyRego } from './policy/rego.ts';

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
 import { readInitdata, SETTINGS_ENTRY } from '@witan/manifest';
 import type { Fields } from '../src/fields.ts';
-import type { PodSpec } from '../src/api-types.ts';
+import type { PodSpec } from '../src/objects/api-types.ts';
 import { openInBoth } from '../testing/both-engines.ts';
 import { idOf } from '../testing/host-ids.ts';
 import { inRuntimeRs } from '../testing/host-rust.ts';

@@ -3,7 +3,7 @@ import { load } from 'js-yaml';
 import { describe, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { DEPLOYMENT_CHARACTERS_MAX, readSources, transformDeployment } from '../src/index.ts';
-import { VALUE_SCHEMA, YAML_OPTIONS } from '../src/yaml-schema.ts';
+import { VALUE_SCHEMA, YAML_OPTIONS } from '../src/yaml/schema.ts';
 import { IMAGE, SETTINGS, pod, transform } from './support/deployments.ts';
 
 const INITIALIZER = 'witan-initializer';

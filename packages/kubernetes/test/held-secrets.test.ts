@@ -4,7 +4,7 @@ import { describeError } from '@witan/core';
 import { readInitdata } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
-import type { PodSpec } from '../src/api-types.ts';
+import type { PodSpec } from '../src/objects/api-types.ts';
 import { readSources, transformDeployment } from '../src/index.ts';
 import { advising, IMAGE, SETTINGS, transform } from './support/deployments.ts';
 import { guestsOf, refusalsOf } from './support/guest.ts';

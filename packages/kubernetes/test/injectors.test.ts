@@ -7,7 +7,7 @@ import { hostInputsOf } from '../src/index.ts';
 import { INJECTORS } from '../src/inject/index.ts';
 import { initializerContainer } from '../src/inject/initializer.ts';
 import { addContainer, type Injector } from '../src/inject/injector.ts';
-import { editText } from '../src/yaml-edit.ts';
+import { editText } from '../src/yaml/edit.ts';
 import { IMAGE, pod, transform } from './support/deployments.ts';
 import { guestsOf, refusalsOf } from './support/guest.ts';
 

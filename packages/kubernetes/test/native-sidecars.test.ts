@@ -2,7 +2,7 @@
 import { readInitdata } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import type { Container, PodSpec } from '../src/api-types.ts';
+import type { Container, PodSpec } from '../src/objects/api-types.ts';
 import { IMAGE, pod, transform } from './support/deployments.ts';
 import { guestsOf, refusalsOf } from './support/guest.ts';
 

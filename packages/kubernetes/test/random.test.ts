@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { loadAll } from 'js-yaml';
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { VALUE_SCHEMA, YAML_OPTIONS } from '../src/yaml-schema.ts';
+import { VALUE_SCHEMA, YAML_OPTIONS } from '../src/yaml/schema.ts';
 import { transform } from './support/deployments.ts';
 import { randomManifest } from './support/random-manifests.ts';
 

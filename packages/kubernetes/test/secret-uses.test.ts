@@ -6,7 +6,7 @@ import { unmetConditions } from '../src/conditions/index.ts';
 import { holdAll } from '../src/held/hold-all.ts';
 import { hostInputsOf, knownImages, readSources, transformDeployment } from '../src/index.ts';
 import type { TransformSettings } from '../src/index.ts';
-import type { Container, PodSpec } from '../src/api-types.ts';
+import type { Container, PodSpec } from '../src/objects/api-types.ts';
 import { imagesForLauncher } from '../src/held/entrypoints.ts';
 import type { PodPolicy } from '../src/policy/document.ts';
 import { readPolicyRego } from '../src/policy/rego.ts';

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { COPY_SCRIPT } from '../src/inject/directory-copier.ts';
-import type { PodSpec } from '../src/api-types.ts';
+import { COPY_SCRIPT } from '../src/inject/volumes/directory-copier.ts';
+import type { PodSpec } from '../src/objects/api-types.ts';
 import { advising, IMAGE, transform } from './support/deployments.ts';
 import { guestsOf, refusalsOf } from './support/guest.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
-import type { PodSpec } from '../src/api-types.ts';
+import type { PodSpec } from '../src/objects/api-types.ts';
 import { advising, pod, transform } from './support/deployments.ts';
 
 const vault = (annotations: string): string => pod('', `  annotations: {${annotations}}\n`);

@@ -2,7 +2,7 @@
  * Mutated requests for a comparison with Kata's real agent. `npm run test:kata` sends those that
  * the policy allows, and records what the agent did for each class. Other tests use that record.
  */
-import { EMPTY_GUEST_FILE } from '../src/names.ts';
+import { EMPTY_GUEST_FILE } from '../src/objects/names.ts';
 import type { PodPolicy } from '../src/policy/document.ts';
 import type { PolicyEngine } from '../src/policy/engine.ts';
 import type { HostedPod } from './host-types.ts';

@@ -2,9 +2,9 @@
  * Policies for the pods of a deployment as its files have them, with nothing of Witan's in them.
  */
 import { isObject } from '@witan/core';
-import { objectsOf } from '../src/objects.ts';
-import { findPods } from '../src/pods.ts';
-import { readSources, type DeploymentFile } from '../src/yaml-source.ts';
+import { objectsOf } from '../src/objects/objects.ts';
+import { findPods } from '../src/objects/pods.ts';
+import { readSources, type DeploymentFile } from '../src/yaml/source.ts';
 import { podPolicy } from '../src/policy/build.ts';
 import { contentsOf } from '../src/policy/contents.ts';
 import type { PodPolicy } from '../src/policy/document.ts';

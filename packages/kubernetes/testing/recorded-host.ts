@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { isObject } from '@witan/core';
 import { parseAllDocuments } from 'yaml';
 import type { Fields } from '../src/fields.ts';
-import { SERVICE_VARIABLE, splitEntry } from '../src/policy/environment.ts';
+import { SERVICE_VARIABLE, splitEntry } from '../src/policy/container/environment.ts';
 import type { HostedPod, ImageConfigs, PodSpec } from './host-types.ts';
 import type { Asked } from './host.ts';
 

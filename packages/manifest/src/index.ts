@@ -50,7 +50,7 @@ export * from './history/chain.ts';
 export * from './history/cluster-binding.ts';
 export * from './history/first-owners.ts';
 export * from './history/high-water-mark.ts';
-export * from './history/kept-mark.ts';
+export * from './history/floor-checkpoint.ts';
 export * from './history/recorded-changes.ts';
 export * from './history/transition.ts';
 export * from './history/whole-history.ts';

@@ -1,12 +1,12 @@
 /** Decodes a log entry, detects retries and calls the command's `decide`. Changes nothing. */
 import { CodedError, type Slices } from '@witan/core';
 import { ManifestError, type ParseManifest } from '@witan/manifest';
-import type { DecideContext, Effect } from './command-type.ts';
-import { decodeCommand, requestDigest, typeOf, type Command } from './commands.ts';
+import type { DecideContext, Effect } from './state/commands/command-type.ts';
+import { decodeCommand, requestDigest, typeOf, type Command } from './state/commands/commands.ts';
 import { StateMachineError } from './errors.ts';
-import { refused } from './refusals.ts';
-import type { RequestEntry, RequestTable } from './request-table.ts';
-import type { CommandResult } from './results.ts';
+import { refused } from './state/refusals.ts';
+import type { RequestEntry, RequestTable } from './state/tables/request-table.ts';
+import type { CommandResult } from './state/results.ts';
 
 /** The effect of one log entry. */
 export interface Decision extends Effect<CommandResult> {

@@ -1,9 +1,9 @@
 /** The replicated state machine with its commands, results and members. */
-export * from './commands.ts';
-export { contentOf, proposalId, ROLE_OF } from './approval-content.ts';
-export { neededFor } from './approve.ts';
+export * from './state/commands/commands.ts';
+export { contentOf, proposalId, ROLE_OF } from './state/commands/approval-content.ts';
+export { neededFor } from './state/commands/approve.ts';
 export * from './errors.ts';
-export { requestKey, type RequestKey } from './fields.ts';
+export { requestKey, type RequestKey } from './encoding/fields.ts';
 export * from './limits.ts';
 export {
   checkConfiguration,
@@ -15,28 +15,51 @@ export {
   type MemberInfo,
   type MemberRecord,
   type MembershipChange,
-} from './members.ts';
-export { changesOwners, OWNER_CHANGES_SINCE, retainedManifest } from './owner-changes.ts';
-export { liveApprovals, type Proposal, type ProposedAction, type Withdrawal } from './proposals.ts';
-export type { GivenShares } from './recovery-shares.ts';
-export type { PreparationCode, RefusalCode, Refused, StateRefusalCode } from './refusals.ts';
-export { isAccepted, isResult, type CommandResult, type IssuedIdentity } from './results.ts';
-export { transitionFor, type TransitionInput } from './set-manifest.ts';
-export type { AuditLogView } from './audit-log.ts';
-export * from './options.ts';
-export type { HeldView, HoldersLeft } from './held-certificates.ts';
-export type { Revocation } from './revocations.ts';
-export { heldSinceBefore } from './rotate.ts';
-export type { CaState, RootLink, RotationRecord, RotationsView } from './rotations.ts';
-export { lossEpochOf, saltFor, saltOf, SALTS_SINCE } from './salts.ts';
-export { seedDependencies, seedHoldersMissing, seedLinkFor } from './rotate-seed.ts';
-export type { SeedCandidate, SeedRecord, SeedsView } from './seeds.ts';
-export type { SlotChange } from './slot-changes.ts';
+} from './state/tables/members.ts';
+export {
+  changesOwners,
+  OWNER_CHANGES_SINCE,
+  retainedManifest,
+} from './state/tables/owner-changes.ts';
+export {
+  liveApprovals,
+  type Proposal,
+  type ProposedAction,
+  type Withdrawal,
+} from './state/tables/proposals.ts';
+export type { GivenShares } from './state/tables/recovery-shares.ts';
+export type { PreparationCode, RefusalCode, Refused, StateRefusalCode } from './state/refusals.ts';
+export { isAccepted, isResult, type CommandResult, type IssuedIdentity } from './state/results.ts';
+export { transitionFor, type TransitionInput } from './state/commands/set-manifest.ts';
+export type { AuditLogView } from './state/tables/audit-log.ts';
+export * from './state/options.ts';
+export type { HeldView, HoldersLeft } from './state/tables/held-certificates.ts';
+export type { Revocation } from './state/tables/revocations.ts';
+export { heldSinceBefore } from './state/commands/rotate.ts';
+export type { CaState, RootLink, RotationRecord, RotationsView } from './state/tables/rotations.ts';
+export { lossEpochOf, saltFor, saltOf, SALTS_SINCE } from './state/tables/salts.ts';
+export { seedDependencies, seedHoldersMissing, seedLinkFor } from './state/commands/rotate-seed.ts';
+export type { SeedCandidate, SeedRecord, SeedsView } from './state/tables/seeds.ts';
+export type { SlotChange } from './state/commands/slot-changes.ts';
 export * from './state-machine.ts';
-export { STATE_VERSION_MAX, type MemberVersion, type VersionsView } from './versions.ts';
-export * from './view.ts';
-export { isHeldBy, mayCreate, refuseDisk, type VolumeRecord } from './volume-record.ts';
-export type { PodInstance, VolumesView } from './volume-table.ts';
-export { refuseInstance, refuseUnlisted, type VolumeStep, type VolumeUsed } from './use-volume.ts';
-export type { SecretRecord, SecretsView } from './secret-table.ts';
-export { transitKeyOf } from './transit-keys.ts';
+export {
+  STATE_VERSION_MAX,
+  type MemberVersion,
+  type VersionsView,
+} from './state/commands/versions.ts';
+export * from './state/view.ts';
+export {
+  isHeldBy,
+  mayCreate,
+  refuseDisk,
+  type VolumeRecord,
+} from './state/tables/volume-record.ts';
+export type { PodInstance, VolumesView } from './state/tables/volume-table.ts';
+export {
+  refuseInstance,
+  refuseUnlisted,
+  type VolumeStep,
+  type VolumeUsed,
+} from './state/commands/use-volume.ts';
+export type { SecretRecord, SecretsView } from './state/tables/secret-table.ts';
+export { transitKeyOf } from './state/commands/transit-keys.ts';

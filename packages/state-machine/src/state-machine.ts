@@ -27,39 +27,45 @@ import {
   type SignedTransition,
   type ValidatedManifest,
 } from '@witan/manifest';
-import { AuditLog, type AuditLogView } from './audit-log.ts';
-import type { MutableState } from './command-type.ts';
-import { STATE_VERSION } from './commands.ts';
+import { AuditLog, type AuditLogView } from './state/tables/audit-log.ts';
+import type { MutableState } from './state/commands/command-type.ts';
+import { STATE_VERSION } from './state/commands/commands.ts';
 import { decideCommand, readAhead, type Decision } from './decide.ts';
-import type { RequestKey } from './fields.ts';
-import { HeldCertificates, type HeldView } from './held-certificates.ts';
-import { IssuedTable } from './issued-table.ts';
-import { Ledger } from './ledger.ts';
-import { Lifecycle } from './lifecycle.ts';
-import { leavesOfMembership, leavesOfRecovery, placed } from './log-leaves.ts';
+import type { RequestKey } from './encoding/fields.ts';
+import { HeldCertificates, type HeldView } from './state/tables/held-certificates.ts';
+import { IssuedTable } from './state/tables/issued-table.ts';
+import { Ledger } from './state/tables/ledger.ts';
+import { Lifecycle } from './state/lifecycle.ts';
+import { leavesOfMembership, leavesOfRecovery, placed } from './state/log-leaves.ts';
 import type {
   Configuration,
   ConfigurationViolation,
   MemberInfo,
   MemberRecord,
   MembershipChange,
-} from './members.ts';
-import { Membership } from './membership.ts';
-import { historyKeysFor, membershipOf, readSnapshot, writeSnapshot, type Parts } from './parts.ts';
-import { ProposalTable, type Proposal, type Withdrawal } from './proposals.ts';
-import type { GivenShares } from './recovery-shares.ts';
-import type { InitialState, SnapshotOptions, StateMachineOptions } from './options.ts';
-import { RequestTable } from './request-table.ts';
-import { isRemembered, type CommandResult, type IssuedIdentity } from './results.ts';
-import type { Revocation } from './revocations.ts';
-import type { RotationsView } from './rotations.ts';
-import { SecretTable } from './secret-table.ts';
-import { Sections } from './sections.ts';
-import { refuseUnapproved, type SetManifestCommand } from './set-manifest.ts';
-import type { SlotChange } from './slot-changes.ts';
-import { Versions, type VersionsView } from './versions.ts';
-import { VolumeTable } from './volume-table.ts';
-import { floorOf, type ApplyResult, type MembershipResult, type StateView } from './view.ts';
+} from './state/tables/members.ts';
+import { Membership } from './state/membership.ts';
+import {
+  historyKeysFor,
+  membershipOf,
+  readSnapshot,
+  writeSnapshot,
+  type Parts,
+} from './state/parts.ts';
+import { ProposalTable, type Proposal, type Withdrawal } from './state/tables/proposals.ts';
+import type { GivenShares } from './state/tables/recovery-shares.ts';
+import type { InitialState, SnapshotOptions, StateMachineOptions } from './state/options.ts';
+import { RequestTable } from './state/tables/request-table.ts';
+import { isRemembered, type CommandResult, type IssuedIdentity } from './state/results.ts';
+import type { Revocation } from './state/tables/revocations.ts';
+import type { RotationsView } from './state/tables/rotations.ts';
+import { SecretTable } from './state/tables/secret-table.ts';
+import { Sections } from './encoding/sections.ts';
+import { refuseUnapproved, type SetManifestCommand } from './state/commands/set-manifest.ts';
+import type { SlotChange } from './state/commands/slot-changes.ts';
+import { Versions, type VersionsView } from './state/commands/versions.ts';
+import { VolumeTable } from './state/tables/volume-table.ts';
+import { floorOf, type ApplyResult, type MembershipResult, type StateView } from './state/view.ts';
 
 /** The state and the methods that change it. Other code gets a read-only `StateView`. */
 export class StateMachine implements StateView {

@@ -10,7 +10,7 @@ import {
   type LogLeaf,
 } from '@witan/manifest';
 import { StateMachine } from '../src/index.ts';
-import { LeafWindow } from '../src/leaf-window.ts';
+import { LeafWindow } from '../src/state/tables/leaf-window.ts';
 import {
   applyNext,
   DAY_MS,

@@ -4,7 +4,7 @@ import { gunzipSync } from 'node:zlib';
 import { CanonicalReader, CanonicalWriter, fromHex, toHex } from '@witan/core';
 import { rememberingParser, type ParseReferenceValues } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
-import * as field from '../src/fields.ts';
+import * as field from '../src/encoding/fields.ts';
 import {
   COMMAND_TYPES,
   decodeCommand,
@@ -13,8 +13,8 @@ import {
   StateMachine,
   type ApplyResult,
 } from '../src/index.ts';
-import { RESULT_TYPES } from '../src/results.ts';
-import { Sections, type Section } from '../src/sections.ts';
+import { RESULT_TYPES } from '../src/state/results.ts';
+import { Sections, type Section } from '../src/encoding/sections.ts';
 import { nodeCrypto as crypto } from '../testing/support.ts';
 
 /** One command as the state machine of 347d056 applied it. Bytes are hex. Never regenerate. */

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ExpiryQueue } from '../src/expiry-queue.ts';
-import { IssuedTable } from '../src/issued-table.ts';
+import { ExpiryQueue } from '../src/state/tables/expiry-queue.ts';
+import { IssuedTable } from '../src/state/tables/issued-table.ts';
 import * as limits from '../src/limits.ts';
-import type { IssuedIdentity } from '../src/results.ts';
+import type { IssuedIdentity } from '../src/state/results.ts';
 
 const record = (index: number, notBeforeMs: number, notAfterMs: number): IssuedIdentity =>
   ({ serial: `s${index}`, workload: `w${index % 3}`, index, notBeforeMs, notAfterMs }) as never;

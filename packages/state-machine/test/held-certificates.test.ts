@@ -3,9 +3,9 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { generation, sha256Hex, slotName, unixMillis } from '@witan/core';
 import { rotationText } from '@witan/manifest';
-import { HeldCertificates } from '../src/held-certificates.ts';
+import { HeldCertificates } from '../src/state/tables/held-certificates.ts';
 import { heldSinceBefore, ISSUED_WITNESSES } from '../src/index.ts';
-import { IssuedTable } from '../src/issued-table.ts';
+import { IssuedTable } from '../src/state/tables/issued-table.ts';
 import {
   applyNext,
   DAY_MS,

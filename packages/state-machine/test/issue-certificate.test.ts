@@ -9,9 +9,9 @@ import {
   unixMillis,
 } from '@witan/core';
 import { encodeCommand, ISSUED_WITNESSES } from '../src/index.ts';
-import { IssuedTable } from '../src/issued-table.ts';
-import { RequestTable } from '../src/request-table.ts';
-import type { IssuedIdentity } from '../src/results.ts';
+import { IssuedTable } from '../src/state/tables/issued-table.ts';
+import { RequestTable } from '../src/state/tables/request-table.ts';
+import type { IssuedIdentity } from '../src/state/results.ts';
 import {
   applyNext,
   DAY_MS,

@@ -2,7 +2,7 @@ import { concatBytes, generation } from '@witan/core';
 import { describe, expect, it } from 'vitest';
 import { bytesOf, draftManifest, testKey } from '@witan/manifest/testing';
 import { MANIFESTS_KEPT_MAX, OWNER_CHANGES_BYTES_MAX, retainedManifest } from '../src/index.ts';
-import { OWNER_CHANGES } from '../src/owner-changes.ts';
+import { OWNER_CHANGES } from '../src/state/tables/owner-changes.ts';
 import { useVersion } from '../testing/approvals.ts';
 import {
   applyNext,

@@ -9,11 +9,11 @@ import {
   sha256Hex,
 } from '@witan/core';
 import { StateMachine, StateMachineError, type MemberInfo } from '../src/index.ts';
-import { IssuedTable } from '../src/issued-table.ts';
-import { writeMember } from '../src/members.ts';
-import { Membership } from '../src/membership.ts';
-import { RequestTable } from '../src/request-table.ts';
-import { writeIssued, writeResult, type IssuedIdentity } from '../src/results.ts';
+import { IssuedTable } from '../src/state/tables/issued-table.ts';
+import { writeMember } from '../src/state/tables/members.ts';
+import { Membership } from '../src/state/membership.ts';
+import { RequestTable } from '../src/state/tables/request-table.ts';
+import { writeIssued, writeResult, type IssuedIdentity } from '../src/state/results.ts';
 import {
   applyNext,
   foundedState,

@@ -1,8 +1,8 @@
 import { Secret } from '@witan/core';
 import { expect, it } from 'vitest';
 import { transitKeyOf } from '../src/index.ts';
-import { Sections } from '../src/sections.ts';
-import { CREATE_TRANSIT_KEY } from '../src/transit-keys.ts';
+import { Sections } from '../src/encoding/sections.ts';
+import { CREATE_TRANSIT_KEY } from '../src/state/commands/transit-keys.ts';
 import { CLOCK_MS, useVersion } from '../testing/approvals.ts';
 import {
   applyNext,

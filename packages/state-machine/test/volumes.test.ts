@@ -19,8 +19,8 @@ import {
   type Command,
   type VolumeStep,
 } from '../src/index.ts';
-import { emptyRecord } from '../src/volume-record.ts';
-import { VolumeTable } from '../src/volume-table.ts';
+import { emptyRecord } from '../src/state/tables/volume-record.ts';
+import { VolumeTable } from '../src/state/tables/volume-table.ts';
 import { CLOCK_MS, jwsApproval, useVersion } from '../testing/approvals.ts';
 import {
   applyNext,

@@ -23,5 +23,5 @@ export {
   setManifest,
   type State,
 } from './support.ts';
-export { AuditLog } from '../src/audit-log.ts';
-export { LeafWindow } from '../src/leaf-window.ts';
+export { AuditLog } from '../src/state/tables/audit-log.ts';
+export { LeafWindow } from '../src/state/tables/leaf-window.ts';

@@ -4,7 +4,7 @@
  */
 import { finishSlices, sha256Hex, unixMillis, type Slices } from '@witan/core';
 import { REQUESTS_MAX } from '../src/limits.ts';
-import { readSnapshot, writeSnapshot } from '../src/parts.ts';
+import { readSnapshot, writeSnapshot } from '../src/state/parts.ts';
 import { IssuingState } from './issuing.ts';
 import { key, reading } from './support.ts';
 

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { secretCommitment, type SecretChange } from '@witan/manifest';
 import { nodeCrypto, type TestKey } from '@witan/manifest/testing';
-import type { ChangeSecretsCommand } from '../src/change-secrets.ts';
+import type { ChangeSecretsCommand } from '../src/state/commands/change-secrets.ts';
 import { contentOf, requestKey, type StateView } from '../src/index.ts';
 import { CLOCK_MS, jwsApproval } from './approvals.ts';
 import { owner } from './support.ts';

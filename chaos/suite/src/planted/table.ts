@@ -141,7 +141,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     check: 'secrets',
     files: [
       {
-        file: 'packages/coordinator/src/services/secrets.ts',
+        file: 'packages/coordinator/src/services/workload/secrets.ts',
         changes: [
           [
             'return [{ name, version, value }];',
@@ -159,7 +159,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     check: 'secrets',
     files: [
       {
-        file: 'packages/coordinator/src/services/imported-secrets.ts',
+        file: 'packages/coordinator/src/services/workload/imported-secrets.ts',
         changes: [
           [
             'const { version, value } = secrets.get(name);',
@@ -177,7 +177,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     check: 'An approval survives the replacement of every replica and disk (I3).',
     files: [
       {
-        file: 'packages/state-machine/src/proposals.ts',
+        file: 'packages/state-machine/src/state/tables/proposals.ts',
         changes: [
           [
             'writeList(writer, [...this.proposals], writeProposal)',
@@ -194,7 +194,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     check: 'revoked',
     files: [
       {
-        file: 'packages/coordinator/src/services/revocations.ts',
+        file: 'packages/coordinator/src/services/trust/revocations.ts',
         changes: [['made?.key === this.#key() &&', 'made !== undefined &&']],
       },
     ],

@@ -9,7 +9,7 @@ import { nodeCrypto } from '@witan/keys';
 import { isLabel, ManifestError, parseManifest, type ValidatedManifest } from '@witan/manifest';
 import { wrongOption } from '../errors.ts';
 import { readNormalized } from '../files.ts';
-import { formatManifest } from '../manifest-text.ts';
+import { formatManifest } from '../manifests/manifest-text.ts';
 
 /** A whole manifest, or an application file. */
 export interface ManifestFile {

@@ -5,7 +5,7 @@ import type { Client, Deployment, SettledDeployment } from '@witan/client';
 import type { ValidatedManifest, Workload } from '@witan/manifest';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
-import { readBase, type ManifestBase } from '../manifest-base.ts';
+import { readBase, type ManifestBase } from '../manifests/manifest-base.ts';
 import { loosenedBy, measurementsOf, refuseDowngrades } from '../protections/downgrades.ts';
 import { firmwareOf } from '../protections/gpu-items.ts';
 import { adviceOnCalls, refuseForbiddenCalls } from './calls.ts';

@@ -19,8 +19,8 @@ import {
   type ValidatedManifest,
   type VolumeChange,
 } from '@witan/manifest';
-import { describeVersions } from '../leaves.ts';
-import type { Json } from '../printer.ts';
+import { describeVersions } from '../output/leaves.ts';
+import type { Json } from '../output/printer.ts';
 import { usersOf } from '../secrets/users.ts';
 import { describeDiff } from './changes.ts';
 

@@ -1,7 +1,7 @@
 /** A human-readable diff of two manifests, for the owners who approve the change. */
 import type { ManifestChange, ValidatedManifest } from '@witan/manifest';
 import { CliError } from '../errors.ts';
-import type { Output } from '../printer.ts';
+import type { Output } from '../output/printer.ts';
 
 const CHANGES_SHOWN = 40;
 /** Characters shown at each end of a long value; enough to tell digests and keys apart. */

@@ -9,11 +9,11 @@ import { toHex, type Sha256Hex } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { diffManifests, type ManifestChange, type ValidatedManifest } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
-import { describeDealt, type SavedShares } from '../dealt-shares.ts';
+import { describeDealt, type SavedShares } from '../shares/dealt-shares.ts';
 import { CliError } from '../errors.ts';
-import { SIMULATED_WARNING, type Output } from '../printer.ts';
+import { SIMULATED_WARNING, type Output } from '../output/printer.ts';
 import { withReview, type Review } from '../protections/review.ts';
-import { writtenToJson } from '../share-files.ts';
+import { writtenToJson } from '../shares/share-files.ts';
 import { changeToJson } from './changes.ts';
 
 /** What became of a manifest. */

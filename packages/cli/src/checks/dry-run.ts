@@ -12,7 +12,7 @@ import {
 } from '@witan/manifest';
 import { CliError } from '../errors.ts';
 import { exists } from '../files.ts';
-import type { Printer } from '../printer.ts';
+import type { Printer } from '../output/printer.ts';
 import { checkGiven, refuseTooFew, type ReadApproval } from './given-approvals.ts';
 
 /** An update that is ready to be signed. */

@@ -3,7 +3,7 @@ import type { Client, SettledDeployment } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import { isDeepStrictEqual } from 'node:util';
 import { CliError } from '../errors.ts';
-import { appraiseMembers } from '../member-appraisal.ts';
+import { appraiseMembers } from '../reference-values/member-appraisal.ts';
 
 /** The effect of a manifest on the members. */
 export interface QuorumPreview {

@@ -3,7 +3,7 @@ import type { Client, Deployment } from '@witan/client';
 import type { Sha256Hex } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import { CliError } from '../errors.ts';
-import { readBase, type ManifestBase } from '../manifest-base.ts';
+import { readBase, type ManifestBase } from '../manifests/manifest-base.ts';
 import {
   acceptedIn,
   addedBy,

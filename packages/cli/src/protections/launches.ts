@@ -4,9 +4,9 @@
  */
 import type { ReferenceValues } from '@witan/attestation';
 import { CodedError } from '@witan/core';
-import { checkGuest, type Closure } from '../evidence/kata/closed-guest.ts';
-import { LAUNCH_RECORD, measurementsOf, parseRecord } from '../evidence/kata/launch-record.ts';
-import { recordDigest, type LaunchRecord } from '../evidence/kata/launch-record.ts';
+import { checkGuest, type Closure } from '../kata/closed-guest.ts';
+import { LAUNCH_RECORD, measurementsOf, parseRecord } from '../kata/launch-record.ts';
+import { recordDigest, type LaunchRecord } from '../kata/launch-record.ts';
 import type { Documents, Initdata } from './documents.ts';
 import { when, type Items, type Statement } from './items.ts';
 import { subjectsOf, type Guests } from './subjects.ts';

@@ -4,8 +4,8 @@
  */
 import type { ReferenceValues } from '@witan/attestation';
 import type { CommandContext } from '../context.ts';
-import type { Output, Printer } from '../printer.ts';
-import { isRealHardware } from '../weak-values.ts';
+import type { Output, Printer } from '../output/printer.ts';
+import { isRealHardware } from '../reference-values/weak-values.ts';
 import { changesOf } from './changes.ts';
 import { describeReview, summarizeReview } from './describe.ts';
 import { configurationOf, type Documents, type Initdata } from './documents.ts';

@@ -1,6 +1,6 @@
 /** The items about imported secrets, the key broker, transit keys and tokens in a manifest. */
 import type { Workload } from '@witan/manifest';
-import { keyBrokerWarnings } from '../generate/key-broker.ts';
+import { keyBrokerWarnings } from '../reference-values/key-broker.ts';
 import { when, type Items, type Statement } from './items.ts';
 import type { Guests } from './subjects.ts';
 

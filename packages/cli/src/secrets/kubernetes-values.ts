@@ -10,9 +10,9 @@ import {
 } from '@witan/kubernetes';
 import { CliError } from '../errors.ts';
 import { readText } from '../files.ts';
-import { readDeployment } from '../generate/deployment-files.ts';
-import { selectSecrets } from '../generate/selection.ts';
-import type { Printer } from '../printer.ts';
+import { readDeployment } from '../kubernetes/deployment-files.ts';
+import { selectSecrets } from '../kubernetes/selection.ts';
+import type { Printer } from '../output/printer.ts';
 import { Problems } from '../problems.ts';
 import { unknownName } from '../unknown-name.ts';
 import { unresolved, valueNotes } from './value-checks.ts';

@@ -8,7 +8,7 @@ import type { ClusterId } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { approvalRule, countApprovals } from '@witan/manifest';
 import type { Transition, ValidatedManifest } from '@witan/manifest';
-import { requireVerified } from '../commands/trust.ts';
+import { requireVerified } from '../trust/trust.ts';
 import { connect, type ClusterOptions, type CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 

@@ -8,7 +8,7 @@ import type { ClusterOptions, CommandContext } from '../context.ts';
 import { readContexts, type NamedCluster } from '../contexts/file.ts';
 import { settingsDirectory } from '../contexts/find.ts';
 import { exists } from '../files.ts';
-import { REFERENCE_VALUES } from '../install/file-names.ts';
+import { REFERENCE_VALUES } from './file-names.ts';
 
 type Environment = Pick<CommandContext, 'env'>;
 

@@ -4,18 +4,21 @@
  */
 import { dirname, join } from 'node:path';
 import type { SettledDeployment } from '@witan/client';
-import { withVerified } from '../commands/trust.ts';
+import { withVerified } from '../trust/trust.ts';
 import { storeOf, type ClusterOptions, type CommandContext } from '../context.ts';
 import { readContexts, type NamedCluster } from '../contexts/file.ts';
 import { findTarget, settingsDirectory } from '../contexts/find.ts';
 import { kubeContextFor, remember } from '../contexts/remember.ts';
-import type { Steps } from '../deploy/steps.ts';
+import type { Steps } from '../output/steps.ts';
 import { CliError, missingOption } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
-import { DEPLOY_DIRECTORY, REFERENCE_VALUES, SIMULATED_KEYS } from '../install/file-names.ts';
+import { DEPLOY_DIRECTORY, REFERENCE_VALUES, SIMULATED_KEYS } from './file-names.ts';
 import { openSigners } from '../owner-keys/signer.ts';
 import { configurationOf } from '../protections/documents.ts';
-import { parseReferenceValuesFile, readReferenceValues } from '../reference-values-file.ts';
+import {
+  parseReferenceValuesFile,
+  readReferenceValues,
+} from '../reference-values/reference-values-file.ts';
 import { trustByOwnKey } from './first-contact.ts';
 import { fetchValues, type Named } from './published.ts';
 import { isSignedByOwner } from './signed.ts';

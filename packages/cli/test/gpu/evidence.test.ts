@@ -6,9 +6,9 @@ import { GpuVendor, issueGpuCertificate, SIMULATED_GPU_VALUES } from '@witan/att
 import { fromUtf8, unixMillis, utf8 } from '@witan/core';
 import { testData } from '@witan/testkit/needs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { canonicalXml, parseXml } from '../../src/evidence/gpu/canonical-xml.ts';
-import { checkTopology } from '../../src/evidence/gpu/devices.ts';
-import { judgeNvidia } from '../../src/evidence/gpu/judge.ts';
+import { canonicalXml, parseXml } from '../../src/commands/evidence/gpu/canonical-xml.ts';
+import { checkTopology } from '../../src/commands/evidence/gpu/devices.ts';
+import { judgeNvidia } from '../../src/commands/evidence/gpu/judge.ts';
 import { signedRim } from '../../testing/gpu/signed-rim.ts';
 import { runNvidiaVectors } from '../../testing/gpu/vectors.ts';
 import { Desk, type Said } from '../support/desk.ts';

@@ -5,8 +5,8 @@ import { systemClock } from '@witan/keys';
 import { inProcessEvidenceProvider, type Hierarchy } from '@witan/tee-sim';
 import { commonVendor } from '@witan/tee-sim/testing';
 import { writeFile } from 'node:fs/promises';
-import { addEvidence, type EvidencePorts } from '../../src/evidence/add-evidence.ts';
-import { machineProvider } from '../../src/evidence/providers.ts';
+import { addEvidence, type EvidencePorts } from '../../src/commands/evidence/add-evidence.ts';
+import { machineProvider } from '../../src/commands/evidence/providers.ts';
 import type { ExtraCommands } from '../../src/index.ts';
 import { Desk, type Said } from './desk.ts';
 

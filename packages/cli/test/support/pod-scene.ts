@@ -2,7 +2,7 @@
 import { chmod, mkdir } from 'node:fs/promises';
 import { COORDINATOR } from '@witan/client/testing';
 import { admissionPolicy, readSources, transformDeployment } from '@witan/kubernetes';
-import { objectsIn, podOf } from '../../src/deploy/objects.ts';
+import { objectsIn, podOf } from '../../src/kubernetes/objects.ts';
 import type { ClusterDesk } from './cluster-desk.ts';
 import { deployment, IMAGE, INITIALIZER } from './generate-scene.ts';
 

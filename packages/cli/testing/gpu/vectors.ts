@@ -14,8 +14,8 @@ import {
 import { objectOf, objectsOf, type Json } from '@witan/attestation/testing';
 import { describeError, fromHex, unixMillis, type UnixMillis } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
-import { judgeNvidia } from '../../src/evidence/gpu/judge.ts';
-import { parseRim } from '../../src/evidence/gpu/rim.ts';
+import { judgeNvidia } from '../../src/commands/evidence/gpu/judge.ts';
+import { parseRim } from '../../src/commands/evidence/gpu/rim.ts';
 
 /** A vector passes if it has no problems. */
 export interface Outcome {

@@ -23,9 +23,9 @@ import {
   withdrawMessage,
   type ActionToSend,
 } from '@witan/transport';
-import type { Anchors } from '../anchors.ts';
-import type { Attempt } from '../connector.ts';
-import { checkListed, type AppraisalSettings } from '../coordinator-verifier.ts';
+import type { Anchors } from '../connection/anchors.ts';
+import type { Attempt } from '../connection/connector.ts';
+import { checkListed, type AppraisalSettings } from '../trust/coordinator-verifier.ts';
 import { ClientError } from '../errors.ts';
 import { digestFromWire, plainText, transitionFromWire } from '../wire.ts';
 

@@ -19,8 +19,8 @@ import {
   type TreeHead,
 } from '@witan/manifest';
 import { AuditService } from '@witan/protocol';
-import type { Anchors } from '../anchors.ts';
-import type { Attempt } from '../connector.ts';
+import type { Anchors } from '../connection/anchors.ts';
+import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
 import { markFromWire, read } from '../wire.ts';
 

@@ -9,10 +9,10 @@ import {
   type BackupHeader,
 } from '@witan/manifest';
 import { BackupService } from '@witan/protocol';
-import type { Anchors } from '../anchors.ts';
-import type { Attempt } from '../connector.ts';
+import type { Anchors } from '../connection/anchors.ts';
+import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
-import { refuseBelow } from '../refuse-below.ts';
+import { refuseBelow } from '../trust/refuse-below.ts';
 
 /** A backup file and its verified header. */
 export interface SavedBackup {

@@ -3,8 +3,8 @@ import { fromHex, toHex, type ClusterId, type Sha256Hex } from '@witan/core';
 import type { Approval } from '@witan/manifest';
 import { ClusterService, GetMembersResponse_Role, type SlotChange } from '@witan/protocol';
 import { approvalMessage } from '@witan/transport';
-import type { Anchors } from '../anchors.ts';
-import type { Attempt } from '../connector.ts';
+import type { Anchors } from '../connection/anchors.ts';
+import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
 import { clusterIdFromWire, digestFromWire, plainText } from '../wire.ts';
 

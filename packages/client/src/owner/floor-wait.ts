@@ -1,7 +1,7 @@
 /** Waits until the floor keeper holds the cluster's current state, so that no host can undo it. */
 import { fromBase64 } from '@witan/core';
 import { decodeSignedKeptMark } from '@witan/manifest';
-import { pause } from '../backoff.ts';
+import { pause } from '../connection/backoff.ts';
 import { ClientError } from '../errors.ts';
 import type { ReplicaStatus, StatusMark } from './status.ts';
 

@@ -1,7 +1,7 @@
 /** Asks which certificates the cluster has recorded. */
 import { fromHex, toHex } from '@witan/core';
 import { AuditService } from '@witan/protocol';
-import type { Attempt } from '../connector.ts';
+import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
 
 /** A certificate that the cluster agreed to issue. Hex in lower case. */

@@ -2,7 +2,7 @@
 import { sha256Hex, slotName, toHex, unixMillis } from '@witan/core';
 import { rotationOfText, type RecordedChange } from '@witan/manifest';
 import { AuditService, type GetApprovedChangesResponse_Change as Change } from '@witan/protocol';
-import type { Attempt } from '../connector.ts';
+import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
 import { digestFromWire, markFromWire, plainText } from '../wire.ts';
 

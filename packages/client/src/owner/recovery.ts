@@ -19,8 +19,8 @@ import {
   type RecoveryProgress as WireProgress,
 } from '@witan/protocol';
 import { approvalMessage, packManifest } from '@witan/transport';
-import type { Anchors } from '../anchors.ts';
-import type { Attempt } from '../connector.ts';
+import type { Anchors } from '../connection/anchors.ts';
+import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
 import { clusterIdFromWire, plainText } from '../wire.ts';
 

@@ -8,10 +8,10 @@ import {
   type SeedStatus,
 } from '@witan/protocol';
 import { approvalMessage } from '@witan/transport';
-import type { Attempt } from '../connector.ts';
+import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
 import { clusterIdFromWire, digestFromWire, plainText } from '../wire.ts';
-import { checkRoot, type Anchors } from '../anchors.ts';
+import { checkRoot, type Anchors } from '../connection/anchors.ts';
 
 /** A step, as the cluster recorded it. */
 export interface RecordedRotation {

@@ -15,10 +15,10 @@ import {
 } from '@witan/manifest';
 import { SecretService } from '@witan/protocol';
 import { approvalMessage, secretUpdateMessage } from '@witan/transport';
-import type { Anchors } from '../anchors.ts';
-import type { Attempt } from '../connector.ts';
-import type { AppraisalSettings } from '../coordinator-verifier.ts';
-import { fetchDeployment } from '../deployment.ts';
+import type { Anchors } from '../connection/anchors.ts';
+import type { Attempt } from '../connection/connector.ts';
+import type { AppraisalSettings } from '../trust/coordinator-verifier.ts';
+import { fetchDeployment } from '../responses/deployment.ts';
 import { ClientError } from '../errors.ts';
 import { markFromWire, plainText } from '../wire.ts';
 

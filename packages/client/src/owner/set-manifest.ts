@@ -11,13 +11,13 @@ import {
 } from '@witan/manifest';
 import { UserService } from '@witan/protocol';
 import { approvalMessage, packManifest, RemoteError } from '@witan/transport';
-import type { Anchors } from '../anchors.ts';
-import { checkAuthorities } from '../certificates.ts';
-import type { Attempt } from '../connector.ts';
-import { checkListed, type AppraisalSettings } from '../coordinator-verifier.ts';
-import { isSimulated } from '../deployment.ts';
+import type { Anchors } from '../connection/anchors.ts';
+import { checkAuthorities } from '../trust/certificates.ts';
+import type { Attempt } from '../connection/connector.ts';
+import { checkListed, type AppraisalSettings } from '../trust/coordinator-verifier.ts';
+import { isSimulated } from '../responses/deployment.ts';
 import { ClientError } from '../errors.ts';
-import { recoveryHeaderFromWire } from '../recovery-shares.ts';
+import { recoveryHeaderFromWire } from '../responses/recovery-shares.ts';
 import { markFromWire, transitionFromWire } from '../wire.ts';
 
 /** A manifest change and its approvals. */

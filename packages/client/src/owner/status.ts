@@ -11,10 +11,10 @@ import {
   type GetStatusResponse,
   type SealingStatus,
 } from '@witan/protocol';
-import type { Anchors } from '../anchors.ts';
-import type { Attempt } from '../connector.ts';
+import type { Anchors } from '../connection/anchors.ts';
+import type { Attempt } from '../connection/connector.ts';
 import { recoveryView, type RecoveryView } from './recovery.ts';
-import { type ReplicaPhase, phaseOf } from '../why-not-served.ts';
+import { type ReplicaPhase, phaseOf } from '../connection/why-not-served.ts';
 import { markFromWire, plainText } from '../wire.ts';
 
 /** A member as the answering replica sees it. */

@@ -10,8 +10,8 @@ import {
 } from '@witan/manifest';
 import { VolumeAdminService, type Volume as WireVolume } from '@witan/protocol';
 import { approvalMessage } from '@witan/transport';
-import type { Anchors } from '../anchors.ts';
-import type { Attempt } from '../connector.ts';
+import type { Anchors } from '../connection/anchors.ts';
+import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
 import { markFromWire, plainText } from '../wire.ts';
 

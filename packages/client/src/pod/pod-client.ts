@@ -1,16 +1,20 @@
 /** The calls that a pod makes. The initializer contains these, and none of the owners' calls. */
-import type { Anchors } from '../anchors.ts';
-import { sendCalls, type CallReport } from '../calls.ts';
-import type { Attempt } from '../connector.ts';
-import type { AppraisalSettings } from '../coordinator-verifier.ts';
-import { fetchCredentials, type Credentials, type CredentialsRequest } from '../credentials.ts';
+import type { Anchors } from '../connection/anchors.ts';
+import { sendCalls, type CallReport } from '../runner/calls.ts';
+import type { Attempt } from '../connection/connector.ts';
+import type { AppraisalSettings } from '../trust/coordinator-verifier.ts';
+import {
+  fetchCredentials,
+  type Credentials,
+  type CredentialsRequest,
+} from '../workload/credentials.ts';
 import type { ClientOptions, Expectations } from '../options.ts';
 import { CallRunner, PIN, WITH_MANIFEST } from '../runner/call-runner.ts';
-import { whileResponsive } from '../stalls.ts';
+import { whileResponsive } from '../connection/stalls.ts';
 import { fetchRevocations, type RevocationsAnswer } from './revocations.ts';
-import { fetchToken, type TokenPair, type TokenRequest } from '../tokens.ts';
-import { fetchTrust, type Trust, type TrustRequest } from '../trust.ts';
-import { volumeCalls, type RunVolumeCall, type VolumeCalls } from '../volumes.ts';
+import { fetchToken, type TokenPair, type TokenRequest } from '../workload/tokens.ts';
+import { fetchTrust, type Trust, type TrustRequest } from '../workload/trust.ts';
+import { volumeCalls, type RunVolumeCall, type VolumeCalls } from '../workload/volumes.ts';
 
 /** See `createPodClient`. All methods throw ClientError. */
 export interface PodClient extends VolumeCalls {

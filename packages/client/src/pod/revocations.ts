@@ -1,7 +1,7 @@
 /** Fetches the revoked certificates and the CRLs, which anybody may read. */
 import { toHex, type ClusterId } from '@witan/core';
 import { RotationService } from '@witan/protocol';
-import type { Attempt } from '../connector.ts';
+import type { Attempt } from '../connection/connector.ts';
 import { clusterIdFromWire, plainText } from '../wire.ts';
 
 const WORKLOAD_CHARS_MAX = 100;

@@ -4,17 +4,17 @@
  */
 import type { ClusterId } from '@witan/core';
 import type { Floor } from '@witan/manifest';
-import { Anchors } from '../anchors.ts';
-import { Connector, type Attempt } from '../connector.ts';
-import type { AppraisalSettings } from '../coordinator-verifier.ts';
-import { fetchDeployment, type Deployment } from '../deployment.ts';
+import { Anchors } from '../connection/anchors.ts';
+import { Connector, type Attempt } from '../connection/connector.ts';
+import type { AppraisalSettings } from '../trust/coordinator-verifier.ts';
+import { fetchDeployment, type Deployment } from '../responses/deployment.ts';
 import { ClientError } from '../errors.ts';
-import { checkFirstOwners, fetchFirstTransition } from '../first-manifest.ts';
-import { askAsOwner, askAsWorkload } from '../history.ts';
+import { checkFirstOwners, fetchFirstTransition } from '../responses/first-manifest.ts';
+import { askAsOwner, askAsWorkload } from '../connection/history.ts';
 import type { ClientOptions } from '../options.ts';
-import { ResponseGuard, type CheckedState } from '../response-guard.ts';
-import { ConnectorPair, type HedgedRequest } from '../standby.ts';
-import { recordOf, type SeenManifest } from '../to-record.ts';
+import { ResponseGuard, type CheckedState } from '../responses/response-guard.ts';
+import { ConnectorPair, type HedgedRequest } from '../connection/standby.ts';
+import { recordOf, type SeenManifest } from '../responses/to-record.ts';
 
 const REQUEST_KEY_BYTES = 16;
 

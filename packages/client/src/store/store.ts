@@ -13,8 +13,8 @@ import {
   type VerifiedRecoveries,
 } from '@witan/manifest';
 import { ClientError } from '../errors.ts';
-import { refuseBelow } from '../refuse-below.ts';
-import { leadsTo, type RootLink } from '../root-links.ts';
+import { refuseBelow } from '../trust/refuse-below.ts';
+import { leadsTo, type RootLink } from '../trust/root-links.ts';
 import { laterPart, type VerifiedPart } from './verified-part.ts';
 
 /** A deployment that was verified once and is recognised from then on. */

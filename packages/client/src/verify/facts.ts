@@ -1,10 +1,10 @@
 /** The input to the checks of `verify`: every replica's responses, each verified on its own. */
 import type { Transition, ValidatedManifest } from '@witan/manifest';
 import type { Expectations } from '../options.ts';
-import type { Deployment, SettledDeployment } from '../deployment.ts';
+import type { Deployment, SettledDeployment } from '../responses/deployment.ts';
 import type { ClientError } from '../errors.ts';
-import type { FetchedHistory } from '../history.ts';
-import type { ManifestsOfHistory } from '../manifests.ts';
+import type { FetchedHistory } from '../connection/history.ts';
+import type { ManifestsOfHistory } from '../responses/manifests.ts';
 import type { RecordedChanges } from '../owner/recorded-changes.ts';
 import { newestOf } from '../store/verified-part.ts';
 import type { FollowedLog } from './follow-log.ts';

@@ -5,14 +5,14 @@
 import type { Crypto } from '@witan/core';
 import { RemoteError } from '@witan/transport';
 import type { HighWaterMark, TreeHead } from '@witan/manifest';
-import type { Anchors } from '../anchors.ts';
+import type { Anchors } from '../connection/anchors.ts';
 import {
   checkGrown,
   checkLogContinues,
   fetchLeaves,
   type NumberedLeaf,
 } from '../owner/audit-log.ts';
-import type { Attempt } from '../connector.ts';
+import type { Attempt } from '../connection/connector.ts';
 
 /** The audit log as verified so far in this run. */
 export interface FollowedLog {

@@ -3,7 +3,7 @@
  */
 import { nodeCrypto } from '@witan/keys';
 import type { Sha256Hex } from '@witan/core';
-import { hashOfKeys } from '../known-history.ts';
+import { hashOfKeys } from '../connection/known-history.ts';
 import type { VerifiedPart } from '../store/verified-part.ts';
 import { recordedUpTo, type VerifyFacts } from './facts.ts';
 

@@ -3,13 +3,13 @@
  * runs the checks. One file for each check, under checks/.
  */
 import type { ClusterId } from '@witan/core';
-import type { Anchors } from '../anchors.ts';
-import type { Attempt, Connector } from '../connector.ts';
-import { fetchDeployment } from '../deployment.ts';
+import type { Anchors } from '../connection/anchors.ts';
+import type { Attempt, Connector } from '../connection/connector.ts';
+import { fetchDeployment } from '../responses/deployment.ts';
 import { ClientError, isTrustFailure } from '../errors.ts';
-import { askAsOwner, fetchHistory, type FetchedHistory } from '../history.ts';
-import { knownFromOther, knownFromPart } from '../known-history.ts';
-import { fetchManifests, type ManifestsOfHistory } from '../manifests.ts';
+import { askAsOwner, fetchHistory, type FetchedHistory } from '../connection/history.ts';
+import { knownFromOther, knownFromPart } from '../connection/known-history.ts';
+import { fetchManifests, type ManifestsOfHistory } from '../responses/manifests.ts';
 import { fetchRecordedChanges } from '../owner/recorded-changes.ts';
 import { checkAgreement } from './checks/agreement.ts';
 import { checkAnchors } from './checks/anchors.ts';

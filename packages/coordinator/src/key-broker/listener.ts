@@ -18,8 +18,8 @@ import {
   type GrpcStatus,
   type MemoryBudget,
 } from '@witan/transport';
-import { RefusalLog } from '../operators/channel-log.ts';
-import { json, openPort, type Answer, type OperatorsPort } from '../operators/http-server.ts';
+import { RefusalLog } from '../monitoring/channel-log.ts';
+import { json, openPort, type Answer, type OperatorsPort } from '../monitoring/http-server.ts';
 import type { ServiceContext } from '../services/context.ts';
 import { attest, challenge, release, TICKET_MS } from './broker.ts';
 import { BrokerCertificate } from './certificate.ts';

@@ -1,22 +1,22 @@
 /** Selects the services that a connection may use, by the role of its peer. */
 import type { Role, ServiceRegistration } from '@witan/transport';
-import { callCopyService, callReportService, callService } from './calls.ts';
+import { callCopyService, callReportService, callService } from './workload/calls.ts';
 import type { PeerClaims } from '../evidence/rules.ts';
-import { approvalService } from './approvals.ts';
-import { auditService } from './audit.ts';
-import { backupService } from './backup.ts';
-import { clusterService } from './cluster.ts';
+import { approvalService } from './owner/approvals.ts';
+import { auditService } from './owner/audit.ts';
+import { backupService } from './owner/backup.ts';
+import { clusterService } from './owner/cluster.ts';
 import type { ServiceContext } from './context.ts';
 import { leadService } from './lead.ts';
-import { clockService, peerService, stopService } from './peer.ts';
-import { recoveryService } from './recovery.ts';
-import { rotationService } from './rotation.ts';
-import { secretService } from './secret-admin.ts';
-import { tokenService } from './tokens.ts';
-import { userService } from './user.ts';
-import { volumeAdminService } from './volume-admin.ts';
-import { volumeService } from './volumes.ts';
-import { workloadService } from './workload.ts';
+import { clockService, peerService, stopService } from './peer/peer.ts';
+import { recoveryService } from './owner/recovery.ts';
+import { rotationService } from './owner/rotation.ts';
+import { secretService } from './owner/secret-admin.ts';
+import { tokenService } from './workload/tokens.ts';
+import { userService } from './owner/user.ts';
+import { volumeAdminService } from './owner/volume-admin.ts';
+import { volumeService } from './workload/volumes.ts';
+import { workloadService } from './workload/workload.ts';
 
 /** Call once: each service holds state that its connections share. */
 export function servicesByRole(

@@ -9,12 +9,12 @@ import { networkOf, PublicError, type AttestedPeer } from '@witan/transport';
 import type { CallStore } from '../calls/store.ts';
 import type { PeerClaims, Rules } from '../evidence/rules.ts';
 import type { PeerNetwork } from '../peers/network.ts';
-import type { FloorState } from '../floor/keeping.ts';
+import type { FloorState } from '../floor/checkpoint-writer.ts';
 import type { SealingState } from '../sealing/seed-wrapping.ts';
-import type { RevocationsOf } from './revocations.ts';
-import type { Signing, WireSigned } from './signing.ts';
-import type { TrustWatch } from './trust-watch.ts';
-import type { Writer } from './writer.ts';
+import type { RevocationsOf } from './trust/revocations.ts';
+import type { Signing, WireSigned } from './trust/signing.ts';
+import type { TrustWatch } from './trust/trust-watch.ts';
+import type { Writer } from './write/writer.ts';
 
 export interface ServiceContext {
   readonly replica: Replica;

@@ -14,7 +14,7 @@ import { memberToWire, toNumber } from '../peers/wire.ts';
 import { clusterOf, type ServiceContext } from './context.ts';
 import type { LeadAnswer } from '../peers/calls.ts';
 import { nodeScheduler } from '../scheduler.ts';
-import { delayOrNextLeader } from './next-leader.ts';
+import { delayOrNextLeader } from './write/next-leader.ts';
 
 type Kind = keyof LeaderAnswers;
 

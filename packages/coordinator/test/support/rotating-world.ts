@@ -36,7 +36,7 @@ import {
   type ManifestParts,
   type OwnerName,
 } from './world-owners.ts';
-import { Writer } from '../../src/services/writer.ts';
+import { Writer } from '../../src/services/write/writer.ts';
 import { LeaderCommands } from '../../src/commands/leader-commands.ts';
 
 /** Where in a write its leader dies. */

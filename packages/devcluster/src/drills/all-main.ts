@@ -7,7 +7,7 @@ import { REPOSITORY_ROOT, type ProgramSpec } from '@witan/tee-sim';
 import { drillIn } from './drill.ts';
 import { describeReport, DRILL_NAMES, type DrillReport } from './report.ts';
 import { runDrill } from './run.ts';
-import { describe } from './scene.ts';
+import { describe } from './fixture.ts';
 
 /**
  * The control: a Coordinator with invariant I2 disabled, which regains its vote from disk. A

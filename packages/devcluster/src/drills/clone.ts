@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { freePorts, sleepMs } from '../processes.ts';
 import { statusesOf } from '../harness.ts';
-import type { DrillScene } from './scene.ts';
+import type { DrillScene } from './fixture.ts';
 
 const WATCH_MS = 4_000;
 const REFUSED_MS = 15_000;

@@ -10,7 +10,7 @@ import { clientOf, runInitializer } from '../harness.ts';
 import { EXAMPLE } from '../deployment.ts';
 import { freePorts, sleepMs } from '../processes.ts';
 import { emptyDisk, portOf } from './clone.ts';
-import type { DrillScene } from './scene.ts';
+import type { DrillScene } from './fixture.ts';
 
 const FOUND_MS = 30_000;
 const WATCH_MS = 4_000;

@@ -4,7 +4,7 @@
  */
 import { CodedError } from '@witan/core';
 import { clientOf, statusesOf } from '../harness.ts';
-import type { DrillScene } from './scene.ts';
+import type { DrillScene } from './fixture.ts';
 
 const ROUNDS = 3;
 const READS = 20;

@@ -3,7 +3,7 @@
  * first round, a rolled-back disk and a lagging replica would form a quorum if disks conferred the
  * right to vote. Then each slot is rolled back in turn, including the leader's.
  */
-import type { DrillScene } from './scene.ts';
+import type { DrillScene } from './fixture.ts';
 import { sleepMs } from '../processes.ts';
 
 const QUIET_MS = 6_000;

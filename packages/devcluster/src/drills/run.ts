@@ -8,7 +8,7 @@ import { doubleGenesis } from './double-genesis.ts';
 import { pause } from './pause.ts';
 import type { DrillName, DrillReport } from './report.ts';
 import { rollback } from './rollback.ts';
-import { describe, DrillScene, initialize, type DrillOptions } from './scene.ts';
+import { describe, DrillScene, initialize, type DrillOptions } from './fixture.ts';
 import { COMMON_NEEDLES, filesBelow, foundIn } from './search.ts';
 import { startKeeper } from './keeper.ts';
 import { splitRecovery } from './split-recovery.ts';

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { run as runCli } from '@witan/cli';
 import { freePorts, sleepMs } from '../processes.ts';
 import { portOf } from './clone.ts';
-import type { DrillScene } from './scene.ts';
+import type { DrillScene } from './fixture.ts';
 
 /** Long enough for one group to unseal and the other to be rejected. */
 const RACE_S = '30';

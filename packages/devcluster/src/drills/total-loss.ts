@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { run as runCli } from '@witan/cli';
 import { statusesOf, waitForStatuses } from '../harness.ts';
 import { sleepMs } from '../processes.ts';
-import type { DrillScene } from './scene.ts';
+import type { DrillScene } from './fixture.ts';
 
 const QUIET_MS = 3_000;
 const OPEN_S = '60';

@@ -4,7 +4,7 @@
  */
 import { freePorts } from '../processes.ts';
 import { emptyDisk } from './clone.ts';
-import type { DrillScene } from './scene.ts';
+import type { DrillScene } from './fixture.ts';
 
 const END_MS = 30_000;
 /** The exit code of a replica that a later incarnation has replaced. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pause, type PodClient } from '@witan/client';
 import { explainError, type JsonField } from '@witan/core';
 import { validateJwtSvid } from '@witan/keys';
-import { removeFile, writeOutput, type OutputPlace } from '../files.ts';
+import { removeFile, writeOutput, type OutputPlace } from '../files/files.ts';
 import { readIdentity } from '../identity.ts';
 import { isRefused } from './cache.ts';
 

@@ -1,7 +1,7 @@
 /** The files of the transit API: the keys, and the token that callers must present. */
 import { createHmac, type KeyObject } from 'node:crypto';
 import type { Secret } from '@witan/core';
-import type { OutputFile } from '../files.ts';
+import type { OutputFile } from '../files/files.ts';
 
 /** Path of the token, relative to the output directory. */
 export const TOKEN_FILE = 'transit/token';

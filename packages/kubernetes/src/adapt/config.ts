@@ -1,7 +1,7 @@
 /** The configuration file of `witan generate`: default options, and settings for workloads. */
 import { isObject } from '@witan/core';
 import { ANNOTATIONS } from '../annotations.ts';
-import { RUNTIME_CLASS_PREFIX } from '../custom-kinds.ts';
+import { RUNTIME_CLASS_PREFIX } from '../objects/custom-kinds.ts';
 import {
   asFields,
   asText,
@@ -13,10 +13,10 @@ import {
 } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import type { SecretRule } from '../held/secrets.ts';
-import { mapIn } from '../pods.ts';
+import { mapIn } from '../objects/pods.ts';
 import { locatorOf, type Locate } from '../problems/locate.ts';
 import { attempt, type Position, type Report } from '../report.ts';
-import { readSources, type DeploymentFile } from '../yaml-source.ts';
+import { readSources, type DeploymentFile } from '../yaml/source.ts';
 import { parseSelector } from './selector.ts';
 
 /** What a rule can match of a pod template. */

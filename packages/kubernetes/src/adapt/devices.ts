@@ -2,8 +2,8 @@
 import { isObject } from '@witan/core';
 import { clip } from '../errors.ts';
 import { asFields, field, keyPath, optionalList } from '../fields.ts';
-import type { ConfidentialPod } from '../pods.ts';
-import { GPU_RESOURCE } from '../policy/gpus.ts';
+import type { ConfidentialPod } from '../objects/pods.ts';
+import { GPU_RESOURCE } from '../policy/container/gpus.ts';
 import type { Warning } from './warnings.ts';
 
 /** Extended resources that only count a node's keys for confidential VMs. */

@@ -3,11 +3,11 @@ import { isObject } from '@witan/core';
 import { keyPath, type Fields } from '../fields.ts';
 import type { WantedImage } from '../images/reachable.ts';
 import { isOwnContainer } from '../inject/index.ts';
-import { objectsOf } from '../objects.ts';
-import { findPods, type ConfidentialPod } from '../pods.ts';
-import type { YamlPath } from '../yaml-edit.ts';
-import type { Source, SourceDocument } from '../yaml-source.ts';
-import { withChanges } from '../source-changes.ts';
+import { objectsOf } from '../objects/objects.ts';
+import { findPods, type ConfidentialPod } from '../objects/pods.ts';
+import type { YamlPath } from '../yaml/edit.ts';
+import type { Source, SourceDocument } from '../yaml/source.ts';
+import { withChanges } from '../yaml/source-changes.ts';
 
 /** One image field. */
 export interface ImageUse extends WantedImage {

@@ -4,8 +4,8 @@ import { ANNOTATIONS } from '../annotations.ts';
 import { clip } from '../errors.ts';
 import { keyPath } from '../fields.ts';
 import { RULE_ANNOTATIONS } from '../mesh/annotations.ts';
-import type { KubernetesObject } from '../objects.ts';
-import type { ConfidentialPod } from '../pods.ts';
+import type { KubernetesObject } from '../objects/objects.ts';
+import type { ConfidentialPod } from '../objects/pods.ts';
 import type { Warning } from './warnings.ts';
 
 const PREFIX = 'witan.dev/';

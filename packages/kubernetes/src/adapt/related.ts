@@ -1,7 +1,7 @@
 /** Warnings about other objects that would keep a confidential pod from working. */
 import { asFields, field, optionalList, type Fields, type Located } from '../fields.ts';
-import type { KubernetesObject } from '../objects.ts';
-import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from '../pods.ts';
+import type { KubernetesObject } from '../objects/objects.ts';
+import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from '../objects/pods.ts';
 import { attempt } from '../report.ts';
 import type { Warning } from './warnings.ts';
 

@@ -1,14 +1,14 @@
 /** Makes selected pods confidential, and gives pods the settings of the configuration file. */
-import { RUNTIME_CLASS_PREFIX } from '../custom-kinds.ts';
+import { RUNTIME_CLASS_PREFIX } from '../objects/custom-kinds.ts';
 import { KubernetesError } from '../errors.ts';
-import { objectsOf, type KubernetesObject } from '../objects.ts';
-import { mapIn, templatesOf, textIn, type FoundTemplate } from '../pods.ts';
+import { objectsOf, type KubernetesObject } from '../objects/objects.ts';
+import { mapIn, templatesOf, textIn, type FoundTemplate } from '../objects/pods.ts';
 import { attempt, type Report } from '../report.ts';
-import type { Source } from '../yaml-source.ts';
-import { withChanges, type Change } from '../source-changes.ts';
+import type { Source } from '../yaml/source.ts';
+import { withChanges, type Change } from '../yaml/source-changes.ts';
 import type { Subject, WorkloadRule } from './config.ts';
-import { withoutEmptyFields } from '../empty-fields.ts';
-import { isHelmTest } from '../helm.ts';
+import { withoutEmptyFields } from '../yaml/empty-fields.ts';
+import { isHelmTest } from '../objects/helm.ts';
 import { RULE_ANNOTATIONS } from '../mesh/annotations.ts';
 import { hasOneTemplate } from '../mesh/rule-annotations.ts';
 

@@ -1,6 +1,6 @@
 /** Finds requests to well-known admission webhooks, whose additions a guest policy refuses. */
 import { keyPath, type Fields, type Located } from '../fields.ts';
-import { mapIn, type ConfidentialPod } from '../pods.ts';
+import { mapIn, type ConfidentialPod } from '../objects/pods.ts';
 import type { Related } from './related.ts';
 import type { Warning } from './warnings.ts';
 

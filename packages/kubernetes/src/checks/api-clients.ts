@@ -3,7 +3,7 @@ import type { MeshEndpoint } from '@witan/manifest';
 import type { Warning } from '../report.ts';
 import { optionalList } from '../fields.ts';
 import { MESH_ANNOTATIONS } from '../mesh/annotations.ts';
-import { mapIn, textIn } from '../pods.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
 import { fromEach, mapsAt } from './deployment.ts';
 import type { CheckedDeployment, CheckedPod, NamedObject } from './deployment.ts';
 

@@ -1,8 +1,8 @@
 /** Finds autoscalers that would create pods which cannot start. */
 import type { Warning } from '../report.ts';
 import { keyPath } from '../fields.ts';
-import { mapIn, textIn } from '../pods.ts';
-import { numberIn } from '../policy/security.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
+import { numberIn } from '../policy/container/security.ts';
 import { fromEach, mapsAt, type CheckedDeployment, type CheckedPod } from './deployment.ts';
 
 /** The field with the most replicas, and its default, by the type of the autoscaler. */

@@ -1,7 +1,7 @@
 /** Finds the traffic that routes, webhooks and exposed ports send to pods in the mesh. */
 import { isObject } from '@witan/core';
 import type { Fields, Located } from '../fields.ts';
-import { mapIn, textIn } from '../pods.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
 import { fromEach, mapsAt, type CheckedDeployment, type NamedObject } from './deployment.ts';
 import { containerPorts, exposureOf, podPort, portsOf, protocolOf, targetsOf } from './ports.ts';
 import type { Inflow } from './ports.ts';

@@ -1,8 +1,8 @@
 /** The view of a deployment that the checks in this folder share. */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
 import { readMeshWishes, type MeshWishes } from '../mesh/annotations.ts';
-import type { KubernetesObject } from '../objects.ts';
-import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from '../pods.ts';
+import type { KubernetesObject } from '../objects/objects.ts';
+import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from '../objects/pods.ts';
 import { attempt } from '../report.ts';
 import type { DeployedWorkload } from '../transform.ts';
 

@@ -3,7 +3,7 @@ import type { Warning } from '../report.ts';
 import { keyPath, optionalList, type Fields, type Located } from '../fields.ts';
 import { KEY_BROKER_PORT } from '../install/key-broker.ts';
 import { GRPC_PORT } from '../install/settings.ts';
-import { mapIn, textIn } from '../pods.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
 import { fromEach, isSelected, mapsAt } from './deployment.ts';
 import type { CheckedDeployment, CheckedPod } from './deployment.ts';
 import { protocolOf } from './ports.ts';

@@ -1,7 +1,7 @@
 /** Finds pods in the files that are outside the mesh and name one of its Services. */
 import type { Warning } from '../report.ts';
 import { optionalList, type Fields, type Located } from '../fields.ts';
-import { mapIn, templatesOf } from '../pods.ts';
+import { mapIn, templatesOf } from '../objects/pods.ts';
 import { containersOf, fromEach, mapsAt } from './deployment.ts';
 import type { CheckedDeployment, NamedObject } from './deployment.ts';
 import { portsOf, targetsOf } from './ports.ts';

@@ -2,7 +2,7 @@
 import type { Fields, Located } from '../fields.ts';
 import { selectorOf } from '../mesh/selection.ts';
 import { readService } from '../mesh/services.ts';
-import { mapIn } from '../pods.ts';
+import { mapIn } from '../objects/pods.ts';
 import { containersOf, mapsAt } from './deployment.ts';
 import type { CheckedDeployment, CheckedPod, NamedObject } from './deployment.ts';
 

@@ -1,12 +1,12 @@
 /** Applications get the values of their placeholders, and the files that are bound for them. */
 import { isObject } from '@witan/core';
 import { isFreeForm } from '../host-inputs.ts';
-import { COPY_COMMAND } from '../inject/directory-copier.ts';
-import { IMPORTED } from '../inject/pinned-contents.ts';
+import { COPY_COMMAND } from '../inject/volumes/directory-copier.ts';
+import { IMPORTED } from '../inject/volumes/pinned-contents.ts';
 import { parseLaunch } from '../launcher/command.ts';
 import { boundVolumeOf, FILE_NAME, FILE_PREFIX } from '../launcher/files.ts';
 import { hasPlaceholder, keysIn, VARIABLES_PATH } from '../launcher/placeholders.ts';
-import { COPIER_NAME, INITIALIZER_NAME, RENEWER_NAME } from '../names.ts';
+import { COPIER_NAME, INITIALIZER_NAME, RENEWER_NAME } from '../objects/names.ts';
 import type { ContainerPolicy, PolicyText } from '../policy/document.ts';
 import { isRequired, isWritable, ofApplications, ofContainer, READ_ONLY } from './condition.ts';
 import { resolvedMounts, unless, type Guest, type Problems } from './condition.ts';

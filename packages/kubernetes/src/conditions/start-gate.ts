@@ -1,6 +1,6 @@
 /** No application starts before the initializer has succeeded; see inject/start-gate.ts. */
 import { GATE_PATH, GATE_VOLUME } from '../inject/start-gate.ts';
-import { INITIALIZER_NAME, OUTPUT_PATH, OUTPUT_VOLUME } from '../names.ts';
+import { INITIALIZER_NAME, OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
 import { isVolume, ofApplications, READ_ONLY, resolvedMounts, unless } from './condition.ts';
 import type { Guest, Problems } from './condition.ts';
 

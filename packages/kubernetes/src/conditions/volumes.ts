@@ -1,18 +1,22 @@
 /** Applications get the encrypted and the measured volumes that the settings name. */
 import { posix } from 'node:path';
 import { isObject } from '@witan/core';
-import { DEVICE_DIRECTORY, isEncryptedPart, MOUNT_DIRECTORY } from '../inject/encrypted-volumes.ts';
-import { STATE_DIRECTORY, STATE_VOLUME } from '../inject/encrypted-volumes.ts';
-import { mayStayWritable } from '../inject/held-mounts.ts';
+import {
+  DEVICE_DIRECTORY,
+  isEncryptedPart,
+  MOUNT_DIRECTORY,
+} from '../inject/volumes/encrypted-volumes.ts';
+import { STATE_DIRECTORY, STATE_VOLUME } from '../inject/volumes/encrypted-volumes.ts';
+import { mayStayWritable } from '../inject/volumes/held-mounts.ts';
 import { CONTENTS_DIRECTORY } from '../inject/initializer.ts';
-import { IMPORTED } from '../inject/pinned-contents.ts';
+import { IMPORTED } from '../inject/volumes/pinned-contents.ts';
 import { boundVolumeOf } from '../launcher/files.ts';
-import { COPIER_NAME, INITIALIZER_NAME, VOLUMES_NAME } from '../names.ts';
+import { COPIER_NAME, INITIALIZER_NAME, VOLUMES_NAME } from '../objects/names.ts';
 import { applicationsOf, isVolume, isWritable, objectsIn, ofApplications } from './condition.ts';
 import { ofContainer, READ_ONLY, READ_WRITE, resolvedMounts, unless } from './condition.ts';
 import type { Guest, Problems } from './condition.ts';
 
-/** See inject/encrypted-volumes.ts. */
+/** See inject/volumes/encrypted-volumes.ts. */
 export function encryptedVolumeProblems(guest: Guest): Problems {
   const { pod, settings } = guest;
   const claims = objectsIn(objectsIn(settings['volumes'])[0]?.['claims']);
@@ -55,7 +59,7 @@ export function encryptedVolumeProblems(guest: Guest): Problems {
   ];
 }
 
-/** See inject/pinned-contents.ts and inject/held-mounts.ts. */
+/** See inject/volumes/pinned-contents.ts and inject/volumes/held-mounts.ts. */
 export function contentProblems(guest: Guest): Problems {
   const { pod, settings } = guest;
   const contents = isObject(settings['contents']) ? settings['contents'] : {};

@@ -1,11 +1,11 @@
 /** Even without a guest policy, the launcher needs the entrypoints of some images. */
 import { asFields, optionalList } from '../fields.ts';
 import { parseLaunch } from '../launcher/command.ts';
-import { objectsOf } from '../objects.ts';
-import { findPods, textIn } from '../pods.ts';
+import { objectsOf } from '../objects/objects.ts';
+import { findPods, textIn } from '../objects/pods.ts';
 import { contentsOf } from '../policy/contents.ts';
 import { attempt } from '../report.ts';
-import type { Source } from '../yaml-source.ts';
+import type { Source } from '../yaml/source.ts';
 import { heldIn, secretsIn } from './secrets.ts';
 import { secretVariables, variablesToFill } from './uses.ts';
 

@@ -2,10 +2,10 @@
 import { createHash } from 'node:crypto';
 import { isObject } from '@witan/core';
 import { clip } from '../errors.ts';
-import { mapIn, textIn } from '../pods.ts';
-import { objectsOf } from '../objects.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
+import { objectsOf } from '../objects/objects.ts';
 import { attempt } from '../report.ts';
-import type { DeploymentFile, Source } from '../yaml-source.ts';
+import type { DeploymentFile, Source } from '../yaml/source.ts';
 import type { FoundSecret } from './secrets.ts';
 
 /** The output of Helm's `sha1sum`, `sha256sum` or `sha512sum`. */

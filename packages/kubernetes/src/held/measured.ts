@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { isObject } from '@witan/core';
 import type { Fields } from '../fields.ts';
-import { HOST_PREFIX } from '../names.ts';
+import { HOST_PREFIX } from '../objects/names.ts';
 
 /** Each key as `SECRET/KEY`. The measured digests decide; the specification only gives names. */
 export function measuredSecretKeys(settings: Fields, spec: Fields): readonly string[] {

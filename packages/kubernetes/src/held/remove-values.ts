@@ -1,13 +1,13 @@
 /** Removes the values of held Secrets from a deployment, and the charts' hashes of them. */
-import { RUNTIME_CLASS_PREFIX } from '../custom-kinds.ts';
+import { RUNTIME_CLASS_PREFIX } from '../objects/custom-kinds.ts';
 import type { Fields, Located } from '../fields.ts';
-import { objectsOf, type KubernetesObject } from '../objects.ts';
-import { mapIn, templatesOf, textIn } from '../pods.ts';
+import { objectsOf, type KubernetesObject } from '../objects/objects.ts';
+import { mapIn, templatesOf, textIn } from '../objects/pods.ts';
 import { contentsOf, type FindContents } from '../policy/contents.ts';
 import { attempt, type Report } from '../report.ts';
-import { withChanges, type Change } from '../source-changes.ts';
-import type { YamlPath } from '../yaml-edit.ts';
-import type { Source } from '../yaml-source.ts';
+import { withChanges, type Change } from '../yaml/source-changes.ts';
+import type { YamlPath } from '../yaml/edit.ts';
+import type { Source } from '../yaml/source.ts';
 import { isDigest } from './leftovers.ts';
 import { heldIn, refuseUnmarked, secretsIn, type FindHeld, type FoundSecret } from './secrets.ts';
 import { heldInPod } from './uses.ts';

@@ -7,12 +7,12 @@ import { heldName, isHeldName } from '@witan/manifest';
 import { ANNOTATIONS } from '../annotations.ts';
 import { KubernetesError } from '../errors.ts';
 import { asText, field, invalid, keyPath, type Fields, type Located } from '../fields.ts';
-import { objectsOf, type KubernetesObject } from '../objects.ts';
-import { isBuiltIn, mapIn, textIn } from '../pods.ts';
+import { objectsOf, type KubernetesObject } from '../objects/objects.ts';
+import { isBuiltIn, mapIn, textIn } from '../objects/pods.ts';
 import { readContents, type Contents } from '../policy/contents.ts';
 import { attempt, type Position, type Report } from '../report.ts';
-import { withChanges, type Change } from '../source-changes.ts';
-import type { Source } from '../yaml-source.ts';
+import { withChanges, type Change } from '../yaml/source-changes.ts';
+import type { Source } from '../yaml/source.ts';
 
 /** On a Secret: `true`, or the keys to hold, separated by commas. */
 export const HELD_ANNOTATION = 'witan.dev/held';

@@ -1,11 +1,11 @@
 /** The values that `witan secret set` imports from Kubernetes Secrets. */
 import { heldName } from '@witan/manifest';
 import { placeholdersOf, type Placeholder } from './placeholders.ts';
-import { objectsOf } from '../objects.ts';
-import { mapIn, textIn } from '../pods.ts';
+import { objectsOf } from '../objects/objects.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
 import { isBase64 } from '../policy/contents.ts';
 import type { Report } from '../report.ts';
-import type { Source } from '../yaml-source.ts';
+import type { Source } from '../yaml/source.ts';
 import { secretsIn } from './secrets.ts';
 
 /** One key of a Secret. */

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { errnoOf } from '@witan/downloads';
-import { fileReader } from './byte-reader.ts';
+import { fileReader } from './layers/byte-reader.ts';
 import { limited } from './checked.ts';
 import { ImageError } from './errors.ts';
 import { textOf } from './json.ts';
@@ -16,7 +16,7 @@ import { ARCHIVE_FILES_MAX, DOCUMENT_BYTES_MAX } from './limits.ts';
 import { parseManifest, type IndexEntry } from './manifest.ts';
 import { DIGEST, parseReference, type ImageReference } from './reference.ts';
 import type { ImageSource, Item, Use } from './source.ts';
-import { tarEntries } from './tar.ts';
+import { tarEntries } from './layers/tar.ts';
 
 /** A byte range in a file. */
 interface Part {

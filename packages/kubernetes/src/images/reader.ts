@@ -5,13 +5,13 @@
 import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { ImageCache } from './cache.ts';
+import { ImageCache } from './layers/cache.ts';
 import { checked, limited } from './checked.ts';
 import type { ImageConfiguration, ReadImage } from './configuration.ts';
 import { ImageError } from './errors.ts';
-import { readUserFiles, type UserFiles } from './image-files.ts';
+import { readUserFiles, type UserFiles } from './layers/image-files.ts';
 import { malformed } from './json.ts';
-import { readLayer, type LayerFacts } from './layer.ts';
+import { readLayer, type LayerFacts } from './layers/layer.ts';
 import { layoutSource } from './layout.ts';
 import { DOCUMENT_BYTES_MAX, INDEX_DEPTH_MAX } from './limits.ts';
 import {
@@ -23,7 +23,7 @@ import {
 } from './manifest.ts';
 import { createQueue } from './queue.ts';
 import { parseReference, type ImageReference } from './reference.ts';
-import { registrySource, type RegistryOptions } from './registry.ts';
+import { registrySource, type RegistryOptions } from './registry/registry.ts';
 import type { ImageSource, Item, Use } from './source.ts';
 import { lookUpUser } from './users.ts';
 

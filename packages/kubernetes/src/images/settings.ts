@@ -6,9 +6,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { decodeTextFile, textList } from '@witan/core';
 import { errnoOf } from '@witan/downloads';
-import type { Env } from './credentials.ts';
+import type { Env } from './registry/credentials.ts';
 import { ImageError } from './errors.ts';
-import { PATIENCE } from './retry.ts';
+import { PATIENCE } from './registry/retry.ts';
 import { createImageReader, type ImageReader } from './reader.ts';
 
 /** Explicit settings; each defaults to the environment variable in its comment. */

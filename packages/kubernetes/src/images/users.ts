@@ -5,7 +5,7 @@
  */
 import type { ImageUser } from './configuration.ts';
 import { ImageError } from './errors.ts';
-import type { UserFiles } from './image-files.ts';
+import type { UserFiles } from './layers/image-files.ts';
 
 interface Account {
   readonly name: string;

@@ -1,5 +1,5 @@
 /** Makes Witan's containers send the evidence of the pod's GPUs with their requests. */
-import { gpusOf } from '../policy/gpus.ts';
+import { gpusOf } from '../policy/container/gpus.ts';
 import type { Injector, InputContainer } from './injector.ts';
 
 /** The number is measured. The manifest decides what the Coordinators require. */

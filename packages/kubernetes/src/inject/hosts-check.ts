@@ -6,7 +6,7 @@
 import { posix } from 'node:path';
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
 import { parseLaunch } from '../launcher/command.ts';
-import { mapIn, textIn } from '../pods.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
 import type { PodPolicy } from '../policy/document.ts';
 import type { InputContainer, PodDraft } from './injector.ts';
 

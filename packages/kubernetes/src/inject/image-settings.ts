@@ -3,11 +3,11 @@
  * on the cluster. A policy allows one value, so every node has to send the same.
  */
 import { field, optionalList, requiredField, type Fields, type Located } from '../fields.ts';
-import { mapIn } from '../pods.ts';
-import { environmentOf, SERVICE_VARIABLE, splitEntry } from '../policy/environment.ts';
+import { mapIn } from '../objects/pods.ts';
+import { environmentOf, SERVICE_VARIABLE, splitEntry } from '../policy/container/environment.ts';
 import type { PolicySource } from '../policy/subject.ts';
 import type { Injector, PodDraft } from './injector.ts';
-import type { EnvVar } from '../api-types.ts';
+import type { EnvVar } from '../objects/api-types.ts';
 
 /** Writes users and environment variables of the images into the pod. */
 export const imageSettings: Injector = { inject };

@@ -1,24 +1,24 @@
 /** Runs the injectors on a confidential pod. Injection is idempotent. */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
-import { pinnedContents } from './pinned-contents.ts';
+import { pinnedContents } from './volumes/pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
-import { encryptedVolumes } from './encrypted-volumes.ts';
+import { encryptedVolumes } from './volumes/encrypted-volumes.ts';
 import { gpus } from './gpus.ts';
-import { heldMounts } from './held-mounts.ts';
+import { heldMounts } from './volumes/held-mounts.ts';
 import { imageSettings } from './image-settings.ts';
 import { initializer } from './initializer.ts';
 import { reserved, type Injector, type InputContainer, type PodDraft } from './injector.ts';
 import { launcher } from './launcher.ts';
 import { mesh } from './mesh.ts';
-import { mixedProjections } from './mixed-projections.ts';
+import { mixedProjections } from './volumes/mixed-projections.ts';
 import { optionalObjects } from './optional-objects.ts';
 import { renewer } from './renewer.ts';
 import { protectedVariables } from './secret-variables.ts';
 import { startGate } from './start-gate.ts';
-import { subPaths } from './sub-paths.ts';
-import { tokenFiles } from './token-files.ts';
+import { subPaths } from './volumes/sub-paths.ts';
+import { tokenFiles } from './volumes/token-files.ts';
 import { transit } from './transit.ts';
-import type { Container, PodSpec } from '../api-types.ts';
+import type { Container, PodSpec } from '../objects/api-types.ts';
 
 /** All injectors, in the order in which they run. */
 export const INJECTORS: readonly Injector[] = [

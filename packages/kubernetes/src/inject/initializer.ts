@@ -1,13 +1,13 @@
 /** Adds the init container that attests the pod and writes its certificate, key and secrets. */
 import { INITDATA_ANNOTATION } from '@witan/manifest';
 import { CONFIGFS_MOUNT, CONFIGFS_VOLUME } from '../guest-configfs.ts';
-import { HOST_PREFIX, INITIALIZER_NAME, OUTPUT_PATH, OUTPUT_VOLUME } from '../names.ts';
-import type { OwnResources } from '../own-resources.ts';
+import { HOST_PREFIX, INITIALIZER_NAME, OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
+import type { OwnResources } from '../objects/own-resources.ts';
 import { addContainer, addMounts, addVariables, addVolume } from './injector.ts';
 import type { Injector, PodDraft } from './injector.ts';
 import { usesLauncher } from './launcher.ts';
 import { defaultSize, resourcesOf } from './resources.ts';
-import type { Container, Volume, VolumeMount } from '../api-types.ts';
+import type { Container, Volume, VolumeMount } from '../objects/api-types.ts';
 import { addOutputGroup, initializerUser, OUTPUT_GROUP } from './users.ts';
 
 const INITDATA_VOLUME = 'witan-initdata';

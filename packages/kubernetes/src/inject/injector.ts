@@ -2,17 +2,24 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { MeshSettings } from '@witan/manifest';
 import type { WorkloadWishes } from '../annotations.ts';
-import type { FindClaim } from '../claims.ts';
+import type { FindClaim } from '../objects/claims.ts';
 import { KubernetesError } from '../errors.ts';
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
 import type { FindHeld } from '../held/secrets.ts';
 import type { CoordinatorSettings } from '../initdata.ts';
-import type { VolumeSettings } from './encrypted-volumes.ts';
-import type { HostVolume, PinnedContents, PinnedModes } from './pinned-contents.ts';
+import type { VolumeSettings } from './volumes/encrypted-volumes.ts';
+import type { HostVolume, PinnedContents, PinnedModes } from './volumes/pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
 import type { PolicySource } from '../policy/subject.ts';
-import type { TokenFile } from './token-files.ts';
-import type { Container, EnvVar, PodSpec, PodTemplate, Volume, VolumeMount } from '../api-types.ts';
+import type { TokenFile } from './volumes/token-files.ts';
+import type {
+  Container,
+  EnvVar,
+  PodSpec,
+  PodTemplate,
+  Volume,
+  VolumeMount,
+} from '../objects/api-types.ts';
 
 /** One addition to confidential pods. */
 export interface Injector {

@@ -17,12 +17,12 @@ import { variablesToFill } from '../held/uses.ts';
 import { entrypointOf } from '../images/configuration.ts';
 import { launcherWords, parseLaunch, withoutLauncher } from '../launcher/command.ts';
 import { hasPlaceholder } from '../launcher/placeholders.ts';
-import { mapIn } from '../pods.ts';
-import { expandStatic } from '../policy/expansion.ts';
+import { mapIn } from '../objects/pods.ts';
+import { expandStatic } from '../policy/container/expansion.ts';
 import type { PolicySource } from '../policy/subject.ts';
 import { checksHostsOf } from './hosts-check.ts';
 import type { Injector, InputContainer, PodDraft } from './injector.ts';
-import { filesToCheck } from './volume-uses.ts';
+import { filesToCheck } from './volumes/volume-uses.ts';
 
 /** Fields of a container that can have a `command` that runs beside its main process. */
 const EXEC_PATHS: readonly (readonly string[])[] = [

@@ -8,8 +8,8 @@ import { asFields, asText, field, invalid, optionalList, requiredField } from '.
 import type { Fields, Located } from '../fields.ts';
 import { checkPort } from '../mesh/annotations.ts';
 import { namedPort } from '../mesh/services.ts';
-import { mapIn, textIn } from '../pods.ts';
-import { numberIn } from '../policy/security.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
+import { numberIn } from '../policy/container/security.ts';
 import type { PodDraft } from './injector.ts';
 
 const PROBES: readonly string[] = ['startupProbe', 'readinessProbe', 'livenessProbe'];

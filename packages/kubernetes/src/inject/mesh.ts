@@ -10,12 +10,17 @@ import { MESH_GROUP, MESH_LIST_MAX, MESH_NODE_OPTIONS, MESH_PORTS } from '@witan
 import { isDnsName, isLabel, type MeshEndpoint, type MeshSettings } from '@witan/manifest';
 import { asFields, asText, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
-import { earlierSettings } from '../guest-texts.ts';
+import { earlierSettings } from '../objects/guest-texts.ts';
 import { checkPort, MESH_ANNOTATIONS, type MeshWishes } from '../mesh/annotations.ts';
 import { HOSTS_PATH, isNameFile, nameFiles, RESOLVER_PATH } from '../name-files.ts';
-import { INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../names.ts';
-import { mapIn } from '../pods.ts';
-import { capabilitiesOf, numberIn, refuseNodeNamespaces, usersOf } from '../policy/security.ts';
+import { INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../objects/names.ts';
+import { mapIn } from '../objects/pods.ts';
+import {
+  capabilitiesOf,
+  numberIn,
+  refuseNodeNamespaces,
+  usersOf,
+} from '../policy/container/security.ts';
 import { hasMembers, subdomainOf } from '../services.ts';
 import { addMounts, addVariables, addVolume, reserved } from './injector.ts';
 import type { Injector, InputContainer, PodDraft } from './injector.ts';

@@ -1,6 +1,6 @@
 /** Decides whether a pod may use native sidecars: init containers with `restartPolicy: Always`. */
 import { invalid } from '../fields.ts';
-import { RENEWER_NAME } from '../names.ts';
+import { RENEWER_NAME } from '../objects/names.ts';
 import type { PodDraft } from './injector.ts';
 
 /** The first Kubernetes release that enables them by default. */

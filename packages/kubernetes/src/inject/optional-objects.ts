@@ -1,9 +1,9 @@
 /** Warns of optional ConfigMaps and Secrets whose presence decides whether the pod can start. */
 import { clip } from '../errors.ts';
 import { asFields, optionalList, requiredField, type Fields, type Located } from '../fields.ts';
-import { mapIn, textIn } from '../pods.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
 import type { ContentKind, FindContents } from '../policy/contents.ts';
-import { splitEntry } from '../policy/environment.ts';
+import { splitEntry } from '../policy/container/environment.ts';
 import type { Injector, PodDraft } from './injector.ts';
 
 /** Changes nothing in the pod. */

@@ -10,7 +10,7 @@ import type { ImageConfiguration } from '../images/configuration.ts';
 import type { WantedImage } from '../images/reachable.ts';
 import { isOwnContainer, ownContainers } from './index.ts';
 import type { PodDraft } from './injector.ts';
-import { mapIn, type ConfidentialPod } from '../pods.ts';
+import { mapIn, type ConfidentialPod } from '../objects/pods.ts';
 import { podPolicy } from '../policy/build.ts';
 import type { FindContents } from '../policy/contents.ts';
 import type { PodPolicy } from '../policy/document.ts';

@@ -4,14 +4,14 @@
  */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
 import { VARIABLES_PREFIX } from '../launcher/placeholders.ts';
-import { INITIALIZER_NAME, OUTPUT_PATH, RENEWER_NAME } from '../names.ts';
-import { mapIn, textIn } from '../pods.ts';
+import { INITIALIZER_NAME, OUTPUT_PATH, RENEWER_NAME } from '../objects/names.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
 import type { FindContents } from '../policy/contents.ts';
 import { CONTENTS_DIRECTORY, initializerContainer } from './initializer.ts';
 import { addContainer, addMounts, addVariables, type Injector, type PodDraft } from './injector.ts';
 import { hasNativeSidecars } from './native-sidecars.ts';
-import { importedFiles } from './pinned-contents.ts';
-import type { Container } from '../api-types.ts';
+import { importedFiles } from './volumes/pinned-contents.ts';
+import type { Container } from '../objects/api-types.ts';
 
 /** The Workload API's socket, and the file that says that it serves a certificate. */
 export const SOCKET: string = `${OUTPUT_PATH}/workload-api.sock`;

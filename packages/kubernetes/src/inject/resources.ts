@@ -3,13 +3,13 @@
  * pod's limits, so one limit in a pod that has none would decide the size of the whole machine.
  */
 import { field, type Fields, type Located } from '../fields.ts';
-import { limitOf } from '../machine-size.ts';
-import type { Amounts, OwnResources } from '../own-resources.ts';
-import { mapIn } from '../pods.ts';
-import { asMillis } from '../quantity.ts';
+import { limitOf } from '../objects/machine-size.ts';
+import type { Amounts, OwnResources } from '../objects/own-resources.ts';
+import { mapIn } from '../objects/pods.ts';
+import { asMillis } from '../objects/quantity.ts';
 import type { PodDraft } from './injector.ts';
 import { hasNativeSidecars } from './native-sidecars.ts';
-import type { Container } from '../api-types.ts';
+import type { Container } from '../objects/api-types.ts';
 
 /** What a container normally uses, and what it may use. */
 export interface Size {

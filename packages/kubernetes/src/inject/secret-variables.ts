@@ -11,11 +11,11 @@ import { HELD_ANNOTATION } from '../held/secrets.ts';
 import { secretVariables, variablesToFill, type SecretVariable } from '../held/uses.ts';
 import { keysIn, placeholderOf } from '../launcher/placeholders.ts';
 import { VARIABLES_PATH, VARIABLES_PREFIX, type SecretKeyName } from '../launcher/placeholders.ts';
-import { HOST_PREFIX } from '../names.ts';
-import { textIn } from '../pods.ts';
+import { HOST_PREFIX } from '../objects/names.ts';
+import { textIn } from '../objects/pods.ts';
 import { addMounts, reserved } from './injector.ts';
 import type { Injector, InputContainer, PodDraft } from './injector.ts';
-import { addMeasuredVolume } from './pinned-contents.ts';
+import { addMeasuredVolume } from './volumes/pinned-contents.ts';
 
 /** Protects the variables from Secrets in the files, and warns of the others. */
 export const protectedVariables: Injector = { inject };

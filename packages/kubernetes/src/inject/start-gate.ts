@@ -3,9 +3,9 @@ import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { asFields, optionalList } from '../fields.ts';
 import { isNameFile } from '../name-files.ts';
-import { OUTPUT_PATH, OUTPUT_VOLUME } from '../names.ts';
+import { OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
 import { addMounts, addVolume, reserved, type Injector, type PodDraft } from './injector.ts';
-import type { VolumeMount } from '../api-types.ts';
+import type { VolumeMount } from '../objects/api-types.ts';
 
 /** Stays empty; only its mount point matters. */
 export const GATE_VOLUME = 'witan-started';

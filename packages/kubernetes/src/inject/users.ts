@@ -7,7 +7,7 @@
  * initializer runs as non-root and has no `hostPath` volume.
  */
 import { field, optionalList, type Fields, type Located } from '../fields.ts';
-import { mapIn } from '../pods.ts';
+import { mapIn } from '../objects/pods.ts';
 import type { PodDraft } from './injector.ts';
 
 /** Group of key and secrets. Debian reserves ids from 65000 on; user namespaces end at 65535. */

@@ -4,7 +4,7 @@
  * API server.
  */
 import { INITDATA_ANNOTATION } from '@witan/manifest';
-import { INITIALIZER_NAME } from '../names.ts';
+import { INITIALIZER_NAME } from '../objects/names.ts';
 import type { Explained } from './document.ts';
 
 /** Name of the policy and its binding. All installations in a cluster share them. */

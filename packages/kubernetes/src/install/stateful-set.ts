@@ -5,7 +5,7 @@
 import { posix } from 'node:path';
 import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from '../initdata.ts';
 import type { Fields } from '../fields.ts';
-import { podDemand, type PodDemand } from '../machine-size.ts';
+import { podDemand, type PodDemand } from '../objects/machine-size.ts';
 import { policyDocument } from '../policy.ts';
 import { podPolicy } from '../policy/build.ts';
 import { ownImage } from '../policy/own-images.ts';

@@ -1,5 +1,5 @@
 /** The launcher's command line. Its source is packages/initializer/launcher/launcher.c. */
-import { OUTPUT_PATH } from '../names.ts';
+import { OUTPUT_PATH } from '../objects/names.ts';
 
 /** What the launcher does before it runs a program. */
 export interface LauncherSteps {

@@ -12,7 +12,7 @@ import {
   type MeshIngress,
 } from '@witan/manifest';
 import { asSwitch, asText, field, invalid, type Fields, type Located } from '../fields.ts';
-import { mapIn, type ConfidentialPod } from '../pods.ts';
+import { mapIn, type ConfidentialPod } from '../objects/pods.ts';
 
 /** Annotations that change only the manifest. On the object itself, they restart no pod. */
 export const RULE_ANNOTATIONS: Readonly<

@@ -3,7 +3,7 @@
  * read, because the result is published.
  */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
-import { mapIn, textIn, type ConfidentialPod } from '../pods.ts';
+import { mapIn, textIn, type ConfidentialPod } from '../objects/pods.ts';
 import type { FindContents } from '../policy/contents.ts';
 
 /** A host name in a pod's settings. */

@@ -2,7 +2,7 @@
 import { textList } from '@witan/core';
 import { isLabel, MESH_LIST_MAX, type Mesh, type MeshEndpoint } from '@witan/manifest';
 import { asText, field, invalid } from '../fields.ts';
-import { mapIn } from '../pods.ts';
+import { mapIn } from '../objects/pods.ts';
 import type { FoundService } from './services.ts';
 
 /** On a Service: the other applications that may call it, or `*` for all. */

@@ -1,8 +1,8 @@
 /** Services whose names a pod needs although no call in the mesh leads to them. */
 import { egressCovers, endpointText, type MeshEndpoint } from '@witan/manifest';
 import { asFields, optionalList } from '../fields.ts';
-import { mapIn, textIn } from '../pods.ts';
-import { numberIn } from '../policy/security.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
+import { numberIn } from '../policy/container/security.ts';
 import { serviceOf, type Services } from './proposals.ts';
 import { SERVED_BY } from './selection.ts';
 import type { FoundService, PlannedService } from './services.ts';

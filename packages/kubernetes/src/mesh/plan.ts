@@ -12,13 +12,13 @@ import type {
   MeshServicePort,
   MeshWorkload,
 } from '@witan/manifest';
-import { objectDraftOf, type Drafts } from '../drafts.ts';
+import { objectDraftOf, type Drafts } from '../objects/drafts.ts';
 import { invalid, type Fields, type Located } from '../fields.ts';
-import type { KubernetesObject } from '../objects.ts';
-import { isBuiltIn } from '../pods.ts';
+import type { KubernetesObject } from '../objects/objects.ts';
+import { isBuiltIn } from '../objects/pods.ts';
 import type { FindContents } from '../policy/contents.ts';
 import { attempt, type Report } from '../report.ts';
-import type { SourceDocument } from '../yaml-source.ts';
+import type { SourceDocument } from '../yaml/source.ts';
 import { addressAllocator, type AddressOf } from './addresses.ts';
 import { checkPort, type MeshWishes } from './annotations.ts';
 import { withApplicationCalls } from './application-calls.ts';

@@ -1,8 +1,8 @@
 /** Keeps the rules of the mesh out of pod templates, because any change there restarts the pods. */
 import { textList } from '@witan/core';
 import { asText, field } from '../fields.ts';
-import type { KubernetesObject } from '../objects.ts';
-import { mapIn, templatesOf, type ConfidentialPod } from '../pods.ts';
+import type { KubernetesObject } from '../objects/objects.ts';
+import { mapIn, templatesOf, type ConfidentialPod } from '../objects/pods.ts';
 import { RULE_ANNOTATIONS } from './annotations.ts';
 
 /** Whether the object's own annotations can stand for those of its pod template. */

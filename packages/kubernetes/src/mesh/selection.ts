@@ -1,8 +1,8 @@
 /** Finds the workloads behind a Service, also if it selects labels that pods get at run time. */
 import { textList } from '@witan/core';
 import { asText, field, invalid, type Fields } from '../fields.ts';
-import type { KubernetesObject } from '../objects.ts';
-import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from '../pods.ts';
+import type { KubernetesObject } from '../objects/objects.ts';
+import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from '../objects/pods.ts';
 import { hasMembers, ordinalsOf, selects } from '../services.ts';
 import type { FoundService, NamedPod } from './services.ts';
 

@@ -5,10 +5,10 @@ import type { MeshEndpoint, MeshMember, MeshService, MeshServicePort } from '@wi
 import { KubernetesError } from '../errors.ts';
 import { asFields, asText, field, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
-import { TWIN_LABEL } from '../names.ts';
-import type { KubernetesObject } from '../objects.ts';
-import { mapIn, textIn, type ConfidentialPod } from '../pods.ts';
-import { numberIn } from '../policy/security.ts';
+import { TWIN_LABEL } from '../objects/names.ts';
+import type { KubernetesObject } from '../objects/objects.ts';
+import { mapIn, textIn, type ConfidentialPod } from '../objects/pods.ts';
+import { numberIn } from '../policy/container/security.ts';
 import { hasMembers, ordinalsOf, subdomainOf } from '../services.ts';
 import { checkPort } from './annotations.ts';
 import type { Selection } from './selection.ts';

@@ -1,7 +1,7 @@
 /** Secrets that a controller creates from a custom resource. The files show only their keys. */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
-import type { KubernetesObject } from '../objects.ts';
-import { mapIn, textIn } from '../pods.ts';
+import type { KubernetesObject } from '../objects/objects.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
 
 /** The name and all keys of a Secret. */
 export interface AnnouncedSecret {

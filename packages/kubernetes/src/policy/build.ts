@@ -11,12 +11,12 @@ import {
   type Located,
 } from '../fields.ts';
 import { entrypointOf } from '../images/configuration.ts';
-import { mapIn, textIn } from '../pods.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
 import { SANDBOX, type ContainerPolicy, type PodPolicy } from './document.ts';
-import { DEFAULT_PATH, environmentOf, type Environment } from './environment.ts';
-import { expand, expandStatic, type LookUp } from './expansion.ts';
-import { gpusOf } from './gpus.ts';
-import { hostnamePattern, hostnameVariables } from './hostname.ts';
+import { DEFAULT_PATH, environmentOf, type Environment } from './container/environment.ts';
+import { expand, expandStatic, type LookUp } from './container/expansion.ts';
+import { gpusOf } from './container/gpus.ts';
+import { hostnamePattern, hostnameVariables } from './container/hostname.ts';
 import {
   devicesOf,
   mountsOf,
@@ -24,8 +24,8 @@ import {
   sandboxMounts,
   terminationLogOf,
   TOKEN,
-} from './mounts.ts';
-import { inOrder, type Ordered } from './order.ts';
+} from './container/mounts.ts';
+import { inOrder, type Ordered } from './container/order.ts';
 import {
   capabilitiesOf,
   NODE_DEPENDENT_CAPABILITIES,
@@ -34,7 +34,7 @@ import {
   sysctlsOf,
   USUAL_CAPABILITIES,
   usersOf,
-} from './security.ts';
+} from './container/security.ts';
 import type { PolicySource } from './subject.ts';
 
 /** User of the pause container in the nodes' standard images. */

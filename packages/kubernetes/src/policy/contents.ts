@@ -1,8 +1,8 @@
 /** The ConfigMaps and Secrets defined in a deployment's files. */
 import { Buffer } from 'node:buffer';
 import { asText, field, type Fields, type Located } from '../fields.ts';
-import type { KubernetesObject } from '../objects.ts';
-import { isBuiltIn, mapIn, textIn } from '../pods.ts';
+import type { KubernetesObject } from '../objects/objects.ts';
+import { isBuiltIn, mapIn, textIn } from '../objects/pods.ts';
 import { announcedSecret } from './announced-secrets.ts';
 
 /** An object's data by key. */

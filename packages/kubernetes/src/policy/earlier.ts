@@ -6,7 +6,7 @@ import { isObject } from '@witan/core';
 import { type Fields } from '../fields.ts';
 import type { ContainerPolicy, PodPolicy } from './document.ts';
 import type { PolicyEngine } from './engine.ts';
-import { splitEntry } from './environment.ts';
+import { splitEntry } from './container/environment.ts';
 
 /** The policy state of a new guest after its sandbox is created. */
 const SET_UP: Fields = { sandbox: 'earlier', containers: {}, names: {}, ran: {}, disks: {} };

@@ -10,9 +10,9 @@ import {
   unpackInitdata,
 } from '@witan/manifest';
 import { field } from '../fields.ts';
-import { objectsOf } from '../objects.ts';
-import { findPods } from '../pods.ts';
-import { readSources, type DeploymentFile } from '../yaml-source.ts';
+import { objectsOf } from '../objects/objects.ts';
+import { findPods } from '../objects/pods.ts';
+import { readSources, type DeploymentFile } from '../yaml/source.ts';
 import { readPolicyRego, type ReadPolicy } from './rego.ts';
 
 /** A pod and its guest policy; the policy is undefined unless Witan generated it. */

@@ -6,7 +6,12 @@
 import { posix } from 'node:path';
 import { isObject } from '@witan/core';
 import type { ContainerPolicy, MountPolicy, PodPolicy } from './document.ts';
-import { CGROUP_OPTIONS, GUEST_PATHS, RESOLVER_OPTIONS, SYSFS_OPTIONS } from './mounts.ts';
+import {
+  CGROUP_OPTIONS,
+  GUEST_PATHS,
+  RESOLVER_OPTIONS,
+  SYSFS_OPTIONS,
+} from './container/mounts.ts';
 
 type Test = (value: unknown) => boolean;
 

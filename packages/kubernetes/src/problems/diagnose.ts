@@ -4,13 +4,13 @@
  * compiler recovers from an error. The copies are never written.
  */
 import { isObject, type CodedError } from '@witan/core';
-import { draftOf } from '../drafts.ts';
+import { draftOf } from '../objects/drafts.ts';
 import { KubernetesError } from '../errors.ts';
 import type { Fields } from '../fields.ts';
 import type { ImageConfiguration } from '../images/configuration.ts';
 import type { PodDraft } from '../inject/injector.ts';
-import { mapIn, type ConfidentialPod } from '../pods.ts';
-import type { YamlPath } from '../yaml-edit.ts';
+import { mapIn, type ConfidentialPod } from '../objects/pods.ts';
+import type { YamlPath } from '../yaml/edit.ts';
 import { isWithin, keysTo } from './locate.ts';
 import type { Report } from '../report.ts';
 

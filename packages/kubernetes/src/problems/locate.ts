@@ -1,11 +1,11 @@
 /** Finds the file and line of a field from the path in an error. */
 import { isObject } from '@witan/core';
 import { isMap, isNode, isScalar, isSeq } from 'yaml';
-import { helmTemplateOf } from '../helm.ts';
+import { helmTemplateOf } from '../objects/helm.ts';
 import { keyPath, type Located } from '../fields.ts';
-import { objectsOf } from '../objects.ts';
-import type { YamlPath } from '../yaml-edit.ts';
-import { lineOf, type Source, type SourceDocument } from '../yaml-source.ts';
+import { objectsOf } from '../objects/objects.ts';
+import type { YamlPath } from '../yaml/edit.ts';
+import { lineOf, type Source, type SourceDocument } from '../yaml/source.ts';
 import type { Position } from '../report.ts';
 
 /** @returns undefined for a path outside the files. A missing field has the line of its parent. */

@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
 import { zstdCompressSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { readUserFiles, type UserFiles } from '../../src/images/image-files.ts';
-import { readLayer } from '../../src/images/layer.ts';
+import { readUserFiles, type UserFiles } from '../../src/images/layers/image-files.ts';
+import { readLayer } from '../../src/images/layers/layer.ts';
 import { lookUpUser } from '../../src/images/users.ts';
 import { digestOf, makeLayer, type LayerForm, type TestFiles } from '../../testing/index.ts';
 

@@ -6,14 +6,14 @@ import { readWishes } from '../../src/annotations.ts';
 import type { Fields } from '../../src/fields.ts';
 import { readReachable } from '../../src/images/reachable.ts';
 import { CONTAINER } from '../../src/install/stateful-set.ts';
-import { objectsOf } from '../../src/objects.ts';
-import { findPods } from '../../src/pods.ts';
+import { objectsOf } from '../../src/objects/objects.ts';
+import { findPods } from '../../src/objects/pods.ts';
 import { podPolicy } from '../../src/policy/build.ts';
 import type { PodPolicy } from '../../src/policy/document.ts';
 import { knownImages } from '../../src/policy/known-images.ts';
 import { ownImage } from '../../src/policy/own-images.ts';
 import { imagesIn, sourceOf } from '../../src/inject/policy-inputs.ts';
-import { readSources } from '../../src/yaml-source.ts';
+import { readSources } from '../../src/yaml/source.ts';
 import { openInBoth } from '../../testing/both-engines.ts';
 
 const ROOT = join(import.meta.dirname, 'own-pods');

@@ -1,0 +1,80 @@
+/** `witan application` and `witan rollback`. */
+import { ClientError } from '@witan/client';
+import { reportUpdate } from '../../approvals/outcomes.ts';
+import { trusted, type TrustOptions } from '../../trust/trust.ts';
+import type { CommandContext } from '../../context.ts';
+import { SIMULATED_WARNING, table } from '../../output/printer.ts';
+import { applicationsOf, initdataIn, partOf } from '../../applications/parts.ts';
+import {
+  removeApplication,
+  retireApplication,
+  rollBackApplication,
+} from '../../applications/update.ts';
+import type { RollbackOptions, UpdateOptions } from '../../applications/update.ts';
+
+/** @throws ClientError CLIENT_NO_MANIFEST and others; CliError */
+export async function list(context: CommandContext, options: TrustOptions): Promise<void> {
+  const { client } = await trusted(context, options);
+  const deployment = await client.getDeployment().finally(() => client.close());
+  if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
+  const { clusterId, manifest, mark, simulated } = deployment;
+  const applications = applicationsOf(manifest).map((name) => {
+    const { workloads, services } = partOf(manifest, name);
+    const rollingOut = [...workloads]
+      .filter(([, { referenceValues }]) => new Set(referenceValues.map(initdataIn)).size > 1)
+      .map(([workload]) => workload);
+    return { name, workloads: [...workloads.keys()], services: [...services.keys()], rollingOut };
+  });
+  const unnamed = [...partOf(manifest, undefined).workloads.keys()];
+  const rows = applications.map(({ name, workloads, services, rollingOut }) => [
+    name,
+    String(services.length),
+    rollingOut.length === 0 ? 'retired' : 'accepted',
+    workloads.join(', '),
+  ]);
+  const head = ['APPLICATION', 'SERVICES', 'OLD PODS', 'WORKLOADS'];
+  context.printer.result<'ApplicationList'>(
+    { ok: true, simulated, clusterId, generation: mark.generation, applications, unnamed },
+    (simulated ? SIMULATED_WARNING : '') +
+      (rows.length === 0 ? 'No applications.\n' : table([head, ...rows])) +
+      (unnamed.length === 0 ? '' : `Workloads of no application: ${unnamed.join(', ')}\n`),
+  );
+}
+
+export async function remove(
+  context: CommandContext,
+  name: string,
+  options: UpdateOptions,
+): Promise<void> {
+  const updated = await removeApplication(context, name, options);
+  const next =
+    'Its pods keep running until you delete them. Its imported secrets and encrypted volumes ' +
+    'stay; see witan secret delete and witan volume erase.\n';
+  reportUpdate(context, {
+    ...updated,
+    text: updated.text + (updated.status === 'set' ? next : ''),
+  });
+}
+
+export async function retire(
+  context: CommandContext,
+  name: string,
+  options: UpdateOptions,
+): Promise<void> {
+  reportUpdate(context, await retireApplication(context, name, options));
+}
+
+export async function rollback(
+  context: CommandContext,
+  name: string,
+  options: RollbackOptions,
+): Promise<void> {
+  const updated = await rollBackApplication(context, name, options);
+  const next =
+    "Next: apply that generation's Kubernetes objects. When its pods are running, run " +
+    `witan application retire ${name}.\n`;
+  reportUpdate(context, {
+    ...updated,
+    text: updated.text + (updated.status === 'set' ? next : ''),
+  });
+}

@@ -1,0 +1,167 @@
+/** The steps that `witan deploy` and `witan helm` share: generate, approve, retire and verify. */
+import { pause } from '@witan/client';
+import type { ValidatedManifest } from '@witan/manifest';
+import { readManifestFile } from '../../applications/file.ts';
+import { retireApplication, type Updated, type UpdateOptions } from '../../applications/update.ts';
+import type { GenerateOptions, GenerateResult } from '../generate/generate.ts';
+import { verify } from '../verify/verify.ts';
+import { CliError } from '../../errors.ts';
+import { shellWord } from '../../output/shell-word.ts';
+import { configurationOf } from '../../protections/documents.ts';
+import type { GenerateSettings } from './generate-options.ts';
+import { initdataOf, isActive, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
+import { resultOf, type Result } from './results.ts';
+import type { Session } from './session.ts';
+
+const POLL_INTERVAL_MS = 1_000;
+
+/** Completes the user's options for `generate` with what the session knows. */
+export function generateOptions(
+  { steps, workspace, keep, version, publicKeys, areListed, registry }: Session,
+  { owner: _named, ...settings }: GenerateSettings,
+): GenerateSettings {
+  const kubernetes = settings.kubernetes ?? (version && `1.${version.oldest}`);
+  if (kubernetes === undefined)
+    steps.noteOnce('Warning: the Kubernetes version is unknown, so native sidecars are not used.');
+  const { upgradeDone: _done, ...first } = settings;
+  const always: Partial<GenerateOptions> = {
+    referenceValues: workspace.referenceValues,
+    isApplied: true,
+    ...(settings.registry === undefined && registry !== '' && { registry }),
+    ...(kubernetes !== undefined && { kubernetes }),
+    ...((keep === undefined || areListed) && publicKeys.length > 0 && { owner: publicKeys }),
+  };
+  return keep === undefined ? { ...first, ...always } : { ...settings, ...always, keep };
+}
+
+/** The options with which the session's owners sign. Other owners may add their approvals later. */
+export function signingOptions({ workspace, keys }: Session): UpdateOptions {
+  const { cluster, directory } = workspace;
+  return { ...cluster, ownerKey: keys, initdata: [directory], propose: true };
+}
+
+/**
+ * @param initdata a directory that other owners need in order to review the change
+ * @throws CliError CLI_APPROVALS_PENDING
+ */
+export function requireApproved({ steps }: Session, updated: Updated, initdata?: string): Updated {
+  if (updated.status === 'set') steps.noteOnce(`Generation ${updated.generation} is active.`);
+  if (updated.sharesError !== undefined) throw updated.sharesError;
+  if (updated.status !== 'pending') return updated;
+  steps.context.printer.note(updated.text);
+  const review = initdata === undefined ? '' : ` --initdata ${shellWord(initdata)}`;
+  const command = `witan approve --proposal ${updated.proposal ?? ''} --owner-key KEY${review}`;
+  throw new CliError('CLI_APPROVALS_PENDING', { fields: { command } });
+}
+
+/**
+ * Stops accepting an application's earlier pods, as soon as they are gone. If one stays, as under
+ * the update strategy `OnDelete`, the manifest stays as it is.
+ *
+ * @param where the pods' namespaces, and the application file that was rolled out
+ * @returns the generation that is active afterwards, and the pods that remain
+ * @throws CliError CLI_APPROVALS_PENDING, CLI_TRANSITION_STALE, CLI_KUBECTL_FAILED
+ */
+export async function retireOldPods(
+  session: Session,
+  application: string,
+  { manifest: rolledOut, generation }: Updated,
+  { namespaces, manifest }: { readonly namespaces: readonly string[]; readonly manifest?: string },
+): Promise<{ readonly generation: number | undefined; readonly oldPods: readonly string[] }> {
+  const { steps } = session;
+  const old = oldDigests(rolledOut, application);
+  const unreplaced = manifest === undefined ? [] : await unreplacedWorkloads(rolledOut, manifest);
+  if (unreplaced.length > 0) {
+    steps.noteOnce(
+      'Warning: the previous guest image or platform requirements stay accepted for ' +
+        `${unreplaced.join(', ')}, whose pods were not replaced. When they all meet the new ` +
+        'ones, run this command again with --upgrade-done.',
+    );
+  }
+  if (old.size === 0) return { generation, oldPods: [] };
+  const deadlineMs = performance.now() + steps.timeoutMs;
+  for (;;) {
+    const pods = (await steps.pods(namespaces)).filter(
+      (pod) => !hasFinished(pod) && old.has(initdataOf(pod)?.digest ?? ''),
+    );
+    if (pods.length === 0) break;
+    if (pods.some(isActive) || performance.now() >= deadlineMs) {
+      const oldPods = pods.map(titleOf);
+      steps.noteOnce(
+        'Warning: the previous version stays accepted, because it still runs in ' +
+          `${oldPods.join(', ')}. Replace these pods, and run this command again.`,
+      );
+      return { generation, oldPods };
+    }
+    steps.noteOnce('Waiting for the old pods to stop.');
+    await pause(POLL_INTERVAL_MS, steps.context.signal);
+  }
+  steps.noteOnce('Retiring the old pods.');
+  const options = { ...signingOptions(session), ...(manifest !== undefined && { manifest }) };
+  // The owner has seen these pods being replaced.
+  const { printer } = steps.context;
+  const quiet = printer.isVerbose ? printer : { ...printer, note: () => undefined };
+  const retired = await retireApplication(
+    { ...steps.context, printer: quiet },
+    application,
+    options,
+    unreplaced,
+  );
+  return { generation: requireApproved(session, retired).generation, oldPods: [] };
+}
+
+/** Workloads with new reference values but the same initdata, which Kubernetes does not restart. */
+async function unreplacedWorkloads(rolledOut: ValidatedManifest, path: string): Promise<string[]> {
+  const { manifest } = await readManifestFile(path);
+  return [...manifest.workloads].flatMap(([name, { referenceValues }]) => {
+    const digests = rolledOut.workloads.get(name)?.referenceValues.map(configurationOf) ?? [];
+    return digests.length > referenceValues.length && new Set(digests).size === 1 ? [name] : [];
+  });
+}
+
+function hasFinished({ status }: KubeObject): boolean {
+  return status?.phase === 'Succeeded' || status?.phase === 'Failed';
+}
+
+/** A workload's first reference values are those of its newest pods. */
+function oldDigests({ workloads }: ValidatedManifest, application: string): ReadonlySet<string> {
+  const own = [...workloads.values()].filter((one) => one.application === application);
+  return new Set(
+    own.flatMap(({ referenceValues }) => {
+      const [newest, ...others] = referenceValues.map(configurationOf);
+      return others.filter((digest) => digest !== newest);
+    }),
+  );
+}
+
+/** @param manifest the file whose contents must be active @throws as `witan verify` */
+export function verifyCluster(
+  { steps, workspace }: Pick<Session, 'steps' | 'workspace'>,
+  manifest?: string,
+): Promise<Result<'Verify'>> {
+  const { cluster, directory } = workspace;
+  const { cluster: id, ...place } = cluster;
+  // A new cluster has been pinned by now.
+  const trust = { ...(id === 'new' ? place : cluster), initdata: [directory] };
+  return resultOf<'Verify'>(steps.context, (context) =>
+    verify(context, { ...trust, ...(manifest !== undefined && { manifest }) }),
+  );
+}
+
+/** The last line of a report of `verify`. */
+export function verdictOf({ text }: Result<'Verify'>): string {
+  const lines = text.trimEnd().split('\n');
+  return `${lines.findLast((line) => line.startsWith('Verified')) ?? lines.at(-1) ?? ''}\n`;
+}
+
+/** The namespace of each workload, by the digest of its initdata. */
+export function namespacesOf({ workloads }: GenerateResult): ReadonlyMap<string, string> {
+  return new Map(
+    workloads.map(({ hostData, object }) => [hostData, object.split(/[ /]/)[1] ?? '']),
+  );
+}
+
+/** Whether a pod needs the Pod Security level `privileged`. */
+export function needsPrivileges({ simulated, workloads }: GenerateResult): boolean {
+  return !simulated || workloads.some((one) => one.isMeshed || one.encryptedVolumes.length > 0);
+}

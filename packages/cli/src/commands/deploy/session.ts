@@ -1,0 +1,167 @@
+/** What `witan deploy` and `witan helm` know before they change anything. */
+import { join } from 'node:path';
+import { ClientError, memoryFloorStore, type SettledDeployment } from '@witan/client';
+import type { Updated } from '../../applications/update.ts';
+import { trusted, withVerified } from '../../trust/trust.ts';
+import { ownerCreate } from '../owner/owner.ts';
+import { connect, pinnedDeployment, type CommandContext } from '../../context.ts';
+import { exists, readText, writeOutput } from '../../files.ts';
+import { readInstalled } from '../install/reference-values.ts';
+import { openSigners } from '../../owner-keys/signer.ts';
+import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
+import { trustByOwnKey } from '../../workspace/first-contact.ts';
+import { syncInitdata } from '../../workspace/initdata.ts';
+import type { Workspace, WorkspaceOptions } from '../../workspace/workspace.ts';
+import { withoutResult } from './results.ts';
+import type { Steps } from '../../output/steps.ts';
+import { kubernetesVersion, type KubernetesVersion } from './version.ts';
+
+/** Options about the owners and the active manifest. */
+export interface SessionOptions extends WorkspaceOptions {
+  /** The name of the owner whose key is in the workspace, and public key files of other owners. */
+  readonly owner?: readonly string[];
+  readonly recoveryOwner?: readonly string[];
+  /** A manifest to trust the Coordinators by, instead of the one that was deployed last. */
+  readonly keep?: string;
+}
+
+/** One run against an installation. */
+export interface Session extends Owners {
+  readonly steps: Steps;
+  readonly workspace: Workspace;
+  /** Undefined before the first manifest. */
+  readonly active: SettledDeployment | undefined;
+  /** A file with the manifest that the change builds on, if there is one. */
+  readonly keep: string | undefined;
+  readonly version: KubernetesVersion | undefined;
+  /** The registry from which the Coordinators of a context were installed, or empty. */
+  readonly registry: string;
+}
+
+/** Files with the keys of owners. */
+interface Owners {
+  /** Private keys that approve. */
+  readonly keys: readonly string[];
+  readonly publicKeys: readonly string[];
+  /** Whether the options list owners, who then replace those of the active manifest. */
+  readonly areListed: boolean;
+}
+
+/** Where a session works. */
+interface Place {
+  /** For objects that name none. */
+  readonly namespace: string;
+  /** For a dry run, the directory that takes all new files. */
+  readonly scratch?: string | undefined;
+  /** Asks the Coordinators for their manifest even if the workspace has never seen one. */
+  readonly needsActive?: boolean;
+}
+
+const DEFAULT_OWNER = 'owner';
+/** No owner's name looks like this. */
+const KEY_FILE = /[/\\]|\.(pem|jwk|json)$/;
+
+/**
+ * Fetches the active manifest, so that entries removed by another owner are not restored.
+ */
+export async function openSession(
+  steps: Steps,
+  workspace: Workspace,
+  options: SessionOptions,
+  { namespace, scratch, needsActive = false }: Place,
+): Promise<Session> {
+  const { directory, stored, installed } = workspace;
+  const version = await kubernetesVersion(steps);
+  const owners = await ownersOf(steps.context, workspace, options, scratch ?? directory);
+  const recorded = stored && (await readInstalled(workspace.referenceValues)).options;
+  const base = { steps, workspace, version, ...owners, registry: recorded?.registry ?? '' };
+  const last = activeFile(directory);
+  const known = options.keep ?? ((await exists(last)) ? last : undefined);
+  const keep = activeFile(scratch ?? directory);
+  const isUnknown = stored === undefined && known === undefined;
+  const found = isUnknown && needsActive ? await findActive(base) : stored?.active;
+  if (isUnknown && found === undefined) return { ...base, active: undefined, keep: undefined };
+  if (stored === undefined && known !== undefined)
+    await writeOutput({ path: keep, content: await readText(known, 'manifest') });
+  const isNew = stored === undefined && options.cluster === 'new';
+  const active = isNew ? undefined : (found ?? (await fetchActive(steps, workspace, keep)));
+  if (active !== undefined) {
+    await writeOutput({ path: keep, content: active.manifest.bytes });
+    const namespaces = [namespace, installed.namespace];
+    if (stored !== undefined || scratch === undefined)
+      await syncInitdata(steps, directory, active.manifest, namespaces);
+  }
+  return { ...base, active, keep };
+}
+
+/** The copy of the manifest that was active when a command last looked. */
+export function activeFile(directory: string): string {
+  return join(directory, 'manifest-in-force.json');
+}
+
+/** The manifest may have changed since, so it only names the Coordinators to trust. */
+async function fetchActive(
+  { context }: Steps,
+  { cluster }: Workspace,
+  manifest: string,
+): Promise<SettledDeployment> {
+  const { client } = await trusted(context, { ...cluster, manifest });
+  try {
+    const deployment = await client.getDeployment();
+    if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
+    return deployment;
+  } finally {
+    client.close();
+  }
+}
+
+/** @returns undefined before the first manifest @throws CliError CLI_CLUSTER_NOT_OWNED */
+async function findActive({
+  steps: { context },
+  workspace: { cluster, referenceValues },
+  keys,
+}: Pick<Session, 'steps' | 'workspace' | 'keys'>): Promise<SettledDeployment | undefined> {
+  if ((await pinnedDeployment(context, cluster)) === undefined) {
+    const { coordinatorValues } = await readReferenceValues(referenceValues);
+    const client = await connect(context, cluster, coordinatorValues, {}, memoryFloorStore());
+    const { kind } = await client.getDeployment().finally(() => client.close());
+    if (kind === 'founded') return undefined;
+    const own = (await openSigners(context, keys)).map(({ fingerprint }) => fingerprint);
+    await trustByOwnKey(context, cluster, coordinatorValues, own);
+  }
+  return await withVerified(context, cluster, (_, deployment) => Promise.resolve(deployment));
+}
+
+/**
+ * Outside of a context, creates the named owner's key on first use. A key is never replaced.
+ *
+ * @param root directory below which a new key is written
+ */
+async function ownersOf(
+  context: CommandContext,
+  { directory, stored }: Workspace,
+  { owner = [], ownerKey = [], recoveryOwner = [] }: SessionOptions,
+  root: string,
+): Promise<Owners> {
+  const files = owner.filter((one) => KEY_FILE.test(one));
+  const areListed = files.length + recoveryOwner.length > 0;
+  const named = owner.findLast((one) => !KEY_FILE.test(one));
+  const name = named ?? DEFAULT_OWNER;
+  const hasOwn = await exists(join(directory, 'keys', `${name}.key.pem`));
+  const mayCreate = stored === undefined && (named !== undefined || ownerKey.length === 0);
+  if (!hasOwn && !mayCreate)
+    return { keys: stored?.keys ?? ownerKey, publicKeys: files, areListed };
+  const out = join(hasOwn ? directory : root, 'keys');
+  if (!hasOwn) await ownerCreate(withoutResult(context), { name, out, type: 'p256' });
+  return {
+    keys: [join(out, `${name}.key.pem`), ...ownerKey],
+    publicKeys: [join(out, `${name}.pub.pem`), ...files],
+    areListed,
+  };
+}
+
+/** The session after its manifest was set. It names the cluster, which may have been new. */
+export function withCluster(session: Session, { json }: Updated): Session {
+  const cluster = { ...session.workspace.cluster, cluster: json.clusterId };
+  return { ...session, workspace: { ...session.workspace, cluster } };
+}

@@ -1,0 +1,167 @@
+/** Derives problems and suggested fixes from the replicas' statuses. */
+import { isTrustFailure, type EndpointStatus, type ReplicaStatus } from '@witan/client';
+import { describeError } from '@witan/core';
+import { VERSION } from '../../version.ts';
+
+/** The result of one check. */
+export interface Finding {
+  readonly check: string;
+  readonly state: 'ok' | 'warning' | 'failed';
+  /** The observation. */
+  readonly found: string;
+  /** The suggested fix; empty if nothing is wrong. */
+  readonly next: string;
+  /** The application that it concerns, if there is exactly one. */
+  readonly application?: string;
+  /** The check did not run, or not in full. Its state is `ok` if the user left it out. */
+  readonly skipped?: true;
+}
+
+/** The checks that did not run in full. Without them, no application is known to be healthy. */
+export function skippedIn(findings: readonly Finding[]): readonly string[] {
+  return [...new Set(findings.filter(({ skipped }) => skipped).map(({ check }) => check))];
+}
+
+const CLOCKS_APART_MS = 60_000;
+
+/** Explanations of connection failures, by transport error code. */
+const UNREACHABLE: Readonly<Record<string, readonly [found: string, next: string]>> = {
+  ADDRESS_UNRESOLVED: ['its name does not resolve', 'check the name, and DNS on this machine'],
+  CONNECT_FAILED: [
+    'nothing is listening at its address',
+    'check the process, the port and any firewalls',
+  ],
+  HANDSHAKE_DEADLINE_EXCEEDED: [
+    'it accepts connections but does not respond',
+    'it may be paused or starved of CPU: check its CPU usage, then restart it',
+  ],
+  TLS_HANDSHAKE_FAILED: [
+    'the server is not a Coordinator',
+    'check the port: 7070 is the API port, and the metrics port serves plain HTTP',
+  ],
+};
+
+/** @param nowMs of this machine's clock, milliseconds since 1970 */
+export function findingsOf(answers: readonly EndpointStatus[], nowMs: number): readonly Finding[] {
+  const statuses = answers.flatMap((answer) => (answer.kind === 'ok' ? [answer.status] : []));
+  const failed = answers.flatMap((answer) => (answer.kind === 'failed' ? [answer] : []));
+  return [
+    ...failed.map(unanswered),
+    ...statuses
+      .filter(({ phase }) => phase !== 'serving')
+      .map((status) => withoutSlot(status, statuses) ?? notServing(status)),
+    ...(statuses.length === 0 ? [] : [quorumOf(statuses), versionsOf(statuses)]),
+    ...statuses.flatMap((status) => clockOf(status, nowMs)),
+    ...statuses.flatMap(servicesOf),
+  ];
+}
+
+function unanswered({ endpoint, error }: EndpointStatus & { kind: 'failed' }): Finding {
+  if (isTrustFailure(error.code)) {
+    const { check, detail } = error.fields;
+    const why = detail === undefined ? describeError(error) : `${String(check)}: ${String(detail)}`;
+    return {
+      check: 'evidence',
+      state: 'failed',
+      found: `${endpoint} is refused: ${why}`,
+      next:
+        'do not trust it; if you expect a different cluster, pass --cluster new or ' +
+        '--manifest FILE',
+    };
+  }
+  return unreachable(endpoint, String(error.fields['reason'] ?? error.code));
+}
+
+/** @param reason code of the channel's error */
+export function unreachable(endpoint: string, reason: string): Finding {
+  const [found, next] = UNREACHABLE[reason] ?? [reason, 'check its log'];
+  return { check: 'reach', state: 'failed', found: `${endpoint}: ${found}`, next };
+}
+
+/** After the restore of a backup from before a scaling, the cluster has too few slots. */
+function withoutSlot(own: ReplicaStatus, all: readonly ReplicaStatus[]): Finding | undefined {
+  const running = all.find(({ phase, leader }) => phase === 'serving' && leader !== '');
+  if (running === undefined || running.slots.includes(own.slot)) return undefined;
+  const count = own.slots.length;
+  return {
+    check: 'phase',
+    state: 'failed',
+    found: `${own.slot} cannot join: the cluster has only the slots ${running.slots.join(', ')}`,
+    next:
+      `to add its slot, run witan scale ${count}, or witan cluster scale ${count} without ` +
+      'Kubernetes; otherwise stop that replica',
+  };
+}
+
+function notServing({ slot, phase, explanation }: ReplicaStatus): Finding {
+  const isSealed = phase === 'sealed';
+  return {
+    check: 'phase',
+    state: isSealed || phase === 'removed' ? 'failed' : 'warning',
+    found: `${slot} is ${phase}: ${explanation}`,
+    next: isSealed
+      ? 'witan recover --status shows what the owners must provide'
+      : 'wait a moment and retry',
+  };
+}
+
+/** Uses the leader's view, since only it hears from every member; else that of the latest term. */
+function quorumOf(statuses: readonly ReplicaStatus[]): Finding {
+  const [newest] = statuses.toSorted((left, right) => right.term - left.term);
+  const view = statuses.find(({ role }) => role === 'leader') ?? newest;
+  const members = view?.members ?? [];
+  const voters = members.filter(({ voter }) => voter);
+  const heard = voters.filter(({ reachable, leader }) => reachable || leader);
+  const isLed = statuses.some(({ leader }) => leader !== '');
+  const missing = voters.filter((one) => !heard.includes(one)).map(({ slot }) => slot);
+  if (!isLed) {
+    const next = 'restart the unreachable replicas on their disks';
+    return { check: 'quorum', state: 'failed', found: 'there is no leader', next };
+  }
+  const vacant = (view?.slots ?? []).filter((slot) => members.every((one) => one.slot !== slot));
+  const lacking = [...missing, ...vacant];
+  const found = `${heard.length} of ${voters.length} voters are in contact with the leader`;
+  if (lacking.length === 0) return { check: 'quorum', state: 'ok', found, next: '' };
+  const next = `restart ${lacking.join(', ')}: until then the cluster tolerates fewer failures`;
+  return {
+    check: 'quorum',
+    state: 'warning',
+    found: `${found}; away: ${lacking.join(', ')}`,
+    next,
+  };
+}
+
+function versionsOf(statuses: readonly ReplicaStatus[]): Finding {
+  const versions = [...new Set(statuses.map(({ version }) => version))].toSorted();
+  const found = `Coordinators ${versions.join(' and ')}, this program ${VERSION}`;
+  if (versions.length === 1) return { check: 'versions', state: 'ok', found, next: '' };
+  const next =
+    'finish the upgrade; until then only the features of the older version are available';
+  return { check: 'versions', state: 'warning', found, next };
+}
+
+function clockOf({ slot, mark }: ReplicaStatus, nowMs: number): readonly Finding[] {
+  // An unconfirmed high-water mark carries an old timestamp.
+  if (mark?.confirmed !== true) return [];
+  const apartMs = mark.timeMs - nowMs;
+  if (Math.abs(apartMs) < CLOCKS_APART_MS) return [];
+  const side = apartMs > 0 ? 'ahead of' : 'behind';
+  const seconds = Math.round(Math.abs(apartMs) / 1000);
+  const found = `the clock of ${slot} is ${seconds} s ${side} this one`;
+  const next = 'synchronize both with NTP: certificates and approvals use the leader’s clock';
+  return [{ check: 'clock', state: 'warning', found, next }];
+}
+
+/** Checks the services needed to recover from a total loss. */
+function servicesOf({ slot, sealing, floorKeeper }: ReplicaStatus): readonly Finding[] {
+  const failures = [
+    ['sealing provider', sealing?.failure, 'docs/operate/auto-unseal.md'],
+    ['floor keeper', floorKeeper?.failure, 'docs/operate/floor-keeper.md'],
+  ] as const;
+  return failures.flatMap(([name, failure, page]): readonly Finding[] => {
+    if (failure === undefined || failure === '') return [];
+    const found = `the ${name} fails ${slot} with ${failure}`;
+    const next = `see ${page}: without it, a total loss needs owners`;
+    return [{ check: 'services', state: 'warning', found, next }];
+  });
+}

@@ -1,0 +1,176 @@
+/** The virtual machine of each pod: its size, its reference values, and whether the pod fits. */
+import { machineSizes, MIB, stockSizing } from '@witan/kubernetes';
+import type { DeployedWorkload, Images, MachineSize, Report } from '@witan/kubernetes';
+import { CliError } from '../../errors.ts';
+import {
+  guestOf,
+  notMeasured,
+  valuesFor,
+  type MeasuredGuest,
+} from '../../reference-values/guests.ts';
+import type { Output } from '../../output/printer.ts';
+import type {
+  ReferenceValuesFile,
+  WorkloadValues,
+} from '../../reference-values/reference-values-file.ts';
+import { isGpuClass } from '../../reference-values/runtime-class.ts';
+import { gpuFields } from './gpus.ts';
+
+/** One pod's machine. */
+export interface Machine extends MachineSize {
+  /** Its vCPUs if Witan added no containers. */
+  readonly applicationVcpus: number;
+  /** The size under kubelets that ignore limits unless every container has one, if it differs. */
+  readonly alternative: MachineSize | null;
+  readonly values: readonly WorkloadValues[];
+  readonly warnings: readonly string[];
+}
+
+/** A workload with its machine. */
+export interface SizedWorkload extends DeployedWorkload {
+  readonly machine: Machine;
+}
+
+/** The initializer's image, unpacked (docs/development/build-images.md). */
+const INITIALIZER_IMAGE_MIB = 150;
+/** Kata's GPU classes have this parameter. */
+const CGROUP_V2 = /(?:^| )cgroup_no_v1=all(?: |$)/;
+
+/**
+ * Without measured guests, sizes are those of an unchanged Kata release.
+ *
+ * @param report receives CLI_GUEST_NOT_MEASURED for a workload, which is left out
+ */
+export function withMachines(
+  workloads: readonly DeployedWorkload[],
+  file: ReferenceValuesFile,
+  images: Images | undefined,
+  report: Report,
+): readonly SizedWorkload[] {
+  const machineOf = (workload: DeployedWorkload): Machine => {
+    const { object, needs } = workload;
+    const name = workload.runtimeClass;
+    const guest = file.guests && guestOf(file.guests, name, object);
+    const [annotation] = needs.kernelAnnotations;
+    if (guest !== undefined && annotation !== undefined) {
+      throw notMeasured(object, 'kernel settings in a drop-in of the runtime class', annotation);
+    }
+    if (file.simulated === undefined && !hasSystemd(name, guest))
+      refuseSystemdFeatures(workload, guest);
+    const sizing = guest?.sizing ?? stockSizing(name);
+    const [size, alternative = null] = machineSizes(sizing, needs.demand);
+    const fields = guest && valuesFor(guest, needs.demand, object);
+    const memoryMiB = Math.min(size.memoryMiB, alternative?.memoryMiB ?? Infinity);
+    const values: readonly WorkloadValues[] = fields
+      ? [{ tee: fields['tee'] === 'tdx' ? 'tdx' : 'snp', fields }]
+      : file.workloads;
+    const gpus = gpuFields(workload, file.gpus, guest);
+    return {
+      ...size,
+      alternative,
+      applicationVcpus: machineSizes(sizing, needs.applicationDemand)[0].vcpus,
+      values: values.map((one) => ({ ...one, fields: { ...one.fields, ...gpus } })),
+      warnings:
+        file.simulated === undefined
+          ? [
+              ...memoryWarnings(workload, memoryMiB, images),
+              ...(guest ? [] : launchWarnings(workload, file.workloads)),
+            ]
+          : [],
+    };
+  };
+  return workloads.flatMap((workload) => {
+    try {
+      return { ...workload, machine: machineOf(workload) };
+    } catch (error) {
+      if (!(error instanceof CliError)) throw error;
+      report(error, workload.path);
+      return [];
+    }
+  });
+}
+
+/** NVRC is the init of Kata's GPU images, and the agent that of its initrds, which have no root. */
+function hasSystemd(runtimeClass: string, guest: MeasuredGuest | undefined): boolean {
+  if (isGpuClass(runtimeClass)) return false;
+  const line = ` ${guest?.commandLine ?? 'root='}`;
+  return line.includes(' root=') && !line.includes(' nvrc.');
+}
+
+/**
+ * Only systemd makes the guest's mounts shared, which an encrypted volume needs to reach the
+ * application. The mesh's firewall needs cgroup v2, which the agent mounts only on request.
+ */
+function refuseSystemdFeatures(workload: DeployedWorkload, guest: MeasuredGuest | undefined): void {
+  const hasCgroupV2 = guest === undefined || CGROUP_V2.test(guest.commandLine);
+  const features = [
+    ...(workload.isMeshed && !hasCgroupV2 ? ['the service mesh without cgroup_no_v1=all'] : []),
+    ...(workload.encryptedVolumes.length > 0 ? ['encrypted volumes'] : []),
+  ];
+  if (features.length === 0) return;
+  const found = `${features.join(' and ')} in ${workload.runtimeClass}`;
+  const fields = { path: workload.object, expected: 'a guest with systemd', found };
+  throw new CliError('CLI_GUEST_WITHOUT_SYSTEMD', { fields });
+}
+
+/** Reference values without measured guests do not say which launch they belong to. */
+function launchWarnings(
+  { object, runtimeClass, needs }: DeployedWorkload,
+  values: readonly WorkloadValues[],
+): readonly string[] {
+  const tee = /-(snp|tdx)(?:-|$)/.exec(runtimeClass)?.[1];
+  if (tee !== undefined && !values.some((one) => one.tee === tee)) {
+    return [`${object} cannot attest on ${runtimeClass}: no reference value is for ${tee}`];
+  }
+  return needs.kernelAnnotations.map(
+    (key) =>
+      `${object} sets ${key}, which changes its launch measurement; check its reference values`,
+  );
+}
+
+/**
+ * The guest unpacks images into /run, a tmpfs of half its memory. Registries tell the compressed
+ * size, so the sum is a lower bound: a warning is certain, and its absence is no promise.
+ */
+function memoryWarnings(
+  { object, images: references, needs }: DeployedWorkload,
+  memoryMiB: number,
+  images: Images | undefined,
+): readonly string[] {
+  const bytes = [...new Set(references)].reduce(
+    (sum, one) => sum + (images?.get(one)?.bytes ?? 0),
+    0,
+  );
+  const imageMiB = INITIALIZER_IMAGE_MIB + Math.floor(bytes / MIB);
+  const volumeMiB = Math.floor(needs.volumeBytes / MIB);
+  const has = `${object} gets a virtual machine with ${memoryMiB} MiB`;
+  const step = needs.demand.limits.memoryBytes === 0 ? 'set a' : 'raise its';
+  const advice = `${step} memory limit`;
+  if (imageMiB > memoryMiB / 2) {
+    return [
+      `${has}, half of it for images, and its images need at least ${imageMiB} MiB; ${advice}`,
+    ];
+  }
+  if (imageMiB + volumeMiB <= memoryMiB) return [];
+  const load = `at least ${imageMiB} MiB of images and up to ${volumeMiB} MiB of memory volumes`;
+  return [`${has}, which cannot hold ${load}; ${advice}`];
+}
+
+/** The member `machine` of a workload in JSON. */
+export function machineToJson({
+  vcpus,
+  memoryMiB,
+  applicationVcpus,
+  alternative,
+}: Machine): NonNullable<Output['Generate']['workloads']>[number]['machine'] {
+  return { vcpus, memoryMiB, applicationVcpus, alternative: alternative && { ...alternative } };
+}
+
+/** For example `3 vCPUs (2 without Witan’s containers), 3264 MiB`. */
+export function describeMachine(machine: Machine): string {
+  const { vcpus, memoryMiB, applicationVcpus, alternative } = machine;
+  const count = (number: number): string => `${number} vCPU${number === 1 ? '' : 's'}`;
+  const own = applicationVcpus === vcpus ? '' : ` (${applicationVcpus} without Witan’s containers)`;
+  const other = alternative && `; or ${count(alternative.vcpus)}, ${alternative.memoryMiB} MiB`;
+  return `${count(vcpus)}${own}, ${memoryMiB} MiB${other ?? ''}`;
+}

@@ -1,0 +1,175 @@
+/** What every verb of `witan helm` does first and last. */
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Updated } from '../../applications/update.ts';
+import type { CommandContext } from '../../context.ts';
+import type { GenerateSettings } from '../deploy/generate-options.ts';
+import { initdataOf, type KubeObject } from '../../kubernetes/objects.ts';
+import { retireOldPods, verdictOf, verifyCluster } from '../deploy/rollout.ts';
+import { openSession, type Session, type SessionOptions } from '../deploy/session.ts';
+import { Steps } from '../../output/steps.ts';
+import { waitForPods } from '../deploy/wait.ts';
+import { wrongOption } from '../../errors.ts';
+import { currentNamespace } from '../../kubernetes/kubeconfig.ts';
+import { KubernetesPods } from '../../kubernetes/pods.ts';
+import type { Output } from '../../output/printer.ts';
+import { openWorkspace } from '../../workspace/workspace.ts';
+import { isOn, parseArguments, secondsIn, type HelmArguments } from './arguments.ts';
+import { Helm } from './client.ts';
+
+/** Parsed command-line options. */
+export interface HelmOptions extends GenerateSettings, SessionOptions {
+  readonly kubeContext?: string;
+  readonly kubeconfig?: string;
+  readonly recreate?: boolean;
+  readonly trustLookup?: boolean;
+  /** False with `--no-wait`. */
+  readonly wait?: boolean;
+}
+
+/** The command line of a verb. */
+export interface Invocation {
+  readonly verb: string;
+  /** The arguments that are not Witan's. */
+  readonly argv: readonly string[];
+  readonly options: HelmOptions;
+}
+
+/** One verb at work on one release. */
+export interface ReleaseJob {
+  readonly session: Session;
+  readonly helm: Helm;
+  readonly given: HelmArguments;
+  readonly options: HelmOptions;
+  readonly isDryRun: boolean;
+  /** Helm's flag for the timeout. */
+  readonly timeout: string;
+  /** A private directory, which is removed at the end. */
+  readonly scratch: string;
+}
+
+/** Helm's rule for release names. */
+const RELEASE_NAME = /^[a-z0-9](?:[-.a-z0-9]{0,51}[a-z0-9])?$/;
+const NAMESPACE = /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/;
+/** The longest timeout of Witan's own steps. */
+const STEP_SECONDS_MAX = 3600;
+
+/**
+ * @param operands the allowed numbers of operands, and their description
+ * @throws CliError CLI_USAGE, and those of the workspace
+ */
+export async function withRelease(
+  outer: CommandContext,
+  { verb, argv, options }: Invocation,
+  operands: { readonly counts: readonly number[]; readonly expected: string },
+  body: (job: ReleaseJob) => Promise<void>,
+): Promise<void> {
+  const given = parseArguments(argv, verb);
+  const [release = ''] = given.operands;
+  if (!operands.counts.includes(given.operands.length) || !RELEASE_NAME.test(release)) {
+    const expected = `${operands.expected}; write the value of an unusual flag as --flag=VALUE`;
+    const found = `${given.operands.length} arguments`;
+    throw wrongOption({ option: `helm ${verb}`, expected, found });
+  }
+  const seconds = secondsIn(options.timeout ?? '5m');
+  const stepSeconds = Math.min(seconds, STEP_SECONDS_MAX);
+  const context = withKubeconfig(outer, options);
+  const scratch = await mkdtemp(join(tmpdir(), 'witan-helm-'));
+  try {
+    const steps = new Steps(context, stepSeconds * 1000);
+    const settings = { ...options, timeout: String(stepSeconds) };
+    const workspace = await openWorkspace(steps, settings);
+    const namespace = await namespaceOf(context, options);
+    // Helm's form, as in --dry-run=server, is not one of the options.
+    const isDryRun = options.dryRun === true || isOn(given, '--dry-run');
+    await mkdir(workspace.directory, { recursive: true });
+    const place = { namespace, scratch: isDryRun ? scratch : undefined, needsActive: true };
+    const session = await openSession(steps, workspace, settings, place);
+    const helm = new Helm(context, release, namespace, scratch);
+    await body({
+      session,
+      helm,
+      given,
+      options,
+      isDryRun,
+      timeout: `--timeout=${seconds}s`,
+      scratch,
+    });
+  } finally {
+    await rm(scratch, { recursive: true, force: true });
+    if (context.kubernetes !== outer.kubernetes) context.kubernetes.close();
+  }
+}
+
+/** Makes Helm, kubectl and the tunnels to the Coordinators use the same cluster. */
+function withKubeconfig(context: CommandContext, options: HelmOptions): CommandContext {
+  const { kubeconfig, kubeContext = context.env['HELM_KUBECONTEXT'] || undefined } = options;
+  const env = kubeconfig === undefined ? context.env : { ...context.env, KUBECONFIG: kubeconfig };
+  const kubernetes =
+    kubeconfig === undefined
+      ? context.kubernetes
+      : new KubernetesPods(env, context.signal, (text) => context.printer.note(text));
+  kubernetes.kubeContext = kubeContext;
+  return { ...context, env, kubernetes };
+}
+
+async function namespaceOf(context: CommandContext, options: HelmOptions): Promise<string> {
+  const { env, signal, kubernetes } = context;
+  // Helm also accepts -n=NAME.
+  const given = options.namespace?.replace(/^=/, '') ?? env['HELM_NAMESPACE'];
+  const name =
+    given || (await currentNamespace(env, { signal, kubeContext: kubernetes.kubeContext }));
+  if (NAMESPACE.test(name)) return name;
+  throw wrongOption({ option: '--namespace', expected: 'a DNS label', found: name });
+}
+
+/** Whether only a hook creates the object. */
+export function isHook({ metadata }: KubeObject): boolean {
+  return metadata.annotations?.['helm.sh/hook'] !== undefined;
+}
+
+/** What a verb reports. */
+export interface ReleaseResult {
+  readonly json: Output['Helm'];
+  readonly text: string;
+}
+
+/** Waits for the pods of a revision, retires those of earlier ones, and verifies the cluster. */
+export async function settle(
+  { session, helm, given, options }: ReleaseJob,
+  change: {
+    readonly application: string;
+    readonly updated: Updated;
+    readonly objects: readonly KubeObject[];
+    /** The file whose contents must be active. */
+    readonly manifest?: string;
+  },
+): Promise<ReleaseResult> {
+  const { application, updated, objects, manifest } = change;
+  const { release, namespace } = helm;
+  const regular = objects.filter((one) => !isHook(one));
+  const digests = new Map(
+    regular.flatMap((one) => {
+      const digest = initdataOf(one)?.digest;
+      return digest === undefined ? [] : [[digest, one.metadata.namespace] as const];
+    }),
+  );
+  const mode = given.flags.findLast(({ name }) => name === '--wait')?.value;
+  const waits = options.wait !== false && mode !== 'false' && mode !== 'hookOnly';
+  if (waits) await waitForPods(session.steps, { objects: regular, digests });
+  const namespaces = [namespace, ...digests.values()];
+  const { generation, oldPods } = await retireOldPods(session, application, updated, {
+    ...change,
+    namespaces,
+  });
+  const report = await verifyCluster(session, manifest);
+  const revision = (await helm.history()).at(-1)?.revision ?? 0;
+  const { protections } = report.value;
+  return {
+    json: { ok: true, release, namespace, application, revision, generation, oldPods, protections },
+    text:
+      `Release ${namespace}/${release} is at revision ${revision}, in generation ${generation}.\n` +
+      verdictOf(report),
+  };
+}

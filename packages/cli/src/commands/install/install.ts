@@ -1,0 +1,354 @@
+/**
+ * `witan install`: prints the Coordinators' Kubernetes objects as YAML for `kubectl apply -f -`,
+ * and writes their reference values to a file.
+ */
+import { dirname, isAbsolute, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import {
+  helmChart,
+  installation,
+  type Installation,
+  type InstallSettings,
+  type InstallTee,
+} from '@witan/kubernetes';
+import type { CommandContext } from '../../context.ts';
+import { CliError, wrongOption } from '../../errors.ts';
+import { remember } from '../../contexts/remember.ts';
+import { writeOutput } from '../../files.ts';
+import { SIMULATED_WARNING } from '../../output/printer.ts';
+import { launchRecordFiles } from '../../reference-values/guests.ts';
+import { writeCoordinatorInitdata } from '../../protections/documents.ts';
+import type { SimulatedTee } from '../../run.ts';
+import { checkRuntimeClass } from '../../reference-values/runtime-class.ts';
+import { checkedTemplate } from '../../reference-values/values-template.ts';
+import { VERSION } from '../../version.ts';
+import { weakValueWarnings } from '../../reference-values/weak-values.ts';
+import { coordinatorImage, readMeasuredImages } from './images.ts';
+import {
+  coordinatorsWith,
+  forgetReplaced,
+  peersOf,
+  readInstalled,
+  referenceValuesText,
+  writeReferenceValues,
+  type Installed,
+  type MeasuredImages,
+} from './reference-values.ts';
+import { SIMULATED_KEYS } from '../../workspace/file-names.ts';
+import { firstOwnersFor, warnWithoutOwners, type FirstOwnerOptions } from './first-owners.ts';
+import { nextCommands } from './next-commands.ts';
+import {
+  describeChanges,
+  mergeOptions,
+  settingsOfOptions,
+  type RecordedOptions,
+} from './recorded-options.ts';
+import { checkRisks, type RiskOptions } from './risks.ts';
+import { readServices, settingsOf, type Services } from './services.ts';
+import { shellWord } from '../../output/shell-word.ts';
+import { readSimulatedKeys, writeSimulatedKeys, type SecretFiles } from './simulated-keys.ts';
+
+/** Parsed command-line options. */
+export interface InstallOptions extends FirstOwnerOptions, RiskOptions, Partial<RecordedOptions> {
+  readonly simulated?: boolean;
+  readonly tee?: string;
+  readonly runtimeClass?: string;
+  readonly referenceValuesFrom?: string;
+  readonly image?: string;
+  readonly referenceValues: string;
+  readonly settings?: string;
+  readonly upgradeFrom?: string;
+  readonly simulatedKeys?: string;
+  readonly kustomize?: string;
+  readonly helm?: string;
+  readonly upgradeDone?: boolean;
+}
+
+/** Settings that depend on the selected hardware. */
+interface Hardware extends MeasuredImages {
+  readonly tee: InstallTee;
+  readonly files: SecretFiles;
+}
+
+const DEVELOPMENT = 'a development build of witan, or --tee';
+const NO_SIMULATION = 'a build without a simulated TEE';
+const GUEST_PULL =
+  'Warning: a confidential guest pulls its image itself, and does not receive imagePullSecrets. ' +
+  'Configure its registry credentials in cdh.toml, with --settings.\n';
+
+/** @throws CliError, KubernetesError, AttestationError; no YAML is printed then */
+export async function install(
+  context: CommandContext,
+  options: InstallOptions,
+  simulatedTee: SimulatedTee | undefined,
+): Promise<void> {
+  if (options.upgradeDone === true) {
+    await finishUpgrade(context, options);
+    return;
+  }
+  const { upgradeFrom, referenceValues } = options;
+  // Reports a wrong option before a missing file.
+  teeOf(options, simulatedTee);
+  const inUse = upgradeFrom === undefined ? undefined : await readInstalled(upgradeFrom);
+  const resolved = await resolveInstallation(context, options, simulatedTee, inUse);
+  const made = installOver(inUse, resolved.hardware, resolved.settings);
+  await writeValues(options, resolved, made, ({ path, content }) =>
+    writeReferenceValues(path, content),
+  );
+  const output = await writeObjects(options, made);
+  const { name, namespace, replicas, image, tee } = resolved.settings;
+  const isUpgrade = made.replaced.length > 0;
+  const notes = [
+    resolved.notes,
+    inUse === undefined ? '' : describeChanges(inUse.options, resolved.recorded, options),
+    inherited(options, resolved.services),
+    `Image: ${image}\nReference values: ${referenceValues}\n`,
+    nextCommands({ ...options, name, namespace, replicas, isUpgrade, apply: output.apply }),
+  ];
+  context.printer.note(notes.join(''));
+  await remember(context, {}, { endpoints: [`kubernetes:${namespace}/${name}`] });
+  const { hostData } = made.installation;
+  const result = { ok: true, simulated: tee === 'simulated', referenceValues, hostData };
+  context.printer.result<'Install'>({ ...result, ...output.fields }, output.text);
+}
+
+/** Checked options, completed from the running installation and the defaults. */
+export interface ResolvedInstallation {
+  /** Without `peers`. */
+  readonly settings: InstallSettings;
+  readonly hardware: Hardware;
+  readonly recorded: RecordedOptions;
+  readonly services: Services;
+  /** Warnings for the user. */
+  readonly notes: string;
+}
+
+/**
+ * @param keptImages measurements to use instead of those that the options select
+ * @throws CliError, AttestationError
+ */
+export async function resolveInstallation(
+  context: CommandContext,
+  options: InstallOptions,
+  simulatedTee: SimulatedTee | undefined,
+  inUse: Installed | undefined,
+  keptImages?: MeasuredImages,
+): Promise<ResolvedInstallation> {
+  const tee = teeOf(options, simulatedTee);
+  if (options.helm !== undefined && options.kustomize !== undefined) {
+    throw usage('--helm', 'either --helm or --kustomize', 'both');
+  }
+  const recorded = mergeOptions(options, inUse?.options);
+  const plain = settingsOfOptions(recorded);
+  const registry = recorded.registry === '' ? undefined : recorded.registry;
+  const image = options.image ?? (await coordinatorImage(context, tee, registry));
+  const services = await servicesOf(options, inUse);
+  const firstOwners = await firstOwnersFor(options, inUse?.firstOwners);
+  const risks = checkRisks(options, tee, services) + warnWithoutOwners(firstOwners);
+  const hardware = await hardwareOf(options, tee, simulatedTee, inUse, keptImages);
+  const settings = {
+    ...plain,
+    ...services,
+    firstOwners,
+    allowOldTdxKernel: options.allowOldTdxKernel === true,
+    tee,
+    runtimeClass: hardware.runtimeClass,
+    image,
+    developmentRoots: rootsOf(hardware),
+    peers: [],
+    simulatedFiles: hardware.files,
+  };
+  const isSimulated = tee === 'simulated';
+  const notes = [
+    weakValues(hardware),
+    risks,
+    !isSimulated && recorded.imagePullSecret.length > 0 ? GUEST_PULL : '',
+    isSimulated ? SIMULATED_WARNING : '',
+  ];
+  return { settings, hardware, recorded, services, notes: notes.join('') };
+}
+
+/** Writes the reference values with `write`, and the initdata and keys that go with them. */
+export async function writeValues(
+  options: InstallOptions,
+  { hardware, recorded, services, settings }: ResolvedInstallation,
+  { installation: { hostData, initdata }, replaced }: PreparedInstallation,
+  write: (file: { readonly path: string; readonly content: string }) => Promise<void>,
+): Promise<void> {
+  const { firstOwners, tee } = settings;
+  const isSimulated = tee === 'simulated';
+  const values = { ...hardware, replaced, services, firstOwners, isSimulated, hostData };
+  const content = referenceValuesText({ ...values, options: recorded });
+  // First, so that an interruption never leaves reference values without their initdata.
+  for (const document of [initdata, ...launchRecordFiles(hardware.guests)]) {
+    await writeCoordinatorInitdata(options.referenceValues, document);
+  }
+  await write({ path: options.referenceValues, content });
+  if (isSimulated) await writeSimulatedKeys(keysFile(options), hardware.files);
+}
+
+/** The generated objects in the requested form. */
+interface Rendered {
+  /** The command that applies them. */
+  readonly apply: string;
+  /** For standard output, as JSON fields and as text. */
+  readonly fields: { readonly yaml?: string; readonly overlay?: string; readonly chart?: string };
+  readonly text: string;
+}
+
+/** Writes the chart or the kustomize files, if the options ask for them. */
+export async function writeObjects(
+  { helm, kustomize }: InstallOptions,
+  made: PreparedInstallation,
+): Promise<Rendered> {
+  const { name, namespace, tee } = made.settings;
+  const { yaml, files } = made.installation;
+  if (helm !== undefined) {
+    await writeFiles(helm, helmChart(made.settings, VERSION));
+    // Helm takes a bare name for a chart in a repository.
+    const chart = shellWord(isAbsolute(helm) || helm.startsWith('.') ? helm : `./${helm}`);
+    const place = `--namespace ${namespace} --create-namespace`;
+    const apply = `helm upgrade --install ${name} ${chart} ${place}`;
+    return { apply, fields: { chart: helm }, text: `${apply}\n` };
+  }
+  if (kustomize !== undefined) {
+    await writeFiles(kustomize, files);
+    const overlay = join(kustomize, 'overlays', tee);
+    const apply = `kubectl apply -k ${shellWord(overlay)}`;
+    return { apply, fields: { overlay }, text: `${apply}\n` };
+  }
+  const apply = 'kubectl apply -f FILE    # the YAML that this command printed';
+  return { apply, fields: { yaml }, text: yaml };
+}
+
+async function writeFiles(directory: string, files: Installation['files']): Promise<void> {
+  for (const [path, content] of Object.entries(files)) {
+    const mode = path.endsWith('/secret.yaml') ? 0o600 : 0o644;
+    await writeOutput({ path: join(directory, path), content, mode });
+  }
+}
+
+/** Finishes an upgrade: future manifests need not list the replaced Coordinators. */
+async function finishUpgrade(
+  { printer }: CommandContext,
+  { referenceValues }: InstallOptions,
+): Promise<void> {
+  const forgotten = await forgetReplaced(referenceValues);
+  const text =
+    forgotten === 0
+      ? `${referenceValues} lists no replaced Coordinators.\n`
+      : `${referenceValues} now lists only the new Coordinators.\n` +
+        'Next: when no old pod is running, run witan deploy -f FILES --upgrade-done.\n';
+  printer.result<'Install'>({ ok: true, referenceValues, forgotten }, text);
+}
+
+/** An installation, and the Coordinators that it takes over from. */
+export interface PreparedInstallation {
+  readonly settings: InstallSettings;
+  readonly installation: Installation;
+  readonly replaced: readonly unknown[];
+}
+
+/**
+ * New Coordinators must trust the running ones. If those have the same configuration and guest
+ * image, the command is a rerun and nothing changes.
+ */
+export function installOver(
+  inUse: Installed | undefined,
+  images: MeasuredImages,
+  settings: InstallSettings,
+): PreparedInstallation {
+  const over = (replaced: readonly unknown[]): PreparedInstallation => {
+    const complete = { ...settings, peers: peersOf(images, replaced) };
+    return { settings: complete, installation: installation(complete), replaced };
+  };
+  if (inUse === undefined) return over([]);
+  const again = over(inUse.replaced);
+  const coordinators = coordinatorsWith(images, again.installation.hostData);
+  return isDeepStrictEqual(inUse.newest, coordinators) ? again : over(inUse.newest);
+}
+
+/** @throws CliError CLI_USAGE */
+export function teeOf(options: InstallOptions, simulatedTee: SimulatedTee | undefined): InstallTee {
+  const { simulated, tee } = options;
+  if (simulated === true && tee === undefined) {
+    if (simulatedTee !== undefined) return 'simulated';
+    throw usage('--simulated', DEVELOPMENT, NO_SIMULATION);
+  }
+  if (simulated !== true && (tee === 'snp' || tee === 'tdx')) return tee;
+  throw usage('--tee', 'snp or tdx, or --simulated instead', tee ?? '');
+}
+
+/** An upgrade or resize must keep the external services of the running Coordinators. */
+async function servicesOf(
+  { settings }: InstallOptions,
+  inUse: Installed | undefined,
+): Promise<Services> {
+  if (settings !== undefined) return await readServices(settings);
+  return inUse?.services ?? { sealing: undefined };
+}
+
+async function hardwareOf(
+  options: InstallOptions,
+  tee: InstallTee,
+  simulatedTee: SimulatedTee | undefined,
+  inUse: Installed | undefined,
+  kept: MeasuredImages | undefined,
+): Promise<Hardware> {
+  const runtimeClass = options.runtimeClass ?? inUse?.runtimeClass;
+  if (runtimeClass !== undefined) checkRuntimeClass(runtimeClass, tee);
+  if (tee !== 'simulated') {
+    if (kept !== undefined) return { tee, files: {}, ...kept };
+    const path = options.referenceValuesFrom;
+    const expected = 'the file that witan evidence reference-values writes';
+    if (path === undefined) throw usage('--reference-values-from', expected, '');
+    return { tee, files: {}, ...(await readMeasuredImages(path, tee, runtimeClass)) };
+  }
+  const path = keysFile(options);
+  const previousSecret = await readSimulatedKeys(path);
+  if (previousSecret === undefined && inUse !== undefined) {
+    const fields = { what: 'simulated hardware in use', path };
+    throw new CliError('CLI_SIMULATED_KEYS_MISSING', {
+      fields,
+    });
+  }
+  const made = await simulatedTee?.create(previousSecret === undefined ? {} : { previousSecret });
+  if (made === undefined) throw usage('--simulated', DEVELOPMENT, NO_SIMULATION);
+  return { tee, ...made, ...kept };
+}
+
+function weakValues({ coordinatorValues, guests = [] }: MeasuredImages): string {
+  const entries = coordinatorValues.map((values) => checkedTemplate(values, 'coordinators'));
+  const open = guests
+    .filter(({ launchRecord }) => launchRecord === undefined)
+    .map(
+      ({ runtimeClass }) =>
+        `the guest of ${runtimeClass} is not closed, so its host can impersonate any pod; ` +
+        'run witan evidence reference-values without an option for the default policy',
+    );
+  return [...open, ...weakValueWarnings(entries)]
+    .map((warning) => `Warning: ${warning}.\n`)
+    .join('');
+}
+
+function keysFile({ simulatedKeys, referenceValues }: InstallOptions): string {
+  return simulatedKeys ?? join(dirname(referenceValues), SIMULATED_KEYS);
+}
+
+function rootsOf({ coordinatorValues }: MeasuredImages): readonly string[] {
+  const roots = coordinatorValues.flatMap(({ developmentRoots }) =>
+    Array.isArray(developmentRoots) ? developmentRoots.map(String) : [],
+  );
+  return [...new Set(roots)];
+}
+
+/** Reports the settings that an upgrade inherited. */
+function inherited({ settings, upgradeFrom }: InstallOptions, services: Services): string {
+  const names = Object.keys(settingsOf(services)).join(' and ');
+  if (settings !== undefined || names === '') return '';
+  return `Kept from ${upgradeFrom ?? ''}: ${names}. Pass --settings to change them.\n`;
+}
+
+function usage(option: string, expected: string, found: string): CliError {
+  return wrongOption({ option, expected, found });
+}

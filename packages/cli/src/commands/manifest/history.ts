@@ -1,0 +1,72 @@
+/**
+ * `witan history`: every generation, who approved it, how it links to the one before; and every
+ * full recovery (I7).
+ */
+import { recoveriesOf, type Client } from '@witan/client';
+import { generationsOf, openHistory } from '../../applications/history.ts';
+import type { CommandContext } from '../../context.ts';
+import { SIMULATED_WARNING, table } from '../../output/printer.ts';
+import { describeRecoveries, ownerNames, recoveriesToJson } from '../../trust/recoveries.ts';
+import { trusted, type TrustOptions } from '../../trust/trust.ts';
+
+/** Options of `witan history`. */
+export interface HistoryOptions extends TrustOptions {
+  /** Lists only the generations that changed this application. */
+  readonly application?: string;
+}
+
+/** @throws CliError, ClientError */
+export async function history(context: CommandContext, options: HistoryOptions): Promise<void> {
+  const trust = await trusted(context, options);
+  const { client } = trust;
+  try {
+    const { history: verified, recovered, simulated } = await client.getHistory();
+    const recoveries = recoveriesOf(recovered);
+    const nameOf = ownerNames(trust);
+    const all = verified.transitions.map((transition, index) => ({
+      generation: transition.generation,
+      epoch: transition.epoch,
+      transitionHash: verified.hashes[index] ?? '',
+      previous: transition.previous,
+      manifestDigest: transition.manifestDigest,
+      approvedBy: transition.approvals.map(({ ownerFingerprint }) => ownerFingerprint),
+      time: new Date(transition.timeMs).toISOString(),
+    }));
+    const changed = await changedGenerations(context, options, client);
+    const records = all.filter(({ generation }) => changed?.has(generation) ?? true);
+    const rows = records.map((record) => [
+      String(record.generation),
+      String(record.epoch),
+      record.time,
+      `${record.transitionHash.slice(0, 16)}…`,
+      `${record.manifestDigest.slice(0, 16)}…`,
+      record.approvedBy.map((owner) => nameOf(owner) ?? `${owner.slice(0, 12)}…`).join(', '),
+    ]);
+    const head = ['GEN', 'EPOCH', 'TIME (LEADER)', 'TRANSITION', 'MANIFEST', 'APPROVED BY'];
+    context.printer.result<'History'>(
+      { ok: true, simulated, transitions: records, recoveries: recoveriesToJson(recoveries) },
+      `${simulated ? SIMULATED_WARNING : ''}${table([head, ...rows])}` +
+        describeRecoveries(recoveries, nameOf) +
+        'The chain is unbroken and signed by the cluster.\n',
+    );
+  } finally {
+    client.close();
+  }
+}
+
+/** @returns undefined if no application was named */
+async function changedGenerations(
+  context: CommandContext,
+  options: HistoryOptions,
+  client: Client,
+): Promise<ReadonlySet<number> | undefined> {
+  if (options.application === undefined) return undefined;
+  const manifests = await openHistory(context, options, client);
+  const { changed, oldest } = await generationsOf(manifests, options.application);
+  if (oldest > 1) {
+    context.printer.note(
+      `Changes up to generation ${oldest} are not shown: earlier manifests are not available.\n`,
+    );
+  }
+  return changed;
+}

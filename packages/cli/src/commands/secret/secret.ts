@@ -1,0 +1,163 @@
+/** `witan secret set`, `list` and `delete`. */
+import {
+  prepareSecrets,
+  type Client,
+  type SecretList,
+  type SettledDeployment,
+} from '@witan/client';
+import { secretsChange, type Change } from '../../approvals/change.ts';
+import { collect, reportGiven, sendEach, type CollectOptions } from '../../approvals/one-by-one.ts';
+import { noteClocks } from '../../checks/clocks.ts';
+import { pinnedDeployment, type ClusterOptions, type CommandContext } from '../../context.ts';
+import { CliError, missingOption } from '../../errors.ts';
+import { exists } from '../../files.ts';
+import { table } from '../../output/printer.ts';
+import { brokerValueWarnings } from '../../secrets/broker-values.ts';
+import { setsNames } from '../../secrets/proposal.ts';
+import { usersOf } from '../../secrets/users.ts';
+import { checkCount, checkName, readValues, saltFor } from '../../secrets/values.ts';
+import type { ValueOptions, Values } from '../../secrets/values.ts';
+import { unknownName } from '../../unknown-name.ts';
+import { withClient } from '../cluster/cluster.ts';
+import type { TrustOptions } from '../../trust/trust.ts';
+
+export interface SecretChangeOptions extends ClusterOptions, CollectOptions, ValueOptions {}
+
+/** A cluster and its secrets. */
+interface Found extends SecretList {
+  readonly client: Client;
+  readonly deployment: SettledDeployment;
+}
+
+/** @throws CliError, ClientError */
+export async function secretList(context: CommandContext, options: TrustOptions): Promise<void> {
+  const { secrets, deployment } = await withClient(context, options, find);
+  const users = usersOf(deployment.manifest);
+  const records = new Map(secrets.map((secret) => [secret.name, secret]));
+  const listed = [...new Set([...records.keys(), ...users.keys()])].toSorted().map((name) => {
+    const record = records.get(name);
+    const state = record?.deleted === true ? ('deleted' as const) : ('set' as const);
+    return {
+      name,
+      state: record === undefined ? ('missing' as const) : state,
+      version: record?.version ?? 0,
+      changedAtMs: record?.changedAtMs,
+      workloads: users.get(name) ?? [],
+    };
+  });
+  const rows = listed.map(({ name, state, version, changedAtMs, workloads }) => [
+    name,
+    state,
+    version === 0 ? '-' : String(version),
+    changedAtMs === undefined ? '-' : new Date(changedAtMs).toISOString(),
+    workloads.join(', ') || '-',
+  ]);
+  const head = ['SECRET', 'STATE', 'VERSION', 'CHANGED', 'WORKLOADS'];
+  context.printer.result<'SecretList'>(
+    { ok: true, clusterId: deployment.clusterId, secrets: listed },
+    rows.length === 0 ? 'The cluster has no imported secrets.\n' : table([head, ...rows]),
+  );
+}
+
+/** @throws CliError, ManifestError before anything is sent; ClientError */
+export async function secretSet(
+  context: CommandContext,
+  words: readonly string[],
+  options: SecretChangeOptions,
+): Promise<void> {
+  const name = words.length === 0 ? undefined : words.join(' ');
+  // With --file, it is the name of a Kubernetes Secret, which may have dots.
+  if (name !== undefined) checkName(options.file ? `default/${name}/key` : name);
+  const isSeparate = options.propose === true || options.prepare !== undefined;
+  if (isSeparate && options.saltFile === undefined) {
+    const expected = 'a file that the first owner creates with this option, and the others reuse';
+    throw missingOption({ option: '--salt-file', expected });
+  }
+  await requirePinned(context, options);
+  const values = await readValues(context, name, options);
+  await withClient(context, options, async (client) => {
+    const found = await find(client);
+    for (const warning of brokerValueWarnings(found.deployment.manifest, values)) {
+      context.printer.note(warning);
+    }
+    const isJoining = options.saltFile !== undefined && (await exists(options.saltFile));
+    const salt = await saltFor(context, options.saltFile);
+    const prepared = prepareSecrets(found, values, salt);
+    const change = secretsChange(found.deployment, prepared.change, prepared.content);
+    if (isSeparate && isJoining) await refuseOtherValue(client, change, values);
+    await submit(context, options, found, change);
+  });
+}
+
+/** An owner who has the salt file means to approve the pending change, not to open a second. */
+async function refuseOtherValue(client: Client, change: Change, values: Values): Promise<void> {
+  const pending = (await client.getPending()).changes
+    .filter(({ action }) => action.kind === 'secrets' && setsNames(action.change, values))
+    .map(({ id }) => id);
+  if (pending.length === 0 || pending.includes(change.proposal)) return;
+  throw new CliError('CLI_SECRET_DIFFERS', { fields: { proposal: pending.join(', ') } });
+}
+
+/** @throws CliError CLI_USAGE, CLI_SECRET_UNKNOWN, and owner key errors; ClientError */
+export async function secretDelete(
+  context: CommandContext,
+  names: readonly string[],
+  options: SecretChangeOptions,
+): Promise<void> {
+  for (const name of names) checkName(name);
+  checkCount(names.length);
+  await requirePinned(context, options);
+  await withClient(context, options, async (client) => {
+    const found = await find(client);
+    const stored = found.secrets.filter(({ deleted }) => !deleted);
+    const known = stored.map(({ name }) => name);
+    const unknown = names.find((name) => !known.includes(name));
+    if (unknown !== undefined) {
+      const message = 'the cluster has no imported secret with this name';
+      throw unknownName('CLI_SECRET_UNKNOWN', message, { found: unknown, known });
+    }
+    const secrets = stored
+      .filter(({ name }) => names.includes(name))
+      .map(({ name, version }) => ({ name, version }));
+    const change = secretsChange(found.deployment, { action: 'delete', secrets });
+    await submit(context, options, found, change);
+  });
+}
+
+/** Trust on first use is not enough for a value, which cannot be taken back. */
+async function requirePinned(context: CommandContext, options: ClusterOptions): Promise<void> {
+  if ((await pinnedDeployment(context, options)) !== undefined) return;
+  const message = 'secrets are sent only to a verified cluster; run witan verify first';
+  throw new CliError('CLI_NOTHING_TO_TRUST', message);
+}
+
+async function find(client: Client): Promise<Found> {
+  const deployment = await client.getDeployment();
+  if (deployment.kind !== 'settled') {
+    throw new CliError('CLI_USAGE', 'the cluster has no manifest yet; run witan set first');
+  }
+  return { client, deployment, ...(await client.listSecrets()) };
+}
+
+async function submit(
+  context: CommandContext,
+  options: SecretChangeOptions,
+  { client, deployment, mark }: Found,
+  change: ReturnType<typeof secretsChange>,
+): Promise<void> {
+  noteClocks(context, mark.timeMs);
+  context.printer.note(change.note);
+  const collected = await collect(context, options, deployment.manifest, change);
+  if (collected.kind === 'prepared') return;
+  const { approvals, names: approvedBy } = collected;
+  if (collected.kind === 'one-by-one') {
+    reportGiven(context, approvedBy, change, await sendEach(client, change, approvals));
+    return;
+  }
+  const { clusterId, previousTransition, action } = change;
+  await client.changeSecrets({ clusterId, previousTransition, ...action, approvals });
+  context.printer.result<'SecretSet'>(
+    { ok: true, clusterId, ...change.json, inEffect: true, approvedBy },
+    `${change.done}. Approved by ${approvedBy.join(', ')}.\n`,
+  );
+}

@@ -1,0 +1,27 @@
+/** The option `--runtime-class`. */
+import { unsupportedGuests, type InstallTee } from '@witan/kubernetes';
+import { wrongOption } from '../errors.ts';
+
+const NAME = /^kata-[a-z0-9.-]{0,247}[a-z0-9]$/;
+
+/**
+ * Refuses names that cannot work. Operators name classes freely, so other names pass.
+ *
+ * @param tee undefined where pods may run on either
+ * @throws CliError CLI_USAGE
+ */
+export function checkRuntimeClass(name: string, tee?: InstallTee): void {
+  const refuse = (expected: string): never => {
+    throw wrongOption({ option: '--runtime-class', expected, found: name.slice(0, 253) });
+  };
+  if (tee === 'simulated') refuse('none with simulated hardware');
+  const isOther = tee !== undefined && name.split('-').includes(tee === 'snp' ? 'tdx' : 'snp');
+  if (!NAME.test(name) || unsupportedGuests(name) !== undefined || isOther) {
+    refuse(`a confidential class of Kata, such as kata-qemu-${tee ?? 'snp'}-runtime-rs`);
+  }
+}
+
+/** Whether a class has the name of one of Kata's classes for NVIDIA GPUs. */
+export function isGpuClass(name: string): boolean {
+  return name.includes('nvidia');
+}

@@ -1,0 +1,104 @@
+/** Fetches a workload's trust bundle and CRLs. */
+import { ManifestError, MESH_VERSION, readMesh, type Mesh } from '@witan/manifest';
+import { WorkloadService, type Trust as WireTrust } from '@witan/protocol';
+import { checkAuthorities, readCertificate } from '../trust/certificates.ts';
+import type { Attempt } from '../connection/connector.ts';
+import type { AppraisalSettings } from '../trust/coordinator-verifier.ts';
+import { ClientError } from '../errors.ts';
+import { tokenKeysFromWire } from './tokens.ts';
+
+/** CA certificates and CRLs in DER, the active ones first. */
+export interface Trust {
+  /** Roots to accept. */
+  readonly roots: readonly Uint8Array[];
+  /** Mesh CAs to accept. */
+  readonly meshCas: readonly Uint8Array[];
+  /** Certificates to send after the active mesh CA. */
+  readonly chain: readonly Uint8Array[];
+  /** One CRL for each CA whose certificates may still be in use. */
+  readonly revocationLists: readonly Uint8Array[];
+  /** The keys that validate JWT-SVIDs, as SubjectPublicKeyInfo. None from older Coordinators. */
+  readonly tokenKeys: readonly Uint8Array[];
+  /** Increases whenever credentials should be renewed. */
+  readonly version: number;
+  /** Identifies this state of the bundle, for `TrustRequest.changedFrom`. */
+  readonly tag: string;
+  /** Whether the Coordinator can hold a request until the bundle changes. If not, poll. */
+  readonly isWatched: boolean;
+  /** The workload's part of the service mesh; undefined if it is not in one. */
+  readonly mesh: Mesh | undefined;
+}
+
+/** Options of a request for the trust bundle. */
+export interface TrustRequest {
+  /** The workload whose mesh rules to include. Default: none. */
+  readonly workload?: string;
+  /** Wait while the bundle has this `tag`. After a failure, another replica takes over. */
+  readonly changedFrom?: string;
+  /** Maximum wait in milliseconds, after which the unchanged bundle is returned. Default: 0. */
+  readonly waitMs?: number;
+  /** Ask two replicas and take the first response. Keeps a second connection open. */
+  readonly isHedged?: boolean;
+  /** Cancels the request with CLIENT_ABORTED, and keeps the connection. */
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Fetches the trust bundle for an attested workload. Needs a prover.
+ *
+ * @throws ClientError; RemoteError, TransportError
+ */
+export async function fetchTrust(
+  attempt: Attempt,
+  request: TrustRequest,
+  { clock }: AppraisalSettings,
+): Promise<Trust> {
+  const { connection, timeoutMs } = attempt;
+  const { workload = '', changedFrom = '', signal } = request;
+  // Leave time for the response.
+  const waitMs = Math.ceil(Math.max(0, Math.min(request.waitMs ?? 0, timeoutMs / 2)));
+  const wire = await connection.unary(
+    WorkloadService.method.getTrust,
+    { workload, changedFrom, waitMs, meshVersion: MESH_VERSION },
+    { timeoutMs, ...(signal && { signal }) },
+  );
+  checkAuthorities(wire.rootCertificate, wire.meshCaCertificate, clock.now());
+  return trustFromWire(wire.trust, wire.rootCertificate, wire.meshCaCertificate);
+}
+
+/** @throws ClientError CLIENT_CERTIFICATE_INVALID, CLIENT_ANSWER_MALFORMED */
+export function trustFromWire(
+  wire: WireTrust | undefined,
+  root: Uint8Array,
+  meshCa: Uint8Array,
+): Trust {
+  const [otherRoots, otherMeshCas, chain] = [wire?.otherRoots, wire?.otherMeshCas, wire?.chain].map(
+    (list = []) => list.slice(0, OTHERS_MAX),
+  );
+  for (const der of [...(otherRoots ?? []), ...(otherMeshCas ?? []), ...(chain ?? [])]) {
+    readCertificate('certificate of a bundle', der);
+  }
+  return {
+    roots: [root, ...(otherRoots ?? [])],
+    meshCas: [meshCa, ...(otherMeshCas ?? [])],
+    chain: chain ?? [],
+    revocationLists: wire?.revocationLists ?? [],
+    tokenKeys: tokenKeysFromWire(wire?.tokenKeys ?? []),
+    version: Number(wire?.version ?? 0n),
+    tag: wire?.tag ?? '',
+    isWatched: wire?.watched ?? false,
+    mesh: meshFromWire(wire?.mesh),
+  };
+}
+
+function meshFromWire(bytes: Uint8Array | undefined): Mesh | undefined {
+  if (bytes === undefined || bytes.byteLength === 0) return undefined;
+  try {
+    return readMesh(bytes);
+  } catch (error) {
+    if (!(error instanceof ManifestError)) throw error;
+    throw new ClientError('CLIENT_ANSWER_MALFORMED', { part: 'mesh' }, error);
+  }
+}
+
+const OTHERS_MAX = 4;

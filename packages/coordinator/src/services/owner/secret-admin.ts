@@ -1,0 +1,37 @@
+/** The owners' service for imported secrets: lists their names and applies approved changes. */
+import { SecretService } from '@witan/protocol';
+import { serviceRegistration, type ServiceRegistration } from '@witan/transport';
+import type { PeerClaims } from '../../evidence/rules.ts';
+import { changeSecretsFromWire } from '../../peers/operation-wire.ts';
+import { commit } from '../write/commit.ts';
+import { currentView, type ServiceContext } from '../context.ts';
+import { acceptable } from '../refusals.ts';
+import { anchorsOf } from './volume-admin.ts';
+
+/** Records in one page. Each takes at most 300 bytes. */
+const PAGE_RECORDS = 4096;
+
+export function secretService(context: ServiceContext): ServiceRegistration<PeerClaims> {
+  return serviceRegistration<typeof SecretService, PeerClaims>(SecretService, {
+    listSecrets: async ({ skip }) => {
+      const { secrets: table } = await currentView(context);
+      // Records are never removed or reordered, so an offset is a stable position.
+      const page = [...table.records()].slice(skip, skip + PAGE_RECORDS);
+      // Anybody can list secrets, so this names each field.
+      const secrets = page.map(({ name, version, value, timeMs }) => ({
+        name,
+        version: BigInt(version),
+        deleted: value === undefined,
+        timeMs: BigInt(timeMs),
+      }));
+      return { ...anchorsOf(context), secrets, hasMore: skip + page.length < table.size };
+    },
+
+    changeSecrets: async (request) => {
+      const operation = acceptable(() => changeSecretsFromWire(request));
+      await commit(context, operation, 'secrets-changed');
+      context.counters.count('imported_secret_changes');
+      return anchorsOf(context);
+    },
+  });
+}

@@ -1,0 +1,36 @@
+/**
+ * Kata's runtime classes whose pods Witan cannot attest. Any other name passes, because
+ * administrators name their own classes; attestation decides about those.
+ */
+import { KubernetesError, clip } from '../errors.ts';
+import { keyPath } from '../fields.ts';
+import type { ConfidentialPod } from './pods.ts';
+
+/** Names without `kata-` and `-runtime-rs`, each with what such a class runs. */
+const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
+  [/^remote(-|$)/, 'peer pods, which measure initdata into a vTPM'],
+  [/^qemu-se$/, 'IBM Secure Execution guests'],
+  [/^qemu-cca$/, 'Arm CCA guests'],
+  [/^cc-isolation$/, "AKS's own confidential guests"],
+  [
+    /^(qemu(-coco-dev|-nvidia-[cg]pu)?|clh(-azure)?|fc|dragonball|(mshv-)?vm-isolation)$/,
+    'virtual machines that are not confidential',
+  ],
+];
+
+/** What a runtime class runs, if that is known to be something that Witan cannot attest. */
+export function unsupportedGuests(runtimeClass: string): string | undefined {
+  const name = /^kata-(.*?)(?:-runtime-rs)?$/.exec(runtimeClass)?.[1] ?? '';
+  return UNSUPPORTED.find(([pattern]) => pattern.test(name))?.[1];
+}
+
+/** For real hardware. @throws KubernetesError KUBERNETES_RUNTIME_CLASS_UNSUPPORTED */
+export function checkRuntimeClass({ runtimeClass, spec }: ConfidentialPod): void {
+  const guests = unsupportedGuests(runtimeClass);
+  if (guests === undefined) return;
+  throw new KubernetesError('KUBERNETES_RUNTIME_CLASS_UNSUPPORTED', {
+    path: keyPath(spec.path, 'runtimeClassName'),
+    expected: 'kata-qemu-snp or kata-qemu-tdx, or their -runtime-rs or NVIDIA GPU variants',
+    found: `${clip(runtimeClass)}, which runs ${guests}`,
+  });
+}

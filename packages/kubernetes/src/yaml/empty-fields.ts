@@ -1,0 +1,82 @@
+/**
+ * Templates often leave fields null or empty. The API server reads such a field as absent, so the
+ * transformation does not see it either. It stays in the text.
+ */
+import { isObject } from '@witan/core';
+import type { Fields } from '../fields.ts';
+import { matchItems } from './edit.ts';
+import type { Source } from './source.ts';
+import { mapFields } from './source-changes.ts';
+
+/** Maps with the user's own keys, in which an empty value is a value. */
+const FREE_MAPS: ReadonlySet<string> = new Set([
+  'annotations',
+  'binaryData',
+  'data',
+  'labels',
+  'matchLabels',
+  'nodeSelector',
+  'options',
+  'selector',
+  'stringData',
+  'volumeAttributes',
+]);
+
+/** The same files without empty fields in their values. */
+export function withoutEmptyFields(sources: readonly Source[]): readonly Source[] {
+  return mapFields(sources, ({ fields }) => stripped(fields) as Fields);
+}
+
+/** A null `items` still makes a list, and an empty `storageClassName` turns off the default. */
+function isEmpty(key: string, value: unknown): boolean {
+  return value === null ? key !== 'items' : value === '' && key !== 'storageClassName';
+}
+
+/** Returns the value itself if it has no empty field. */
+function stripped(value: unknown): unknown {
+  if (Array.isArray(value)) {
+    const items = value.map(stripped);
+    return items.some((item, index) => item !== value[index]) ? items : value;
+  }
+  if (!isObject(value)) return value;
+  const entries = Object.entries(value);
+  const kept = entries
+    .filter(([key, item]) => !isEmpty(key, item))
+    .map(([key, item]) => [key, FREE_MAPS.has(key) ? item : stripped(item)] as const);
+  const isSame = kept.length === entries.length && kept.every(([key, item]) => item === value[key]);
+  return isSame ? value : Object.fromEntries(kept);
+}
+
+/** Puts the empty fields of the parsed text back into the intended value, unless they were set. */
+export function withEmptyFields(parsed: unknown, wanted: unknown): unknown {
+  if (parsed === wanted || (parsed === null && wanted === '')) return parsed;
+  if (Array.isArray(parsed) && Array.isArray(wanted)) {
+    const targets = matchItems(
+      parsed.map((item) => stripped(item ?? '')),
+      wanted,
+    );
+    return wanted.map((item, index) => withEmptyFields(parsed[targets.indexOf(index)], item));
+  }
+  if (!isObject(parsed) || !isObject(wanted)) return wanted;
+  return Object.fromEntries([
+    ...Object.entries(parsed).filter(([key, item]) => isEmpty(key, item)),
+    ...Object.entries(wanted).map(([key, item]) => [key, withEmptyFields(parsed[key], item)]),
+  ]);
+}
+
+/**
+ * Writes the API server's defaults for empty values into a copy of a pod specification: a volume
+ * without a source is an `emptyDir`, and a null argument is the empty string.
+ */
+export function fillEmptyValues(value: unknown, key?: string): void {
+  if (isObject(value)) {
+    for (const name of Object.keys(value)) fillEmptyValues(value[name], name);
+  }
+  if (!Array.isArray(value)) return;
+  for (const [index, item] of value.entries()) {
+    const hasNoSource = key === 'volumes' && isObject(item) && Object.keys(item).join() === 'name';
+    if (hasNoSource) value[index] = { ...item, emptyDir: {} };
+    else if (item === null && (key === 'args' || key === 'command')) value[index] = '';
+    else fillEmptyValues(item);
+  }
+}

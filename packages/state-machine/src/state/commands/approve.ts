@@ -1,0 +1,180 @@
+/**
+ * The `approve` command: records one owner's approval of a change that needs more. It is
+ * idempotent, so it has no request key. The approval that reaches the threshold is not recorded.
+ * Instead, the leader proposes the change's own command with all approvals, so that every change
+ * takes effect through one code path and exactly once.
+ */
+import type { Crypto, Sha256Hex, UnixMillis } from '@witan/core';
+import {
+  approvalRule,
+  checkAllowed,
+  checkApproval,
+  isRaw,
+  manifestDigest,
+  rotationText,
+  secretChangeSummary,
+  volumeChangeText,
+  type Approval,
+} from '@witan/manifest';
+import { contentOf, proposalId, refuseWithdrawn, ROLE_OF } from './approval-content.ts';
+import { CHANGE_SECRETS, refuseSecretChange } from './change-secrets.ts';
+import type { CommandType, DecideContext, Effect } from './command-type.ts';
+import * as field from '../../encoding/fields.ts';
+import * as limits from '../../limits.ts';
+import { approvedBy } from '../log-leaves.ts';
+import {
+  liveApprovals,
+  manifestSizeOf,
+  readAction,
+  writeAction,
+  type Proposal,
+  type ProposedAction,
+} from '../tables/proposals.ts';
+import { conflictOf, refused, type Refused } from '../refusals.ts';
+import { refuseStep, ROTATE } from './rotate.ts';
+import { SET_MANIFEST } from './set-manifest.ts';
+import { refuseSlots } from './slot-changes.ts';
+import type { StateView } from '../view.ts';
+import { CHANGE_VOLUME, refuseVolumeChange } from './change-volume.ts';
+
+export interface ApproveCommand {
+  readonly kind: 'approve';
+  /** The transition that the owner built on. */
+  readonly previousTransition: Sha256Hex;
+  readonly action: ProposedAction;
+  readonly approval: Approval;
+  /** The leader's clock. */
+  readonly timeMs: UnixMillis;
+}
+
+export interface ApprovalRecorded {
+  readonly kind: 'approval-recorded';
+  readonly proposal: Sha256Hex;
+  /** False if this owner had already approved. */
+  readonly isNew: boolean;
+  readonly count: number;
+  readonly needed: number;
+}
+
+export type ApproveCode =
+  /** Approvals cannot be collected until a manifest names the owners. */
+  | 'PROPOSAL_NEEDS_MANIFEST'
+  /** The owner has reached the quota of open proposals. */
+  | 'PROPOSALS_FULL';
+
+export const APPROVE: CommandType<ApproveCommand, ApprovalRecorded> = {
+  tag: 5,
+  // A replica that stores a proposal must also support the proposed change.
+  since: ({ action, ...rest }) => {
+    if (action?.kind === 'volume') return CHANGE_VOLUME.since({});
+    if (action?.kind === 'secrets') return CHANGE_SECRETS.since({});
+    return Math.max(
+      1,
+      action?.kind === 'rotation' ? ROTATE.since(action) : SET_MANIFEST.since(rest),
+    );
+  },
+  codec: field.variant<ApproveCommand>('approve', {
+    previousTransition: field.digest,
+    action: { write: writeAction, read: readAction },
+    approval: field.approval,
+    timeMs: field.time,
+  }),
+  result: {
+    codec: field.variant<ApprovalRecorded>('approval-recorded', {
+      proposal: field.digest,
+      isNew: field.bool,
+      count: field.u64,
+      needed: field.u64,
+    }),
+  },
+
+  decide(command, context) {
+    const { action } = command;
+    const refusal = conflictOf(context.view, command) ?? refuseAction(context.view, action);
+    if (refusal !== undefined) return refusal;
+    if (action.kind === 'manifest') context.parse(action.manifest);
+    return record(command, context);
+  },
+};
+
+function refuseAction(view: StateView, action: ProposedAction): Refused | undefined {
+  if (view.manifest === undefined) {
+    const expected = 'a manifest in force; the first is set with all approvals at once';
+    return refused('PROPOSAL_NEEDS_MANIFEST', 'manifest', expected, 'none');
+  }
+  if (action.kind === 'rotation') return refuseStep(view, action);
+  if (action.kind === 'volume') return refuseVolumeChange(view, action);
+  if (action.kind === 'secrets') return refuseSecretChange(view, action.change);
+  return action.kind === 'slots' ? refuseSlots(view, action) : undefined;
+}
+
+/** @throws ManifestError if the approval is invalid */
+function record(
+  { action, approval, timeMs }: ApproveCommand,
+  { view, proposals: table, crypto }: DecideContext,
+): Refused | Effect<ApprovalRecorded> {
+  const inForce = view.manifest ?? { owners: [], updateThreshold: 0 };
+  const rules = { inForce, isFirst: false, action: ROLE_OF[action.kind], timeMs, crypto };
+  const { threshold } = checkAllowed(rules);
+  const content = contentOf(view, action, crypto);
+  if (isRaw(approval.signature)) {
+    return refused('APPROVAL_MALFORMED', 'approval', 'a JWS with an expiry', 'raw signature');
+  }
+  checkApproval(approval, content, rules, 'approval');
+  const id = proposalId(content, crypto);
+  const withdrawn = refuseWithdrawn(table, [approval], content, crypto);
+  if (withdrawn !== undefined) return withdrawn;
+  const before = table.get(id);
+  const live = before === undefined ? [] : liveApprovals(before, timeMs);
+  const owner = approval.ownerFingerprint;
+  const known = live.some((one) => one.ownerFingerprint === owner);
+  if (known) {
+    const result = { kind: 'approval-recorded', proposal: id, isNew: false } as const;
+    return { result: { ...result, count: live.length, needed: threshold } };
+  }
+  const count = live.length + 1;
+  if (count >= threshold) {
+    return refused('APPROVALS_COMPLETE', 'approval', 'the change itself', count);
+  }
+  const isOpen = live.length > 0 && before !== undefined;
+  if (!isOpen && table.openedBy(owner, timeMs) >= limits.PROPOSALS_PER_OWNER_MAX) {
+    const { PROPOSALS_PER_OWNER_MAX: most } = limits;
+    return refused('PROPOSALS_FULL', 'approval', most, most + 1);
+  }
+  const owners = view.manifest?.owners.length ?? 1;
+  const bytes = manifestSizeOf(action);
+  if (!isOpen && !table.hasRoomFor(bytes, owner, owners, timeMs)) {
+    const most = Math.floor(limits.PROPOSALS_BYTES_MAX / owners);
+    const expected = `at most ${most} bytes an owner; or set it with all approvals at once`;
+    return refused('PROPOSALS_FULL', 'approval', expected, bytes);
+  }
+  const proposal: Proposal = {
+    id,
+    previousTransition: view.head,
+    action,
+    opener: isOpen ? before.opener : owner,
+    approvals: [...live, approval],
+  };
+  return {
+    result: { kind: 'approval-recorded', proposal: id, isNew: true, count, needed: threshold },
+    apply: ({ proposals }) => proposals.put(proposal, timeMs),
+    audit: () => ({
+      timeMs,
+      events: approvedBy([approval], `proposal ${id} ${describe(action, crypto)}`),
+    }),
+  };
+}
+
+function describe(action: ProposedAction, crypto: Crypto): string {
+  if (action.kind === 'manifest') return `manifest ${manifestDigest(action.manifest, crypto)}`;
+  if (action.kind === 'slots') return `slots ${action.number + 1}`;
+  if (action.kind === 'volume') return `volume ${volumeChangeText(action.change)}`;
+  if (action.kind === 'secrets') return `secret ${secretChangeSummary(action.change)}`;
+  return `rotation ${action.number + 1}: ${rotationText(action.step)}`;
+}
+
+/** Returns the number of approvals that an action needs under the active manifest. */
+export function neededFor(view: Pick<StateView, 'manifest'>, action: ProposedAction): number {
+  const { manifest } = view;
+  return manifest === undefined ? 0 : approvalRule(manifest, ROLE_OF[action.kind]).threshold;
+}

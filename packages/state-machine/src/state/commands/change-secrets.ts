@@ -1,0 +1,181 @@
+/**
+ * The `change-secrets` command: owners set or delete imported secrets. No result, refusal or audit
+ * entry contains a value or its size, and sizes are checked only after the approvals.
+ */
+import type { Crypto, Sha256Hex, UnixMillis } from '@witan/core';
+import {
+  IMPORTED_BYTES_MAX,
+  IMPORTED_BYTES_PER_WORKLOAD_MAX,
+  IMPORTED_NAMES_MAX,
+  IMPORTED_VALUE_BYTES_MAX,
+  SECRET_SALT_BYTES,
+  secretChangeSummary,
+  secretCommitment,
+  SECRETS_PER_CHANGE_MAX,
+  type Approval,
+  type LeafEvent,
+  type SecretChange,
+  type SecretContent,
+  type Workload,
+} from '@witan/manifest';
+import { authorize, contentOf } from './approval-content.ts';
+import type { KeyedCommandType } from './command-type.ts';
+import * as field from '../../encoding/fields.ts';
+import { approvedBy } from '../log-leaves.ts';
+import { conflictOf, refused, type Refused } from '../refusals.ts';
+import { sizeOf, type SecretRecord, type SecretsView } from '../tables/secret-table.ts';
+import type { StateView } from '../view.ts';
+
+export interface ChangeSecretsCommand {
+  readonly kind: 'change-secrets';
+  readonly requestKey: field.RequestKey;
+  /** The transition that the owners built on. */
+  readonly previousTransition: Sha256Hex;
+  readonly change: SecretChange;
+  /** Undefined for a deletion. */
+  readonly content: SecretContent | undefined;
+  readonly approvals: readonly Approval[];
+  /** The leader's clock. */
+  readonly timeMs: UnixMillis;
+}
+
+export interface SecretsChanged {
+  readonly kind: 'secrets-changed';
+  /** Number of owners who approved. */
+  readonly count: number;
+}
+
+export type ChangeSecretsCode =
+  /** The secret was set after the owners signed. */
+  | 'SECRET_VERSION_STALE'
+  /** The secret to delete has no value. */
+  | 'SECRET_NOT_SET'
+  /** The values or the salt do not match the approved commitment. */
+  | 'SECRET_VALUE_DIFFERS'
+  /** The cluster's limit on the number or total size of secrets would be exceeded. */
+  | 'SECRETS_FULL'
+  /** A workload's secrets would exceed their size limit. */
+  | 'SECRETS_OF_WORKLOAD_TOO_LARGE';
+
+const request = {
+  previousTransition: field.digest,
+  change: field.secretChange,
+  content: field.optional(
+    field.struct<SecretContent>({
+      salt: field.bytes(SECRET_SALT_BYTES),
+      values: field.list(SECRETS_PER_CHANGE_MAX, field.bytes(IMPORTED_VALUE_BYTES_MAX)),
+    }),
+  ),
+  approvals: field.approvals,
+};
+
+export const CHANGE_SECRETS: KeyedCommandType<ChangeSecretsCommand, SecretsChanged> = {
+  tag: 11,
+  since: () => 3,
+  codec: field.variant<ChangeSecretsCommand>('change-secrets', {
+    requestKey: field.key,
+    ...request,
+    timeMs: field.time,
+  }),
+  result: { tag: 7, codec: field.variant<SecretsChanged>('secrets-changed', { count: field.u64 }) },
+
+  writeRequest: (writer, command) => field.struct(request).write(writer, command),
+
+  decide(command, context) {
+    const { view, crypto, index } = context;
+    const { change, content, timeMs } = command;
+    const stale = conflictOf(view, command) ?? refuseSecretChange(view, change);
+    if (stale !== undefined) return stale;
+    const signed = contentOf(view, { kind: 'secrets', change }, crypto);
+    const approvals = authorize(context, command, signed, 'update');
+    if ('kind' in approvals) return approvals;
+    const records = change.secrets.map((one, at) => ({
+      ...one,
+      value: content?.values[at],
+      timeMs,
+    }));
+    const names = new Set(records.map(({ name }) => name));
+    const affected = [...(view.manifest?.workloads.values() ?? [])].filter(({ importedSecrets }) =>
+      importedSecrets.some((name) => names.has(name)),
+    );
+    const refusal =
+      refuseContent(command, crypto) ??
+      refuseFull(view.secrets, records) ??
+      refuseLargeWorkload(view.secrets, affected, records);
+    if (refusal !== undefined) return refusal;
+    const event: LeafEvent = { kind: 'secret', action: change.action, secrets: change.secrets };
+    return {
+      result: { kind: 'secrets-changed', count: approvals.length },
+      apply({ secrets, proposals }) {
+        for (const record of records) secrets.put(record);
+        if (affected.length > 0) secrets.revision = index;
+        proposals.dropSecrets(names);
+      },
+      audit: () => ({
+        timeMs,
+        events: [...approvedBy(approvals, `secret ${secretChangeSummary(change)}`), event],
+      }),
+    };
+  },
+};
+
+/** Refuses a change that does not fit the current versions, regardless of approvals. */
+export function refuseSecretChange(view: StateView, change: SecretChange): Refused | undefined {
+  for (const { name, version } of change.secrets) {
+    const record = view.secrets.get(name);
+    if (change.action === 'delete' && record.value === undefined) {
+      return refused('SECRET_NOT_SET', name, 'a secret with a value', 'none');
+    }
+    const expected = change.action === 'set' ? record.version + 1 : record.version;
+    if (version !== expected) return refused('SECRET_VERSION_STALE', name, expected, version);
+  }
+  return undefined;
+}
+
+function refuseContent(
+  { change, content }: ChangeSecretsCommand,
+  crypto: Crypto,
+): Refused | undefined {
+  const isApproved =
+    change.action === 'delete'
+      ? content === undefined
+      : content?.salt.byteLength === SECRET_SALT_BYTES &&
+        content.values.length === change.secrets.length &&
+        secretCommitment(change.secrets, content, crypto) === change.commitment;
+  if (isApproved) return undefined;
+  return refused('SECRET_VALUE_DIFFERS', 'values', 'the approved values and salt', 'others');
+}
+
+function refuseFull(table: SecretsView, records: readonly SecretRecord[]): Refused | undefined {
+  let { size, bytes } = table;
+  for (const record of records) {
+    if (table.get(record.name).version === 0) size += 1;
+    bytes += sizeOf(record) - sizeOf(table.get(record.name));
+  }
+  if (size > IMPORTED_NAMES_MAX) {
+    return refused('SECRETS_FULL', 'names', `at most ${IMPORTED_NAMES_MAX} names`, size);
+  }
+  if (bytes <= IMPORTED_BYTES_MAX) return undefined;
+  return refused('SECRETS_FULL', 'values', `at most ${IMPORTED_BYTES_MAX} bytes in total`, 'more');
+}
+
+/**
+ * A pod receives all its secrets in one message. New values and new manifests must both respect it.
+ *
+ * @param changed records that are about to replace those in the table
+ */
+export function refuseLargeWorkload(
+  table: SecretsView,
+  workloads: Iterable<Workload>,
+  changed: readonly SecretRecord[] = [],
+): Refused | undefined {
+  const next = new Map(changed.map((record) => [record.name, record]));
+  for (const { name: workload, importedSecrets } of workloads) {
+    const sizes = importedSecrets.map((name) => sizeOf(next.get(name) ?? table.get(name)));
+    if (sizes.reduce((sum, size) => sum + size, 0) <= IMPORTED_BYTES_PER_WORKLOAD_MAX) continue;
+    const path = `workloads.${workload}.importedSecrets`;
+    const expected = `at most ${IMPORTED_BYTES_PER_WORKLOAD_MAX} bytes in total`;
+    return refused('SECRETS_OF_WORKLOAD_TOO_LARGE', path, expected, 'more');
+  }
+  return undefined;
+}

@@ -1,0 +1,145 @@
+/**
+ * The `change-volume` command: owners accept a disk, reset a volume, or erase it. Each change
+ * displaces the holder. Only `erase` deletes the key, so a mistaken `accept` or `reset` can be
+ * undone until a pod has acted on it.
+ */
+import type { Sha256Hex, UnixMillis } from '@witan/core';
+import {
+  volumeChangeText,
+  volumeNameText,
+  type Approval,
+  type LeafEvent,
+  type VolumeChange,
+} from '@witan/manifest';
+import { authorize, contentOf } from './approval-content.ts';
+import type { KeyedCommandType } from './command-type.ts';
+import * as field from '../../encoding/fields.ts';
+import { approvedBy } from '../log-leaves.ts';
+import { conflictOf, type Refused } from '../refusals.ts';
+import type { StateView } from '../view.ts';
+import {
+  diskText,
+  mayCreate,
+  nextCounter,
+  refuseVolume,
+  volumeChange,
+  type VolumeRecord,
+} from '../tables/volume-record.ts';
+import { putVolume, refuseFull, refuseUnlisted } from './use-volume.ts';
+
+export interface ChangeVolumeCommand {
+  readonly kind: 'change-volume';
+  readonly requestKey: field.RequestKey;
+  /** The transition that the owners built on. */
+  readonly previousTransition: Sha256Hex;
+  /** The number of earlier changes of this volume, as the owners saw it. */
+  readonly number: number;
+  readonly change: VolumeChange;
+  readonly approvals: readonly Approval[];
+  /** The leader's clock. */
+  readonly timeMs: UnixMillis;
+}
+
+export interface VolumeChanged {
+  readonly kind: 'volume-changed';
+  /** The number of this change of the volume, from 1. */
+  readonly number: number;
+  /** Number of owners who approved. */
+  readonly count: number;
+}
+
+export type ChangeVolumeCode =
+  /** The volume was changed after the owners signed. */
+  | 'VOLUME_NUMBER_STALE'
+  /** The volume already is in the requested state. */
+  | 'VOLUME_UNCHANGED';
+
+const request = {
+  previousTransition: field.digest,
+  number: field.u64,
+  change: volumeChange,
+  approvals: field.approvals,
+};
+
+export const CHANGE_VOLUME: KeyedCommandType<ChangeVolumeCommand, VolumeChanged> = {
+  tag: 10,
+  since: () => 3,
+  codec: field.variant<ChangeVolumeCommand>('change-volume', {
+    requestKey: field.key,
+    ...request,
+    timeMs: field.time,
+  }),
+  result: {
+    tag: 6,
+    codec: field.variant<VolumeChanged>('volume-changed', { number: field.u64, count: field.u64 }),
+  },
+
+  writeRequest: (writer, command) => field.struct(request).write(writer, command),
+
+  decide(command, context) {
+    const { view, crypto } = context;
+    const refusal = conflictOf(view, command) ?? refuseVolumeChange(view, command);
+    if (refusal !== undefined) return refusal;
+    const { number, change, timeMs } = command;
+    const content = contentOf(view, { kind: 'volume', number, change }, crypto);
+    const approvals = authorize(context, command, content, 'update');
+    if ('kind' in approvals) return approvals;
+    const before = view.volumes.get(change);
+    const after = changed(before, change, view.epoch);
+    const volume = volumeNameText(change);
+    const disk = after.accepted ?? { id: before.current?.id ?? '', counter: before.confirmed };
+    const event: LeafEvent = { kind: 'volume', action: change.action, volume, ...disk };
+    return {
+      result: { kind: 'volume-changed', number: after.changes, count: approvals.length },
+      apply(state) {
+        putVolume(state, after, timeMs);
+        state.proposals.dropVolume(volume);
+      },
+      audit: () => ({
+        timeMs,
+        events: [...approvedBy(approvals, `volume ${volumeChangeText(change)}`), event],
+      }),
+    };
+  },
+};
+
+/** Refuses a change that does not fit the volume's record, regardless of approvals. */
+export function refuseVolumeChange(
+  view: StateView,
+  { number, change }: Pick<ChangeVolumeCommand, 'number' | 'change'>,
+): Refused | undefined {
+  const record = view.volumes.get(change);
+  // A record outlives its manifest entry, so that owners can still erase it.
+  const isUnused = record.current === undefined && record.changes === 0;
+  const unlisted = isUnused ? refuseUnlisted(view, change) : undefined;
+  if (unlisted !== undefined) return unlisted;
+  if (number !== record.changes) {
+    return refuseVolume('VOLUME_NUMBER_STALE', record, record.changes, number);
+  }
+  const isErased = record.state === 'erased';
+  if (change.action === 'accept' && (isErased || change.counter <= record.erasedUpTo)) {
+    return refuseVolume('VOLUME_ERASED', record, 'a volume that was not erased', diskText(change));
+  }
+  if ((change.action === 'reset' && mayCreate(record)) || (change.action === 'erase' && isErased)) {
+    const found = isErased ? 'an erased volume' : 'a volume that already takes a blank disk';
+    return refuseVolume('VOLUME_UNCHANGED', record, `a volume to ${change.action}`, found);
+  }
+  return refuseFull(view, change);
+}
+
+function changed(record: VolumeRecord, change: VolumeChange, epoch: number): VolumeRecord {
+  const closed = {
+    ...record,
+    changes: record.changes + 1,
+    holder: undefined,
+    pendingFrom: undefined,
+    accepted: undefined,
+  };
+  if (change.action === 'accept') {
+    return { ...closed, state: 'accepted', accepted: { id: change.id, counter: change.counter } };
+  }
+  if (change.action === 'reset') return { ...closed, state: 'reset' };
+  // This also covers earlier volumes with this name, and labels that a recovery has forgotten.
+  const erasedUpTo = nextCounter(record, epoch) - 1;
+  return { ...closed, state: 'erased', current: undefined, sizeBytes: 0, erasedUpTo };
+}

@@ -1,0 +1,164 @@
+/** The `issue-certificate` command: records a certificate before the workload receives it. */
+import type { Generation, Sha256Hex, SlotName, UnixMillis } from '@witan/core';
+import { versionsOf, type LeafEvent } from '@witan/manifest';
+import { badValue } from '../../encoding/codec.ts';
+import type { KeyedCommandType } from './command-type.ts';
+import * as field from '../../encoding/fields.ts';
+import * as limits from '../../limits.ts';
+import type { StateView } from '../view.ts';
+import { POD_INSTANCE, type PodInstance } from '../tables/volume-table.ts';
+import { refuseInstance } from './use-volume.ts';
+
+/** A certificate that the cluster agreed to issue. */
+export interface IssuedIdentity {
+  /** 16 random bytes chosen by the leader, as 32 hex digits. */
+  readonly serial: string;
+  readonly workload: string;
+  readonly spkiSha256: Sha256Hex;
+  readonly evidenceSha256: Sha256Hex;
+  /** The manifest that the evidence was appraised against. */
+  readonly generation: Generation;
+  readonly notBeforeMs: UnixMillis;
+  readonly notAfterMs: UnixMillis;
+  /** The slot of the replica that appraised the evidence. */
+  readonly servedBy: SlotName;
+  /** Log index of the command. */
+  readonly index: number;
+}
+
+export interface IssueCertificateCommand extends Omit<IssuedIdentity, 'index'> {
+  readonly kind: 'issue-certificate';
+  readonly requestKey: field.RequestKey;
+  /** Used only in the audit log. */
+  readonly recorded: {
+    /** The leader's clock. */
+    readonly timeMs: UnixMillis;
+    /** The measurement in the evidence, as hex; at most 64 bytes. */
+    readonly measurement: string;
+  };
+  /** Present only if the workload has `ordinals` or encrypted volumes. */
+  readonly instance?: PodInstance | undefined;
+}
+
+export interface Issued {
+  readonly kind: 'issued';
+  readonly record: IssuedIdentity;
+}
+
+const serialNumber = field.hex(limits.SERIAL_BYTES);
+const workloadName = field.text(limits.WORKLOAD_NAME_BYTES_MAX);
+
+export const ISSUED_IDENTITY: field.Codec<IssuedIdentity> = field.struct<IssuedIdentity>({
+  serial: serialNumber,
+  workload: workloadName,
+  spkiSha256: field.digest,
+  evidenceSha256: field.digest,
+  generation: field.generationNumber,
+  notBeforeMs: field.time,
+  notAfterMs: field.time,
+  servedBy: field.slot,
+  index: field.u64,
+});
+
+export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued> = {
+  tag: 2,
+  since: () => 0,
+  codec: field.checked(
+    field.variant<IssueCertificateCommand>('issue-certificate', {
+      requestKey: field.key,
+      workload: workloadName,
+      spkiSha256: field.digest,
+      evidenceSha256: field.digest,
+      generation: field.generationNumber,
+      serial: serialNumber,
+      notBeforeMs: field.time,
+      notAfterMs: field.time,
+      servedBy: field.slot,
+      recorded: field.struct<IssueCertificateCommand['recorded']>({
+        timeMs: field.time,
+        measurement: field.hexBytes(limits.MEASUREMENT_BYTES_MAX),
+      }),
+      instance: field.trailing(POD_INSTANCE),
+    }),
+    (command) => {
+      if (command.notAfterMs > command.notBeforeMs) return command;
+      throw badValue('validity that ends before it starts');
+    },
+  ),
+  result: { tag: 1, codec: field.variant<Issued>('issued', { record: ISSUED_IDENTITY }) },
+
+  writeRequest(writer, { workload, spkiSha256, instance }) {
+    field.digest.write(writer.text(workload), spkiSha256);
+    field.trailing(POD_INSTANCE).write(writer, instance);
+  },
+
+  decide(command, { view, issued, index }) {
+    const { serial, workload, generation, notBeforeMs, instance } = command;
+    if (generation !== view.generation) {
+      return { kind: 'stale-generation', expected: view.generation, found: generation };
+    }
+    if (view.manifest?.workloads.has(workload) !== true) {
+      return { kind: 'unknown-workload', workload };
+    }
+    const refusal = refuseInstance(view, workload, instance);
+    if (refusal !== undefined) return refusal;
+    if (issued.get(serial) !== undefined) return { kind: 'serial-taken', serial };
+    if (issued.isFullAt(notBeforeMs)) return { kind: 'issued-full', expected: limits.ISSUED_MAX };
+    const { spkiSha256, evidenceSha256, notAfterMs, servedBy } = command;
+    const record = {
+      serial,
+      workload,
+      spkiSha256,
+      evidenceSha256,
+      generation,
+      notBeforeMs,
+      notAfterMs,
+      servedBy,
+      index,
+    };
+    return {
+      result: { kind: 'issued', record },
+      apply({ held, issued: table, volumes }) {
+        for (const pruned of held.add(record, table)) volumes.pruneCertificate(pruned.serial);
+        if (instance === undefined) return;
+        volumes.addCertificate({ serial, workload, ...instance, revokedAtMs: undefined });
+      },
+      audit: () => ({ timeMs: command.recorded.timeMs, events: eventsOf(view, command) }),
+    };
+  },
+};
+
+/** The certificate and the release of its secrets are logged before either is sent (I3). */
+function eventsOf(
+  { manifest, rotations, secrets: table }: StateView,
+  command: IssueCertificateCommand,
+): readonly LeafEvent[] {
+  const { serial, workload, spkiSha256, evidenceSha256, notBeforeMs, notAfterMs } = command;
+  const entry = manifest?.workloads.get(workload);
+  const imported = (entry?.importedSecrets ?? []).flatMap((name) => {
+    const { version, value } = table.get(name);
+    return value === undefined ? [] : [{ name, version }];
+  });
+  const derived = (entry?.secrets ?? []).flatMap((grant) => {
+    const { name } = grant;
+    const least = rotations.seeds.leastVersion(name);
+    const versions = versionsOf(grant, rotations.secretVersion(name), least);
+    return versions.map((version) => ({ name, version }));
+  });
+  const issuance: LeafEvent = {
+    kind: 'issuance',
+    serial,
+    workload,
+    spkiSha256,
+    evidenceSha256,
+    measurement: command.recorded.measurement,
+    notBeforeMs,
+    notAfterMs,
+    servedBy: command.servedBy,
+  };
+  // Separate leaves, because readers limit the number of secrets in one.
+  const releases = [derived, imported]
+    .filter((secrets) => secrets.length > 0)
+    .map((secrets): LeafEvent => ({ kind: 'release', serial, workload, secrets }));
+  return [issuance, ...releases];
+}

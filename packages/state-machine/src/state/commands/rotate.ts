@@ -1,0 +1,269 @@
+/** The `rotate` command: performs one owner-approved step of a key, CA or secret rotation. */
+import type { Sha256Hex, UnixMillis } from '@witan/core';
+import {
+  RECOVERY_HEADER_BYTES_MAX,
+  rotationText,
+  SECRET_VERSION_MAX,
+  SIGNATURE_BYTES,
+  type Approval,
+  type RotationStep,
+} from '@witan/manifest';
+import { authorize, contentOf } from './approval-content.ts';
+import type { KeyedCommandType } from './command-type.ts';
+import * as field from '../../encoding/fields.ts';
+import type { IssuedIdentity } from './issue-certificate.ts';
+import * as limits from '../../limits.ts';
+import { approvedBy } from '../log-leaves.ts';
+import { conflictOf, refused, type Refused } from '../refusals.ts';
+import { activatedSeed, refuseSeedLeft, refuseSeedStep } from './rotate-seed.ts';
+import {
+  certificateCountOf,
+  phaseFor,
+  readStep,
+  type RotationRecord,
+} from '../tables/rotations.ts';
+import { saltFor, SALTS, SALTS_SINCE } from '../tables/salts.ts';
+import type { StateView } from '../view.ts';
+
+export interface RotateCommand {
+  readonly kind: 'rotate';
+  readonly requestKey: field.RequestKey;
+  /** The transition that the owners built on. */
+  readonly previousTransition: Sha256Hex;
+  /** The number of earlier rotation steps, as the owners saw it. */
+  readonly number: number;
+  readonly step: RotationStep;
+  readonly approvals: readonly Approval[];
+  /** The leader's clock. */
+  readonly timeMs: UnixMillis;
+  /** DER certificates that the leader created for this step; see `certificateCountOf`. */
+  readonly certificates: readonly Uint8Array[];
+  /** Present only for `seed activate`. */
+  readonly seed?: SeedParts | undefined;
+}
+
+/** The fields that the leader adds to `seed activate`. */
+export interface SeedParts {
+  /** The previous history key's signature over `seedLinkBytes`, r || s. */
+  readonly linkSignature: Uint8Array;
+  /** Recovery shares of the new seed, if the manifest has recovery owners. */
+  readonly recoveryHeader: Uint8Array | undefined;
+}
+
+export interface Rotated extends Pick<RotationRecord, 'number' | 'version'> {
+  readonly kind: 'rotated';
+}
+
+export type RotateCode =
+  /** Nothing can be rotated until a manifest names the owners. */
+  | 'ROTATION_NEEDS_MANIFEST'
+  /** The limit of recorded rotation steps, or of versions of a secret, is reached. */
+  | 'ROTATIONS_FULL'
+  /** Another rotation step was recorded after the owners signed. */
+  | 'ROTATION_NUMBER_STALE'
+  /** No workload in the active manifest lists the secret. */
+  | 'ROTATION_SECRET_UNKNOWN'
+  /** Steps must run in the order prepare, activate, retire, and for one CA at a time. */
+  | 'ROTATION_STEP_REFUSED'
+  /** Certificates issued before the previous step are still valid and have not been renewed. */
+  | 'ROTATION_HOLDERS_LEFT'
+  /** The owners approved a different seed than the members hold. */
+  | 'ROTATION_SEED_COMMITMENT'
+  /** Some members have not confirmed that they hold the next seed. */
+  | 'ROTATION_SEED_HOLDERS_MISSING'
+  /** A CA or secret still derives from the previous seed. */
+  | 'ROTATION_SEED_NEEDED';
+
+const request = {
+  previousTransition: field.digest,
+  number: field.u64,
+  step: { write: (writer, step) => writer.text(rotationText(step)), read: readStep },
+  approvals: field.approvals,
+} satisfies Partial<field.Fields<RotateCommand>>;
+
+export const ROTATE: KeyedCommandType<RotateCommand, Rotated> = {
+  tag: 4,
+  since: ({ step }) => (step?.target === 'confirm' ? 3 : 1),
+  codec: field.variant<RotateCommand>('rotate', {
+    requestKey: field.key,
+    ...request,
+    timeMs: field.time,
+    certificates: field.list(
+      limits.ROTATION_CERTIFICATES_MAX,
+      field.bytes(limits.CERTIFICATE_BYTES_MAX),
+    ),
+    seed: field.trailing(
+      field.struct<SeedParts>({
+        linkSignature: {
+          write: (writer, signature) => writer.fixed(signature),
+          read: (reader) => reader.fixed(SIGNATURE_BYTES),
+        },
+        recoveryHeader: field.optional(field.bytes(RECOVERY_HEADER_BYTES_MAX)),
+      }),
+    ),
+  }),
+  result: {
+    tag: 5,
+    codec: field.variant<Rotated>('rotated', { number: field.u64, version: field.u64 }),
+  },
+  section: SALTS,
+
+  writeRequest: (writer, command) => field.struct(request).write(writer, command),
+
+  decide(command, context) {
+    const { view, index, crypto } = context;
+    const refusal = conflictOf(view, command) ?? refuseStep(view, command);
+    if (refusal !== undefined) return refusal;
+    const { step, timeMs, certificates } = command;
+    const content = contentOf(view, { kind: 'rotation', number: command.number, step }, crypto);
+    const approvals = authorize(context, command, content, 'update');
+    if ('kind' in approvals) return approvals;
+    const seed =
+      refuseCertificates(command) ??
+      refuseLeftBehind(view, step, timeMs) ??
+      activatedSeed(view, command, { approvals, index, crypto });
+    if (seed !== undefined && 'kind' in seed) return seed;
+    const number = view.rotations.records.length + 1;
+    const version = versionAfter(view, step);
+    const record = { number, step, version, transition: view.head, approvals, timeMs, index };
+    const isSeedNew = step.target === 'seed' && step.step !== 'prepare';
+    const salt = view.versions.inUse >= SALTS_SINCE ? saltFor(view, step) : undefined;
+    return {
+      result: { kind: 'rotated', number, version },
+      apply({ lifecycle, held, ledger, proposals, sections }) {
+        if (salt !== undefined)
+          sections.set(SALTS, [...(sections.get(SALTS) ?? []), { number, salt }]);
+        lifecycle.rotated({ record, certificates, seed }, view);
+        held.forget();
+        if (seed !== undefined) ledger.reshared(seed.shares);
+        proposals.drop('rotation');
+      },
+      audit: () => ({
+        timeMs,
+        events: [
+          ...approvedBy(approvals, `rotation ${number}`),
+          { kind: 'rotation', number, step: rotationText(step), version },
+        ],
+      }),
+      keys: { rekeys: step.target === 'sealing' || isSeedNew, isSeedNew },
+    };
+  },
+};
+
+/**
+ * Refuses a step that may not follow the previous one, regardless of approvals. Unrenewed
+ * certificates and members without the next seed are checked only when the step is performed.
+ */
+export function refuseStep(
+  view: Pick<StateView, 'manifest' | 'recoveryHead' | 'rotations'>,
+  command: Pick<RotateCommand, 'step' | 'number'>,
+): Refused | undefined {
+  const { step, number } = command;
+  const { rotations, manifest } = view;
+  const taken = rotations.records.length;
+  if (manifest === undefined) {
+    return refused('ROTATION_NEEDS_MANIFEST', 'manifest', 'a manifest in force', 'none');
+  }
+  if (taken >= limits.ROTATIONS_MAX) {
+    return refused('ROTATIONS_FULL', 'rotations', limits.ROTATIONS_MAX, taken + 1);
+  }
+  if (number !== taken) return refused('ROTATION_NUMBER_STALE', 'number', taken, number);
+  if (step.target === 'sealing') return undefined;
+  if (step.target === 'confirm') {
+    if (step.recovery === view.recoveryHead) return undefined;
+    return refused('ROTATION_STEP_REFUSED', 'confirm', view.recoveryHead, step.recovery);
+  }
+  if (step.target === 'seed') return refuseSeedStep(view.rotations, step);
+  if (step.target === 'secret') {
+    const grants = grantsOf(view, step.name);
+    if (grants.length === 0) {
+      const expected = 'a secret that some workload of the manifest lists';
+      return refused('ROTATION_SECRET_UNKNOWN', 'secret', expected, step.name);
+    }
+    if (versionAfter(view, step) <= SECRET_VERSION_MAX) return undefined;
+    return refused('ROTATIONS_FULL', step.name, SECRET_VERSION_MAX, SECRET_VERSION_MAX + 1);
+  }
+  const [ca, other] =
+    step.target === 'root'
+      ? [rotations.root, rotations.meshCa]
+      : [rotations.meshCa, rotations.root];
+  // Only one CA rotates at a time, because a bundle holds two CAs of one kind and one of the other.
+  // All steps of one CA rotation must also use the same seed.
+  const isSeedDue = rotations.seeds.phase === 'prepared';
+  const isFree = other.phase === 'idle' && !isSeedDue;
+  if (ca.phase === phaseFor(step.step) && isFree) return undefined;
+  const blocker = isSeedDue ? 'the next seed prepared' : `the other CA ${other.phase}`;
+  const found = isFree ? ca.phase : blocker;
+  return refused('ROTATION_STEP_REFUSED', rotationText(step), phaseFor(step.step), found);
+}
+
+/** A wrong number of certificates means that the leader prepared the step from a stale state. */
+function refuseCertificates({ step, certificates }: RotateCommand): Refused | undefined {
+  const expected = certificateCountOf(step);
+  if (certificates.length === expected) return undefined;
+  return refused('ROTATION_CERTIFICATES_UNFIT', 'certificates', expected, certificates.length);
+}
+
+/**
+ * A workload whose certificate predates the last step either does not trust the next CA or is
+ * signed only by the previous one. The step must wait until such certificates renew or expire.
+ */
+function refuseLeftBehind(
+  view: StateView,
+  step: RotationStep,
+  timeMs: UnixMillis,
+): Refused | undefined {
+  if (step.target === 'seed') return refuseSeedLeft(view, step);
+  if (step.target !== 'root' && step.target !== 'mesh-ca') return undefined;
+  if (step.step === 'prepare' || step.force) return undefined;
+  const ca = step.target === 'root' ? view.rotations.root : view.rotations.meshCa;
+  const left = heldSinceBefore(view, ca.sinceIndex, timeMs);
+  if (left.length === 0) return undefined;
+  const names = [...new Set(left.map(({ workload }) => workload))].join(', ');
+  const expected = 'no valid certificate from before the last step that was not renewed';
+  return refused('ROTATION_HOLDERS_LEFT', names, expected, left.length);
+}
+
+/** Returns each key's latest certificate, if it is valid and was issued before `index`. */
+export function heldSinceBefore(
+  view: Pick<StateView, 'issued' | 'revocationOf'>,
+  index: number,
+  timeMs: number,
+): readonly IssuedIdentity[] {
+  const newest = new Map<string, IssuedIdentity>();
+  for (const record of view.issued()) newest.set(record.spkiSha256, record);
+  return [...newest.values()].filter(
+    (record) =>
+      record.index < index && record.notAfterMs > timeMs && view.revocationOf(record) === undefined,
+  );
+}
+
+function grantsOf(
+  { manifest }: Pick<StateView, 'manifest'>,
+  name: string,
+): readonly { readonly version: number }[] {
+  const workloads = [...(manifest?.workloads.values() ?? [])];
+  return workloads.flatMap(({ secrets }) => secrets.filter((grant) => grant.name === name));
+}
+
+function versionAfter(view: Pick<StateView, 'manifest' | 'rotations'>, step: RotationStep): number {
+  const { rotations } = view;
+  switch (step.target) {
+    case 'secret': {
+      const declared = grantsOf(view, step.name).map(({ version }) => version);
+      return Math.max(rotations.secretVersion(step.name), ...declared) + 1;
+    }
+    case 'sealing':
+    case 'confirm':
+      return 0;
+    case 'seed':
+      return rotations.seeds.number + (step.step === 'retire' ? 0 : 1);
+    case 'root':
+    case 'mesh-ca': {
+      const { newest } = step.target === 'root' ? rotations.root : rotations.meshCa;
+      return step.step === 'prepare' ? newest + 1 : newest;
+    }
+    default:
+      return step satisfies never;
+  }
+}

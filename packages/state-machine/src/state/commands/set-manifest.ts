@@ -1,0 +1,259 @@
+/**
+ * The `set-manifest` command: a compare-and-swap on the latest transition. It validates the new
+ * manifest, checks the approvals against the active one, and appends a signed transition.
+ */
+import type { Generation, Sha256Hex, UnixMillis } from '@witan/core';
+import {
+  checkAllowed,
+  checkApproval,
+  checkApprovals,
+  isTransitionSignatureValid,
+  MANIFEST_BYTES_MAX,
+  manifestDigest,
+  nextTransition,
+  RECOVERY_HEADER_BYTES_MAX,
+  SIGNATURE_BYTES,
+  transitionHash,
+  TRANSITIONS_MAX,
+  withdrawnWorkloads,
+  type Approval,
+  type LeafEvent,
+  type Transition,
+  type ValidatedManifest,
+} from '@witan/manifest';
+import { contentOf, refuseWithdrawn } from './approval-content.ts';
+import { refuseLargeWorkload } from './change-secrets.ts';
+import type { DecideContext, KeyedCommandType } from './command-type.ts';
+import * as field from '../../encoding/fields.ts';
+import type { BootstrapKeys, NewGeneration } from '../tables/ledger.ts';
+import { CERTIFICATE_BYTES_MAX, PUBLIC_KEY_BYTES_MAX } from '../../limits.ts';
+import { approvedBy } from '../log-leaves.ts';
+import { OWNER_CHANGES, ownerChangesAfter } from '../tables/owner-changes.ts';
+import { nextShares } from '../tables/recovery-shares.ts';
+import { conflictOf, refused, type Refused } from '../refusals.ts';
+import type { StateView } from '../view.ts';
+
+export interface SetManifestCommand {
+  readonly kind: 'set-manifest';
+  readonly requestKey: field.RequestKey;
+  /** The document exactly as the owner sent it. */
+  readonly manifest: Uint8Array;
+  /** The transition that the owner built on; `NO_TRANSITION` for the first manifest. */
+  readonly previousTransition: Sha256Hex;
+  readonly approvals: readonly Approval[];
+  /** The leader's clock. */
+  readonly timeMs: UnixMillis;
+  /** DER. Present only with the first manifest. */
+  readonly rootCertificate: Uint8Array | undefined;
+  /** DER. The mesh CA of the new generation. */
+  readonly meshCaCertificate: Uint8Array;
+  /** DER SubjectPublicKeyInfo. Present only with the first manifest. */
+  readonly historyPublicKey: Uint8Array | undefined;
+  /** The history key's signature over the new transition, r || s. */
+  readonly transitionSignature: Uint8Array;
+  /** New recovery shares. Present only if the recovery owners or threshold change. */
+  readonly recoveryHeader: Uint8Array | undefined;
+}
+
+export interface ManifestSet {
+  readonly kind: 'manifest-set';
+  readonly generation: Generation;
+  readonly transitionHash: Sha256Hex;
+}
+
+export type SetManifestCode =
+  /** Too few of the owners in the Coordinators' initdata approved the first manifest. */
+  | 'FIRST_OWNERS_DIFFER'
+  /** The history has reached its size limit. */
+  | 'HISTORY_FULL';
+
+/** Workloads per revocation entry. This is the first release's limit for a whole manifest. */
+const REVOKED_MAX = 1000;
+
+export const SET_MANIFEST: KeyedCommandType<SetManifestCommand, ManifestSet> = {
+  tag: 1,
+  section: OWNER_CHANGES,
+  since: ({ manifestVersion = 0 }) => manifestVersion,
+  codec: field.variant<SetManifestCommand>('set-manifest', {
+    requestKey: field.key,
+    manifest: field.bytes(MANIFEST_BYTES_MAX),
+    previousTransition: field.digest,
+    approvals: field.approvals,
+    timeMs: field.time,
+    rootCertificate: field.optional(field.bytes(CERTIFICATE_BYTES_MAX)),
+    meshCaCertificate: field.bytes(CERTIFICATE_BYTES_MAX),
+    historyPublicKey: field.optional(field.bytes(PUBLIC_KEY_BYTES_MAX)),
+    transitionSignature: field.bytes(SIGNATURE_BYTES),
+    recoveryHeader: field.trailing(field.bytes(RECOVERY_HEADER_BYTES_MAX)),
+  }),
+  result: {
+    tag: 0,
+    codec: field.variant<ManifestSet>('manifest-set', {
+      generation: field.generationNumber,
+      transitionHash: field.digest,
+    }),
+  },
+
+  writeRequest(writer, command, crypto) {
+    field.digest.write(writer, manifestDigest(command.manifest, crypto));
+    field.digest.write(writer, command.previousTransition);
+    field.approvals.write(writer, command.approvals);
+  },
+
+  decide(command, context) {
+    const next = conflictOf(context.view, command) ?? nextGeneration(command, context);
+    if ('kind' in next) return next;
+    const { generation, timeMs } = next.signed.transition;
+    const ownerChanges = ownerChangesAfter(context.view, generation, next.manifest);
+    return {
+      result: { kind: 'manifest-set', generation, transitionHash: next.head },
+      apply({ ledger, lifecycle, issued, held, proposals, sections }) {
+        ledger.append(next);
+        if (ownerChanges !== undefined) sections.set(OWNER_CHANGES, ownerChanges);
+        lifecycle.manifestSet(next, context.index, issued.values());
+        held.forget();
+        proposals.clear();
+      },
+      audit: () => ({ timeMs, events: eventsOf(next) }),
+    };
+  },
+};
+
+/** The fields of the next transition that do not come from the state. */
+export interface TransitionInput {
+  readonly manifestDigest: Sha256Hex;
+  readonly approvals: readonly Approval[];
+  readonly timeMs: UnixMillis;
+}
+
+/**
+ * Returns the transition that a manifest would create now. The leader signs its `transitionBytes`
+ * with the history key, and every replica builds the same transition when it applies the command.
+ */
+export function transitionFor(
+  view: Pick<StateView, 'clusterId' | 'epoch' | 'generation' | 'head'>,
+  input: TransitionInput,
+): Transition {
+  return nextTransition({
+    clusterId: view.clusterId,
+    epoch: view.epoch,
+    previousGeneration: view.generation,
+    previous: view.head,
+    ...input,
+  });
+}
+
+/**
+ * The checks of `nextGeneration` that do not need all approvals, for a dry run. A check that is
+ * added there belongs here too.
+ *
+ * @throws ManifestError if an approval is invalid, or if no owner may approve
+ */
+export function refuseUnapproved(
+  manifest: ValidatedManifest,
+  { approvals, timeMs }: Pick<SetManifestCommand, 'approvals' | 'timeMs'>,
+  { view, proposals, crypto }: Pick<DecideContext, 'view' | 'proposals' | 'crypto'>,
+): Refused | undefined {
+  const content = contentOf(view, { kind: 'manifest', manifest: manifest.bytes }, crypto);
+  const rules = { inForce: view.manifest ?? manifest, isFirst: view.manifest === undefined };
+  checkAllowed(rules);
+  for (const one of approvals)
+    checkApproval(one, content, { ...rules, timeMs, crypto }, 'approvals');
+  return (
+    refuseFullHistory(view) ??
+    refuseWithdrawn(proposals, approvals, content, crypto) ??
+    refuseLargeWorkload(view.secrets, manifest.workloads.values())
+  );
+}
+
+function refuseFullHistory({ generation }: StateView): Refused | undefined {
+  if (generation < TRANSITIONS_MAX) return undefined;
+  return refused('HISTORY_FULL', 'transitions', TRANSITIONS_MAX, generation + 1);
+}
+
+/** @throws ManifestError if the manifest or the approvals are invalid */
+function nextGeneration(
+  command: SetManifestCommand,
+  { view, proposals, parse, crypto }: DecideContext,
+): NewGeneration | Refused {
+  const full = refuseFullHistory(view);
+  if (full !== undefined) return full;
+  const content = contentOf(view, { kind: 'manifest', manifest: command.manifest }, crypto);
+  const withdrawn = refuseWithdrawn(proposals, command.approvals, content, crypto);
+  if (withdrawn !== undefined) return withdrawn;
+  const founding = bootstrapKeys(view, command);
+  if (founding !== undefined && 'kind' in founding) return founding;
+  const manifest = parse(command.manifest);
+  const approvals = checkApprovals({
+    inForce: view.manifest ?? manifest,
+    isFirst: view.manifest === undefined,
+    subject: {
+      clusterId: view.clusterId,
+      previousTransition: view.head,
+      manifestDigest: manifest.digest,
+    },
+    approvals: command.approvals,
+    timeMs: command.timeMs,
+    crypto,
+  });
+  const tooLarge = refuseLargeWorkload(view.secrets, manifest.workloads.values());
+  if (tooLarge !== undefined) return tooLarge;
+  const transition = transitionFor(view, {
+    manifestDigest: manifest.digest,
+    approvals,
+    timeMs: command.timeMs,
+  });
+  const signed = { transition, signature: command.transitionSignature };
+  const historyPublicKey = founding?.historyPublicKey ?? view.historyPublicKey;
+  if (
+    historyPublicKey === undefined ||
+    !isTransitionSignatureValid(signed, historyPublicKey, crypto)
+  ) {
+    const expected = 'a signature by the history key over the new transition';
+    return refused('TRANSITION_SIGNATURE_INVALID', 'transition', expected, 'another');
+  }
+  // Checked last, so that a leader creates recovery shares only for approved manifests.
+  const shares = nextShares(view.clusterId, view.shares, manifest, command.recoveryHeader);
+  if ('kind' in shares) return shares;
+  return {
+    signed,
+    head: transitionHash(transition, crypto),
+    manifest,
+    meshCaCertificate: command.meshCaCertificate,
+    founding,
+    shares,
+    withdrawn: view.manifest === undefined ? [] : withdrawnWorkloads(view.manifest, manifest),
+  };
+}
+
+/**
+ * The root certificate and history key are required with the first manifest, and only then (I8).
+ */
+function bootstrapKeys(
+  view: StateView,
+  command: SetManifestCommand,
+): BootstrapKeys | Refused | undefined {
+  const { rootCertificate, historyPublicKey } = command;
+  if (view.manifest !== undefined) {
+    if (rootCertificate === undefined && historyPublicKey === undefined) return undefined;
+    const path = rootCertificate === undefined ? 'historyPublicKey' : 'rootCertificate';
+    return refused('FOUNDING_FIELDS_REPEATED', path, 'nothing after the first manifest', 'a value');
+  }
+  if (rootCertificate !== undefined && historyPublicKey !== undefined) {
+    return { rootCertificate, historyPublicKey };
+  }
+  const path = rootCertificate === undefined ? 'rootCertificate' : 'historyPublicKey';
+  return refused('FOUNDING_FIELDS_MISSING', path, 'a value with the first manifest', 'nothing');
+}
+
+/** Revocations are split over several entries, because readers limit the size of one entry. */
+function eventsOf({ signed: { transition }, head, withdrawn }: NewGeneration): LeafEvent[] {
+  const events: LeafEvent[] = [
+    ...approvedBy(transition.approvals, `generation ${transition.generation}`),
+    { kind: 'update', transitionHash: head, manifestDigest: transition.manifestDigest },
+  ];
+  for (let at = 0; at < withdrawn.length; at += REVOKED_MAX) {
+    events.push({ kind: 'revocation', workloads: withdrawn.slice(at, at + REVOKED_MAX) });
+  }
+  return events;
+}

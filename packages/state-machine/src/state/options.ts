@@ -1,0 +1,31 @@
+/** Options for creating a state machine and for reading a snapshot. */
+import type { ClusterId, Crypto, Epoch, SlotName } from '@witan/core';
+import type { ParseManifest } from '@witan/manifest';
+import type { MemberInfo } from './tables/members.ts';
+
+/** The state of a cluster at bootstrap. */
+export interface InitialState {
+  readonly clusterId: ClusterId;
+  readonly epoch: Epoch;
+  /** The initial slots, without duplicates. Owners may change them later (I2). */
+  readonly slots: readonly SlotName[];
+  /** The initial members. All of them are voters. */
+  readonly members: readonly MemberInfo[];
+  /** Log index of the initial state. Default: 0. */
+  readonly appliedIndex?: number;
+}
+
+/** Options that affect how commands are applied. */
+export interface StateMachineOptions {
+  /** Must behave identically on every replica, because its results become part of the state. */
+  readonly parseManifest: ParseManifest;
+  /** The highest state version that this replica supports. Default: `STATE_VERSION`. */
+  readonly stateVersion?: number;
+}
+
+/** Options for reading a snapshot. */
+export interface SnapshotOptions extends StateMachineOptions {
+  readonly crypto: Crypto;
+  /** Larger snapshots are rejected. Default: `SNAPSHOT_BYTES_MAX`. */
+  readonly bytesMax?: number;
+}

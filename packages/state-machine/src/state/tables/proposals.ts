@@ -1,0 +1,317 @@
+/**
+ * Changes that are waiting for more approvals, and withdrawn approvals. Both apply only to the
+ * active manifest, so a new manifest clears the table.
+ *
+ * Each owner has a separate quota of open proposals and of withdrawals. No owner can fill the table
+ * for the others, and the number of owners bounds its size (I10).
+ */
+import {
+  inOrder,
+  readList,
+  sha256Hex,
+  slotName,
+  writeList,
+  type CanonicalReader,
+  type CanonicalWriter,
+  type Sha256Hex,
+  type Slices,
+  type SlotName,
+  type UnixMillis,
+} from '@witan/core';
+import {
+  APPROVALS_MAX,
+  expiryOf,
+  MANIFEST_BYTES_MAX,
+  OWNERS_MAX,
+  readApproval,
+  rotationText,
+  writeApproval,
+  type Approval,
+  volumeNameText,
+  type RotationStep,
+  type SecretChange,
+  type VolumeChange,
+} from '@witan/manifest';
+import { badValue, readHex, writeHex } from '../../encoding/codec.ts';
+import { secretChange } from '../../encoding/fields.ts';
+import * as limits from '../../limits.ts';
+import { readStep } from './rotations.ts';
+import { volumeChange } from './volume-record.ts';
+
+/** A change that owners can approve one at a time. */
+export type ProposedAction =
+  | { readonly kind: 'manifest'; readonly manifest: Uint8Array }
+  | { readonly kind: 'slots'; readonly number: number; readonly slots: readonly SlotName[] }
+  | { readonly kind: 'rotation'; readonly number: number; readonly step: RotationStep }
+  | { readonly kind: 'volume'; readonly number: number; readonly change: VolumeChange }
+  /** A proposal stores no values. The approval that completes it supplies them. */
+  | { readonly kind: 'secrets'; readonly change: SecretChange };
+
+/** A change that does not have enough approvals yet. */
+export interface Proposal {
+  /** SHA-256 of the bytes that the owners sign. */
+  readonly id: Sha256Hex;
+  /** The transition that it builds on. */
+  readonly previousTransition: Sha256Hex;
+  readonly action: ProposedAction;
+  /**
+   * Fingerprint of the owner whose quota it uses: at first the first approver, later the next owner
+   * with a valid approval and free quota.
+   */
+  readonly opener: Sha256Hex;
+  /** One JWS per owner, in log order. */
+  readonly approvals: readonly Approval[];
+}
+
+/** A record that an owner has withdrawn their approvals of a change. */
+export interface Withdrawal {
+  readonly owner: Sha256Hex;
+  readonly proposal: Sha256Hex;
+  /** Approvals that expire at or before this time are void. Unix seconds. */
+  readonly untilSeconds: number;
+}
+
+/** A proposal expires with its last approval. */
+function expiresMs({ approvals }: Proposal): number {
+  return Math.max(0, ...approvals.map(({ signature }) => expiryOf(signature) ?? 0));
+}
+
+/** Returns the total size of the proposed manifests in bytes. */
+function sizeOf(proposals: readonly Proposal[]): number {
+  const sizes = proposals.map(({ action }) => manifestSizeOf(action));
+  return sizes.reduce((sum, size) => sum + size, 0);
+}
+
+/** Returns the size of the proposed manifest in bytes, or 0 for other actions. */
+export function manifestSizeOf(action: ProposedAction): number {
+  return action.kind === 'manifest' ? action.manifest.byteLength : 0;
+}
+
+/** Returns the approvals that have not expired at `timeMs`. */
+export function liveApprovals(proposal: Proposal, timeMs: UnixMillis): readonly Approval[] {
+  return proposal.approvals.filter(({ signature }) => (expiryOf(signature) ?? 0) >= timeMs);
+}
+
+/** Returns true if the approval of the proposal's `opener` is still valid. */
+function isHeld(proposal: Proposal, timeMs: UnixMillis): boolean {
+  const live = liveApprovals(proposal, timeMs);
+  return live.some(({ ownerFingerprint }) => ownerFingerprint === proposal.opener);
+}
+
+/** The pending proposals and withdrawals under the active manifest. */
+export class ProposalTable {
+  readonly #proposals: Map<Sha256Hex, Proposal> = new Map();
+  readonly #withdrawals: Map<string, Withdrawal> = new Map();
+
+  get proposals(): readonly Proposal[] {
+    return [...this.#proposals.values()];
+  }
+
+  get withdrawals(): readonly Withdrawal[] {
+    return [...this.#withdrawals.values()];
+  }
+
+  get(id: Sha256Hex): Proposal | undefined {
+    return this.#proposals.get(id);
+  }
+
+  /** Returns the withdrawal's `untilSeconds`, or undefined if the owner has not withdrawn. */
+  voidUntil(owner: Sha256Hex, proposal: Sha256Hex): number | undefined {
+    return this.#withdrawals.get(`${owner} ${proposal}`)?.untilSeconds;
+  }
+
+  /** Returns true if the owner's withdrawal covers this approval's expiry time. */
+  isWithdrawn(approval: Approval, proposal: Sha256Hex): boolean {
+    const until = this.voidUntil(approval.ownerFingerprint, proposal);
+    return until !== undefined && (expiryOf(approval.signature) ?? 0) <= until * 1000;
+  }
+
+  /** Returns the number of proposals that use an owner's quota at `timeMs`. */
+  openedBy(owner: Sha256Hex, timeMs: UnixMillis): number {
+    return this.proposals.filter((one) => one.opener === owner && isHeld(one, timeMs)).length;
+  }
+
+  /**
+   * Returns true if another manifest fits into the owner's equal share of the size limit. Manifests
+   * within the first release's size limit always fit, so replicas of that release decide the same.
+   */
+  hasRoomFor(bytes: number, owner: Sha256Hex, ownersCount: number, timeMs: UnixMillis): boolean {
+    const held = this.proposals.filter((one) => isHeld(one, timeMs));
+    const own = held.filter((one) => one.opener === owner);
+    const total = limits.PROPOSALS_BYTES_MAX;
+    return sizeOf(own) + bytes <= total / ownersCount && sizeOf(held) + bytes <= total;
+  }
+
+  /**
+   * @param timeMs the leader's clock; proposals with expired approvals are dropped or reassigned
+   */
+  put(proposal: Proposal, timeMs: UnixMillis): void {
+    for (const [id, one] of this.#proposals) {
+      if (expiresMs(one) < timeMs) this.#proposals.delete(id);
+    }
+    this.#proposals.set(proposal.id, proposal);
+    for (const one of this.proposals) {
+      if (!isHeld(one, timeMs)) this.#move(one, liveApprovals(one, timeMs));
+    }
+  }
+
+  withdraw(withdrawal: Withdrawal): void {
+    const { owner, proposal: id } = withdrawal;
+    this.#withdrawals.set(`${owner} ${id}`, withdrawal);
+    const proposal = this.#proposals.get(id);
+    if (proposal === undefined) return;
+    const approvals = proposal.approvals.filter((one) => one.ownerFingerprint !== owner);
+    const rest = { ...proposal, approvals };
+    if (proposal.opener === owner) this.#move(rest, approvals);
+    else this.#proposals.set(id, rest);
+  }
+
+  /**
+   * Moves a proposal to another owner's quota, or drops it. Otherwise an owner could keep other
+   * owners' quotas full by approving their proposals.
+   *
+   * @param approvals the approvals of the owners who may take it over
+   */
+  #move(proposal: Proposal, approvals: readonly Approval[]): void {
+    this.#proposals.delete(proposal.id);
+    const taken = (owner: Sha256Hex): number =>
+      this.proposals.filter(({ opener }) => opener === owner).length;
+    const next = approvals.find(
+      ({ ownerFingerprint }) => taken(ownerFingerprint) < limits.PROPOSALS_PER_OWNER_MAX,
+    );
+    if (next === undefined) return;
+    this.#proposals.set(proposal.id, { ...proposal, opener: next.ownerFingerprint });
+  }
+
+  /**
+   * Returns the table after a full recovery. Proposals are dropped, so owners approve again.
+   * Withdrawals remain, because manifest approvals would still be valid in the new epoch.
+   */
+  recovered(): ProposalTable {
+    const table = new ProposalTable();
+    for (const [name, withdrawal] of this.#withdrawals) table.#withdrawals.set(name, withdrawal);
+    return table;
+  }
+
+  /** Called when a new manifest becomes active. */
+  clear(): void {
+    this.#proposals.clear();
+    this.#withdrawals.clear();
+  }
+
+  /** Called when a change of this kind is applied, which makes the other proposals of it stale. */
+  drop(kind: 'slots' | 'rotation'): void {
+    for (const [id, { action }] of this.#proposals) {
+      if (action.kind === kind) this.#proposals.delete(id);
+    }
+  }
+
+  /** Called when a volume is changed, which makes the other proposals for it stale. */
+  dropVolume(name: string): void {
+    for (const [id, { action }] of this.#proposals) {
+      if (action.kind === 'volume' && volumeNameText(action.change) === name) {
+        this.#proposals.delete(id);
+      }
+    }
+  }
+
+  /** Called when secrets are changed, which makes the other proposals for them stale. */
+  dropSecrets(names: ReadonlySet<string>): void {
+    for (const [id, { action }] of this.#proposals) {
+      if (action.kind === 'secrets' && action.change.secrets.some(({ name }) => names.has(name))) {
+        this.#proposals.delete(id);
+      }
+    }
+  }
+
+  /** Writes the table as it is at the time of the call. */
+  write(writer: CanonicalWriter): Slices {
+    return inOrder([
+      writeList(writer, [...this.proposals], writeProposal),
+      writeList(writer, [...this.withdrawals], writeWithdrawal),
+    ]);
+  }
+
+  /** @param head hash of the latest transition, which every proposal must build on */
+  static *read(reader: CanonicalReader, head: Sha256Hex): Slices<ProposalTable> {
+    const table = new ProposalTable();
+    const proposalsMax = limits.PROPOSALS_PER_OWNER_MAX * OWNERS_MAX;
+    for (const proposal of yield* readList(reader, proposalsMax, readProposal)) {
+      const isFresh = !table.#proposals.has(proposal.id) && proposal.approvals.length > 0;
+      if (!isFresh || proposal.previousTransition !== head)
+        throw badValue('a duplicate, empty or stale proposal');
+      table.#proposals.set(proposal.id, proposal);
+    }
+    const withdrawals = reader.list(limits.WITHDRAWALS_PER_OWNER_MAX * OWNERS_MAX, (from) => ({
+      owner: sha256Hex(readHex(from, 32)),
+      proposal: sha256Hex(readHex(from, 32)),
+      untilSeconds: from.u64(),
+    }));
+    for (const withdrawal of withdrawals) {
+      const { owner, proposal } = withdrawal;
+      if (table.voidUntil(owner, proposal) !== undefined) throw badValue('a duplicate withdrawal');
+      table.#withdrawals.set(`${owner} ${proposal}`, withdrawal);
+    }
+    return table;
+  }
+}
+
+const ACTIONS: readonly ProposedAction['kind'][] = [
+  'manifest',
+  'slots',
+  'rotation',
+  'volume',
+  'secrets',
+];
+
+/** Appends an action. */
+export function writeAction(writer: CanonicalWriter, action: ProposedAction): void {
+  writer.u8(ACTIONS.indexOf(action.kind));
+  if (action.kind === 'manifest') writer.bytes(action.manifest);
+  else if (action.kind === 'rotation') writer.u64(action.number).text(rotationText(action.step));
+  else if (action.kind === 'volume') volumeChange.write(writer.u64(action.number), action.change);
+  else if (action.kind === 'secrets') secretChange.write(writer, action.change);
+  else writer.u64(action.number).list(action.slots, (to, slot) => to.text(slot));
+}
+
+/** Reads the output of `writeAction`. */
+export function readAction(reader: CanonicalReader): ProposedAction {
+  const kind = ACTIONS[reader.u8()];
+  if (kind === 'manifest') return { kind, manifest: reader.bytes(MANIFEST_BYTES_MAX) };
+  if (kind === undefined) throw badValue('another kind of action');
+  if (kind === 'rotation') return { kind, number: reader.u64(), step: readStep(reader) };
+  if (kind === 'volume') return { kind, number: reader.u64(), change: volumeChange.read(reader) };
+  if (kind === 'secrets') return { kind, change: secretChange.read(reader) };
+  return {
+    kind,
+    number: reader.u64(),
+    slots: reader.list(limits.SLOTS_MAX, (from) => slotName(from.text(63))),
+  };
+}
+
+function writeWithdrawal(
+  writer: CanonicalWriter,
+  { owner, proposal, untilSeconds }: Withdrawal,
+): void {
+  writeHex(writer, owner);
+  writeHex(writer, proposal);
+  writer.u64(untilSeconds);
+}
+
+function writeProposal(writer: CanonicalWriter, proposal: Proposal): void {
+  writeHex(writer, proposal.id);
+  writeHex(writer, proposal.previousTransition);
+  writeAction(writer, proposal.action);
+  writeHex(writer, proposal.opener);
+  writer.list(proposal.approvals, writeApproval);
+}
+
+function readProposal(reader: CanonicalReader): Proposal {
+  return {
+    id: sha256Hex(readHex(reader, 32)),
+    previousTransition: sha256Hex(readHex(reader, 32)),
+    action: readAction(reader),
+    opener: sha256Hex(readHex(reader, 32)),
+    approvals: reader.list(APPROVALS_MAX, readApproval),
+  };
+}

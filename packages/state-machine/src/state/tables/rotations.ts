@@ -1,0 +1,293 @@
+/**
+ * The state of owner-initiated rotations: secret versions, sealing keys and both CAs. A CA rotates
+ * in three steps. `prepare` creates the next CA and distributes it next to the active one,
+ * `activate` makes it the signer, and `retire` removes the previous CA. Between the first and the
+ * last step, workloads trust both.
+ */
+import {
+  assert,
+  sha256Hex,
+  unixMillis,
+  type CanonicalReader,
+  type CanonicalWriter,
+  type Generation,
+  type Sha256Hex,
+  type UnixMillis,
+} from '@witan/core';
+import {
+  APPROVALS_MAX,
+  readApproval,
+  ROTATION_TEXT_BYTES_MAX,
+  rotationOfText,
+  rotationText,
+  writeApproval,
+  type Approval,
+  type RotationStep,
+} from '@witan/manifest';
+import { badValue, readHex, writeHex } from '../../encoding/codec.ts';
+import * as limits from '../../limits.ts';
+import { Seeds, type SeedsView } from './seeds.ts';
+
+/** The stored record of one rotation step. */
+export interface RotationRecord {
+  /** Sequence number, starting at 1. */
+  readonly number: number;
+  readonly step: RotationStep;
+  /** The new version of the secret, or the number of the CA or seed; 0 for sealing keys. */
+  readonly version: number;
+  /** The latest transition at the time of the step. */
+  readonly transition: Sha256Hex;
+  /** One per owner, sorted by fingerprint. */
+  readonly approvals: readonly Approval[];
+  /** The leader's clock. For information only. */
+  readonly timeMs: UnixMillis;
+  /** Log index of the command. */
+  readonly index: number;
+}
+
+/** The rotation state of one CA. Certificates are DER. */
+export interface CaState {
+  readonly phase: 'idle' | 'prepared' | 'activated';
+  /** Number of the latest CA that a rotation created; 0 if there is none. */
+  readonly newest: number;
+  /** Number of the active CA; 0 if it was not created by a rotation. */
+  readonly active: number;
+  /** The active CA's certificate; undefined if it is still the one created with a manifest. */
+  readonly certificate: Uint8Array | undefined;
+  /** The next or previous CA's certificate, while it is distributed with the active one. */
+  readonly beside: Uint8Array | undefined;
+  /** Log index of the step that began this phase. */
+  readonly sinceIndex: number;
+}
+
+/** Links one root CA to the next, for clients that pinned the earlier one. */
+export interface RootLink {
+  /** The new root certificate, self-signed, DER. */
+  readonly certificate: Uint8Array;
+  /** The new root's key, cross-signed by the previous root, DER. */
+  readonly cross: Uint8Array;
+}
+
+const IDLE: CaState = {
+  phase: 'idle',
+  newest: 0,
+  active: 0,
+  certificate: undefined,
+  beside: undefined,
+  sinceIndex: 0,
+};
+
+const PHASES: readonly CaState['phase'][] = ['idle', 'prepared', 'activated'];
+
+/** Read access to the rotation state. */
+export interface RotationsView {
+  readonly records: readonly RotationRecord[];
+  readonly root: CaState;
+  readonly meshCa: CaState;
+  /** All root CA changes, oldest first. The latest may not be active yet. */
+  readonly rootLinks: readonly RootLink[];
+  /** Public information about the cluster's seeds. */
+  readonly seeds: SeedsView;
+  /** Returns the version that a secret was rotated to, or 0 if it was never rotated. */
+  secretVersion(name: string): number;
+  /**
+   * Returns the number of the seed that a root key derives from. @param rotation the root's number
+   */
+  seedOfRoot(rotation: number): number;
+  /** Like `seedOfRoot`, for a mesh CA. @param rotation 0 for the CA created with the manifest */
+  seedOfMeshCa(generation: Generation, rotation: number): number;
+}
+
+export class Rotations implements RotationsView {
+  readonly #records: RotationRecord[] = [];
+  readonly #links: RootLink[] = [];
+  readonly seeds: Seeds;
+  #root: CaState = IDLE;
+  #meshCa: CaState = IDLE;
+
+  constructor(seeds: Seeds = new Seeds()) {
+    this.seeds = seeds;
+  }
+
+  get records(): readonly RotationRecord[] {
+    return this.#records;
+  }
+
+  get root(): CaState {
+    return this.#root;
+  }
+
+  get meshCa(): CaState {
+    return this.#meshCa;
+  }
+
+  get rootLinks(): readonly RootLink[] {
+    return this.#links;
+  }
+
+  secretVersion(name: string): number {
+    const newest = this.#records.findLast(
+      ({ step }) => step.target === 'secret' && step.name === name,
+    );
+    return Math.max(newest?.version ?? 0, this.seeds.raisedTo(name));
+  }
+
+  seedOfRoot(rotation: number): number {
+    return this.#seedOf('root', rotation) ?? 1;
+  }
+
+  seedOfMeshCa(generation: Generation, rotation: number): number {
+    return this.#seedOf('mesh-ca', rotation) ?? this.seeds.ofGeneration(generation);
+  }
+
+  /** Returns the seed number of a CA that a rotation created. */
+  #seedOf(target: 'root' | 'mesh-ca', rotation: number): number | undefined {
+    const made = this.#records.find(
+      ({ step, version }) =>
+        step.target === target && step.step === 'prepare' && version === rotation,
+    );
+    return made === undefined ? undefined : this.seeds.atIndex(made.index);
+  }
+
+  /**
+   * @param certificates the step's new certificates; see `certificateCountOf`
+   * @param inUse the certificates that were active before the step
+   */
+  append(
+    record: RotationRecord,
+    certificates: readonly Uint8Array[],
+    inUse: { readonly root: Uint8Array; readonly meshCa: Uint8Array },
+  ): void {
+    assert(record.number === this.#records.length + 1, 'steps of rotations have no gap');
+    this.#records.push(record);
+    const { step, index } = record;
+    const [first, second] = certificates;
+    if (step.target === 'mesh-ca') {
+      this.#meshCa = stepped(this.#meshCa, step.step, index, inUse.meshCa, first);
+    } else if (step.target === 'root') {
+      if (step.step === 'prepare') {
+        assert(first !== undefined && second !== undefined, 'a root comes with its link');
+        this.#links.push({ certificate: first, cross: second });
+      }
+      this.#root = stepped(this.#root, step.step, index, inUse.root, first);
+      // The same mesh CA, signed by the newly active root.
+      if (step.step === 'activate') this.#meshCa = { ...this.#meshCa, certificate: first };
+    }
+  }
+
+  /** Resets the mesh CA's rotation state, because each manifest comes with a new mesh CA. */
+  manifestSet(): void {
+    this.#meshCa = { ...IDLE, newest: this.#meshCa.newest };
+  }
+
+  write(writer: CanonicalWriter): void {
+    writer.list(this.#records, writeRecord);
+    for (const ca of [this.#root, this.#meshCa]) writeCa(writer, ca);
+    writer.list(this.#links, (to, { certificate, cross }) => to.bytes(certificate).bytes(cross));
+  }
+
+  static read(reader: CanonicalReader, seeds: Seeds): Rotations {
+    const rotations = new Rotations(seeds);
+    const records = reader.list(limits.ROTATIONS_MAX, readRecord);
+    for (const [at, { number, approvals }] of records.entries()) {
+      if (number !== at + 1) throw badValue('rotation steps out of order');
+      if (approvals.length === 0) throw badValue('a rotation step without approvals');
+    }
+    rotations.#records.push(...records);
+    rotations.#root = readCa(reader);
+    rotations.#meshCa = readCa(reader);
+    const links = reader.list(limits.ROTATIONS_MAX, (from) => ({
+      certificate: from.bytes(limits.CERTIFICATE_BYTES_MAX),
+      cross: from.bytes(limits.CERTIFICATE_BYTES_MAX),
+    }));
+    rotations.#links.push(...links);
+    return rotations;
+  }
+}
+
+/** Returns the number of certificates that the leader must create for a step. */
+export function certificateCountOf(step: RotationStep): number {
+  if (step.target !== 'root' && step.target !== 'mesh-ca') return 0;
+  if (step.step === 'prepare') return step.target === 'root' ? 2 : 1;
+  // A new root signs the mesh CA again.
+  return step.step === 'activate' && step.target === 'root' ? 1 : 0;
+}
+
+/** Returns the phase in which a step is allowed. */
+export function phaseFor(step: 'prepare' | 'activate' | 'retire'): CaState['phase'] {
+  return step === 'prepare' ? 'idle' : step === 'activate' ? 'prepared' : 'activated';
+}
+
+function stepped(
+  before: CaState,
+  step: 'prepare' | 'activate' | 'retire',
+  sinceIndex: number,
+  inUse: Uint8Array,
+  made: Uint8Array | undefined,
+): CaState {
+  assert(before.phase === phaseFor(step), 'steps of a rotation come in their order');
+  const at = { ...before, sinceIndex };
+  switch (step) {
+    case 'prepare':
+      return { ...at, phase: 'prepared', newest: before.newest + 1, beside: made };
+    case 'activate': {
+      const { newest: active, beside: certificate } = before;
+      return { ...at, phase: 'activated', active, certificate, beside: inUse };
+    }
+    case 'retire':
+      return { ...at, phase: 'idle', beside: undefined };
+    default:
+      return step satisfies never;
+  }
+}
+
+function writeRecord(writer: CanonicalWriter, record: RotationRecord): void {
+  writer.u64(record.number).text(rotationText(record.step)).u64(record.version);
+  writeHex(writer, record.transition);
+  writer.list(record.approvals, writeApproval).u64(record.timeMs).u64(record.index);
+}
+
+function readRecord(reader: CanonicalReader): RotationRecord {
+  return {
+    number: reader.u64(),
+    step: readStep(reader),
+    version: reader.u64(),
+    transition: sha256Hex(readHex(reader, 32)),
+    approvals: reader.list(APPROVALS_MAX, readApproval),
+    timeMs: unixMillis(reader.u64()),
+    index: reader.u64(),
+  };
+}
+
+/** Reads a step in the form of `rotationText`. */
+export function readStep(reader: CanonicalReader): RotationStep {
+  const step = rotationOfText(reader.text(ROTATION_TEXT_BYTES_MAX));
+  if (step === undefined) throw badValue('another step of a rotation');
+  return step;
+}
+
+function writeCa(writer: CanonicalWriter, ca: CaState): void {
+  writer.u8(PHASES.indexOf(ca.phase)).u64(ca.newest).u64(ca.active);
+  for (const bytes of [ca.certificate, ca.beside]) {
+    writer.optional(bytes, (to, der) => to.bytes(der));
+  }
+  writer.u64(ca.sinceIndex);
+}
+
+function readCa(reader: CanonicalReader): CaState {
+  const phase = PHASES[reader.u8()];
+  if (phase === undefined) throw badValue('an unknown rotation phase');
+  const certificate = (from: CanonicalReader) => from.bytes(limits.CERTIFICATE_BYTES_MAX);
+  const [newest, active] = [reader.u64(), reader.u64()];
+  const ca: CaState = {
+    phase,
+    newest,
+    active,
+    certificate: reader.optional(certificate),
+    beside: reader.optional(certificate),
+    sinceIndex: reader.u64(),
+  };
+  const hasBoth = (phase === 'idle') === (ca.beside === undefined);
+  if (active > newest || !hasBoth) throw badValue('an inconsistent CA rotation state');
+  return ca;
+}
