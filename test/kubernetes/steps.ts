@@ -1,22 +1,22 @@
 /** The steps of the test, in their order. */
 import { join } from 'node:path';
 import { prepareCoordinators, runTemplate, type NodePower } from '@witan/suite';
-import { checkApplications } from './applications.ts';
+import { checkApplications } from './checks/applications.ts';
 import { checkBackup, checkRestoreAfterScale } from './backup.ts';
 import { buildOf, nextBuild, type Build } from './builds.ts';
-import { checkDeploy } from './deploy-checks.ts';
-import { updateFirmware } from './firmware.ts';
-import { askThroughForwarder } from './forwarder.ts';
-import { checkHeldSecrets } from './held-secrets.ts';
-import { checkChart, checkReapply } from './install-checks.ts';
-import { deleteLeaders, deleteTwo, drainNode, loseEverything, loseNodes } from './life.ts';
-import { checkPostRenderer } from './post-render.ts';
-import { checkMesh } from './mesh-checks.ts';
+import { checkDeploy } from './checks/deploy-checks.ts';
+import { updateFirmware } from './checks/firmware.ts';
+import { askThroughForwarder } from './checks/forwarder.ts';
+import { checkHeldSecrets } from './checks/held-secrets.ts';
+import { checkChart, checkReapply } from './checks/install-checks.ts';
+import { deleteLeaders, deleteTwo, drainNode, loseEverything, loseNodes } from './checks/life.ts';
+import { checkPostRenderer } from './checks/post-render.ts';
+import { checkMesh } from './checks/mesh-checks.ts';
 import { startServices, trustReplicas } from './services.ts';
 import type { Stage } from './stage.ts';
-import { checkTokens } from './tokens.ts';
-import { openUnattended } from './unattended.ts';
-import { replaceCoordinators, upgradeFromRelease } from './upgrade.ts';
+import { checkTokens } from './checks/tokens.ts';
+import { openUnattended } from './checks/unattended.ts';
+import { replaceCoordinators, upgradeFromRelease } from './checks/upgrade.ts';
 import { deploy } from './workloads.ts';
 
 /** What the user wants of a run. */

@@ -3,7 +3,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '@witan/core';
 import { SimRandom } from '@witan/simulator';
-import { LiveArena } from './arena.ts';
+import { LiveArena } from './scenario-runner.ts';
 import { phasesOf, samplesOf } from './checks/availability.ts';
 import { checkAll } from './checks/check-all.ts';
 import type { Opened, OpenStage } from './open-stage.ts';

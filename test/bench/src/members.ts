@@ -1,6 +1,6 @@
 /** Finding and moving the leader, by the calls that both systems have. */
-import { PATHS, decodeStatus, encodeMoveLeader, type MemberStatus } from './etcd-wire.ts';
-import { GrpcClient } from './grpc-client.ts';
+import { PATHS, decodeStatus, encodeMoveLeader, type MemberStatus } from './grpc/etcd-wire.ts';
+import { GrpcClient } from './grpc/grpc-client.ts';
 
 const NOTHING = new Uint8Array(0);
 const STATUS_MS = 1_000;

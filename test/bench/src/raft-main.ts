@@ -7,17 +7,17 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { checkDurability } from './durability.ts';
+import { checkDurability } from './scenarios/durability.ts';
 import { ETCD_MISSING, etcdVersion, startEtcd } from './etcd-system.ts';
-import { killLeader, moveLeader, type Interruption } from './interruptions.ts';
-import { streamLargeSnapshot } from './large-snapshot.ts';
-import { VALUE_BYTES } from './load.ts';
+import { killLeader, moveLeader, type Interruption } from './scenarios/interruptions.ts';
+import { streamLargeSnapshot } from './scenarios/large-snapshot.ts';
+import { VALUE_BYTES } from './scenarios/load.ts';
 import { plot } from './plot.ts';
 import { describe } from './report.ts';
-import { soak, type SoakSample } from './soak.ts';
+import { soak, type SoakSample } from './scenarios/soak.ts';
 import type { System } from './system.ts';
 import { judge, type Measured } from './targets.ts';
-import { measureThroughput } from './throughput.ts';
+import { measureThroughput } from './scenarios/throughput.ts';
 import { startWitan } from './witan-system.ts';
 
 const USAGE = `Usage: npm run bench -- raft [options]

@@ -35,8 +35,8 @@ import {
   encodeHeader,
   encodePairMessage,
   numberAt,
-} from './etcd-wire.ts';
-import { serveUnary, type UnaryHandler } from './grpc-front.ts';
+} from './grpc/etcd-wire.ts';
+import { serveUnary, type UnaryHandler } from './grpc/grpc-front.ts';
 import { openJournalLog, type SyncCounts } from './journal-log.ts';
 import { KvStore, encodePair } from './kv-store.ts';
 

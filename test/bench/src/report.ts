@@ -1,5 +1,5 @@
 /** The figures for people. */
-import type { Interruption } from './interruptions.ts';
+import type { Interruption } from './scenarios/interruptions.ts';
 import { median, percentile, shown } from './numbers.ts';
 import type { Measured, Verdict } from './targets.ts';
 

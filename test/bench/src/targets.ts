@@ -1,10 +1,10 @@
 /** What the figures are measured against. */
-import type { DurabilityResult } from './durability.ts';
-import type { Interruption } from './interruptions.ts';
-import type { LargeSnapshotResult } from './large-snapshot.ts';
+import type { DurabilityResult } from './scenarios/durability.ts';
+import type { Interruption } from './scenarios/interruptions.ts';
+import type { LargeSnapshotResult } from './scenarios/large-snapshot.ts';
 import { median, percentile } from './numbers.ts';
-import type { SoakResult } from './soak.ts';
-import type { Cell } from './throughput.ts';
+import type { SoakResult } from './scenarios/soak.ts';
+import type { Cell } from './scenarios/throughput.ts';
 
 /** Everything that was measured. */
 export interface Measured {

@@ -10,9 +10,9 @@ import {
   encodePut,
   bytesAt,
   numberAt,
-} from '../src/etcd-wire.ts';
-import { CallFailed, GrpcClient } from '../src/grpc-client.ts';
-import { serveUnary, type UnaryHandler } from '../src/grpc-front.ts';
+} from '../src/grpc/etcd-wire.ts';
+import { CallFailed, GrpcClient } from '../src/grpc/grpc-client.ts';
+import { serveUnary, type UnaryHandler } from '../src/grpc/grpc-front.ts';
 import { freePorts } from '../src/ports.ts';
 
 async function serve(handlers: readonly (readonly [string, UnaryHandler])[]) {

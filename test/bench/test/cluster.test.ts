@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { isSwapOf, parsed } from '../cluster/logged.ts';
-import { costOf, describeCosts, timesOf } from '../cluster/mesh-cost.ts';
-import { summariseOverload } from '../cluster/mesh-overload.ts';
-import type { PodLine } from '../cluster/mesh-pods-guest.ts';
+import { costOf, describeCosts, timesOf } from '../cluster/mesh/mesh-cost.ts';
+import { summariseOverload } from '../cluster/mesh/mesh-overload.ts';
+import type { PodLine } from '../cluster/mesh/mesh-pods-guest.ts';
 import { cpuMsOf, residentBytesOf } from '../cluster/process-figures.ts';
 
 it('tells when a slot’s newcomer was swapped in, and no other line', () => {

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { checkDurability } from '../src/durability.ts';
+import { checkDurability } from '../src/scenarios/durability.ts';
 
 it('finds every acknowledged write in a majority of journals after SIGKILL (I3)', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'witan-durability-'));

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { summarisedHerd } from '../cluster/mesh-herd.ts';
-import type { HerdLine } from '../cluster/mesh-herd-guest.ts';
+import { summarisedHerd } from '../cluster/mesh/mesh-herd.ts';
+import type { HerdLine } from '../cluster/mesh/mesh-herd-guest.ts';
 
 const TIMES = { rateFromMs: 1_000, rateUntilMs: 3_000, herdAtMs: 5_000 };
 

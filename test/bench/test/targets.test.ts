@@ -1,7 +1,7 @@
 /** Targets are judged by the figures: a missed one is caught. */
 import { expect, it } from 'vitest';
 import { judge, type Measured } from '../src/targets.ts';
-import type { Cell } from '../src/throughput.ts';
+import type { Cell } from '../src/scenarios/throughput.ts';
 
 const cell = (system: Cell['system'], clients: number, perSecond: number, p50Ms: number): Cell => ({
   system,

@@ -4,7 +4,7 @@ import { textOf } from '../custody/run.ts';
 import { Stuck, World } from '../custody/world.ts';
 import { SimRandom } from '../random.ts';
 import { setManifest } from './operator.ts';
-import { Scene } from './scene.ts';
+import { Scene } from './fixture.ts';
 import { STEPS } from './steps.ts';
 import type { OperatorsResult, OperatorsTask } from './task.ts';
 

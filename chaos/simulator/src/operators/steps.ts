@@ -3,7 +3,7 @@ import { copyOf } from '../custody/disks.ts';
 import { refusalOf } from '../custody/owners.ts';
 import type { Accepted } from './model.ts';
 import { fetchShare, Operator, setManifest, setSecret, setSlots } from './operator.ts';
-import { SETTLE_MS, Violation, type Scene } from './scene.ts';
+import { SETTLE_MS, Violation, type Scene } from './fixture.ts';
 import { FIRST_LEVEL, VERSIONS } from './site.ts';
 
 type Step = (scene: Scene, operator: Operator) => Promise<unknown>;

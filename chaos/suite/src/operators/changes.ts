@@ -12,7 +12,7 @@ import {
   SECRET,
   type ManifestDocument,
 } from './model.ts';
-import type { Turn } from './scene.ts';
+import type { Turn } from './fixture.ts';
 import { Violation } from './violation.ts';
 
 /** Imports a value that the secret has not had. */

@@ -6,7 +6,7 @@ import { setSecret } from './changes.ts';
 import { buildFact, difference, factsOfManifest, observe, SECRET } from './model.ts';
 import { describeOutcome, type Outcome } from './operator.ts';
 import { advanceRollout } from './rollouts.ts';
-import { describeClientError, type Saved, type Scene, type Turn } from './scene.ts';
+import { describeClientError, type Saved, type Scene, type Turn } from './fixture.ts';
 import { PATIENCE_MS, settle, Violation } from './violation.ts';
 
 const WAIT = ['--wait', String(PATIENCE_MS / 1000)];

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { editManifest } from './changes.ts';
 import { buildFact, type Entry } from './model.ts';
 import type { Operator } from './operator.ts';
-import type { Turn } from './scene.ts';
+import type { Turn } from './fixture.ts';
 import type { Build, Site } from './site.ts';
 
 /** Runs `witan install` with a new image. @param values the reference values file to write */

@@ -16,7 +16,7 @@ import {
   restart,
   updateFirmware,
 } from './rollouts.ts';
-import type { Scene, Turn } from './scene.ts';
+import type { Scene, Turn } from './fixture.ts';
 import { setUp } from './setup.ts';
 import { Site } from './site.ts';
 import { strangerSends, strangerStepsDown } from './stranger.ts';

@@ -8,7 +8,7 @@ import { Operator } from './operator.ts';
 import type { Plan } from './plan.ts';
 import { Pod } from './pod.ts';
 import { install } from './rollouts.ts';
-import { Scene, type Cast } from './scene.ts';
+import { Scene, type Cast } from './fixture.ts';
 import type { Build, Site } from './site.ts';
 import { PATIENCE_MS } from './violation.ts';
 

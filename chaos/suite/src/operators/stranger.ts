@@ -1,6 +1,6 @@
 /** Requests from a client that has no key and no evidence. The cluster may refuse any of them. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { describeClientError, type Turn } from './scene.ts';
+import { describeClientError, type Turn } from './fixture.ts';
 import { Violation } from './violation.ts';
 
 const ELEMENTS = ['{},', '0,'];

@@ -4,10 +4,10 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { COORDINATORS, type Owner } from '@witan/suite';
 import { askThroughForwarder } from './forwarder.ts';
-import { inOtherNamespace, install } from './other-namespace.ts';
-import { Stage } from './stage.ts';
+import { inOtherNamespace, install } from '../other-namespace.ts';
+import { Stage } from '../stage.ts';
 import { scaleChart } from './upgrade.ts';
-import { TALK } from './workloads.ts';
+import { TALK } from '../workloads.ts';
 
 const PLACEMENT = [
   '--toleration=example.com/tee=snp:NoSchedule',

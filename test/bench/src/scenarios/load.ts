@@ -1,7 +1,7 @@
 /** Load on the leader: so many clients, each with one write under way at a time. */
-import { PATHS, encodePut } from './etcd-wire.ts';
-import { GrpcClient } from './grpc-client.ts';
-import { percentile } from './numbers.ts';
+import { PATHS, encodePut } from '../grpc/etcd-wire.ts';
+import { GrpcClient } from '../grpc/grpc-client.ts';
+import { percentile } from '../numbers.ts';
 
 /** How a load is made. */
 export interface LoadOptions {

@@ -1,7 +1,7 @@
 /** How long writes stop when the leader dies, or hands over as asked. */
-import { Members } from './members.ts';
+import { Members } from '../members.ts';
 import { SteadyWrites } from './steady-writes.ts';
-import type { System } from './system.ts';
+import type { System } from '../system.ts';
 
 const START_MS = 20_000;
 /** Writes before and after what is measured. */

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { Kubernetes, run, until, type Owner } from '@witan/suite';
-import { CHART, openHelm, type Helm } from './helm.ts';
-import { inOtherNamespace, install } from './other-namespace.ts';
-import type { Stage } from './stage.ts';
+import { CHART, openHelm, type Helm } from '../helm.ts';
+import { inOtherNamespace, install } from '../other-namespace.ts';
+import type { Stage } from '../stage.ts';
 
 const MANIFEST = 'witan-made/manifest.json';
 const CONFIG = '--config=witan-config.yaml';

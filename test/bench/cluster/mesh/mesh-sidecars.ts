@@ -1,12 +1,12 @@
 /** Thousands of connected sidecars: their cost, a manifest update, and the loss of the leader. */
 import { readFile, writeFile } from 'node:fs/promises';
-import type { Deployment } from '../../../packages/devcluster/src/deployment.ts';
-import { statusesOf } from '../../../packages/devcluster/src/harness.ts';
-import { sleepMs } from '../../../packages/devcluster/src/processes.ts';
-import { figure, type Figure } from './measure.ts';
+import type { Deployment } from '../../../../packages/devcluster/src/deployment.ts';
+import { statusesOf } from '../../../../packages/devcluster/src/harness.ts';
+import { sleepMs } from '../../../../packages/devcluster/src/processes.ts';
+import { figure, type Figure } from '../measure.ts';
 import { spanOf, timesOf, type MeshPlan } from './mesh-cost.ts';
 import { startPods, termOf, withBuiltCluster, type Pods } from './mesh-pods.ts';
-import { residentBytesOf } from './process-figures.ts';
+import { residentBytesOf } from '../process-figures.ts';
 
 const MIB = 2 ** 20;
 /** The memory limit that `witan install` sets. */

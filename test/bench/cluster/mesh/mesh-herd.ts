@@ -5,10 +5,10 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ProgramSpec } from '@witan/tee-sim';
-import type { Deployment } from '../../../packages/devcluster/src/deployment.ts';
-import { DevClusterError } from '../../../packages/devcluster/src/errors.ts';
-import { LOAD_PROGRAM, readReferenceValues } from '../../../packages/devcluster/src/harness.ts';
-import { figure, type Figure } from './measure.ts';
+import type { Deployment } from '../../../../packages/devcluster/src/deployment.ts';
+import { DevClusterError } from '../../../../packages/devcluster/src/errors.ts';
+import { LOAD_PROGRAM, readReferenceValues } from '../../../../packages/devcluster/src/harness.ts';
+import { figure, type Figure } from '../measure.ts';
 import type { HerdLine, HerdSettings } from './mesh-herd-guest.ts';
 import { withBuiltCluster } from './mesh-pods.ts';
 
@@ -29,7 +29,7 @@ const ATTEMPTS_MAX = 2;
 const HERD_PROGRAM: ProgramSpec = {
   ...LOAD_PROGRAM,
   name: 'herd',
-  entry: 'test/bench/cluster/mesh-herd-guest.ts',
+  entry: 'test/bench/cluster/mesh/mesh-herd-guest.ts',
   files: [...LOAD_PROGRAM.files, 'test/bench/cluster'],
 };
 

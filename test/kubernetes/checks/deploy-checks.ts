@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { COORDINATORS, until, type Owner } from '@witan/suite';
 import { findShare } from './life.ts';
-import { inOtherNamespace, install } from './other-namespace.ts';
-import type { Stage } from './stage.ts';
+import { inOtherNamespace, install } from '../other-namespace.ts';
+import type { Stage } from '../stage.ts';
 
 const IDLE = "process.on('SIGTERM', () => process.exit()); setInterval(() => {}, 1000)";
-const SHOP = new URL('../../deploy/examples/shop.yaml', import.meta.url);
+const SHOP = new URL('../../../deploy/examples/shop.yaml', import.meta.url);
 const UPGRADE = ['--upgrade-from', 'witan-reference-values.json'];
 
 /** A confidential pod that runs a Node script, and meets the Pod Security Standard `restricted`. */

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 import { REPOSITORY_ROOT } from '@witan/tee-sim';
-import { figure, tellFigures, type Figure } from './measure.ts';
+import { figure, tellFigures, type Figure } from '../measure.ts';
 import { costFigures, type MeshPlan } from './mesh-cost.ts';
 import { herdFigures } from './mesh-herd.ts';
 import { overloadFigures } from './mesh-overload.ts';

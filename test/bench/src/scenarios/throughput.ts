@@ -1,8 +1,8 @@
 /** Both systems under the same load, in turn, run by run. */
 import { runLoad, type LoadFigures } from './load.ts';
-import { Members } from './members.ts';
-import { median } from './numbers.ts';
-import type { System } from './system.ts';
+import { Members } from '../members.ts';
+import { median } from '../numbers.ts';
+import type { System } from '../system.ts';
 
 const START_MS = 20_000;
 /** Before anything is measured in a fresh group: compilers and caches get warm. */

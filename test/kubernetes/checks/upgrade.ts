@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { COORDINATORS, until, type Owner } from '@witan/suite';
 import { demandEpoch, members, settle } from './life.ts';
-import { inOtherNamespace, install } from './other-namespace.ts';
-import { Stage } from './stage.ts';
-import { TALK } from './workloads.ts';
+import { inOtherNamespace, install } from '../other-namespace.ts';
+import { Stage } from '../stage.ts';
+import { TALK } from '../workloads.ts';
 
 const WAITING = 6;
 const NOT_KEPT = 7;

@@ -3,16 +3,19 @@ import { mkdir, mkdtemp, open, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { REPOSITORY_ROOT, type ProgramSpec } from '@witan/tee-sim';
-import type { DevCluster } from '../../../packages/devcluster/src/cluster.ts';
-import { startDeployment, type Deployment } from '../../../packages/devcluster/src/deployment.ts';
+import type { DevCluster } from '../../../../packages/devcluster/src/cluster.ts';
+import {
+  startDeployment,
+  type Deployment,
+} from '../../../../packages/devcluster/src/deployment.ts';
 import {
   LOAD_PROGRAM,
   readReferenceValues,
   waitForStatuses,
-} from '../../../packages/devcluster/src/harness.ts';
-import { sleepMs } from '../../../packages/devcluster/src/processes.ts';
-import { bundle } from '../../../scripts/build/bundle.ts';
-import { PACKAGE_FILE, PROGRAMS_FILE, programsOf } from '../../../scripts/build/programs.ts';
+} from '../../../../packages/devcluster/src/harness.ts';
+import { sleepMs } from '../../../../packages/devcluster/src/processes.ts';
+import { bundle } from '../../../../scripts/build/bundle.ts';
+import { PACKAGE_FILE, PROGRAMS_FILE, programsOf } from '../../../../scripts/build/programs.ts';
 import type { PodLine, PodLoad, PodSettings } from './mesh-pods-guest.ts';
 
 /** One process would be the bottleneck on more than one core. */
@@ -24,7 +27,7 @@ const STALL_MS = 90_000;
 const PODS_PROGRAM: ProgramSpec = {
   ...LOAD_PROGRAM,
   name: 'pods',
-  entry: 'test/bench/cluster/mesh-pods-guest.ts',
+  entry: 'test/bench/cluster/mesh/mesh-pods-guest.ts',
   files: [...LOAD_PROGRAM.files, 'packages/initializer/src', 'test/bench/cluster'],
 };
 

@@ -2,12 +2,12 @@
  * The CPU time that three Coordinators and three Vault servers spend on a certificate. They take
  * turns on one machine, so each ratio compares measurements that are seconds apart.
  */
-import type { Deployment } from '../../../packages/devcluster/src/deployment.ts';
-import { sleepMs } from '../../../packages/devcluster/src/processes.ts';
-import { figure, type Figure } from './measure.ts';
+import type { Deployment } from '../../../../packages/devcluster/src/deployment.ts';
+import { sleepMs } from '../../../../packages/devcluster/src/processes.ts';
+import { figure, type Figure } from '../measure.ts';
 import type { PodLine, PodLoad } from './mesh-pods-guest.ts';
 import { startPods, withBuiltCluster } from './mesh-pods.ts';
-import { cpuMsOf } from './process-figures.ts';
+import { cpuMsOf } from '../process-figures.ts';
 import { VaultPki } from './vault-pki.ts';
 
 const FIRST_RATIO_MAX = 1.25;

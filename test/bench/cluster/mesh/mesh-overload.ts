@@ -2,11 +2,11 @@
  * Pods arrive at three times the rate that the cluster can serve. The replicas' CPU time is
  * limited, because the same machine could not otherwise generate that load.
  */
-import type { Deployment } from '../../../packages/devcluster/src/deployment.ts';
-import { statusesOf } from '../../../packages/devcluster/src/harness.ts';
-import { sleepMs } from '../../../packages/devcluster/src/processes.ts';
-import { limitCpu } from './cpu-limit.ts';
-import { figure, percentile, type Figure } from './measure.ts';
+import type { Deployment } from '../../../../packages/devcluster/src/deployment.ts';
+import { statusesOf } from '../../../../packages/devcluster/src/harness.ts';
+import { sleepMs } from '../../../../packages/devcluster/src/processes.ts';
+import { limitCpu } from '../cpu-limit.ts';
+import { figure, percentile, type Figure } from '../measure.ts';
 import { costOf, spanOf, timesOf, witanCost, type MeshPlan, type Span } from './mesh-cost.ts';
 import type { PodLine } from './mesh-pods-guest.ts';
 import { startPods, termOf, withBuiltCluster } from './mesh-pods.ts';

@@ -18,8 +18,8 @@ import {
 import { createIncarnationIdentity, nodeCrypto } from '@witan/keys';
 import { simulatedProgramProvider } from '@witan/tee-sim';
 import { ConcurrencyLimiter } from '@witan/transport';
-import { parseWorkloadInitdata } from '../../../packages/initializer/src/initdata.ts';
-import { Renewal, type Held } from '../../../packages/initializer/src/renewer/renew.ts';
+import { parseWorkloadInitdata } from '../../../../packages/initializer/src/initdata.ts';
+import { Renewal, type Held } from '../../../../packages/initializer/src/renewer/renew.ts';
 
 /** What the pods do. */
 export type PodLoad =

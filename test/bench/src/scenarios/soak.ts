@@ -1,9 +1,9 @@
 /** Full load for minutes: no election that nothing asked for, and memory that stays where it is. */
 import { runLoad } from './load.ts';
-import { Members } from './members.ts';
-import { median } from './numbers.ts';
-import type { ReplicaFigures } from './replica.ts';
-import { startWitan } from './witan-system.ts';
+import { Members } from '../members.ts';
+import { median } from '../numbers.ts';
+import type { ReplicaFigures } from '../replica.ts';
+import { startWitan } from '../witan-system.ts';
 
 const CLIENTS = 64;
 const START_MS = 20_000;

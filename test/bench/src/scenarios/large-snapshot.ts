@@ -2,11 +2,11 @@
  * A member that comes late gets a state of 100 MiB and more as a snapshot, while the others go on:
  * writes are acknowledged meanwhile, and no replica starts an election.
  */
-import { PATHS, encodePut } from './etcd-wire.ts';
-import { GrpcClient } from './grpc-client.ts';
-import { Members } from './members.ts';
+import { PATHS, encodePut } from '../grpc/etcd-wire.ts';
+import { GrpcClient } from '../grpc/grpc-client.ts';
+import { Members } from '../members.ts';
 import { SteadyWrites } from './steady-writes.ts';
-import { startWitan } from './witan-system.ts';
+import { startWitan } from '../witan-system.ts';
 
 const MIB = 1024 * 1024;
 const VALUE_BYTES = 15 * 1024;

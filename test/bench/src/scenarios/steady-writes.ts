@@ -2,10 +2,10 @@
  * Writes that go on whatever happens to the leader: each client repeats a write until it is
  * acknowledged, wherever the leader is then. Notes when, so that gaps can be seen.
  */
-import { PATHS } from './etcd-wire.ts';
-import { GrpcClient } from './grpc-client.ts';
+import { PATHS } from '../grpc/etcd-wire.ts';
+import { GrpcClient } from '../grpc/grpc-client.ts';
 import { putRequest } from './load.ts';
-import type { Members } from './members.ts';
+import type { Members } from '../members.ts';
 
 const CLIENTS = 8;
 const RETRY_MS = 2;

@@ -5,10 +5,10 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { openJournal } from '@witan/journal';
-import { PATHS, encodePut } from './etcd-wire.ts';
-import { GrpcClient } from './grpc-client.ts';
-import { Members } from './members.ts';
-import { startWitan } from './witan-system.ts';
+import { PATHS, encodePut } from '../grpc/etcd-wire.ts';
+import { GrpcClient } from '../grpc/grpc-client.ts';
+import { Members } from '../members.ts';
+import { startWitan } from '../witan-system.ts';
 
 const WRITERS = 16;
 const MAJORITY = 2;

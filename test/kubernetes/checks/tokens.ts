@@ -1,8 +1,8 @@
 /** A generated pod that uses the transit API and gets a JWT-SVID as soon as it starts. */
 import assert from 'node:assert/strict';
 import { validateJwtSvid, type TokenKeySet } from '@witan/keys';
-import { inOtherNamespace, install } from './other-namespace.ts';
-import type { Stage } from './stage.ts';
+import { inOtherNamespace, install } from '../other-namespace.ts';
+import type { Stage } from '../stage.ts';
 
 /** Like Vault, it does not wait for the transit API. It prints a decrypted text and a token. */
 const PROGRAM = `(async () => {
