@@ -13,7 +13,7 @@ import { fromBase64 } from '@witan/core';
 import { allServe, clientOf, freePorts, waitForStatuses, type Deployment } from '@witan/devcluster';
 import { KEY_PREFIX } from '@witan/floor-keeper';
 import { EtcdCluster, isEtcdInstalled } from '@witan/floor-keeper/testing';
-import { decodeSignedKeptMark, type KeptMark } from '@witan/manifest';
+import { decodeFloorCheckpoint, type FloorCheckpoint } from '@witan/manifest';
 import { skipUnless } from '@witan/testkit/needs';
 import { deploy, runWitan } from '../support/deployment.ts';
 
@@ -46,9 +46,9 @@ afterAll(async () => {
 
 const slots = (): readonly string[] => current.cluster.slots.map(({ slot }) => slot);
 
-function keptIn({ floorKeeper }: ReplicaStatus): KeptMark | undefined {
+function keptIn({ floorKeeper }: ReplicaStatus): FloorCheckpoint | undefined {
   const value = floorKeeper?.keptMark ?? '';
-  return value === '' ? undefined : decodeSignedKeptMark(fromBase64(value)).kept;
+  return value === '' ? undefined : decodeFloorCheckpoint(fromBase64(value)).kept;
 }
 
 async function killAll(): Promise<void> {

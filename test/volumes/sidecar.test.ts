@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { ClientError } from '@witan/client';
 import { VolumeAuthority } from '@witan/coordinator/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { VOLUME_PLACES } from '../../packages/initializer/src/volumes/claims.ts';
+import { VOLUME_DIRECTORIES } from '../../packages/initializer/src/volumes/claims.ts';
 import type { VolumePorts } from '../../packages/initializer/src/volumes/protocol.ts';
 import { runSidecar } from '../../packages/initializer/src/volumes/sidecar.ts';
 import { TestDisk, TestPod } from './memory-host.ts';
@@ -51,7 +51,7 @@ async function sidecar(lines: number, coordinator = ports.coordinator): Promise<
     workload: 'web',
     volumes: { ordinals: false, claims: [{ name: 'data', ownership: { uid: 0, gid: 0 }, mounts }] },
     ordinal: 0,
-    places: { ...VOLUME_PLACES, state },
+    places: { ...VOLUME_DIRECTORIES, state },
     checkMs: 1,
     timeoutMs: 0,
     signal: stop.signal,

@@ -39,9 +39,9 @@ const podsOf = (name: string): readonly string[] =>
   active().workloads.get(name)?.referenceTexts ?? [];
 
 /** A Deployment in a version, with annotations of the prefix `witan.dev/`. */
-function pod(name: string, version = 1, wishes: Readonly<Record<string, string>> = {}): string {
+function pod(name: string, version = 1, requested: Readonly<Record<string, string>> = {}): string {
   const annotations = Object.fromEntries(
-    Object.entries(wishes).map(([key, value]) => [`witan.dev/${key}`, value]),
+    Object.entries(requested).map(([key, value]) => [`witan.dev/${key}`, value]),
   );
   const containers = [{ name: 'app', image: IMAGE, args: [`v${version}`] }];
   return deployment(name, { containers }, { pod: { annotations } });

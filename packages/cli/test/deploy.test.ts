@@ -48,12 +48,12 @@ interface Manifest {
   readonly workloads: Readonly<Record<string, { readonly referenceValues: readonly unknown[] }>>;
 }
 
-async function inForce(): Promise<Manifest> {
+async function active(): Promise<Manifest> {
   return JSON.parse(await test.desk.read('out', 'manifest-in-force.json')) as Manifest;
 }
 
 async function counted(): Promise<{ readonly owners: readonly string[]; storefront?: number }> {
-  const { owners, workloads } = await inForce();
+  const { owners, workloads } = await active();
   const storefront = workloads['storefront']?.referenceValues.length ?? 0;
   return { owners: owners.map(({ name }) => name), storefront };
 }
@@ -107,7 +107,7 @@ describe('deploy', () => {
     expect(await deploy('-f', file)).toMatchObject({ code: 0 });
     await desk.witan(['owner', 'create', '--name', 'bob', '--out', desk.directory]);
     const bob = { name: 'bob', publicKey: await desk.read('bob.pub.pem'), roles: ['update'] };
-    const { owners, ...rest } = await inForce();
+    const { owners, ...rest } = await active();
     const changed = await desk.write('changed.json', { ...rest, owners: [...owners, bob] });
     const key = ['--owner-key', desk.path('out/keys/owner.key.pem')];
     const set = await desk.witan(['set', '--manifest', changed, ...key, ...test.endpoints()]);
@@ -166,7 +166,7 @@ describe('deploy', () => {
     const said = await deploy('--owner', 'alice', ...bob, ...more);
     expect(said).toMatchObject({ code: 0 });
     expect(await desk.read('out/made/initdata/storefront.toml')).not.toContain('agent_policy');
-    expect(await inForce()).toMatchObject({
+    expect(await active()).toMatchObject({
       owners: [{ name: 'alice' }, { name: 'bob' }],
       updateThreshold: 2,
     });

@@ -8,7 +8,7 @@ import {
   toBase64,
   unixMillis,
 } from '@witan/core';
-import { encodeSignedKeptMark, NO_TRANSITION } from '@witan/manifest';
+import { encodeFloorCheckpoint, NO_TRANSITION } from '@witan/manifest';
 import { expect, it } from 'vitest';
 import { waitUntilKept } from '../src/owner/floor-wait.ts';
 import type { ReplicaStatus, StatusMark } from '../src/owner/status.ts';
@@ -29,7 +29,7 @@ function statusOf(
     log: { size: 1, root: new Uint8Array(32) },
   };
   const kept = { mark, recovery: NO_TRANSITION, writtenBy: slotName('witan-0') };
-  const keptMark = toBase64(encodeSignedKeptMark({ kept, signature: new Uint8Array(64) }));
+  const keptMark = toBase64(encodeFloorCheckpoint({ kept, signature: new Uint8Array(64) }));
   const own = { confirmed: true, verified: true, epoch: 2, commitIndex: 10, ...change };
   return { mark: own, floorKeeper: { keptMark, failure: '' } } as ReplicaStatus;
 }

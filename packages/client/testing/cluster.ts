@@ -260,7 +260,7 @@ export class TestCluster {
     }));
     try {
       return checkApprovals({
-        inForce: this.manifest ?? manifest,
+        active: this.manifest ?? manifest,
         isFirst: this.manifest === undefined,
         subject: {
           clusterId: this.clusterId,

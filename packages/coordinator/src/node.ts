@@ -12,7 +12,7 @@ import {
   systemClock,
   type IncarnationIdentity,
 } from '@witan/keys';
-import { rememberingParser, type KeptMark, type ParseManifest } from '@witan/manifest';
+import { rememberingParser, type FloorCheckpoint, type ParseManifest } from '@witan/manifest';
 import { Replica, type PeerIdentity, type Phase } from '@witan/replica';
 import { nodeIdOf, STATE_VERSION } from '@witan/state-machine';
 import type { EventLog, Metrics } from '@witan/telemetry';
@@ -27,7 +27,7 @@ import { capacityFor } from './capacity.ts';
 import { withAddresses, type CoordinatorConfig } from './config.ts';
 import { CoordinatorError } from './errors.ts';
 import { KeeperAccess } from './floor/access.ts';
-import { floorGauges, FloorKeeping } from './floor/checkpoint-writer.ts';
+import { floorGauges, CheckpointWriter } from './floor/checkpoint-writer.ts';
 import { watchFirstManifest } from './first-owners.ts';
 import { checkSlots, parseInitdata, readUnmeasured, type CoordinatorInitdata } from './initdata.ts';
 import { openKeyBroker } from './key-broker/listener.ts';
@@ -148,7 +148,7 @@ class Wiring {
   readonly #event: ReturnType<typeof eventLog>;
   readonly #endorsements: ProgramEndorsements;
   readonly #peer: PeerIdentity;
-  readonly #inForce = new ActiveManifest();
+  readonly #active = new ActiveManifest();
   readonly #volume: VolumeWatch;
   readonly #clocks: ClockWatch;
   readonly #storage: SlotStorage;
@@ -156,7 +156,7 @@ class Wiring {
   readonly #signing = new Signing(systemClock);
   readonly #capacity = capacityFor(process.constrainedMemory());
   readonly #trustWatch = new TrustWatch(this.#capacity.watchesMax);
-  readonly #floor: FloorKeeping | undefined;
+  readonly #floor: CheckpointWriter | undefined;
   readonly #rules: Rules;
   readonly #network: PeerNetwork;
   readonly #commands: LeaderCommands;
@@ -192,7 +192,7 @@ class Wiring {
       version: STATE_VERSION,
     };
     const reports = { dataDirectory: config.dataDirectory, log, counters };
-    this.#volume = new VolumeWatch(reports, () => this.#inForce.cluster, VOLUME_POLL_INTERVAL_MS);
+    this.#volume = new VolumeWatch(reports, () => this.#active.cluster, VOLUME_POLL_INTERVAL_MS);
     const incarnation = identity.id;
     this.#storage = new SlotStorage({ directory, volume: this.#volume, incarnation, log });
     this.#sealing = seedWrappingOf(initdata.sealing, {
@@ -223,7 +223,7 @@ class Wiring {
       firstOwners,
     });
     this.#replica = this.#createReplica(initdata, parseManifest);
-    this.#inForce.follow(this.#replica);
+    this.#active.follow(this.#replica);
     const context = this.#createContext(self, parseManifest);
     this.#services = { ...context, initdata: initdata.bytes, firstOwners };
     this.#observeGauges();
@@ -274,9 +274,9 @@ class Wiring {
     };
   }
 
-  #createFloor({ floorKeeper: settings }: CoordinatorInitdata): FloorKeeping | undefined {
+  #createFloor({ floorKeeper: settings }: CoordinatorInitdata): CheckpointWriter | undefined {
     if (settings === undefined) return undefined;
-    return new FloorKeeping({
+    return new CheckpointWriter({
       settings,
       access: new KeeperAccess(settings),
       slot: this.#peer.slot,
@@ -296,8 +296,8 @@ class Wiring {
       self,
       listed,
       refused: new RefusedAttestations(this.#options.counters, systemClock),
-      manifest: () => this.#inForce.manifest,
-      generation: () => this.#inForce.generation,
+      manifest: () => this.#active.manifest,
+      generation: () => this.#active.generation,
       profile: this.#options.profile,
       crypto: nodeCrypto,
       clock: systemClock,
@@ -310,9 +310,9 @@ class Wiring {
       self: this.#peer,
       addresses: this.#options.config.peers,
       connect: attestedPeers({ ...channel, verifier: () => this.#rules.replicaVerifier() }),
-      cluster: () => this.#inForce.cluster,
-      members: () => this.#inForce.cluster?.members() ?? [],
-      onLost: (peer, loss) => this.#inForce.cluster?.reportUnreachable(peer, loss),
+      cluster: () => this.#active.cluster,
+      members: () => this.#active.cluster?.members() ?? [],
+      onLost: (peer, loss) => this.#active.cluster?.reportUnreachable(peer, loss),
       onEvent: this.#event,
     });
   }
@@ -376,7 +376,7 @@ class Wiring {
       revocationsOf: rememberRevocations(systemClock),
       trustWatch: this.#trustWatch,
       calls: new CallStore({
-        mesh: () => this.#inForce.manifest?.mesh,
+        mesh: () => this.#active.manifest?.mesh,
         peers: () =>
           this.#replica.cluster?.members().filter(({ slot }) => slot !== this.#peer.slot) ?? [],
         copy: (peer, after) => this.#network.copyCalls(peer, after),
@@ -430,7 +430,7 @@ class Wiring {
       this.#options.onEnd({ kind: 'removed' });
       return;
     }
-    const { cluster, settledCluster, manifest, generation } = this.#inForce;
+    const { cluster, settledCluster, manifest, generation } = this.#active;
     const { claims } = this.#storage;
     if (cluster !== undefined) this.#checkFirstManifest(cluster.state.machine);
     if (cluster !== undefined) claims?.stateChanged(cluster.state.machine);
@@ -467,7 +467,7 @@ function idBytesOf(clusterId: ClusterId | undefined): Uint8Array | undefined {
   return clusterId === undefined ? undefined : fromHex(clusterId);
 }
 
-function superseded({ mark, writtenBy }: KeptMark): CoordinatorError {
+function superseded({ mark, writtenBy }: FloorCheckpoint): CoordinatorError {
   return new CoordinatorError('COORDINATOR_SUPERSEDED', {
     fields: { epoch: mark.epoch, index: mark.commitIndex, writtenBy },
   });

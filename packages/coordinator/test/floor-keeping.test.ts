@@ -4,12 +4,12 @@ import { slotName, type Clock } from '@witan/core';
 import { MemoryKeeper } from '@witan/floor-keeper/testing';
 import { nodeCrypto } from '@witan/keys';
 import {
-  decodeSignedKeptMark,
-  encodeSignedKeptMark,
+  decodeFloorCheckpoint,
+  encodeFloorCheckpoint,
   NO_TRANSITION,
-  type KeptMark,
+  type FloorCheckpoint,
 } from '@witan/manifest';
-import { FloorKeeping } from '../src/floor/checkpoint-writer.ts';
+import { CheckpointWriter } from '../src/floor/checkpoint-writer.ts';
 import { Signing } from '../src/services/trust/signing.ts';
 import { RotatingWorld } from './support/rotating-world.ts';
 
@@ -22,9 +22,9 @@ async function keeping(acknowledge: 'replicated' | 'kept' = 'replicated', seed =
   const keeper = new MemoryKeeper();
   const signing = new Signing(clock);
   const cluster = world.clusterOf(world.leading());
-  const onSuperseded = vi.fn<(by: KeptMark) => void>();
+  const onSuperseded = vi.fn<(by: FloorCheckpoint) => void>();
   const events: string[] = [];
-  const floor = new FloorKeeping({
+  const floor = new CheckpointWriter({
     settings: {
       provider: 'etcd',
       endpoints: ['https://etcd.test:2379'],
@@ -40,9 +40,9 @@ async function keeping(acknowledge: 'replicated' | 'kept' = 'replicated', seed =
     onEvent: (event) => events.push(event),
     onSuperseded,
   });
-  const kept = (): KeptMark | undefined => {
+  const kept = (): FloorCheckpoint | undefined => {
     const { value } = keeper.entry(cluster.clusterId);
-    return value && decodeSignedKeptMark(value).kept;
+    return value && decodeFloorCheckpoint(value).kept;
   };
   floor.changed(cluster);
   return { world, keeper, cluster, signing, floor, kept, events, onSuperseded };
@@ -124,7 +124,7 @@ it('ends where the keeper knows another opening, and leaves that alone', async (
   const own = signing.keptMark(cluster, slotName('witan-2'));
   const mark = { ...own.kept.mark, epoch: (own.kept.mark.epoch + 1) as typeof own.kept.mark.epoch };
   const other = signing.signKept(cluster, { ...own.kept, mark });
-  keeper.put(cluster.clusterId, encodeSignedKeptMark(other));
+  keeper.put(cluster.clusterId, encodeFloorCheckpoint(other));
   await world.until(() => onSuperseded.mock.calls.length > 0, 15_000);
   expect(onSuperseded.mock.calls[0]?.[0].mark.epoch).toBe(mark.epoch);
   expect(kept()?.mark.epoch).toBe(mark.epoch);

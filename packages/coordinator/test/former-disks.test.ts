@@ -19,7 +19,7 @@ import { SealingGenerations, createSeed, nodeCrypto, type Seed } from '@witan/ke
 import { NO_TRANSITION } from '@witan/manifest';
 import { LogChain, encodeDurableRecord } from '@witan/replica';
 import { nodeId } from 'raft-ts';
-import { JOURNALS_MAX, formerDisks } from '../src/recovery/previous-journals.ts';
+import { JOURNALS_MAX, previousJournals } from '../src/recovery/previous-journals.ts';
 import { openDataDirectory } from '../src/storage/data-directory.ts';
 import { SealedLog } from '../src/storage/durable-log.ts';
 import { createKeyring } from '../src/storage/keyring.ts';
@@ -92,7 +92,7 @@ beforeEach(async () => {
 async function disks() {
   const opened = await openDataDirectory(directory, SELF);
   await opened.release();
-  const made = formerDisks({
+  const made = previousJournals({
     directories: opened.earlier,
     incarnation: SELF,
     onTried: (_seed, wasOpened, clusters) => tried.push([wasOpened, clusters]),

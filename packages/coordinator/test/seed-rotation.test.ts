@@ -44,7 +44,7 @@ async function activated(world: RotatingWorld): Promise<void> {
 }
 
 /** All who live hold the same, and seal and sign with it. */
-function checkInForce(world: RotatingWorld, number: number): void {
+function checkActive(world: RotatingWorld, number: number): void {
   for (const node of world.live()) {
     const { clusterId, historyPublicKey } = world.stateOf(node);
     const seed = world.clusterOf(node).seeds.of(number) ?? expect.fail();
@@ -68,7 +68,7 @@ describe('a rotation of the seed', () => {
     await world.found();
     const [before] = world.stateOf(world.leading()).shares.header?.shares ?? [];
     await activated(world);
-    checkInForce(world, 2);
+    checkActive(world, 2);
     const { shares, rotations } = world.stateOf(world.leading());
     expect(shares.resharing).toBe(2);
     expect(shares.header?.shares[0]?.commitment).not.toBe(before?.commitment);
@@ -90,7 +90,7 @@ describe('a rotation of the seed', () => {
     // And whoever comes now is given the seed in force, and what proves the cluster id.
     world.kill(world.live().find((node) => node !== world.leader()) ?? expect.fail());
     await world.whole();
-    checkInForce(world, 2);
+    checkActive(world, 2);
     await step(world, 'sealing');
     expect(world.fatal).toEqual([]);
   });
@@ -102,7 +102,7 @@ describe('a rotation of the seed', () => {
     await everythingElse(world);
     await step(world, 'seed retire');
     await activated(world);
-    checkInForce(world, 3);
+    checkActive(world, 3);
     const { seeds } = world.stateOf(world.leading()).rotations;
     expect([1, 2, 3, 4].map((version) => seeds.ofSecret('db', version))).toEqual([1, 2, 2, 3]);
     expect(world.fatal).toEqual([]);
@@ -154,7 +154,7 @@ describe('a leader that dies while the next seed is handed out', () => {
     await world.until(() => world.leader() !== undefined);
     await world.whole();
     await step(world, `seed activate ${await heldByAll(world)}`);
-    checkInForce(world, 2);
+    checkActive(world, 2);
     expect(world.fatal).toEqual([]);
   });
 
@@ -168,7 +168,7 @@ describe('a leader that dies while the next seed is handed out', () => {
     await world.whole();
     expect(await heldByAll(world)).toBe(commitment);
     await step(world, `seed activate ${commitment}`);
-    checkInForce(world, 2);
+    checkActive(world, 2);
     expect(world.fatal).toEqual([]);
   });
 });
@@ -191,7 +191,7 @@ describe('a member that does not hold the next seed', () => {
     });
     world.losesSeeds = () => false;
     await step(world, `seed activate ${await heldByAll(world)}`);
-    checkInForce(world, 2);
+    checkActive(world, 2);
     expect(world.fatal).toEqual([]);
   });
 });
@@ -258,7 +258,7 @@ describe('a leader that dies in seed activate', () => {
       }
       expect(refusal(asked)).toMatchObject({ kind: 'rotated', version: 2 });
       await world.whole();
-      checkInForce(world, 2);
+      checkActive(world, 2);
       const { records } = world.stateOf(world.leading()).rotations;
       expect(records.map((record) => rotationText(record.step).slice(0, 13))).toEqual([
         'seed prepare',

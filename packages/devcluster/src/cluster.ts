@@ -19,7 +19,7 @@ import {
   writeClusterFile,
   type ClusterFile,
   type Layout,
-  type Place,
+  type SlotSettings,
   type SlotState,
 } from './layout.ts';
 import { freePorts, isTeeSim, startTeeSim } from './processes.ts';
@@ -51,7 +51,7 @@ export interface UpOptions {
   /** Puts an in-process relay in front of every slot, so that a test can control the network. */
   readonly relays?: boolean;
   /** Network locations of the slots, in order. Default: free loopback ports. */
-  readonly places?: readonly Place[];
+  readonly places?: readonly SlotSettings[];
   /** Opens a port for health probes and metrics on every slot. */
   readonly operators?: boolean;
   /** Loopback ports of the slots' key brokers, in order. Default: disabled. */
@@ -140,7 +140,7 @@ export async function withHardware(
 
 /** The initial slot states, in order and without processes. */
 export function slotsAt(
-  places: readonly Place[],
+  places: readonly SlotSettings[],
   choice: TeeChoice,
   keyBrokerPorts: readonly number[] = [],
 ): readonly SlotState[] {
@@ -165,7 +165,7 @@ export async function startAll(cluster: DevCluster, options: StartOptions): Prom
 }
 
 /** Allocates the free loopback ports that the options require. */
-async function freePlaces(options: UpOptions): Promise<readonly Place[]> {
+async function freePlaces(options: UpOptions): Promise<readonly SlotSettings[]> {
   const { slotCount, relays = false, operators = false } = options;
   const ports = await freePorts(slotCount * 3);
   return Array.from({ length: slotCount }, (_, index) => {

@@ -5,7 +5,7 @@ import type { OwnerKeyType } from '@witan/keys';
 import { REPOSITORY_ROOT, type ProgramSpec } from '@witan/tee-sim';
 import { upCluster, type DevCluster } from './cluster.ts';
 import { LOAD_PROGRAM, waitForStatuses } from './harness.ts';
-import type { Place } from './layout.ts';
+import type { SlotSettings } from './layout.ts';
 import { freePorts } from './processes.ts';
 import type { TeeChoice } from './reference-values.ts';
 import { witanRunner, type RunCli } from './quickstart/witan.ts';
@@ -35,7 +35,7 @@ export interface DeploymentSettings {
   readonly tee?: TeeChoice;
   readonly allowOverrides?: boolean;
   readonly coordinator?: ProgramSpec;
-  readonly places?: readonly Place[];
+  readonly places?: readonly SlotSettings[];
   readonly sealing?: unknown;
   readonly floorKeeper?: unknown;
   /** Owners who only hold a recovery share, beside alice: name and type of key. */

@@ -31,7 +31,13 @@ export {
   type Acknowledged,
 } from './harness.ts';
 export { copyInUse } from './copy-in-use.ts';
-export { layoutOf, readClusterFile, type Layout, type Place, type SlotState } from './layout.ts';
+export {
+  layoutOf,
+  readClusterFile,
+  type Layout,
+  type SlotSettings,
+  type SlotState,
+} from './layout.ts';
 export { freePorts, isRunning, sleepMs } from './processes.ts';
 export { type Tee, type TeeChoice } from './reference-values.ts';
 export {

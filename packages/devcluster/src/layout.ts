@@ -37,7 +37,7 @@ export function layoutOf(directory: string): Layout {
 }
 
 /** A slot's network location and launch settings. */
-export interface Place {
+export interface SlotSettings {
   readonly address: string;
   /** Where its process listens; another port than `address` behind a relay. */
   readonly listen: string;
@@ -54,7 +54,7 @@ export interface Place {
 }
 
 /** One slot of a development cluster and the process that fills it. */
-export interface SlotState extends Place {
+export interface SlotState extends SlotSettings {
   readonly slot: string;
   /** The TEE type of its latest process. */
   readonly tee: Tee;

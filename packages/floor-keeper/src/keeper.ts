@@ -12,7 +12,7 @@ import type { ClusterId } from '@witan/core';
 export interface KeeperEntry {
   /** Changes with every write; '0' where nothing was ever written. */
   readonly revision: string;
-  /** Unverified output of `encodeSignedKeptMark`; undefined if there is none. */
+  /** Unverified output of `encodeFloorCheckpoint`; undefined if there is none. */
   readonly value: Uint8Array | undefined;
 }
 

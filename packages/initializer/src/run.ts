@@ -19,7 +19,7 @@ import {
   type EvidenceProvider,
 } from '@witan/evidence';
 import { openAnnouncer } from './renewer/announcer.ts';
-import { copyChecked, type ContentPlaces } from './files/contents.ts';
+import { copyChecked, type ContentDirectories } from './files/contents.ts';
 import { InitializerError } from './errors.ts';
 import { writeOutput } from './files/files.ts';
 import { openGate, waitForFiles, waitForGate } from './gate.ts';
@@ -28,13 +28,13 @@ import { launcherFiles } from './files/launcher.ts';
 import { podOrdinal } from './ordinal.ts';
 import type { Sidecar } from './mesh/sidecar.ts';
 import { OwnCluster } from './own-cluster.ts';
-import type { Held } from './renewer/renew.ts';
+import type { CurrentCredentials } from './renewer/renew.ts';
 import { ATTEMPT_MS, clientFor, placeOf, Session, type PodGpus, type Task } from './session.ts';
 import { INITIALIZER_USAGE, parseSettings } from './settings.ts';
 import { TokenSource } from './token-source.ts';
 import { isRefused } from './tokens/cache.ts';
 import { TokenFiles } from './tokens/files.ts';
-import { VOLUME_PLACES } from './volumes/claims.ts';
+import { VOLUME_DIRECTORIES } from './volumes/claims.ts';
 import { requireDeviceMapper } from './volumes/device-mapper.ts';
 import { runSidecar } from './volumes/sidecar.ts';
 import { Shutdown } from './shutdown.ts';
@@ -57,7 +57,7 @@ export interface RunOptions {
   /** Stops waiting; SIGTERM and SIGINT do the same. */
   readonly signal?: AbortSignal;
   /** Directories of the volumes to verify. Default: the mounts that `witan generate` adds. */
-  readonly contentPlaces?: ContentPlaces;
+  readonly contentPlaces?: ContentDirectories;
 }
 
 const EXIT_OK = 0;
@@ -185,11 +185,14 @@ async function keepVolumes(task: Task): Promise<number> {
     throw new InitializerError('INITIALIZER_INITDATA_INVALID', { fields });
   }
   // The sidecar does not mount the output volume, so it records its cluster with its own state.
-  const cluster = new OwnCluster(initdata, { ...settings, outputDirectory: VOLUME_PLACES.state });
+  const cluster = new OwnCluster(initdata, {
+    ...settings,
+    outputDirectory: VOLUME_DIRECTORIES.state,
+  });
   const outcome = await runSidecar({
     workload,
     volumes,
-    places: VOLUME_PLACES,
+    places: VOLUME_DIRECTORIES,
     signal,
     ordinal: volumes.ordinals ? podOrdinal(task.env) : 0,
     checkMs: settings.checkMs,
@@ -253,8 +256,8 @@ async function obtain(task: Task, shutdown: Shutdown, tokens: TokenSource): Prom
  */
 async function retry(
   { settings, stderr, signal }: Task,
-  attempt: (timeoutMs: number) => Promise<Held | string>,
-): Promise<Held | number> {
+  attempt: (timeoutMs: number) => Promise<CurrentCredentials | string>,
+): Promise<CurrentCredentials | number> {
   const deadlineMs = performance.now() + settings.timeoutMs;
   for (let count = 1; ; count += 1) {
     try {

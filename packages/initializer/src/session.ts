@@ -20,8 +20,8 @@ import {
   type ProgramEndorsements,
 } from '@witan/evidence';
 import type { Announcer } from './renewer/announcer.ts';
-import type { ContentPlaces } from './files/contents.ts';
-import { isWritten, removeOldVersions, writeOutput, type OutputPlace } from './files/files.ts';
+import type { ContentDirectories } from './files/contents.ts';
+import { isWritten, removeOldVersions, writeOutput, type OutputDirectory } from './files/files.ts';
 import { missingSecrets, writeImported } from './files/imported.ts';
 import type { WorkloadInitdata } from './initdata.ts';
 import { WrittenCredentials, type LiveCredentials } from './live-credentials.ts';
@@ -36,7 +36,7 @@ import {
 } from './output.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { writeRemoval } from './renewer/removal.ts';
-import { Renewal, type Held, type RenewalOptions } from './renewer/renew.ts';
+import { Renewal, type CurrentCredentials, type RenewalOptions } from './renewer/renew.ts';
 import type { Settings } from './settings.ts';
 import { isRefused } from './tokens/cache.ts';
 import { holderProof } from './volumes/gate.ts';
@@ -66,7 +66,7 @@ export interface Task {
   readonly profile: 'production' | 'development';
   readonly stderr: (text: string) => void;
   readonly signal: AbortSignal;
-  readonly contentPlaces?: ContentPlaces;
+  readonly contentPlaces?: ContentDirectories;
 }
 
 /** What a request to the Coordinators needs. */
@@ -100,7 +100,10 @@ export class Session {
   }
 
   /** Gets a first certificate, or the trust bundle for one that is already written. */
-  async start(written: WrittenOutput | undefined, timeoutMs: number): Promise<Held | string> {
+  async start(
+    written: WrittenOutput | undefined,
+    timeoutMs: number,
+  ): Promise<CurrentCredentials | string> {
     this.#timeoutMs = timeoutMs;
     if (written !== undefined) return { ...written, trust: await this.#watch({}) };
     const { initdata } = this.#task;
@@ -110,7 +113,7 @@ export class Session {
     return mismatch;
   }
 
-  async keepRenewed(first: Held, isTakenOver: boolean): Promise<void> {
+  async keepRenewed(first: CurrentCredentials, isTakenOver: boolean): Promise<void> {
     const { settings, signal, stderr, initdata } = this.#task;
     // A short --timeout applies only until the first response.
     if (this.#timeoutMs < ATTEMPT_MS) this.disconnect();
@@ -171,7 +174,7 @@ export class Session {
   }
 
   /** An application must not start without one of its secrets. */
-  async #issueFirst(): Promise<Held | string> {
+  async #issueFirst(): Promise<CurrentCredentials | string> {
     const credentials = await this.#issue(true);
     const missing = missingSecrets(credentials.importedSecrets, this.#task.initdata);
     if (missing.length === 0) return await this.#write(credentials);
@@ -184,7 +187,7 @@ export class Session {
     return await this.#ask((client) => client.issueCredentials({ ...request, needsAllSecrets }));
   }
 
-  async #write(credentials: Credentials): Promise<Held> {
+  async #write(credentials: Credentials): Promise<CurrentCredentials> {
     const { settings, initdata, stderr, contentPlaces } = this.#task;
     const { certificate, notAfter, trust } = credentials;
     const [{ importedSecrets }, isRenewer] = [credentials, settings.renew === 'only'];
@@ -258,7 +261,7 @@ export async function podInstance({
 }
 
 /** The output directory and its group. */
-export function placeOf({ outputDirectory, outputGroup }: Settings): OutputPlace {
+export function placeOf({ outputDirectory, outputGroup }: Settings): OutputDirectory {
   return { directory: outputDirectory, group: outputGroup };
 }
 

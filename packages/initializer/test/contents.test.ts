@@ -3,9 +3,9 @@ import { mkdir, mkdtemp, readdir, readFile, readlink, rm, stat, writeFile } from
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { copyChecked, type ContentPlaces } from '../src/files/contents.ts';
+import { copyChecked, type ContentDirectories } from '../src/files/contents.ts';
 
-let places: ContentPlaces;
+let places: ContentDirectories;
 
 beforeEach(async () => {
   const directory = await mkdtemp(join(tmpdir(), 'witan-contents-'));

@@ -15,7 +15,7 @@ import { RECORD_BYTES_MAX } from './frames.ts';
 import type { JournalFile, JournalLock, JournalFs } from './fs.ts';
 import { snapshotName, parseNames, segmentName } from './names.ts';
 import type { DiskJournal, JournalSettings, SnapshotToSave } from './options.ts';
-import type { RecoveredPlace } from './recover.ts';
+import type { ResumePosition } from './recover.ts';
 import { RoomFinder, roomAt } from './room.ts';
 import { SegmentWriter, batchBytes, type SegmentStart } from './segment-writer.ts';
 import { OWNER_BYTES_MAX } from './segment.ts';
@@ -56,7 +56,7 @@ export class SegmentedJournal implements DiskJournal {
   readonly #room: RoomFinder;
   readonly #lock: JournalLock;
   /** Position at which an earlier process stopped; cleared once this one starts writing. */
-  #place: RecoveredPlace | undefined;
+  #place: ResumePosition | undefined;
   readonly #tasks: Task[] = [];
   #writer: SegmentWriter | undefined;
   #started = false;
@@ -69,7 +69,7 @@ export class SegmentedJournal implements DiskJournal {
   #failure: JournalError | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(settings: JournalSettings, lock: JournalLock, place: RecoveredPlace) {
+  constructor(settings: JournalSettings, lock: JournalLock, place: ResumePosition) {
     this.#settings = settings;
     this.#room = new RoomFinder(settings);
     this.#lock = lock;

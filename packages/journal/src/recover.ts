@@ -43,7 +43,7 @@ export interface Recovered {
 }
 
 /** Position at which writing resumes. */
-export interface RecoveredPlace {
+export interface ResumePosition {
   /** The last segment; undefined in an empty directory. */
   readonly last: (SegmentContents & { readonly path: string }) | undefined;
   readonly names: JournalNames;
@@ -67,7 +67,7 @@ export async function recover(
   fs: JournalFs,
   directory: string,
   bytesMax: number,
-): Promise<{ readonly recovered: Recovered; readonly place: RecoveredPlace }> {
+): Promise<{ readonly recovered: Recovered; readonly place: ResumePosition }> {
   const names = await listNames(fs, directory);
   const reader = new BoundedReader(fs, bytesMax);
   const chosen = await chooseSnapshot(reader, directory, names);

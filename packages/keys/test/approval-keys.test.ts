@@ -68,8 +68,8 @@ describe('an approval that jose signs', () => {
     const signature = await signJws(keys[kind], headerOf(kind), content);
     const owner = ownerOf(kind);
     const approvals = [{ ownerFingerprint: owner.fingerprint, signature }];
-    const inForce = { owners: [owner], updateThreshold: 1 };
-    const check = { inForce, isFirst: false, approvals, timeMs: NOW, crypto: nodeCrypto };
+    const active = { owners: [owner], updateThreshold: 1 };
+    const check = { active, isFirst: false, approvals, timeMs: NOW, crypto: nodeCrypto };
     expect(checkApprovalsOf(content, check)).toEqual(approvals);
     const [head, , tail] = Buffer.from(signature).toString().split('.');
     const jws = `${head}.${Buffer.from(content).toString('base64url')}.${tail}`;
@@ -187,8 +187,8 @@ describe('a signature that was made elsewhere', () => {
       const owner = ownerOf(kind);
       const signature = detachedJws(headerOf(kind), raw);
       const approvals = [{ ownerFingerprint: owner.fingerprint, signature }];
-      const inForce = { owners: [owner], updateThreshold: 1 };
-      const check = { inForce, isFirst: false, approvals, timeMs: NOW, crypto: nodeCrypto };
+      const active = { owners: [owner], updateThreshold: 1 };
+      const check = { active, isFirst: false, approvals, timeMs: NOW, crypto: nodeCrypto };
       expect(checkApprovalsOf(content, check)).toHaveLength(1);
     }
   });

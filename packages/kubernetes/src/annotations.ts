@@ -20,7 +20,7 @@ import {
   type Located,
 } from './fields.ts';
 import { KEY_BROKER_ANNOTATIONS } from './key-broker.ts';
-import { MESH_ANNOTATIONS, readMeshWishes, type MeshWishes } from './mesh/annotations.ts';
+import { MESH_ANNOTATIONS, readMeshAnnotations, type MeshAnnotations } from './mesh/annotations.ts';
 import { readAmounts, type OwnResources } from './objects/own-resources.ts';
 import type { ConfidentialPod } from './objects/pods.ts';
 
@@ -90,7 +90,7 @@ const LABEL = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 const SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };
 
 /** The owner's settings for one workload. */
-export interface WorkloadWishes {
+export interface WorkloadAnnotations {
   readonly name: string;
   /** Default: the names of the Services. */
   readonly dnsNames: readonly string[] | undefined;
@@ -115,11 +115,14 @@ export interface WorkloadWishes {
   readonly renewer: boolean | undefined;
   readonly resources: OwnResources;
   /** Undefined for a pod outside the service mesh. */
-  readonly mesh: MeshWishes | undefined;
+  readonly mesh: MeshAnnotations | undefined;
 }
 
 /** @throws KubernetesError KUBERNETES_FIELD_INVALID, KUBERNETES_FIELD_WRONG_TYPE */
-export function readWishes(given: ConfidentialPod, isMeshDefault: boolean = false): WorkloadWishes {
+export function readAnnotations(
+  given: ConfidentialPod,
+  isMeshDefault: boolean = false,
+): WorkloadAnnotations {
   const known: readonly string[] = Object.values(ANNOTATIONS);
   for (const key of Object.keys(given.annotations.value)) {
     if (!key.startsWith(PREFIX) || known.includes(key)) continue;
@@ -166,14 +169,14 @@ export function readWishes(given: ConfidentialPod, isMeshDefault: boolean = fals
     },
     allowOldTdxKernel: oldKernel !== undefined && asSwitch(oldKernel),
     checksHosts: checkHosts === undefined || asSwitch(checkHosts),
-    mesh: readMeshWishes(pod, isMeshDefault),
+    mesh: readMeshAnnotations(pod, isMeshDefault),
     renewer: renewer === undefined ? undefined : readBoolean(renewer),
   };
 }
 
 function readSecrets(
   annotations: Located<Fields>,
-): Pick<WorkloadWishes, 'secrets' | 'textSecrets' | 'importedSecrets'> {
+): Pick<WorkloadAnnotations, 'secrets' | 'textSecrets' | 'importedSecrets'> {
   const derived = field(annotations, ANNOTATIONS.secrets);
   const imported = field(annotations, ANNOTATIONS.importedSecrets);
   const nameOf = (item: string): string => item.replace(/:text$/, '');

@@ -1,5 +1,5 @@
 /** The mesh turns service links off. A pod that refers to one gets it whatever its rules are. */
-import type { WorkloadWishes } from './annotations.ts';
+import type { WorkloadAnnotations } from './annotations.ts';
 import { asFields, optionalList } from './fields.ts';
 import type { KubernetesObject } from './objects/objects.ts';
 import { isBuiltIn, type ConfidentialPod } from './objects/pods.ts';
@@ -28,15 +28,15 @@ export function servicePorts(objects: readonly KubernetesObject[], namespace: st
 
 /** Adds the Services whose variables the pod's settings use. */
 export function withServiceLinks(
-  wishes: WorkloadWishes,
+  requested: WorkloadAnnotations,
   pod: ConfidentialPod,
   known: { readonly portOf: FindPort; readonly contentsIn: (namespace: string) => FindContents },
-): WorkloadWishes {
-  const { mesh } = wishes;
-  if (mesh === undefined) return wishes;
+): WorkloadAnnotations {
+  const { mesh } = requested;
+  if (mesh === undefined) return requested;
   const linked = linkedServices(pod, known.contentsIn(pod.namespace)).flatMap((name) => {
     const port = known.portOf(name, pod.namespace);
     return port === undefined ? [] : { name, port };
   });
-  return { ...wishes, mesh: { ...mesh, templateCalls: [...mesh.templateCalls, ...linked] } };
+  return { ...requested, mesh: { ...mesh, templateCalls: [...mesh.templateCalls, ...linked] } };
 }

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { bytesEqual, type Sha256Hex } from '@witan/core';
 import type { Mesh, Ordinals } from '@witan/manifest';
 import { fillEmptyValues, withoutEmptyFields } from './yaml/empty-fields.ts';
-import { readWishes } from './annotations.ts';
+import { readAnnotations } from './annotations.ts';
 import { claimsOf, type FindClaim } from './objects/claims.ts';
 import { draftOf, type Drafts } from './objects/drafts.ts';
 import { KubernetesError, clip } from './errors.ts';
@@ -237,20 +237,20 @@ interface Prepared extends Candidate {
 function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings): Prepared {
   fillEmptyValues(pod.spec.value);
   const images = checkContainers(pod.spec, settings.simulated === undefined);
-  const wishes = withServiceLinks(readWishes(pod, settings.mesh), pod, known);
+  const requested = withServiceLinks(readAnnotations(pod, settings.mesh), pod, known);
   const { namespace, name, object } = pod;
   const { kind } = object;
   const configurations = settings.images ?? settings.entrypoints;
   const domain = settings.formerMesh?.clusterDomain;
-  const source = sourceOf(pod, wishes, known.contentsIn(namespace), configurations, domain);
+  const source = sourceOf(pod, requested, known.contentsIn(namespace), configurations, domain);
   const isEnforced = settings.images !== undefined;
-  const inputs = { settings, wishes, source, isEnforced, findClaim: known.claimsIn(namespace) };
+  const inputs = { settings, requested, source, isEnforced, findClaim: known.claimsIn(namespace) };
   const findHeld = known.findHeldIn(namespace);
   const injected = inject({ object: object.top, template: pod.template, findHeld, ...inputs });
   moveRulesToObject(pod);
   const spec = injected.spec.value;
   spec.runtimeClassName = settings.runtimeClassName ?? pod.runtimeClass;
-  const policy = policyDocument({ workload: wishes.name, namespace, kind, name }, spec);
+  const policy = policyDocument({ workload: requested.name, namespace, kind, name }, spec);
   const changing = new Set([...source.changing, ...freshVolumes(injected.hostVolumes)]);
   const agentPolicy = atInputPaths(injected, () => {
     const rego = isEnforced ? checkedPolicy(injected, changing) : undefined;
@@ -262,7 +262,7 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
     { policy, agentPolicy, others: guest.texts },
     {
       kind: 'Workload',
-      workload: wishes.name,
+      workload: requested.name,
       coordinator: settings.coordinator,
       ...injected.measured,
     },
@@ -273,28 +273,28 @@ function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings
   const standIn = isThere ? annotation : standInForAnnotation();
   ((injected.template.value.metadata ??= {}).annotations ??= {})[INITDATA_ANNOTATION] = standIn;
   return {
-    name: wishes.name,
+    name: requested.name,
     pod,
-    wishes: wishes.mesh,
-    listsNames: wishes.dnsNames !== undefined,
+    requested: requested.mesh,
+    listsNames: requested.dnsNames !== undefined,
     workload: {
-      name: wishes.name,
+      name: requested.name,
       object: `${kind} ${namespace}/${name}`,
       path: pod.spec.path,
       runtimeClass: pod.runtimeClass,
       images,
       ...identityOf(pod, injected, known),
-      ipAddresses: wishes.ipAddresses,
+      ipAddresses: requested.ipAddresses,
       ...secretsOf(injected),
       brokerSecrets: guest.brokerSecrets,
-      certificateLifetimeSeconds: wishes.certificateLifetimeSeconds,
+      certificateLifetimeSeconds: requested.certificateLifetimeSeconds,
       needs: atInputPaths(injected, () => podMachine(pod)),
       policy,
       isEnforced,
-      isMeshed: wishes.mesh !== undefined,
+      isMeshed: requested.mesh !== undefined,
       hostVolumes: injected.hostVolumes.map(({ volume }) => volume),
-      encryptedVolumes: wishes.encryptedVolumes,
-      transitKeys: wishes.transitKeys,
+      encryptedVolumes: requested.encryptedVolumes,
+      transitKeys: requested.transitKeys,
       gpus: gpusOfPod(injected.applications),
       warnings: [...injected.warnings, ...guest.warnings, ...lostWrites],
       initdata,
@@ -313,10 +313,10 @@ function checkedPolicy(draft: PodDraft, changing: ReadonlySet<string>): string {
 }
 
 function secretsOf({
-  wishes,
+  requested,
   measured,
 }: PodDraft): Pick<DeployedWorkload, 'secrets' | 'textSecrets' | 'importedSecrets'> {
-  const { secrets, textSecrets, importedSecrets } = wishes;
+  const { secrets, textSecrets, importedSecrets } = requested;
   const held = new Set([...importedFiles(measured.contents).values()].flat().toSorted());
   return { secrets, textSecrets, importedSecrets: [...importedSecrets, ...held] };
 }
@@ -324,17 +324,17 @@ function secretsOf({
 /** The DNS names in the certificates of a workload's pods. */
 function identityOf(
   pod: ConfidentialPod,
-  { wishes, measured, warnings }: PodDraft,
+  { requested, measured, warnings }: PodDraft,
   known: Known,
 ): Pick<DeployedWorkload, 'dnsNames' | 'ordinals'> {
   const hasOrdinals = measured.ordinals ?? measured.volumes?.ordinals ?? false;
   const ordinals = hasOrdinals ? ordinalsOf(pod) : undefined;
-  const { dnsNames } = wishes;
+  const { dnsNames } = requested;
   if (dnsNames !== undefined)
     return { dnsNames, ordinals: ordinals && { ...ordinals, dnsNames: [] } };
   const names = known.namesOf(pod, ordinals !== undefined);
   if (names.length > NAMES_MAX) warnings.push(tooManyNames(names));
-  return { dnsNames: names.length > 0 ? names.slice(0, NAMES_MAX) : [wishes.name], ordinals };
+  return { dnsNames: names.length > 0 ? names.slice(0, NAMES_MAX) : [requested.name], ordinals };
 }
 
 /** Tokens and cluster-assigned fields also change while a pod runs. */

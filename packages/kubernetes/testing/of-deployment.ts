@@ -12,7 +12,7 @@ import { knownImages } from '../src/policy/known-images.ts';
 import { readReachable } from '../src/images/reachable.ts';
 import { imagesIn, sourceOf } from '../src/inject/policy-inputs.ts';
 
-const NO_WISHES = { logs: new Set<string>(), changing: new Set<string>() };
+const NO_ANNOTATIONS = { logs: new Set<string>(), changing: new Set<string>() };
 
 /** @param images JSON with the configurations of images; see known-images.ts */
 export async function policiesOf(
@@ -25,7 +25,7 @@ export async function policiesOf(
   return await Promise.all(
     findPods(objects, 'default').confidential.map(async (pod) => {
       const { images: read } = await readReachable(imagesIn(pod.spec), readImage);
-      return podPolicy(sourceOf(pod, NO_WISHES, find(pod.namespace), read));
+      return podPolicy(sourceOf(pod, NO_ANNOTATIONS, find(pod.namespace), read));
     }),
   );
 }

@@ -42,7 +42,7 @@ const keys: Readonly<Record<OwnerKeyKind, TestKey>> = {
   rsa: rsaKey(),
   ed25519: edKey(),
 };
-const inForce = parse(bytesOf(draftManifest(Object.values(keys), 1)));
+const active = parse(bytesOf(draftManifest(Object.values(keys), 1)));
 const nowMs = unixMillis(1_800_000_000_000);
 const subject = {
   clusterId: clusterId('11'.repeat(32)),
@@ -69,7 +69,7 @@ function jws(header: ApprovalHeader, data: Uint8Array, by: OwnerKeyKind): Approv
 
 function check(approvals: readonly Approval[], more: Partial<ApprovalCheck> = {}) {
   return checkApprovals({
-    inForce,
+    active,
     isFirst: false,
     subject,
     approvals,
@@ -88,7 +88,7 @@ describe('an approval as JWS', () => {
 
   it('of all owners together counts for each', () => {
     const all = KINDS.map((kind) => jws(headerOf(kind), content, kind));
-    expect(check(all, { inForce: { ...inForce, updateThreshold: 4 } })).toHaveLength(4);
+    expect(check(all, { active: { ...active, updateThreshold: 4 } })).toHaveLength(4);
   });
 
   it('names no algorithm but the one of the owner’s key', () => {
@@ -147,7 +147,7 @@ describe('an approval as JWS', () => {
       to: [],
     });
     const timeMs = nowMs;
-    const asSlots = { inForce, isFirst: false, approvals: [approval], timeMs, crypto: nodeCrypto };
+    const asSlots = { active, isFirst: false, approvals: [approval], timeMs, crypto: nodeCrypto };
     expect(codeOf(() => checkApprovalsOf(slots, asSlots))).toBe('APPROVAL_SIGNATURE_INVALID');
   });
 
@@ -173,7 +173,7 @@ describe('an approval as JWS', () => {
     const turned = { ...approval, signature: detachedJws(parsed.header, signature) };
     const raw = { ...approval, signature: signWith(keys.p256, content) };
     for (const one of [turned, raw]) expect(check([one])).toEqual([one]);
-    const rules = { inForce: { ...inForce, updateThreshold: 2 } };
+    const rules = { active: { ...active, updateThreshold: 2 } };
     expect(codeOf(() => check([approval, turned, raw], rules))).toBe('APPROVALS_TOO_FEW');
   });
 
@@ -190,12 +190,12 @@ describe('an approval as JWS', () => {
   });
 
   it('by an owner without the role that decides over slots is refused there', () => {
-    const owners = inForce.owners.map((owner) =>
+    const owners = active.owners.map((owner) =>
       owner.keyKind === 'rsa' ? { ...owner, roles: ['membership' as const] } : owner,
     );
     const rules = { owners, updateThreshold: 1, membershipThreshold: 1 };
     const over = (kind: OwnerKeyKind, action: 'update' | 'membership') =>
-      check([jws(headerOf(kind), content, kind)], { inForce: rules, action });
+      check([jws(headerOf(kind), content, kind)], { active: rules, action });
     expect(over('rsa', 'membership')).toHaveLength(1);
     expect(over('p256', 'update')).toHaveLength(1);
     expect(codeOf(() => over('p256', 'membership'))).toBe('APPROVAL_ROLE_MISSING');
@@ -207,7 +207,7 @@ describe('an approval as JWS', () => {
     const manifest = parse(bytesOf(edited(draft, { 'owners/1/roles': ['auditor'] })));
     const approval = jws(headerOf('p256'), content, 'p256');
     for (const action of ['update', 'membership'] as const) {
-      const judged = () => check([approval], { inForce: manifest, action });
+      const judged = () => check([approval], { active: manifest, action });
       expect(codeOf(judged)).toBe('APPROVAL_ROLE_MISSING');
     }
   });

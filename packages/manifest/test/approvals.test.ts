@@ -22,7 +22,7 @@ import {
 
 const keys = [testKey(), testKey(), testKey()];
 const stranger = testKey();
-const inForce = parse(bytesOf(draftManifest(keys, 2)));
+const active = parse(bytesOf(draftManifest(keys, 2)));
 const subject: ApprovalSubject = {
   clusterId: clusterId('11'.repeat(32)),
   previousTransition: sha256Hex('22'.repeat(32)),
@@ -32,7 +32,7 @@ const good = keys.map((key) => approvalOf(key, approvalBytes(subject)));
 
 function check(approvals: readonly Approval[], more: Partial<ApprovalCheck> = {}) {
   return checkApprovals({
-    inForce,
+    active,
     isFirst: false,
     subject,
     approvals,
@@ -106,9 +106,9 @@ describe('approvals', () => {
   });
 
   it('of owners without the role update do not count', () => {
-    const owners = inForce.owners.map((owner) => ({ ...owner, roles: ['recovery'] as const }));
+    const owners = active.owners.map((owner) => ({ ...owner, roles: ['recovery'] as const }));
     const stripped = { owners, updateThreshold: 1 };
-    expect(codeOf(() => check(pick(0), { inForce: stripped }))).toBe('APPROVAL_ROLE_MISSING');
+    expect(codeOf(() => check(pick(0), { active: stripped }))).toBe('APPROVAL_ROLE_MISSING');
   });
 
   it('are limited in number before any signature is checked (I10)', () => {
@@ -119,8 +119,8 @@ describe('approvals', () => {
   it('cannot change a manifest that allows no updates, which needs none to be set first', () => {
     const { updateThreshold: _, ...draft } = draftManifest([]);
     const final = parse(bytesOf({ ...draft, allowNoUpdates: true }));
-    expect(codeOf(() => check([], { inForce: final }))).toBe('UPDATES_NOT_ALLOWED');
+    expect(codeOf(() => check([], { active: final }))).toBe('UPDATES_NOT_ALLOWED');
     const first = { ...subject, previousTransition: NO_TRANSITION };
-    expect(check([], { inForce: final, isFirst: true, subject: first })).toEqual([]);
+    expect(check([], { active: final, isFirst: true, subject: first })).toEqual([]);
   });
 });

@@ -10,23 +10,23 @@ import {
   type Sha256Hex,
 } from '@witan/core';
 import {
-  decodeSignedKeptMark,
-  encodeSignedKeptMark,
+  decodeFloorCheckpoint,
+  encodeFloorCheckpoint,
   FLOOR_KEEPER_GIVEN_UP,
   highWaterMarkBytes,
   isKeeperOverruled,
-  keptMarkBytes,
+  floorCheckpointBytes,
   NO_TRANSITION,
   relationToKept,
-  verifyKeptMark,
-  type KeptMark,
+  verifyFloorCheckpoint,
+  type FloorCheckpoint,
   type Recovery,
   type SignedRecovery,
 } from '../src/index.ts';
 import { codeOf, nodeCrypto, signWith, testKey } from '../testing/index.ts';
 
 const HISTORY = testKey();
-const kept: KeptMark = {
+const kept: FloorCheckpoint = {
   mark: {
     clusterId: clusterId('c1'.repeat(32)),
     epoch: epoch(3),
@@ -41,16 +41,16 @@ const kept: KeptMark = {
 };
 
 it('comes back as it was written, with its signature', () => {
-  const signature = signWith(HISTORY, keptMarkBytes(kept));
-  const signed = decodeSignedKeptMark(encodeSignedKeptMark({ kept, signature }));
+  const signature = signWith(HISTORY, floorCheckpointBytes(kept));
+  const signed = decodeFloorCheckpoint(encodeFloorCheckpoint({ kept, signature }));
   expect(signed).toEqual({ kept, signature });
-  expect(verifyKeptMark(signed, [testKey().spki, HISTORY.spki], nodeCrypto)).toEqual(kept);
+  expect(verifyFloorCheckpoint(signed, [testKey().spki, HISTORY.spki], nodeCrypto)).toEqual(kept);
 });
 
 it('is refused under the key of another cluster, or with the signature of a plain mark', () => {
-  const signature = signWith(HISTORY, keptMarkBytes(kept));
-  const verify = (signed: Parameters<typeof verifyKeptMark>[0], key: Uint8Array) =>
-    codeOf(() => verifyKeptMark(signed, [key], nodeCrypto));
+  const signature = signWith(HISTORY, floorCheckpointBytes(kept));
+  const verify = (signed: Parameters<typeof verifyFloorCheckpoint>[0], key: Uint8Array) =>
+    codeOf(() => verifyFloorCheckpoint(signed, [key], nodeCrypto));
   expect(verify({ kept, signature }, testKey().spki)).toBe('MARK_SIGNATURE_INVALID');
   const other = { ...kept, recovery: NO_TRANSITION };
   expect(verify({ kept: other, signature }, HISTORY.spki)).toBe('MARK_SIGNATURE_INVALID');
@@ -59,14 +59,14 @@ it('is refused under the key of another cluster, or with the signature of a plai
 });
 
 it('reads any bytes, or refuses them as malformed', () => {
-  const good = encodeSignedKeptMark({ kept, signature: new Uint8Array(64) });
+  const good = encodeFloorCheckpoint({ kept, signature: new Uint8Array(64) });
   const damaged = fc
     .tuple(fc.nat(good.byteLength - 1), fc.integer({ min: 1, max: 255 }))
     .map(([place, mask]) => good.map((byte, index) => (index === place ? byte ^ mask : byte)));
   fc.assert(
     fc.property(fc.oneof(damaged, fc.uint8Array({ maxLength: 900 })), (bytes) => {
       try {
-        expect(encodeSignedKeptMark(decodeSignedKeptMark(bytes))).toEqual(bytes);
+        expect(encodeFloorCheckpoint(decodeFloorCheckpoint(bytes))).toEqual(bytes);
       } catch (error) {
         expect(error).toMatchObject({ code: 'RECORD_MALFORMED' });
       }

@@ -65,7 +65,7 @@ export {
 export { NEXT_MANIFESTS_MAX, type NextManifest } from './recovery/next-manifests.ts';
 export type {
   ClaimedLog,
-  FormerDisks,
+  PreviousJournals,
   OpenedLog,
   OpeningShares,
   PossibleSeed,

@@ -10,7 +10,7 @@ import {
 } from '@witan/replica';
 import { nodeId, type Entry } from 'raft-ts';
 import { MARKS_MAX, confirmedIndex, marksOf } from '../src/recovery/reused-log.ts';
-import { World, type FormerDisk, type Node } from '../testing/world.ts';
+import { World, type PreviousJournal, type Node } from '../testing/world.ts';
 
 const THREE = ['witan-0', 'witan-1', 'witan-2'];
 
@@ -58,7 +58,7 @@ function follower(world: World): Node {
 }
 
 /** What a disk holds now, apart from what is written to it later. */
-function copyOf({ disk }: Node): FormerDisk & { readonly kept: Node['disk']['kept'] } {
+function copyOf({ disk }: Node): PreviousJournal & { readonly kept: Node['disk']['kept'] } {
   return { kept: { snapshot: disk.kept.snapshot, records: [...disk.kept.records] } };
 }
 
@@ -184,7 +184,7 @@ it('starts blank where the disk is damaged, foreign or forged (I4, I10)', async 
     // The chain is made to fit again, as only somebody with the seed could.
     return encodeDurableRecord({ ...record, entries, mark: undefined });
   });
-  const cases: readonly (readonly [FormerDisk, RegExp])[] = [
+  const cases: readonly (readonly [PreviousJournal, RegExp])[] = [
     [{ unreadable: new Error('torn') }, /sealed log not reused \{"reason":"unreadable"/],
     [{ kept: { ...own.kept, snapshot: undefined } }, /"reason":"no snapshot"/],
     [{ kept: { ...own.kept, records: own.kept.records.slice(1) } }, /"reason":"unreadable"/],

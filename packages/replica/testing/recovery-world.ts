@@ -21,7 +21,7 @@ import {
   recoveryBytes,
   relationToKept,
   type Floor,
-  type KeptMark,
+  type FloorCheckpoint,
 } from '@witan/manifest';
 import {
   decodeSeeds,
@@ -71,7 +71,7 @@ function shareOf(number: number): Secret {
 
 /** A floor keeper that several worlds share; a claim is one step, as in etcd's transactions. */
 export class TestKeeper {
-  kept: KeptMark | undefined;
+  kept: FloorCheckpoint | undefined;
   isAway = false;
 
   readonly read: ReadFloorKeeper = () => {

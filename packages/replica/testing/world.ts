@@ -66,9 +66,9 @@ export interface Node {
 }
 
 /** What a journal gives back. A disk that cannot be read throws. */
-export type FormerDisk = Pick<RecordingDisk, 'kept'> | { readonly unreadable: Error };
+export type PreviousJournal = Pick<RecordingDisk, 'kept'> | { readonly unreadable: Error };
 
-async function readFormerLog(disk: FormerDisk | undefined): Promise<DurableState | undefined> {
+async function readFormerLog(disk: PreviousJournal | undefined): Promise<DurableState | undefined> {
   if (disk === undefined) return undefined;
   if ('unreadable' in disk) throw disk.unreadable;
   const { snapshot, records } = disk.kept;
@@ -121,7 +121,7 @@ export interface Surroundings {
 export interface StartOptions {
   readonly holdsSealedState?: boolean;
   /** What an earlier incarnation left on the disk, or the host put there. */
-  readonly former?: FormerDisk;
+  readonly former?: PreviousJournal;
   /** The state version that it announces; 0 announces none, as builds of before do. */
   readonly version?: number;
 }

@@ -36,7 +36,7 @@ export function checkHistory(
 }
 
 /** Places: a manifest comes into force at twice its generation, and is read at one more. */
-const inForceAt = (generation: number): number => 2 * generation;
+const activeAt = (generation: number): number => 2 * generation;
 const readAt = (generation: number): number => 2 * generation + 1;
 
 class Known {
@@ -70,7 +70,7 @@ class Known {
     const whole = { operation, notBeforeMs: startedMs, notAfterMs: endedMs };
     if (outcome.kind === 'ok' && 'generation' in outcome.answer) {
       const { generation } = outcome.answer;
-      return { ...whole, place: name === 'update' ? inForceAt(generation) : readAt(generation) };
+      return { ...whole, place: name === 'update' ? activeAt(generation) : readAt(generation) };
     }
     if (name === 'update') return this.#placeFailed(operation);
     if (name !== 'approve' || outcome.kind !== 'ok' || !outcome.answer.isComplete) return undefined;
@@ -84,7 +84,7 @@ class Known {
     if (outcome.kind === 'unknown') {
       const generation = this.#generations.get(asked.change);
       if (generation === undefined) return undefined;
-      return { operation, place: inForceAt(generation), notBeforeMs: startedMs };
+      return { operation, place: activeAt(generation), notBeforeMs: startedMs };
     }
     // A conflict says that another manifest had followed the one that this change built on.
     const previous = this.#generations.get(asked.previous);

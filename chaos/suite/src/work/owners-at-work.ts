@@ -64,10 +64,10 @@ export class OwnersAtWork {
       const before = await caller.client.getDeployment();
       if (before.kind !== 'settled') throw new Error('the example deployment has a manifest');
       const known = new Set<string>(before.manifest.owners.map(({ fingerprint }) => fingerprint));
-      const inForce = [...keys.values()].filter((key) => known.has(fingerprintOf(key)));
-      await importSecret(caller.client, inForce);
+      const active = [...keys.values()].filter((key) => known.has(fingerprintOf(key)));
+      await importSecret(caller.client, active);
       const author = new Author(before.clusterId, sharedDraft(draft, keys, measurement));
-      const done = await update(caller, author.next(before.transitionHash), inForce);
+      const done = await update(caller, author.next(before.transitionHash), active);
       if (done !== undefined) return new OwnersAtWork(settings, author);
       const message = 'the owners could not set the manifest for the clients';
       const fields = { expected: 'a cluster that serves', found: 'the update was not confirmed' };

@@ -25,20 +25,20 @@ import { usersOf } from '../secrets/users.ts';
 import { describeDiff } from './changes.ts';
 
 /** The position in a cluster's history at which a change applies. */
-export interface Place {
+export interface HistoryPosition {
   readonly clusterId: ClusterId;
   readonly previousTransition: Sha256Hex;
 }
 
 /** The position of a slot change, a rotation step or a volume change. */
-export interface NumberedPlace extends Place {
+export interface NumberedPosition extends HistoryPosition {
   readonly epoch: Epoch;
   /** Number of earlier changes of the same kind. */
   readonly number: number;
 }
 
 /** A change, ready to be signed and sent. */
-export interface Change extends Place {
+export interface Change extends HistoryPosition {
   readonly action: ApprovedAction;
   /** The role that an owner needs to approve the change. */
   readonly role: 'update' | 'membership';
@@ -60,18 +60,22 @@ export interface Change extends Place {
 type Manifest = ValidatedManifest;
 const ALL = Number.MAX_SAFE_INTEGER;
 
-/** @param inForce the manifest that this one follows; absent for the first one */
-export function manifestChange(place: Place, manifest: Manifest, inForce?: Manifest): Change {
+/** @param active the manifest that this one follows; absent for the first one */
+export function manifestChange(
+  place: HistoryPosition,
+  manifest: Manifest,
+  active?: Manifest,
+): Change {
   const { clusterId, previousTransition } = place;
   const content = approvalBytes({
     clusterId,
     previousTransition,
     manifestDigest: manifest.digest,
   });
-  const changes = inForce === undefined ? [] : diffManifests(inForce, manifest);
+  const changes = active === undefined ? [] : diffManifests(active, manifest);
   const first = 'The first manifest of this cluster.\n';
   const diffOf = (shownMax?: number): string =>
-    inForce === undefined ? first : describeDiff(changes, shownMax);
+    active === undefined ? first : describeDiff(changes, shownMax);
   const what = `  manifest    ${manifest.digest}\n`;
   return changeOf(place, 'update', content, {
     action: { kind: 'manifest', manifest },
@@ -88,7 +92,7 @@ export function manifestChange(place: Place, manifest: Manifest, inForce?: Manif
  * @param to the desired slots
  */
 export function slotChange(
-  place: NumberedPlace,
+  place: NumberedPosition,
   from: readonly SlotName[],
   to: readonly SlotName[],
 ): Change {
@@ -103,7 +107,7 @@ export function slotChange(
   });
 }
 
-export function rotationChange(place: NumberedPlace, step: RotationStep): Change {
+export function rotationChange(place: NumberedPosition, step: RotationStep): Change {
   const words = rotationText(step);
   const { number } = place;
   const lines = `  step        ${number + 1}: ${words}\n`;
@@ -132,7 +136,7 @@ const VOLUME_TEXTS: Readonly<Record<VolumeChange['action'], { effect: string; do
   },
 };
 
-export function volumeChange(place: NumberedPlace, change: VolumeChange): Change {
+export function volumeChange(place: NumberedPosition, change: VolumeChange): Change {
   const text = volumeChangeText(change);
   const { number } = place;
   const { effect, done } = VOLUME_TEXTS[change.action];
@@ -187,7 +191,7 @@ export function secretsChange(
 }
 
 function changeOf(
-  { clusterId, previousTransition }: Place,
+  { clusterId, previousTransition }: HistoryPosition,
   role: Change['role'],
   content: Uint8Array,
   what: Pick<Change, 'action' | 'summary' | 'note' | 'json' | 'done'>,
@@ -196,10 +200,10 @@ function changeOf(
   return { clusterId, previousTransition, role, content, proposal, ...what };
 }
 
-function placeText({ clusterId, previousTransition }: Place): string {
+function placeText({ clusterId, previousTransition }: HistoryPosition): string {
   return `  cluster     ${clusterId}\n  builds on   ${previousTransition}\n`;
 }
 
-function numberedText(place: Omit<NumberedPlace, 'number'>): string {
+function numberedText(place: Omit<NumberedPosition, 'number'>): string {
   return `${placeText(place)}  epoch       ${place.epoch}\n`;
 }

@@ -48,7 +48,7 @@ const AT_ONCE = '1h';
 export async function collect(
   context: CommandContext,
   options: CollectOptions,
-  inForce: ValidatedManifest,
+  active: ValidatedManifest,
   change: Change,
 ): Promise<Collected> {
   const { propose = false, owner, prepare, attach, expiresIn } = options;
@@ -64,7 +64,7 @@ export async function collect(
     const [key] = ownerKey;
     const use = 'witan-approval+jws' as const;
     const how = { ...options, ...(key === undefined ? {} : { key }) };
-    const signed = await signAs(context, how, inForce, { content, use, action, summary });
+    const signed = await signAs(context, how, active, { content, use, action, summary });
     if (signed.kind === 'prepared') {
       reportPrepared(context, signed, change);
       return { kind: 'prepared' };
@@ -72,7 +72,7 @@ export async function collect(
     return { kind: 'one-by-one', approvals: [signed.approval], names: [signed.owner.name] };
   }
   const signers = await openSigners(context, ownerKey);
-  const keys = ownersOf(signers, inForce, { action, othersFollow: propose });
+  const keys = ownersOf(signers, active, { action, othersFollow: propose });
   const seconds = secondsOf(expiresIn ?? (propose ? WAITING : AT_ONCE));
   const approvals = await approveWith(keys, content, seconds);
   const names = keys.map(({ name }) => name);

@@ -85,7 +85,7 @@ export function pendingOf(
   after: Deployment,
   sent: {
     readonly manifest: ValidatedManifest;
-    readonly inForce: ValidatedManifest;
+    readonly active: ValidatedManifest;
     readonly names: readonly string[];
   },
 ): Outcome {
@@ -94,7 +94,7 @@ export function pendingOf(
     clusterId: after.clusterId,
     manifestDigest: sent.manifest.digest,
     approvedBy: sent.names,
-    changes: diffManifests(sent.inForce, sent.manifest).map(changeToJson),
+    changes: diffManifests(sent.active, sent.manifest).map(changeToJson),
   };
   if (inEffect && after.kind === 'settled') {
     const { generation } = after.mark;

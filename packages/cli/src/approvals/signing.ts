@@ -76,12 +76,12 @@ export function secondsOf(text: string): number {
 export async function signAs(
   context: CommandContext,
   options: SigningOptions,
-  inForce: ActiveManifest,
+  active: ActiveManifest,
   what: ToSign,
 ): Promise<Signed> {
   const { key: path, owner: name, prepare, attach } = options;
   const isLocal = path !== undefined && name === undefined && prepare === undefined;
-  if (isLocal && attach === undefined) return await signHere(context, path, options, inForce, what);
+  if (isLocal && attach === undefined) return await signHere(context, path, options, active, what);
   if (path !== undefined || prepare === undefined) {
     const expected = '--owner-key FILE, or --prepare FILE with --owner NAME or with --attach FILE';
     const found = 'a different combination';
@@ -89,10 +89,10 @@ export async function signAs(
       fields: { expected, found },
     });
   }
-  if (attach !== undefined) return await attachTo(prepare, attach, inForce, what);
-  const owner = inForce.owners.find((one) => one.name === name);
-  if (owner === undefined || !mayApprove(owner, inForce, what)) {
-    throw notAnOwner(`--owner ${name ?? ''}`, inForce, what, name ?? 'no name', name);
+  if (attach !== undefined) return await attachTo(prepare, attach, active, what);
+  const owner = active.owners.find((one) => one.name === name);
+  if (owner === undefined || !mayApprove(owner, active, what)) {
+    throw notAnOwner(`--owner ${name ?? ''}`, active, what, name ?? 'no name', name);
   }
   return await prepareAt(context, prepare, owner, options, what);
 }
@@ -101,37 +101,37 @@ async function signHere(
   context: CommandContext,
   path: string,
   options: SigningOptions,
-  inForce: ActiveManifest,
+  active: ActiveManifest,
   what: ToSign,
 ): Promise<Signed> {
   const signer = await openSigner(context, path);
   const found = signer.fingerprint;
-  const owner = inForce.owners.find(({ fingerprint }) => fingerprint === found);
-  if (owner === undefined || !mayApprove(owner, inForce, what)) {
-    throw notAnOwner(path, inForce, what, found);
+  const owner = active.owners.find(({ fingerprint }) => fingerprint === found);
+  if (owner === undefined || !mayApprove(owner, active, what)) {
+    throw notAnOwner(path, active, what, found);
   }
   const signature = await signer.sign(headerFor(owner, options, what), what.content);
   return { kind: 'signed', owner, approval: { ownerFingerprint: found, signature } };
 }
 
 /** A withdrawal may be of any change, so an owner with any role that approves may withdraw. */
-function mayApprove(owner: Owner, inForce: ActiveManifest, { action, use }: ToSign): boolean {
+function mayApprove(owner: Owner, active: ActiveManifest, { action, use }: ToSign): boolean {
   if (use === 'witan-revocation+jws') {
     return owner.roles.includes('update') || owner.roles.includes('membership');
   }
-  return owner.roles.includes(approvalRule(inForce, action).role);
+  return owner.roles.includes(approvalRule(active, action).role);
 }
 
 /** @param name the owner's name, where the user gave one instead of a key */
 function notAnOwner(
   path: string,
-  inForce: ActiveManifest,
+  active: ActiveManifest,
   { action }: ToSign,
   found: string,
   name?: string,
 ): CliError {
-  const { role } = approvalRule(inForce, action);
-  const able = inForce.owners.filter(({ roles }) => roles.includes(role));
+  const { role } = approvalRule(active, action);
+  const able = active.owners.filter(({ roles }) => roles.includes(role));
   const expected = able.map(({ name, fingerprint }) => `${name} ${fingerprint}`).join(', ');
   const fields = { path, role, expected, found };
   const names = able.map((owner) => owner.name);
@@ -180,7 +180,7 @@ async function prepareAt(
 async function attachTo(
   prepared: string,
   signatureFile: string,
-  inForce: ActiveManifest,
+  active: ActiveManifest,
   what: ToSign,
 ): Promise<Signed> {
   const text = decodeTextFile(await readInput(prepared, 'prepared file')) ?? '';
@@ -196,9 +196,9 @@ async function attachTo(
     throw new CliError('CLI_PREPARED_STALE', { fields });
   }
   const { header } = parsed;
-  const owner = inForce.owners.find(({ fingerprint }) => fingerprint === header.owner);
-  if (owner === undefined || !mayApprove(owner, inForce, what)) {
-    throw notAnOwner(prepared, inForce, what, header.owner);
+  const owner = active.owners.find(({ fingerprint }) => fingerprint === header.owner);
+  if (owner === undefined || !mayApprove(owner, active, what)) {
+    throw notAnOwner(prepared, active, what, header.owner);
   }
   const signature = readForeignSignature(owner.keyKind, given);
   if (!isJwsValid({ header, signature }, owner, what.content, nodeCrypto)) {

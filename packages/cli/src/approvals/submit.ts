@@ -136,15 +136,15 @@ function isUntouched(application: string, before: Deployment, after: Deployment)
 /** @throws CliError CLI_KEY_NOT_AN_OWNER, CLI_THRESHOLD_NOT_MET */
 function checkSigners(
   { options, signers, given }: Pick<Attempt, 'options' | 'signers' | 'given'>,
-  inForce: ValidatedManifest,
+  active: ValidatedManifest,
 ): readonly OwnerKey[] {
-  const keys = ownersOf(signers, inForce, { othersFollow: true });
+  const keys = ownersOf(signers, active, { othersFollow: true });
   const owners = [
     ...keys.map(({ fingerprint }) => fingerprint),
     ...given.map(({ approval }) => approval.ownerFingerprint),
   ];
   const mayWait = options.propose === true && owners.length > 0;
-  if (options.dryRun !== true && !mayWait) refuseTooFew(owners, inForce);
+  if (options.dryRun !== true && !mayWait) refuseTooFew(owners, active);
   return keys;
 }
 
@@ -219,21 +219,21 @@ async function signAndSend(
   const { context, options, client, deployment, given } = attempt;
   const { clusterId, transitionHash: previousTransition } = deployment;
   const before = deployment.kind === 'settled' ? deployment : undefined;
-  const inForce = before?.manifest ?? manifest;
+  const active = before?.manifest ?? manifest;
   const change = manifestChange({ clusterId, previousTransition }, manifest);
-  const others = checkGiven(given, change.content, inForce, before === undefined);
+  const others = checkGiven(given, change.content, active, before === undefined);
   const names = [...new Set([...keys, ...others].map(({ name }) => name))];
-  const waits = options.propose === true && before && names.length < inForce.updateThreshold;
+  const waits = options.propose === true && before && names.length < active.updateThreshold;
   const own = await approveWith(keys, change.content, waits ? secondsOf(WAITING) : undefined);
   const approvals = onePerOwner([...own, ...others.map(({ approval }) => approval)]);
   const owners = approvals.map(({ ownerFingerprint }) => ownerFingerprint);
-  if (!waits) refuseTooFew(owners, inForce);
+  if (!waits) refuseTooFew(owners, active);
   const pending = { where: options, manifest, approvals };
   context.printer.note(await warnOfRefusingPods(client, deployment, pending));
-  if (before !== undefined) await storeManifest(context, options, inForce);
+  if (before !== undefined) await storeManifest(context, options, active);
   if (waits) {
     const result = await sendEach(client, change, approvals);
-    return pendingOf(result, await client.getDeployment(), { manifest, inForce, names });
+    return pendingOf(result, await client.getDeployment(), { manifest, active, names });
   }
   const result = await client.setManifest({ clusterId, previousTransition, manifest, approvals });
   await storeManifest(context, options, manifest);
@@ -241,7 +241,7 @@ async function signAndSend(
   const directory = options.shares ?? sharesDirectory(context, options, clusterId);
   const shares = await keepShares(directory, dealt, manifest);
   await rememberTarget(context, options, clusterId);
-  const changes = before === undefined ? [] : diffManifests(inForce, manifest);
+  const changes = before === undefined ? [] : diffManifests(active, manifest);
   return setOf({ result, names, changes, shares });
 }
 

@@ -41,15 +41,15 @@ export async function rehearse(
 ): Promise<void> {
   const { deployment, manifest, subject, keys, given } = update;
   const settled = deployment.kind === 'settled' ? deployment : undefined;
-  const inForce = settled?.manifest ?? manifest;
-  checkGiven(given, approvalBytes(subject), inForce, settled === undefined);
+  const active = settled?.manifest ?? manifest;
+  checkGiven(given, approvalBytes(subject), active, settled === undefined);
   const approvals = given.map(({ approval }) => approval);
   const owners = [
     ...keys.map(({ fingerprint }) => fingerprint),
     ...approvals.map(({ ownerFingerprint }) => ownerFingerprint),
   ];
   const signers = update.othersFollow ? [] : owners;
-  if (signers.length > 0) refuseTooFew(signers, inForce);
+  if (signers.length > 0) refuseTooFew(signers, active);
   const unchecked = await client.checkManifest({ manifest, approvals, signers });
   for (const what of unchecked) printer.note(`Warning: the dry run could not check ${what}.\n`);
   const holders = shareHolders(manifest);

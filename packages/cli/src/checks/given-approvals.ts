@@ -57,18 +57,18 @@ export interface ReadApproval {
 export function checkGiven(
   read: readonly ReadApproval[],
   content: Uint8Array,
-  inForce: Manifest,
+  active: Manifest,
   isFirst: boolean,
 ): readonly GivenApproval[] {
   return read.map(({ path, approval }) => {
-    const rules = { inForce, isFirst, crypto: nodeCrypto };
+    const rules = { active, isFirst, crypto: nodeCrypto };
     return { name: checkApproval(approval, content, rules, path).name, approval };
   });
 }
 
 /** @throws CliError CLI_THRESHOLD_NOT_MET if there are too few distinct owners */
-export function refuseTooFew(owners: readonly string[], inForce: Manifest): void {
-  const { threshold: expected } = approvalRule(inForce);
+export function refuseTooFew(owners: readonly string[], active: Manifest): void {
+  const { threshold: expected } = approvalRule(active);
   const found = new Set(owners).size;
   if (found >= expected) return;
   const fields = { expected, found };

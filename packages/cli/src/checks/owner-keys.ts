@@ -28,21 +28,21 @@ export interface OwnerKeysFor {
 const EXPIRES_SECONDS = 3600;
 
 /**
- * @param inForce the manifest whose owners decide
+ * @param active the manifest whose owners decide
  * @throws CliError CLI_KEY_NOT_AN_OWNER, CLI_THRESHOLD_NOT_MET
  */
 export function ownersOf(
   signers: readonly Signer[],
-  inForce: ValidatedManifest,
+  active: ValidatedManifest,
   { action = 'update', othersFollow = false }: OwnerKeysFor = {},
 ): readonly OwnerKey[] {
-  const { role, threshold } = approvalRule(inForce, action);
+  const { role, threshold } = approvalRule(active, action);
   const keys = new Map<string, OwnerKey>();
   for (const signer of signers) {
     const { fingerprint, source: path } = signer;
-    const owner = inForce.owners.find((item) => item.fingerprint === fingerprint);
+    const owner = active.owners.find((item) => item.fingerprint === fingerprint);
     if (owner?.roles.includes(role) !== true) {
-      const able = inForce.owners.filter(({ roles }) => roles.includes(role));
+      const able = active.owners.filter(({ roles }) => roles.includes(role));
       const expected = able.map(({ name, fingerprint: id }) => `${name} ${id}`).join(', ');
       const fields = { path, role, expected, found: fingerprint };
       throw new CliError(

@@ -1,10 +1,10 @@
 /** Formats the floor keeper's state as text. */
 import type { EndpointStatus, FloorKeeperView, ReplicaStatus } from '@witan/client';
 import { fromBase64 } from '@witan/core';
-import { decodeSignedKeptMark, type KeptMark } from '@witan/manifest';
+import { decodeFloorCheckpoint, type FloorCheckpoint } from '@witan/manifest';
 
 /** Describes the state that a checkpoint records. */
-export function describeKeptState({ mark }: KeptMark): string {
+export function describeKeptState({ mark }: FloorCheckpoint): string {
   const index = mark.commitIndex.toLocaleString('en-US');
   return `epoch ${mark.epoch}, generation ${mark.generation}, index ${index}`;
 }
@@ -16,7 +16,7 @@ export function describeKeptState({ mark }: KeptMark): string {
 export function describeKeeper({ keptMark, ageMs, failure }: FloorKeeperView): string {
   const problem = failure === '' ? '' : `; fails with ${failure}`;
   if (keptMark === '') return `no checkpoint yet${problem}`;
-  const { kept } = decodeSignedKeptMark(fromBase64(keptMark));
+  const { kept } = decodeFloorCheckpoint(fromBase64(keptMark));
   return `${describeKeptState(kept)}; seen ${Math.round(ageMs / 1000)} s ago${problem}`;
 }
 

@@ -1,6 +1,6 @@
 /** Waits until the floor keeper holds the cluster's current state, so that no host can undo it. */
 import { fromBase64 } from '@witan/core';
-import { decodeSignedKeptMark } from '@witan/manifest';
+import { decodeFloorCheckpoint } from '@witan/manifest';
 import { pause } from '../connection/backoff.ts';
 import { ClientError } from '../errors.ts';
 import type { ReplicaStatus, StatusMark } from './status.ts';
@@ -36,7 +36,7 @@ export async function waitUntilKept(
     if (mark?.confirmed === true && mark.verified) {
       target ??= mark;
       const kept =
-        keptMark === '' ? undefined : decodeSignedKeptMark(fromBase64(keptMark)).kept.mark;
+        keptMark === '' ? undefined : decodeFloorCheckpoint(fromBase64(keptMark)).kept.mark;
       if (kept?.epoch === target.epoch && kept.commitIndex >= target.commitIndex)
         return { kind: 'kept' };
     }

@@ -123,7 +123,7 @@ function createRoot(
   });
 }
 
-interface MeshCaPlace {
+interface MeshCaPosition {
   readonly seed: Seed;
   readonly clusterId: ClusterId;
   readonly generation: Generation;
@@ -132,7 +132,7 @@ interface MeshCaPlace {
 }
 
 function createMeshCa(
-  { seed, clusterId, generation, hash, rotation }: MeshCaPlace,
+  { seed, clusterId, generation, hash, rotation }: MeshCaPosition,
   root: CertificateAuthority,
   { timeMs, simulated }: { readonly timeMs: number; readonly simulated: boolean },
 ): Uint8Array {

@@ -14,15 +14,15 @@ import {
   type KeeperEntry,
 } from '@witan/floor-keeper';
 import {
-  decodeSignedKeptMark,
-  encodeSignedKeptMark,
+  decodeFloorCheckpoint,
+  encodeFloorCheckpoint,
   isKeeperOverruled,
   ManifestError,
   relationToKept,
-  verifyKeptMark,
+  verifyFloorCheckpoint,
   type Floor,
-  type KeptMark,
-  type SignedKeptMark,
+  type FloorCheckpoint,
+  type SignedFloorCheckpoint,
 } from '@witan/manifest';
 import {
   keepableState,
@@ -43,16 +43,16 @@ const CLAIM_MS = 5_000;
 /** Consecutive write conflicts with other replicas before backing off. */
 const RACES_MAX = 8;
 
-export interface FloorKeepingOptions {
+export interface CheckpointWriterOptions {
   readonly settings: FloorKeeperSettings;
   readonly access: Pick<KeeperAccess, 'to' | 'close'>;
   readonly slot: SlotName;
-  readonly sign: (cluster: Cluster, writtenBy: SlotName) => SignedKeptMark;
+  readonly sign: (cluster: Cluster, writtenBy: SlotName) => SignedFloorCheckpoint;
   readonly crypto: Crypto;
   readonly scheduler: Scheduler;
   readonly onEvent: (event: string, fields: Readonly<Record<string, string | number>>) => void;
   /** The keeper names another instance of this cluster, so this one must stop. */
-  readonly onSuperseded: (by: KeptMark) => void;
+  readonly onSuperseded: (by: FloorCheckpoint) => void;
 }
 
 /** The keeper's status, for operators and monitoring. */
@@ -61,14 +61,14 @@ export interface FloorState {
   /** The client CAs that it must trust, in DER; empty if there is no cluster. */
   readonly authorities: readonly Uint8Array[];
   /** The last checkpoint seen at the keeper; undefined before the first. */
-  readonly kept: SignedKeptMark | undefined;
+  readonly kept: SignedFloorCheckpoint | undefined;
   /** Milliseconds since that checkpoint was last confirmed. */
   readonly ageMs: number | undefined;
   /** The error of the last attempt; undefined if it succeeded. */
   readonly failure: string | undefined;
 }
 
-type Place = Pick<Floor, 'epoch' | 'commitIndex'>;
+type LogPosition = Pick<Floor, 'epoch' | 'commitIndex'>;
 
 interface Waiter {
   readonly cluster: Cluster;
@@ -76,11 +76,11 @@ interface Waiter {
   readonly resolve: () => void;
 }
 
-export class FloorKeeping {
-  readonly #options: FloorKeepingOptions;
+export class CheckpointWriter {
+  readonly #options: CheckpointWriterOptions;
   #cluster: Cluster | undefined;
   #entry: KeeperEntry | undefined;
-  #kept: SignedKeptMark | undefined;
+  #kept: SignedFloorCheckpoint | undefined;
   #keptMs = 0;
   #failure: string | undefined;
   /** The last stored value of `urgentOf`. */
@@ -93,7 +93,7 @@ export class FloorKeeping {
   #isAsked = false;
   #stopped = false;
 
-  constructor(options: FloorKeepingOptions) {
+  constructor(options: CheckpointWriterOptions) {
     this.#options = options;
     void this.#run();
   }
@@ -271,7 +271,7 @@ export class FloorKeeping {
       }
       if (!writes) return;
       const next = sign(cluster, slot);
-      const value = encodeSignedKeptMark(next);
+      const value = encodeFloorCheckpoint(next);
       const replaced = await keeper.replace(machine.clusterId, entry.revision, value);
       if (replaced.kind === 'kept') {
         this.#note(cluster, { revision: replaced.revision, value }, next, urgent);
@@ -295,7 +295,7 @@ export class FloorKeeping {
     return entry;
   }
 
-  #note(cluster: Cluster, entry: KeeperEntry, kept: SignedKeptMark, urgent: string): void {
+  #note(cluster: Cluster, entry: KeeperEntry, kept: SignedFloorCheckpoint, urgent: string): void {
     this.#entry = entry;
     this.#kept = kept;
     this.#keptMs = this.#options.scheduler.monotonicMs();
@@ -330,7 +330,7 @@ function urgentOf({ state, epoch }: Cluster): string {
   return [epoch, recoveryHead, generation, rotations.records.length, slots, incarnations].join(' ');
 }
 
-function isAbove(state: Place, mark: Place): boolean {
+function isAbove(state: LogPosition, mark: LogPosition): boolean {
   return state.epoch > mark.epoch || state.commitIndex > mark.commitIndex;
 }
 
@@ -342,11 +342,11 @@ export function readKept(
   { value }: KeeperEntry,
   historyKeys: readonly Uint8Array[],
   crypto: Crypto,
-): SignedKeptMark | undefined {
+): SignedFloorCheckpoint | undefined {
   if (value === undefined) return undefined;
   try {
-    const signed = decodeSignedKeptMark(value);
-    verifyKeptMark(signed, historyKeys, crypto);
+    const signed = decodeFloorCheckpoint(value);
+    verifyFloorCheckpoint(signed, historyKeys, crypto);
     return signed;
   } catch (error) {
     if (!(error instanceof ManifestError)) throw error;

@@ -13,14 +13,14 @@ import {
 import { recoveryBytes, type FirstOwners } from '@witan/manifest';
 import { activeSeedOf, type RecoveryPorts } from '@witan/replica';
 import { isForeign } from '../first-owners.ts';
-import { formerDisks, type FormerDisksOptions } from './previous-journals.ts';
+import { previousJournals, type PreviousJournalsOptions } from './previous-journals.ts';
 import { CollectedShares } from './collected-shares.ts';
 
 /** Inputs of `recoveryPorts`. */
 export interface RecoveryPartsOptions {
   readonly directories: readonly string[];
   readonly incarnation: IncarnationId;
-  readonly onEvent: FormerDisksOptions['onEvent'];
+  readonly onEvent: PreviousJournalsOptions['onEvent'];
   readonly firstOwners?: FirstOwners | undefined;
   readonly providerSeeds?: RecoveryPorts['providerSeeds'] | undefined;
   readonly floorKeeper?: RecoveryPorts['floorKeeper'] | undefined;
@@ -33,11 +33,11 @@ export function recoveryPorts(options: RecoveryPartsOptions): RecoveryPorts {
   const onTried = shares.tried.bind(shares);
   return {
     shares,
-    disks: formerDisks({ ...options, onTried }),
+    disks: previousJournals({ ...options, onTried }),
     isForeign: (view) => isForeign(options.firstOwners, view, nodeCrypto),
     sign: (seed, recovery) => {
-      const inForce = activeSeedOf(seed)?.seed ?? seed;
-      const key = deriveHistorySigningKey(seedFromBytes(inForce.expose()), recovery.clusterId);
+      const active = activeSeedOf(seed)?.seed ?? seed;
+      const key = deriveHistorySigningKey(seedFromBytes(active.expose()), recovery.clusterId);
       return { recovery, signature: signP256(key, recoveryBytes(recovery)) };
     },
     nowMs: () => systemClock.now(),

@@ -1,7 +1,7 @@
 /**
- * Reads the journals of this slot's earlier incarnations (see `FormerDisks` in `replica`). Each is
- * read once for its plaintext metadata, and once for each candidate seed. An unreadable journal is
- * reported and skipped. Nothing here proves that no newer state exists (I4).
+ * Reads the journals of this slot's earlier incarnations (see `PreviousJournals` in `replica`).
+ * Each is read once for its plaintext metadata, and once for each candidate seed. An unreadable
+ * journal is reported and skipped. Nothing here proves that no newer state exists (I4).
  */
 import {
   CodedError,
@@ -12,7 +12,13 @@ import {
 } from '@witan/core';
 import { journalExists } from '@witan/journal';
 import { NO_TRANSITION } from '@witan/manifest';
-import type { ClaimedLog, FormerDisks, OpenedLog, LogExtent, SeedBundle } from '@witan/replica';
+import type {
+  ClaimedLog,
+  PreviousJournals,
+  OpenedLog,
+  LogExtent,
+  SeedBundle,
+} from '@witan/replica';
 import { readFormerLog, readSummaryUnverified, type DiskSummary } from '../storage/former-log.ts';
 import { createKeyring } from '../storage/keyring.ts';
 
@@ -23,7 +29,7 @@ const LOCKED_TRIES = 50;
 const LOCKED_MS = 100;
 
 /** Dependencies for reading earlier journals. */
-export interface FormerDisksOptions {
+export interface PreviousJournalsOptions {
   /** Directories of earlier journals. Read on each use, because they are eventually deleted. */
   readonly directories: readonly string[];
   /** This process: whatever it seals, it seals under its own subkeys (I9). */
@@ -39,7 +45,7 @@ interface Journal {
 }
 
 /** Reads the earlier journals of this slot for a recovery. */
-export function formerDisks(options: FormerDisksOptions): FormerDisks {
+export function previousJournals(options: PreviousJournalsOptions): PreviousJournals {
   let journals: Promise<readonly Journal[]> | undefined;
   const read = async (): Promise<readonly Journal[]> => {
     const known = await (journals ??= readJournals(options));
@@ -62,7 +68,7 @@ export function formerDisks(options: FormerDisksOptions): FormerDisks {
   };
 }
 
-async function readJournals(options: FormerDisksOptions): Promise<readonly Journal[]> {
+async function readJournals(options: PreviousJournalsOptions): Promise<readonly Journal[]> {
   const journals: Journal[] = [];
   for (const directory of options.directories) {
     const summary = await reading(options, directory, async () =>
@@ -101,7 +107,7 @@ function claimedLog({ claims, mark, ...owner }: DiskSummary): ClaimedLog {
 async function openLog(
   directory: string,
   seed: SeedBundle,
-  { incarnation }: FormerDisksOptions,
+  { incarnation }: PreviousJournalsOptions,
 ): Promise<OpenedLog | undefined> {
   const log = await readFormerLog(directory, seed);
   if (log === undefined) return undefined;
@@ -113,7 +119,7 @@ async function openLog(
 
 /** @returns undefined where the journal is empty or cannot be read, which is reported */
 async function reading<Value>(
-  { onEvent }: FormerDisksOptions,
+  { onEvent }: PreviousJournalsOptions,
   directory: string,
   read: () => Promise<Value | undefined>,
 ): Promise<Value | undefined> {

@@ -30,7 +30,7 @@ export interface ContentAccess {
 }
 
 /** Parent directories of the volumes, each of which is a subdirectory with its name. */
-export interface ContentPlaces {
+export interface ContentDirectories {
   /** The volumes that the host fills. */
   readonly host: string;
   /** The verified copies, in memory. */
@@ -38,7 +38,7 @@ export interface ContentPlaces {
 }
 
 /** The directories in a pod that `witan generate` has prepared. */
-export const CONTENT_PLACES: ContentPlaces = {
+export const CONTENT_PLACES: ContentDirectories = {
   host: '/run/witan-host',
   checked: '/run/witan-contents',
 };
@@ -59,7 +59,7 @@ const OTHER = 'other content';
  */
 export async function copyChecked(
   expected: ExpectedContents,
-  places: ContentPlaces = CONTENT_PLACES,
+  places: ContentDirectories = CONTENT_PLACES,
   { modes, group }: ContentAccess = {},
 ): Promise<void> {
   for (const [volume, files] of expected) {
@@ -98,12 +98,12 @@ async function writeLink(file: string, target: string): Promise<void> {
   }
 }
 
-interface Place {
+interface VolumeItem {
   readonly volume: string;
   readonly key: string;
 }
 
-async function readContent(file: string, place: Place): Promise<Uint8Array> {
+async function readContent(file: string, place: VolumeItem): Promise<Uint8Array> {
   try {
     const { size } = await stat(file);
     if (size <= FILE_BYTES_MAX) return new Uint8Array(await readFile(file));
@@ -113,7 +113,7 @@ async function readContent(file: string, place: Place): Promise<Uint8Array> {
   throw differs(place, `at most ${FILE_BYTES_MAX} bytes`, 'more');
 }
 
-function requireDigest(content: Uint8Array, expected: string, place: Place): void {
+function requireDigest(content: Uint8Array, expected: string, place: VolumeItem): void {
   const [algorithm] = expected.split(':');
   const bytes =
     algorithm === 'scrypt'
@@ -153,7 +153,12 @@ function unwritable(file: string, cause: unknown): InitializerError {
   return new InitializerError('INITIALIZER_OUTPUT_FAILED', message, { fields: { file }, cause });
 }
 
-function differs(place: Place, expected: string, found: string, cause?: unknown): InitializerError {
+function differs(
+  place: VolumeItem,
+  expected: string,
+  found: string,
+  cause?: unknown,
+): InitializerError {
   const fields = { ...place, expected, found };
   return new InitializerError('INITIALIZER_CONTENT_DIFFERS', { fields, cause });
 }

@@ -23,7 +23,7 @@ export interface OutputFile {
 }
 
 /** The output directory, and the group that may read private files. */
-export interface OutputPlace {
+export interface OutputDirectory {
   readonly directory: string;
   /** Id of the group that may read files of mode 0400 as well; undefined for none. */
   readonly group: number | undefined;
@@ -35,7 +35,7 @@ export interface OutputPlace {
  *   files remain
  */
 export async function writeOutput(
-  { directory, group }: OutputPlace,
+  { directory, group }: OutputDirectory,
   files: readonly OutputFile[],
 ): Promise<void> {
   const staging = join(directory, `.new-${process.pid}`);

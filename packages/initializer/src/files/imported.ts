@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import type { Credentials } from '@witan/client';
 import { isHeldName } from '@witan/manifest';
 import { CONTENT_PLACES, FILE_MODE, importedIn, writeContent } from './contents.ts';
-import type { ContentAccess, ContentPlaces, ExpectedContents } from './contents.ts';
-import { isWritten, removeFile, writeOutput, type OutputPlace } from './files.ts';
+import type { ContentAccess, ContentDirectories, ExpectedContents } from './contents.ts';
+import { isWritten, removeFile, writeOutput, type OutputDirectory } from './files.ts';
 
 type Imported = Credentials['importedSecrets'];
 
@@ -32,9 +32,9 @@ export function missingSecrets(imported: Imported, { contents }: Volumes): reado
 export async function writeImported(
   imported: Imported,
   { contents, modes }: Volumes,
-  output: OutputPlace,
+  output: OutputDirectory,
   isRenewal: boolean,
-  places: ContentPlaces = CONTENT_PLACES,
+  places: ContentDirectories = CONTENT_PLACES,
 ): Promise<void> {
   for (const [name, current] of imported) {
     if (isHeldName(name)) continue;

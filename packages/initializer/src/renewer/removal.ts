@@ -6,7 +6,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClientError, type PodClient } from '@witan/client';
-import { writeOutput, type OutputPlace } from '../files/files.ts';
+import { writeOutput, type OutputDirectory } from '../files/files.ts';
 import { meshFiles, type MeshedPod } from '../files/mesh-rules.ts';
 import { crlFiles } from '../output.ts';
 import type { OwnCluster } from '../own-cluster.ts';
@@ -22,7 +22,7 @@ export async function writeRemoval(
   connect: () => Promise<PodClient>,
   cluster: OwnCluster,
   pod: MeshedPod,
-  place: OutputPlace,
+  place: OutputDirectory,
 ): Promise<boolean> {
   let isRemoved = false;
   try {

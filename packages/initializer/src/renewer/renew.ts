@@ -10,7 +10,7 @@ import { bytesEqual, explainError } from '@witan/core';
 import { nodeRandom } from '@witan/keys';
 
 /** The pod's certificate and the trust bundle that is written beside it. */
-export interface Held {
+export interface CurrentCredentials {
   /** DER. */
   readonly certificate: Uint8Array;
   readonly notAfter: number;
@@ -24,7 +24,7 @@ export interface RenewalOptions {
   readonly signal: AbortSignal;
   readonly stderr: (text: string) => void;
   /** Gets and writes new credentials. */
-  readonly renew: () => Promise<Held>;
+  readonly renew: () => Promise<CurrentCredentials>;
   readonly trust: (request: Omit<TrustRequest, 'workload'>) => Promise<Trust>;
   /** Writes the bundle, unless the files already hold it. */
   readonly writeTrust: (trust: Trust) => Promise<void>;
@@ -47,7 +47,7 @@ const CHECK_NOW = { intervalMs: 1_000, timeoutMs: 5_000 };
 /** The renewal loop of one pod. All times are on the monotonic clock. */
 export class Renewal {
   readonly #options: RenewalOptions;
-  #held: Held;
+  #held: CurrentCredentials;
   /** When to renew at the latest. */
   #dueMs: number;
   /** When to renew because the bundle has changed. */
@@ -60,14 +60,14 @@ export class Renewal {
   #isRequestDue = false;
 
   /** @param first credentials that were just issued */
-  constructor(first: Held, options: RenewalOptions) {
+  constructor(first: CurrentCredentials, options: RenewalOptions) {
     this.#options = options;
     this.#held = first;
     this.#dueMs = performance.now() + dueInMs(first);
   }
 
   /** Takes over a certificate that another process obtained, under an unknown bundle version. */
-  static async takeOver(held: Held, options: RenewalOptions): Promise<Renewal> {
+  static async takeOver(held: CurrentCredentials, options: RenewalOptions): Promise<Renewal> {
     const renewal = new Renewal(held, options);
     await options.writeTrust(held.trust);
     renewal.#dueMs = Math.min(renewal.#dueMs, performance.now() + options.checkMs);
@@ -196,7 +196,7 @@ export class Renewal {
 }
 
 /** Milliseconds until a third of the certificate's lifetime is left. */
-function dueInMs({ notAfter }: Held): number {
+function dueInMs({ notAfter }: CurrentCredentials): number {
   return Math.max(0, ((notAfter - Date.now()) * 2) / 3);
 }
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pause, type PodClient } from '@witan/client';
 import { explainError, type JsonField } from '@witan/core';
 import { validateJwtSvid } from '@witan/keys';
-import { removeFile, writeOutput, type OutputPlace } from '../files/files.ts';
+import { removeFile, writeOutput, type OutputDirectory } from '../files/files.ts';
 import { readIdentity } from '../identity.ts';
 import { isRefused } from './cache.ts';
 
@@ -39,12 +39,12 @@ export function readTokenFiles(field: JsonField): readonly TokenFile[] {
 
 export class TokenFiles {
   readonly #files: readonly TokenFile[];
-  readonly #output: OutputPlace;
+  readonly #output: OutputDirectory;
   readonly #source: Source;
   /** When the files are due, in Unix milliseconds. */
   #refreshAt = 0;
 
-  constructor(files: readonly TokenFile[], output: OutputPlace, source: Source) {
+  constructor(files: readonly TokenFile[], output: OutputDirectory, source: Source) {
     this.#files = files;
     this.#output = output;
     this.#source = source;

@@ -32,7 +32,7 @@ export interface PodVolumes {
 }
 
 /** Directories that `witan generate` mounts into Witan's containers. */
-export interface VolumePlaces {
+export interface VolumeDirectories {
   /** Has a block device for each claim. */
   readonly devices: string;
   /** Has a directory for each mount. */
@@ -44,7 +44,7 @@ export interface VolumePlaces {
 }
 
 /** The paths in a pod. */
-export const VOLUME_PLACES: VolumePlaces = {
+export const VOLUME_DIRECTORIES: VolumeDirectories = {
   devices: '/dev/witan',
   mounts: '/run/witan-mounts',
   state: '/run/witan-volumes',

@@ -3,7 +3,7 @@
  * passing the start gate. A startup probe cannot do this, because the host runs probes.
  */
 import { InitializerError } from '../errors.ts';
-import { VOLUME_PLACES, type PodVolumes, type VolumePlaces } from './claims.ts';
+import { VOLUME_DIRECTORIES, type PodVolumes, type VolumeDirectories } from './claims.ts';
 import { missingMounts } from './mount-table.ts';
 import { readAttached, readHolder } from './state.ts';
 
@@ -20,7 +20,7 @@ export interface HolderProof {
 export async function holderProof(
   { claims }: PodVolumes,
   isRenewer: boolean,
-  places: VolumePlaces = VOLUME_PLACES,
+  places: VolumeDirectories = VOLUME_DIRECTORIES,
 ): Promise<HolderProof> {
   const holder = await readHolder(places.state);
   if (holder === undefined) throw notMounted('', 'the volume sidecar has not started');

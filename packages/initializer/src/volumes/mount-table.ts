@@ -1,7 +1,7 @@
 /** Finds out from the kernel whether a volume is mounted; see proc_pid_mountinfo(5). */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Claim, ClaimMount, VolumePlaces } from './claims.ts';
+import type { Claim, ClaimMount, VolumeDirectories } from './claims.ts';
 
 interface MountEntry {
   readonly id: string;
@@ -16,7 +16,7 @@ interface MountEntry {
  * @param decrypted number of the decrypted device
  */
 export async function missingMounts(
-  places: VolumePlaces,
+  places: VolumeDirectories,
   claim: Claim,
   decrypted: string,
 ): Promise<readonly ClaimMount[]> {

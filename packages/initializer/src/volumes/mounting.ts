@@ -6,7 +6,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { explainError } from '@witan/core';
 import { InitializerError } from '../errors.ts';
-import type { Claim, VolumePlaces } from './claims.ts';
+import type { Claim, VolumeDirectories } from './claims.ts';
 import { EncryptedDevice } from './device-mapper.ts';
 import { DATA_DIRECTORY, prepareDirectories } from './directories.ts';
 import { missingMounts } from './mount-table.ts';
@@ -15,7 +15,7 @@ import { runTool } from './tools.ts';
 
 /** Adds the mounts that are missing, so a restarted sidecar leaves a running pod undisturbed. */
 export async function mountVolume(
-  places: VolumePlaces,
+  places: VolumeDirectories,
   claim: Claim,
   volume: AttachedVolume,
   log: (line: string) => void,
@@ -40,7 +40,7 @@ export async function mountVolume(
 }
 
 /** Flushes the volume's file system with syncfs(2). */
-export async function flushVolume(places: VolumePlaces, { mounts }: Claim): Promise<void> {
+export async function flushVolume(places: VolumeDirectories, { mounts }: Claim): Promise<void> {
   const [directory = ''] = mounts.map(({ name }) => join(places.mounts, name));
   await runTool('sync', ['--file-system', directory]);
 }

@@ -7,7 +7,7 @@ import { backoffMs, ClientError, pause, volumeRefusalOf, volumeRefusalText } fro
 import { CodedError, describeError, explainError } from '@witan/core';
 import { nodeRandom } from '@witan/keys';
 import { InitializerError } from '../errors.ts';
-import type { Claim, PodVolumes, VolumePlaces } from './claims.ts';
+import type { Claim, PodVolumes, VolumeDirectories } from './claims.ts';
 import { EncryptedDevice } from './device-mapper.ts';
 import { blockDevice, deviceNumberOf } from './disk.ts';
 import { flushVolume, mountVolume } from './mounting.ts';
@@ -20,7 +20,7 @@ export interface SidecarOptions {
   readonly workload: string;
   readonly volumes: PodVolumes;
   readonly ordinal: number;
-  readonly places: VolumePlaces;
+  readonly places: VolumeDirectories;
   /** Interval between advances, in milliseconds. */
   readonly checkMs: number;
   /** Time allowed for opening the volumes, in milliseconds. No new attempt starts after it. */

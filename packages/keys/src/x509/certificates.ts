@@ -241,19 +241,19 @@ export function issueKeyBrokerCertificate(
   });
 }
 
-type MeshCaPlace = Pick<
+type MeshCaPosition = Pick<
   MeshCaCertificateRequest,
   'generation' | 'transition' | 'rotation' | 'simulated'
 >;
 
 /** The transition hash distinguishes CAs of the same generation in different clusters or forks. */
-function meshCaName({ generation, transition, rotation, simulated }: MeshCaPlace): Der {
+function meshCaName({ generation, transition, rotation, simulated }: MeshCaPosition): Der {
   const name = `Witan mesh CA ${generation} ${transition.slice(0, 16)}`;
   return subjectName(`${name}${suffixOf(rotation)}`, simulated);
 }
 
 /** A signer for the CRL of a mesh CA whose certificate is not available. */
-export function meshCaSigner(meshCaKey: KeyObject, place: MeshCaPlace): CertificateSigner {
+export function meshCaSigner(meshCaKey: KeyObject, place: MeshCaPosition): CertificateSigner {
   assertP256(meshCaKey);
   return {
     key: meshCaKey,

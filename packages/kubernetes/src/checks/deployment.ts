@@ -1,6 +1,6 @@
 /** The view of a deployment that the checks in this folder share. */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
-import { readMeshWishes, type MeshWishes } from '../mesh/annotations.ts';
+import { readMeshAnnotations, type MeshAnnotations } from '../mesh/annotations.ts';
 import type { KubernetesObject } from '../objects/objects.ts';
 import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from '../objects/pods.ts';
 import { attempt } from '../report.ts';
@@ -23,7 +23,7 @@ export interface CheckedPod {
   readonly pod: ConfidentialPod;
   readonly workload: DeployedWorkload;
   /** Undefined outside the service mesh. */
-  readonly mesh: MeshWishes | undefined;
+  readonly mesh: MeshAnnotations | undefined;
   /** Kind and name, for messages. */
   readonly title: string;
 }
@@ -71,7 +71,7 @@ export function checkedDeployment(
   const pods = fromEach(confidential, (pod) => {
     const workload = byPath.get(pod.spec.path);
     if (workload === undefined) return [];
-    const mesh = readMeshWishes(pod, workload.isMeshed);
+    const mesh = readMeshAnnotations(pod, workload.isMeshed);
     return [{ pod, workload, mesh, title: `${pod.object.kind} ${pod.name}` }];
   });
   const byType = Map.groupBy(objects, ({ type }) => type);

@@ -15,8 +15,8 @@ const REFUSED_NAME = /localhos/i;
 
 /** Whether the container's launcher is to check the file. Warns if an honest one would fail. */
 export function checksHostsOf(pod: PodDraft, container: InputContainer): boolean {
-  const { wishes, isEnforced, warnings } = pod;
-  if (!isEnforced || wishes.mesh !== undefined || !wishes.checksHosts) return false;
+  const { requested, isEnforced, warnings } = pod;
+  if (!isEnforced || requested.mesh !== undefined || !requested.checksHosts) return false;
   const name = namesInFile(pod).find((one) => REFUSED_NAME.test(one));
   if (name === undefined && !mountsFile(container)) return true;
   const cause = name === undefined ? 'it mounts its own /etc/hosts' : `of the name ${name}`;

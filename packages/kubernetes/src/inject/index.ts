@@ -53,7 +53,14 @@ export function isOwnContainer({ name }: Fields): boolean {
 /** The inputs of the injectors. `object` contains `source.spec` and is changed in place. */
 export type Injection = Pick<
   PodDraft,
-  'object' | 'template' | 'settings' | 'wishes' | 'source' | 'isEnforced' | 'findClaim' | 'findHeld'
+  | 'object'
+  | 'template'
+  | 'settings'
+  | 'requested'
+  | 'source'
+  | 'isEnforced'
+  | 'findClaim'
+  | 'findHeld'
 >;
 
 /** @throws KubernetesError KUBERNETES_NAME_RESERVED, and errors for fields of the wrong form */

@@ -78,10 +78,10 @@ export function initializerContainer(
   name: string,
   role: keyof OwnResources,
 ): Container {
-  const { settings, wishes } = pod;
+  const { settings, requested } = pod;
   const { runAsUser, runAsNonRoot, needsGroup } = initializerUser(pod);
   const evidence = evidenceAccess(pod);
-  const resources = resourcesOf(pod, defaultSize(pod, role), wishes.resources[role]);
+  const resources = resourcesOf(pod, defaultSize(pod, role), requested.resources[role]);
   const container: Container = {
     name,
     image: settings.initializerImage,
@@ -106,7 +106,7 @@ export function initializerContainer(
     WITAN_OUTPUT: OUTPUT_PATH,
     ...(needsGroup && { WITAN_OUTPUT_GROUP: String(OUTPUT_GROUP) }),
     ...(settings.simulated && { WITAN_SIM_KEYS: SIMULATED_DIRECTORY }),
-    ...(wishes.allowOldTdxKernel && { WITAN_ALLOW_OLD_TDX_KERNEL: 'true' }),
+    ...(requested.allowOldTdxKernel && { WITAN_ALLOW_OLD_TDX_KERNEL: 'true' }),
   });
   return container;
 }

@@ -1,7 +1,7 @@
 /** The interface of an injector, and the operations that injectors share. */
 import { isDeepStrictEqual } from 'node:util';
 import type { MeshSettings } from '@witan/manifest';
-import type { WorkloadWishes } from '../annotations.ts';
+import type { WorkloadAnnotations } from '../annotations.ts';
 import type { FindClaim } from '../objects/claims.ts';
 import { KubernetesError } from '../errors.ts';
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
@@ -69,7 +69,7 @@ export interface PodDraft {
   /** The containers that an earlier run added. */
   readonly previous: ReadonlyMap<string, InputContainer>;
   readonly settings: InjectionSettings;
-  readonly wishes: WorkloadWishes;
+  readonly requested: WorkloadAnnotations;
   readonly source: PolicySource;
   readonly findClaim: FindClaim;
   readonly findHeld: FindHeld;

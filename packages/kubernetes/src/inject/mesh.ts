@@ -11,7 +11,7 @@ import { isDnsName, isLabel, type MeshEndpoint, type MeshSettings } from '@witan
 import { asFields, asText, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import { earlierSettings } from '../objects/guest-texts.ts';
-import { checkPort, MESH_ANNOTATIONS, type MeshWishes } from '../mesh/annotations.ts';
+import { checkPort, MESH_ANNOTATIONS, type MeshAnnotations } from '../mesh/annotations.ts';
 import { HOSTS_PATH, isNameFile, nameFiles, RESOLVER_PATH } from '../name-files.ts';
 import { INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../objects/names.ts';
 import { mapIn } from '../objects/pods.ts';
@@ -43,9 +43,9 @@ const STARTUP_ATTEMPTS = 600;
 export const mesh: Injector = { inject };
 
 function inject(pod: PodDraft): void {
-  const wishes = pod.wishes.mesh;
+  const requested = pod.requested.mesh;
   const earlier = pod.previous.size > 0 ? earlierSettings(pod.template)['mesh'] : undefined;
-  if (wishes === undefined) {
+  if (requested === undefined) {
     if (earlier === undefined) return;
     const expected = 'the original file, to take a pod out of the mesh';
     throw invalid({ path: pod.template.path, value: 'a pod generated for the mesh' }, expected);
@@ -63,14 +63,14 @@ function inject(pod: PodDraft): void {
   for (const container of pod.applications) {
     confine(pod, container);
     mountNameFiles(pod, container);
-    addServiceVariables(pod, container, wishes);
+    addServiceVariables(pod, container, requested);
   }
   equipOwnContainers(pod);
   const templated = { object: { top: pod.object }, template: pod.template };
   const subdomain = subdomainOf(templated);
   const searches = searchesOf(pod.spec);
   pod.measured.mesh = {
-    ...wishes.firewall,
+    ...requested.firewall,
     hostAliases: hostAliasesOf(pod.spec),
     ...(subdomain !== undefined && isLabel(subdomain) && { subdomain }),
     ...(searches.length > 0 && { searches }),
@@ -85,9 +85,9 @@ function inject(pod: PodDraft): void {
   }
 }
 
-function checkPod({ spec, wishes }: PodDraft): void {
+function checkPod({ spec, requested }: PodDraft): void {
   refuseNodeNamespaces(spec);
-  if (wishes.renewer === false) {
+  if (requested.renewer === false) {
     const expected = 'no witan.dev/renewer: "false" in the mesh; the renewer runs the proxy';
     throw invalid({ path: spec.path, value: 'a pod without the renewer' }, expected);
   }
@@ -134,10 +134,14 @@ function checkGroups({ spec, source, isEnforced }: PodDraft, container: InputCon
 }
 
 /** Replaces the kubelet's variables with names. They come first, so that others can use them. */
-function addServiceVariables(pod: PodDraft, container: InputContainer, wishes: MeshWishes): void {
+function addServiceVariables(
+  pod: PodDraft,
+  container: InputContainer,
+  requested: MeshAnnotations,
+): void {
   const services = [
-    ...wishes.templateCalls.filter(({ name }) => !name.includes('.')),
-    ...wishes.egress.map(({ value }) => value).filter(isApiServerElsewhere),
+    ...requested.templateCalls.filter(({ name }) => !name.includes('.')),
+    ...requested.egress.map(({ value }) => value).filter(isApiServerElsewhere),
     API_SERVER,
   ];
   const taken = new Set(variableNames(container, pod.source.contents));

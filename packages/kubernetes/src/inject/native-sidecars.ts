@@ -8,9 +8,9 @@ const FIRST_MINOR = 29;
 
 /** Features that work only with native sidecars, and whether a pod uses each. */
 const FEATURES: readonly (readonly [name: string, isUsed: (pod: PodDraft) => boolean])[] = [
-  ['witan.dev/encrypted-volumes', (pod) => pod.wishes.encryptedVolumes.length > 0],
-  ['witan.dev/transit-keys', (pod) => pod.wishes.transitKeys.length > 0],
-  ['witan.dev/mesh', (pod) => pod.wishes.mesh !== undefined],
+  ['witan.dev/encrypted-volumes', (pod) => pod.requested.encryptedVolumes.length > 0],
+  ['witan.dev/transit-keys', (pod) => pod.requested.transitKeys.length > 0],
+  ['witan.dev/mesh', (pod) => pod.requested.mesh !== undefined],
 ];
 
 /**

@@ -3,7 +3,7 @@
  * contents and the guest policy.
  */
 import { DEFAULT_CLUSTER_DOMAIN } from '@witan/manifest';
-import type { WorkloadWishes } from '../annotations.ts';
+import type { WorkloadAnnotations } from '../annotations.ts';
 import { KubernetesError, clip } from '../errors.ts';
 import { asFields, asText, optionalList, type Fields, type Located } from '../fields.ts';
 import type { ImageConfiguration } from '../images/configuration.ts';
@@ -39,12 +39,13 @@ export function imagesIn(spec: Located<Fields>): readonly WantedImage[] {
 /** @param images undefined where they do not matter yet */
 export function sourceOf(
   pod: ConfidentialPod,
-  wishes: Pick<WorkloadWishes, 'logs' | 'changing'> & Partial<Pick<WorkloadWishes, 'mesh'>>,
+  requested: Pick<WorkloadAnnotations, 'logs' | 'changing'> &
+    Partial<Pick<WorkloadAnnotations, 'mesh'>>,
   contents: FindContents,
   images: Images = new Map(),
   clusterDomain: string = DEFAULT_CLUSTER_DOMAIN,
 ): PolicySource {
-  const hasDomain = wishes.mesh !== undefined && pod.spec.value['setHostnameAsFQDN'] === true;
+  const hasDomain = requested.mesh !== undefined && pod.spec.value['setHostnameAsFQDN'] === true;
   const subdomain = hasDomain ? subdomainOf(pod) : undefined;
   const { name, namespace } = pod.object.top.value['metadata'] as Fields;
   const { top, at } = pod.object;
@@ -62,10 +63,10 @@ export function sourceOf(
     annotations: pod.annotations.value,
     imageOf: (reference) => imageIn(images, reference),
     contents,
-    logs: new Set([...ownContainers().keys(), ...wishes.logs]),
+    logs: new Set([...ownContainers().keys(), ...requested.logs]),
     injected: new Set(ownContainers().keys()),
-    changing: wishes.changing,
-    isMeshed: wishes.mesh !== undefined,
+    changing: requested.changing,
+    isMeshed: requested.mesh !== undefined,
     domain: subdomain && `${subdomain}.${pod.namespace}.svc.${clusterDomain}`,
   };
 }

@@ -51,7 +51,7 @@ function inject(pod: PodDraft): void {
  */
 function addNative(pod: PodDraft, container: Container): void {
   const initializer = pod.own.get(INITIALIZER_NAME);
-  const isFirst = initializer !== undefined && pod.wishes.mesh === undefined;
+  const isFirst = initializer !== undefined && pod.requested.mesh === undefined;
   container.restartPolicy = 'Always';
   if (isFirst) addVariables(initializer, { WITAN_WAIT_FOR: `${SOCKET},${READY_FILE}` });
   addContainer(pod, container, isFirst ? 'first' : 'init');
@@ -62,10 +62,10 @@ function addNative(pod: PodDraft, container: Container): void {
  * `witan-initializer --renew` itself needs no second renewer.
  */
 function needsRenewer(pod: PodDraft, isNative: boolean): boolean {
-  const { spec, wishes, previous, applications } = pod;
-  if (wishes.mesh !== undefined) return true;
+  const { spec, requested, previous, applications } = pod;
+  if (requested.mesh !== undefined) return true;
   if (!isNative && (spec.value.restartPolicy || 'Always') !== 'Always') return false;
-  return wishes.renewer ?? (previous.has(RENEWER_NAME) || !applications.some(runsRenewal));
+  return requested.renewer ?? (previous.has(RENEWER_NAME) || !applications.some(runsRenewal));
 }
 
 /** Other programs have a `--renew` option too, so the option alone proves nothing. */

@@ -26,7 +26,7 @@ const RESOURCES = ['cpu', 'memory'] as const;
 export function defaultSize(pod: PodDraft, role: keyof OwnResources): Size {
   const isNative = hasNativeSidecars(pod);
   // All of a meshed pod's traffic passes through the renewer, which has one thread.
-  if (role === 'renewer' && pod.wishes.mesh !== undefined) {
+  if (role === 'renewer' && pod.requested.mesh !== undefined) {
     return { requests: { cpu: '100m', memory: '128Mi' }, limits: { cpu: '1', memory: '512Mi' } };
   }
   if (role === 'renewer') {

@@ -41,7 +41,7 @@ const AUTO = 'auto';
 const DNS_PORT = 53;
 
 /** The mesh settings of one workload. Names are as the owner wrote them. */
-export interface MeshWishes {
+export interface MeshAnnotations {
   readonly calls: readonly Located<MeshEndpoint>[];
   /** The Services that get environment variables, such as the calls in the pod template. */
   readonly templateCalls: readonly MeshEndpoint[];
@@ -61,7 +61,10 @@ export interface MeshWishes {
  * @returns undefined for a pod outside the mesh
  * @throws KubernetesError KUBERNETES_FIELD_INVALID, KUBERNETES_FIELD_WRONG_TYPE
  */
-export function readMeshWishes(pod: ConfidentialPod, isDefault: boolean): MeshWishes | undefined {
+export function readMeshAnnotations(
+  pod: ConfidentialPod,
+  isDefault: boolean,
+): MeshAnnotations | undefined {
   const ofObject = mapIn(mapIn(pod.object.top, 'metadata'), 'annotations');
   const find = (key: string): readonly Located[] => {
     const isRule = Object.values<string>(RULE_ANNOTATIONS).includes(key);

@@ -1,7 +1,7 @@
 /** Adds the proposed calls of workloads with `auto`, and warns of those that the others lack. */
 import { endpointText, MESH_LIST_MAX, workloadsBehind } from '@witan/manifest';
 import type { Mesh, MeshEndpoint, MeshWorkload } from '@witan/manifest';
-import type { MeshWishes } from './annotations.ts';
+import type { MeshAnnotations } from './annotations.ts';
 import { union } from './application-calls.ts';
 import { missingExceptions, type ExceptionInputs } from './missing-exceptions.ts';
 import { isCallable, isHeadless, proposeCalls, type Proposals } from './proposals.ts';
@@ -9,7 +9,7 @@ import type { NamedPod } from './services.ts';
 
 /** The deployment around the mesh. */
 export interface ProposalInputs extends ExceptionInputs {
-  readonly members: readonly (NamedPod & { readonly wishes: MeshWishes })[];
+  readonly members: readonly (NamedPod & { readonly requested: MeshAnnotations })[];
   readonly warnings: string[];
 }
 
@@ -22,7 +22,7 @@ export function withProposedCalls(given: Mesh, inputs: ProposalInputs): Mesh {
     if (before === undefined) continue;
     const contents = contentsIn(member.pod.namespace);
     const proposals = proposeCalls(member, given.services, contents);
-    const now = member.wishes.allowsProposals ? accepting(before, proposals) : before;
+    const now = member.requested.allowsProposals ? accepting(before, proposals) : before;
     workloads.set(member.name, now);
     for (const { name } of [...proposals.calls, ...proposals.unclear]) named.add(name);
     warnings.push(...missingExceptions(given, member, inputs));

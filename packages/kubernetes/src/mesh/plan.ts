@@ -20,7 +20,7 @@ import type { FindContents } from '../policy/contents.ts';
 import { attempt, type Report } from '../report.ts';
 import type { SourceDocument } from '../yaml/source.ts';
 import { addressAllocator, type AddressOf } from './addresses.ts';
-import { checkPort, type MeshWishes } from './annotations.ts';
+import { checkPort, type MeshAnnotations } from './annotations.ts';
 import { withApplicationCalls } from './application-calls.ts';
 import type { ApplicationCallInputs } from './application-calls.ts';
 import { withProposedCalls } from './missing-calls.ts';
@@ -35,7 +35,7 @@ import type { FoundService, NamedPod, PlannedService } from './services.ts';
 
 /** A confidential pod, with its settings if it is in the mesh. */
 export interface Candidate extends NamedPod {
-  readonly wishes: MeshWishes | undefined;
+  readonly requested: MeshAnnotations | undefined;
 }
 
 /** The deployment around the pods. */
@@ -64,14 +64,16 @@ interface PlannedServices extends Pick<ExceptionInputs, 'byName' | 'udpPorts'> {
   readonly outside: readonly FoundService[];
 }
 
-type Member = Candidate & { readonly wishes: MeshWishes };
+type Member = Candidate & { readonly requested: MeshAnnotations };
 
 /** Updates the drafts of the twin Services that an earlier run added. */
 export function planMesh(candidates: readonly Candidate[], inputs: MeshInputs): MeshPlan {
   const { former, report } = inputs;
-  const members = candidates.filter((one): one is Member => one.wishes !== undefined);
+  const members = candidates.filter((one): one is Member => one.requested !== undefined);
   const warnings = candidates
-    .filter(({ name, wishes }) => wishes === undefined && former?.workloads.has(name) === true)
+    .filter(
+      ({ name, requested }) => requested === undefined && former?.workloads.has(name) === true,
+    )
     .map(({ name }) => `workload ${name} leaves the mesh; its running pods lose all connections`);
   if (members.length === 0) return { mesh: undefined, twins: [], warnings };
   const { twins, ...planned } = planServices(candidates, members, inputs, warnings);
@@ -113,7 +115,7 @@ function planServices(
   const plan = (service: FoundService): void => {
     const selection = select(service);
     udpPorts.set(service, attempt(ignore, () => udpPortsOf(service, selection.behind)) ?? []);
-    const behind = selection.behind.filter(({ wishes }) => wishes !== undefined);
+    const behind = selection.behind.filter(({ requested }) => requested !== undefined);
     if (selection.isUnmatched && !service.isTwin) warnings.push(unmatched(service));
     if (service.isTwin || behind.length === 0) return;
     const ports = (called.get(service) ?? []).map(({ port }) => port);
@@ -154,12 +156,12 @@ function portsCalled(
   services: ReadonlyMap<string, FoundService>,
   contentsIn: MeshInputs['contentsIn'],
 ): readonly { readonly service: FoundService | undefined; readonly port: number }[] {
-  const { pod, wishes } = member;
-  const named = wishes.allowsProposals
+  const { pod, requested } = member;
+  const named = requested.allowsProposals
     ? servicesNamed(member, services, contentsIn(pod.namespace))
     : [];
   return [
-    ...wishes.calls.map(({ value: { name, port } }) => ({
+    ...requested.calls.map(({ value: { name, port } }) => ({
       service: serviceOf(services, name, pod.namespace),
       port,
     })),
@@ -175,7 +177,7 @@ function warningsOf(
 ): readonly string[] {
   const title = `Service ${namespace}/${name}`;
   const namesOf = (isMeshed: boolean): readonly string[] =>
-    behind.filter(({ wishes }) => (wishes !== undefined) === isMeshed).map((one) => one.name);
+    behind.filter(({ requested }) => (requested !== undefined) === isMeshed).map((one) => one.name);
   const byRole =
     `${title} selects the label ${roles.join(', ')}, which is not attested; ` +
     `the host can choose any pod of ${namesOf(true).join(', ')} for it`;
@@ -193,28 +195,30 @@ interface Context extends MeshInputs, PlannedServices {
 }
 
 function workloadOf(member: Member, context: Context): MeshWorkload {
-  const { name, pod, wishes } = member;
+  const { name, pod, requested } = member;
   const { names, report } = context;
   const { namespace } = pod;
-  const external = wishes.calls.flatMap(({ value }) => externalCall(value, context) ?? []);
+  const external = requested.calls.flatMap(({ value }) => externalCall(value, context) ?? []);
   const externalCalls = [...new Map(external.map((call) => [endpointText(call), call])).values()];
-  const listed = wishes.calls
+  const listed = requested.calls
     .filter(({ value }) => externalCall(value, context) === undefined)
     .flatMap((call) => attempt(report, () => resolveCall(call, namespace, context)) ?? []);
   const calls = new Map(listed.map((call) => [endpointText(call), call]));
-  const callsPods = wishes.callsPods.flatMap(
+  const callsPods = requested.callsPods.flatMap(
     (call) => attempt(report, () => resolvePodCall(call, names)) ?? [],
   );
   const egress = withExternalNames(
-    wishes.egress.flatMap((one) => attempt(report, () => checkEgress(one, member, context)) ?? []),
+    requested.egress.flatMap(
+      (one) => attempt(report, () => checkEgress(one, member, context)) ?? [],
+    ),
     context.outside,
   );
   // The name of a Service that the pod calls resolves anyway.
-  const byPort = attempt(report, () => udpServiceNames(context.found, wishes.firewall.udpOut));
-  const udpNames = [...new Set([...wishes.udpNames, ...(byPort ?? [])])].filter(
+  const byPort = attempt(report, () => udpServiceNames(context.found, requested.firewall.udpOut));
+  const udpNames = [...new Set([...requested.udpNames, ...(byPort ?? [])])].filter(
     (host) => !listed.some((call) => `${call.name}.svc` === host),
   );
-  const { ingress, firewall } = wishes;
+  const { ingress, firewall } = requested;
   const rules = { calls: [...calls.values()], callsPods, ingress, egress, udpNames, ...firewall };
   const unset = { application: undefined, applicationCalls: undefined, observed: [] };
   return {
@@ -229,10 +233,13 @@ function workloadOf(member: Member, context: Context): MeshWorkload {
 
 function checkEgress(
   { value, path }: Located<MeshEndpoint>,
-  { pod: { namespace }, wishes }: Member,
+  { pod: { namespace }, requested }: Member,
   { findCovered }: Context,
 ): MeshEndpoint {
-  if (addressRangeOf(value.name) && wishes.callsPods.some((one) => one.value.port === value.port)) {
+  if (
+    addressRangeOf(value.name) &&
+    requested.callsPods.some((one) => one.value.port === value.port)
+  ) {
     const expected =
       'a host name, because witan.dev/calls-pods has ' + `port ${value.port} of every address`;
     throw invalid({ path, value: endpointText(value) }, expected);

@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { readWishes } from '../../src/annotations.ts';
+import { readAnnotations } from '../../src/annotations.ts';
 import type { Fields } from '../../src/fields.ts';
 import { readReachable } from '../../src/images/reachable.ts';
 import { CONTAINER } from '../../src/install/stateful-set.ts';
@@ -43,11 +43,11 @@ async function read(file: string): Promise<{ policy: PodPolicy; life: readonly R
   if (pod === undefined) throw new Error(`${file} has no confidential pod`);
   const wanted = imagesIn(pod.spec).filter(({ reference }) => !OWN_IMAGE.test(reference));
   const known = await readReachable(wanted, knownImages(JSON.stringify(images), file));
-  const wishes = {
-    logs: new Set([CONTAINER, ...readWishes(pod).logs]),
+  const requested = {
+    logs: new Set([CONTAINER, ...readAnnotations(pod).logs]),
     changing: new Set<string>(),
   };
-  const source = sourceOf(pod, wishes, () => undefined, known.images);
+  const source = sourceOf(pod, requested, () => undefined, known.images);
   const policy = podPolicy({
     ...source,
     imageOf: (reference) => {

@@ -83,7 +83,7 @@ export type ApprovalRules = Pick<ManifestContent, 'owners' | 'updateThreshold'> 
 /** Input of `checkApprovalsOf`, apart from the content. */
 export interface ContentCheck {
   /** The active manifest or, for the first manifest, the new one itself. */
-  readonly inForce: ApprovalRules;
+  readonly active: ApprovalRules;
   /** True for the first manifest, false for an update. */
   readonly isFirst: boolean;
   /** Selects the required role; see `approvalRule`. Default: `update`. */
@@ -107,13 +107,13 @@ export interface ApprovalRule {
 
 /** `membership` actions need owners with that role, or with `update` if there are none. */
 export function approvalRule(
-  inForce: ApprovalRules,
+  active: ApprovalRules,
   action: 'update' | 'membership' = 'update',
 ): ApprovalRule {
-  const threshold = action === 'membership' ? (inForce.membershipThreshold ?? 0) : 0;
+  const threshold = action === 'membership' ? (active.membershipThreshold ?? 0) : 0;
   return threshold > 0
     ? { role: 'membership', threshold }
-    : { role: 'update', threshold: inForce.updateThreshold };
+    : { role: 'update', threshold: active.updateThreshold };
 }
 
 /**
@@ -176,9 +176,9 @@ export function checkApprovalsAt(record: string, content: Uint8Array, check: Con
 
 /** @throws ManifestError UPDATES_NOT_ALLOWED where no owner may approve the action */
 export function checkAllowed(
-  check: Pick<ContentCheck, 'inForce' | 'isFirst' | 'action'>,
+  check: Pick<ContentCheck, 'active' | 'isFirst' | 'action'>,
 ): ApprovalRule {
-  const rule = approvalRule(check.inForce, check.action);
+  const rule = approvalRule(check.active, check.action);
   if (!check.isFirst && rule.threshold === 0) {
     const fields = { path: 'owners', expected: 'an owner with the role update', found: 0 };
     throw new ManifestError('UPDATES_NOT_ALLOWED', fields);
@@ -200,12 +200,12 @@ export function checkApproval(
   path: string,
 ): Owner {
   const found = approval.ownerFingerprint;
-  const owner = check.inForce.owners.find(({ fingerprint }) => fingerprint === found);
+  const owner = check.active.owners.find(({ fingerprint }) => fingerprint === found);
   if (owner === undefined) {
     const expected = 'fingerprint of an owner in the manifest in force';
     throw new ManifestError('APPROVAL_UNKNOWN_OWNER', { path, expected, found });
   }
-  const { role } = approvalRule(check.inForce, check.action);
+  const { role } = approvalRule(check.active, check.action);
   if (!owner.roles.includes(role)) {
     throw new ManifestError('APPROVAL_ROLE_MISSING', { path, expected: role, found });
   }

@@ -35,7 +35,7 @@ const MEASUREMENT_BYTES_MAX = 64;
 const ITEMS_MAX = 1024;
 
 /** Fields common to all leaves. None decreases from one leaf to the next. */
-export interface LeafPlace {
+export interface LeafPosition {
   /** Index in the replicated log; leaves of one command share it. */
   readonly index: number;
   readonly epoch: Epoch;
@@ -136,7 +136,7 @@ export type LeafEvent =
     };
 
 /** One leaf of the audit log. */
-export type LogLeaf = LeafPlace & LeafEvent;
+export type LogLeaf = LeafPosition & LeafEvent;
 /** Event type of a leaf. */
 export type LeafKind = LeafEvent['kind'];
 
@@ -171,7 +171,7 @@ export function decodeLeaf(bytes: Uint8Array): LogLeaf {
     if (version !== VERSION) throw malformed('version', VERSION, version);
     const kind = LEAF_KINDS[reader.u8()];
     if (kind === undefined) throw malformed('kind', LEAF_KINDS.join(', '), 'another');
-    const place: LeafPlace = {
+    const place: LeafPosition = {
       index: reader.u64(),
       epoch: epoch(reader.u64()),
       generation: generation(reader.u64()),

@@ -163,10 +163,10 @@ export function checkApprovalsOfHistory(
   return history.transitions.flatMap((transition) => {
     const { generation, clusterId, previous, manifestDigest, approvals, timeMs } = transition;
     const isFirst = generation === 1;
-    const inForce = manifestOf(isFirst ? 1 : generation - 1);
-    if (inForce === undefined) return [generation];
+    const active = manifestOf(isFirst ? 1 : generation - 1);
+    if (active === undefined) return [generation];
     const subject = { clusterId, previousTransition: previous, manifestDigest };
-    const check = { inForce, isFirst, approvals, timeMs, crypto };
+    const check = { active, isFirst, approvals, timeMs, crypto };
     checkApprovalsAt(itemPath('transitions', generation - 1), approvalBytes(subject), check);
     return [];
   });

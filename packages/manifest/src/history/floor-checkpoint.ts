@@ -26,7 +26,7 @@ const RECORD_BYTES_MAX = 768;
 const SLOT_BYTES_MAX = 63;
 
 /** The floor keeper's checkpoint, without its signature. */
-export interface KeptMark {
+export interface FloorCheckpoint {
   readonly mark: HighWaterMark;
   /** Hash of the recovery record that began the mark's epoch; `NO_TRANSITION` in the first. */
   readonly recovery: Sha256Hex;
@@ -34,26 +34,26 @@ export interface KeptMark {
 }
 
 /** A checkpoint signed by the cluster's history key. */
-export interface SignedKeptMark {
-  readonly kept: KeptMark;
-  /** ECDSA P-256 with SHA-256 over `keptMarkBytes`, r || s, 64 bytes. */
+export interface SignedFloorCheckpoint {
+  readonly kept: FloorCheckpoint;
+  /** ECDSA P-256 with SHA-256 over `floorCheckpointBytes`, r || s, 64 bytes. */
   readonly signature: Uint8Array;
 }
 
 /** The exact bytes that the history key signs. */
-export function keptMarkBytes({ mark, recovery, writtenBy }: KeptMark): Uint8Array {
+export function floorCheckpointBytes({ mark, recovery, writtenBy }: FloorCheckpoint): Uint8Array {
   const writer = new CanonicalWriter().text(LABEL).fixed(highWaterMarkBytes(mark));
   writeDigest(writer, recovery);
   return writer.text(writtenBy).finish();
 }
 
 /** Canonical encoding of a checkpoint and its signature, as stored by the floor keeper. */
-export function encodeSignedKeptMark({ kept, signature }: SignedKeptMark): Uint8Array {
-  return new CanonicalWriter().fixed(keptMarkBytes(kept)).bytes(signature).finish();
+export function encodeFloorCheckpoint({ kept, signature }: SignedFloorCheckpoint): Uint8Array {
+  return new CanonicalWriter().fixed(floorCheckpointBytes(kept)).bytes(signature).finish();
 }
 
 /** @throws ManifestError RECORD_MALFORMED */
-export function decodeSignedKeptMark(bytes: Uint8Array): SignedKeptMark {
+export function decodeFloorCheckpoint(bytes: Uint8Array): SignedFloorCheckpoint {
   return decodeRecord('kept mark', bytes, RECORD_BYTES_MAX, (reader) => {
     expectLabel(reader, LABEL);
     const mark = readHighWaterMark(reader);
@@ -68,12 +68,12 @@ export function decodeSignedKeptMark(bytes: Uint8Array): SignedKeptMark {
  * @returns the checkpoint, verified to be signed by one of these keys
  * @throws ManifestError MARK_SIGNATURE_INVALID
  */
-export function verifyKeptMark(
-  { kept, signature }: SignedKeptMark,
+export function verifyFloorCheckpoint(
+  { kept, signature }: SignedFloorCheckpoint,
   historyPublicKeys: readonly Uint8Array[],
   crypto: Crypto,
-): KeptMark {
-  const data = keptMarkBytes(kept);
+): FloorCheckpoint {
+  const data = floorCheckpointBytes(kept);
   const isValid = historyPublicKeys.some((publicKey) =>
     crypto.verify({ algorithm: 'ecdsa-p256-sha256', publicKey, data, signature }),
   );
@@ -112,7 +112,10 @@ export type RelationToKept =
  * A later epoch covers the checkpoint only if it was recovered from a state that did. Its own index
  * proves nothing, because an epoch recovered from an old copy also keeps counting up.
  */
-export function relationToKept(state: KeepableState, { mark, recovery }: KeptMark): RelationToKept {
+export function relationToKept(
+  state: KeepableState,
+  { mark, recovery }: FloorCheckpoint,
+): RelationToKept {
   if (state.clusterId !== mark.clusterId || state.epoch < mark.epoch) return 'apart';
   if (state.epoch === mark.epoch) {
     if (state.recoveryHead !== recovery) return 'apart';
@@ -131,7 +134,10 @@ export function relationToKept(state: KeepableState, { mark, recovery }: KeptMar
  * Whether owners overrode the floor keeper in any recovery from the checkpoint's epoch up to the
  * state's.
  */
-export function isKeeperOverruled({ recoveries }: KeepableState, { mark }: KeptMark): boolean {
+export function isKeeperOverruled(
+  { recoveries }: KeepableState,
+  { mark }: FloorCheckpoint,
+): boolean {
   return recoveries.some(
     ({ recovery }) =>
       recovery.epoch >= mark.epoch && recovery.acceptedMissing.includes(FLOOR_KEEPER_GIVEN_UP),

@@ -70,9 +70,9 @@ export function checkRecordedChanges(
     const path = itemPath(change.kind === 'rotation' ? 'rotations' : 'slotChanges', at);
     checkOrder(change, changes[at - 1], at, path);
     const generation = generationOf(change, check, path);
-    const inForce = check.manifestOf(generation);
-    if (inForce === undefined) unchecked += 1;
-    else checkOne(change, inForce, check, path);
+    const active = check.manifestOf(generation);
+    if (active === undefined) unchecked += 1;
+    else checkOne(change, active, check, path);
   }
   return unchecked;
 }
@@ -106,7 +106,7 @@ function generationOf(
 
 function checkOne(
   change: RecordedChange,
-  inForce: ApprovalRules,
+  active: ApprovalRules,
   { clusterId, recoveries, crypto }: ChangesCheck,
   path: string,
 ): void {
@@ -118,7 +118,7 @@ function checkOne(
     ? rotationBytes({ ...place, step: change.step })
     : slotChangeBytes({ ...place, from: change.from, to: change.to });
   const action = isRotation ? 'update' : 'membership';
-  checkApprovalsAt(path, content, { inForce, isFirst: false, action, approvals, timeMs, crypto });
+  checkApprovalsAt(path, content, { active, isFirst: false, action, approvals, timeMs, crypto });
 }
 
 /** A recovery uses the index after the state it recovered from; its epoch starts after that. */

@@ -222,8 +222,8 @@ export function checkSeedApprovals(
       const what = found ?? 'no such transition';
       throw refuse('SEED_LINK_OFF_HISTORY', index, link.previousTransition, what);
     }
-    const inForce = manifestOf(link.generation);
-    if (inForce === undefined) return [link.number];
+    const active = manifestOf(link.generation);
+    if (active === undefined) return [link.number];
     const { clusterId: cluster, approvals, timeMs, previousTransition } = link;
     const commitment = seedCommitment(link, crypto);
     const data = rotationBytes({
@@ -233,7 +233,7 @@ export function checkSeedApprovals(
       number: link.steps,
       step: { target: 'seed', step: 'activate', commitment },
     });
-    const check = { inForce, isFirst: false, approvals, timeMs, crypto };
+    const check = { active, isFirst: false, approvals, timeMs, crypto };
     checkApprovalsAt(itemPath('seedLinks', index), data, check);
     return [];
   });

@@ -30,7 +30,7 @@ interface Queued {
 }
 
 /** The position of an entry in the log. */
-export interface EntryPlace {
+export interface EntryPosition {
   readonly index: number;
   readonly term: number;
 }
@@ -103,13 +103,13 @@ export class Proposer<Outcome = unknown> {
   }
 
   /** A command was applied; `own` is this proposer's number for it, if it has one. */
-  applied(place: EntryPlace, own: number | undefined, outcome: Outcome): void {
+  applied(place: EntryPosition, own: number | undefined, outcome: Outcome): void {
     if (own !== undefined) this.#waiters.resolve(own, { index: place.index, outcome });
     this.passed(place, own);
   }
 
   /** An entry was applied at an index: a command, a configuration change, or an empty entry. */
-  passed({ index, term }: EntryPlace, own: number | undefined): void {
+  passed({ index, term }: EntryPosition, own: number | undefined): void {
     if (own !== undefined) this.#waiters.resolve(own, undefined);
     const expected = this.#expected.get(index);
     if (expected === undefined) return;
@@ -215,7 +215,7 @@ function outcomeUnknown(): ReplicaError {
 }
 
 /** The error for a proposal whose index was taken by another entry. */
-function displaced(expected: Expected, { index, term }: EntryPlace): ReplicaError {
+function displaced(expected: Expected, { index, term }: EntryPosition): ReplicaError {
   if (expected.kind === 'command' || expected.term !== term) return notLeader(0);
   return new ReplicaError('REPLICA_MEMBERSHIP_REFUSED', { fields: { index } });
 }

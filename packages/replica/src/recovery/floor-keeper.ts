@@ -3,7 +3,7 @@
  * keeper's checkpoint can, because no host can roll it back. Without a usable answer from the
  * keeper the cluster stays sealed, unless owners decide to proceed without it.
  */
-import type { Floor, KeepableState, KeptMark } from '@witan/manifest';
+import type { Floor, KeepableState, FloorCheckpoint } from '@witan/manifest';
 import { relationToKept } from '@witan/manifest';
 import type { StateMachine } from '@witan/state-machine';
 import type { SeedBundle } from '../seeds/seed-chain.ts';
@@ -11,7 +11,7 @@ import type { SeedBundle } from '../seeds/seed-chain.ts';
 /** A keeper's answer about a cluster. */
 export type KeeperReading =
   /** Signed with a history key that the state knows. */
-  | { readonly kind: 'kept'; readonly kept: KeptMark }
+  | { readonly kind: 'kept'; readonly kept: FloorCheckpoint }
   /** No checkpoint was ever stored, or it was deleted. */
   | { readonly kind: 'empty' }
   /** Signed with an unknown key: a later seed's, or a third party's. */
@@ -33,7 +33,7 @@ export type KeeperObstacle =
   | { readonly code: 'KEEPER_UNREACHABLE'; readonly reason: string }
   | { readonly code: 'KEEPER_EMPTY' }
   | { readonly code: 'KEEPER_MARK_UNKNOWN' }
-  | { readonly code: 'BELOW_KEPT_MARK'; readonly kept: KeptMark; readonly found: Floor };
+  | { readonly code: 'BELOW_KEPT_MARK'; readonly kept: FloorCheckpoint; readonly found: Floor };
 
 /** The parts of a state that are compared with the stored checkpoint. */
 export function keepableState(machine: StateMachine): KeepableState {

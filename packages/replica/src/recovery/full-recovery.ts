@@ -346,8 +346,8 @@ export class FullRecovery {
     seed: SeedBundle,
   ): Pick<RecoveryFacts, 'authorisations' | 'unproven' | 'shareThreshold'> {
     const { shares } = this.#options.recovery;
-    const { seed: inForce } = activeSeedOf(seed) ?? { seed };
-    const proven = shares.authorisers(inForce);
+    const { seed: active } = activeSeedOf(seed) ?? { seed };
+    const proven = shares.authorisers(active);
     const all = this.#authorisations.all();
     const isProven = ({ share }: ShareAuthorisation): boolean =>
       proven?.digests.includes(share) === true;

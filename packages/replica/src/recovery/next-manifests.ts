@@ -89,16 +89,16 @@ export class NextManifests {
 
   /** Names the missing approvals, if the state would open with a manifest that nobody asked for. */
   obstacleFor(view: StateMachine, options: ApprovalOptions): RecoveryObstacle | undefined {
-    const { manifest: inForce } = view;
-    if (inForce === undefined) return undefined;
-    const wanted = this.#known.findLast(({ manifest }) => !bytesEqual(manifest, inForce.bytes));
+    const { manifest: active } = view;
+    if (active === undefined) return undefined;
+    const wanted = this.#known.findLast(({ manifest }) => !bytesEqual(manifest, active.bytes));
     if (wanted === undefined || this.approvedFor(view, options) !== undefined) return undefined;
     const approvals = validApprovals(this.#withHeard(wanted), view, options);
     const valid = approvals.map((one) => one.ownerFingerprint);
-    const missing = inForce.owners
+    const missing = active.owners
       .filter(({ roles, fingerprint }) => roles.includes('update') && !valid.includes(fingerprint))
       .map(({ name }) => name);
-    const expected = inForce.updateThreshold;
+    const expected = active.updateThreshold;
     return { code: 'APPROVALS_MISSING', expected, found: valid.length, missing };
   }
 
@@ -126,13 +126,13 @@ function withNext(
 /** One approval for each owner whom the state knows, sorted as a transition requires. */
 function validApprovals(
   { manifest, approvals }: NextManifest,
-  { manifest: inForce, clusterId, head: previousTransition }: StateMachine,
+  { manifest: active, clusterId, head: previousTransition }: StateMachine,
   { crypto, timeMs }: ApprovalOptions,
 ): readonly Approval[] {
-  if (inForce === undefined) return [];
+  if (active === undefined) return [];
   const digest = manifestDigest(manifest, crypto);
   const content = approvalBytes({ clusterId, previousTransition, manifestDigest: digest });
-  const check = { inForce, isFirst: false, timeMs, crypto };
+  const check = { active, isFirst: false, timeMs, crypto };
   const valid = approvals.filter(
     (one) => unlessInvalid(() => checkApproval(one, content, check, 'approvals')) !== undefined,
   );

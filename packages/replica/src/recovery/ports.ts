@@ -106,7 +106,7 @@ export interface ClaimedLog {
 }
 
 /** The journals that earlier incarnations of this slot left on disk. */
-export interface FormerDisks {
+export interface PreviousJournals {
   /** Unreadable ones are left out, and reported as events. */
   claims(): Promise<readonly ClaimedLog[]>;
   /** Those that open with this seed; others are left out, and reported as events. */
@@ -136,7 +136,7 @@ export interface RecoveryCustody {
 /** The external dependencies of full recovery. */
 export interface RecoveryPorts {
   readonly shares: RecoveryShares;
-  readonly disks: FormerDisks;
+  readonly disks: PreviousJournals;
   /**
    * Candidate seeds from a sealing provider, if there is one. Returns the same array until they
    * change; the provider owns their bytes. Never rejects.

@@ -10,11 +10,11 @@ import {
 } from '@witan/manifest';
 import type { MembershipResult, StateView } from './view.ts';
 
-type Place = Pick<StateView, 'epoch' | 'generation'>;
+type StatePosition = Pick<StateView, 'epoch' | 'generation'>;
 
 /** Returns one leaf per configuration change, including the exit from a joint configuration. */
 export function leavesOfMembership(
-  after: Place & Pick<StateView, 'members'>,
+  after: StatePosition & Pick<StateView, 'members'>,
   index: number,
   { added, removed }: MembershipResult,
 ): readonly LogLeaf[] {
@@ -29,7 +29,7 @@ export function leavesOfMembership(
 }
 
 export function leavesOfRecovery(
-  after: Place,
+  after: StatePosition,
   index: number,
   { recovery }: SignedRecovery,
   crypto: Crypto,
@@ -51,7 +51,7 @@ function memberOf({ slot, incarnation }: LeafMember): LeafMember {
 
 /** Adds the log position and time to events. */
 export function placed(
-  { epoch, generation }: Place,
+  { epoch, generation }: StatePosition,
   index: number,
   timeMs: number,
   events: readonly LeafEvent[],

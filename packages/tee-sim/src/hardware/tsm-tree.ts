@@ -90,7 +90,7 @@ interface Item {
   report: SignedReport | undefined;
 }
 
-type Place =
+type TsmNode =
   | { readonly kind: 'root' }
   | { readonly kind: 'item'; readonly name: string }
   | { readonly kind: 'attribute'; readonly name: string; readonly attribute: string };
@@ -255,7 +255,7 @@ function line(text: string): TsmResult {
   return { kind: 'data', data: Buffer.from(`${text}\n`, 'latin1') };
 }
 
-function placeOf(path: string): Place | undefined {
+function placeOf(path: string): TsmNode | undefined {
   if (path === TSM_ROOT) return { kind: 'root' };
   if (!path.startsWith(`${TSM_ROOT}/`)) return undefined;
   const [name = '', attribute, ...rest] = path.slice(TSM_ROOT.length + 1).split('/');

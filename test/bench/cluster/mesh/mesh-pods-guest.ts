@@ -19,7 +19,10 @@ import { createIncarnationIdentity, nodeCrypto } from '@witan/keys';
 import { simulatedProgramProvider } from '@witan/tee-sim';
 import { ConcurrencyLimiter } from '@witan/transport';
 import { parseWorkloadInitdata } from '../../../../packages/initializer/src/initdata.ts';
-import { Renewal, type Held } from '../../../../packages/initializer/src/renewer/renew.ts';
+import {
+  Renewal,
+  type CurrentCredentials,
+} from '../../../../packages/initializer/src/renewer/renew.ts';
 
 /** What the pods do. */
 export type PodLoad =
@@ -150,7 +153,7 @@ async function startSidecar(renewMs: number | undefined): Promise<void> {
       }
     },
   });
-  const issue = async (kind: PodLine['kind']): Promise<Held> => {
+  const issue = async (kind: PodLine['kind']): Promise<CurrentCredentials> => {
     const sentMs = Date.now();
     const held = await client.issueCredentials({ privateKey, workload });
     print(kind, sentMs);

@@ -1,5 +1,5 @@
 /** What a stage of processes needs of a network, whatever plays it. */
-import type { Place } from '@witan/devcluster';
+import type { SlotSettings } from '@witan/devcluster';
 import type { Ability, Link } from '../stage.ts';
 
 /** Slots and clients, and the links between them. */
@@ -8,7 +8,7 @@ export interface StageNetwork {
   readonly name: string;
   readonly lacking: ReadonlyMap<Ability, string>;
   /** Where the slots are, in their order. */
-  readonly places: readonly Place[];
+  readonly places: readonly SlotSettings[];
   /** Addresses of the slots as clients have them, in the same order. */
   readonly endpoints: readonly string[];
   /** Command that puts a program among the clients. */

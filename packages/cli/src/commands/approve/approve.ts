@@ -102,14 +102,14 @@ async function give(
   deployment: SettledDeployment,
   plan: Plan | undefined,
 ): Promise<void> {
-  const { clusterId, transitionHash: previousTransition, manifest: inForce } = deployment;
+  const { clusterId, transitionHash: previousTransition, manifest: active } = deployment;
   const change =
     plan === undefined
       ? await pendingChange(context, options, client, deployment)
-      : manifestChange({ clusterId, previousTransition }, plan.manifest, inForce);
+      : manifestChange({ clusterId, previousTransition }, plan.manifest, active);
   if (change.action.kind === 'manifest') {
     const { digest } = change.action.manifest;
-    if (digest === inForce.digest) {
+    if (digest === active.digest) {
       reportAlreadyActive(context, clusterId, digest);
       return;
     }
@@ -118,7 +118,7 @@ async function give(
   await signAndSend(
     context,
     options,
-    { client, deployment, inForce, ...(plan && { plan }) },
+    { client, deployment, active, ...(plan && { plan }) },
     change,
   );
 }
@@ -204,7 +204,7 @@ async function approveFirst(
       });
     }
     const place = { clusterId: deployment.clusterId, previousTransition: NO_TRANSITION };
-    const signing = { client, deployment, inForce: manifest };
+    const signing = { client, deployment, active: manifest };
     await signAndSend(context, options, signing, manifestChange(place, manifest));
   } finally {
     client.close();
@@ -215,7 +215,7 @@ async function approveFirst(
 interface Signing {
   readonly client: Client;
   readonly deployment: Deployment;
-  readonly inForce: Manifest;
+  readonly active: Manifest;
   /** Absent for a change that another owner has proposed. */
   readonly plan?: Plan;
 }
@@ -223,7 +223,7 @@ interface Signing {
 async function signAndSend(
   given: CommandContext,
   options: ApproveOptions,
-  { client, deployment, inForce, plan }: Signing,
+  { client, deployment, active, plan }: Signing,
   change: Change,
 ): Promise<void> {
   given.printer.note(change.note);
@@ -236,7 +236,7 @@ async function signAndSend(
   if (planned !== undefined) await confirmRemoval(target, planned);
   const { content, role: action } = change;
   const use = 'witan-approval+jws' as const;
-  const signed = await signAs(context, options, inForce, { content, use, action, summary });
+  const signed = await signAs(context, options, active, { content, use, action, summary });
   if (signed.kind === 'prepared') {
     reportPrepared(context, signed, change);
     return;
@@ -252,7 +252,7 @@ async function signAndSend(
     return;
   }
   const result = await sendEach(client, change, [approval]);
-  for (const one of next && result.inEffect ? [inForce, next] : [])
+  for (const one of next && result.inEffect ? [active, next] : [])
     await storeManifest(given, options, one);
   reportGiven(context, [owner.name], change, result);
   // Also stores the new manifest, which is used to verify the Coordinator from now on.
@@ -266,12 +266,12 @@ async function withdraw(
   deployment: SettledDeployment,
   manifest: Manifest | undefined,
 ): Promise<void> {
-  const { clusterId, transitionHash: previousTransition, manifest: inForce } = deployment;
+  const { clusterId, transitionHash: previousTransition, manifest: active } = deployment;
   const place = { clusterId, previousTransition };
   const proposal =
     manifest === undefined
       ? sha256Hex(options.proposal ?? '')
-      : manifestChange(place, manifest, inForce).proposal;
+      : manifestChange(place, manifest, active).proposal;
   const content = revocationBytes({ ...place, proposal });
   const summary =
     `Withdrawal of approvals in a Witan cluster.\n  cluster     ${clusterId}\n` +
@@ -287,7 +287,7 @@ async function withdraw(
     recorded.find(({ owner }) => owner === by)?.expiresMs ?? 0;
   const usual = ({ fingerprint }: { readonly fingerprint: Sha256Hex }): string =>
     expiryOfRecorded(fingerprint) > 0 ? WITHDRAWN_RECORDED : WITHDRAWN_ELSEWHERE;
-  const signed = await signAs(context, options, inForce, {
+  const signed = await signAs(context, options, active, {
     content,
     use,
     action: 'update',

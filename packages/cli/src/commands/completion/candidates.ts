@@ -69,7 +69,7 @@ function optionWithValue(command: Command, word: string): Option | undefined {
   return option?.required === true ? option : undefined;
 }
 
-interface Place {
+interface CursorPosition {
   readonly command: Command;
   /** Arguments of the command so far. */
   readonly given: number;
@@ -77,7 +77,7 @@ interface Place {
   readonly pending: Option | undefined;
 }
 
-function whereIs(program: Command, words: readonly string[]): Place {
+function whereIs(program: Command, words: readonly string[]): CursorPosition {
   let command = program;
   let given = 0;
   let pending: Option | undefined;

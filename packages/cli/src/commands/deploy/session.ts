@@ -48,7 +48,7 @@ interface Owners {
 }
 
 /** Where a session works. */
-interface Place {
+interface SessionTarget {
   /** For objects that name none. */
   readonly namespace: string;
   /** For a dry run, the directory that takes all new files. */
@@ -68,7 +68,7 @@ export async function openSession(
   steps: Steps,
   workspace: Workspace,
   options: SessionOptions,
-  { namespace, scratch, needsActive = false }: Place,
+  { namespace, scratch, needsActive = false }: SessionTarget,
 ): Promise<Session> {
   const { directory, stored, installed } = workspace;
   const version = await kubernetesVersion(steps);

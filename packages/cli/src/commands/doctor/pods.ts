@@ -152,7 +152,7 @@ function stuck({ status, metadata }: KubeObject, workload: Workload): Problem | 
 const BLOCKED = 'is blocked by policy';
 
 /** Where the pods of a workload are expected. */
-interface Place {
+interface PodLocation {
   readonly workload: Workload;
   /** Of the object that owns the pods. */
   readonly name: string;
@@ -160,7 +160,7 @@ interface Place {
   readonly namespace: string | undefined;
 }
 
-function placesOf({ active, documents }: Expected): readonly Place[] {
+function placesOf({ active, documents }: Expected): readonly PodLocation[] {
   return [...active.workloads.values()].map((workload) => {
     const [document] = workload.referenceValues.flatMap(
       (values) => documents.get(configurationOf(values)) ?? [],
@@ -181,7 +181,7 @@ export function namespaceOf(
   return mesh?.workloads.get(name)?.namespace ?? ofNames[0];
 }
 
-function unprotected({ object }: Pod, places: readonly Place[]): Problem | undefined {
+function unprotected({ object }: Pod, places: readonly PodLocation[]): Problem | undefined {
   const { namespace, annotations } = object.metadata;
   const owners = ownersOf(object);
   const place = places.find(

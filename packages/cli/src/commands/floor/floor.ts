@@ -18,9 +18,9 @@ import {
 import { nodeCrypto } from '@witan/keys';
 import {
   compareToFloor,
-  decodeSignedKeptMark,
-  verifyKeptMark,
-  type KeptMark,
+  decodeFloorCheckpoint,
+  verifyFloorCheckpoint,
+  type FloorCheckpoint,
 } from '@witan/manifest';
 import { pinnedDeployment, storeOf, verifiedCluster, type CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
@@ -220,10 +220,10 @@ function show(
     context.printer.result<'FloorGet'>({ ok: true, kept: null, failure }, text);
     return;
   }
-  const signed = decodeSignedKeptMark(value);
+  const signed = decodeFloorCheckpoint(value);
   const keys =
     pinned === undefined ? [] : [pinned.historyPublicKey, ...(pinned.formerHistoryKeys ?? [])];
-  const kept = pinned === undefined ? signed.kept : verifyKeptMark(signed, keys, nodeCrypto);
+  const kept = pinned === undefined ? signed.kept : verifyFloorCheckpoint(signed, keys, nodeCrypto);
   const seen = pinned && compareToFloor(kept.mark, pinned.floor);
   if (seen?.kind === 'fork' || seen?.kind === 'other-cluster') {
     const message = 'the checkpoint belongs to a different history than the verified one';
@@ -237,7 +237,7 @@ function show(
   );
 }
 
-function toJson({ mark, recovery, writtenBy }: KeptMark): Output['FloorGet']['kept'] {
+function toJson({ mark, recovery, writtenBy }: FloorCheckpoint): Output['FloorGet']['kept'] {
   const { clusterId, epoch, generation, commitIndex, transitionHash, timeMs } = mark;
   const time = new Date(timeMs).toISOString();
   const state = { clusterId, epoch, generation, commitIndex, transitionHash };
@@ -245,7 +245,7 @@ function toJson({ mark, recovery, writtenBy }: KeptMark): Output['FloorGet']['ke
 }
 
 function describe(
-  kept: KeptMark,
+  kept: FloorCheckpoint,
   pinned: PinnedDeployment | undefined,
   isBehind: boolean,
   failure: string,

@@ -26,7 +26,7 @@ const POLL_INTERVAL_MS = 300;
 /** The recovery that the manifest is approved for. */
 export interface Approving {
   readonly clusterId: ClusterId;
-  readonly inForce: ValidatedManifest;
+  readonly active: ValidatedManifest;
   readonly manifest: ValidatedManifest;
 }
 
@@ -44,12 +44,12 @@ export interface RecoveredState {
  */
 export async function showApproved(
   context: CommandContext,
-  { inForce, manifest }: Omit<Approving, 'clusterId'>,
+  { active, manifest }: Omit<Approving, 'clusterId'>,
   options: DocumentOptions & { readonly ownerKey?: readonly string[] },
 ): Promise<CommandContext> {
   if (options.ownerKey === undefined || options.manifest === undefined) return context;
   // On a machine that does not know the cluster, the given manifest stands in for the active one.
-  const before = inForce.digest === manifest.digest ? undefined : inForce;
+  const before = active.digest === manifest.digest ? undefined : active;
   if (before !== undefined) context.printer.note(describeDiff(diffManifests(before, manifest)));
   return showReview(context, reviewOfUpdate(before, manifest, await readDocuments(options)));
 }
@@ -57,7 +57,7 @@ export async function showApproved(
 /** @throws CliError CLI_KEY_NOT_AN_OWNER, and of files; KeysError */
 export async function approvedManifest(
   context: CommandContext,
-  { clusterId, manifest }: Omit<Approving, 'inForce'>,
+  { clusterId, manifest }: Omit<Approving, 'active'>,
   state: RecoveredState,
   keys: readonly string[],
 ): Promise<ShareSubmission['nextManifest']> {

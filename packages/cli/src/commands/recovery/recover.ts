@@ -157,14 +157,14 @@ async function approve(
   );
   if (transitionHash === undefined) return undefined;
   const isSeen = plan.expected.floor?.transitionHash === transitionHash;
-  const state = { transitionHash, manifest: isSeen ? plan.inForce : undefined };
+  const state = { transitionHash, manifest: isSeen ? plan.active : undefined };
   return await approvedManifest(context, plan, state, ownerKey);
 }
 
 interface Plan {
   readonly clusterId: ClusterId;
   /** The active manifest as last seen by this machine, else the given one. */
-  readonly inForce: ValidatedManifest;
+  readonly active: ValidatedManifest;
   readonly manifest: ValidatedManifest;
   readonly expected: ReturnType<typeof expectationsOf>;
   readonly floor: PinnedDeployment['floor'] | undefined;
@@ -204,7 +204,7 @@ async function planOf(
   }
   return {
     clusterId,
-    inForce: pinned === undefined ? manifest : parseStored(pinned.manifest),
+    active: pinned === undefined ? manifest : parseStored(pinned.manifest),
     manifest,
     expected: pinned === undefined ? { clusterId } : expectationsOf(pinned),
     floor: isWithout ? undefined : pinned?.floor,

@@ -61,21 +61,21 @@ export async function verify(context: CommandContext, options: VerifyOptions): P
   const { client, expected, application, pinned } = trust;
   const known = expected ?? (pinned === undefined ? undefined : parseStored(pinned.manifest));
   const { checked, statuses, ...found } = await ask(client, application?.part ?? expected, known);
-  const inForce = found.inForce && onlyApplication(found.inForce, application?.name);
+  const active = found.active && onlyApplication(found.active, application?.name);
   const listed =
-    inForce === undefined
+    active === undefined
       ? NO_MANIFEST
-      : inCluster(reviewOf(inForce, documents), checked, inForce, documents);
+      : inCluster(reviewOf(active, documents), checked, active, documents);
   const items = inOrder([attestedReplicas(checked, statuses), ...listed.items]);
   const shared =
-    application && found.inForce && adviceOnOverlaps(undefined, found.inForce, application.name);
+    application && found.active && adviceOnOverlaps(undefined, found.active, application.name);
   const review = { ...listed, items, advice: [...listed.advice, ...(shared ?? [])] };
   const report = options.strict === true ? strictly(checked, review) : checked;
   // The floor keeper status is informational; it is not one of the checks.
   const keeper = newestKeeper(statuses)?.floorKeeper;
   const first = pinned === undefined;
   const nameOf = ownerNames(trust);
-  const workloads = inForce === undefined ? [] : enforcementOf(inForce, documents);
+  const workloads = active === undefined ? [] : enforcementOf(active, documents);
   const json = {
     ...reportToJson(report, first),
     workloads: workloads.map((one) => ({ ...one })),
@@ -99,7 +99,7 @@ export async function verify(context: CommandContext, options: VerifyOptions): P
     const { name = '' } = application ?? {};
     const page = verdictPage(report, {
       findings: all?.findings.filter((one) => name === '' || (one.application ?? name) === name),
-      manifest: inForce ?? known,
+      manifest: active ?? known,
       documents,
       nameOf,
       workloads,
@@ -131,7 +131,7 @@ interface ReplicaResponses {
   readonly checked: VerifyReport;
   readonly statuses: readonly EndpointStatus[];
   /** The manifest that the report covers; undefined if it could not be fetched. */
-  readonly inForce: ValidatedManifest | undefined;
+  readonly active: ValidatedManifest | undefined;
 }
 
 /** Closes the client. @param known the expected manifest, or else the one that was seen last */
@@ -145,11 +145,11 @@ async function ask(
     const statuses = await client.getStatus().catch(() => []);
     const isIt = (manifest?: ValidatedManifest): boolean =>
       manifest?.digest === checked.manifestDigest;
-    if (isIt(known)) return { checked, statuses, inForce: known };
+    if (isIt(known)) return { checked, statuses, active: known };
     // Another owner has updated the manifest since this machine last saw it.
     const now = checked.ok ? await client.getDeployment().catch(() => undefined) : undefined;
     const manifest = now?.kind === 'settled' ? now.manifest : undefined;
-    return { checked, statuses, inForce: isIt(manifest) ? manifest : undefined };
+    return { checked, statuses, active: isIt(manifest) ? manifest : undefined };
   } finally {
     client.close();
   }

@@ -52,13 +52,13 @@ export function byApprovals(
       if (isKnown && isApplied) return 'owner';
       throw refusalOf({ kind: 'conflict', expected: head, found: previousTransition });
     }
-    const inForce = {
+    const active = {
       owners: manifest.owners,
       updateThreshold: Math.min(1, manifest.updateThreshold),
     };
     const subject = { clusterId, previousTransition, manifestDigest };
     try {
-      checkApprovals({ inForce, isFirst: false, subject, approvals, crypto });
+      checkApprovals({ active, isFirst: false, subject, approvals, crypto });
     } catch (error) {
       if (!(error instanceof ManifestError)) throw error;
       const { path = '', expected = '', found = '' } = error.fields;

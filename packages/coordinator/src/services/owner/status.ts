@@ -7,7 +7,7 @@ import {
   type FloorKeeperStatusSchema,
   type SealingStatusSchema,
 } from '@witan/protocol';
-import { encodeSignedKeptMark } from '@witan/manifest';
+import { encodeFloorCheckpoint } from '@witan/manifest';
 import type { EngineStatus, Phase, RecoveryProgress, Replica } from '@witan/replica';
 import { isSimulated } from '../../evidence/simulated.ts';
 import { memberToWire } from '../../peers/wire.ts';
@@ -116,7 +116,7 @@ function floorToWire({
     endpoints: [...endpoints],
     certificateAuthorities,
     clientAuthorities: [...authorities],
-    keptMark: kept === undefined ? new Uint8Array(0) : encodeSignedKeptMark(kept),
+    keptMark: kept === undefined ? new Uint8Array(0) : encodeFloorCheckpoint(kept),
     ageMs: BigInt(Math.round(ageMs)),
     failure,
     acknowledgesKept: acknowledge === 'kept',

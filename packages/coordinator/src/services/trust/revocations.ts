@@ -194,7 +194,7 @@ export class ClusterRevocations {
     }
   }
 
-  #meshSigner(place: CaPlace): CertificateSigner {
+  #meshSigner(place: CaPosition): CertificateSigner {
     const { generation: number, rotation } = place;
     const view = this.#cluster.state.machine;
     const transition = transitionOf(view, number);
@@ -222,12 +222,12 @@ export function rememberRevocations(clock: Clock): RevocationsOf {
   };
 }
 
-interface CaPlace {
+interface CaPosition {
   readonly generation: Generation;
   readonly rotation: number;
 }
 
-interface Issuer extends CaPlace {
+interface Issuer extends CaPosition {
   readonly revoked: RevokedCertificate[];
 }
 
@@ -238,7 +238,7 @@ function revokedByIssuer(
   takenAt: ReturnType<FormerManifests['takenNames']>,
 ): { readonly issuers: readonly Issuer[]; readonly revoked: readonly RevokedIdentity[] } {
   const issuers = new Map<string, Issuer>();
-  const enter = (place: CaPlace): RevokedCertificate[] => {
+  const enter = (place: CaPosition): RevokedCertificate[] => {
     const name = `${place.generation}/${place.rotation}`;
     const entry = issuers.get(name) ?? { ...place, revoked: [] };
     issuers.set(name, entry);
@@ -286,7 +286,7 @@ function listNumberOf(view: StateView): number {
 type Keys = Pick<Cluster, 'seeds' | 'state'>;
 
 /** The seed from which a mesh CA's key derives; undefined if it is retired. */
-function seedOfPlace(cluster: Keys, place: CaPlace): Seed | undefined {
+function seedOfPlace(cluster: Keys, place: CaPosition): Seed | undefined {
   return meshCaSeed((number) => seedOf(cluster, number), cluster.state.machine, place);
 }
 
@@ -295,7 +295,7 @@ function issuerOf(
   view: StateView,
   activations: readonly RotationRecord[],
   { generation: number, index }: IssuedIdentity,
-): CaPlace {
+): CaPosition {
   if (activations.length === 0) return { generation: number, rotation: 0 };
   const transition = transitionOf(view, number);
   const activated = activations.findLast(

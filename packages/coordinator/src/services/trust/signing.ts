@@ -14,13 +14,13 @@ import {
 import {
   backupPrefix,
   highWaterMarkBytes,
-  keptMarkBytes,
+  floorCheckpointBytes,
   recoveryBytes,
   transitionBytes,
   type BackupHeader,
   type HighWaterMark,
-  type KeptMark,
-  type SignedKeptMark,
+  type FloorCheckpoint,
+  type SignedFloorCheckpoint,
   type SignedRecovery,
   type SignedTransition,
 } from '@witan/manifest';
@@ -68,13 +68,13 @@ export class Signing {
   }
 
   /** The signed checkpoint of the local state, for the floor keeper. */
-  keptMark(cluster: Cluster, writtenBy: SlotName): SignedKeptMark {
+  keptMark(cluster: Cluster, writtenBy: SlotName): SignedFloorCheckpoint {
     const recovery = cluster.state.machine.recoveryHead;
     return this.signKept(cluster, { mark: this.#markOf(cluster), recovery, writtenBy });
   }
 
-  signKept(cluster: Cluster, kept: KeptMark): SignedKeptMark {
-    return { kept, signature: signP256(this.#keysOf(cluster).history, keptMarkBytes(kept)) };
+  signKept(cluster: Cluster, kept: FloorCheckpoint): SignedFloorCheckpoint {
+    return { kept, signature: signP256(this.#keysOf(cluster).history, floorCheckpointBytes(kept)) };
   }
 
   /**

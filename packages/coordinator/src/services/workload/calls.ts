@@ -61,7 +61,7 @@ export function callService(context: ServiceContext): ServiceRegistration<PeerCl
         signature: signature.signature,
       };
       const content = readCallsBytes(clusterOf(context).clusterId, peer.channelBinding);
-      const check = { inForce: manifest, isFirst: false, crypto: context.crypto };
+      const check = { active: manifest, isFirst: false, crypto: context.crypto };
       acceptable(() => checkApproval(approval, content, check, 'signature'));
       const missingSlots = after === undefined ? await context.calls.copyFromPeers() : [];
       return { page: context.calls.page(after), missingSlots: [...missingSlots] };

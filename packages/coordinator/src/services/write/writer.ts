@@ -15,7 +15,7 @@ import {
 import type { LeaderCommands } from '../../commands/leader-commands.ts';
 import type { Forwarded, Operation, Written } from '../../commands/operations.ts';
 import type { Prepared } from '../../commands/prepare.ts';
-import { notYetKept, type FloorKeeping } from '../../floor/checkpoint-writer.ts';
+import { notYetKept, type CheckpointWriter } from '../../floor/checkpoint-writer.ts';
 import type { PeerNetwork } from '../../peers/network.ts';
 import { BatchWindow } from './batch-window.ts';
 import { delayOrNextLeader } from './next-leader.ts';
@@ -30,7 +30,7 @@ export interface WriterOptions {
   readonly scheduler: Scheduler;
   readonly keepQuorum: QuorumGuard;
   /** Waits until a write may be acknowledged; absent where replicating it is enough. */
-  readonly acknowledge?: FloorKeeping['acknowledge'] | undefined;
+  readonly acknowledge?: CheckpointWriter['acknowledge'] | undefined;
 }
 
 const RETRY_MS = 25;

@@ -4,7 +4,7 @@ import type { Env } from './credentials.ts';
 import { ImageError, type ImageErrorCode } from '../errors.ts';
 import { failureOf, type RetryPolicy } from './retry.ts';
 import { HUB } from '../reference.ts';
-import { Repository, type Place } from './repository.ts';
+import { Repository, type RepositoryLocation } from './repository.ts';
 import type { ImageSource, Item, Use } from '../source.ts';
 
 /** Connection options for registries. */
@@ -49,7 +49,7 @@ export function registrySource(options: RegistryOptions): ImageSource {
   const repositories = new Map<string, Repository>();
   const bases = new Map<string, Promise<URL>>();
 
-  const repositoryAt = (place: Place): Repository => {
+  const repositoryAt = (place: RepositoryLocation): Repository => {
     const key = `${place.base.origin} ${place.repository} ${place.upstream ?? ''}`;
     const http = isLoopback(place.base) ? near : far;
     const known =

@@ -17,7 +17,7 @@ import { readReason } from './reason.ts';
 import type { Item, Use } from '../source.ts';
 
 /** Where a repository is. */
-export interface Place {
+export interface RepositoryLocation {
   /** Only the scheme and host are used. */
   readonly base: URL;
   /** As credentials name it. */
@@ -41,7 +41,7 @@ const REDIRECTS: readonly number[] = [301, 302, 303, 307, 308];
 
 /** Caches its login for its lifetime. */
 export class Repository {
-  readonly #place: Place;
+  readonly #place: RepositoryLocation;
   readonly #asking: Asking;
   #authorization: Secret | undefined;
   /** Every credential and token that was sent, which no error may repeat. */
@@ -49,7 +49,7 @@ export class Repository {
   /** Describes the login for access-denied errors. */
   #told = 'without credentials';
 
-  constructor(place: Place, asking: Asking) {
+  constructor(place: RepositoryLocation, asking: Asking) {
     this.#place = place;
     this.#asking = asking;
   }

@@ -112,7 +112,7 @@ function isCopiedFile(
   if (isVariable) {
     throw invalid(above.mount, 'a volume that no other container mounts with subPathExpr');
   }
-  const isListed = pod.wishes.subPathFiles.includes(`${volume}/${subPath}`);
+  const isListed = pod.requested.subPathFiles.includes(`${volume}/${subPath}`);
   const isLikely = FILE_PATHS.some((form) => form.test(subPath) || form.test(mountPathOf(mount)));
   if (!isListed && !isLikely) return false;
   const { isCopied, inside } = accessTo(pod, uses, subPath, writer);

@@ -60,7 +60,7 @@ const KERNEL_CAPABILITIES: readonly string[] = ['SYS_ADMIN', 'SYS_MODULE', 'SYS_
 export const encryptedVolumes: Injector = { containers: { [VOLUMES_NAME]: 'initializer' }, inject };
 
 function inject(pod: PodDraft): void {
-  const names = pod.wishes.encryptedVolumes;
+  const names = pod.requested.encryptedVolumes;
   if (names.length === 0) return;
   requireBinding(pod);
   keepToOnePod(pod);
@@ -198,14 +198,14 @@ export function isEncryptedPart(volume: string): boolean {
 }
 
 /** The state holds the pod's token, and an `emptyDir` that nothing is bound over loses its data. */
-function refuseReservedMounts({ applications, wishes }: PodDraft): void {
+function refuseReservedMounts({ applications, requested }: PodDraft): void {
   for (const container of applications) {
     for (const mount of optionalList(container, 'volumeMounts').map(asFields)) {
       const name = String(mount.value['name']);
       if (isReserved(name)) throw reserved(mount, 'the name of the claim', name);
     }
     for (const device of optionalList(container, 'volumeDevices').map(asFields)) {
-      if (!wishes.encryptedVolumes.includes(String(device.value['name']))) continue;
+      if (!requested.encryptedVolumes.includes(String(device.value['name']))) continue;
       throw invalid(device, 'an entry in volumeMounts; an encrypted volume is a directory');
     }
   }

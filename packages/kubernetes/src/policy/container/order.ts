@@ -17,10 +17,10 @@ import { SANDBOX, type ContainerPolicy } from '../document.ts';
 export interface Ordered {
   readonly name: string;
   readonly container: Located<Fields>;
-  readonly place: Place;
+  readonly place: StartOrder;
 }
 
-type Place = Pick<ContainerPolicy, 'ended' | 'running' | 'before' | 'neededBy'>;
+type StartOrder = Pick<ContainerPolicy, 'ended' | 'running' | 'before' | 'neededBy'>;
 
 /**
  * All containers of a pod, without its sandbox.
@@ -42,7 +42,7 @@ export function inOrder(
   const workload = others.map(({ name }) => name);
   const namesOf = (list: typeof first, stays: boolean): readonly string[] =>
     list.filter((one) => one.stays === stays).map(({ name }) => name);
-  const after = (list: typeof first): Pick<Place, 'ended' | 'running'> => ({
+  const after = (list: typeof first): Pick<StartOrder, 'ended' | 'running'> => ({
     ended: namesOf(list, false),
     running: [SANDBOX, ...namesOf(list, true)],
   });

@@ -27,7 +27,7 @@ export interface CompactorOptions {
   readonly journal: Pick<AppendWorker, 'journalOpen' | 'awaitsSnapshot' | 'shorten'>;
 }
 
-interface Place {
+interface LogPosition {
   readonly index: number;
   readonly bytes: number;
 }
@@ -39,11 +39,11 @@ export class Compactor {
   #index: number;
   #bytes = 0;
   /** The next compaction point of the in-memory log, and the bytes applied up to it. */
-  #nextCut: Place = { index: 0, bytes: 0 };
+  #nextCut: LogPosition = { index: 0, bytes: 0 };
 
   #isDemanded = false;
   /** The position that the next journal snapshot must cover; undefined if none is due. */
-  #due: Place | undefined;
+  #due: LogPosition | undefined;
 
   constructor(options: CompactorOptions) {
     this.#options = options;

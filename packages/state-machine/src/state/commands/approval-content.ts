@@ -76,9 +76,9 @@ export function authorize(
   content: Uint8Array,
   role: 'update' | 'membership',
 ): readonly Approval[] | Refused {
-  const inForce = view.manifest ?? { owners: [], updateThreshold: 0 };
+  const active = view.manifest ?? { owners: [], updateThreshold: 0 };
   return (
     refuseWithdrawn(proposals, approvals, content, crypto) ??
-    checkApprovalsOf(content, { inForce, isFirst: false, action: role, approvals, timeMs, crypto })
+    checkApprovalsOf(content, { active, isFirst: false, action: role, approvals, timeMs, crypto })
   );
 }

@@ -113,8 +113,8 @@ function record(
   { action, approval, timeMs }: ApproveCommand,
   { view, proposals: table, crypto }: DecideContext,
 ): Refused | Effect<ApprovalRecorded> {
-  const inForce = view.manifest ?? { owners: [], updateThreshold: 0 };
-  const rules = { inForce, isFirst: false, action: ROLE_OF[action.kind], timeMs, crypto };
+  const active = view.manifest ?? { owners: [], updateThreshold: 0 };
+  const rules = { active, isFirst: false, action: ROLE_OF[action.kind], timeMs, crypto };
   const { threshold } = checkAllowed(rules);
   const content = contentOf(view, action, crypto);
   if (isRaw(approval.signature)) {

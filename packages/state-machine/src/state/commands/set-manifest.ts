@@ -155,7 +155,7 @@ export function refuseUnapproved(
   { view, proposals, crypto }: Pick<DecideContext, 'view' | 'proposals' | 'crypto'>,
 ): Refused | undefined {
   const content = contentOf(view, { kind: 'manifest', manifest: manifest.bytes }, crypto);
-  const rules = { inForce: view.manifest ?? manifest, isFirst: view.manifest === undefined };
+  const rules = { active: view.manifest ?? manifest, isFirst: view.manifest === undefined };
   checkAllowed(rules);
   for (const one of approvals)
     checkApproval(one, content, { ...rules, timeMs, crypto }, 'approvals');
@@ -185,7 +185,7 @@ function nextGeneration(
   if (founding !== undefined && 'kind' in founding) return founding;
   const manifest = parse(command.manifest);
   const approvals = checkApprovals({
-    inForce: view.manifest ?? manifest,
+    active: view.manifest ?? manifest,
     isFirst: view.manifest === undefined,
     subject: {
       clusterId: view.clusterId,

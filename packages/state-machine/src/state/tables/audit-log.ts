@@ -17,7 +17,7 @@ import {
   leafBytes,
   leafHash,
   MerkleLog,
-  type LeafPlace,
+  type LeafPosition,
   type LogLeaf,
   type TreeHead,
 } from '@witan/manifest';
@@ -48,7 +48,7 @@ export class AuditLog implements AuditLogView {
   readonly #crypto: Crypto;
   readonly #tree: MerkleLog;
   readonly #leaves: LeafWindow;
-  #newest: LeafPlace | undefined;
+  #newest: LeafPosition | undefined;
 
   constructor(crypto: Crypto, parts?: { readonly tree: MerkleLog; readonly leaves: LeafWindow }) {
     this.#crypto = crypto;

@@ -255,10 +255,10 @@ export class Ledger {
         throw badValue('a manifest that does not match its digest');
       this.#manifestBytes.set(generation(position + 1), bytes);
     }
-    const inForce = documents.at(-1);
-    assert(inForce !== undefined, 'a history has a newest manifest');
+    const active = documents.at(-1);
+    assert(active !== undefined, 'a history has a newest manifest');
     const { parseManifest: parse } = context;
-    const manifest = parse.slices === undefined ? parse(inForce) : yield* parse.slices(inForce);
+    const manifest = parse.slices === undefined ? parse(active) : yield* parse.slices(active);
     this.#manifest = manifest;
     return manifest;
   }

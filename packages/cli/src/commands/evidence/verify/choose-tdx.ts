@@ -101,8 +101,8 @@ function chooseDocument(
     .map((found) => {
       const { issueDate, nextUpdate, family } = datesOf(found);
       const ofFamily = family === undefined || family === fmspc;
-      const inForce = issueDate <= now && now <= nextUpdate;
-      return { found, issueDate, score: (ofFamily ? 2 : 0) + (inForce ? 1 : 0) };
+      const isCurrent = issueDate <= now && now <= nextUpdate;
+      return { found, issueDate, score: (ofFamily ? 2 : 0) + (isCurrent ? 1 : 0) };
     });
   return rated.toSorted(
     (left, right) => right.score - left.score || right.issueDate - left.issueDate,
