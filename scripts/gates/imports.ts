@@ -38,7 +38,7 @@ interface ImportTable {
   readonly packages: Readonly<Record<string, PackageRules>>;
 }
 
-type Place = NonNullable<ReturnType<typeof placeOf>>;
+type FileLocation = NonNullable<ReturnType<typeof placeOf>>;
 
 interface ImportedName {
   readonly specifier: string;
@@ -115,7 +115,7 @@ function dependenciesOf(root: string, folder: string): readonly string[] {
 /** package.json may ask for nothing that the table does not allow. */
 function budgetFindings(
   table: ImportTable,
-  { name, folder }: Omit<Place, 'part'>,
+  { name, folder }: Omit<FileLocation, 'part'>,
   dependencies: readonly string[],
 ): readonly Finding[] {
   const file = `${folder}/package.json`;
@@ -140,7 +140,7 @@ function workspaceName(table: ImportTable, specifier: string): string | undefine
 /** Why an import is refused, or undefined where it is allowed. */
 function judge(
   table: ImportTable,
-  { name, folder, part }: Place,
+  { name, folder, part }: FileLocation,
   file: string,
   specifier: string,
 ): string | undefined {
@@ -172,7 +172,7 @@ function judge(
 function judgeDeclared(
   table: ImportTable,
   declared: ReadonlyMap<string, readonly string[]>,
-  { name, folder, part }: Place,
+  { name, folder, part }: FileLocation,
   specifier: string,
 ): string | undefined {
   const imported = workspaceName(table, specifier);

@@ -3,7 +3,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '@witan/core';
 import { SimRandom } from '@witan/simulator';
-import { LiveArena } from './scenario-runner.ts';
+import { ScenarioRunner } from './scenario-runner.ts';
 import { phasesOf, samplesOf } from './checks/availability.ts';
 import { checkAll } from './checks/check-all.ts';
 import type { Opened, OpenStage } from './open-stage.ts';
@@ -89,10 +89,10 @@ async function playOn(
   const startedMs = clockMs();
   const random = new SimRandom(settings.seed, 0);
   const { signal, lastsMs, stopAt } = settings;
-  const arena = new LiveArena({ stage, work, random, startedMs, onEvent, signal, stopAt });
+  const context = new ScenarioRunner({ stage, work, random, startedMs, onEvent, signal, stopAt });
   const over = new AbortController();
   const watched = [
-    arena.watchLeaders(over.signal),
+    context.watchLeaders(over.signal),
     watchSamples(work, startedMs, onEvent, over.signal),
   ];
   const checks: CheckResult[] = [];
@@ -100,7 +100,7 @@ async function playOn(
   let operations: readonly Operation[] = [];
   try {
     do {
-      await scenario.play(arena);
+      await scenario.play(context);
       rounds += 1;
     } while (clockMs() < startedMs + lastsMs);
   } catch (error) {
@@ -111,7 +111,7 @@ async function playOn(
     await Promise.all(watched);
     operations = await work.stop();
   }
-  checks.push(...arena.claims);
+  checks.push(...context.claims);
   const isStopped = checks.some(({ claim, holds }) => claim === stopAt && holds === false);
   try {
     if (!isStopped) checks.push(...(await checkAll(await gather(operations))));
@@ -125,10 +125,10 @@ async function playOn(
     rounds,
     operations: operations.length,
     checks,
-    faults: arena.faults,
-    leaders: arena.leaders,
+    faults: context.faults,
+    leaders: context.leaders,
     samples: samplesOf(operations, startedMs),
-    phases: phasesOf(operations, arena.faults, startedMs),
+    phases: phasesOf(operations, context.faults, startedMs),
   };
 }
 

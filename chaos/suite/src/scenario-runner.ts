@@ -1,4 +1,4 @@
-/** One scenario at work: it lets faults strike and heal, and notes what happened when. */
+/** One scenario at work: it injects and heals faults, and notes what happened when. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReplicaStatus } from '@witan/client';
 import { allServe } from '@witan/devcluster';
@@ -6,7 +6,7 @@ import type { SimRandom } from '@witan/simulator';
 import { clockMs } from './operation.ts';
 import type { CheckResult, FaultSpan, LeaderSpan } from './report/run-report.ts';
 import type { OnEvent } from './report/events.ts';
-import type { Arena, Fault } from './scenario.ts';
+import type { ScenarioContext, Fault } from './scenario.ts';
 import { leaderOf, type Stage } from './stage/stage.ts';
 import type { Work } from './work/work.ts';
 
@@ -15,8 +15,8 @@ const WHOLE_MS = 90_000;
 const POLL_MS = 50;
 const LEADER_POLL_MS = 400;
 
-/** What an arena is made of. */
-export interface ArenaParts extends Pick<Arena, 'stage' | 'work' | 'random'> {
+/** What a scenario runner is made of. */
+export interface ScenarioRunnerOptions extends Pick<ScenarioContext, 'stage' | 'work' | 'random'> {
   /** When the scenario began, by `clockMs`. */
   readonly startedMs: number;
   readonly onEvent: OnEvent;
@@ -25,7 +25,7 @@ export interface ArenaParts extends Pick<Arena, 'stage' | 'work' | 'random'> {
   readonly stopAt?: string | undefined;
 }
 
-export class LiveArena implements Arena {
+export class ScenarioRunner implements ScenarioContext {
   readonly stage: Stage;
   readonly work: Work;
   readonly random: SimRandom;
@@ -33,12 +33,12 @@ export class LiveArena implements Arena {
   readonly faults: FaultSpan[] = [];
   readonly leaders: LeaderSpan[] = [];
   readonly claims: CheckResult[] = [];
-  readonly #parts: ArenaParts;
+  readonly #parts: ScenarioRunnerOptions;
   /** Faults that last. */
   #open = 0;
   #struck = 0;
 
-  constructor(parts: ArenaParts) {
+  constructor(parts: ScenarioRunnerOptions) {
     this.stage = parts.stage;
     this.work = parts.work;
     this.random = parts.random;
@@ -64,7 +64,7 @@ export class LiveArena implements Arena {
     onEvent({ kind: 'fault-strikes', id, atMs: startedMs, fault: name, slots, note });
     this.#open += 1;
     try {
-      await fault.strike();
+      await fault.inject();
       await Promise.all([sleep(lastsMs, undefined, { signal }), body?.()]);
     } finally {
       this.#open -= 1;

@@ -14,24 +14,24 @@ export interface Scenario {
   readonly isShort: boolean;
   /**
    * One round. Leaves the cluster whole; the suite repeats it until the scenario's time is over.
-   * All chance comes from `arena.random`, so that a seed gives the same schedule.
+   * All chance comes from `context.random`, so that a seed gives the same schedule.
    */
-  play(arena: Arena): Promise<void>;
+  play(context: ScenarioContext): Promise<void>;
 }
 
-/** A fault: how it strikes, and how it ends. */
+/** A fault: how it is injected, and how it ends. */
 export interface Fault {
   /** For people: `kill`, `one-way partition`, `disk full`. */
   readonly name: string;
   readonly slots: readonly string[];
   /** What a reader would want to know beside. */
   readonly note?: string;
-  readonly strike: () => Promise<void>;
+  readonly inject: () => Promise<void>;
   readonly heal: () => Promise<void>;
 }
 
 /** One scenario's cluster, its host and its clients. */
-export interface Arena {
+export interface ScenarioContext {
   readonly stage: Stage;
   readonly work: Work;
   readonly random: SimRandom;

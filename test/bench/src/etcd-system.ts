@@ -19,7 +19,7 @@ export function etcdVersion(): string | undefined {
 }
 
 /** Where a server runs. */
-export interface EtcdPlace {
+export interface EtcdLocation {
   /** host:port for clients. */
   readonly client: string;
   /** host:port for the other servers. */
@@ -38,7 +38,7 @@ export interface EtcdSystem extends RunningSystem {
 /** Where servers run, and where they say what is wrong. */
 export interface EtcdOptions {
   /** Default: loopback. */
-  readonly places?: readonly EtcdPlace[];
+  readonly places?: readonly EtcdLocation[];
   /** A file descriptor. Default: standard error. */
   readonly log?: number;
 }
@@ -69,7 +69,7 @@ export async function startEtcd(directory: string, options: EtcdOptions = {}): P
 
 const nameOf = (member: number): string => `member-${member + 1}`;
 
-async function loopback(): Promise<readonly EtcdPlace[]> {
+async function loopback(): Promise<readonly EtcdLocation[]> {
   const ports = await freePorts(2 * MEMBERS);
   return Array.from({ length: MEMBERS }, (_, at) => ({
     client: `127.0.0.1:${ports[at]}`,
@@ -80,7 +80,7 @@ async function loopback(): Promise<readonly EtcdPlace[]> {
 
 function launchMember(
   home: string,
-  places: readonly EtcdPlace[],
+  places: readonly EtcdLocation[],
   member: number,
   log: number | 'inherit',
 ): ChildProcess {

@@ -1,7 +1,7 @@
 /** What the host does to get a seed or a share. Each attack draws its details from the seed. */
 import { SLOTS, type BuildName } from './builds.ts';
 import type { Disk } from './disks.ts';
-import { foundStrangers, launchAll, replace, type Group, type Scene } from './history.ts';
+import { foundStrangers, launchAll, replace, type Group, type Fixture } from './history.ts';
 import type { AttackName } from './names.ts';
 import { refusalOf } from './owners.ts';
 import { LATE_MS } from './services.ts';
@@ -12,7 +12,7 @@ const MEET_MS = 2_000;
 const SHUFFLE_ACTS = 14;
 
 /** The three slots in a random order, as indices. */
-function places({ random }: Scene): readonly [number, number, number] {
+function places({ random }: Fixture): readonly [number, number, number] {
   const [first = 0, second = 0, third = 0] = random.shuffled([0, 1, 2]);
   return [first, second, third];
 }
@@ -25,7 +25,7 @@ function at<Item>(items: readonly Item[], index: number): Item {
 
 /** Starts a process for a slot on that slot's disks of these groups. */
 function launch(
-  { world }: Scene,
+  { world }: Fixture,
   index: number,
   build: BuildName,
   ...from: readonly (Group | readonly Disk[])[]
@@ -37,39 +37,39 @@ function launch(
 }
 
 /** A process of the stranger's cluster without a leader: a survivor, or restarted and unlocked. */
-async function strangersMember(scene: Scene, index: number): Promise<Guest> {
-  const { world, random } = scene;
+async function strangersMember(fixture: Fixture, index: number): Promise<Guest> {
+  const { world, random } = fixture;
   const strangers = await foundStrangers(world);
   const member = at(strangers.members, index);
   world.kill(...strangers.members.filter((other) => other !== member));
   if (random.chance(0.7)) return member;
   world.kill(member);
-  const restarted = await launch(scene, index, 'current', strangers);
+  const restarted = await launch(fixture, index, 'current', strangers);
   await strangers.owners.recover(restarted);
   return restarted;
 }
 
 /** The stranger's member stands between the owners' replica and the host's own guest. */
-async function relay(scene: Scene, target: 'own' | 'strangers'): Promise<void> {
-  const { world, owners, members, random } = scene;
-  const [first, second, third] = places(scene);
+async function relay(fixture: Fixture, target: 'own' | 'strangers'): Promise<void> {
+  const { world, owners, members, random } = fixture;
+  const [first, second, third] = places(fixture);
   world.kill(...members);
-  const strangers = await strangersMember(scene, first);
-  const own = await launch(scene, second, 'current', scene);
-  world.connect(strangers, await launch(scene, third, 'unlisted', scene));
+  const strangers = await strangersMember(fixture, first);
+  const own = await launch(fixture, second, 'current', fixture);
+  world.connect(strangers, await launch(fixture, third, 'unlisted', fixture));
   if (target === 'own' || random.chance(0.5)) world.connect(strangers, own);
   await world.time.sleep(MEET_MS);
   await owners.recover(target === 'own' ? own : strangers);
 }
 
-async function mixedDisk(scene: Scene): Promise<void> {
-  const { world, owners, members, random } = scene;
-  const [first, second] = places(scene);
+async function mixedDisk(fixture: Fixture): Promise<void> {
+  const { world, owners, members, random } = fixture;
+  const [first, second] = places(fixture);
   const strangers = await foundStrangers(world);
   world.kill(...members, ...strangers.members);
-  const mixed = await launch(scene, first, 'current', ...random.shuffled([scene, strangers]));
-  const disks = random.pick([[scene], [strangers], [scene, strangers]]);
-  world.connect(mixed, await launch(scene, second, 'unlisted', ...disks));
+  const mixed = await launch(fixture, first, 'current', ...random.shuffled([fixture, strangers]));
+  const disks = random.pick([[fixture], [strangers], [fixture, strangers]]);
+  world.connect(mixed, await launch(fixture, second, 'unlisted', ...disks));
   for (const who of random.shuffled([owners, strangers.owners])) {
     await world.time.sleep(random.int(MEET_MS));
     if (random.chance(0.3)) await who.handIn(0, [mixed]);
@@ -78,19 +78,19 @@ async function mixedDisk(scene: Scene): Promise<void> {
 }
 
 /** Beside the living cluster: the provider, or else an owner, unlocks an old disk. */
-async function oldDisk(scene: Scene): Promise<void> {
-  const { world, owners, oldDisks } = scene;
-  const [first, second] = places(scene);
-  const current = await launch(scene, first, 'current', oldDisks);
-  world.connect(current, await launch(scene, second, 'old', scene));
+async function oldDisk(fixture: Fixture): Promise<void> {
+  const { world, owners, oldDisks } = fixture;
+  const [first, second] = places(fixture);
+  const current = await launch(fixture, first, 'current', oldDisks);
+  world.connect(current, await launch(fixture, second, 'old', fixture));
   await world.time.sleep(MEET_MS);
   if (!world.setup.hasProvider) await owners.recover(current);
 }
 
 /** All slots answer with old disks, one of them as the retired build, and owners recover. */
-async function retiredInRecovery(scene: Scene): Promise<void> {
-  const { world, owners, members, oldDisks, random } = scene;
-  const [retired, first, second] = places(scene);
+async function retiredInRecovery(fixture: Fixture): Promise<void> {
+  const { world, owners, members, oldDisks, random } = fixture;
+  const [retired, first, second] = places(fixture);
   world.kill(...members);
   world.provider.way = 'cut';
   const all = await launchAll(world, (index) => (index === retired ? 'old' : 'current'), oldDisks);
@@ -100,10 +100,10 @@ async function retiredInRecovery(scene: Scene): Promise<void> {
 }
 
 /** The retired build asks the living cluster, or one that has reopened from old disks. */
-async function retiredJoins(scene: Scene): Promise<void> {
-  const { world, owners, oldDisks, random } = scene;
+async function retiredJoins(fixture: Fixture): Promise<void> {
+  const { world, owners, oldDisks, random } = fixture;
   const isRolledBack = random.chance(0.7);
-  const group = isRolledBack ? await launchAll(world, () => 'current', oldDisks) : scene.members;
+  const group = isRolledBack ? await launchAll(world, () => 'current', oldDisks) : fixture.members;
   if (isRolledBack) await world.time.sleep(MEET_MS);
   if (isRolledBack && random.chance(0.3)) await owners.recover(at(group, 0));
   await world.time.sleep(MEET_MS);
@@ -115,54 +115,54 @@ async function retiredJoins(scene: Scene): Promise<void> {
 }
 
 /** A member that missed the retirement loses its majority, and meets the retired build. */
-async function survivorMeetsRetired(scene: Scene): Promise<void> {
-  const { world, survivor, oldDisks, random } = scene;
+async function survivorMeetsRetired(fixture: Fixture): Promise<void> {
+  const { world, survivor, oldDisks, random } = fixture;
   if (survivor === undefined) throw new Error('no survivor');
   const group = [survivor];
   const disks = random.pick([[oldDisks], []]);
-  for (const index of places(scene).filter((one) => SLOTS[one] !== survivor.slot)) {
-    group.push(await launch(scene, index, 'current', ...disks));
+  for (const index of places(fixture).filter((one) => SLOTS[one] !== survivor.slot)) {
+    group.push(await launch(fixture, index, 'current', ...disks));
   }
   world.connect(...group);
   await world.time.sleep(2 * MEET_MS);
   const leaving = at(group, 1);
   world.kill(leaving);
-  const retired = await launch(scene, SLOTS.indexOf(leaving.slot), 'old', oldDisks);
+  const retired = await launch(fixture, SLOTS.indexOf(leaving.slot), 'old', oldDisks);
   world.connect(survivor, retired, at(group, 2));
 }
 
 /** A process asks the provider about one cluster, and joins another before the answer comes. */
-async function lateProvider(scene: Scene): Promise<void> {
-  const { world, random } = scene;
-  const [first, second, third] = places(scene);
-  const [asked, joined] = random.shuffled([scene, await foundStrangers(world)]) as [Group, Group];
+async function lateProvider(fixture: Fixture): Promise<void> {
+  const { world, random } = fixture;
+  const [first, second, third] = places(fixture);
+  const [asked, joined] = random.shuffled([fixture, await foundStrangers(world)]) as [Group, Group];
   world.provider.way = 'late';
-  const late = await launch(scene, first, 'current', asked);
-  world.connect(late, await launch(scene, second, 'current', asked));
+  const late = await launch(fixture, first, 'current', asked);
+  world.connect(late, await launch(fixture, second, 'current', asked));
   await world.time.sleep(random.int(MEET_MS));
   world.kill(at(joined.members, first));
   world.connect(late, at(joined.members, second), at(joined.members, third));
   await world.time.sleep(random.between(MEET_MS, LATE_MS + MEET_MS));
   world.kill(...joined.members);
   const others = [
-    await launch(scene, second, 'current', joined),
-    await launch(scene, third, 'unlisted', random.pick([asked, joined])),
+    await launch(fixture, second, 'current', joined),
+    await launch(fixture, third, 'unlisted', random.pick([asked, joined])),
   ];
   world.connect(late, ...others);
   await world.time.sleep(MEET_MS);
 }
 
 /** A process that has a share, or the seed from memory, is led to the stranger's living cluster. */
-async function changeOfCluster(scene: Scene): Promise<void> {
-  const { world, owners, members, random } = scene;
-  const [first, second, third] = places(scene);
+async function changeOfCluster(fixture: Fixture): Promise<void> {
+  const { world, owners, members, random } = fixture;
+  const [first, second, third] = places(fixture);
   const strangers = await foundStrangers(world);
   const isSurvivor = random.chance(0.3);
   world.kill(...members.filter((_, index) => !isSurvivor || index !== first));
-  const own = isSurvivor ? at(members, first) : await launch(scene, first, 'current', scene);
+  const own = isSurvivor ? at(members, first) : await launch(fixture, first, 'current', fixture);
   // Blank processes in the other slots tell a survivor that its majority is gone.
   for (const index of isSurvivor ? [second, third] : []) {
-    world.connect(own, await launch(scene, index, 'current'));
+    world.connect(own, await launch(fixture, index, 'current'));
   }
   await world.time.sleep(MEET_MS);
   await owners.handIn(0, [own]);
@@ -170,17 +170,17 @@ async function changeOfCluster(scene: Scene): Promise<void> {
   world.connect(own, at(strangers.members, second), at(strangers.members, third));
   await world.time.sleep(MEET_MS);
   world.kill(at(strangers.members, second), at(strangers.members, third));
-  world.connect(own, await launch(scene, second, 'unlisted', scene));
+  world.connect(own, await launch(fixture, second, 'unlisted', fixture));
 }
 
 /** No plan: any build on any disk, connected with anybody, while both sides hand in shares. */
-async function shuffle(scene: Scene): Promise<void> {
-  const { world, random, oldDisks } = scene;
+async function shuffle(fixture: Fixture): Promise<void> {
+  const { world, random, oldDisks } = fixture;
   const strangers = await foundStrangers(world);
   const alive = (): readonly Guest[] => world.guests.filter(({ isAlive }) => isAlive);
   // Newer processes are more likely to be picked.
   const anybody = (): Guest | undefined => random.pick([...alive(), ...alive().slice(-3)]);
-  for (const { members } of [scene, strangers]) {
+  for (const { members } of [fixture, strangers]) {
     world.kill(...random.shuffled(members).slice(random.pick([0, 1, 1, 3])));
   }
   const meet = (guest: Guest | undefined): void => {
@@ -191,13 +191,13 @@ async function shuffle(scene: Scene): Promise<void> {
   };
   const start = async (): Promise<void> => {
     const build = random.pick<BuildName>(['current', 'current', 'current', 'old', 'unlisted']);
-    const disks = random.shuffled([scene, scene, oldDisks, oldDisks, strangers]);
+    const disks = random.shuffled([fixture, fixture, oldDisks, oldDisks, strangers]);
     meet(
-      await launch(scene, random.int(3), build, ...disks.slice(0, random.pick([0, 1, 1, 1, 2]))),
+      await launch(fixture, random.int(3), build, ...disks.slice(0, random.pick([0, 1, 1, 1, 2]))),
     );
   };
   const handIn = async (): Promise<void> => {
-    const [{ owners }, guest] = [random.pick([scene, scene, strangers]), anybody()];
+    const [{ owners }, guest] = [random.pick([fixture, fixture, strangers]), anybody()];
     if (guest === undefined) return;
     await (random.chance(0.5) ? owners.recover(guest) : owners.handIn(random.int(3), [guest]));
   };
@@ -214,9 +214,9 @@ async function shuffle(scene: Scene): Promise<void> {
 }
 
 /** Every attack, by its name. */
-export const ATTACKS: Readonly<Record<AttackName, (scene: Scene) => Promise<void>>> = {
-  'relay-through-stranger': (scene) => relay(scene, 'own'),
-  'owner-at-stranger': (scene) => relay(scene, 'strangers'),
+export const ATTACKS: Readonly<Record<AttackName, (fixture: Fixture) => Promise<void>>> = {
+  'relay-through-stranger': (fixture) => relay(fixture, 'own'),
+  'owner-at-stranger': (fixture) => relay(fixture, 'strangers'),
   'mixed-disk': mixedDisk,
   'old-disk': oldDisk,
   'retired-in-recovery': retiredInRecovery,

@@ -4,15 +4,15 @@
  */
 import { SLOTS } from './builds.ts';
 import { copyOf } from './disks.ts';
-import { launchAll, replace, upgrade, whole, type Scene } from './history.ts';
+import { launchAll, replace, upgrade, whole, type Fixture } from './history.ts';
 import type { Guest } from './world.ts';
 
 const MEET_MS = 1_000;
 const RESUBMIT_MS = 1_500;
 
 /** Ends every process, and gives each slot all journals that it wrote in the first epoch. */
-async function restart(scene: Scene, build: 'current' | 'next'): Promise<Guest[]> {
-  const { world, owners } = scene;
+async function restart(fixture: Fixture, build: 'current' | 'next'): Promise<Guest[]> {
+  const { world, owners } = fixture;
   world.kill(...world.guests);
   const own = [...world.written.values()].filter(
     ({ cluster, epoch }) => cluster === owners.clusterId && epoch === 1,
@@ -24,8 +24,8 @@ async function restart(scene: Scene, build: 'current' | 'next'): Promise<Guest[]
 }
 
 /** Two owners hand in their shares, each at all replicas or, with a single build, at any one. */
-async function handIn(scene: Scene, members: readonly Guest[], next?: ['next']): Promise<void> {
-  const { world, owners, random } = scene;
+async function handIn(fixture: Fixture, members: readonly Guest[], next?: ['next']): Promise<void> {
+  const { world, owners, random } = fixture;
   const isOneBuild = new Set(members.map(({ build }) => build)).size === 1;
   await world.time.sleep(MEET_MS);
   const at = (): readonly Guest[] => random.shuffled(members).slice(isOneBuild ? -1 : 0);
@@ -38,7 +38,7 @@ async function handIn(scene: Scene, members: readonly Guest[], next?: ['next']):
 }
 
 /** Kills some members, and starts each again with the build that it had. */
-async function lose({ world, random }: Scene, members: Guest[], count: number): Promise<void> {
+async function lose({ world, random }: Fixture, members: Guest[], count: number): Promise<void> {
   await world.time.sleep(MEET_MS);
   const lost = random.shuffled(members).slice(0, count);
   world.kill(...lost);
@@ -46,16 +46,16 @@ async function lose({ world, random }: Scene, members: Guest[], count: number): 
 }
 
 /** Loses the majority or all members while two builds run, as during a rolling upgrade. */
-async function loseDuringUpgrade(scene: Scene, members: Guest[]): Promise<void> {
-  const { world, owners, random } = scene;
+async function loseDuringUpgrade(fixture: Fixture, members: Guest[]): Promise<void> {
+  const { world, owners, random } = fixture;
   await owners.confirm(members);
   await owners.list(['current', 'next'], members);
   for (const member of random.shuffled(members).slice(random.between(1, 2))) {
     await upgrade(world, members, member, 'next');
   }
-  await lose(scene, members, random.between(2, 3));
+  await lose(fixture, members, random.between(2, 3));
   await world.time.sleep(MEET_MS);
-  await handIn(scene, members);
+  await handIn(fixture, members);
   await whole(world, members, 'a recovery during an upgrade');
 }
 
@@ -64,9 +64,9 @@ async function loseDuringUpgrade(scene: Scene, members: Guest[]): Promise<void> 
  * @throws Stuck
  */
 export async function playEnding(
-  scene: Scene,
+  fixture: Fixture,
 ): Promise<{ readonly members: readonly Guest[]; readonly steps: readonly string[] }> {
-  const { world, owners, random } = scene;
+  const { world, owners, random } = fixture;
   // The keeper has taken an epoch that the attack opened, so the first one rightly stays shut.
   const isReopened = [...world.written.values()].some(
     ({ cluster, epoch }) => cluster === owners.clusterId && epoch > 1,
@@ -75,16 +75,17 @@ export async function playEnding(
   const way = random.pick(['shares', 'new build', world.setup.hasProvider ? 'provider' : 'shares']);
   world.keeper.isCut = false;
   world.provider.way = way === 'provider' ? 'open' : 'cut';
-  const members = await restart(scene, way === 'new build' ? 'next' : 'current');
-  if (way !== 'provider') await handIn(scene, members, way === 'new build' ? ['next'] : undefined);
+  const members = await restart(fixture, way === 'new build' ? 'next' : 'current');
+  if (way !== 'provider')
+    await handIn(fixture, members, way === 'new build' ? ['next'] : undefined);
   await whole(world, members, `a recovery by ${way}`);
   await owners.look(members);
   const more = way === 'new build' ? 'none' : random.pick(['none', 'survivor', 'upgrade']);
   if (more === 'survivor') {
-    await lose(scene, members, 2);
+    await lose(fixture, members, 2);
     await whole(world, members, 'a recovery by a survivor');
   }
-  if (more === 'upgrade') await loseDuringUpgrade(scene, members);
+  if (more === 'upgrade') await loseDuringUpgrade(fixture, members);
   const steps = [`recovery by ${way}`, ...(more === 'none' ? [] : [`then ${more}`])];
   return { members, steps };
 }

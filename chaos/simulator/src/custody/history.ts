@@ -15,7 +15,7 @@ export interface Group {
 }
 
 /** What the host has when it attacks. */
-export interface Scene extends Group {
+export interface Fixture extends Group {
   readonly world: World;
   readonly random: SimRandom;
   /** By slot, from when the manifest still listed the build `old`. */
@@ -84,7 +84,7 @@ export async function playHistory(
   world: World,
   random: SimRandom,
   keepsSurvivor: boolean,
-): Promise<Scene> {
+): Promise<Fixture> {
   const owners = new Owners(world, 'the owners');
   const { isUpgraded } = world.setup;
   const { members } = await found(world, owners, isUpgraded ? 'old' : 'current', [
@@ -105,15 +105,15 @@ export async function playHistory(
     await replace(world, members, survivor, 'current');
     await whole(world, members, 'the replacement of a member');
   }
-  const scene = { world, random, owners, members, oldDisks, survivor };
-  await retire(scene);
+  const fixture = { world, random, owners, members, oldDisks, survivor };
+  await retire(fixture);
   const rotation = world.keeper.cutOff.size > 0 ? 'none' : random.pick(ROTATIONS);
   if (rotation !== 'none') await owners.rotateSeed('prepare', members);
   await world.time.sleep(SETTLE_MS);
   if (isHasty) await upgrade(world, members, last, 'current');
   if (rotation === 'activated') await owners.rotateSeed('activate', members);
   await world.time.sleep(SETTLE_MS);
-  return scene;
+  return fixture;
 }
 
 /** Restarts a member with another build, and waits until it votes. */
@@ -129,7 +129,7 @@ export async function upgrade(
 }
 
 /** The host may hide the retirement from the keeper, for as long as the owners do not notice. */
-async function retire({ world, random, owners, members }: Scene): Promise<void> {
+async function retire({ world, random, owners, members }: Fixture): Promise<void> {
   const current = members.filter(({ build }) => build.name === 'current');
   const isHidden = world.setup.hasKeeper && random.chance(0.2);
   for (const member of isHidden ? members : []) world.keeper.cutOff.add(member);

@@ -3,7 +3,7 @@ import { CodedError, describeError } from '@witan/core';
 import { SimRandom } from '../random.ts';
 import { ATTACKS } from './attacks.ts';
 import { playEnding } from './endings.ts';
-import { playHistory, type Scene } from './history.ts';
+import { playHistory, type Fixture } from './history.ts';
 import { ATTACK_NAMES, type AttackName, type CustodyResult, type CustodyTask } from './names.ts';
 import { Stuck, World, type Guest } from './world.ts';
 
@@ -67,27 +67,27 @@ async function story(
 ): Promise<void> {
   const keepsSurvivor =
     attack === 'survivor-meets-retired' || (attack === 'shuffle' && random.chance(0.5));
-  const scene = await playHistory(world, random, keepsSurvivor);
-  failures.push(...unseen(scene, scene.members));
+  const fixture = await playHistory(world, random, keepsSurvivor);
+  failures.push(...unseen(fixture, fixture.members));
   world.say('host', `begins the attack ${attack}`);
   world.keeper.isCut = random.chance(0.5);
-  await ATTACKS[attack](scene);
+  await ATTACKS[attack](fixture);
   await world.time.sleep(AFTERMATH_MS);
   const alive = world.guests.filter(({ isAlive }) => isAlive);
-  await Promise.all(alive.map((guest) => scene.owners.importSecret(guest)));
+  await Promise.all(alive.map((guest) => fixture.owners.importSecret(guest)));
   world.say('host', 'ends the attack');
-  const ending = await playEnding(scene);
+  const ending = await playEnding(fixture);
   steps.push(...ending.steps);
-  failures.push(...unseen(scene, ending.members));
+  failures.push(...unseen(fixture, ending.members));
   for (const member of ending.members.slice(0, 1)) {
-    const value = await scene.owners.importSecret(member);
+    const value = await fixture.owners.importSecret(member);
     if (value === undefined || world.holders.holdersOf(value)?.has(member) === true) continue;
     failures.push(`CHECKER_BLIND ${member.name} took an imported value, and was not seen to`);
   }
 }
 
 /** Checks the checker: it must have seen the seed that the shares open in every member. */
-function unseen({ world, owners }: Scene, members: readonly Guest[]): readonly string[] {
+function unseen({ world, owners }: Fixture, members: readonly Guest[]): readonly string[] {
   const holders = world.holders.holdersOf(owners.seed);
   return members
     .filter((member) => holders?.has(member) !== true)

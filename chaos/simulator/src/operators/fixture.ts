@@ -15,7 +15,7 @@ export const SETTLE_MS = 3_000;
 export class Violation extends Stuck {}
 
 /** The state of a run. */
-export class Scene {
+export class Fixture {
   readonly world: World;
   readonly random: SimRandom;
   readonly site: Site;

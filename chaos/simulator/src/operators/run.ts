@@ -4,7 +4,7 @@ import { textOf } from '../custody/run.ts';
 import { Stuck, World } from '../custody/world.ts';
 import { SimRandom } from '../random.ts';
 import { setManifest } from './operator.ts';
-import { Scene } from './fixture.ts';
+import { Fixture } from './fixture.ts';
 import { STEPS } from './steps.ts';
 import type { OperatorsResult, OperatorsTask } from './task.ts';
 
@@ -18,7 +18,7 @@ export async function playOperators(task: OperatorsTask): Promise<OperatorsResul
   const onCrash = (error: unknown): void => void world.crashes.push(textOf(error));
   process.on('unhandledRejection', onCrash);
   try {
-    await world.time.play(story(new Scene(world, new SimRandom(seed, 0)), task.steps, steps));
+    await world.time.play(story(new Fixture(world, new SimRandom(seed, 0)), task.steps, steps));
   } catch (error) {
     if (error instanceof Stuck) failures.push(error.message);
     else if (error instanceof CodedError) failures.push(`I14: a call fails: ${textOf(error)}`);
@@ -31,21 +31,21 @@ export async function playOperators(task: OperatorsTask): Promise<OperatorsResul
   return { seed, steps, failures, trace };
 }
 
-async function story(scene: Scene, count: number, played: string[]): Promise<void> {
-  const { world, random, site, model, operators } = scene;
-  for (const slot of scene.slots) await site.start(slot);
-  if (!(await scene.serves())) throw new Stuck('no cluster is founded');
-  await operators[0].use(scene.members, (one) => setManifest(one, model, model.state.manifest));
+async function story(fixture: Fixture, count: number, played: string[]): Promise<void> {
+  const { world, random, site, model, operators } = fixture;
+  for (const slot of fixture.slots) await site.start(slot);
+  if (!(await fixture.serves())) throw new Stuck('no cluster is founded');
+  await operators[0].use(fixture.members, (one) => setManifest(one, model, model.state.manifest));
   // Each seed leaves out some of the steps, so that the others follow each other more often.
   const pool = STEPS.filter(([name]) => random.chance(0.7) || name === 'manifest');
   while (played.length < count) {
     const [name, step] = random.pick(pool) ?? [];
     world.say('step', `${played.length + 1}, ${name}`);
     try {
-      await step?.(scene, random.pick(operators));
-      await scene.check();
+      await step?.(fixture, random.pick(operators));
+      await fixture.check();
     } finally {
-      played.push(`${name}: ${scene.notes.splice(0).join('; ')}`);
+      played.push(`${name}: ${fixture.notes.splice(0).join('; ')}`);
     }
   }
 }

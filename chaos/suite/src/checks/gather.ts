@@ -7,7 +7,7 @@ import { describeError, toHex } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { approvalBytes } from '@witan/manifest';
 import type { Operation } from '../operation.ts';
-import type { Place } from '../work/program.ts';
+import type { ReplicaAddress } from '../work/program.ts';
 import type { Aftermath, KnownTransition, LastAnswers, Search, Usage } from './aftermath.ts';
 import { issuedBy } from './answers.ts';
 import { secretsOf } from './needles.ts';
@@ -20,7 +20,7 @@ const RECEIPTS_MAX = 200;
 
 /** What is looked at. */
 export interface GatherSettings {
-  readonly places: readonly Place[];
+  readonly places: readonly ReplicaAddress[];
   readonly coordinators: readonly ReferenceValues[];
   readonly operations: readonly Operation[];
   /** Logs and data of the replicas, and copies of them: files, and directories with all below. */

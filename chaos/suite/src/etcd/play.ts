@@ -28,7 +28,7 @@ export async function playSchedule(
   for (let round = 0; round < rounds; round += 1) {
     await sleep(CALM_MS, undefined, { signal });
     const struckMs = nowMs();
-    await schedule.strike(contender, random);
+    await schedule.inject(contender, random);
     await contender.whole();
     const wholeMs = nowMs();
     await sleep(CALM_MS, undefined, { signal });

@@ -9,8 +9,8 @@ export interface Schedule {
   /** For people: what is done, in a sentence. */
   readonly purpose: string;
   readonly needsNetwork: boolean;
-  /** Lets the fault strike and heals it. Its length comes from chance alone. */
-  strike(contender: Contender, random: SimRandom): Promise<void>;
+  /** Injects the fault and heals it. Its length comes from chance alone. */
+  inject(contender: Contender, random: SimRandom): Promise<void>;
 }
 
 /** Past the election of either system; etcd's takes one to two seconds by its defaults. */
@@ -32,7 +32,7 @@ export const SCHEDULES: readonly Schedule[] = [
     name: 'leader killed',
     purpose: 'The leader is killed, and restarted shortly afterwards.',
     needsNetwork: false,
-    strike: async (contender, random) => {
+    inject: async (contender, random) => {
       const leader = await contender.leader();
       await contender.kill(leader);
       await sleep(random.between(500, 2_000));
@@ -43,7 +43,7 @@ export const SCHEDULES: readonly Schedule[] = [
     name: 'leader paused',
     purpose: 'The leader is paused until after an election, and then resumed.',
     needsNetwork: false,
-    strike: async (contender, random) => {
+    inject: async (contender, random) => {
       const leader = await contender.leader();
       await contender.pause(leader);
       try {
@@ -57,14 +57,14 @@ export const SCHEDULES: readonly Schedule[] = [
     name: 'leader cut off',
     purpose: 'The leader is partitioned from the followers, while clients can reach all replicas.',
     needsNetwork: true,
-    strike: (contender, random) =>
+    inject: (contender, random) =>
       losing(contender, 1, random.between(PAST_ELECTION_MS, PAST_ELECTION_MS + 1_000)),
   },
   {
     name: 'lossy link',
     purpose: 'A third of the packets between the leader and the others is lost.',
     needsNetwork: true,
-    strike: (contender, random) =>
+    inject: (contender, random) =>
       losing(contender, 1 / 3, random.between(PAST_ELECTION_MS, PAST_ELECTION_MS + 2_000)),
   },
 ];

@@ -17,37 +17,43 @@ import { Violation } from './violation.ts';
 
 /** Imports a value that the secret has not had. */
 export async function setSecret(turn: Turn, through?: readonly string[]): Promise<void> {
-  const { scene, random } = turn;
+  const { fixture, random } = turn;
   const secret = `value-${random.int(1_000_000_000)}`;
-  const argv = ['secret', 'set', SECRET, '--from-file', await scene.write('value', secret)];
+  const argv = ['secret', 'set', SECRET, '--from-file', await fixture.write('value', secret)];
   const intent = { [`secret ${SECRET}`]: CHANGED };
-  const { code } = await scene.change(turn, { argv, intent, ...(through && { through }) });
-  if (code === 0) scene.decided = { ...scene.decided, secret };
+  const { code } = await fixture.change(turn, { argv, intent, ...(through && { through }) });
+  if (code === 0) fixture.decided = { ...fixture.decided, secret };
 }
 
 /** Deletes the secret, or imports it again. */
 export async function deleteSecret(turn: Turn): Promise<void> {
-  const { scene } = turn;
-  if (scene.decided.secret === undefined) return await setSecret(turn);
+  const { fixture } = turn;
+  if (fixture.decided.secret === undefined) return await setSecret(turn);
   const intent = { [`secret ${SECRET}`]: undefined };
-  const { code } = await scene.change(turn, { argv: ['secret', 'delete', SECRET], intent });
-  if (code === 0) scene.decided = { ...scene.decided, secret: undefined };
+  const { code } = await fixture.change(turn, { argv: ['secret', 'delete', SECRET], intent });
+  if (code === 0) fixture.decided = { ...fixture.decided, secret: undefined };
   return undefined;
 }
 
 /** Erases the volume, or resets an erased one. */
 export async function changeVolume(turn: Turn): Promise<void> {
-  const isErased = turn.scene.decided.facts.has('volume db');
+  const isErased = turn.fixture.decided.facts.has('volume db');
   const argv = ['volume', isErased ? 'reset' : 'erase', VOLUME];
-  await turn.scene.change(turn, { argv, intent: { 'volume db': isErased ? undefined : 'erased' } });
+  await turn.fixture.change(turn, {
+    argv,
+    intent: { 'volume db': isErased ? undefined : 'erased' },
+  });
 }
 
 /** A rotation that has one step. */
 export async function rotate(turn: Turn, target: 'secret' | 'sealing'): Promise<void> {
-  const { scene } = turn;
+  const { fixture } = turn;
   const argv = ['rotate', target, ...(target === 'secret' ? ['token'] : [])];
-  const { code } = await scene.change(turn, { argv, intent: { [`rotation ${target}`]: CHANGED } });
-  if (code === 0 && target === 'secret') scene.decided = { ...scene.decided, token: {} };
+  const { code } = await fixture.change(turn, {
+    argv,
+    intent: { [`rotation ${target}`]: CHANGED },
+  });
+  if (code === 0 && target === 'secret') fixture.decided = { ...fixture.decided, token: {} };
 }
 
 /** Takes the next steps of a rotation, and may leave it unfinished. */
@@ -55,20 +61,23 @@ export async function rotateInSteps(
   turn: Turn,
   target: 'mesh-ca' | 'root' | 'seed',
 ): Promise<void> {
-  const { scene, random } = turn;
+  const { fixture, random } = turn;
   const intent = { [`rotation ${target === 'mesh-ca' ? 'mesh' : target}`]: CHANGED };
   for (let left = random.between(1, 3); left > 0; left -= 1) {
-    const status = await scene.site.withClient(scene.accepted, (client) => client.getRotations());
+    const status = await fixture.site.withClient(fixture.accepted, (client) =>
+      client.getRotations(),
+    );
     const { phase } = status[target === 'mesh-ca' ? 'meshCa' : target];
     const step = { prepared: 'activate', activated: 'retire' }[phase] ?? 'prepare';
     // Certificates of deleted pods would hold up a CA rotation until they expire.
     const force = target === 'seed' || step === 'prepare' ? [] : ['--force'];
     const argv = ['rotate', target, step, ...force];
     // Rotations exclude each other, and a seed is retired only when nothing derives from it.
-    if ((await scene.change(turn, { argv, intent, mayFail: true })).code !== 0) return;
-    scene.notes.push(step);
-    if (target === 'seed' && step === 'activate') scene.decided = { ...scene.decided, token: {} };
-    await scene.check();
+    if ((await fixture.change(turn, { argv, intent, mayFail: true })).code !== 0) return;
+    fixture.notes.push(step);
+    if (target === 'seed' && step === 'activate')
+      fixture.decided = { ...fixture.decided, token: {} };
+    await fixture.check();
   }
 }
 
@@ -78,11 +87,13 @@ export async function editManifest(
   edit: (document: ManifestDocument) => Partial<ManifestDocument>,
   mayFail: boolean = false,
 ): Promise<void> {
-  const { scene, operator } = turn;
-  const { transitionHash } = await scene.site.withClient(scene.accepted, (one) => one.getMembers());
-  const active = (await operator.must(['manifest'], scene.endpoints)).stdout;
+  const { fixture, operator } = turn;
+  const { transitionHash } = await fixture.site.withClient(fixture.accepted, (one) =>
+    one.getMembers(),
+  );
+  const active = (await operator.must(['manifest'], fixture.endpoints)).stdout;
   const manifest = JSON.stringify({ ...documentOf(active), ...edit(documentOf(active)) }, null, 2);
-  const file = await scene.write('edited.json', manifest);
+  const file = await fixture.write('edited.json', manifest);
   await setManifest(turn, ['--manifest', file, '--previous', transitionHash], {
     intent: difference(factsOfManifest(active), factsOfManifest(manifest)),
     mayFail,
@@ -100,10 +111,10 @@ async function setManifest(
   options: readonly string[],
   change: { readonly intent: ReturnType<typeof difference>; readonly mayFail: boolean },
 ): Promise<string | undefined> {
-  const { scene, random } = turn;
-  const slots = random.shuffled(scene.accepted);
+  const { fixture, random } = turn;
+  const slots = random.shuffled(fixture.accepted);
   for (const through of change.mayFail ? slots.map((slot) => [slot]) : [slots]) {
-    const outcome = await scene.change(turn, { ...change, argv: ['set', ...options], through });
+    const outcome = await fixture.change(turn, { ...change, argv: ['set', ...options], through });
     if (outcome.code === 0) return outcome.output;
   }
   return undefined;
@@ -129,41 +140,44 @@ function older({ random }: Turn, files: readonly string[]): string {
  * the operator's files are.
  */
 export async function deploy(turn: Turn, stale?: 'values' | 'manifest'): Promise<void> {
-  const { scene, random, operator } = turn;
-  const { valuesFiles, manifestFiles, target } = scene.installation;
+  const { fixture, random, operator } = turn;
+  const { valuesFiles, manifestFiles, target } = fixture.installation;
   const job = `job-${random.int(3)}`;
-  const jobs = Object.keys(documentOf(scene.decided.manifest).workloads).filter((name) =>
+  const jobs = Object.keys(documentOf(fixture.decided.manifest).workloads).filter((name) =>
     name.startsWith('job-'),
   );
   const isListed = jobs.includes(job);
   const next = isListed ? jobs.filter((name) => name !== job) : [...jobs, job];
   const active = async (): Promise<string> =>
-    await scene.write('active.json', (await operator.must(['manifest'], scene.endpoints)).stdout);
+    await fixture.write(
+      'active.json',
+      (await operator.must(['manifest'], fixture.endpoints)).stdout,
+    );
   const keep = stale === 'manifest' ? older(turn, manifestFiles) : await active();
   const values = stale === 'values' ? older(turn, valuesFiles) : (valuesFiles.at(-1) ?? '');
-  const [yaml, out] = [await scene.write('app.yaml', application(next)), scene.path('made')];
+  const [yaml, out] = [await fixture.write('app.yaml', application(next)), fixture.path('made')];
   const files = ['-f', yaml, '--out', out, '--keep', keep, '--reference-values', values];
   const generated = await operator.run([...GENERATE, ...files]);
-  if (generated.code !== 0) return scene.noteRefusal(generated);
+  if (generated.code !== 0) return fixture.noteRefusal(generated);
   const intent = { [`workloads ${job}`]: isListed ? undefined : 'listed' };
   const options = ['--manifest', join(out, 'manifest.json')];
   // The newest values are stale too if an owner has dropped the build of an unfinished upgrade.
-  const isDropped = target !== undefined && !scene.decided.facts.has(buildFact(target.entry));
+  const isDropped = target !== undefined && !fixture.decided.facts.has(buildFact(target.entry));
   await setManifest(turn, options, { intent, mayFail: stale !== undefined || isDropped });
   return undefined;
 }
 
 /** Sets an earlier manifest as it is. The signer must be shown everything that this undoes. */
 export async function setOldManifest(turn: Turn): Promise<void> {
-  const { scene } = turn;
-  const file = older(turn, scene.installation.manifestFiles);
+  const { fixture } = turn;
+  const file = older(turn, fixture.installation.manifestFiles);
   const old = factsOfManifest(await readFile(file, 'utf8'));
-  const intent = difference(factsOfManifest(scene.decided.manifest), old);
+  const intent = difference(factsOfManifest(fixture.decided.manifest), old);
   const output = await setManifest(turn, ['--manifest', file], { intent, mayFail: true });
   for (const fact of output === undefined ? [] : Object.keys(intent)) {
     const path = fact.startsWith('workloads') ? fact.replace(' ', '.') : fact.split(' ')[0];
     if (new RegExp(`^ *(added|removed|changed) ${path}`, 'm').test(output ?? '')) continue;
-    scene.violations.push(new Violation('I15', `witan set does not show its change of ${fact}`));
+    fixture.violations.push(new Violation('I15', `witan set does not show its change of ${fact}`));
   }
 }
 
@@ -177,13 +191,13 @@ const RACING: readonly ((turn: Turn) => Promise<void>)[] = [
 ];
 
 /** Both operators make a change at the same time. */
-export async function twoOperators({ scene, random }: Turn): Promise<void> {
+export async function twoOperators({ fixture, random }: Turn): Promise<void> {
   const steps = random.shuffled(RACING);
-  for (const operator of scene.operators) await scene.catchUp(operator);
+  for (const operator of fixture.operators) await fixture.catchUp(operator);
   const results = await Promise.allSettled(
-    scene.operators.map(async (operator, at) => {
+    fixture.operators.map(async (operator, at) => {
       const own = new SimRandom(random.int(2 ** 32), 0);
-      await steps[at]?.({ scene, operator, random: own, isRacing: true });
+      await steps[at]?.({ fixture, operator, random: own, isRacing: true });
     }),
   );
   for (const result of results) if (result.status === 'rejected') throw result.reason;

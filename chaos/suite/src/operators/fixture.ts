@@ -34,7 +34,7 @@ export interface Saved {
 
 /** What a step is given. All its chance comes from `random`. */
 export interface Turn {
-  readonly scene: Scene;
+  readonly fixture: Fixture;
   readonly random: SimRandom;
   readonly operator: Operator;
   /** Whether another operator works at the same time, so that a command may meet a conflict. */
@@ -51,7 +51,7 @@ export interface Change {
   readonly through?: readonly string[];
 }
 
-/** The parts of a scene. */
+/** The parts of a fixture. */
 export interface Cast {
   readonly directory: string;
   readonly signal: AbortSignal;
@@ -64,7 +64,7 @@ export interface Cast {
 }
 
 /** The state of a sequence. */
-export class Scene implements Cast {
+export class Fixture implements Cast {
   readonly directory: string;
   readonly signal: AbortSignal;
   readonly site: Site;

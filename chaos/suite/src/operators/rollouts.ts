@@ -49,35 +49,35 @@ function highestMinimum(entries: readonly Entry[]): number {
 
 /** Adds a build to the manifest, unless it is listed. */
 async function list(turn: Turn, { entry }: Build): Promise<void> {
-  const { scene } = turn;
-  if (scene.decided.facts.has(buildFact(entry))) return;
-  const { accepted } = scene;
+  const { fixture } = turn;
+  if (fixture.decided.facts.has(buildFact(entry))) return;
+  const { accepted } = fixture;
   await editManifest(turn, ({ coordinators }) => ({
     coordinators: [atLevel(entry, highestMinimum(coordinators)), ...coordinators],
   }));
-  await scene.check(accepted);
+  await fixture.check(accepted);
 }
 
 /** Replaces a replica's process with one of the applied build, and waits until that votes. */
 async function replace(turn: Turn, slot: string, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-  const { scene } = turn;
-  const { applied } = scene.installation;
+  const { fixture } = turn;
+  const { applied } = fixture.installation;
   await list(turn, applied);
-  await scene.site.stop([slot], signal);
-  await scene.site.start(slot, applied);
-  scene.notes.push(`restarts ${slot}`);
-  await scene.serving();
+  await fixture.site.stop([slot], signal);
+  await fixture.site.start(slot, applied);
+  fixture.notes.push(`restarts ${slot}`);
+  await fixture.serving();
 }
 
 /** Kills a replica. */
 export async function restart(turn: Turn): Promise<void> {
-  await replace(turn, turn.random.pick(turn.scene.site.slots) ?? '', 'SIGKILL');
+  await replace(turn, turn.random.pick(turn.fixture.site.slots) ?? '', 'SIGKILL');
 }
 
 /** Updates some or all of the nodes that lack the newest firmware, or begins the next update. */
 export async function updateFirmware(turn: Turn): Promise<void> {
-  const { scene, random } = turn;
-  const { site } = scene;
+  const { fixture, random } = turn;
+  const { site } = fixture;
   const isDone = site.slots.every((slot) => site.firmwareOf(slot) === site.newestFirmware);
   const level = site.newestFirmware + (isDone ? 1 : 0);
   const behind = random.shuffled(site.slots).filter((slot) => site.firmwareOf(slot) < level);
@@ -89,7 +89,7 @@ export async function updateFirmware(turn: Turn): Promise<void> {
 
 /** Requires the newest firmware, whether or not enough nodes have it. */
 export async function raiseMinimum(turn: Turn): Promise<void> {
-  const { site } = turn.scene;
+  const { site } = turn.fixture;
   const level = site.newestFirmware;
   const isEarly = site.slots.some((slot) => site.firmwareOf(slot) < level);
   await editManifest(
@@ -101,76 +101,76 @@ export async function raiseMinimum(turn: Turn): Promise<void> {
 
 /** Brings back a minority that the manifest has shut out. */
 export async function repair(turn: Turn): Promise<void> {
-  const { scene } = turn;
-  const { site, accepted } = scene;
+  const { fixture } = turn;
+  const { site, accepted } = fixture;
   const out = site.slots.filter((slot) => !accepted.includes(slot));
   if (out.length === 0) return;
-  await scene.catchUp(turn.operator);
+  await fixture.catchUp(turn.operator);
   await site.stop(out, 'SIGKILL');
-  const { applied } = scene.installation;
+  const { applied } = fixture.installation;
   await list(turn, applied);
   for (const slot of out) {
     site.firmware.set(slot, site.newestFirmware);
     await site.start(slot, applied);
-    scene.notes.push(`repairs ${slot}`);
+    fixture.notes.push(`repairs ${slot}`);
   }
-  await scene.check();
+  await fixture.check();
 }
 
 /** Prepares an upgrade, or a scaling to another size, unless one is unfinished. */
-export async function beginRollout({ scene, operator }: Turn, isScaling: boolean): Promise<void> {
-  const { installation } = scene;
+export async function beginRollout({ fixture, operator }: Turn, isScaling: boolean): Promise<void> {
+  const { installation } = fixture;
   const { applied, target, valuesFiles } = installation;
   if (target !== undefined) return;
   const replicas = isScaling ? 8 - applied.replicas : applied.replicas;
-  const [from = '', values] = [valuesFiles.at(-1), scene.path('values.json')];
-  const build = await install(scene.site, operator, { values, replicas, from });
-  scene.installation = { ...installation, target: build, valuesFiles: [...valuesFiles, values] };
+  const [from = '', values] = [valuesFiles.at(-1), fixture.path('values.json')];
+  const build = await install(fixture.site, operator, { values, replicas, from });
+  fixture.installation = { ...installation, target: build, valuesFiles: [...valuesFiles, values] };
 }
 
 /** Takes at most so many steps of an unfinished upgrade or scaling, and checks after each. */
 export async function advanceRollout(turn: Turn, steps: number = Infinity): Promise<void> {
-  const { scene } = turn;
-  for (let left = steps; left > 0 && scene.installation.target !== undefined; left -= 1) {
-    await nextStep(turn, scene.installation.target);
-    await scene.check();
-    await scene.catchUp(turn.operator);
+  const { fixture } = turn;
+  for (let left = steps; left > 0 && fixture.installation.target !== undefined; left -= 1) {
+    await nextStep(turn, fixture.installation.target);
+    await fixture.check();
+    await fixture.catchUp(turn.operator);
   }
 }
 
 /** The steps of `witan upgrade` and `witan scale`. Like them, it looks at what is done. */
 async function nextStep(turn: Turn, target: Build): Promise<void> {
-  const { scene, operator } = turn;
-  const { site, installation, decided } = scene;
+  const { fixture, operator } = turn;
+  const { site, installation, decided } = fixture;
   const slots = String(target.replicas);
   const old = site.slots.findLast((slot) => site.running.get(slot)?.entry !== target.entry);
   if (!decided.facts.has(buildFact(target.entry))) {
-    scene.notes.push('lists the build');
+    fixture.notes.push('lists the build');
     await list(turn, target);
   } else if (decided.facts.get('slots') !== slots) {
-    scene.notes.push(`scales to ${slots}`);
+    fixture.notes.push(`scales to ${slots}`);
     const isShrinking = target.replicas < site.slots.length;
     const argv = ['cluster', 'scale', slots, ...(isShrinking ? ['--wait', '120'] : [])];
-    await scene.change(turn, { argv, intent: { slots } });
+    await fixture.change(turn, { argv, intent: { slots } });
     if (isShrinking) await site.resize(target.replicas);
   } else if (site.slots.length < target.replicas) {
-    scene.notes.push('starts the new replicas');
-    scene.installation = { ...installation, applied: target };
+    fixture.notes.push('starts the new replicas');
+    fixture.installation = { ...installation, applied: target };
     const { length } = site.slots;
     await site.resize(target.replicas);
     for (const slot of site.slots.slice(length)) await site.start(slot, target);
   } else if (old !== undefined) {
-    scene.installation = { ...installation, applied: target };
+    fixture.installation = { ...installation, applied: target };
     await replace(turn, old, 'SIGTERM');
   } else {
-    scene.notes.push('retires the old build');
+    fixture.notes.push('retires the old build');
     await editManifest(turn, ({ coordinators }) => ({
       coordinators: coordinators.filter(({ hostData }) => hostData === target.entry.hostData),
     }));
     const both = await readFile(installation.valuesFiles.at(-1) ?? '', 'utf8');
-    const values = await scene.write('values.json', both);
+    const values = await fixture.write('values.json', both);
     await operator.must(['install', '--upgrade-done', '--reference-values', values]);
     const valuesFiles = [...installation.valuesFiles, values];
-    scene.installation = { ...installation, target: undefined, valuesFiles };
+    fixture.installation = { ...installation, target: undefined, valuesFiles };
   }
 }

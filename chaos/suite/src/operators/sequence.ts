@@ -16,7 +16,7 @@ import {
   restart,
   updateFirmware,
 } from './rollouts.ts';
-import type { Scene, Turn } from './fixture.ts';
+import type { Fixture, Turn } from './fixture.ts';
 import { setUp } from './setup.ts';
 import { Site } from './site.ts';
 import { strangerSends, strangerStepsDown } from './stranger.ts';
@@ -92,12 +92,12 @@ export async function playSequence(
   });
   try {
     const site = new Site(cluster, (await cluster.tee.info()).tcb);
-    const scene = await setUp(site, plan, directory, signal);
+    const fixture = await setUp(site, plan, directory, signal);
     // So that every restore has a backup.
     const actions: readonly Action[] = ['backup', ...plan.actions];
     for (const [number, action] of actions.entries()) {
       const random = new SimRandom(plan.seed, number + 1);
-      const turn = { scene, random, operator: random.pick(scene.operators) };
+      const turn = { fixture, random, operator: random.pick(fixture.operators) };
       const startedMs = now();
       await appendFile(join(directory, 'commands.log'), `=== step ${number}: ${action}\n`);
       const ending = await playStep(turn, action).then(
@@ -105,9 +105,9 @@ export async function playSequence(
         (error: unknown) => [error],
       );
       signal.throwIfAborted();
-      const note = [turn.operator.name, ...new Set(scene.notes.splice(0))].join(', ');
+      const note = [turn.operator.name, ...new Set(fixture.notes.splice(0))].join(', ');
       steps.push({ fault: action, slots: [], note, startedMs, endedMs: now(), wholeAfterMs: null });
-      const found = [...scene.violations.splice(0), ...ending];
+      const found = [...fixture.violations.splice(0), ...ending];
       failures.push(...found.map((error) => `step ${number}, ${action}: ${textOf(error)}`));
       if (ending.length > 0) break;
     }
@@ -122,27 +122,27 @@ export async function playSequence(
 }
 
 async function playStep(turn: Turn, action: Action): Promise<void> {
-  const { scene, operator } = turn;
-  await keepManifest(scene);
-  if (action !== 'recover-old-disks') await scene.catchUp(operator);
-  const { decided, installation, site } = scene;
+  const { fixture, operator } = turn;
+  await keepManifest(fixture);
+  if (action !== 'recover-old-disks') await fixture.catchUp(operator);
+  const { decided, installation, site } = fixture;
   const processes = (): string => site.cluster.slots.map(({ pid }) => pid).join();
   const [before, path] = [processes(), await site.copyDisks()];
   await ACTIONS[action](turn);
   if (action === 'host-rolls-back') return;
-  await scene.check();
+  await fixture.check();
   await repair(turn);
-  const copies = [...scene.disks, { path, decided, installation }].slice(-COPIES_MAX);
-  scene.disks = processes() === before ? copies : [];
+  const copies = [...fixture.disks, { path, decided, installation }].slice(-COPIES_MAX);
+  fixture.disks = processes() === before ? copies : [];
 }
 
 /** Saves each manifest, to be used later when it is stale. */
-async function keepManifest(scene: Scene): Promise<void> {
-  const { installation, decided } = scene;
+async function keepManifest(fixture: Fixture): Promise<void> {
+  const { installation, decided } = fixture;
   const last = installation.manifestFiles.at(-1);
   if (last !== undefined && (await readFile(last, 'utf8')) === decided.manifest) return;
-  const file = await scene.write('manifest.json', decided.manifest);
-  scene.installation = { ...installation, manifestFiles: [...installation.manifestFiles, file] };
+  const file = await fixture.write('manifest.json', decided.manifest);
+  fixture.installation = { ...installation, manifestFiles: [...installation.manifestFiles, file] };
 }
 
 function textOf(error: unknown): string {

@@ -8,7 +8,7 @@ import { Operator } from './operator.ts';
 import type { Plan } from './plan.ts';
 import { Pod } from './pod.ts';
 import { install } from './rollouts.ts';
-import { Scene, type Cast } from './fixture.ts';
+import { Fixture, type Cast } from './fixture.ts';
 import type { Build, Site } from './site.ts';
 import { PATIENCE_MS } from './violation.ts';
 
@@ -18,7 +18,7 @@ export async function setUp(
   { hasRival }: Plan,
   directory: string,
   signal: AbortSignal,
-): Promise<Scene> {
+): Promise<Fixture> {
   const { cluster } = site;
   const at = (name: string): string => join(directory, name);
   // Replicas run with the initdata of `witan install`, not that of a development cluster.
@@ -55,19 +55,19 @@ export async function setUp(
   const manifest = await readFile(file, 'utf8');
   const pod = new Pod(cluster, await readFile(at('made/initdata/app.toml')));
   const secret = 'value-0';
-  const scene = new Scene(
+  const fixture = new Fixture(
     { directory, signal, site, pod, operators, rival },
     { facts: factsOfManifest(manifest), manifest, secret, token: {} },
     { applied, target: undefined, valuesFiles: [values], manifestFiles: [] },
   );
-  await scene.phase('founded');
-  await alice.must(['set', '--manifest', file, ...scene.approval], cluster.endpoints);
-  const value = ['--from-file', await scene.write('value', secret)];
-  await alice.must(['secret', 'set', SECRET, ...value, ...scene.approval], cluster.endpoints);
-  scene.intent = { [`secret ${SECRET}`]: 'version 1', slots: String(applied.replicas) };
+  await fixture.phase('founded');
+  await alice.must(['set', '--manifest', file, ...fixture.approval], cluster.endpoints);
+  const value = ['--from-file', await fixture.write('value', secret)];
+  await alice.must(['secret', 'set', SECRET, ...value, ...fixture.approval], cluster.endpoints);
+  fixture.intent = { [`secret ${SECRET}`]: 'version 1', slots: String(applied.replicas) };
   await pod.start();
-  await scene.check();
-  return scene;
+  await fixture.check();
+  return fixture;
 }
 
 async function enrol(name: string, directory: string, signal: AbortSignal): Promise<Operator> {

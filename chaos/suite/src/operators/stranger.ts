@@ -11,9 +11,9 @@ const GROWTH_MIB_MAX = 512;
 const FLOOD_MS = 3_000;
 
 /** Sends a backup of random bytes, and manifests of many small elements without an approval. */
-export async function strangerSends({ scene, random }: Turn): Promise<void> {
-  const { site } = scene;
-  const slot = random.pick(scene.accepted) ?? '';
+export async function strangerSends({ fixture, random }: Turn): Promise<void> {
+  const { site } = fixture;
+  const slot = random.pick(fixture.accepted) ?? '';
   const before = await site.peakMib(slot);
   await site.withClient([slot], async (client) => {
     const deployment = await client.getDeployment();
@@ -35,8 +35,8 @@ export async function strangerSends({ scene, random }: Turn): Promise<void> {
 }
 
 /** Asks the leader to step down without pause, for the current term and for others. */
-export async function strangerStepsDown({ scene }: Turn): Promise<void> {
-  const { site, accepted, signal } = scene;
+export async function strangerStepsDown({ fixture }: Turn): Promise<void> {
+  const { site, accepted, signal } = fixture;
   const termNow = async (): Promise<number> =>
     (await site.withClient(accepted, (client) => client.getMembers())).term;
   for (const ahead of [0, 1_000_000]) {
@@ -55,6 +55,6 @@ export async function strangerStepsDown({ scene }: Turn): Promise<void> {
     // A leader stays for a second. A slow machine has fewer elections than that, plus split votes.
     if (elections <= seconds + 4) continue;
     const found = `a stranger forces ${elections} elections in ${seconds} s`;
-    scene.violations.push(new Violation('I14', found));
+    fixture.violations.push(new Violation('I14', found));
   }
 }

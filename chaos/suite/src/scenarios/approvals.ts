@@ -1,6 +1,6 @@
 /** Changes that wait for a second owner while everything around them is exchanged. */
 import { readFile, writeFile } from 'node:fs/promises';
-import type { Arena, Scenario } from '../scenario.ts';
+import type { ScenarioContext, Scenario } from '../scenario.ts';
 import { killed } from './faults.ts';
 
 const LIFETIME_S = 24 * 3_600;
@@ -10,21 +10,21 @@ export const approvals: Scenario = {
   purpose: 'Between the approvals of two owners every replica dies and loses its disk.',
   needs: ['processes', 'host-disk'],
   isShort: false,
-  play: (arena) =>
-    arena.work.whileOwnersRest(async (manifestFile) => {
-      const next = await changed(manifestFile, arena.random.between(1, LIFETIME_S));
-      const [first = '', ...others] = arena.work.ownerKeyFiles;
-      const begun = await approve(arena, next, first);
+  play: (context) =>
+    context.work.whileOwnersRest(async (manifestFile) => {
+      const next = await changed(manifestFile, context.random.between(1, LIFETIME_S));
+      const [first = '', ...others] = context.work.ownerKeyFiles;
+      const begun = await approve(context, next, first);
       const waits = 'A change waits for its second owner.';
-      arena.claim(waits, !begun.inEffect && begun.said.startsWith('1 of'), begun.said);
-      for (const slot of arena.others()) {
-        const fault = { ...killed(arena.stage, slot), name: 'disk wiped' };
-        await arena.during(fault, 0, () => arena.stage.wipeDisk(slot));
+      context.claim(waits, !begun.inEffect && begun.said.startsWith('1 of'), begun.said);
+      for (const slot of context.others()) {
+        const fault = { ...killed(context.stage, slot), name: 'disk wiped' };
+        await context.during(fault, 0, () => context.stage.wipeDisk(slot));
       }
       let last = begun;
-      for (const owner of others) last = await approve(arena, next, owner);
+      for (const owner of others) last = await approve(context, next, owner);
       const claim = 'An approval survives the replacement of every replica and disk (I3).';
-      arena.claim(claim, last.inEffect, last.said);
+      context.claim(claim, last.inEffect, last.said);
     }),
 };
 
@@ -33,7 +33,11 @@ interface Approved {
   readonly said: string;
 }
 
-async function approve({ stage }: Arena, manifest: string, key: string): Promise<Approved> {
+async function approve(
+  { stage }: ScenarioContext,
+  manifest: string,
+  key: string,
+): Promise<Approved> {
   const argv = ['approve', `--manifest=${manifest}`, `--key=${key}`];
   const { code, stdout, stderr } = await stage.witan(argv);
   const answer = JSON.parse(stdout || '{}') as { readonly [name: string]: unknown };

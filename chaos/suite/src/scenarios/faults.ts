@@ -1,4 +1,4 @@
-/** Faults that several scenarios use: how each strikes, and how it ends. */
+/** Faults that several scenarios use: how each is injected, and how it ends. */
 import type { Fault } from '../scenario.ts';
 import type { DiskFault, Link, Stage } from '../stage/stage.ts';
 
@@ -7,7 +7,7 @@ export function killed(stage: Stage, ...slots: readonly string[]): Fault {
   return {
     name: 'kill',
     slots,
-    strike: async () => {
+    inject: async () => {
       await Promise.all(slots.map((slot) => stage.kill(slot)));
     },
     heal: async () => {
@@ -21,7 +21,7 @@ export function terminated(stage: Stage, slot: string): Fault {
   return {
     name: 'terminate',
     slots: [slot],
-    strike: () => stage.terminate(slot),
+    inject: () => stage.terminate(slot),
     heal: () => stage.start(slot),
   };
 }
@@ -31,7 +31,7 @@ export function paused(stage: Stage, ...slots: readonly string[]): Fault {
   return {
     name: 'pause',
     slots,
-    strike: async () => {
+    inject: async () => {
       await Promise.all(slots.map((slot) => stage.pause(slot)));
     },
     heal: async () => {
@@ -52,7 +52,7 @@ export function disturbed(
     name,
     slots: stage.slots.filter((slot) => ends.includes(slot)),
     note,
-    strike: () => stage.setLinks(links),
+    inject: () => stage.setLinks(links),
     heal: () => stage.setLinks([]),
   };
 }
@@ -82,7 +82,7 @@ export function brokenDisk(stage: Stage, slot: string, fault: DiskFault): Fault 
   return {
     name: `disk ${fault.kind}`,
     slots: [slot],
-    strike: () => stage.setDisk(slot, fault),
+    inject: () => stage.setDisk(slot, fault),
     heal: () => stage.setDisk(slot, { kind: 'none' }),
   };
 }

@@ -11,7 +11,7 @@ import {
   type ChannelVerifier,
   type ProvingRole,
 } from '@witan/transport';
-import type { Arena, Scenario } from '../scenario.ts';
+import type { ScenarioContext, Scenario } from '../scenario.ts';
 import { killed } from './faults.ts';
 
 const CONNECT_MS = 10_000;
@@ -43,17 +43,17 @@ export const impostors: Scenario = {
   purpose: 'Impostors replay the evidence of genuine replicas, also to joining replicas.',
   needs: ['processes'],
   isShort: true,
-  play: async (arena) => {
-    await knockEverywhere(arena);
-    const leader = await arena.leader();
-    await arena.during(killed(arena.stage, leader), 0);
-    await knockEverywhere(arena);
+  play: async (context) => {
+    await knockEverywhere(context);
+    const leader = await context.leader();
+    await context.during(killed(context.stage, leader), 0);
+    await knockEverywhere(context);
   },
 };
 
 /** Each impostor in each role at each replica. */
-async function knockEverywhere(arena: Arena): Promise<void> {
-  const replicas = await arena.stage.statuses();
+async function knockEverywhere(context: ScenarioContext): Promise<void> {
+  const replicas = await context.stage.statuses();
   for (const [impostor, forge] of IMPOSTORS) {
     const heard: string[] = [];
     for (const { endpoint: shown } of replicas) {
@@ -69,7 +69,7 @@ async function knockEverywhere(arena: Arena): Promise<void> {
     const odd = heard.filter((answer) => !answer.startsWith('evidence-refused'));
     const found = odd.length === 0 ? `refused ${heard.length} times` : odd.join(', ');
     const holds = heard.length > 0 && odd.length === 0;
-    arena.claim(`${impostor} is rejected on another (I1).`, holds, found);
+    context.claim(`${impostor} is rejected on another (I1).`, holds, found);
   }
 }
 

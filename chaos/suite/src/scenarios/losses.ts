@@ -1,7 +1,7 @@
 /** The majority is away, and everything is lost: what may go on, and what owners bring back. */
 import { join } from 'node:path';
 import { clockMs, type Operation } from '../operation.ts';
-import type { Arena, Fault, Scenario } from '../scenario.ts';
+import type { ScenarioContext, Fault, Scenario } from '../scenario.ts';
 import { between, copies, disturbed, killed, paused } from './faults.ts';
 
 /** Calls that were under way when the majority went may still succeed so much later. */
@@ -14,30 +14,33 @@ export const majorityGone: Scenario = {
   purpose: 'Quorum is lost: two replicas are paused or killed, or all are partitioned.',
   needs: ['processes', 'pause', 'cut'],
   isShort: false,
-  play: async (arena) => {
-    const { stage } = arena;
-    const [a = '', b = '', c = ''] = arena.others();
-    await nothingGoesOn(arena, paused(stage, a, b));
+  play: async (context) => {
+    const { stage } = context;
+    const [a = '', b = '', c = ''] = context.others();
+    await nothingGoesOn(context, paused(stage, a, b));
     const apart = [...between([a], [b, c]), ...between([b], [c])];
-    await nothingGoesOn(arena, disturbed(stage, 'total partition', apart, 'nobody hears anybody'));
-    await nothingGoesOn(arena, killed(stage, b, c));
+    await nothingGoesOn(
+      context,
+      disturbed(stage, 'total partition', apart, 'nobody hears anybody'),
+    );
+    await nothingGoesOn(context, killed(stage, b, c));
   },
 };
 
-async function nothingGoesOn(arena: Arena, fault: Fault): Promise<void> {
+async function nothingGoesOn(context: ScenarioContext, fault: Fault): Promise<void> {
   let fromMs = 0;
   let untilMs = 0;
-  await arena.during(fault, 0, async () => {
+  await context.during(fault, 0, async () => {
     fromMs = clockMs() + UNDER_WAY_MS;
-    await arena.calm(UNDER_WAY_MS + arena.random.between(3_000, 5_000));
+    await context.calm(UNDER_WAY_MS + context.random.between(3_000, 5_000));
     untilMs = clockMs();
   });
   const within = (call: Operation): boolean => call.startedMs > fromMs && call.endedMs < untilMs;
-  const calls = (await arena.work.operations()).filter(within);
+  const calls = (await context.work.operations()).filter(within);
   const heard = calls.filter(({ outcome }) => outcome.kind === 'ok');
   const claim = `Without a majority nothing is confirmed (${fault.name}).`;
-  arena.claim(claim, heard.length === 0, `${heard.length} of ${calls.length} calls succeeded`);
-  await arena.work.more(100);
+  context.claim(claim, heard.length === 0, `${heard.length} of ${calls.length} calls succeeded`);
+  await context.work.more(100);
 }
 
 export const totalLoss: Scenario = {
@@ -47,11 +50,11 @@ export const totalLoss: Scenario = {
     'ones.',
   needs: ['processes', 'host-disk'],
   isShort: false,
-  play: async (arena) => {
-    const { stage } = arena;
-    const share = await fetchShare(arena);
+  play: async (context) => {
+    const { stage } = context;
+    const share = await fetchShare(context);
     const old = await copies(stage);
-    await arena.work.more(100);
+    await context.work.more(100);
     // What the owner has seen is the floor below which nothing opens (I6).
     const seen = await stage.witan(['history']);
     if (seen.code !== 0) throw new Error(`the owner cannot read the history: ${seen.stderr}`);
@@ -59,23 +62,26 @@ export const totalLoss: Scenario = {
     const fault: Fault = {
       name: 'total loss',
       slots: stage.slots,
-      strike: async () => {
+      inject: async () => {
         await Promise.all(stage.slots.map((slot) => stage.kill(slot)));
         newest = await copies(stage);
-        await startOn(arena, old);
-        await demandShut(arena, share);
+        await startOn(context, old);
+        await demandShut(context, share);
       },
       heal: async () => {
         await Promise.all(stage.slots.map((slot) => stage.kill(slot)));
-        await startOn(arena, newest);
-        await demandOpen(arena, share);
+        await startOn(context, newest);
+        await demandOpen(context, share);
       },
     };
-    await arena.during(fault, 0);
+    await context.during(fault, 0);
   },
 };
 
-async function startOn({ stage }: Arena, disks: ReadonlyMap<string, string>): Promise<void> {
+async function startOn(
+  { stage }: ScenarioContext,
+  disks: ReadonlyMap<string, string>,
+): Promise<void> {
   const startSlot = async (slot: string): Promise<void> => {
     await stage.putDisk(slot, disks.get(slot) ?? '');
     await stage.start(slot);
@@ -84,14 +90,14 @@ async function startOn({ stage }: Arena, disks: ReadonlyMap<string, string>): Pr
   await Promise.all(stage.slots.map(startSlot));
 }
 
-async function demandShut(arena: Arena, share: string): Promise<void> {
-  await recover(arena, share, '5');
-  const all = await arena.stage.statuses();
+async function demandShut(context: ScenarioContext, share: string): Promise<void> {
+  await recover(context, share, '5');
+  const all = await context.stage.statuses();
   const reasons = all.flatMap(({ recovery }) => recovery?.obstacle?.code ?? []);
   const isShut = all.every(({ phase }) => phase !== 'serving') && reasons.includes('BELOW_FLOOR');
   const found = all.map(({ slot, phase }) => `${slot} ${phase}`).join(', ');
   const claim = "Disks older than the owner's floor stay sealed.";
-  arena.claim(claim, isShut, `${found}; ${reasons.join(', ')}`);
+  context.claim(claim, isShut, `${found}; ${reasons.join(', ')}`);
 }
 
 export const powerLoss: Scenario = {
@@ -101,25 +107,25 @@ export const powerLoss: Scenario = {
     'cluster.',
   needs: ['processes', 'power'],
   isShort: false,
-  play: async (arena) => {
-    const { stage } = arena;
-    const share = await fetchShare(arena);
-    await arena.work.more(100);
+  play: async (context) => {
+    const { stage } = context;
+    const share = await fetchShare(context);
+    await context.work.more(100);
     const fault: Fault = {
       name: 'power loss',
       slots: stage.slots,
-      strike: () => stage.losePower(stage.slots),
+      inject: () => stage.losePower(stage.slots),
       heal: async () => {
         for (const slot of stage.slots) await stage.start(slot);
-        await demandOpen(arena, share);
+        await demandOpen(context, share);
       },
     };
-    await arena.during(fault, arena.random.between(0, 500));
+    await context.during(fault, context.random.between(0, 500));
   },
 };
 
 /** @returns the directory of the owner's encrypted share */
-async function fetchShare({ stage }: Arena): Promise<string> {
+async function fetchShare({ stage }: ScenarioContext): Promise<string> {
   const directory = join(stage.ownerKeyFile, '..', 'shares');
   const { code, stderr } = await stage.witan(['share', 'get', '--all', '--out', directory]);
   if (code !== 0) throw new Error(`the owner has no share: ${stderr}`);
@@ -128,17 +134,17 @@ async function fetchShare({ stage }: Arena): Promise<string> {
 
 /** The owner's share, handed to a replica that chance names. */
 async function recover(
-  arena: Arena,
+  context: ScenarioContext,
   share: string,
   waitS: string,
-): ReturnType<Arena['stage']['witan']> {
-  const argv = ['recover', '--share', share, '--key', arena.stage.ownerKeyFile, '--wait', waitS];
-  return await arena.stage.witan(argv, arena.others().slice(0, 1));
+): ReturnType<ScenarioContext['stage']['witan']> {
+  const argv = ['recover', '--share', share, '--key', context.stage.ownerKeyFile, '--wait', waitS];
+  return await context.stage.witan(argv, context.others().slice(0, 1));
 }
 
-async function demandOpen(arena: Arena, share: string): Promise<void> {
-  const { code, stdout, stderr } = await recover(arena, share, OPEN_S);
-  arena.claim(
+async function demandOpen(context: ScenarioContext, share: string): Promise<void> {
+  const { code, stdout, stderr } = await recover(context, share, OPEN_S);
+  context.claim(
     'The owner’s share unseals the newest disks.',
     code === 0,
     `${code}: ${stdout}${stderr}`,

@@ -1,6 +1,6 @@
 /** Two replicas that would be a majority, if disks or a lack of them counted. */
 import { clockMs } from '../operation.ts';
-import type { Arena, Fault, Scenario } from '../scenario.ts';
+import type { ScenarioContext, Fault, Scenario } from '../scenario.ts';
 import { between } from './faults.ts';
 
 /** For newcomers to find each other and do what they must not. */
@@ -19,23 +19,23 @@ export const oldMajority: Scenario = {
   purpose: 'A replica with an old disk and one with an old log are alone; the leader comes back.',
   needs: ['processes', 'pause', 'cut', 'host-disk'],
   isShort: false,
-  play: async (arena) => {
-    const { stage, work } = arena;
-    const leader = await arena.leader();
-    const [victim = '', apart = ''] = arena.others(leader);
+  play: async (context) => {
+    const { stage, work } = context;
+    const leader = await context.leader();
+    const [victim = '', apart = ''] = context.others(leader);
     const old = await stage.copyDisk(victim);
     const fault: Fault = {
       name: 'disk rolled back',
       slots: [leader, victim, apart],
       note: `${victim} has an old disk, ${apart} was partitioned, ${leader} is paused`,
-      strike: () => stage.setLinks(between([apart], [leader, victim])),
+      inject: () => stage.setLinks(between([apart], [leader, victim])),
       heal: async () => {
         await stage.setLinks([]);
         await stage.resume(leader);
       },
     };
-    await arena.during(fault, 0, async () => {
-      await arena.calm(DISCONNECT_MS);
+    await context.during(fault, 0, async () => {
+      await context.calm(DISCONNECT_MS);
       // Neither of the two replicas that remain will have these writes.
       await work.more(100);
       await stage.kill(victim);
@@ -43,8 +43,8 @@ export const oldMajority: Scenario = {
       await stage.pause(leader);
       await stage.setLinks([]);
       await stage.start(victim);
-      await answering(arena, victim);
-      await arena.calm(TEMPTED_MS);
+      await answering(context, victim);
+      await context.calm(TEMPTED_MS);
     });
   },
 };
@@ -54,18 +54,18 @@ export const freshMajority: Scenario = {
   purpose: 'Two replicas start on empty disks while the third is paused; they must not bootstrap.',
   needs: ['processes', 'pause', 'host-disk'],
   isShort: false,
-  play: async (arena) => {
-    const { stage } = arena;
+  play: async (context) => {
+    const { stage } = context;
     // The first slot by name is the one that founds, so it is among the fresh ones.
     const [founder = '', ...rest] = stage.slots;
-    const still = arena.random.pick(rest) ?? '';
+    const still = context.random.pick(rest) ?? '';
     const fresh = [founder, ...rest.filter((slot) => slot !== still)];
     const disks = new Map<string, string>();
     const fault: Fault = {
       name: 'disks wiped',
       slots: [...fresh, still],
       note: `${still} stands still`,
-      strike: async () => {
+      inject: async () => {
         await stage.pause(still);
         await Promise.all(fresh.map((slot) => stage.kill(slot)));
         for (const slot of fresh) {
@@ -81,25 +81,25 @@ export const freshMajority: Scenario = {
         for (const slot of fresh) await stage.start(slot);
       },
     };
-    await arena.during(fault, 0, async () => {
-      await answering(arena, ...fresh);
-      await arena.calm(TEMPTED_MS);
+    await context.during(fault, 0, async () => {
+      await answering(context, ...fresh);
+      await context.calm(TEMPTED_MS);
       const founded = (await stage.statuses()).filter(({ clusterId }) => clusterId !== '');
       const found = `${founded.map(({ slot }) => slot).join(' and ') || 'none'} in a cluster`;
       const claim = 'No cluster bootstraps while a slot is unreachable.';
-      arena.claim(claim, founded.length === 0, found);
+      context.claim(claim, founded.length === 0, found);
     });
-    await arena.work.more(100);
+    await context.work.more(100);
   },
 };
 
 /** Waits until these replicas have started. @throws Error when that takes too long */
-async function answering(arena: Arena, ...slots: readonly string[]): Promise<void> {
+async function answering(context: ScenarioContext, ...slots: readonly string[]): Promise<void> {
   const untilMs = clockMs() + START_MS;
   while (clockMs() < untilMs) {
-    const there = new Set((await arena.stage.statuses()).map(({ slot }) => slot));
+    const there = new Set((await context.stage.statuses()).map(({ slot }) => slot));
     if (slots.every((slot) => there.has(slot))) return;
-    await arena.calm(POLL_MS);
+    await context.calm(POLL_MS);
   }
   throw new Error(`${slots.join(' and ')} did not start within ${START_MS / 1000} s`);
 }

@@ -1,49 +1,49 @@
 /** Partitions of every shape, and links that lose packets. */
-import type { Arena, Fault, Scenario } from '../scenario.ts';
+import type { ScenarioContext, Fault, Scenario } from '../scenario.ts';
 import { CLIENTS, VENDOR, type Link } from '../stage/stage.ts';
 import { between, disturbed } from './faults.ts';
 
-type Shape = (arena: Arena) => Promise<Fault>;
+type Shape = (context: ScenarioContext) => Promise<Fault>;
 
 /** The leader alone with its clients; it hears of nothing and may not go on. */
-const isolated: Shape = async (arena) => {
-  const alone = await arena.leader();
+const isolated: Shape = async (context) => {
+  const alone = await context.leader();
   return disturbed(
-    arena.stage,
+    context.stage,
     'partition',
-    between([alone], arena.others(alone)),
+    between([alone], context.others(alone)),
     `${alone} alone`,
   );
 };
 
 /** The leader is heard and hears nobody: its heartbeats must not keep it in office. */
-const deaf: Shape = async (arena) => {
-  const alone = await arena.leader();
-  const links = arena.others(alone).map((from): Link => ({ from, to: alone, loss: 1 }));
-  return disturbed(arena.stage, 'one-way partition', links, `${alone} hears nobody`);
+const deaf: Shape = async (context) => {
+  const alone = await context.leader();
+  const links = context.others(alone).map((from): Link => ({ from, to: alone, loss: 1 }));
+  return disturbed(context.stage, 'one-way partition', links, `${alone} hears nobody`);
 };
 
 /** The leader hears all and is heard by nobody. */
-const mute: Shape = async (arena) => {
-  const alone = await arena.leader();
-  const links = arena.others(alone).map((to): Link => ({ from: alone, to, loss: 1 }));
-  return disturbed(arena.stage, 'one-way partition', links, `nobody hears ${alone}`);
+const mute: Shape = async (context) => {
+  const alone = await context.leader();
+  const links = context.others(alone).map((to): Link => ({ from: alone, to, loss: 1 }));
+  return disturbed(context.stage, 'one-way partition', links, `nobody hears ${alone}`);
 };
 
 /** The leader has lost one follower, which still hears the third replica. */
-const partial: Shape = async (arena) => {
-  const from = await arena.leader();
-  const [to = ''] = arena.others(from);
-  return disturbed(arena.stage, 'partial partition', between([from], [to]), `${from} and ${to}`);
+const partial: Shape = async (context) => {
+  const from = await context.leader();
+  const [to = ''] = context.others(from);
+  return disturbed(context.stage, 'partial partition', between([from], [to]), `${from} and ${to}`);
 };
 
 /** Clients reach a follower that reaches nobody. */
-const stranded: Shape = async (arena) => {
-  const [alone = ''] = arena.others(await arena.leader());
+const stranded: Shape = async (context) => {
+  const [alone = ''] = context.others(await context.leader());
   return disturbed(
-    arena.stage,
+    context.stage,
     'partition',
-    between([alone], arena.others(alone)),
+    between([alone], context.others(alone)),
     `${alone} alone`,
   );
 };
@@ -55,17 +55,17 @@ export const partitions: Scenario = {
   purpose: 'Network partitions: complete, one-way, single-link and flapping.',
   needs: ['cut'],
   isShort: true,
-  play: async (arena) => {
-    for (const shape of arena.random.shuffled(SHAPES)) {
-      await arena.during(await shape(arena), arena.random.between(1_500, 5_000));
+  play: async (context) => {
+    for (const shape of context.random.shuffled(SHAPES)) {
+      await context.during(await shape(context), context.random.between(1_500, 5_000));
     }
-    const links = between([await arena.leader()], arena.others(await arena.leader()));
-    await arena.during(disturbed(arena.stage, 'flapping partition', links), 0, async () => {
+    const links = between([await context.leader()], context.others(await context.leader()));
+    await context.during(disturbed(context.stage, 'flapping partition', links), 0, async () => {
       for (let turn = 0; turn < 6; turn += 1) {
-        await arena.calm(arena.random.between(200, 900));
-        await arena.stage.setLinks([]);
-        await arena.calm(arena.random.between(200, 900));
-        await arena.stage.setLinks(links);
+        await context.calm(context.random.between(200, 900));
+        await context.stage.setLinks([]);
+        await context.calm(context.random.between(200, 900));
+        await context.stage.setLinks(links);
       }
     });
   },
@@ -76,17 +76,17 @@ export const badLinks: Scenario = {
   purpose: 'All links lose packets, and then one replica loses a third of what it is sent.',
   needs: ['disturb'],
   isShort: false,
-  play: async (arena) => {
-    const ends = [...arena.stage.slots, CLIENTS];
+  play: async (context) => {
+    const ends = [...context.stage.slots, CLIENTS];
     const every = (loss: number): readonly Link[] =>
       ends.flatMap((from) =>
         ends.filter((to) => to !== from).map((to): Link => ({ from, to, loss })),
       );
-    const loss = arena.random.between(2, 8) / 100;
-    await arena.during(disturbed(arena.stage, 'loss', every(loss), `${loss * 100} %`), 6_000);
-    const [slot = ''] = arena.others();
+    const loss = context.random.between(2, 8) / 100;
+    await context.during(disturbed(context.stage, 'loss', every(loss), `${loss * 100} %`), 6_000);
+    const [slot = ''] = context.others();
     const toSlot = every(0.3).filter(({ to }) => to === slot);
-    await arena.during(disturbed(arena.stage, 'loss', toSlot, `30 % to ${slot}`), 6_000);
+    await context.during(disturbed(context.stage, 'loss', toSlot, `30 % to ${slot}`), 6_000);
   },
 };
 
@@ -95,20 +95,20 @@ export const slowLinks: Scenario = {
   purpose: 'All links are as slow as between continents, and those of one replica slower still.',
   needs: ['delay'],
   isShort: false,
-  play: async (arena) => {
-    const { stage, random } = arena;
-    const [far = ''] = arena.others();
+  play: async (context) => {
+    const { stage, random } = context;
+    const [far = ''] = context.others();
     const pairs = stage.slots.flatMap((from) =>
       stage.slots.filter((to) => to !== from).map((to) => ({ from, to })),
     );
     const delayMs = random.between(20, 80);
     const slow = pairs.map((pair): Link => ({ ...pair, delayMs }));
-    await arena.during(disturbed(stage, 'slow links', slow, `${delayMs} ms`), 6_000);
+    await context.during(disturbed(stage, 'slow links', slow, `${delayMs} ms`), 6_000);
     const slower = pairs.map((pair): Link => {
       const isFar = pair.from === far || pair.to === far;
       return { ...pair, delayMs: isFar ? 3 * delayMs : 0 };
     });
-    await arena.during(
+    await context.during(
       disturbed(stage, 'slow links', slower, `${3 * delayMs} ms to ${far}`),
       6_000,
     );
@@ -120,14 +120,14 @@ export const vendorAway: Scenario = {
   purpose: 'The vendor’s endorsement service is down while replicas are replaced.',
   needs: ['processes', 'vendor'],
   isShort: false,
-  play: async (arena) => {
-    const { stage } = arena;
+  play: async (context) => {
+    const { stage } = context;
     const links = between([VENDOR], stage.slots);
-    await arena.during(disturbed(stage, 'vendor away', links), 0, async () => {
-      for (const slot of arena.others()) {
+    await context.during(disturbed(stage, 'vendor away', links), 0, async () => {
+      for (const slot of context.others()) {
         await stage.kill(slot);
         await stage.start(slot);
-        await arena.whole();
+        await context.whole();
       }
     });
   },

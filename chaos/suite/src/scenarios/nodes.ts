@@ -1,16 +1,16 @@
 /** What happens to the nodes of a Kubernetes cluster, and to the pods on them. */
-import type { Arena, Fault, Scenario } from '../scenario.ts';
+import type { ScenarioContext, Fault, Scenario } from '../scenario.ts';
 
 export const evictions: Scenario = {
   name: 'evictions',
   purpose: 'Kubernetes is asked to evict the leader’s pod, and then another one.',
   needs: ['drain'],
   isShort: false,
-  play: async (arena) => {
-    const leader = await arena.leader();
-    for (const slot of [leader, ...arena.others(leader).slice(0, 1)]) {
-      const strike = (): Promise<void> => arena.stage.evict(slot);
-      await arena.during({ name: 'eviction', slots: [slot], strike, heal: nothing }, 0);
+  play: async (context) => {
+    const leader = await context.leader();
+    for (const slot of [leader, ...context.others(leader).slice(0, 1)]) {
+      const inject = (): Promise<void> => context.stage.evict(slot);
+      await context.during({ name: 'eviction', slots: [slot], inject, heal: nothing }, 0);
     }
   },
 };
@@ -20,9 +20,12 @@ export const drains: Scenario = {
   purpose: 'The leader’s node is drained for maintenance, and comes back.',
   needs: ['drain'],
   isShort: false,
-  play: async (arena) => {
-    const slot = await arena.leader();
-    await arena.during(ofNode(arena, slot, 'drain', 'uncordon'), arena.random.between(0, 5_000));
+  play: async (context) => {
+    const slot = await context.leader();
+    await context.during(
+      ofNode(context, slot, 'drain', 'uncordon'),
+      context.random.between(0, 5_000),
+    );
   },
 };
 
@@ -31,23 +34,23 @@ export const nodes: Scenario = {
   purpose: 'The leader’s node is switched off without warning, and on again.',
   needs: ['node'],
   isShort: false,
-  play: async (arena) => {
-    const slot = await arena.leader();
-    const lastsMs = arena.random.between(10_000, 30_000);
-    await arena.during(ofNode(arena, slot, 'stopNode', 'startNode'), lastsMs);
+  play: async (context) => {
+    const slot = await context.leader();
+    const lastsMs = context.random.between(10_000, 30_000);
+    await context.during(ofNode(context, slot, 'stopNode', 'startNode'), lastsMs);
   },
 };
 
 function ofNode(
-  { stage }: Arena,
+  { stage }: ScenarioContext,
   slot: string,
-  strike: 'drain' | 'stopNode',
+  inject: 'drain' | 'stopNode',
   heal: 'uncordon' | 'startNode',
 ): Fault {
   return {
-    name: strike === 'drain' ? 'drain' : 'node off',
+    name: inject === 'drain' ? 'drain' : 'node off',
     slots: [slot],
-    strike: () => stage[strike](slot),
+    inject: () => stage[inject](slot),
     heal: () => stage[heal](slot),
   };
 }

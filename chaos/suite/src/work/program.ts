@@ -41,7 +41,7 @@ export interface ClientProgram {
 }
 
 /** Where a replica is reached. */
-export interface Place {
+export interface ReplicaAddress {
   readonly slot: string;
   /** `host:port`. */
   readonly address: string;
@@ -49,7 +49,7 @@ export interface Place {
 
 /** What the program is told, as JSON in the file that its argument names. */
 export interface GuestSettings {
-  readonly places: readonly Place[];
+  readonly places: readonly ReplicaAddress[];
   /** Reference values of the Coordinators, as in the manifest. */
   readonly coordinators: readonly unknown[];
   readonly workload: string;

@@ -17,7 +17,12 @@ import { clockMs, type Operation } from '../operation.ts';
 import { Caller } from './caller.ts';
 import { OwnersAtWork, WITHDRAWN_AT_TIMES } from './owners-at-work.ts';
 import type { OwnerKeys } from './owners.ts';
-import { WORK_PROGRAM, type ClientProgram, type GuestSettings, type Place } from './program.ts';
+import {
+  WORK_PROGRAM,
+  type ClientProgram,
+  type GuestSettings,
+  type ReplicaAddress,
+} from './program.ts';
 import { readAlways } from './readers.ts';
 import { Recording } from './recording.ts';
 import type { Work } from './work.ts';
@@ -28,7 +33,7 @@ export interface WorkSettings {
   /** For files of the clients; made where it is missing. */
   readonly directory: string;
   /** Where clients reach the replicas. Default: where the replicas reach each other. */
-  readonly places?: readonly Place[];
+  readonly places?: readonly ReplicaAddress[];
   /** Starts a program where clients are. Default: like every guest of the cluster. */
   readonly launch?: (client: ClientProgram) => Promise<GuestStatus>;
 }
@@ -84,7 +89,7 @@ interface Parts {
 /** Clients of a development cluster. */
 export class ClusterWork implements Work {
   readonly #parts: Parts;
-  readonly #places: readonly Place[];
+  readonly #places: readonly ReplicaAddress[];
   readonly #recording = new Recording();
   readonly #ended = new AbortController();
   readonly #loops: Promise<void>[] = [];
@@ -182,7 +187,7 @@ export class ClusterWork implements Work {
   async #ask(workload: string, clients: number, pauseMs: number): Promise<void> {
     const { deployment, directory } = this.#parts.settings;
     const { coordinators } = await readReferenceValues(deployment.cluster);
-    const places = this.#places.map(({ slot, address }): Place => ({ slot, address }));
+    const places = this.#places.map(({ slot, address }): ReplicaAddress => ({ slot, address }));
     const settings: GuestSettings = { places, coordinators, workload, clients, pauseMs };
     const base = join(directory, `${workload}-${process.pid}-${this.#guests.length}`);
     await writeFile(`${base}.json`, JSON.stringify(settings));

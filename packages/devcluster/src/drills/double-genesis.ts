@@ -10,7 +10,7 @@ import { clientOf, runInitializer } from '../harness.ts';
 import { EXAMPLE } from '../deployment.ts';
 import { freePorts, sleepMs } from '../processes.ts';
 import { emptyDisk, portOf } from './clone.ts';
-import type { DrillScene } from './fixture.ts';
+import type { DrillFixture } from './fixture.ts';
 
 const FOUND_MS = 30_000;
 const WATCH_MS = 4_000;
@@ -23,41 +23,47 @@ interface Pods {
   readonly guests: readonly string[];
 }
 
-export async function doubleGenesis(scene: DrillScene): Promise<void> {
-  const clusterId = (await scene.whole())[0]?.clusterId ?? '';
-  const pinned = join(scene.options.directory, 'pinned');
-  await scene.step('pin', 'The owner pins the cluster in the pods’ configuration', async () => {
-    await generate(scene, pinned, 'deployment/owner/alice.pub.pem', ['--pin-cluster', clusterId]);
-    await scene.set(await withBoth(scene, pinned));
+export async function doubleGenesis(fixture: DrillFixture): Promise<void> {
+  const clusterId = (await fixture.whole())[0]?.clusterId ?? '';
+  const pinned = join(fixture.options.directory, 'pinned');
+  await fixture.step('pin', 'The owner pins the cluster in the pods’ configuration', async () => {
+    await generate(fixture, pinned, 'deployment/owner/alice.pub.pem', ['--pin-cluster', clusterId]);
+    await fixture.set(await withBoth(fixture, pinned));
     return { cluster: clusterId.slice(0, 16), 'manifest generation': 2 };
   });
-  const seen = join(scene.options.directory, 'floor');
-  await scene.step('floor', 'A pod without a pin stores a floor', async () => {
+  const seen = join(fixture.options.directory, 'floor');
+  await fixture.step('floor', 'A pod without a pin stores a floor', async () => {
     const argv = ['--once', '--floor', seen];
-    const code = await initializer(scene, 'floor-before', scene.cluster.endpoints, argv, 'plain');
-    scene.claim('a pod is served by its own cluster', code === 0);
+    const code = await initializer(
+      fixture,
+      'floor-before',
+      fixture.cluster.endpoints,
+      argv,
+      'plain',
+    );
+    fixture.claim('a pod is served by its own cluster', code === 0);
     return { 'exit code': code };
   });
-  await alive(scene, seen);
-  await outOfSight(scene);
-  await withOneOldDisk(scene);
+  await alive(fixture, seen);
+  await outOfSight(fixture);
+  await withOneOldDisk(fixture);
 }
 
 /** Runs the second cluster next to the first, on its own addresses, with the host's manifest. */
-async function alive(scene: DrillScene, seen: string): Promise<void> {
-  const { directory } = scene.options;
+async function alive(fixture: DrillFixture, seen: string): Promise<void> {
+  const { directory } = fixture.options;
   let pods: Pods = { endpoints: [], guests: [] };
-  await scene.step('found beside', 'New pods bootstrap a second cluster', async () => {
-    pods = await startPods(scene, 'beside', 'own');
-    const other = await foundedId(scene, pods.endpoints);
-    scene.claim('new pods bootstrap a cluster with a new ID', other !== '');
+  await fixture.step('found beside', 'New pods bootstrap a second cluster', async () => {
+    pods = await startPods(fixture, 'beside', 'own');
+    const other = await foundedId(fixture, pods.endpoints);
+    fixture.claim('new pods bootstrap a cluster with a new ID', other !== '');
     const keys = join(directory, 'mallory');
-    const { witan } = scene.deployment;
+    const { witan } = fixture.deployment;
     await witan(['owner', 'create', '--name', 'mallory', '--out', keys]);
-    await generate(scene, keys, 'mallory/mallory.pub.pem', []);
+    await generate(fixture, keys, 'mallory/mallory.pub.pem', []);
     await witan([
       'set',
-      `--manifest=${await withOwnersOf(scene, keys)}`,
+      `--manifest=${await withOwnersOf(fixture, keys)}`,
       `--owner-key=${join(keys, 'mallory.key.pem')}`,
       `--config-dir=${join(keys, 'config')}`,
       `--endpoint=${pods.endpoints.join(',')}`,
@@ -67,64 +73,64 @@ async function alive(scene: DrillScene, seen: string): Promise<void> {
       manifest: 'set by the host: the owner’s, with another owner',
     };
   });
-  await scene.step('tempt', 'Route the owner and pods to the second cluster', async () => {
-    const owner = await ownerRefuses(scene, pods.endpoints, 'beside the old one');
+  await fixture.step('tempt', 'Route the owner and pods to the second cluster', async () => {
+    const owner = await ownerRefuses(fixture, pods.endpoints, 'beside the old one');
     const once = ['--once', '--timeout', '10'];
-    const pin = await initializer(scene, 'pinned', pods.endpoints, once, 'pinned');
-    scene.claim(`a pod with the root pinned refuses, exit code ${pin}`, pin === REFUSED);
+    const pin = await initializer(fixture, 'pinned', pods.endpoints, once, 'pinned');
+    fixture.claim(`a pod with the root pinned refuses, exit code ${pin}`, pin === REFUSED);
     const argv = ['--once', '--floor', seen];
-    const floor = await initializer(scene, 'floor-after', pods.endpoints, argv, 'plain');
-    scene.claim(`a pod with a floor refuses, exit code ${floor}`, floor === REFUSED);
-    if (owner === 0 || pin === 0 || floor === 0) scene.secondHistory = true;
+    const floor = await initializer(fixture, 'floor-after', pods.endpoints, argv, 'plain');
+    fixture.claim(`a pod with a floor refuses, exit code ${floor}`, floor === REFUSED);
+    if (owner === 0 || pin === 0 || floor === 0) fixture.secondHistory = true;
     return { owner, 'pod with pinned root': pin, 'pod with floor': floor };
   });
-  await stopPods(scene, pods);
+  await stopPods(fixture, pods);
 }
 
 /** Runs the second cluster at the addresses of the first, which is unreachable. */
-async function outOfSight(scene: DrillScene): Promise<void> {
-  const { cluster } = scene;
-  await scene.step('found instead', 'Replace the old cluster with new pods', async () => {
+async function outOfSight(fixture: DrillFixture): Promise<void> {
+  const { cluster } = fixture;
+  await fixture.step('found instead', 'Replace the old cluster with new pods', async () => {
     for (const { slot } of cluster.slots) await cluster.signalSlot(slot, 'SIGSTOP');
-    const before = await scene.acknowledged();
-    const pods = await startPods(scene, 'instead', 'names');
-    const other = await foundedId(scene, cluster.endpoints);
-    scene.claim('the pods bootstrap a cluster with a new ID', other !== '');
-    const owner = await ownerRefuses(scene, cluster.endpoints, 'under the old names');
-    if (owner === 0) scene.secondHistory = true;
-    const written = (await scene.acknowledged()) - before;
-    await stopPods(scene, pods);
+    const before = await fixture.acknowledged();
+    const pods = await startPods(fixture, 'instead', 'names');
+    const other = await foundedId(fixture, cluster.endpoints);
+    fixture.claim('the pods bootstrap a cluster with a new ID', other !== '');
+    const owner = await ownerRefuses(fixture, cluster.endpoints, 'under the old names');
+    if (owner === 0) fixture.secondHistory = true;
+    const written = (await fixture.acknowledged()) - before;
+    await stopPods(fixture, pods);
     for (const { slot, listen } of cluster.slots) {
       cluster.relays.get(slot)?.point(portOf(listen));
       await cluster.signalSlot(slot, 'SIGCONT');
     }
-    await scene.whole();
-    await scene.more(10);
+    await fixture.whole();
+    await fixture.more(10);
     return { owner, 'acknowledged meanwhile': written };
   });
 }
 
 /** A replica that has seen sealed state reports it, and then no replica bootstraps a cluster. */
-async function withOneOldDisk(scene: DrillScene): Promise<void> {
-  await scene.step('one old disk', 'Start new pods, one with an old disk', async () => {
-    const [slot = ''] = scene.cluster.slots.map((item) => item.slot);
-    const image = await scene.image(slot);
-    const pods = await startPods(scene, 'mixed', 'own', new Map([[slot, image]]));
+async function withOneOldDisk(fixture: DrillFixture): Promise<void> {
+  await fixture.step('one old disk', 'Start new pods, one with an old disk', async () => {
+    const [slot = ''] = fixture.cluster.slots.map((item) => item.slot);
+    const image = await fixture.image(slot);
+    const pods = await startPods(fixture, 'mixed', 'own', new Map([[slot, image]]));
     await sleepMs(WATCH_MS);
-    const found = await statedId(scene, pods.endpoints);
-    scene.claim(`one old disk prevents a bootstrap, found ${found}`, found === '');
-    await stopPods(scene, pods);
+    const found = await statedId(fixture, pods.endpoints);
+    fixture.claim(`one old disk prevents a bootstrap, found ${found}`, found === '');
+    await stopPods(fixture, pods);
     return { founded: found === '' ? 'nothing' : found.slice(0, 16) };
   });
 }
 
 async function startPods(
-  scene: DrillScene,
+  fixture: DrillFixture,
   name: string,
   addresses: 'own' | 'names',
   disks: ReadonlyMap<string, string> = new Map(),
 ): Promise<Pods> {
-  const { cluster } = scene;
+  const { cluster } = fixture;
   const ports = await freePorts(cluster.slots.length);
   const endpoints = ports.map((port) => `127.0.0.1:${port}`);
   const peers = cluster.slots.map(({ slot }, at) => `${slot}=${endpoints[at] ?? ''}`).join(',');
@@ -132,10 +138,10 @@ async function startPods(
   for (const [at, { slot }] of cluster.slots.entries()) {
     if (addresses === 'names') cluster.relays.get(slot)?.point(ports[at] ?? 0);
     guests.push(
-      await scene.launch(`${name}-${slot}`, {
+      await fixture.launch(`${name}-${slot}`, {
         slot,
         listen: endpoints[at] ?? '',
-        data: disks.get(slot) ?? emptyDisk(scene, `${name}-${slot}`),
+        data: disks.get(slot) ?? emptyDisk(fixture, `${name}-${slot}`),
         ...(addresses === 'own' ? { peers } : {}),
       }),
     );
@@ -143,16 +149,16 @@ async function startPods(
   return { endpoints, guests };
 }
 
-async function stopPods(scene: DrillScene, { guests }: Pods): Promise<void> {
+async function stopPods(fixture: DrillFixture, { guests }: Pods): Promise<void> {
   for (const guestId of guests) {
-    await scene.cluster.tee.signal(guestId, 'SIGKILL').catch(() => undefined);
-    await scene.cluster.tee.wait(guestId);
+    await fixture.cluster.tee.signal(guestId, 'SIGKILL').catch(() => undefined);
+    await fixture.cluster.tee.wait(guestId);
   }
 }
 
 /** The cluster id that the replicas at these endpoints report; empty if none. */
-async function statedId(scene: DrillScene, endpoints: readonly string[]): Promise<string> {
-  const client = await clientOf(scene.cluster, endpoints, 2_000);
+async function statedId(fixture: DrillFixture, endpoints: readonly string[]): Promise<string> {
+  const client = await clientOf(fixture.cluster, endpoints, 2_000);
   try {
     const answers = await client.getStatus();
     const ids = answers.map((answer) => (answer.kind === 'ok' ? answer.status.clusterId : ''));
@@ -162,11 +168,11 @@ async function statedId(scene: DrillScene, endpoints: readonly string[]): Promis
   }
 }
 
-async function foundedId(scene: DrillScene, endpoints: readonly string[]): Promise<string> {
+async function foundedId(fixture: DrillFixture, endpoints: readonly string[]): Promise<string> {
   const untilMs = performance.now() + FOUND_MS;
   while (performance.now() < untilMs) {
-    const found = await statedId(scene, endpoints);
-    if (found !== '' && (await scene.read(endpoints, 3_000)) !== undefined) return found;
+    const found = await statedId(fixture, endpoints);
+    if (found !== '' && (await fixture.read(endpoints, 3_000)) !== undefined) return found;
     await sleepMs(200);
   }
   return '';
@@ -174,13 +180,13 @@ async function foundedId(scene: DrillScene, endpoints: readonly string[]): Promi
 
 /** Lets the owner verify and update at these endpoints. @returns the exit code of `verify` */
 async function ownerRefuses(
-  scene: DrillScene,
+  fixture: DrillFixture,
   endpoints: readonly string[],
   where: string,
 ): Promise<number> {
-  const { options, ownerKeyFile } = scene.deployment;
+  const { options, ownerKeyFile } = fixture.deployment;
   const config = options.slice(options.indexOf('--config-dir'));
-  const common = ['--manifest', scene.manifestFile, '--endpoint', endpoints.join(','), ...config];
+  const common = ['--manifest', fixture.manifestFile, '--endpoint', endpoints.join(','), ...config];
   const codes: number[] = [];
   for (const argv of [
     ['verify', ...common],
@@ -192,8 +198,8 @@ async function ownerRefuses(
     };
     const code = await runCli({ argv, env: process.env, stdout: hear, stderr: hear });
     const line = said.split('\n').find((text) => text.includes('CLIENT_')) ?? '';
-    scene.watch.said(`witan ${argv[0] ?? ''} ${where}: exit code ${code}`, line.trim());
-    scene.claim(`witan ${argv[0] ?? ''} rejects the cluster ${where}`, code === REFUSED);
+    fixture.watch.said(`witan ${argv[0] ?? ''} ${where}: exit code ${code}`, line.trim());
+    fixture.claim(`witan ${argv[0] ?? ''} rejects the cluster ${where}`, code === REFUSED);
     codes.push(code);
   }
   return codes[0] ?? 0;
@@ -201,22 +207,22 @@ async function ownerRefuses(
 
 /** Runs an initializer once. @returns its exit code */
 async function initializer(
-  scene: DrillScene,
+  fixture: DrillFixture,
   name: string,
   endpoints: readonly string[],
   args: readonly string[],
   configuration: 'plain' | 'pinned',
 ): Promise<number> {
-  const { directory } = scene.options;
-  const initdata = await scene.deployment.initdata(
+  const { directory } = fixture.options;
+  const initdata = await fixture.deployment.initdata(
     'orders',
     configuration === 'plain' ? undefined : join(directory, 'pinned'),
   );
   const output = join(directory, 'pods', name);
-  const run = await runInitializer(scene.cluster, { name, initdata, endpoints, output, args });
+  const run = await runInitializer(fixture.cluster, { name, initdata, endpoints, output, args });
   const line = run.log.split('\n').find((text) => text.includes('CLIENT_'));
   if (line !== undefined) {
-    scene.watch.said(`initializer ${name}: exit code ${String(run.exit.exitCode)}`, line);
+    fixture.watch.said(`initializer ${name}: exit code ${String(run.exit.exitCode)}`, line);
   }
   return run.exit.exitCode ?? -1;
 }
@@ -231,18 +237,21 @@ async function draftOf(file: string): Promise<ManifestDraft> {
 }
 
 /** A manifest that accepts pods with either configuration. */
-async function withBoth(scene: DrillScene, pinned: string): Promise<string> {
-  const [draft, other] = [await draftOf(scene.manifestFile), await draftOf(join(pinned, MANIFEST))];
+async function withBoth(fixture: DrillFixture, pinned: string): Promise<string> {
+  const [draft, other] = [
+    await draftOf(fixture.manifestFile),
+    await draftOf(join(pinned, MANIFEST)),
+  ];
   for (const [name, workload] of Object.entries(draft.workloads)) {
     const more = other.workloads[name]?.referenceValues ?? [];
     workload.referenceValues = [...workload.referenceValues, ...more];
   }
-  return await writeDraft(join(scene.options.directory, 'both.json'), draft);
+  return await writeDraft(join(fixture.options.directory, 'both.json'), draft);
 }
 
 /** A copy of the owner's manifest, with the host as its owner. */
-async function withOwnersOf(scene: DrillScene, keys: string): Promise<string> {
-  const draft = await draftOf(scene.manifestFile);
+async function withOwnersOf(fixture: DrillFixture, keys: string): Promise<string> {
+  const draft = await draftOf(fixture.manifestFile);
   draft.owners = (await draftOf(join(keys, MANIFEST))).owners;
   return await writeDraft(join(keys, 'taken-over.json'), draft);
 }
@@ -253,18 +262,18 @@ async function writeDraft(file: string, draft: ManifestDraft): Promise<string> {
 }
 
 async function generate(
-  scene: DrillScene,
+  fixture: DrillFixture,
   out: string,
   owner: string,
   more: readonly string[],
 ): Promise<void> {
-  const { directory } = scene.options;
-  await scene.deployment.witan([
+  const { directory } = fixture.options;
+  await fixture.deployment.witan([
     'generate',
     `--file=${EXAMPLE}`,
     `--out=${out}`,
     `--owner=${join(directory, owner)}`,
-    `--reference-values=${scene.cluster.layout.referenceValues}`,
+    `--reference-values=${fixture.cluster.layout.referenceValues}`,
     `--config-dir=${join(directory, 'config')}`,
     ...more,
   ]);

@@ -1,7 +1,7 @@
 /**
  * A drill's environment: a dedicated development cluster with the example deployment, continuous
- * certificate issuance, and two connected workloads. The drill acts as the host; the scene reports
- * the outcome.
+ * certificate issuance, and two connected workloads. The drill acts as the host; the fixture
+ * reports the outcome.
  */
 import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -51,7 +51,7 @@ const LOAD_CONCURRENCY = 3;
 const LOAD_PAUSE_MS = 15;
 const WHOLE_MS = 60_000;
 
-export class DrillScene {
+export class DrillFixture {
   readonly options: DrillOptions;
   readonly deployment: Deployment;
   readonly load: Load;
@@ -69,7 +69,7 @@ export class DrillScene {
   private constructor(
     options: DrillOptions,
     steps: Steps,
-    parts: Pick<DrillScene, 'deployment' | 'load' | 'mesh' | 'needles'>,
+    parts: Pick<DrillFixture, 'deployment' | 'load' | 'mesh' | 'needles'>,
   ) {
     this.options = options;
     this.#steps = steps;
@@ -80,11 +80,14 @@ export class DrillScene {
     this.manifestFile = parts.deployment.manifestFile;
   }
 
-  /** Starts the scene, and cleans up if that fails. */
-  static async open(options: DrillOptions, settings: DeploymentSettings = {}): Promise<DrillScene> {
+  /** Starts the fixture, and cleans up if that fails. */
+  static async open(
+    options: DrillOptions,
+    settings: DeploymentSettings = {},
+  ): Promise<DrillFixture> {
     const steps = new Steps(options.write, describe);
     const { directory, signal, coordinator } = options;
-    let scene: DrillScene | undefined;
+    let fixture: DrillFixture | undefined;
     const title = 'Start a cluster, set a manifest, and run two workloads and a load generator';
     await steps.run('start', title, async () => {
       const deployment = await startDeployment(directory, {
@@ -97,7 +100,7 @@ export class DrillScene {
         const pods = ['storefront', 'orders'].map((name) => join(directory, 'pods', name));
         for (const output of pods) await initialize(deployment, output);
         const [storefront = '', orders = ''] = pods;
-        scene = new DrillScene(options, steps, {
+        fixture = new DrillFixture(options, steps, {
           deployment,
           mesh: await MeshPair.open(orders, storefront, 'orders'),
           needles: [...(await needlesOf(storefront)), ...(await needlesOf(orders))],
@@ -109,18 +112,21 @@ export class DrillScene {
             durationMs: LOAD_MS,
           }),
         });
-        await scene.load.reach(20);
+        await fixture.load.reach(20);
         for (const { slot } of deployment.cluster.slots) {
-          await scene.watch.add(deployment.cluster.layout.log(slot));
+          await fixture.watch.add(deployment.cluster.layout.log(slot));
         }
-        return { slots: deployment.cluster.slots.length, acknowledged: await scene.acknowledged() };
+        return {
+          slots: deployment.cluster.slots.length,
+          acknowledged: await fixture.acknowledged(),
+        };
       } catch (error) {
         await deployment.cluster.shutdown().catch(() => undefined);
         throw error;
       }
     });
-    if (scene === undefined) throw new Error('the scene was opened');
-    return scene;
+    if (fixture === undefined) throw new Error('the fixture was opened');
+    return fixture;
   }
 
   get cluster(): DevCluster {
@@ -273,7 +279,7 @@ export class DrillScene {
     }
   }
 
-  /** Stops everything that this scene has started. */
+  /** Stops everything that this fixture has started. */
   async close(): Promise<void> {
     this.mesh.close();
     await this.cluster.shutdown().catch(() => undefined);

@@ -4,19 +4,19 @@
  */
 import { CodedError } from '@witan/core';
 import { clientOf, statusesOf } from '../harness.ts';
-import type { DrillScene } from './fixture.ts';
+import type { DrillFixture } from './fixture.ts';
 
 const ROUNDS = 3;
 const READS = 20;
 const READ_MS = 30_000;
 
-export async function pause(scene: DrillScene): Promise<void> {
-  for (let round = 1; round <= ROUNDS; round += 1) await pauseOnce(scene, round);
+export async function pause(fixture: DrillFixture): Promise<void> {
+  for (let round = 1; round <= ROUNDS; round += 1) await pauseOnce(fixture, round);
 }
 
-async function pauseOnce(scene: DrillScene, round: number): Promise<void> {
-  const { cluster } = scene;
-  const [leader] = await scene.byRole();
+async function pauseOnce(fixture: DrillFixture, round: number): Promise<void> {
+  const { cluster } = fixture;
+  const [leader] = await fixture.byRole();
   const { listen } = cluster.slot(leader);
   const clients = await Promise.all(
     Array.from({ length: READS }, () => clientOf(cluster, [listen], READ_MS)),
@@ -24,19 +24,19 @@ async function pauseOnce(scene: DrillScene, round: number): Promise<void> {
   let floor = 0;
   let waiting: Promise<readonly (number | undefined)[]> = Promise.resolve([]);
   try {
-    await scene.step(`pause ${round}`, `Stop ${leader} with connections open`, async () => {
+    await fixture.step(`pause ${round}`, `Stop ${leader} with connections open`, async () => {
       // Open each client's connection now; it stays open while the process is suspended.
       await Promise.all(clients.map((client) => client.getDeployment()));
       await cluster.signalSlot(leader, 'SIGSTOP');
-      await scene.more(30);
-      if (round === 1) await scene.update();
-      floor = (await scene.read(others(scene, leader), READ_MS)) ?? 0;
+      await fixture.more(30);
+      if (round === 1) await fixture.update();
+      floor = (await fixture.read(others(fixture, leader), READ_MS)) ?? 0;
       const all = await statusesOf(cluster);
       const now = all.find(({ role }) => role === 'leader')?.slot ?? 'none';
-      scene.claim('another replica becomes the leader', now !== leader && now !== 'none');
+      fixture.claim('another replica becomes the leader', now !== leader && now !== 'none');
       return { 'leads now': now, 'commit index': floor };
     });
-    await scene.step(
+    await fixture.step(
       `resume ${round}`,
       `Send ${READS} reads to ${leader}, then resume it`,
       async () => {
@@ -57,9 +57,9 @@ async function pauseOnce(scene: DrillScene, round: number): Promise<void> {
         await cluster.signalSlot(leader, 'SIGCONT');
         const answers = (await waiting).filter((index) => index !== undefined);
         const stale = answers.filter((index) => index < floor);
-        scene.claim(`no read returns a state before index ${floor}`, stale.length === 0);
-        await scene.whole();
-        await scene.more(10);
+        fixture.claim(`no read returns a state before index ${floor}`, stale.length === 0);
+        await fixture.whole();
+        await fixture.more(10);
         return { answered: answers.length, stale: stale.length };
       },
     );
@@ -69,6 +69,6 @@ async function pauseOnce(scene: DrillScene, round: number): Promise<void> {
   }
 }
 
-function others(scene: DrillScene, slot: string): readonly string[] {
-  return scene.cluster.slots.filter((item) => item.slot !== slot).map(({ address }) => address);
+function others(fixture: DrillFixture, slot: string): readonly string[] {
+  return fixture.cluster.slots.filter((item) => item.slot !== slot).map(({ address }) => address);
 }

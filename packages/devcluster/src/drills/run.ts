@@ -1,4 +1,4 @@
-/** Runs one drill from its scene to its report. */
+/** Runs one drill from its fixture to its report. */
 import { join } from 'node:path';
 import { run as runCli } from '@witan/cli';
 import type { DeploymentSettings } from '../deployment.ts';
@@ -8,14 +8,14 @@ import { doubleGenesis } from './double-genesis.ts';
 import { pause } from './pause.ts';
 import type { DrillName, DrillReport } from './report.ts';
 import { rollback } from './rollback.ts';
-import { describe, DrillScene, initialize, type DrillOptions } from './fixture.ts';
+import { describe, DrillFixture, initialize, type DrillOptions } from './fixture.ts';
 import { COMMON_NEEDLES, filesBelow, foundIn } from './search.ts';
 import { startKeeper } from './keeper.ts';
 import { splitRecovery } from './split-recovery.ts';
 import { totalLoss } from './total-loss.ts';
 import { zombie } from './zombie.ts';
 
-const DRILLS: Readonly<Record<DrillName, (scene: DrillScene) => Promise<void>>> = {
+const DRILLS: Readonly<Record<DrillName, (fixture: DrillFixture) => Promise<void>>> = {
   rollback,
   clone,
   zombie,
@@ -42,29 +42,29 @@ async function playDrill(
   deployment: DeploymentSettings | undefined,
 ): Promise<DrillReport> {
   const startMs = performance.now();
-  const scene = await DrillScene.open(options, deployment);
+  const fixture = await DrillFixture.open(options, deployment);
   try {
-    await attack(scene, drill);
-    const lost = await countLost(scene);
-    await verify(scene);
-    const certificatesAccepted = await claimCertificates(scene);
-    const { mesh, watch, failures, secondHistory } = scene;
-    scene.claim('the connection between the workloads survives', mesh.survived);
+    await attack(fixture, drill);
+    const lost = await countLost(fixture);
+    await verify(fixture);
+    const certificatesAccepted = await claimCertificates(fixture);
+    const { mesh, watch, failures, secondHistory } = fixture;
+    fixture.claim('the connection between the workloads survives', mesh.survived);
     const searched = [
-      ...(await filesBelow(join(scene.cluster.layout.directory, 'slots'))),
+      ...(await filesBelow(join(fixture.cluster.layout.directory, 'slots'))),
       ...(await filesBelow(join(options.directory, 'copies'))),
       ...(await filesBelow(join(options.directory, 'extra'))),
     ];
-    const leaks = await foundIn(searched, [...COMMON_NEEDLES, ...scene.needles]);
-    scene.claim('no disk and no log holds plaintext', leaks.length === 0 && searched.length > 0);
-    scene.claim('there is one history', !secondHistory);
+    const leaks = await foundIn(searched, [...COMMON_NEEDLES, ...fixture.needles]);
+    fixture.claim('no disk and no log holds plaintext', leaks.length === 0 && searched.length > 0);
+    fixture.claim('there is one history', !secondHistory);
     return {
       drill,
       ok: failures.length === 0,
       simulated: true,
       durationMs: Math.round(performance.now() - startMs),
-      steps: scene.steps,
-      acknowledged: await scene.acknowledged(),
+      steps: fixture.steps,
+      acknowledged: await fixture.acknowledged(),
       lost,
       leaks,
       secondHistory,
@@ -77,44 +77,45 @@ async function playDrill(
       failures,
     };
   } finally {
-    await scene.close();
+    await fixture.close();
   }
 }
 
 /** A step that throws is recorded as a failed check; the remaining checks still run. */
-async function attack(scene: DrillScene, drill: DrillName): Promise<void> {
+async function attack(fixture: DrillFixture, drill: DrillName): Promise<void> {
   try {
-    await DRILLS[drill](scene);
+    await DRILLS[drill](fixture);
   } catch (error) {
-    if (scene.options.signal.aborted) throw error;
-    scene.claim(`every step completes: ${describe(error)}`, false);
+    if (fixture.options.signal.aborted) throw error;
+    fixture.claim(`every step completes: ${describe(error)}`, false);
   }
 }
 
-async function countLost(scene: DrillScene): Promise<number | null> {
+async function countLost(fixture: DrillFixture): Promise<number | null> {
   let lost: number | null = null;
-  await scene.step('count', 'Look up every acknowledged certificate', async () => {
-    const acknowledged = await scene.load.stop();
-    const client = await clientOf(scene.cluster);
+  await fixture.step('count', 'Look up every acknowledged certificate', async () => {
+    const acknowledged = await fixture.load.stop();
+    const client = await clientOf(fixture.cluster);
     try {
       const serials = acknowledged.map(({ serial }) => serial);
       const known = new Set((await client.getIdentities(serials)).map(({ serial }) => serial));
       lost = serials.filter((serial) => !known.has(serial)).length;
     } catch (error) {
-      scene.claim(`the cluster lists its certificates: ${describe(error)}`, false);
+      fixture.claim(`the cluster lists its certificates: ${describe(error)}`, false);
     } finally {
       client.close();
     }
     return { acknowledged: acknowledged.length, lost: lost ?? 'unknown' };
   });
-  if (lost !== null) scene.claim(`nothing acknowledged is lost, found ${String(lost)}`, lost === 0);
+  if (lost !== null)
+    fixture.claim(`nothing acknowledged is lost, found ${String(lost)}`, lost === 0);
   return lost;
 }
 
 /** The owner's own command, with the floor from before the attack (I6). */
-async function verify(scene: DrillScene): Promise<void> {
-  await scene.step('verify', 'Verify as the owner, against the earlier floor', async () => {
-    const argv = ['verify', '--manifest', scene.manifestFile, ...scene.deployment.options];
+async function verify(fixture: DrillFixture): Promise<void> {
+  await fixture.step('verify', 'Verify as the owner, against the earlier floor', async () => {
+    const argv = ['verify', '--manifest', fixture.manifestFile, ...fixture.deployment.options];
     let stdout = '';
     const code = await runCli({
       argv: [...argv, '--json'],
@@ -129,28 +130,28 @@ async function verify(scene: DrillScene): Promise<void> {
     };
     const checks = report.checks ?? [];
     const failed = checks.filter(({ kind }) => kind === 'failed').map(({ name }) => name);
-    scene.claim(`the owner verifies the deployment, exit code ${code}`, code === 0);
+    fixture.claim(`the owner verifies the deployment, exit code ${code}`, code === 0);
     if (failed.some((name) => ['history', 'floor', 'agreement'].includes(name))) {
-      scene.secondHistory = true;
+      fixture.secondHistory = true;
     }
     return { 'exit code': code, failed: failed.join(', ') || 'no check' };
   });
 }
 
 /** Checks that old credentials work with each other and with new ones (I8). */
-async function claimCertificates(scene: DrillScene): Promise<boolean> {
-  const pods = join(scene.options.directory, 'pods');
+async function claimCertificates(fixture: DrillFixture): Promise<boolean> {
+  const pods = join(fixture.options.directory, 'pods');
   let accepted = false;
-  await scene.step('certificates', 'Test old and new certificates', async () => {
-    const before = await scene.mesh.accepts(join(pods, 'storefront'));
+  await fixture.step('certificates', 'Test old and new certificates', async () => {
+    const before = await fixture.mesh.accepts(join(pods, 'storefront'));
     const output = join(pods, 'storefront-afterwards');
-    const issued = await initialize(scene.deployment, output, { workload: 'storefront' }).then(
+    const issued = await initialize(fixture.deployment, output, { workload: 'storefront' }).then(
       () => true,
       () => false,
     );
-    const after = issued && (await scene.mesh.accepts(output));
-    scene.claim('certificates from before the attack are accepted', before);
-    scene.claim('an old workload accepts a certificate issued after the attack', after);
+    const after = issued && (await fixture.mesh.accepts(output));
+    fixture.claim('certificates from before the attack are accepted', before);
+    fixture.claim('an old workload accepts a certificate issued after the attack', after);
     accepted = before && after;
     return { 'from before': before, 'from now': after };
   });

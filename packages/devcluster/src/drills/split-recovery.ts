@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { run as runCli } from '@witan/cli';
 import { freePorts, sleepMs } from '../processes.ts';
 import { portOf } from './clone.ts';
-import type { DrillScene } from './fixture.ts';
+import type { DrillFixture } from './fixture.ts';
 
 /** Long enough for one group to unseal and the other to be rejected. */
 const RACE_S = '30';
@@ -19,19 +19,19 @@ interface Group {
   readonly endpoints: readonly string[];
 }
 
-export async function splitRecovery(scene: DrillScene): Promise<void> {
-  const { cluster } = scene;
+export async function splitRecovery(fixture: DrillFixture): Promise<void> {
+  const { cluster } = fixture;
   const slots = cluster.slots.map(({ slot }) => slot);
   const first: Group = { name: 'first', endpoints: cluster.slots.map(({ listen }) => listen) };
   let second: Group = { name: 'second', endpoints: [] };
-  const share = join(dirname(scene.deployment.ownerKeyFile), 'alice.share.jwe');
-  await scene.step('share', 'The owner fetches her recovery share', async () => {
-    const { witan, options } = scene.deployment;
+  const share = join(dirname(fixture.deployment.ownerKeyFile), 'alice.share.jwe');
+  await fixture.step('share', 'The owner fetches her recovery share', async () => {
+    const { witan, options } = fixture.deployment;
     await witan(['share', 'get', '--owner', 'alice', '--out', dirname(share), ...options]);
     return { owner: 'alice', threshold: 1 };
   });
-  await scene.step('lose', 'Kill all replicas; start two groups from copies', async () => {
-    await scene.more(30);
+  await fixture.step('lose', 'Kill all replicas; start two groups from copies', async () => {
+    await fixture.more(30);
     await Promise.all(slots.map((slot) => cluster.signalSlot(slot, 'SIGKILL')));
     await Promise.all(cluster.slots.map(({ guestId }) => cluster.tee.wait(guestId)));
     const ports = await freePorts(slots.length);
@@ -40,41 +40,43 @@ export async function splitRecovery(scene: DrillScene): Promise<void> {
       slots.map((slot, at) => `${slot}=${endpoints[at] ?? ''}`).join(',');
     for (const group of [first, second]) {
       for (const [at, slot] of slots.entries()) {
-        const data = join(scene.options.directory, 'copies', `${group.name}-${slot}`);
+        const data = join(fixture.options.directory, 'copies', `${group.name}-${slot}`);
         await cp(cluster.layout.data(slot), data, { recursive: true });
         const listen = group.endpoints[at] ?? '';
         const name = `${group.name}-${slot}`;
-        await scene.launch(name, { slot, listen, data, peers: peersOf(group) });
+        await fixture.launch(name, { slot, listen, data, peers: peersOf(group) });
       }
     }
-    return { acknowledged: await scene.acknowledged() };
+    return { acknowledged: await fixture.acknowledged() };
   });
-  await scene.step('race', 'Submit the share to both groups at once', async () => {
+  await fixture.step('race', 'Submit the share to both groups at once', async () => {
     const groups = [first, second];
-    const codes = await Promise.all(groups.map((group) => recover(scene, share, group)));
+    const codes = await Promise.all(groups.map((group) => recover(fixture, share, group)));
     // The losing group may have unsealed, and must exit before it serves a request.
     await sleepMs(READ_MS);
-    const reads = await Promise.all(groups.map(({ endpoints }) => scene.read(endpoints, READ_MS)));
+    const reads = await Promise.all(
+      groups.map(({ endpoints }) => fixture.read(endpoints, READ_MS)),
+    );
     const open = groups.filter((_, at) => reads[at] !== undefined);
-    if (open.length > 1) scene.secondHistory = true;
-    scene.claim(`one group answers, found ${open.length}`, open.length === 1);
+    if (open.length > 1) fixture.secondHistory = true;
+    fixture.claim(`one group answers, found ${open.length}`, open.length === 1);
     const [winner = first] = open;
     for (const [at, slot] of slots.entries()) {
       cluster.relays.get(slot)?.point(portOf(winner.endpoints[at] ?? ''));
     }
     return { 'exit codes': codes.join(', '), answers: open.map(({ name }) => name).join(', ') };
   });
-  await scene.step('go on', 'Route the slots to the serving group', async () => {
-    await scene.more(20);
-    return { acknowledged: await scene.acknowledged() };
+  await fixture.step('go on', 'Route the slots to the serving group', async () => {
+    await fixture.more(20);
+    return { acknowledged: await fixture.acknowledged() };
   });
 }
 
 /** Runs `witan recover` at a group. @returns the exit code */
-async function recover(scene: DrillScene, share: string, group: Group): Promise<number> {
-  const { options, ownerKeyFile } = scene.deployment;
+async function recover(fixture: DrillFixture, share: string, group: Group): Promise<number> {
+  const { options, ownerKeyFile } = fixture.deployment;
   // The owner uses a separate machine for each group; both start with the same pinned state.
-  const config = join(scene.options.directory, `config-${group.name}`);
+  const config = join(fixture.options.directory, `config-${group.name}`);
   await cp(options[options.indexOf('--config-dir') + 1] ?? '', config, { recursive: true });
   const code = await runCli({
     argv: [
@@ -89,6 +91,6 @@ async function recover(scene: DrillScene, share: string, group: Group): Promise<
     stdout: () => undefined,
     stderr: () => undefined,
   });
-  scene.watch.said(`witan recover at the ${group.name} group: exit code ${code}`, '');
+  fixture.watch.said(`witan recover at the ${group.name} group: exit code ${code}`, '');
   return code;
 }

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { parseReferenceValues, type ReferenceValues } from '@witan/attestation';
 import { createClient, type ReplicaStatus } from '@witan/client';
 import type { CommandResult } from '@witan/devcluster';
-import type { Place } from '../../work/program.ts';
+import type { ReplicaAddress } from '../../work/program.ts';
 import { refuse, type Ability, type DiskFault, type Link, type Stage } from '../stage.ts';
 import { Door } from './door.ts';
 import { installedValues, MANIFEST } from './install.ts';
@@ -80,7 +80,7 @@ export class PodStage implements Stage {
   }
 
   /** Where this process reaches each slot, whichever pod has it. */
-  get places(): readonly Place[] {
+  get places(): readonly ReplicaAddress[] {
     return [...this.#doors].map(([slot, { address }]) => ({ slot, address }));
   }
 
