@@ -59,7 +59,7 @@ describe('an uploaded backup', () => {
   function emptyReplica() {
     const restored: BackupLog[] = [];
     const replica = {
-      checkEmpty: vi.fn(),
+      checkEmpty: vi.fn<() => void>(),
       peerStatus: () => ({ self: { incarnation: self } }),
       recoveryProgress: () => ({ best: restored[0]?.claim.held }),
       restore: (backup: BackupLog) => restored.push(backup),

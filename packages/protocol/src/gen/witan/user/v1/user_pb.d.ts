@@ -868,7 +868,7 @@ export declare type FloorKeeperStatus = Message<"witan.user.v1.FloorKeeperStatus
   clientAuthorities: Uint8Array[];
 
   /**
-   * The last mark that this replica saw it hold (packages/manifest, encodeSignedKeptMark); empty
+   * The last mark that this replica saw it hold (packages/manifest, encodeFloorCheckpoint); empty
    * before the first.
    *
    * @generated from field: bytes kept_mark = 5;
