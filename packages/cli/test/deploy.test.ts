@@ -270,6 +270,8 @@ describe('deploy', () => {
     const said = await deploy('--timeout', '1', '--endpoint', '127.0.0.1:1');
     expect(said.code).toBe(1);
     expect(said.stderr).toContain('witan: CLIENT_UNREACHABLE');
+    expect(said.stderr).toContain('CLI_STEP_FAILED');
+    expect(said.stderr).toContain('command=witan set');
     expect(said.stderr).not.toContain(`$ kubectl ${APPLY} --filename /`);
   });
 });

@@ -19,7 +19,7 @@ import { isKind, objectsIn, titleOf, type KubeObject } from '../../kubernetes/ob
 import { deleteRecreated, planChanges, type Plan } from './plan.ts';
 import { applyFlags, dryRunOnServer, previewOnServer, refuseOldPods } from './preflight.ts';
 import type { ApplyMode } from './preflight.ts';
-import { resultOf, withoutResult } from './results.ts';
+import { asStep, resultOf, withoutResult } from './results.ts';
 import { generateOptions, namespacesOf, needsPrivileges, requireApproved } from './rollout.ts';
 import { retireOldPods, signingOptions, verifyCluster } from './rollout.ts';
 import { importSecrets, isImportable, requireSecrets, storedSecrets } from './secrets.ts';
@@ -76,7 +76,7 @@ export async function deploy(context: CommandContext, options: DeployOptions): P
     const namespaces = [...namespacesOf(generated).values()];
     await retireOldPods(session, options.application, updated, { namespaces, manifest });
   }
-  const report = await verifyCluster(session, manifest);
+  const report = await asStep(context, 'verify', verifyCluster(session, manifest));
   printer.note(await scaleHint(session, manifest));
   const [key = ''] = session.keys;
   const keep = `Keep ${key}: it approves changes and decrypts its share.\n`;
@@ -103,10 +103,8 @@ async function generateFor(
   const { context } = session.steps;
   const isNew = options.cluster === 'new' && session.workspace.stored === undefined;
   const pin = isNew && { newCluster: await newClusterId(session, options) };
-  return await generate(withoutResult(context), {
-    ...optionsFor(session, options, namespace),
-    ...pin,
-  });
+  const settings = { ...optionsFor(session, options, namespace), ...pin };
+  return await asStep(context, 'generate', generate(withoutResult(context), settings));
 }
 
 /**
@@ -177,7 +175,8 @@ async function approve(
   // Updates of other applications do not conflict with this one.
   const previous = active && application === undefined && { previous: active.transitionHash };
   const signing = { ...signingOptions(session), manifest, application, yes, ...previous };
-  const updated = requireApproved(session, await setManifestFile(steps.context, signing), out);
+  const sent = await asStep(steps.context, 'set', setManifestFile(steps.context, signing));
+  const updated = requireApproved(session, sent, out);
   await writeOutput({ path: activeFile(workspace.directory), content: updated.manifest.bytes });
   for (const { owner, file } of updated.json.recovery?.shares ?? [])
     steps.noteOnce(`Recovery share of ${owner}: ${file}`);
@@ -255,11 +254,12 @@ async function dryRun(session: Session, options: DeployOptions, namespace: strin
   const { steps, workspace } = session;
   let files: GenerateResult['files'] = [];
   let created: readonly string[] = [];
-  const { value, text } = await resultOf<'Generate'>(steps.context, async (context) => {
+  const preview = resultOf<'Generate'>(steps.context, async (context) => {
     const generated = await generate(context, optionsFor(session, options, namespace));
     ({ files } = generated);
     created = [...namespacesOf(generated).values()];
   });
+  const { value, text } = await asStep(steps.context, 'generate', preview);
   const mode = { ...modeOf(options), mayRecreate: options.recreate === true, created };
   const serverChecked = await previewOnServer(steps, objectsIn(files, namespace), mode);
   const result = { ...value, folder: workspace.directory, serverChecked };

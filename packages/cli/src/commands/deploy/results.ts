@@ -1,6 +1,9 @@
 /** Calls one command's function from another, and takes its result instead of printing it. */
 import type { CommandContext } from '../../context.ts';
-import type { Output } from '../../output/printer.ts';
+import { CliError } from '../../errors.ts';
+import { exitCodeOf } from '../../exit-code-of.ts';
+import { describeHeld } from '../../output/pinned-cluster-hint.ts';
+import { failureText, type Output } from '../../output/printer.ts';
 
 /** A result in both forms. */
 export interface Result<Kind extends keyof Output> {
@@ -29,4 +32,23 @@ export async function resultOf<Kind extends keyof Output>(
     throw error;
   }
   return found as Result<Kind>;
+}
+
+/**
+ * Prints the error of a step, and fails with the command that the step stands for.
+ *
+ * @throws CliError CLI_STEP_FAILED with the step's exit code
+ */
+export async function asStep<Value>(
+  { printer, heldTo }: CommandContext,
+  command: string,
+  step: Promise<Value>,
+): Promise<Value> {
+  try {
+    return await step;
+  } catch (error) {
+    printer.note(failureText(error) + describeHeld(error, heldTo.cluster));
+    const fields = { command: `witan ${command}`, exitCode: exitCodeOf(error) };
+    throw new CliError('CLI_STEP_FAILED', { fields });
+  }
 }

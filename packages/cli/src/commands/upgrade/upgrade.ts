@@ -14,7 +14,7 @@ import { verify } from '../verify/verify.ts';
 import { timeoutMsOf, type CommandContext } from '../../context.ts';
 import { initdataOf } from '../../kubernetes/objects.ts';
 import { fetchSimulatedKeys } from '../deploy/namespaces.ts';
-import { resultOf } from '../deploy/results.ts';
+import { asStep, resultOf } from '../deploy/results.ts';
 import { Steps } from '../../output/steps.ts';
 import { missingOption, wrongOption } from '../../errors.ts';
 import { exists, writeOutput } from '../../files.ts';
@@ -437,7 +437,11 @@ async function finish(
   const initdata = [dirname(referenceValues), ...directories];
   const trust = { ...clusterOptionsIn(options), manifest: path, initdata };
   const { text } = await owners.withNewTunnels((context) =>
-    resultOf(context, (inner) => verify(inner, trust)),
+    asStep(
+      context,
+      'verify',
+      resultOf(context, (inner) => verify(inner, trust)),
+    ),
   );
   steps.context.printer.note(text);
   return path;
