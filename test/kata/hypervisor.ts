@@ -47,6 +47,7 @@ dial_timeout = 90
 internetworking_model = "none"
 disable_new_netns = true
 disable_guest_seccomp = true
+disable_guest_empty_dir = true
 sandbox_cgroup_only = true
 static_sandbox_resource_mgmt = true
 experimental_force_guest_pull = true
