@@ -128,15 +128,22 @@ function stringsIn(value: unknown): readonly string[] {
 }
 
 /**
- * Fills the held keys, because charts that read their Secret with `lookup` refuse an empty value.
- * The text is random, in case a pod outside of Witan takes it for its password.
+ * The text is random, in case a pod outside of Witan takes it for its password. An upgrade keeps
+ * it: the kubelet would send a new one to running pods, whose policies refuse that.
  */
+export function placeholderFor(inCluster: Values): string {
+  const texts = [...inCluster.values()].map((value) => Buffer.from(value).toString());
+  const known = texts.find((text) => new RegExp(`^${PLACEHOLDER}-[0-9a-f]{24}$`).test(text));
+  return known ?? `${PLACEHOLDER}-${randomBytes(12).toString('hex')}`;
+}
+
+/** Fills the held keys: charts that read their Secret with `lookup` refuse an empty value. */
 export function withPlaceholders(
   files: readonly DeploymentFile[],
   namespace: string,
   held: readonly SecretKey[],
+  text: string,
 ): readonly DeploymentFile[] {
-  const text = `${PLACEHOLDER}-${randomBytes(12).toString('hex')}`;
   const names = new Set(held.map(({ name }) => name));
   const filled = (object: Readonly<Record<string, unknown>>): object => {
     const metadata = fieldsOf(object['metadata']);

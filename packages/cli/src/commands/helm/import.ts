@@ -4,7 +4,7 @@ import { initdataOf, isKind, titleOf, type KubeObject } from '../../kubernetes/o
 import { importSecrets, storedSecrets } from '../deploy/secrets.ts';
 import type { Session } from '../deploy/session.ts';
 import { configurationOf } from '../../protections/documents.ts';
-import { planImport, refuseCopies, secretValuesIn, type HeldPlan } from './held.ts';
+import { placeholderFor, planImport, refuseCopies, secretValuesIn, type HeldPlan } from './held.ts';
 import type { Inputs } from './record.ts';
 import { isHook, type ReleaseJob } from './release.ts';
 import type { OfflineRenderer, OfflineRendering } from './render.ts';
@@ -14,6 +14,8 @@ import type { Previous } from './values.ts';
 export interface HeldChange extends Pick<HeldPlan, 'values' | 'digests'> {
   /** The names among them that have another value now. */
   readonly replaced: readonly string[];
+  /** What Kubernetes gets instead of the values. */
+  readonly placeholder: string;
 }
 
 /**
@@ -26,7 +28,8 @@ export async function checkHeld(
   renderer: OfflineRenderer,
   previous: Previous | undefined,
 ): Promise<HeldChange> {
-  if (held.length === 0) return { values: new Map(), digests: new Map(), replaced: [] };
+  if (held.length === 0)
+    return { values: new Map(), digests: new Map(), replaced: [], placeholder: '' };
   const { steps, active, keys } = session;
   const before = previous?.inputs?.held ?? {};
   // With too few keys, the owners import a changed value themselves.
@@ -56,7 +59,7 @@ export async function checkHeld(
   const isDone = (name: string): boolean =>
     isAlone && (stored.get(name)?.version ?? 0) > (before[name]?.version ?? Infinity);
   const values = new Map([...plan.values].filter(([name]) => !isDone(name)));
-  return { values, digests: plan.digests, replaced };
+  return { values, digests: plan.digests, replaced, placeholder: placeholderFor(inCluster) };
 }
 
 /** @returns the entries for the release's record */

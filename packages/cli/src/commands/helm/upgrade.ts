@@ -254,7 +254,8 @@ async function apply(job: ReleaseJob, prepared: Prepared, updated: Updated): Pro
     ...(holds ? await encryptInputs(inputs, updated.manifest.owners) : { inputs }),
   });
   const chart = join(scratch, 'chart');
-  const files = withPlaceholders(generated.files, helm.namespace, generated.held);
+  const { placeholder } = prepared.held;
+  const files = withPlaceholders(generated.files, helm.namespace, generated.held, placeholder);
   const { metadata } = rendering;
   await writeChart(chart, { metadata, files, record, notes: holds ? '' : rendering.notes });
   // For `helm get values`. The chart does not use them.
