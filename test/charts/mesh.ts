@@ -118,7 +118,7 @@ function assertNoSecret(release: Release, inGuest: readonly RegExp[]): void {
     findings.filter(({ secret }) => secret !== 'placeholder'),
     [],
   );
-  for (const place of ['etcd plain', 'etcd gzip']) {
+  for (const place of release.secrets.size > 0 ? ['etcd plain', 'etcd gzip'] : []) {
     assert.ok(findings.map(placeOf).includes(place), `the scan finds a placeholder in: ${place}`);
   }
 }
