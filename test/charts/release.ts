@@ -23,6 +23,8 @@ export interface Site extends Workspace, Omit<Setup, 'secret'> {
 /** Under runc, the node has the volumes that a guest would keep in its memory or encrypt. */
 export const IN_GUEST: readonly RegExp[] = [
   /\/kubernetes\.io~(empty-dir|local-volume)$/,
+  // Bind mounts of single files. The volumes of Secrets that they may come from are searched.
+  /\/volume-subpaths$/,
   /\/volumes\/[\da-f-]{36}$/,
 ];
 

@@ -119,7 +119,11 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     host.server.run('mkfifo', [pipe]);
     const install = `upgrade --install shop --hold-secrets --set-file password=${pipe}`;
     const [first] = await Promise.all([succeeds(host.helm(install)), writeFile(pipe, PASSWORD)]);
+    const placeholder = (): string => host.kubectl('get secret/shop -o=jsonpath={.data.password}');
+    const installed = placeholder();
     const second = await succeeds(host.helm('upgrade shop --reuse-values --set greeting=welcome'));
+    // The guests of running pods would refuse the kubelet's update.
+    expect(placeholder()).toBe(installed);
     expect(host.greeting('shop')).toBe('welcome');
     expect(await accepted('shop')).toBe(1);
     const secrets = [{ name: 'default/shop/password', version: 1 }];
