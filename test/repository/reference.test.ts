@@ -16,7 +16,7 @@ function descriptions(name: string): string {
 function project(source: string): string {
   return tree({
     [SOURCE]: source,
-    'docs/README.md': '# Manual\n',
+    'docs/reference/README.md': '# Manual\n',
     'scripts/reference/environment.json': descriptions('WITAN_A'),
     'scripts/reference/annotations.json': descriptions('witan.dev/a'),
   });
