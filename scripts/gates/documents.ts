@@ -66,7 +66,7 @@ const PATH =
   /`((packages|scripts|docs|proto|test|chaos|\.ci|[\w-]+(?=\/(src|testing|test)\/))\/([\w./-]+))`/g;
 
 /** One program of several, as `scripts/tool.ts` takes it. */
-const TOOL = /\bnpm run (?:-s )?(\w+) -- (\w+)/g;
+const TOOL = /\bnpm run (?:-s )?(\w+) -- (\w[\w-]*)/g;
 
 function commandFindings(
   root: string,

@@ -8,6 +8,7 @@ import { fuzzAll as fuzzEvidence } from './attestation/run.ts';
 import { fuzzAll } from './client/run.ts';
 import { dnsTargets } from './dns.ts';
 import { meshTargets } from './mesh.ts';
+import { azureTargets } from './azure.ts';
 import { gpuTargets } from './gpus.ts';
 import { tokenTargets } from './tokens.ts';
 import { keyBrokerTargets } from './key-broker.ts';
@@ -59,6 +60,7 @@ async function main(): Promise<number> {
     ...secretTargets(),
     ...backupTargets(),
     ...gpuTargets(),
+    ...azureTargets(),
   ];
   const results = [...fuzzEvidence(runs, seed, only), ...(await fuzzAll(runs, seed, only, more))];
   const lines = results.map(({ target, problem, accepted, runs: tried }) => ({

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { fuzzAll } from './client/run.ts';
 import { dnsTargets } from './dns.ts';
 import { meshTargets } from './mesh.ts';
+import { azureTargets } from './azure.ts';
 import { gpuTargets } from './gpus.ts';
 import { tokenTargets } from './tokens.ts';
 import { keyBrokerTargets } from './key-broker.ts';
@@ -26,6 +27,7 @@ it('refuses damaged files with typed errors that hold no secret (I10)', async ()
     ...secretTargets(),
     ...backupTargets(),
     ...gpuTargets(),
+    ...azureTargets(),
   ];
   const names = targets.map(({ name }) => name);
   const results = await fuzzAll(300, 1, names, targets);

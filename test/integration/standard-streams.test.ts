@@ -86,7 +86,7 @@ const NOT_REACHED = new RegExp(
     'approve --(?:from-file|file|config|salt-file)',
     'approvals --out',
     'doctor --owner-key',
-    'evidence gpu-values --out',
+    'evidence (?:gpu|azure)-values ',
     'install --owner-key',
     'recover --owner-key',
     'backup extract --(?:settings|reference-values-from)',

@@ -196,6 +196,8 @@ const ERRORS = {
     'firmware image is not built for this TEE; give an image that was built for the TEE',
   LAUNCH_KERNEL_MALFORMED:
     'kernel is not a 64-bit EFI executable; pass the compressed kernel (vmlinuz), built with the EFI stub',
+  LAUNCH_IMAGE_UNSUPPORTED:
+    'PCRs cannot be calculated for this file; pass the unified kernel image (EFI/BOOT/BOOTX64.EFI), built as `expected` says',
   AZURE_EVIDENCE_MALFORMED: 'document is not Azure evidence; collect the evidence again',
   AZURE_HCL_MALFORMED:
     "report of Azure's paravisor is malformed; refuse the evidence or update the verifier",

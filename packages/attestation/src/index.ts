@@ -95,6 +95,8 @@ export {
   appraiseAzureFreshness,
   type AzureExpectation,
 } from './azure/policy.ts';
+export { measureUnifiedImage, type MeasuredImage } from './azure/launch/pcrs.ts';
+export * from './azure/pod-rules.ts';
 export * from './azure/reference-values.ts';
 export { parseRuntimeData, type RsaPublicKey, type RuntimeData } from './azure/runtime-data.ts';
 export { TDREPORT_OFFSETS } from './azure/td-report.ts';

@@ -99,9 +99,14 @@ export class ObjectReader {
     return time;
   }
 
-  /** A non-empty list of distinct hex strings of `bytes` bytes each. */
-  hexList(name: string, bytes: number, fallback?: readonly string[]): readonly string[] {
-    return this.#distinct(this.#take(name, fallback), 1, (item) => hexOf(item, bytes));
+  /** A list of distinct hex strings of `bytes` bytes each. */
+  hexList(
+    name: string,
+    bytes: number,
+    fallback?: readonly string[],
+    itemsMin = 1,
+  ): readonly string[] {
+    return this.#distinct(this.#take(name, fallback), itemsMin, (item) => hexOf(item, bytes));
   }
 
   /** As `hexList`, or the explicit string `any`. */

@@ -19,3 +19,4 @@ export { certificatesIn, readNamed } from './vector-files.ts';
 export * from './boot-files.ts';
 export * from './tdx-rtmr0.ts';
 export * from './nvidia/vendor.ts';
+export * from './unified-image.ts';

@@ -57,7 +57,7 @@ export { objectsOf } from './objects/objects.ts';
 export { readSources, type DeploymentFile, type Source } from './yaml/source.ts';
 export type { ImageConfiguration, ReadImage } from './images/configuration.ts';
 export { isPinned } from './policy.ts';
-export { unsupportedGuests } from './objects/runtime-classes.ts';
+export { unsoundCloud, unsupportedGuests } from './objects/runtime-classes.ts';
 export { toYaml } from './yaml/to-yaml.ts';
 export { answersOf, readRequests, type Answer, type RecordedRequest } from './policy/explain.ts';
 export { describePolicy, diffPolicies, type PolicyChange } from './policy/describe.ts';

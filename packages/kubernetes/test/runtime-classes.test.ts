@@ -12,6 +12,7 @@ function sourcesOf(runtimeClassName: string): ReturnType<typeof readSources> {
 
 it.each([
   ['kata-remote', 'peer pods'],
+  ['kata-remote', 'on AWS'],
   ['kata-qemu-se-runtime-rs', 'IBM Secure Execution'],
   ['kata-cc-isolation', 'AKS'],
   ['kata-qemu', 'not confidential'],

@@ -6,6 +6,7 @@ import { fromHex, toHex, type Crypto } from '@witan/core';
 import type { CheckList } from '../check-list.ts';
 import type { Claims } from '../claims.ts';
 import type { AzureClaims } from './claims.ts';
+import { INIT_DATA_PCR, pcrOf } from './pod-rules.ts';
 import type { AzureDemands } from './reference-values.ts';
 
 /** Values that prove the freshness of evidence. */
@@ -15,9 +16,6 @@ export interface AzureExpectation {
   /** The 64 bytes in the paravisor's document. Default: not compared. */
   readonly userData?: Uint8Array;
 }
-
-/** Register that Confidential Containers extends with the digest of the init data. */
-const INIT_DATA_PCR = 8;
 
 /**
  * Maps 64 bytes of report data to Azure evidence. A vTPM nonce cannot be 64 bytes long, so the
@@ -63,9 +61,8 @@ export function appraiseAzure(
     }
   }
   if (demands.initData !== undefined) {
-    const extended = crypto.hash('sha256', new Uint8Array(32), fromHex(demands.initData));
     const found = values.get(`pcr${INIT_DATA_PCR}`);
-    const wanted = toHex(extended);
+    const wanted = pcrOf([fromHex(demands.initData)], crypto);
     checks.judge('AZURE_INIT_DATA', found === wanted, wanted, found ?? 'not quoted');
   }
   appraiseConfiguration(azure, demands, checks);

@@ -26,7 +26,7 @@ export interface AzureDemands {
 /** Reference values of an SEV-SNP guest below Azure's paravisor. */
 export interface AzSnpReferenceValues extends AzureDemands {
   readonly tee: 'az-snp';
-  /** For the hardware report, which is always from VMPL 0 and measures the paravisor. */
+  /** For the paravisor's report from VMPL 0. `idKeyDigest` may replace `measurement`. */
   readonly hardware: SnpReferenceValues;
 }
 
@@ -57,7 +57,12 @@ export function parseAzureReferenceValues(value: unknown, path: string): AzureRe
   const demands = readDemands(reader);
   reader.end();
   if (tee === 'az-tdx') return { tee, hardware: parseTdxReferenceValues(hardware, at), ...demands };
-  const snp = parseSnpReferenceValues(hardware, at);
+  const snp = parseSnpReferenceValues(hardware, at, true);
+  // Every guest that was launched without an ID block reports zeros.
+  if (snp.measurement.length === 0 && snp.idKeyDigest?.includes('00'.repeat(48)) === true) {
+    const fields = { path: `${at}.idKeyDigest`, expected: 'the digest of a key', found: 'zeros' };
+    throw new AttestationError('REFERENCE_VALUES_INVALID', fields);
+  }
   if (snp.vmpl !== 0) {
     const fields = { path: `${at}.vmpl`, expected: '0, the paravisor', found: snp.vmpl };
     throw new AttestationError('REFERENCE_VALUES_INVALID', fields);

@@ -4,8 +4,8 @@
  * vTPM's key, which signs a quote over the PCRs and the nonce.
  *
  * The chain depends on the paravisor, because any guest could put its own key into such runtime
- * data. It is trustworthy only because the report is from VMPL 0 and its launch digest matches the
- * reference values.
+ * data. It is trustworthy only because the report is from VMPL 0 and its launch digest or signer
+ * matches the reference values.
  */
 import { bytesEqual, toHex, type Crypto, type UnixMillis } from '@witan/core';
 import { CheckList } from '../check-list.ts';

@@ -175,7 +175,9 @@ function appraiseIdentity(
   checks: CheckList,
 ): void {
   const launchDigest = claims.measurements[0]?.value ?? '';
-  allow('SNP_MEASUREMENT', reference.measurement, launchDigest, checks);
+  const { measurement, idKeyDigest } = reference;
+  const isBySigner = claims.azure !== undefined && idKeyDigest && measurement.length === 0;
+  allow('SNP_MEASUREMENT', isBySigner ? undefined : measurement, launchDigest, checks);
   allow('SNP_HOST_DATA', [reference.hostData], claims.configDigest, checks);
   allow('SNP_ID_KEY', reference.idKeyDigest, claims.idKeyDigest, checks);
   // Without AUTHOR_KEY_EN no author key took part in the launch, whatever the digest says.

@@ -47,7 +47,7 @@ export function minimumTcbOf(minimum: SnpMinimumTcb, product: SnpProduct): SnpTc
 /** Reference values of one kind of guest, with all defaults filled in. */
 export interface SnpReferenceValues {
   readonly tee: 'snp';
-  /** Accepted launch digests, 48 bytes each in lower-case hex. At least one. */
+  /** Accepted launch digests, 48 bytes each in hex. Empty only for a signed paravisor. */
   readonly measurement: readonly string[];
   /** The only accepted HOST_DATA, 32 bytes in lower-case hex. */
   readonly hostData: string;
@@ -99,14 +99,22 @@ const SIGNERS: readonly SnpSigner[] = ['VCEK', 'VLEK'];
  *
  * @param value parsed JSON
  * @param path JSON path of the value, for error messages
+ * @param isParavisor whether `idKeyDigest` may take the place of `measurement`
  * @throws AttestationError REFERENCE_VALUES_INVALID with `path`, `expected` and `found`
  */
-export function parseSnpReferenceValues(value: unknown, path: string): SnpReferenceValues {
+export function parseSnpReferenceValues(
+  value: unknown,
+  path: string,
+  isParavisor = false,
+): SnpReferenceValues {
   const reader = new ObjectReader(value, path);
+  const isSigned = isParavisor && reader.has('idKeyDigest');
   const products = reader.choices('products', SNP_PRODUCTS, undefined, 1);
   const parsed: SnpReferenceValues = {
     tee: reader.choice('tee', ['snp']),
-    measurement: reader.hexList('measurement', 48),
+    measurement: isSigned
+      ? reader.hexList('measurement', 48, [], 0)
+      : reader.hexList('measurement', 48),
     hostData: reader.hex('hostData', 32),
     products,
     minimumTcb: readMinimum(reader, 'minimumTcb', products),

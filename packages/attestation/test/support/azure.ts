@@ -46,7 +46,7 @@ const rememberingCrypto: Crypto = {
   },
 };
 
-const milan = makeAuthorities('Milan');
+export const milan = makeAuthorities('Milan');
 const tdx = createTdxHierarchy();
 
 export interface AzureChanges {

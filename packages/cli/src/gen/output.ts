@@ -123,6 +123,8 @@ export interface Output {
 
   readonly EvidenceCollect: { readonly "ok": boolean; readonly "tee": string; readonly "nonce": string | null; readonly "reportData": string; readonly "out"?: string | undefined; readonly "evidence"?: string | undefined };
 
+  readonly EvidenceAzureValues: { readonly "ok": boolean; readonly "stubVersion"?: number | undefined; readonly "commandLine"?: string | undefined; readonly "pcrs": { readonly [name: string]: Json | undefined }; readonly "confirmed": boolean; readonly "referenceValues": readonly ({ readonly [name: string]: Json | undefined })[]; readonly "warnings"?: readonly (string)[] | undefined; readonly "out"?: string | undefined };
+
   readonly EvidenceGpuValues: { readonly "ok": boolean; readonly "out": string; readonly "drivers": readonly ({ readonly "model": string; readonly "version": string })[]; readonly "vbios": readonly ({ readonly "model": string; readonly "version": string })[] };
 
   readonly EvidenceMeasure: { readonly "ok": boolean; readonly "launches": readonly ({ readonly "digest": string; readonly "vmm": string; readonly "vcpuSignature": string; readonly "guestFeatures": string; readonly "vcpuCount": number })[]; readonly "referenceValues": { readonly [name: string]: Json | undefined }; readonly "unconfirmed": readonly (string)[]; readonly "warnings"?: readonly (string)[] | undefined; readonly "out"?: string | undefined };

@@ -11,12 +11,14 @@ const NAME = /^kata-[a-z0-9.-]{0,247}[a-z0-9]$/;
  * @throws CliError CLI_USAGE
  */
 export function checkRuntimeClass(name: string, tee?: InstallTee): void {
+  const guests = unsupportedGuests(name);
   const refuse = (expected: string): never => {
-    throw wrongOption({ option: '--runtime-class', expected, found: name.slice(0, 253) });
+    const found = name.slice(0, 253) + (guests === undefined ? '' : `, which runs ${guests}`);
+    throw wrongOption({ option: '--runtime-class', expected, found });
   };
   if (tee === 'simulated') refuse('none with simulated hardware');
   const isOther = tee !== undefined && name.split('-').includes(tee === 'snp' ? 'tdx' : 'snp');
-  if (!NAME.test(name) || unsupportedGuests(name) !== undefined || isOther) {
+  if (!NAME.test(name) || guests !== undefined || isOther) {
     refuse(`a confidential class of Kata, such as kata-qemu-${tee ?? 'snp'}-runtime-rs`);
   }
 }

@@ -6,9 +6,18 @@ import { KubernetesError, clip } from '../errors.ts';
 import { keyPath } from '../fields.ts';
 import type { ConfidentialPod } from './pods.ts';
 
+const AWS = 'on AWS, the hardware report covers neither the pod VM image nor the initdata';
+const GCP = "on GCP, the initdata reaches only Google's vTPM, which the hardware does not attest";
+
+/** Why the pods of a cloud cannot be attested, if a name such as `aws-snp` mentions one. */
+export function unsoundCloud(name: string): string | undefined {
+  if (/\b(aws|ec2|eks)\b/i.test(name)) return AWS;
+  return /\b(gcp|gce|gke)\b/i.test(name) ? GCP : undefined;
+}
+
 /** Names without `kata-` and `-runtime-rs`, each with what such a class runs. */
 const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
-  [/^remote(-|$)/, 'peer pods, which measure initdata into a vTPM'],
+  [/^remote(-|$)/, `peer pods: Coordinators do not accept Azure's evidence; ${AWS}; ${GCP}`],
   [/^qemu-se$/, 'IBM Secure Execution guests'],
   [/^qemu-cca$/, 'Arm CCA guests'],
   [/^cc-isolation$/, "AKS's own confidential guests"],

@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import type { Clock } from '@witan/core';
 import { finish, type JsonOption, list, type RunCommand } from '../../options.ts';
+import type { AzureValuesOptions } from './azure/values.ts';
 import type { CollectEvidenceOptions, ProviderOf } from './collect.ts';
 import { addGpuValues } from './gpu/add-gpu-values.ts';
 import type { ReferenceValuesOptions } from './kata/reference-values.ts';
@@ -24,6 +25,7 @@ export function addEvidence(program: Command, run: RunCommand, ports: EvidencePo
   addVerify(group, run, ports);
   addReferenceValues(group, run, ports);
   addGpuValues(group, run, ports.clock);
+  addAzureValues(group, run, ports);
   addMeasure(group, run, ports);
   addCollect(group, run, ports);
 }
@@ -132,6 +134,25 @@ function addReferenceValues(group: Command, run: RunCommand, { clock }: Evidence
       const { kataReferenceValues } = await import('./kata/reference-values.ts');
       await kataReferenceValues(context, path, options, clock);
     }),
+  );
+}
+
+function addAzureValues(group: Command, run: RunCommand, { clock }: EvidencePorts): void {
+  const command = group
+    .command('azure-values <image>')
+    .description('compute the PCRs of an Azure pod VM from its unified kernel image')
+    .option('--initdata <file>', 'initdata (TOML) that PCR 8 must match');
+  withPlatform(command, 'evidence of an Azure VM to take the paravisor and minimum TCB from')
+    .option(
+      '--pin-paravisor',
+      'SEV-SNP: accept only the paravisors of --evidence, not their updates',
+    )
+    .option('--out <file>', 'file for the reference values (default: standard output)');
+  const example = 'witan evidence azure-values BOOTX64.EFI --evidence vm.json --out azure.json';
+  finish(command, example).action((path: string, options: AzureValuesOptions & JsonOption) =>
+    run(options, async (context) =>
+      (await import('./azure/values.ts')).azureValues(context, path, options, clock),
+    ),
   );
 }
 

@@ -2,7 +2,7 @@
  * Reference values that no release can give, because they describe the machine: the minimum TCB,
  * and RTMR0 of TDX. They come from verified evidence, or from explicit options.
  */
-import { SNP_TCB_PARTS, type Claims, type SnpTcb } from '@witan/attestation';
+import { SNP_TCB_PARTS, type Claims, type SnpClaims, type SnpTcb } from '@witan/attestation';
 import type { Clock } from '@witan/core';
 import { systemClock } from '@witan/keys';
 import { CliError, missingOption, wrongOption } from '../../errors.ts';
@@ -36,13 +36,21 @@ export async function snpPlatform(
   if (options.rtmr0 !== undefined) throw notFor('--rtmr0', 'tdx', 'snp');
   const { claims, warnings } = await verifiedClaims(options, 'snp', clock);
   const reports = claims.filter((one) => one.tee === 'snp');
+  return { fields: snpMinimums(reports, options), warnings };
+}
+
+/** Products and minimum TCBs from reports and `--minimum-tcb`. @throws CliError CLI_USAGE */
+export function snpMinimums(
+  reports: readonly SnpClaims[],
+  options: PlatformOptions,
+): PlatformValues['fields'] {
   const given = (options.minimumTcb ?? []).map(parseMinimum);
   if (reports.length + given.length === 0) {
     const expected = `a report of one of your nodes, or --minimum-tcb ${TCB_FORM}`;
     throw missingOption({ option: '--evidence', expected });
   }
   // An explicit minimum for a product replaces the one of its reports.
-  const minimum = (levelsOf: (report: (typeof reports)[number]) => readonly SnpTcb[]) => ({
+  const minimum = (levelsOf: (report: SnpClaims) => readonly SnpTcb[]) => ({
     ...Object.fromEntries(
       [...Map.groupBy(reports, ({ product }) => product)].map(
         ([product, same]) => [product, lowest(same.flatMap(levelsOf))] as const,
@@ -52,7 +60,7 @@ export async function snpPlatform(
   });
   const minimumTcb = minimum(({ reportedTcb }) => [reportedTcb]);
   const minimumLaunchTcb = minimum(({ reportedTcb, launchTcb }) => [reportedTcb, launchTcb]);
-  return { fields: { products: Object.keys(minimumTcb), minimumTcb, minimumLaunchTcb }, warnings };
+  return { products: Object.keys(minimumTcb), minimumTcb, minimumLaunchTcb };
 }
 
 /**
@@ -85,7 +93,10 @@ export async function tdxPlatform(
 }
 
 /** The oldest edition of Intel's ratings that is accepted; 0 is any. */
-function evaluationNumber({ minimumTcb }: PlatformOptions, claims: readonly Claims[]): number {
+export function evaluationNumber(
+  { minimumTcb }: PlatformOptions,
+  claims: readonly Claims[],
+): number {
   if (minimumTcb === undefined) {
     const numbers = claims.flatMap((one) => (one.tee === 'tdx' ? one.tcbEvaluationDataNumber : []));
     return numbers.length === 0 ? 0 : Math.min(...numbers);
@@ -96,9 +107,10 @@ function evaluationNumber({ minimumTcb }: PlatformOptions, claims: readonly Clai
   throw wrongOption({ option: '--minimum-tcb', expected, found });
 }
 
-async function verifiedClaims(
+/** The claims of each `--evidence`. @throws CliError CLI_USAGE, CLI_VERIFICATION_FAILED */
+export async function verifiedClaims(
   { evidence = [], endorsements = [], trustRoot = [], at }: PlatformOptions,
-  tee: Claims['tee'],
+  tee: Claims['tee'] | 'azure',
   clock: Clock,
 ): Promise<{ readonly claims: readonly Claims[]; readonly warnings: readonly string[] }> {
   const [all, warnings]: [Claims[], string[]] = [[], []];
@@ -112,7 +124,8 @@ async function verifiedClaims(
         fields: { code: code ?? '', path },
       });
     }
-    if (claims.tee !== tee) throw notFor('--evidence', tee, claims.tee);
+    const found = tee === 'azure' && claims.azure !== undefined ? 'azure' : claims.tee;
+    if (found !== tee) throw notFor('--evidence', tee, found);
     all.push(claims);
     warnings.push(...findings.map(({ kind, detail }) => `${path}: ${kind}: ${detail}`));
   }

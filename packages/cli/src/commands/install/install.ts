@@ -10,6 +10,7 @@ import {
   type Installation,
   type InstallSettings,
   type InstallTee,
+  unsoundCloud,
 } from '@witan/kubernetes';
 import type { CommandContext } from '../../context.ts';
 import { CliError, wrongOption } from '../../errors.ts';
@@ -276,7 +277,9 @@ export function teeOf(options: InstallOptions, simulatedTee: SimulatedTee | unde
     throw usage('--simulated', DEVELOPMENT, NO_SIMULATION);
   }
   if (simulated !== true && (tee === 'snp' || tee === 'tdx')) return tee;
-  throw usage('--tee', 'snp or tdx, or --simulated instead', tee ?? '');
+  const reason = unsoundCloud(tee ?? '');
+  const found = reason === undefined ? (tee ?? '') : `${tee}, which cannot be attested: ${reason}`;
+  throw usage('--tee', 'snp or tdx, or --simulated instead', found);
 }
 
 /** An upgrade or resize must keep the external services of the running Coordinators. */

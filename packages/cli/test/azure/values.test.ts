@@ -1,0 +1,96 @@
+/** `witan evidence azure-values`, the vectors of Azure, and the clouds that are refused. */
+import { cpSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { sampleUnifiedImage } from '@witan/attestation/testing';
+import { testData } from '@witan/testkit/needs';
+import { runAzurePodVectors } from '../../testing/azure/vectors.ts';
+import { EvidenceScene, type Json } from '../support/evidence-scene.ts';
+
+const DATA = testData('vectors/azure-pods');
+let scene: EvidenceScene;
+let image: string;
+
+beforeAll(async () => {
+  scene = await EvidenceScene.open();
+  image = await scene.put('BOOTX64.EFI', sampleUnifiedImage());
+}, 60_000);
+
+afterAll(async () => {
+  await scene.close();
+});
+
+it('prints the PCRs of an image, and says what they do not show', async () => {
+  const open = await scene.put('open.efi', sampleUnifiedImage(260, { '.cmdline': 'quiet' }));
+  const said = await scene.witan('azure-values', open);
+  expect(said.stdout).toMatch(/PCR 4 +[0-9a-f]{64}/);
+  expect(said.stderr).toMatch(/no evidence confirms[^]*after 259[^]*no roothash/);
+  expect((await scene.witan('azure-values', image)).stderr).not.toContain('roothash');
+});
+
+it('refuses a file without a paravisor, evidence of bare metal, and other initdata', async () => {
+  const bare = [
+    '--evidence',
+    await scene.encoded('snp.bin'),
+    '--trust-root',
+    await scene.rootFile(),
+  ];
+  for (const argv of [['--out', scene.desk.path('a.json')], bare, ['--initdata', image]]) {
+    expect((await scene.witan('azure-values', image, ...argv)).stderr).toContain('CLI_USAGE');
+  }
+});
+
+it.each([
+  ['aws-snp', 'covers neither'],
+  ['gcp', "Google's vTPM"],
+])('install refuses --tee %s with the reason', async (tee, reason) => {
+  const said = await scene.desk.witan(['install', '--tee', tee]);
+  expect(said.stderr).toContain(reason);
+});
+
+describe('with real evidence', DATA.needed, () => {
+  it.each([
+    ['snp-live.json', '2026-06-01'],
+    ['tdx-live.json', '2026-03-20'],
+  ])('writes values that %s meets in all but image and initdata', async (name, at) => {
+    const [evidence, out] = [join(DATA.path, name), scene.desk.path(`values-${name}`)];
+    const common = ['--at', at, '--endorsements', join(DATA.path, 'collateral')];
+    const initdata = await scene.put('initdata.toml', 'algorithm = "sha384"\n');
+    const argv = ['--evidence', evidence, '--initdata', initdata, '--out', out, ...common];
+    expect((await scene.json('azure-values', image, ...argv)).value['confirmed']).toBe(false);
+    const { value } = await scene.json('verify', evidence, '--reference-values', out, ...common);
+    const failed = value.entries?.[0]?.checks.filter(({ passed }) => !passed);
+    expect(new Set(failed?.map(({ code }) => code))).toEqual(
+      new Set(['AZURE_PCR', 'AZURE_INIT_DATA']),
+    );
+  });
+
+  it('passes the vectors', async () => {
+    const outcomes = await runAzurePodVectors(DATA.path);
+    expect(outcomes.length).toBeGreaterThan(3);
+    expect(outcomes.flatMap(({ problems }) => problems)).toEqual([]);
+  });
+
+  it('fails each vector whose index is wrong', async () => {
+    cpSync(DATA.path, scene.desk.path('vectors'), { recursive: true });
+    const text = readFileSync(join(DATA.path, 'index.json'), 'utf8');
+    const index = JSON.parse(text) as { evidence: readonly Json[]; podVm: Json };
+    await scene.put('vectors/cut.json', '{"version": 1');
+    const changes = [
+      { expected: 'rejected' },
+      { quoteNonce: '00' },
+      { pcr12: '00'.repeat(32) },
+      { at: '2050-01-01' },
+      { file: 'cut.json' },
+      { file: 'missing.json', expected: 'rejected' },
+      { quoteNonce: '00', expected: 'AZURE_PCR_DIGEST' },
+      { quoteNonce: '00', expected: 'AZURE_NONCE' },
+      { file: 'cut.json', expected: 'rejected' },
+    ];
+    const evidence = changes.map((one) => ({ ...index.evidence[0], ...one }));
+    const podVm = { ...index.podVm, initdata: 'algorithm = "sha256"' };
+    await scene.desk.write('vectors/index.json', { evidence, podVm });
+    const outcomes = await runAzurePodVectors(scene.desk.path('vectors'));
+    expect(outcomes.map(({ problems }) => problems.length).join('')).toBe('1111111001');
+  });
+});
