@@ -181,8 +181,10 @@ is_hostname_for_mesh(_) if not is_meshed
 is_hostname_for_mesh(hostname) if not regex.match(`\.`, hostname)
 
 is_hostname_for_mesh(hostname) if {
+	domain := object.get(pod, "domain", "")
+	domain != ""
 	labels := split(hostname, ".")
-	hostname == concat(".", [labels[0], pod.domain])
+	hostname == concat(".", [labels[0], domain])
 }
 
 may_share_processes(shared) if shared == false
