@@ -282,6 +282,7 @@ describe('what somebody should know', () => {
     expect(warnings).toEqual([
       'Pod default/web gets runtimeClassName kata-simulated instead of kata-qemu-tdx',
       'Pod default/web has images with tags; real hardware takes digests alone',
+      expect.stringContaining('pods in default need the Secret witan-simulated-tee'),
     ]);
     expect(await desk.read('made', 'web.yaml')).toContain('runtimeClassName: "kata-simulated"');
     for (const wrong of [1, {}, { ...simulated, secretName: 'A b' }]) {

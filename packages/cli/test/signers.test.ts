@@ -54,8 +54,13 @@ it('is the same in approve, set, verify and the report', async () => {
   expect(new Set(textsIn(set))).toEqual(new Set(wanted));
   const page = (await desk.read('page.html')).replaceAll('&#39;', "'");
   const summary = await desk.read('to-sign.txt');
-  for (const place of [approved.stderr, set.stderr, summary, text.stdout, page]) {
-    expect(wanted.filter((one) => !place.includes(one))).toEqual([]);
+  const lacking = (place: string): readonly string[] =>
+    wanted.filter((one) => !place.includes(one));
+  for (const place of [summary, text.stdout, page]) expect(lacking(place)).toEqual([]);
+  // An update only names the kinds that it leaves unchanged.
+  for (const { stderr } of [approved, set]) {
+    expect(lacking(stderr)).toEqual([expect.stringContaining('the host controls network')]);
+    expect(stderr).toMatch(/unchanged: .*network and clock/);
   }
   expect(text.code).toBe(0);
   expect(text.stdout).toMatch(/\nVerified, with \d protections missing\.\n$/);

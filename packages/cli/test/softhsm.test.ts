@@ -11,7 +11,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nodeCrypto, readForeignSignature, spkiFingerprint, spkiOf } from '@witan/keys';
-import type { CommandContext } from '../src/context.ts';
 import { openSigner } from '../src/owner-keys/signer.ts';
 import {
   isJwsValid,
@@ -20,6 +19,7 @@ import {
   signingInput,
   type OwnerKeyKind,
 } from '@witan/manifest';
+import { surroundings } from './support/surroundings.ts';
 import { skipUnless } from '@witan/testkit/needs';
 
 const MODULES = [
@@ -108,8 +108,7 @@ describe('a hardware module', needsSoftHsm, () => {
     }
     const pinFile = join(directory, 'pin');
     await writeFile(pinFile, '1234\n');
-    const { signal } = new AbortController();
-    const context = { env, signal } as unknown as CommandContext;
+    const { context } = surroundings(env);
     const place = `?module-path=${MODULE}&pin-source=file:${pinFile}`;
     const signer = await openSigner(context, `pkcs11:token=owner;object=alice${place}`);
     const content = new TextEncoder().encode('what is approved');

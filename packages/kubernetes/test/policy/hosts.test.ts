@@ -139,13 +139,13 @@ describe('a guest allows', () => {
     expect(first).toBe('CreateContainerRequest SANDBOX: mounts');
   });
 
-  it('GPUs that were plugged in before it booted; they are not attested', async () => {
+  it('GPUs that were plugged in before it booted', async () => {
     const guest = await guestOf({ container: { resources: { limits: { 'nvidia.com/pgpu': 1 } } } });
     const life = lifeOf(guest.hosted).map((one) => {
       return 'devices' in one.request ? { ...one, request: { ...one.request, devices: [] } } : one;
     });
     expect(refusalsOf(guest, life)).toEqual([]);
-    expect(describePolicy(guest.policy)).toContain('  GPUs: 1, from the host and not attested');
+    expect(describePolicy(guest.policy)).toContain('  GPUs: 1, passed through by the host');
   });
 
   it('a kernel setting whose name the pod writes with slashes', async () => {
