@@ -100,7 +100,9 @@ it.each([
   ['a repeated section', sampleUnifiedImage(256, { '.initrd\0': 'more' }), 'one section'],
   ['a cut file', sampleUnifiedImage().subarray(0, -1024), 'all of section .linux'],
 ])('refuses %s (I10)', (_, image, expected) => {
-  const fields = expect.objectContaining({ expected: expect.stringContaining(expected) as string });
-  const error = { code: 'LAUNCH_IMAGE_UNSUPPORTED', fields: fields as object };
+  const fields: unknown = expect.objectContaining({
+    expected: expect.stringContaining(expected) as string,
+  });
+  const error = { code: 'LAUNCH_IMAGE_UNSUPPORTED', fields };
   expect(() => pcrsOf(image)).toThrow(expect.objectContaining(error) as Error);
 });

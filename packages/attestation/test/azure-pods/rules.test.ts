@@ -38,7 +38,7 @@ it.each([
 it('reads its own result, and lets no signer replace the measurement on bare metal', () => {
   const parsed = parseAzurePodValues(values, '');
   expect(parseAzurePodValues(JSON.parse(JSON.stringify(parsed)), '')).toEqual(parsed);
-  expect(() => parseReferenceValues(parsed.hardware, '')).toThrow();
+  expect(() => parseReferenceValues(parsed.hardware, '')).toThrow(/reference values/);
 });
 
 it('accepts a new paravisor of the same signer, and of no other (I14)', () => {

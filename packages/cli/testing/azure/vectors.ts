@@ -71,7 +71,9 @@ async function verdictOf(
 ): Promise<{ readonly code: string | undefined; readonly claims?: Claims | undefined }> {
   const [at, quoteNonce] = [stringOf(vector['at']), stringOf(vector['quoteNonce'])];
   const options = {
-    endorsements: [vector['endorsements'] ?? []].flat().map((one) => join(directory, String(one))),
+    endorsements: [vector['endorsements'] ?? []]
+      .flat()
+      .map((one) => join(directory, stringOf(one) ?? '')),
     ...(at === undefined ? {} : { at }),
     ...(quoteNonce === undefined || quoteNonce === '' ? {} : { quoteNonce }),
   };
@@ -79,7 +81,8 @@ async function verdictOf(
     return (await verificationOf(path, options, systemClock)).judgement;
   } catch (error) {
     // Only a refusal of the evidence itself is a verdict; anything else is an error of the index.
-    if (error instanceof CodedError && error.fields['path'] === path) return { code: error.code };
+    if (error instanceof CodedError && error.fields['path'] === path)
+      return { code: String(error.code) };
     throw error;
   }
 }
