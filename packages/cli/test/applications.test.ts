@@ -371,7 +371,7 @@ describe('a rollout with a higher minimum TCB', () => {
 
       const { context, notes } = surroundings({ WITAN_CONFIG_HOME: path('config') });
       const session = {
-        steps: { context, pods: () => [], noteOnce: (text: string) => notes.push(text) },
+        steps: { context, pods: () => [], noteOnce: (text: string) => context.printer.note(text) },
         workspace: { cluster: { endpoint: test.endpoints().slice(1) }, directory: path('shop-2') },
         keys: [path('alice.key.pem')],
       } as unknown as Session;

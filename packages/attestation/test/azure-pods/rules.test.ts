@@ -17,7 +17,7 @@ const hardware = {
 };
 const values = { tee: 'az-snp', hardware, pcrs, initData: toHex(digest) };
 
-it.each([
+it.each<readonly [string, object]>([
   ['pcrs', { pcrs: 'any' }],
   ...[4, 9, 11, 12].map((pcr) => {
     const others = Object.entries(pcrs).filter(([name]) => name !== String(pcr));
