@@ -144,8 +144,12 @@ export function conditionOf(
   return status?.conditions?.find((one) => one.type === type && one.status === 'True');
 }
 
+/** Whether all containers of a pod have ended and will not restart. */
+export function hasFinished({ status }: KubeObject): boolean {
+  return status?.phase === 'Succeeded' || status?.phase === 'Failed';
+}
+
 /** Whether a pod has neither finished nor been deleted. */
-export function isActive({ metadata, status }: KubeObject): boolean {
-  const hasFinished = status?.phase === 'Succeeded' || status?.phase === 'Failed';
-  return metadata.deletionTimestamp === undefined && !hasFinished;
+export function isActive(pod: KubeObject): boolean {
+  return pod.metadata.deletionTimestamp === undefined && !hasFinished(pod);
 }

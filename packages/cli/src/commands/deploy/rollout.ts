@@ -9,7 +9,7 @@ import { CliError } from '../../errors.ts';
 import { shellWord } from '../../output/shell-word.ts';
 import { configurationOf } from '../../protections/documents.ts';
 import type { GenerateSettings } from './generate-options.ts';
-import { initdataOf, isActive, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
+import { hasFinished, initdataOf, isActive, titleOf } from '../../kubernetes/objects.ts';
 import { resultOf, type Result } from './results.ts';
 import type { Session } from './session.ts';
 
@@ -117,10 +117,6 @@ async function unreplacedWorkloads(rolledOut: ValidatedManifest, path: string): 
     const digests = rolledOut.workloads.get(name)?.referenceValues.map(configurationOf) ?? [];
     return digests.length > referenceValues.length && new Set(digests).size === 1 ? [name] : [];
   });
-}
-
-function hasFinished({ status }: KubeObject): boolean {
-  return status?.phase === 'Succeeded' || status?.phase === 'Failed';
 }
 
 /** A workload's first reference values are those of its newest pods. */
