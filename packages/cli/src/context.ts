@@ -14,13 +14,13 @@ import {
 import { clusterId, describeError } from '@witan/core';
 import { systemClock } from '@witan/keys';
 import type { ValidatedManifest } from '@witan/manifest';
-import { parseManifestFile } from './applications/file.ts';
+import { parseManifestFile } from './manifests/manifest-file.ts';
 import { findTarget, settingsDirectory } from './contexts/find.ts';
 import { attemptNotes } from './output/attempt-notes.ts';
 import { tellOutage } from './output/outage.ts';
 import { wrongOption } from './errors.ts';
 import { readNormalized } from './files.ts';
-import type { KubernetesPods } from './kubernetes/pods.ts';
+import type { KubernetesPods } from './kubectl/pods.ts';
 import type { Printer } from './output/printer.ts';
 import { nearestNames, unknownName } from './unknown-name.ts';
 

@@ -6,7 +6,7 @@ import { exitCodeOf } from './exit-code-of.ts';
 import { EXIT_OK } from './exit-codes.ts';
 import { describeHeld } from './output/pinned-cluster-hint.ts';
 import { requireKept } from './output/kept.ts';
-import { KubernetesPods } from './kubernetes/pods.ts';
+import { KubernetesPods } from './kubectl/pods.ts';
 import { formatOf, type JsonOption } from './options.ts';
 import { createPrinter } from './output/printer.ts';
 import type { RunOptions } from './run.ts';

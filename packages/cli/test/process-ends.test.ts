@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { deafPort } from '@witan/testkit';
 import { expect, it, vi } from 'vitest';
-import { startKubectl } from '../src/kubernetes/kubectl.ts';
+import { startKubectl } from '../src/kubectl/kubectl.ts';
 import { useClusterDesk } from './support/cluster-desk.ts';
 import { FakeKubectl } from './support/fake-kubectl.ts';
 

@@ -10,7 +10,7 @@ import { loosenedBy, measurementsOf, refuseDowngrades } from '../protections/dow
 import { firmwareOf } from '../protections/gpu-items.ts';
 import { adviceOnCalls, refuseForbiddenCalls } from './calls.ts';
 import { ADOPT, adviceOnOverlaps, clash } from './clashes.ts';
-import type { ManifestFile } from './file.ts';
+import type { ManifestFile } from '../manifests/manifest-file.ts';
 import { bytesBefore, manifestsBefore, openHistory } from './history.ts';
 import { isActive, withApplication, withNamedApplications } from './merge.ts';
 import { applicationsOf, changedApplications, otherSettings, ownerText } from './parts.ts';

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { ClientError, type Client, type Deployment, type PinnedDeployment } from '@witan/client';
 import type { Sha256Hex } from '@witan/core';
 import { diffManifests, type Approval, type ValidatedManifest } from '@witan/manifest';
-import type { ManifestFile } from '../applications/file.ts';
+import type { ManifestFile } from '../manifests/manifest-file.ts';
 import { storeManifest } from '../applications/history.ts';
 import { partOf } from '../applications/parts.ts';
 import type { Plan, Target } from '../applications/plan.ts';

@@ -3,7 +3,7 @@ import { configDirectory } from '@witan/client';
 import { textList } from '@witan/core';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
-import { hasKubeconfig } from '../kubernetes/kubeconfig.ts';
+import { hasKubeconfig } from '../kubectl/kubeconfig.ts';
 import { unknownName } from '../unknown-name.ts';
 import { readContexts, type NamedCluster } from './file.ts';
 

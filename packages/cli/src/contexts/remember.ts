@@ -1,8 +1,8 @@
 /** Saves a context for a cluster that a command has just created or contacted. */
 import { describeError } from '@witan/core';
 import type { ClusterOptions, CommandContext } from '../context.ts';
-import { currentKubeContext } from '../kubernetes/kubeconfig.ts';
-import { isKubernetesEndpoint } from '../kubernetes/pods.ts';
+import { currentKubeContext } from '../kubectl/kubeconfig.ts';
+import { isKubernetesEndpoint } from '../kubectl/pods.ts';
 import { fullEndpoint } from '../workspace/stored.ts';
 import { updateContexts, type NamedCluster } from './file.ts';
 import { findTarget, settingsDirectory } from './find.ts';

@@ -2,7 +2,7 @@
 import { readdir, realpath } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
 import { decodeText, exists } from '../files.ts';
-import { readBounded } from '../commands/evidence/input.ts';
+import { readBounded } from '../bounded-input.ts';
 import { unsafe } from './safety.ts';
 import { HYPERVISOR, invalidKata, isBefore, Table } from './settings.ts';
 import type { KataConfiguration, KataRuntime } from './settings.ts';

@@ -16,7 +16,7 @@ import { detachedJws, signingInput, type OwnerKeyKind } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { readText } from '../files.ts';
-import { lastLine } from '../kubernetes/kubectl.ts';
+import { lastLine } from '../kubectl/kubectl.ts';
 import { firstLine } from './passphrase.ts';
 import type { Signer } from './signer.ts';
 import { parseTokenUri, type TokenUri } from './token-uri.ts';

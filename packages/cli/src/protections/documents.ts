@@ -16,7 +16,7 @@ import {
   readInitdata,
   SETTINGS_ENTRY,
 } from '@witan/manifest';
-import { bindingInSettings, type Binding } from '../trust/binding.ts';
+import { bindingInSettings, type Binding } from './binding.ts';
 import { CliError } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
 

@@ -1,6 +1,6 @@
 /** The items that depend on both a pod's initdata and the manifest's owners (I12, I13). */
 import type { FirstOwners } from '@witan/manifest';
-import type { Binding } from '../trust/binding.ts';
+import type { Binding } from './binding.ts';
 import type { Guests } from './subjects.ts';
 
 type Finding = { readonly id: string; readonly level: 'missing'; readonly text: string };

@@ -14,7 +14,7 @@ import {
   usesOfVolume,
   type HostInput,
 } from '@witan/kubernetes';
-import { describeBinding } from '../trust/binding.ts';
+import { describeBinding } from './binding.ts';
 import { currentPod, isInPlace, unmetIn } from './conditions.ts';
 import { fieldsOf, type Initdata } from './documents.ts';
 

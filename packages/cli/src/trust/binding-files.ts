@@ -2,7 +2,7 @@
 import type { Client, Deployment } from '@witan/client';
 import { nodeCrypto } from '@witan/keys';
 import { countFirstApprovals, type Approval, type ValidatedManifest } from '@witan/manifest';
-import { bindingIn, type Binding } from './binding.ts';
+import { bindingIn, type Binding } from '../protections/binding.ts';
 import { configurationOf, readDocuments, type DocumentOptions } from '../protections/documents.ts';
 
 /** By workload, the binding of its newest pods, where their initdata is found by its digest. */

@@ -9,7 +9,7 @@ import {
 } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import { expectedApplication } from '../applications/expected.ts';
-import { readManifestFile } from '../applications/file.ts';
+import { readManifestFile } from '../manifests/manifest-file.ts';
 import {
   connect,
   expectationsOf,

@@ -8,7 +8,7 @@ import { describeError } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { initdataOf, type KubeObject } from '../kubernetes/objects.ts';
-import type { Steps } from '../output/steps.ts';
+import type { Steps } from '../kubernetes/steps.ts';
 import { exists, writeUnsynced } from '../files.ts';
 import { configurationOf, readDocuments, type Documents } from '../protections/documents.ts';
 import { recordsFor } from '../protections/launches.ts';

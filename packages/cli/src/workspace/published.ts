@@ -1,6 +1,6 @@
 /** The copy of an installation's reference values in Kubernetes, for the owners' other machines. */
 import { gunzipSync, gzipSync } from 'node:zlib';
-import type { Steps } from '../output/steps.ts';
+import type { Steps } from '../kubernetes/steps.ts';
 import { readText } from '../files.ts';
 import type { Signer } from '../owner-keys/signer.ts';
 import { signStatement } from './signed.ts';

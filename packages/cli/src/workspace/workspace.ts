@@ -9,7 +9,7 @@ import { storeOf, type ClusterOptions, type CommandContext } from '../context.ts
 import { readContexts, type NamedCluster } from '../contexts/file.ts';
 import { findTarget, settingsDirectory } from '../contexts/find.ts';
 import { kubeContextFor, remember } from '../contexts/remember.ts';
-import type { Steps } from '../output/steps.ts';
+import type { Steps } from '../kubernetes/steps.ts';
 import { CliError, missingOption } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
 import { DEPLOY_DIRECTORY, REFERENCE_VALUES, SIMULATED_KEYS } from './file-names.ts';

@@ -1,6 +1,6 @@
 /** What a command has around it, for tests of its parts. */
 import type { CommandContext } from '../../src/context.ts';
-import { KubernetesPods } from '../../src/kubernetes/pods.ts';
+import { KubernetesPods } from '../../src/kubectl/pods.ts';
 import { createPrinter } from '../../src/output/printer.ts';
 
 /** A command's surroundings, and what it said in them. */

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { finish, INITDATA, list, MANIFEST, VERBOSE, withCluster } from '../../options.ts';
 import type { JsonOption, RunCommand } from '../../options.ts';
-import type { RollbackOptions } from '../../applications/update.ts';
+import type { RollbackOptions } from '../../approvals/application-update.ts';
 
 export function addApplications(program: Command, run: RunCommand): void {
   const group = program

@@ -9,8 +9,8 @@ import {
   removeApplication,
   retireApplication,
   rollBackApplication,
-} from '../../applications/update.ts';
-import type { RollbackOptions, UpdateOptions } from '../../applications/update.ts';
+} from '../../approvals/application-update.ts';
+import type { RollbackOptions, UpdateOptions } from '../../approvals/application-update.ts';
 
 /** @throws ClientError CLIENT_NO_MANIFEST and others; CliError */
 export async function list(context: CommandContext, options: TrustOptions): Promise<void> {

@@ -9,7 +9,7 @@ import {
   volumeChangeOfText,
   type ValidatedManifest,
 } from '@witan/manifest';
-import { readManifestFile } from '../../applications/file.ts';
+import { readManifestFile } from '../../manifests/manifest-file.ts';
 import { storeManifest } from '../../applications/history.ts';
 import { planFile, proposedPlan, type Plan } from '../../applications/plan.ts';
 import { refuseLockout } from '../../approvals/changes.ts';

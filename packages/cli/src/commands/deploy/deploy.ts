@@ -2,7 +2,7 @@
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setManifestFile, type Updated } from '../../applications/update.ts';
+import { setManifestFile, type Updated } from '../../approvals/application-update.ts';
 import { generate, type GenerateOptions, type GenerateResult } from '../generate/generate.ts';
 import { withVerified } from '../../trust/trust.ts';
 import { connect, timeoutMsOf, type CommandContext } from '../../context.ts';
@@ -10,7 +10,7 @@ import { CliError } from '../../errors.ts';
 import { writeOutput } from '../../files.ts';
 import { readInstalled } from '../install/reference-values.ts';
 import { shellWord } from '../../output/shell-word.ts';
-import { currentNamespace } from '../../kubernetes/kubeconfig.ts';
+import { currentNamespace } from '../../kubectl/kubeconfig.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
 import { storeInitdata } from '../../workspace/initdata.ts';
 import { openWorkspace } from '../../workspace/workspace.ts';
@@ -30,7 +30,7 @@ import {
   type SessionOptions,
   withCluster,
 } from './session.ts';
-import { Steps } from '../../output/steps.ts';
+import { Steps } from '../../kubernetes/steps.ts';
 import { switchToRecreate } from './strategy.ts';
 import { waitForPods } from './wait.ts';
 

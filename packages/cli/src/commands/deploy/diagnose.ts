@@ -1,6 +1,6 @@
 /** Explains why a workload is not ready, from container states, events and logs. */
 import { CliError } from '../../errors.ts';
-import { lastLine } from '../../kubernetes/kubectl.ts';
+import { lastLine } from '../../kubectl/kubectl.ts';
 import {
   conditionOf,
   titleOf,
@@ -9,7 +9,7 @@ import {
   type Termination,
 } from '../../kubernetes/objects.ts';
 import { progressOf } from './progress.ts';
-import type { Steps } from '../../output/steps.ts';
+import type { Steps } from '../../kubernetes/steps.ts';
 
 interface Event {
   readonly involvedObject: {

@@ -4,7 +4,7 @@ import { CliError } from '../../errors.ts';
 import { exists, writeOutput } from '../../files.ts';
 import { readSimulatedKeys, simulatedSecretOf } from '../install/simulated-keys.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { SERVER_SIDE, type Steps } from '../../output/steps.ts';
+import { SERVER_SIDE, type Steps } from '../../kubernetes/steps.ts';
 import type { KubernetesVersion } from './version.ts';
 
 const POD_SECURITY = 'pod-security.kubernetes.io/enforce';

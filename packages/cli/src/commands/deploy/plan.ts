@@ -9,7 +9,7 @@ import { CliError } from '../../errors.ts';
 import { fieldsOf } from '../../protections/documents.ts';
 import { initdataOf, isKind, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
 import { progressOf } from './progress.ts';
-import { SERVER_SIDE, type Steps } from '../../output/steps.ts';
+import { SERVER_SIDE, type Steps } from '../../kubernetes/steps.ts';
 
 /** The changes that a deployment makes in Kubernetes. */
 export interface Plan {

@@ -1,8 +1,12 @@
 /** The steps that `witan deploy` and `witan helm` share: generate, approve, retire and verify. */
 import { pause } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
-import { readManifestFile } from '../../applications/file.ts';
-import { retireApplication, type Updated, type UpdateOptions } from '../../applications/update.ts';
+import { readManifestFile } from '../../manifests/manifest-file.ts';
+import {
+  retireApplication,
+  type Updated,
+  type UpdateOptions,
+} from '../../approvals/application-update.ts';
 import type { GenerateOptions, GenerateResult } from '../generate/generate.ts';
 import { verify } from '../verify/verify.ts';
 import { CliError } from '../../errors.ts';

@@ -1,7 +1,7 @@
 /** What `witan deploy` and `witan helm` know before they change anything. */
 import { join } from 'node:path';
 import { ClientError, memoryFloorStore, type SettledDeployment } from '@witan/client';
-import type { Updated } from '../../applications/update.ts';
+import type { Updated } from '../../approvals/application-update.ts';
 import { trusted, withVerified } from '../../trust/trust.ts';
 import { ownerCreate } from '../owner/owner.ts';
 import { connect, pinnedDeployment, type CommandContext } from '../../context.ts';
@@ -13,7 +13,7 @@ import { trustByOwnKey } from '../../workspace/first-contact.ts';
 import { syncInitdata } from '../../workspace/initdata.ts';
 import type { Workspace, WorkspaceOptions } from '../../workspace/workspace.ts';
 import { withoutResult } from './results.ts';
-import type { Steps } from '../../output/steps.ts';
+import type { Steps } from '../../kubernetes/steps.ts';
 import { kubernetesVersion, type KubernetesVersion } from './version.ts';
 
 /** Options about the owners and the active manifest. */

@@ -3,7 +3,7 @@
  * apply cannot: it keeps the `rollingUpdate` that the API server added, and then rejects it.
  */
 import { isKind, type KubeObject } from '../../kubernetes/objects.ts';
-import type { Steps } from '../../output/steps.ts';
+import type { Steps } from '../../kubernetes/steps.ts';
 
 const PATCH = JSON.stringify({ spec: { strategy: { type: 'Recreate', rollingUpdate: null } } });
 

@@ -11,7 +11,7 @@ import {
   type KubeObject,
 } from '../../kubernetes/objects.ts';
 import { progressOf, WORKLOAD_KINDS, type Progress } from './progress.ts';
-import type { Steps } from '../../output/steps.ts';
+import type { Steps } from '../../kubernetes/steps.ts';
 
 /** The workloads to wait for. */
 export interface Awaited {

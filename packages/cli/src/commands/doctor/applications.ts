@@ -10,7 +10,7 @@ import {
   type CommandContext,
 } from '../../context.ts';
 import { findTarget } from '../../contexts/find.ts';
-import { isKubernetesEndpoint } from '../../kubernetes/pods.ts';
+import { isKubernetesEndpoint } from '../../kubectl/pods.ts';
 import { stepOf } from '../../output/next-steps.ts';
 import {
   readDocuments,

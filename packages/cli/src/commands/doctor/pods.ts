@@ -3,7 +3,7 @@ import { ANNOTATIONS, INITIALIZER_NAME } from '@witan/kubernetes';
 import { INITDATA_ANNOTATION, POLICY_ENTRY } from '@witan/manifest';
 import type { ValidatedManifest, Workload } from '@witan/manifest';
 import { initdataOf, isActive, type KubeObject } from '../../kubernetes/objects.ts';
-import { lastLine } from '../../kubernetes/kubectl.ts';
+import { lastLine } from '../../kubectl/kubectl.ts';
 import { configurationOf, fieldsOf } from '../../protections/documents.ts';
 import type { Documents, Initdata } from '../../protections/documents.ts';
 import type { Finding } from './findings.ts';

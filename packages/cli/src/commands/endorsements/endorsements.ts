@@ -34,7 +34,7 @@ import { evidenceFileOf, readEvidenceBytes } from '../evidence/evidence-file.ts'
 import { nvidiaDocumentOf } from '../evidence/gpu/recognise.ts';
 import { readTrustRoots, warnOfRoots } from '../evidence/trust-roots.ts';
 import { refuseExisting } from '../../files.ts';
-import { withInputFile, withOutputFile } from '../../stdio/temporary-file.ts';
+import { withInputFile, withOutputFile } from '../../temporary-file.ts';
 import { table, type Output } from '../../output/printer.ts';
 
 /** Options that all three commands take, as commander gives them. */

@@ -11,7 +11,7 @@ import {
 import { snpEvidenceOfJson, type AnyEvidence } from '@witan/evidence';
 import { recogniseEvidence, type RecognisedEvidence } from './binary-evidence.ts';
 import { decodeContent } from './encoding.ts';
-import { readBounded, unusable, type Source } from './input.ts';
+import { readBounded, unusable, type Source } from '../../bounded-input.ts';
 import { bytesOfJson, type JsonObject } from './json-bytes.ts';
 
 /** Evidence with where it came from. */

@@ -25,7 +25,7 @@ import {
   type Content as Endorsement,
 } from '@witan/evidence';
 import { decodeContent, type Content } from './encoding.ts';
-import { readBounded, unusable, type Source } from './input.ts';
+import { readBounded, unusable, type Source } from '../../bounded-input.ts';
 import { bytesOfJson, memberText, type JsonObject } from './json-bytes.ts';
 
 /** A certificate with the file that it came from. */

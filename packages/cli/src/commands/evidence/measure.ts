@@ -19,7 +19,7 @@ import { refuseExisting, writeOutput } from '../../files.ts';
 import { table, type Json, type Output } from '../../output/printer.ts';
 import { checkedTemplate, invalidValues } from '../../reference-values/values-template.ts';
 import { weakValueWarnings } from '../../reference-values/weak-values.ts';
-import { readBounded, readBoundedText } from './input.ts';
+import { readBounded, readBoundedText } from '../../bounded-input.ts';
 import type { SnpHost } from '../../kata/registers.ts';
 import { snpPlatform, type PlatformOptions } from './platform-values.ts';
 

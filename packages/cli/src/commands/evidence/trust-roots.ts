@@ -5,7 +5,7 @@
 import { certificateFingerprint } from '@witan/attestation';
 import { bytesEqual } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
-import { unusable } from './input.ts';
+import { unusable } from '../../bounded-input.ts';
 import { readMaterialFile, type FoundCertificate } from './material.ts';
 
 /** A root that the user named. */

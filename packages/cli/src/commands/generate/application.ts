@@ -2,7 +2,7 @@
 import { utf8 } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import { refuseForbiddenCalls } from '../../applications/calls.ts';
-import { checkApplicationName, parseManifestFile } from '../../applications/file.ts';
+import { checkApplicationName, parseManifestFile } from '../../manifests/manifest-file.ts';
 import { withApplication, withNamedApplications } from '../../applications/merge.ts';
 import {
   contentsOf,

@@ -73,7 +73,7 @@ import {
   readReferenceValues,
   type ReferenceValuesFile,
 } from '../../reference-values/reference-values-file.ts';
-import { minorOf } from '../../kubernetes/kubernetes-version.ts';
+import { minorOf } from '../../kubectl/kubernetes-version.ts';
 import { SIMULATED_WARNING, type Output } from '../../output/printer.ts';
 import { Problems } from '../../problems.ts';
 import { storedReferenceValues } from '../../workspace/stored.ts';

@@ -2,7 +2,7 @@
 import { clip } from '@witan/core';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
-import { startGuarded } from '../../kubernetes/kubectl.ts';
+import { startGuarded } from '../../kubectl/kubectl.ts';
 import { PrivateFiles } from './private-files.ts';
 
 /** An entry of `helm history`. */

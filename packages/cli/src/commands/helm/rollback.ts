@@ -2,7 +2,7 @@
  * `witan helm rollback`. The application returns to a generation of the verified history. Helm's
  * stored objects are never signed, because the host can change them.
  */
-import { rollBackApplication } from '../../applications/update.ts';
+import { rollBackApplication } from '../../approvals/application-update.ts';
 import type { CommandContext } from '../../context.ts';
 import { objectsIn } from '../../kubernetes/objects.ts';
 import { deleteRecreated, planChanges } from '../deploy/plan.ts';

@@ -1,5 +1,5 @@
 /** The options of `generate` for a release. A forgotten flag must not remove a protection (I13). */
-import { checkApplicationName } from '../../applications/file.ts';
+import { checkApplicationName } from '../../manifests/manifest-file.ts';
 import type { GenerateSettings } from '../deploy/generate-options.ts';
 import { generateOptions } from '../deploy/rollout.ts';
 import { CliError, missingOption } from '../../errors.ts';

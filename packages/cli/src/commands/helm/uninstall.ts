@@ -1,7 +1,7 @@
 /** `witan helm uninstall` and `witan helm test`. */
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { removeApplication } from '../../applications/update.ts';
+import { removeApplication } from '../../approvals/application-update.ts';
 import type { CommandContext } from '../../context.ts';
 import { requireApproved, signingOptions } from '../deploy/rollout.ts';
 import { CliError } from '../../errors.ts';

@@ -5,8 +5,8 @@ import {
   removeApplication,
   rollBackApplication,
   setManifestFile,
-} from '../../applications/update.ts';
-import type { Updated } from '../../applications/update.ts';
+} from '../../approvals/application-update.ts';
+import type { Updated } from '../../approvals/application-update.ts';
 import { generate, type GenerateResult } from '../generate/generate.ts';
 import type { CommandContext } from '../../context.ts';
 import { applyAdmissionPolicy, copySimulatedKeys, createNamespace } from '../deploy/namespaces.ts';
@@ -24,7 +24,7 @@ import {
 } from '../deploy/rollout.ts';
 import { requireSecrets } from '../deploy/secrets.ts';
 import { activeFile, withCluster } from '../deploy/session.ts';
-import { SERVER_SIDE } from '../../output/steps.ts';
+import { SERVER_SIDE } from '../../kubernetes/steps.ts';
 import { switchToRecreate } from '../deploy/strategy.ts';
 import { CliError } from '../../errors.ts';
 import { writeOutput } from '../../files.ts';

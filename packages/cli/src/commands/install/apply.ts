@@ -4,7 +4,7 @@
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setManifestFile } from '../../applications/update.ts';
+import { setManifestFile } from '../../approvals/application-update.ts';
 import { ownerCreate } from '../owner/owner.ts';
 import { connect, timeoutMsOf, type ClusterOptions, type CommandContext } from '../../context.ts';
 import { readContexts, type NamedCluster } from '../../contexts/file.ts';
@@ -14,13 +14,13 @@ import { applyAdmissionPolicy, createNamespace } from '../deploy/namespaces.ts';
 import { initdataOf, objectsIn, type KubeObject } from '../../kubernetes/objects.ts';
 import { withoutResult } from '../deploy/results.ts';
 import { verdictOf, verifyCluster } from '../deploy/rollout.ts';
-import { Steps } from '../../output/steps.ts';
+import { Steps } from '../../kubernetes/steps.ts';
 import { kubernetesVersion } from '../deploy/version.ts';
 import { waitForPods } from '../deploy/wait.ts';
 import { CliError, missingOption } from '../../errors.ts';
 import { exists, writeOutput } from '../../files.ts';
 import { readOwnership } from '../generate/owners.ts';
-import { kubectlFailed } from '../../kubernetes/kubectl.ts';
+import { kubectlFailed } from '../../kubectl/kubectl.ts';
 import { formatManifest } from '../../manifests/manifest-text.ts';
 import { openSigner } from '../../owner-keys/signer.ts';
 import { configurationOf } from '../../protections/documents.ts';

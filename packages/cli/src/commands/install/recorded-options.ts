@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { JsonField } from '@witan/core';
 import { KUBERNETES_MINOR, REPLICAS, STORAGE, type InstallSettings } from '@witan/kubernetes';
 import { wrongOption } from '../../errors.ts';
-import { minorOf } from '../../kubernetes/kubernetes-version.ts';
+import { minorOf } from '../../kubectl/kubernetes-version.ts';
 import { invalidValues } from '../../reference-values/values-template.ts';
 import { placementOf } from './placement.ts';
 

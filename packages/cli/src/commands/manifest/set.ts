@@ -1,6 +1,6 @@
 /** `witan set`: sets the first manifest, replaces it, or merges an application into it. */
 import type { FileOptions } from '../../applications/plan.ts';
-import { setManifestFile, type UpdateOptions } from '../../applications/update.ts';
+import { setManifestFile, type UpdateOptions } from '../../approvals/application-update.ts';
 import { reportUpdate } from '../../approvals/outcomes.ts';
 import type { CommandContext } from '../../context.ts';
 

@@ -12,7 +12,7 @@ import {
 import { describeError, type ClusterId } from '@witan/core';
 import { encodeShare, type RecoveryShare } from '@witan/keys';
 import { FLOOR_KEEPER_GIVEN_UP, isLossName } from '@witan/manifest';
-import { readManifestFile } from '../../applications/file.ts';
+import { readManifestFile } from '../../manifests/manifest-file.ts';
 import type { ValidatedManifest } from '@witan/manifest';
 import { unknownSlot } from '../cluster/cluster.ts';
 import { trusted, type TrustOptions } from '../../trust/trust.ts';

@@ -2,7 +2,7 @@
 import type { MembersAnswer } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import { initdataOf, type KubeObject } from '../../kubernetes/objects.ts';
-import type { Steps } from '../../output/steps.ts';
+import type { Steps } from '../../kubernetes/steps.ts';
 import { configurationOf, fieldsOf, type Documents } from '../../protections/documents.ts';
 import { blocked } from './live.ts';
 

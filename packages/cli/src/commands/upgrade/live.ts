@@ -3,7 +3,7 @@ import { pause } from '@witan/client';
 import type { Placement } from '@witan/kubernetes';
 import { diagnose, showLogs } from '../deploy/diagnose.ts';
 import { conditionOf, initdataOf, isActive, type KubeObject } from '../../kubernetes/objects.ts';
-import type { Steps } from '../../output/steps.ts';
+import type { Steps } from '../../kubernetes/steps.ts';
 import { waitForPods } from '../deploy/wait.ts';
 import { CliError } from '../../errors.ts';
 

@@ -20,7 +20,7 @@ import { exists, writeOutput } from '../../files.ts';
 import { DEPLOY_DIRECTORY } from '../../workspace/file-names.ts';
 import { shellWord } from '../../output/shell-word.ts';
 import { requireKept } from '../../output/kept.ts';
-import { KubernetesPods } from '../../kubernetes/pods.ts';
+import { KubernetesPods } from '../../kubectl/pods.ts';
 import { formatManifest } from '../../manifests/manifest-text.ts';
 import { openSigners, type Signer } from '../../owner-keys/signer.ts';
 import { inCluster } from '../../protections/cluster-items.ts';

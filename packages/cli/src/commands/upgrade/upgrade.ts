@@ -15,14 +15,14 @@ import { timeoutMsOf, type CommandContext } from '../../context.ts';
 import { initdataOf } from '../../kubernetes/objects.ts';
 import { fetchSimulatedKeys } from '../deploy/namespaces.ts';
 import { asStep, resultOf } from '../deploy/results.ts';
-import { Steps } from '../../output/steps.ts';
+import { Steps } from '../../kubernetes/steps.ts';
 import { missingOption, wrongOption } from '../../errors.ts';
 import { exists, writeOutput } from '../../files.ts';
 import { DEPLOY_DIRECTORY } from '../../workspace/file-names.ts';
 import { writeObjects, writeValues, type InstallOptions } from '../install/install.ts';
 import { forgetReplaced, readInstalled } from '../install/reference-values.ts';
 import { shellWord } from '../../output/shell-word.ts';
-import { kubectlFailed } from '../../kubernetes/kubectl.ts';
+import { kubectlFailed } from '../../kubectl/kubectl.ts';
 import { LAUNCH_RECORD } from '../../kata/launch-record.ts';
 import { launchRecordFiles } from '../../reference-values/guests.ts';
 import {

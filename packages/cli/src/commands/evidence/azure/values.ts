@@ -17,7 +17,7 @@ import type { CommandContext } from '../../../context.ts';
 import { missingOption, wrongOption } from '../../../errors.ts';
 import { refuseExisting, writeOutput } from '../../../files.ts';
 import { table, type Json } from '../../../output/printer.ts';
-import { readBounded } from '../input.ts';
+import { readBounded } from '../../../bounded-input.ts';
 import { evaluationNumber, snpMinimums, verifiedClaims } from '../platform-values.ts';
 import type { PlatformOptions } from '../platform-values.ts';
 

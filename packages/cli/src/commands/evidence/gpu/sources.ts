@@ -4,7 +4,7 @@ import { normalizeTextFile } from '@witan/core';
 import { createHttpFetch, EndorsementsError, type EndorsementStoreOptions } from '@witan/evidence';
 import { wrongOption } from '../../../errors.ts';
 import { readEvidenceBytes } from '../evidence-file.ts';
-import { readBounded, unusable, type Source } from '../input.ts';
+import { readBounded, unusable, type Source } from '../../../bounded-input.ts';
 import { rimIdsOf } from './devices.ts';
 import { parseRim, RIM_BYTES_MAX, type Rim } from './rim.ts';
 

@@ -16,7 +16,7 @@ import {
 } from '@witan/attestation';
 import { decodeContent, type Content } from '../encoding.ts';
 import { nvidiaDocumentOf } from '../gpu/recognise.ts';
-import { readBounded } from '../input.ts';
+import { readBounded } from '../../../bounded-input.ts';
 import { materialOf, type FoundDocument, type Material } from '../material.ts';
 import { attestSections, hclSections, plain, quoteSections } from './show-azure.ts';
 import type { ShownSection } from './show-azure.ts';

@@ -3,7 +3,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CliError } from '../../../errors.ts';
 import { STANDARD_STREAM } from '../../../stdio/streams.ts';
-import { unusable } from '../input.ts';
+import { unusable } from '../../../bounded-input.ts';
 import { mergeMaterial, readCachedMaterial, readMaterialFile, type Material } from '../material.ts';
 
 /** Maximum number of files per directory, and of paths. */

@@ -9,7 +9,7 @@ import {
 } from '@witan/attestation';
 import { nodeCrypto } from '@witan/keys';
 import { decodeContent } from '../encoding.ts';
-import { readBounded, unusable } from '../input.ts';
+import { readBounded, unusable } from '../../../bounded-input.ts';
 
 const WHAT = 'event log';
 const EXPECTED = 'a TCG2 event log, as in /sys/firmware/acpi/tables/data/CCEL';

@@ -11,7 +11,7 @@ import {
 import { CodedError, fromUtf8, isObject } from '@witan/core';
 import { CliError } from '../../../errors.ts';
 import { parseStored } from '../../../context.ts';
-import { readBoundedText } from '../input.ts';
+import { readBoundedText } from '../../../bounded-input.ts';
 
 /** One entry with its place in the document. */
 export interface ExpectedValues {

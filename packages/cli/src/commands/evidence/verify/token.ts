@@ -8,7 +8,7 @@ import { loadApprovalKey, nodeCrypto } from '@witan/keys';
 import { CliError, missingOption, wrongOption } from '../../../errors.ts';
 import { refuseExisting, writeOutput } from '../../../files.ts';
 import { EAR_PROFILES, earClaims, type EarForm } from './ear.ts';
-import { readBounded, readBoundedText } from '../input.ts';
+import { readBounded, readBoundedText } from '../../../bounded-input.ts';
 import type { Verification } from './verify.ts';
 
 /** A token that can be written once there is a verdict. */

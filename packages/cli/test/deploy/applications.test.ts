@@ -1,0 +1,521 @@
+/** Applications share a cluster: each is set, removed and rolled back without touching another. */
+import { readdir, rm, writeFile } from 'node:fs/promises';
+import { gzipSync } from 'node:zlib';
+import { SIMULATED_GPU_VALUES } from '@witan/attestation/testing';
+import { COORDINATOR, makeOwner, WORKLOAD } from '@witan/client/testing';
+import { fromUtf8, utf8 } from '@witan/core';
+import { toYaml } from '@witan/kubernetes';
+import type { ValidatedManifest } from '@witan/manifest';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { withApplication } from '../../src/applications/merge.ts';
+import { NO_PART, partOf } from '../../src/applications/parts.ts';
+import type { Updated } from '../../src/approvals/application-update.ts';
+import { parseStored } from '../../src/context.ts';
+import { stateOf } from '../../src/commands/dashboard/state.ts';
+import { retireOldPods } from '../../src/commands/deploy/rollout.ts';
+import type { Session } from '../../src/commands/deploy/session.ts';
+import { useClusterDesk } from '../support/cluster-desk.ts';
+import type { Said } from '../support/desk.ts';
+import { deployment, IMAGE } from '../support/generate-scene.ts';
+import { surroundings } from '../support/surroundings.ts';
+
+type Fields = Readonly<Record<string, unknown>>;
+interface Document extends Record<string, unknown> {
+  workloads: Record<string, Record<string, unknown>>;
+  mesh: { workloads: Record<string, Record<string, unknown>> };
+}
+
+const saying = (text: string): unknown => expect.stringContaining(text);
+const failing = (code: number, text: string): Fields => ({ code, stderr: saying(text) });
+const OK = { code: 0 };
+const TCB = { bootloader: 3, tee: 0, snp: 8, microcode: 100 };
+const MESH = ['--mesh', '--kubernetes', '1.34'];
+
+const test = useClusterDesk();
+const path = (...parts: readonly string[]): string => test.desk.path(...parts);
+const active = (): ValidatedManifest => test.scene.cluster.manifests.at(-1) as ValidatedManifest;
+const names = (): readonly string[] => [...active().workloads.keys()];
+const podsOf = (name: string): readonly string[] =>
+  active().workloads.get(name)?.referenceTexts ?? [];
+
+/** A Deployment in a version, with annotations of the prefix `witan.dev/`. */
+function pod(name: string, version = 1, requested: Readonly<Record<string, string>> = {}): string {
+  const annotations = Object.fromEntries(
+    Object.entries(requested).map(([key, value]) => [`witan.dev/${key}`, value]),
+  );
+  const containers = [{ name: 'app', image: IMAGE, args: [`v${version}`] }];
+  return deployment(name, { containers }, { pod: { annotations } });
+}
+
+function service(name: string, app: string, callers?: string): string {
+  const metadata = { name, annotations: callers ? { 'witan.dev/callers': callers } : {} };
+  const spec = { selector: { app }, ports: [{ port: 80 }] };
+  return `---\n${toYaml({ apiVersion: 'v1', kind: 'Service', metadata, spec })}`;
+}
+
+function writeValues(changes: Fields = {}, build = COORDINATOR.hostData): Promise<string> {
+  const coordinators = [test.hardware.referenceValues({ ...COORDINATOR, hostData: build })];
+  const values = test.hardware.referenceValues(WORKLOAD);
+  const workload = { ...values, hostData: undefined, minimumTcb: TCB, ...changes };
+  return test.desk.write('values.json', { coordinators, workload });
+}
+
+/** The application is the first word of `out`, and also the namespace. `plain` has none. */
+async function generate(out: string, text: string, ...more: string[]): Promise<Said> {
+  const [name = ''] = out.split('-');
+  return await test.desk.witan(
+    [
+      ['generate', '-f', await test.desk.write(`${out}.yaml`, text), '--out', path(out)],
+      ['--reference-values', path('values.json'), '--lock', path('witan.lock')],
+      ['--image-configurations', path('images.json'), '--initializer-image', IMAGE],
+      ['--owner', path('alice.pub.pem'), '--no-shares', '--namespace', name],
+      name === 'plain' ? [] : ['--application', name],
+      more,
+    ].flat(),
+  );
+}
+
+const set = (out: string, ...more: string[]): Promise<Said> =>
+  test.set(`${out}/manifest.json`, ...more);
+
+async function deploy(out: string, text: string, ...more: string[]): Promise<Said> {
+  const generated = await generate(out, text, ...more);
+  if (generated.code !== 0) throw new Error(generated.stderr);
+  return await set(out);
+}
+
+const read = (...argv: string[]): Promise<Said> => test.desk.witan([...argv, ...test.endpoints()]);
+const sign = (...argv: string[]): Promise<Said> =>
+  read(...argv, '--owner-key', path('alice.key.pem'));
+
+async function keepActive(): Promise<string[]> {
+  return ['--keep', await test.desk.write('active.json', fromUtf8(active().bytes))];
+}
+
+/** Sets an edited copy of the active manifest, as owners do for the cluster's settings. */
+async function edit(change: (document: Document) => void): Promise<Said> {
+  const document = JSON.parse(fromUtf8(active().bytes)) as Document;
+  change(document);
+  await test.desk.write('edited.json', document);
+  return await test.set('edited.json');
+}
+
+/** Runs `other` while the next update is on its way to the cluster. */
+function beforeNextUpdate(other: () => Promise<unknown>): void {
+  let isFirst = true;
+  for (const { faults } of test.scene.replicas) {
+    faults.before = async (method) => {
+      if (method !== 'setManifest' || !isFirst) return;
+      isFirst = false;
+      await other();
+    };
+  }
+}
+
+beforeEach(async () => {
+  await test.desk.write('alice.pub.pem', test.scene.alice.pair.publicKeyPem);
+  await test.desk.write('images.json', { [IMAGE]: { Entrypoint: ['/app'] } });
+  await writeValues();
+});
+
+describe('setting an application', () => {
+  it('replaces only its own workloads, and shows only that change', async () => {
+    expect(await deploy('shop', pod('orders') + pod('cart'))).toMatchObject(OK);
+    const shop = partOf(active(), 'shop');
+    const second = await deploy('blog', pod('posts') + pod('feed'));
+    expect(second).toMatchObject({ code: 0, stderr: saying('added workloads.posts') });
+    expect(second.stderr).not.toMatch(/orders|cart/);
+    const [first] = podsOf('posts');
+    expect(await deploy('blog-2', pod('posts', 2))).toMatchObject(OK);
+    expect([names(), partOf(active(), 'shop')]).toEqual([['orders', 'cart', 'posts'], shop]);
+    expect(podsOf('posts').slice(1)).toEqual([first]);
+    expect(JSON.parse((await read('application', 'list', '--json')).stdout)).toMatchObject({
+      applications: [{ name: 'blog', rollingOut: ['posts'] }, { workloads: ['orders', 'cart'] }],
+    });
+    expect((await set('blog-2')).stdout).toContain('already active');
+    expect(await set('blog-2', '--application', 'shop')).toMatchObject(failing(2, 'CLI_USAGE'));
+    // Pods that were never accepted cannot have replaced the running ones.
+    expect(await deploy('blog-3', pod('posts', 3), '--upgrade-done')).toMatchObject(OK);
+    expect(podsOf('posts')).toHaveLength(3);
+    const retire = ['application', 'retire', 'blog', '--manifest', path('blog-2/manifest.json')];
+    expect(await sign(...retire)).toMatchObject(failing(4, 'CLI_TRANSITION_STALE'));
+    expect(await set('blog-3')).toMatchObject(OK);
+    expect(podsOf('posts')).toHaveLength(1);
+  });
+
+  it('loses no concurrent update of another application, and conflicts with its own', async () => {
+    await Promise.all(['shop', 'blog', 'wiki'].map((name) => generate(name, pod(name))));
+    beforeNextUpdate(() => set('blog'));
+    expect(await set('shop')).toMatchObject({ code: 0, stderr: saying('came first') });
+    await generate('shop-2', pod('shop', 2), ...(await keepActive()));
+    await generate('shop-3', pod('shop', 3), ...(await keepActive()));
+    await generate('shop-4', pod('shop', 4));
+    beforeNextUpdate(() => set('wiki'));
+    expect(await set('shop-2')).toMatchObject(OK);
+    expect(names()).toEqual(['blog', 'shop', 'wiki']);
+    expect(await set('shop-3')).toMatchObject(failing(4, 'CLI_TRANSITION_STALE'));
+    beforeNextUpdate(() => sign('rollback', 'shop'));
+    expect(await set('shop-4')).toMatchObject(failing(4, 'CLIENT_CONFLICT'));
+    expect(podsOf('shop')).toHaveLength(2);
+  });
+
+  it('undoes no decision of the owners with a stale file (I15)', async () => {
+    const [stale, version] = [pod('orders', 2, { secrets: 'db' }), { name: 'db', version: 3 }];
+    await deploy('shop', pod('orders', 1, { secrets: 'db' }) + service('api', 'orders'), ...MESH);
+    await generate('shop-2', stale + service('api', 'orders'), ...MESH, '--application-calls');
+    const bob = { name: 'bob', publicKey: makeOwner('bob').pair.publicKeyPem, roles: ['update'] };
+    const calls = { calls: ['api.shop:80'], observed: ['api.shop:80'], applicationCalls: 'listed' };
+    await edit((document) => {
+      Object.assign(document, { owners: [document['owners'], bob].flat() });
+      Object.assign(document.workloads['orders'] ?? {}, { secrets: [version] });
+      Object.assign(document.mesh.workloads['orders'] ?? {}, calls);
+    });
+    expect(await set('shop-2')).toMatchObject({ code: 0, stderr: saying('other owners') });
+    expect(active().owners.map(({ name }) => name)).toEqual(['alice', 'bob']);
+    expect(active().workloads.get('orders')?.secrets).toMatchObject([version]);
+    expect(partOf(active(), 'shop').meshWorkloads.get('orders')).toMatchObject(calls);
+    await writeValues({ minimumTcb: { ...TCB, snp: 7 } });
+    expect(await deploy('blog', pod('posts'))).toMatchObject(failing(2, 'CLI_DOWNGRADE_REFUSED'));
+    const allowed = await deploy('blog', pod('posts'), '--allow-downgrade');
+    expect(allowed).toMatchObject({ code: 0, stderr: saying('DOWNGRADE: posts: minimumTcb') });
+  });
+
+  it('lists the protections of all that a change concerns (I13)', async () => {
+    await deploy('shop', pod('orders'));
+    await deploy('blog', pod('posts'), '--no-policy');
+    const unprotected = /MISSING .*posts.*no guest policy/;
+    expect((await set('blog')).stderr).toMatch(unprotected);
+    expect((await set('shop')).stderr).not.toContain('posts');
+    const settings = await edit((document) => (document['tokenIssuer'] = 'https://id.example'));
+    expect(settings.stderr).toMatch(unprotected);
+  });
+
+  it('keeps the initdata with the context, for the commands that get no file', async () => {
+    await deploy('shop', pod('orders'));
+    await deploy('shop-2', pod('orders', 2));
+    await sign('application', 'retire', 'shop');
+    const { stderr } = await sign('rollback', 'shop');
+    expect(stderr).toMatch(/orders - .*"v2".*orders \+ .*"v1"/s);
+    expect(stderr).not.toMatch(/orders.*initdata not found/);
+  });
+
+  it('fails a dry run of a first manifest, which cannot wait for other owners', async () => {
+    const bob = await test.desk.write('bob.pub.pem', makeOwner('bob').pair.publicKeyPem);
+    await generate('shop', pod('orders'), '--owner', bob, '--threshold', '2');
+    const said = await set('shop', '--propose', '--dry-run');
+    expect(said).toMatchObject(failing(2, 'CLI_THRESHOLD_NOT_MET'));
+  });
+
+  it('says that the cluster domain stays', async () => {
+    await deploy('shop', pod('orders'), ...MESH);
+    await edit((document) => Object.assign(document.mesh, { clusterDomain: 'corp.example' }));
+    expect((await deploy('blog', pod('posts'), ...MESH)).stderr).toContain('mesh.clusterDomain');
+    expect(active().mesh?.clusterDomain).toBe('corp.example');
+  });
+
+  it('is verified by its file, but a new cluster only with its owners (I12)', async () => {
+    const verify = (out: string, ...more: string[]): Promise<Said> =>
+      read('verify', '--manifest', path(out, 'manifest.json'), ...more);
+    await deploy('shop', pod('orders'));
+    await deploy('blog', pod('posts'));
+    await deploy('shop-2', pod('orders', 2));
+    const verified = await verify('shop-2');
+    expect(verified).toMatchObject({ code: 0, stdout: saying('application shop matches') });
+    expect(verified.stdout).not.toContain('posts');
+    expect(await verify('shop')).toMatchObject({ code: 3, stdout: saying('application shop') });
+    const bob = { name: 'bob', publicKey: makeOwner('bob').pair.publicKeyPem, roles: ['update'] };
+    await edit((document) => Object.assign(document, { owners: [document['owners'], bob].flat() }));
+    expect(await verify('blog')).toMatchObject(OK);
+    const stranger = await verify('blog', '--config-dir', path('other'));
+    expect(stranger).toMatchObject({ code: 3, stdout: saying('differs in: owners') });
+  });
+});
+
+describe('clashing names', () => {
+  const secrets = { secrets: 'db', 'imported-secrets': 'token' };
+  const shop = pod('orders', 1, secrets) + service('api', 'orders');
+
+  it('are refused', async () => {
+    await deploy('shop', shop + pod('ip', 1, { 'dns-names': 'fd00::1' }), ...MESH);
+    const clashes: readonly (readonly [string, string, ...string[]])[] = [
+      ['workload orders', pod('orders'), '--adopt'],
+      ['Service api.shop', pod('x') + service('api', 'x'), '--namespace', 'shop', ...MESH],
+      ['DNS name api', pod('x') + service('api', 'x'), '--namespace', 'shop'],
+      ['DNS name api', pod('x', 1, { 'dns-names': 'api' })],
+      ['DNS name api.shop.svc', pod('x', 1, { 'dns-names': '*.shop.svc' })],
+      ['IP address', pod('x', 1, { 'dns-names': 'fd00:0::1' })],
+      ['imported secret token', pod('x', 1, { 'imported-secrets': 'token' })],
+      ['api.shop', pod('x', 1, { egress: 'api.shop.svc:80' }), ...MESH],
+    ];
+    for (const [found, text, ...more] of clashes) {
+      const said = await deploy('blog', text, ...more);
+      expect(said).toMatchObject(failing(2, 'CLI_APPLICATION_CLASH'));
+      expect(said.stderr).toContain(found);
+    }
+    expect(names()).toEqual(['orders', 'ip']);
+    const shared = pod('x', 1, { 'imported-secrets': 'token' }) + service('api', 'x');
+    const { code, stderr } = await deploy('blog', shared, '--share-secret', 'token');
+    expect([code, stderr]).toEqual([0, saying('both receive the imported secret token')]);
+    expect(await deploy('blog-2', shared.replace('v1', 'v2'))).toMatchObject(OK);
+    const verified = await read('verify', '--manifest', path('shop', 'manifest.json'));
+    expect(verified.stdout).toContain('x (application blog) both receive the imported secret');
+  });
+
+  it('include a secret that the key broker would release', async () => {
+    const name = 'shop/registry/login';
+    await deploy('shop', pod('orders'));
+    await edit(({ workloads }) =>
+      Object.assign(workloads['orders'] ?? {}, { importedSecrets: [name] }),
+    );
+    await generate('blog', pod('posts'));
+    const file = JSON.parse(await test.desk.read('blog', 'manifest.json')) as Document;
+    Object.assign(file.workloads['posts'] ?? {}, { brokerSecrets: [name] });
+    await test.desk.write('blog.json', { ...file, keyBroker: { dnsName: 'witan.witan.svc' } });
+    expect(await test.set('blog.json')).toMatchObject(failing(2, `imported secret ${name}`));
+  });
+
+  it('include those of a removed application, whose secrets outlive it', async () => {
+    await deploy('shop', shop);
+    expect(await sign('application', 'remove', 'shpo')).toMatchObject(
+      failing(2, 'CLI_APPLICATION_UNKNOWN'),
+    );
+    expect(await sign('application', 'remove', 'shop', '--json')).toMatchObject(OK);
+    expect([await set('shop'), await sign('application', 'remove', 'shop')]).toMatchObject([
+      OK,
+      OK,
+    ]);
+    expect(await deploy('blog', shop)).toMatchObject(failing(2, 'orders of generation 3'));
+    const inherits = 'orders takes over the secrets and volumes that it had in application shop';
+    const adopted = await deploy('blog', shop, '--adopt');
+    expect(adopted).toMatchObject({ code: 0, stderr: saying(inherits) });
+  });
+
+  it('do not keep an application from adopting workloads that have none', async () => {
+    await deploy('plain', shop + pod('cart'), ...MESH, '--namespace', 'shop');
+    const [pods, address] = [podsOf('orders'), active().mesh?.services.get('api.shop')?.address];
+    expect(await deploy('blog', pod('cart'))).toMatchObject(failing(2, '--adopt'));
+    const adopted = await deploy('shop', shop, ...MESH);
+    expect(adopted).toMatchObject({ code: 0, stderr: saying('orders moves from no application') });
+    expect(podsOf('orders')).toEqual(pods);
+    expect(partOf(active(), 'shop').services.get('api.shop')).toMatchObject({ address });
+    expect(await set('plain')).toMatchObject(failing(2, 'CLI_APPLICATION_CLASH'));
+    expect(await deploy('blog', pod('cart'), '--adopt')).toMatchObject(OK);
+  });
+});
+
+describe('a call to another application', () => {
+  it('works only while the Service allows it', async () => {
+    const shop = (callers?: string): string => pod('orders') + service('api', 'orders', callers);
+    const caller = (name: string): string => pod(name, 1, { calls: 'api.shop:80' });
+    const callsOf = (name: string): unknown => active().mesh?.workloads.get(name)?.calls;
+    const early = await deploy('blog', caller('posts'), ...MESH);
+    expect(early).toMatchObject({ code: 0, stderr: saying('no such Service') });
+    const blog = partOf(active(), 'blog');
+    const allowed = await generate('shop', shop('blog'), ...MESH);
+    expect(allowed.stderr).not.toContain('no effect');
+    expect((await set('shop')).stderr).toMatch(/posts.*api\.shop/);
+    expect(callsOf('posts')).toEqual([{ name: 'api.shop', port: 80 }]);
+    const refused = await deploy('wiki', caller('pages'), ...MESH);
+    expect(refused).toMatchObject(failing(2, 'CLI_CALL_NOT_ALLOWED'));
+    const withdrawn = await deploy('shop-2', shop(), ...MESH);
+    expect(withdrawn).toMatchObject({ code: 0, stderr: saying('posts cannot call api.shop:80') });
+    expect(callsOf('posts')).toEqual([]);
+    expect(await sign('rollback', 'shop')).toMatchObject(OK);
+    expect(callsOf('posts')).toHaveLength(1);
+    expect((await sign('application', 'remove', 'shop')).stderr).toContain('posts cannot call');
+    expect(partOf(active(), 'blog')).toEqual(blog);
+    expect(await generate('shop', shop('Blog'), ...MESH)).toMatchObject({ code: 2 });
+    expect(await generate('plain', caller('old'), ...MESH)).toMatchObject({ code: 2 });
+  });
+});
+
+describe('a manifest without an application', () => {
+  it('replaces only the workloads that have none', async () => {
+    await deploy('plain', pod('old'));
+    await deploy('shop', pod('orders'));
+    await test.desk.write('saved.json', fromUtf8(active().bytes));
+    expect(await deploy('plain-2', pod('new'))).toMatchObject({ stderr: saying('stay: shop') });
+    expect(names()).toEqual(['orders', 'new']);
+    await deploy('shop-2', pod('orders', 2));
+    expect(await test.set('saved.json')).toMatchObject(failing(4, 'earlier generation'));
+    await deploy('blog', pod('posts'));
+    expect(await test.set('saved.json')).toMatchObject(failing(2, 'CLI_APPLICATION_DROPPED'));
+    await deploy('plain-3', pod('new', 2), ...(await keepActive()), '--upgrade-done');
+    expect(await test.desk.read('plain-3', 'manifest.json')).toBe(fromUtf8(active().bytes));
+    expect([names(), podsOf('orders').length]).toEqual([['orders', 'new', 'posts'], 2]);
+  });
+
+  it('asks on a terminal before it removes workloads', async () => {
+    await deploy('plain', pod('old'));
+    const questions: string[] = [];
+    const answers = ['', 'y'];
+    test.desk.ask = (question) => Promise.resolve(answers[questions.push(question) - 1] ?? '');
+    expect(await deploy('shop', pod('orders'))).toMatchObject(OK);
+    expect(await deploy('plain-2', pod('new'))).toMatchObject(failing(1, 'CLI_REMOVAL_DECLINED'));
+    expect(names()).toEqual(['old', 'orders']);
+    expect([await set('plain-2'), await set('plain', '--yes')]).toMatchObject([OK, OK]);
+    expect(questions).toEqual([saying('certificates: old.'), saying('certificates: old.')]);
+  });
+});
+
+describe('a rollout with a higher minimum TCB', () => {
+  it.each([
+    ['no pod', 1, 2],
+    ['another pod', 2, 1],
+  ])(
+    'keeps and names the values of an unchanged pod if it replaces %s',
+    async (_, web, entries) => {
+      await deploy('shop', pod('web') + pod('db'));
+      await writeValues({ minimumTcb: { ...TCB, snp: 9 } });
+      expect(await deploy('shop-2', pod('web', web) + pod('db'))).toMatchObject(OK);
+
+      const { context, notes } = surroundings({ WITAN_CONFIG_HOME: path('config') });
+      const session = {
+        steps: { context, pods: () => [], noteOnce: (text: string) => context.printer.note(text) },
+        workspace: { cluster: { endpoint: test.endpoints().slice(1) }, directory: path('shop-2') },
+        keys: [path('alice.key.pem')],
+      } as unknown as Session;
+      const where = { namespaces: ['shop'], manifest: path('shop-2', 'manifest.json') };
+      await retireOldPods(session, 'shop', { manifest: active() } as Updated, where);
+
+      expect([podsOf('web').length, podsOf('db').length]).toEqual([entries, 2]);
+      expect(notes.join('')).toMatch(/stay accepted for (web, )?db, .* --upgrade-done/);
+    },
+  );
+});
+
+describe('GPU firmware', () => {
+  const [OLD, NEW] = ['96.00.00.00.01', '96.00.00.00.02'];
+  const llm = (version: number): string => {
+    const resources = { limits: { 'nvidia.com/pgpu': 1 } };
+    const containers = [{ name: 'app', image: IMAGE, args: [`v${version}`], resources }];
+    return deployment('llm', { containers });
+  };
+  const approving = async (...versions: readonly string[]): Promise<string[]> => {
+    const vbios = versions.map((version) => ({ ...SIMULATED_GPU_VALUES.vbios[0], version }));
+    const values = { ...SIMULATED_GPU_VALUES, vbios };
+    return ['--gpu-values', await test.desk.write('gpu-values.json', values)];
+  };
+  const accepted = (): unknown =>
+    active()
+      .workloads.get('llm')
+      ?.referenceValues.map(({ gpus }) => gpus?.vbios.map(({ version }) => version));
+
+  it('is shown by verify, its report and the dashboard', async () => {
+    await deploy('shop', llm(1), ...(await approving(OLD)));
+    const text = `1 attested GPU: driver SIM100 595.58.03; VBIOS SIM100 ${OLD}`;
+    const argv = ['--manifest', path('shop/manifest.json'), '--report', path('report.html')];
+    expect((await read('verify', '--verbose', ...argv)).stdout).toContain(text);
+    expect(await test.desk.read('report.html')).toContain(text);
+    const { protections } = await stateOf(test.scene.client());
+    expect(protections).toContainEqual(expect.objectContaining({ finding: text }));
+  });
+
+  it.each(['shop', 'plain'])('is withdrawn at once, and does not return (I15): %s', async (out) => {
+    await deploy(out, llm(1), ...(await approving(OLD, NEW)));
+    await deploy(`${out}-2`, llm(1), ...(await approving(NEW)), ...(await keepActive()));
+    expect(accepted()).toEqual([[NEW]]);
+    const stale = [...(await approving(OLD, NEW)), ...(await keepActive())];
+    expect(await deploy(`${out}-3`, llm(1), ...stale)).toMatchObject(failing(2, `SIM100 ${OLD}`));
+    const allowed = await deploy(`${out}-4`, llm(1), ...stale, '--allow-downgrade');
+    expect(allowed).toMatchObject({ code: 0, stderr: saying('DOWNGRADE: GPU firmware') });
+  });
+
+  it('does not return with a rollback (I15)', async () => {
+    await deploy('shop', llm(1), ...(await approving(OLD)));
+    await deploy('shop-2', llm(2), ...(await approving(NEW)));
+    await sign('application', 'retire', 'shop');
+    expect(await sign('rollback', 'shop')).toMatchObject(failing(2, 'retired in generation 3'));
+  });
+
+  it('is not withdrawn by a file from before its approval (I15)', async () => {
+    await deploy('shop', llm(1), ...(await approving(OLD)));
+    await generate('shop-2', llm(2), ...(await approving(OLD)), ...(await keepActive()));
+    await deploy('shop-3', llm(1), ...(await approving(OLD, NEW)));
+    expect(await set('shop-2')).toMatchObject({ stderr: saying('CLI_TRANSITION_STALE') });
+  });
+
+  it('stays required if the option is forgotten while older pods are accepted (I13)', async () => {
+    await deploy('shop', llm(1));
+    await deploy('shop-2', llm(1), ...(await approving(OLD)));
+    expect(await deploy('shop-3', llm(2))).toMatchObject(failing(2, 'GPU attestation is loosened'));
+  });
+});
+
+describe('rollback', () => {
+  it('returns one application to an earlier generation, as a new one', async () => {
+    await deploy('shop', pod('orders') + pod('cart'));
+    const first = podsOf('orders');
+    expect(await sign('rollback', 'shop')).toMatchObject(failing(2, 'has not changed'));
+    await deploy('shop-2', pod('orders', 2));
+    await sign('application', 'retire', 'shop');
+    const second = podsOf('orders');
+    await deploy('blog', pod('posts'));
+    expect(await read('rollback', 'shop', '--dry-run')).toMatchObject(OK);
+    const { stdout } = await sign('rollback', 'shop', '--json');
+    expect(JSON.parse(stdout)).toMatchObject({ kind: 'Rollback', generation: 5 });
+    expect(names()).toEqual(['orders', 'posts', 'cart']);
+    expect(podsOf('orders')).toEqual([...first, ...second]);
+    await sign('application', 'retire', 'shop');
+    expect(podsOf('orders')).toEqual(first);
+    await sign('application', 'remove', 'shop');
+    // That generation still accepted the pods that it replaced.
+    expect(await sign('rollback', 'shop', '--to', '2')).toMatchObject(OK);
+    expect(podsOf('orders')).toEqual(second);
+    const listed = await read('application', 'history', 'shop', '--json');
+    const transitions = [1, 2, 3, 5, 6, 7, 8].map((generation) => ({ generation }));
+    expect(JSON.parse(listed.stdout)).toMatchObject({ transitions });
+    expect(await sign('rollback', 'blog', '--to', '1')).toMatchObject({ code: 2 });
+    expect(await sign('rollback', 'blog', '--to', '99')).toMatchObject(failing(2, '1 to 8'));
+  });
+
+  it.each([
+    ['was retired in generation 3', { measurement: ['cd'.repeat(48)] }],
+    ['minimumTcb is loosened', { minimumTcb: { ...TCB, snp: 9 } }],
+  ])('does not bring back what owners retired (I15): %s', async (found, changes) => {
+    await deploy('shop', pod('orders'));
+    await writeValues(changes);
+    await deploy('shop-2', pod('orders', 2), '--upgrade-done');
+    await set('shop-2');
+    expect(await sign('rollback', 'shop')).toMatchObject(failing(2, found));
+    expect(await set('shop')).toMatchObject(failing(2, found));
+    const allowed = await sign('rollback', 'shop', '--allow-downgrade');
+    expect(allowed).toMatchObject({ code: 0, stderr: saying('DOWNGRADE') });
+  });
+
+  it('prints any earlier manifest, from the cluster or a copy with the right digest', async () => {
+    for (const name of ['shop', 'blog', 'wiki']) await deploy(name, pod(name));
+    const texts = test.scene.cluster.manifests.map(({ bytes }) => fromUtf8(bytes));
+    const print = (generation: string): Promise<Said> =>
+      read('manifest', '--generation', generation);
+    test.scene.cluster.manifestsKept = 2;
+    expect(await print('1')).toMatchObject({ code: 0, stdout: texts[0] });
+    for (const name of await readdir(path('config', 'manifests')))
+      await writeFile(path('config', 'manifests', name), gzipSync(texts[2] ?? ''));
+    expect(await print('1')).toMatchObject(failing(1, 'CLI_MANIFEST_NOT_RETAINED'));
+    await rm(path('config', 'manifests'), { recursive: true });
+    expect(await print('2')).toMatchObject({ code: 0, stdout: texts[1] });
+    for (const wrong of ['0', '4', '1.0']) expect(await print(wrong)).toMatchObject({ code: 2 });
+  });
+});
+
+it('gives 100 applications virtual addresses that are unique and never change', async () => {
+  await deploy('shop', pod('shop') + service('shop', 'shop'), ...MESH);
+  const text = fromUtf8(active().bytes);
+  const addresses = ({ mesh }: ValidatedManifest): Map<string, number> =>
+    new Map(
+      [...(mesh?.workloads ?? []), ...(mesh?.services ?? [])].map(([k, v]) => [k, v.address]),
+    );
+  let manifest = active();
+  // Each file has the same addresses, and the hashes of app245 and app547 collide.
+  for (const number of [245, 547, ...Array.from({ length: 97 }).keys()]) {
+    const [name, before] = [`app${number}`, addresses(manifest)];
+    const part = partOf(parseStored(utf8(text.replaceAll('shop', name))), name);
+    manifest = withApplication(manifest, name, { part });
+    expect([...before].filter(([key, id]) => addresses(manifest).get(key) !== id)).toEqual([]);
+  }
+  expect(new Set(addresses(manifest).values()).size).toBe(200);
+  const rest = withApplication(manifest, 'app245', { part: NO_PART });
+  const again = withApplication(rest, 'app547', { part: partOf(manifest, 'app547') });
+  expect(again).toBe(rest);
+});

@@ -1,0 +1,170 @@
+/** `witan generate`: the size of each pod's machine, and the digests for that size. */
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { Desk, type Said } from '../support/desk.ts';
+import { digestOf, IMAGE, KataScene, SNP_RS, TCB } from '../support/kata-scene.ts';
+
+const GO = 'kata-qemu-snp';
+const APP = `registry.example.com/app@sha256:${'22'.repeat(32)}`;
+
+let desk: Desk;
+let kata: KataScene;
+
+beforeEach(async () => {
+  desk = await Desk.open();
+  kata = await KataScene.on(desk);
+  await kata.measure(SNP_RS, ...TCB, '--max-vcpus', '8');
+  await kata.measure(GO, ...TCB, '--max-vcpus', '8', '--into', desk.path('guest.json'));
+  await kata.install('snp');
+  await desk.witan(['owner', 'create', '--name', 'alice', '--out', desk.path('keys')]);
+});
+
+afterEach(async () => {
+  await desk.close();
+});
+
+interface Pod {
+  readonly runtimeClassName?: string;
+  /** One container for each. */
+  readonly limits?: readonly object[];
+  readonly annotations?: object;
+  readonly spec?: object;
+  readonly imageMiB?: number;
+}
+
+async function generate(pod: Pod, ...more: readonly string[]): Promise<Said> {
+  const { runtimeClassName = SNP_RS, limits = [{}], annotations = {}, imageMiB = 1 } = pod;
+  const containers = limits.map((one, at) => ({
+    name: `c${at}`,
+    image: APP,
+    resources: { limits: one },
+  }));
+  const spec = { runtimeClassName, containers, ...pod.spec };
+  const object = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'app', annotations }, spec };
+  const images = { [APP]: { Cmd: ['/app'], Size: imageMiB * 2 ** 20 } };
+  return await desk.witan([
+    'generate',
+    `--file=${await desk.write('pod.json', object)}`,
+    `--reference-values=${desk.path('values.json')}`,
+    `--image-configurations=${await desk.write('images.json', images)}`,
+    `--owner=${desk.path('keys/alice.pub.pem')}`,
+    `--initializer-image=${IMAGE}`,
+    `--out=${desk.path('made')}`,
+    ...more,
+  ]);
+}
+
+async function machineOf(pod: Pod, ...more: readonly string[]): Promise<unknown> {
+  const { stdout, stderr } = await generate(pod, '--json', ...more);
+  const { workloads } = JSON.parse(stdout) as { workloads?: [{ machine: unknown }] };
+  return workloads?.[0].machine ?? stdout + stderr;
+}
+
+async function accepted(): Promise<unknown> {
+  const manifest = JSON.parse(await desk.read('made/manifest.json')) as {
+    workloads: { app: { referenceValues: { measurement: unknown }[] } };
+  };
+  return manifest.workloads.app.referenceValues.flatMap(({ measurement }) => measurement);
+}
+
+describe('a pod’s machine', () => {
+  it.each([SNP_RS, GO])('keeps the default size without limits: %s', async (runtimeClassName) => {
+    expect(await machineOf({ runtimeClassName })).toEqual({
+      vcpus: 1,
+      memoryMiB: 2048,
+      applicationVcpus: 1,
+      alternative: null,
+    });
+  });
+
+  it('gets the digest of its class and size, and no other', async () => {
+    const limits = [{ cpu: 1, memory: '1Gi' }];
+    const [rust, go] = await kata.guests();
+    expect((await generate({ limits })).stdout).toContain('2 vCPUs, 1344 MiB');
+    expect(await accepted()).toEqual([digestOf(rust.commandLine, 2)]);
+    const { stdout, stderr } = await generate({ limits }, '--runtime-class', GO);
+    expect(stdout).toContain('3 vCPUs (2 without Witan’s containers), 3264 MiB');
+    expect(stderr).not.toContain('former reference values');
+    expect(await accepted()).toEqual([digestOf(go?.commandLine ?? '', 3)]);
+    expect(await desk.read('made/pod.json')).toMatch(/"runtimeClassName": ?"kata-qemu-snp"/);
+  });
+
+  it('gets both digests if only some containers have limits', async () => {
+    const machine = await machineOf({ limits: [{ cpu: '2', memory: '1Gi' }, {}] });
+    expect(machine).toMatchObject({ vcpus: 3, alternative: { vcpus: 1, memoryMiB: 2048 } });
+    const [{ commandLine }] = await kata.guests();
+    expect(await accepted()).toEqual([digestOf(commandLine, 3), digestOf(commandLine, 1)]);
+  });
+
+  it('counts init containers, sidecars and pod-level limits as the kubelet does', async () => {
+    const init = (name: string, cpu: string, more = {}): object => {
+      return { name, image: APP, resources: { limits: { cpu, memory: '1Gi' } }, ...more };
+    };
+    const initContainers = [init('side', '1', { restartPolicy: 'Always' }), init('once', '4')];
+    const limits = [{ cpu: '1', memory: '1Gi' }];
+    expect(await machineOf({ limits, spec: { initContainers } })).toMatchObject({
+      vcpus: 6,
+      memoryMiB: 2368,
+    });
+    const resources = { limits: { cpu: '0.6', memory: '1e9' } };
+    expect(await machineOf({ spec: { resources } })).toMatchObject({ vcpus: 1, memoryMiB: 1082 });
+  });
+
+  it('follows the annotations for Witan’s containers', async () => {
+    const annotations = {
+      'witan.dev/renewer-resources': 'memory=512Mi',
+      'witan.dev/initializer-resources': 'cpu=3, memory=300Mi',
+    };
+    const machine = await machineOf({ annotations, limits: [{ cpu: '500m', memory: '1Gi' }] });
+    expect(machine).toMatchObject({ vcpus: 4, memoryMiB: 1664 });
+  });
+
+  it.each<[Pod, string]>([
+    [{ limits: [{ cpu: 8 }] }, 'CLI_GUEST_NOT_MEASURED'],
+    [{ runtimeClassName: 'kata-qemu-tdx' }, 'CLI_GUEST_NOT_MEASURED'],
+    [
+      { annotations: { 'io.katacontainers.config.hypervisor.kernel_params': 'a' } },
+      'CLI_GUEST_NOT_MEASURED',
+    ],
+    [{ limits: [{ cpu: 'one' }] }, 'KUBERNETES_FIELD_INVALID'],
+    [{ annotations: { 'witan.dev/renewer-resources': 'cpu=0' } }, 'KUBERNETES_FIELD_INVALID'],
+    [{ annotations: { 'witan.dev/renewer-resources': 'gpu=1' } }, 'KUBERNETES_FIELD_INVALID'],
+  ])('is refused for %j', async (pod, error) => {
+    const { code, stderr } = await generate(pod);
+    expect([code, stderr.includes(error)]).toEqual([2, true]);
+  });
+});
+
+it('tells of a minimum TCB of zeros', async () => {
+  const zeros = ['--minimum-tcb', 'Genoa:bootloader=0,tee=0,snp=0,microcode=0'];
+  await kata.measure(
+    SNP_RS,
+    ...zeros,
+    '--into',
+    desk.path('values.json'),
+    '--out',
+    desk.path('values.json'),
+  );
+  const { stdout, stderr } = await generate({});
+  expect(stdout + stderr).toContain('minimum TCB is zero');
+});
+
+describe('a pod’s memory', () => {
+  const limits = [{ memory: '1Gi' }];
+  const volumes = [{ name: 'cache', emptyDir: { medium: 'Memory', sizeLimit: '1200Mi' } }];
+
+  it.each<[Pod, string]>([
+    [
+      { limits, imageMiB: 600 },
+      '1344 MiB, half of it for images, and its images need at least 750',
+    ],
+    [{ limits, spec: { volumes } }, 'up to 1216 MiB of memory volumes; raise its memory limit'],
+    [{ limits: [{ cpu: 1 }] }, 'at least 151 MiB; set a memory limit'],
+  ])('gets a warning for %j', async (pod, warning) => {
+    expect((await generate(pod)).stderr).toContain(warning);
+  });
+
+  it('gets none if everything fits', async () => {
+    const { code, stderr } = await generate({ limits, imageMiB: 500 });
+    expect([code, stderr.includes('MiB')]).toEqual([0, false]);
+  });
+});
