@@ -120,9 +120,11 @@ describe('the import gate', () => {
     };
     expect(checkImports(tree(files)).findings).toEqual([]);
     const mended = {
-      'packages/cli/package.json': '{}',
-      'packages/cli/src/run.ts': "import './commands/all.ts';\n",
+      'packages/attestation/package.json': '{}',
+      'packages/attestation/src/run.ts': "import './commands/all.ts';\n",
     };
-    expect(rendered(checkImports(tree(mended))).join()).toContain('cli has no circle of folders');
+    expect(rendered(checkImports(tree(mended))).join()).toContain(
+      'attestation has no circle of folders',
+    );
   });
 });

@@ -210,3 +210,10 @@ export function wrongOption(fields: ErrorFields): CliError {
 export function missingOption(fields: ErrorFields): CliError {
   return new CliError('CLI_USAGE', 'missing option', { fields });
 }
+
+/** An error that names the place in reference values. */
+export function invalidValues(path: string, expected: string, found: string): CliError {
+  const fields = { path, expected, found };
+  const message = 'the reference values are not valid';
+  return new CliError('CLI_REFERENCE_VALUES_INVALID', message, { fields });
+}

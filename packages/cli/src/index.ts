@@ -7,6 +7,7 @@ export { Forward, type PodName } from './kubectl/forward.ts';
 export { finish, type RunCommand } from './options.ts';
 export type { ExtraCommands } from './program.ts';
 export { runProcess } from './process.ts';
-export { run, type RunOptions, type SimulatedTee, type SimulatedTeeFiles } from './run.ts';
+export { run, type RunOptions } from './run.ts';
+export type { SimulatedTee, SimulatedTeeFiles } from './simulated-tee.ts';
 export { forget, remember } from './contexts/remember.ts';
 export { keptShares } from './shares/share-files.ts';

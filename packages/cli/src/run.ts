@@ -29,23 +29,7 @@ import { addRecover } from './commands/recovery/add-recover.ts';
 import { EXIT_OK, EXIT_USAGE } from './exit-codes.ts';
 import type { Command } from 'commander';
 import { addUpgrade } from './commands/upgrade/add-upgrade.ts';
-
-/** Makes simulated hardware for a cluster on Kubernetes; only development has it. */
-export interface SimulatedTee {
-  readonly create: (request: {
-    /** Files of the Secret in use, to keep its keys. */
-    readonly previousSecret?: Readonly<Record<string, string>>;
-  }) => Promise<SimulatedTeeFiles>;
-}
-
-/** Files and reference values for pods with simulated hardware. */
-export interface SimulatedTeeFiles {
-  /** Text files of the Secret that the pods mount. */
-  readonly files: Readonly<Record<string, string>>;
-  /** Reference values without configuration, as in reference-values files. */
-  readonly coordinatorValues: readonly Readonly<Record<string, unknown>>[];
-  readonly workloadValues: readonly Readonly<Record<string, unknown>>[];
-}
+import type { SimulatedTee } from './simulated-tee.ts';
 
 /** Options for running the CLI. */
 export interface RunOptions {

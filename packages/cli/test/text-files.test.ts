@@ -3,7 +3,6 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { normalizeTextFile } from '@witan/core';
 import { describe, expect, it } from 'vitest';
 import { readApprovals } from '../src/checks/given-approvals.ts';
-import { readManifest } from '../src/context.ts';
 import { decodeContent } from '../src/commands/evidence/encoding.ts';
 import { readExpectedValues } from '../src/commands/evidence/verify/expected-values.ts';
 import { readOwnership } from '../src/commands/generate/owners.ts';
@@ -13,6 +12,7 @@ import { readShares } from '../src/commands/recovery/given-shares.ts';
 import { useClusterDesk } from './support/cluster-desk.ts';
 import { MAILED, RESAVED } from './support/resaved.ts';
 import { surroundings } from './support/surroundings.ts';
+import { readManifest } from '../src/manifests/manifest-file.ts';
 
 const test = useClusterDesk();
 

@@ -10,11 +10,12 @@ import type { Client } from '@witan/client';
 import { describeError } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { MANIFEST_BYTES_MAX, manifestDigest, type ValidatedManifest } from '@witan/manifest';
-import { parseStored, type ClusterOptions, type CommandContext } from '../context.ts';
+import type { ClusterOptions, CommandContext } from '../context.ts';
 import { settingsDirectory } from '../contexts/find.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
 import { NO_PART, partOf, type ManifestBytes, type Part } from './parts.ts';
+import { parseStored } from '../manifests/manifest-file.ts';
 
 /** The manifests of a verified history, each read when it is needed. */
 export interface ManifestHistory {

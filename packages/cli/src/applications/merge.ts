@@ -3,13 +3,13 @@ import { isDeepStrictEqual } from 'node:util';
 import { utf8 } from '@witan/core';
 import { addressAllocator } from '@witan/kubernetes';
 import { ManifestError, type ValidatedManifest } from '@witan/manifest';
-import { parseStored } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { withFormer } from '../manifests/former-manifest.ts';
 import { formatManifest } from '../manifests/manifest-text.ts';
 import { refuseTakenClaims, refuseTakenNames, type ClashOptions } from './clashes.ts';
 import { applicationsOf, contentsOf, documentOf, partOf } from './parts.ts';
 import type { Contents, Fields, MeshWorkloadJson, Part, WorkloadJson } from './parts.ts';
+import { parseStored } from '../manifests/manifest-file.ts';
 
 /** How an application's new part replaces the active one. */
 export interface MergeOptions extends ClashOptions {

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { ClientError, type Client, type Deployment, type PinnedDeployment } from '@witan/client';
 import type { Sha256Hex } from '@witan/core';
 import { diffManifests, type Approval, type ValidatedManifest } from '@witan/manifest';
-import type { ManifestFile } from '../manifests/manifest-file.ts';
+import { type ManifestFile, parseStored } from '../manifests/manifest-file.ts';
 import { storeManifest } from '../applications/history.ts';
 import { partOf } from '../applications/parts.ts';
 import type { Plan, Target } from '../applications/plan.ts';
@@ -18,7 +18,6 @@ import { previewQuorum } from '../checks/quorum.ts';
 import { checkAgainstHistory } from '../checks/stale-manifest.ts';
 import { checkTransition } from '../checks/transition.ts';
 import { trusted } from '../trust/trust.ts';
-import { connect, expectationsOf, parseStored, pinnedDeployment, storeOf } from '../context.ts';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { rememberTarget } from '../contexts/remember.ts';
 import { dealtSince, keepShares } from '../shares/dealt-shares.ts';
@@ -36,6 +35,7 @@ import { sendEach } from './one-by-one.ts';
 import { dryRunOf, pendingOf, setOf, unchangedOf, type Outcome } from './outcomes.ts';
 import { withoutRepeats } from './short-diff.ts';
 import { secondsOf } from './signing.ts';
+import { connect, expectationsOf, pinnedDeployment, storeOf } from '../trust/connect.ts';
 
 /** Options of every command that sets a manifest. */
 export interface UpdateOptions extends ClusterOptions {

@@ -116,3 +116,8 @@ function unreadable(
   const options = { fields: { what: 'contexts', path, ...fields }, cause };
   return new CliError('CLI_FILE_UNREADABLE', 'the list of contexts cannot be read', options);
 }
+
+/** `kubernetes:shop` is short for `kubernetes:shop/witan`. */
+export function fullEndpoint(endpoint: string): string {
+  return /^kubernetes:(?!\d+$)[a-z0-9-]+$/.test(endpoint) ? `${endpoint}/witan` : endpoint;
+}

@@ -3,8 +3,7 @@ import { describeError } from '@witan/core';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { currentKubeContext } from '../kubectl/kubeconfig.ts';
 import { isKubernetesEndpoint } from '../kubectl/pods.ts';
-import { fullEndpoint } from '../workspace/stored.ts';
-import { updateContexts, type NamedCluster } from './file.ts';
+import { updateContexts, type NamedCluster, fullEndpoint } from './file.ts';
 import { findTarget, settingsDirectory } from './find.ts';
 
 /** A cluster to remember. */

@@ -7,10 +7,10 @@ import { measureFirmware, snpLaunchDigestsOf, tdxMrTd } from '@witan/attestation
 import type { MeasuredFirmware } from '@witan/attestation';
 import { fromHex, inKeyOrder, JsonField, toHex, utf8, type JsonFields } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
-import { invalidValues } from '../reference-values/values-template.ts';
 import { withVcpus } from './recorded-line.ts';
 import { countsUpTo, rtmr2ValuesOf, tdxImage, type SnpHost } from './registers.ts';
 import type { KataGuest } from './release.ts';
+import { invalidValues } from '../errors.ts';
 
 /** The member `kind` of a record. */
 export const LAUNCH_RECORD = 'LaunchRecord';

@@ -9,9 +9,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { bytesEqual, fromUtf8, isObject, utf8 } from '@witan/core';
 import type { DeployedWorkload } from '@witan/kubernetes';
 import type { Mesh } from '@witan/manifest';
-import { parseStored } from '../context.ts';
 import { missingOption } from '../errors.ts';
 import { readText } from '../files.ts';
+import { parseStored } from './manifest-file.ts';
 
 /** Parts of a manifest that `generate` copies unchanged. */
 export interface FormerManifest {

@@ -49,6 +49,16 @@ export function parseManifestFile(bytes: Uint8Array): ManifestFile {
   throw wrongOption({ option: 'application', expected, found: other.name });
 }
 
+/** Reads and checks a manifest. @throws CliError, ManifestError, AttestationError */
+export async function readManifest(path: string): Promise<ValidatedManifest> {
+  return parseStored(await readNormalized(path, 'manifest'));
+}
+
+/** Also takes an application file, as a manifest with that application alone. */
+export function parseStored(bytes: Uint8Array): ValidatedManifest {
+  return parseManifestFile(bytes).manifest;
+}
+
 function parse(bytes: Uint8Array): ValidatedManifest {
   return parseManifest(bytes, { parseReferenceValues, crypto: nodeCrypto });
 }

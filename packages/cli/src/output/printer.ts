@@ -8,17 +8,9 @@ import type { Output } from '../gen/output.ts';
 import { nextStepOf, stepOf } from './next-steps.ts';
 import type { OutputFormat } from './output-formats.ts';
 import { describePosition, ProblemsError } from '../problems.ts';
+import type { Json } from '../json.ts';
 
-export type { Output };
-
-/** A JSON value. */
-export type Json =
-  | string
-  | number
-  | boolean
-  | null
-  | readonly Json[]
-  | { readonly [name: string]: Json | undefined };
+export type { Json, Output };
 
 /** Version of the machine-readable output. Later versions only add fields. */
 const API_VERSION = 'witan.dev/v1';

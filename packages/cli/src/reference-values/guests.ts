@@ -4,9 +4,9 @@
  */
 import { isObject } from '@witan/core';
 import { machineSizes, type PodDemand, type Sizing } from '@witan/kubernetes';
-import { CliError } from '../errors.ts';
+import { CliError, invalidValues } from '../errors.ts';
 import { parseRecord, recordBytes, type LaunchRecord } from '../kata/launch-record.ts';
-import { checkedTemplate, invalidValues } from './values-template.ts';
+import { checkedTemplate } from './values-template.ts';
 
 type Values = Readonly<Record<string, unknown>>;
 

@@ -4,11 +4,11 @@ import { isAddress } from '@witan/client';
 import { isObject, JsonField } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { readFirstOwners, type FirstOwnersJson } from '@witan/manifest';
-import { CliError } from '../errors.ts';
+import { CliError, invalidValues } from '../errors.ts';
 import { readText } from '../files.ts';
 import { isKeyBrokerEndpoint } from './key-broker.ts';
 import { parseGuests, valuesOfAnySize, type MeasuredGuest } from './guests.ts';
-import { checked, checkedTemplate, configurationFields, invalidValues } from './values-template.ts';
+import { checked, checkedTemplate, configurationFields } from './values-template.ts';
 
 export { configurationFields, invalidValues, isObject };
 

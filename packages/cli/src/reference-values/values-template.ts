@@ -46,10 +46,3 @@ export function checked(value: unknown, path: string): ReferenceValues {
     );
   }
 }
-
-/** An error that names the place in reference values. */
-export function invalidValues(path: string, expected: string, found: string): CliError {
-  const fields = { path, expected, found };
-  const message = 'the reference values are not valid';
-  return new CliError('CLI_REFERENCE_VALUES_INVALID', message, { fields });
-}

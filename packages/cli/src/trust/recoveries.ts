@@ -1,8 +1,8 @@
 /** Full recoveries as `verify` and `history` show them (I7). */
 import type { VerifiedRecovery } from '@witan/client';
 import type { Trusted } from './trust.ts';
-import { parseStored } from '../context.ts';
 import { table, type Output } from '../output/printer.ts';
+import { parseStored } from '../manifests/manifest-file.ts';
 
 /** Names of owners by fingerprint, as far as the manifests that the user has say them. */
 export function ownerNames({

@@ -9,16 +9,10 @@ import {
 } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import { expectedApplication } from '../applications/expected.ts';
-import { readManifestFile } from '../manifests/manifest-file.ts';
-import {
-  connect,
-  expectationsOf,
-  parseStored,
-  pinnedDeployment,
-  type ClusterOptions,
-  type CommandContext,
-} from '../context.ts';
+import { readManifestFile, parseStored } from '../manifests/manifest-file.ts';
+import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
+import { connect, expectationsOf, pinnedDeployment } from './connect.ts';
 
 export interface TrustOptions extends ClusterOptions {
   readonly manifest?: string;

@@ -9,8 +9,9 @@ import { nodeCrypto } from '@witan/keys';
 import { approvalRule, countApprovals } from '@witan/manifest';
 import type { Transition, ValidatedManifest } from '@witan/manifest';
 import { requireVerified } from '../trust/trust.ts';
-import { connect, type ClusterOptions, type CommandContext } from '../context.ts';
+import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
+import { connect } from '../trust/connect.ts';
 
 /**
  * Verifies and pins the cluster, if its active manifest goes back to an approval of these owners.

@@ -5,7 +5,7 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterOptions, CommandContext } from '../context.ts';
-import { readContexts, type NamedCluster } from '../contexts/file.ts';
+import { readContexts, type NamedCluster, fullEndpoint } from '../contexts/file.ts';
 import { settingsDirectory } from '../contexts/find.ts';
 import { exists } from '../files.ts';
 import { REFERENCE_VALUES } from './file-names.ts';
@@ -36,11 +36,6 @@ export async function selectedContext(
   if (given === '') return named(env['WITAN_CONTEXT'] || current);
   const there = all.filter(({ endpoints }) => endpoints.includes(fullEndpoint(given)));
   return there.find(({ name }) => name === current) ?? (there.length === 1 ? there[0] : undefined);
-}
-
-/** `kubernetes:shop` is short for `kubernetes:shop/witan`. */
-export function fullEndpoint(endpoint: string): string {
-  return /^kubernetes:(?!\d+$)[a-z0-9-]+$/.test(endpoint) ? `${endpoint}/witan` : endpoint;
 }
 
 /** The paths of the private keys in a directory of this layout. */

@@ -5,8 +5,8 @@
 import { dirname, join } from 'node:path';
 import type { SettledDeployment } from '@witan/client';
 import { withVerified } from '../trust/trust.ts';
-import { storeOf, type ClusterOptions, type CommandContext } from '../context.ts';
-import { readContexts, type NamedCluster } from '../contexts/file.ts';
+import type { ClusterOptions, CommandContext } from '../context.ts';
+import { readContexts, type NamedCluster, fullEndpoint } from '../contexts/file.ts';
 import { findTarget, settingsDirectory } from '../contexts/find.ts';
 import { kubeContextFor, remember } from '../contexts/remember.ts';
 import type { Steps } from '../kubernetes/steps.ts';
@@ -22,7 +22,8 @@ import {
 import { trustByOwnKey } from './first-contact.ts';
 import { fetchValues, type Named } from './published.ts';
 import { isSignedByOwner } from './signed.ts';
-import { fullEndpoint, keysIn, selectedContext, storedDirectory } from './stored.ts';
+import { keysIn, selectedContext, storedDirectory } from './stored.ts';
+import { storeOf } from '../trust/connect.ts';
 
 /** Options that select an installation and its files. */
 export interface WorkspaceOptions extends ClusterOptions {

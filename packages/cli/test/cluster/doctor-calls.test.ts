@@ -3,10 +3,11 @@ import type { Client } from '@witan/client';
 import type { ClusterId } from '@witan/core';
 import type { ObservedCall } from '@witan/manifest';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { readManifest, type CommandContext } from '../../src/context.ts';
+import type { CommandContext } from '../../src/context.ts';
 import { overviewOf } from '../../src/commands/dashboard/overview.ts';
 import { callFindings, ownerKeyOf } from '../../src/commands/doctor/calls.ts';
 import { deployment, GenerateScene } from '../support/generate-scene.ts';
+import { readManifest } from '../../src/manifests/manifest-file.ts';
 
 it('lists denied calls by application, and asks for them only with an owner’s key', async () => {
   const scene = await GenerateScene.open();

@@ -5,9 +5,9 @@ import type { Finding } from '../../src/commands/doctor/findings.ts';
 import { originOf } from '../../src/commands/doctor/origins.ts';
 import { activePods, podFindings } from '../../src/commands/doctor/pods.ts';
 import type { KubeObject } from '../../src/kubernetes/objects.ts';
-import { parseStored } from '../../src/context.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import { accept, clusterWith, kubectlWith, version } from '../support/pod-scene.ts';
+import { parseStored } from '../../src/manifests/manifest-file.ts';
 
 type Report = Readonly<Record<'findings', readonly Finding[]>>;
 

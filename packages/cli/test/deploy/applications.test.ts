@@ -10,7 +10,6 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { withApplication } from '../../src/applications/merge.ts';
 import { NO_PART, partOf } from '../../src/applications/parts.ts';
 import type { Updated } from '../../src/approvals/application-update.ts';
-import { parseStored } from '../../src/context.ts';
 import { stateOf } from '../../src/commands/dashboard/state.ts';
 import { retireOldPods } from '../../src/commands/deploy/rollout.ts';
 import type { Session } from '../../src/commands/deploy/session.ts';
@@ -18,6 +17,7 @@ import { useClusterDesk } from '../support/cluster-desk.ts';
 import type { Said } from '../support/desk.ts';
 import { deployment, IMAGE } from '../support/generate-scene.ts';
 import { surroundings } from '../support/surroundings.ts';
+import { parseStored } from '../../src/manifests/manifest-file.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 interface Document extends Record<string, unknown> {

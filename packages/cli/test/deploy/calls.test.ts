@@ -10,12 +10,12 @@ import {
   gapsIn,
   requireComplete,
 } from '../../src/commands/calls/update.ts';
-import { parseStored, readManifest } from '../../src/context.ts';
 import { loosenedBy } from '../../src/protections/downgrades.ts';
 import { summarizeReview } from '../../src/protections/describe.ts';
 import { callsOf, describeCalls } from '../../src/protections/mesh.ts';
 import type { Review } from '../../src/protections/review.ts';
 import { deployment, GenerateScene } from '../support/generate-scene.ts';
+import { parseStored, readManifest } from '../../src/manifests/manifest-file.ts';
 
 const service = (name: string, more: string): string =>
   `---\napiVersion: v1\nkind: Service\nmetadata: {name: ${name}}\n` +

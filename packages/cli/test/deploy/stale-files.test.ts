@@ -2,11 +2,11 @@
 import { parseReferenceValues } from '@witan/attestation';
 import { COORDINATOR, makeOwner, WORKLOAD } from '@witan/client/testing';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { readManifest } from '../../src/context.ts';
 import { loosenedBy } from '../../src/protections/downgrades.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import type { Said } from '../support/desk.ts';
 import { deployment } from '../support/generate-scene.ts';
+import { readManifest } from '../../src/manifests/manifest-file.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 

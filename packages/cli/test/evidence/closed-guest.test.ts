@@ -3,7 +3,6 @@ import { readdir, rm } from 'node:fs/promises';
 import { parseReferenceValues } from '@witan/attestation';
 import { utf8 } from '@witan/core';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { readManifest } from '../../src/context.ts';
 import { checkGuest, closingParametersFor } from '../../src/kata/closed-guest.ts';
 import { kataCommandLine } from '../../src/kata/command-line.ts';
 import { parseToml } from '../../src/kata/toml.ts';
@@ -14,6 +13,7 @@ import { configurationFields } from '../../src/reference-values/values-template.
 import { stockConfiguration } from '../../testing/kata-release.ts';
 import { Desk, type Said } from '../support/desk.ts';
 import { digestOf, IMAGE, KataScene, SNP_RS, TCB } from '../support/kata-scene.ts';
+import { readManifest } from '../../src/manifests/manifest-file.ts';
 
 const SNP_PATH = '/sys/devices/platform/sev-guest/../../../..';
 const COCO_PATH = '/run/kata-extensions/coco/../../..';

@@ -3,11 +3,11 @@ import { readFile } from 'node:fs/promises';
 import type { VerifyReport } from '@witan/client';
 import { beforeAll, expect, it } from 'vitest';
 import { verdictPage } from '../../src/commands/verify/verdict-page.ts';
-import { readManifest } from '../../src/context.ts';
 import type { Output } from '../../src/output/printer.ts';
 import { readDocuments } from '../../src/protections/documents.ts';
 import { describeReview, reviewOf } from '../../src/protections/review.ts';
 import { deployment, GenerateScene } from '../support/generate-scene.ts';
+import { readManifest } from '../../src/manifests/manifest-file.ts';
 
 const SERVICE = `---
 apiVersion: v1

@@ -1,6 +1,5 @@
 /** `witan policy …`, and what other commands say about policies. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { readManifest } from '../../src/context.ts';
 import {
   describePolicyChanges,
   documentsBeside,
@@ -8,6 +7,7 @@ import {
 } from '../../src/commands/verify/policies.ts';
 import { Desk, type Said } from '../support/desk.ts';
 import { VALUES } from '../../testing/reference-values.ts';
+import { readManifest } from '../../src/manifests/manifest-file.ts';
 
 const IMAGE = `registry.example.com/app@sha256:${'1'.repeat(64)}`;
 const INITIALIZER = `registry.example.com/initializer@sha256:${'2'.repeat(64)}`;

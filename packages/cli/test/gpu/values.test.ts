@@ -14,10 +14,10 @@ import {
 import { fromUtf8, utf8 } from '@witan/core';
 import { testData } from '@witan/testkit/needs';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { parseStored } from '../../src/context.ts';
 import { gpuFields } from '../../src/commands/generate/gpus.ts';
 import { signedRim } from '../../testing/gpu/signed-rim.ts';
 import { deployment, GenerateScene, IMAGE } from '../support/generate-scene.ts';
+import { parseStored } from '../../src/manifests/manifest-file.ts';
 
 const DATA = testData('vectors/nvidia');
 const EXAMPLES = join(import.meta.dirname, '../../../../deploy/examples/gpu');

@@ -7,12 +7,12 @@ import { writeInitdata } from '@witan/manifest';
 import { COORDINATOR } from '@witan/client/testing';
 import { rulesOf } from '@witan/kubernetes';
 import { beforeEach, expect, it } from 'vitest';
-import { readManifest } from '../../src/context.ts';
 import { readDocuments } from '../../src/protections/documents.ts';
 import { missingIn, reviewOf } from '../../src/protections/review.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import type { Said } from '../support/desk.ts';
 import { KataScene, TCB } from '../support/kata-scene.ts';
+import { readManifest } from '../../src/manifests/manifest-file.ts';
 
 const OPEN = fromUtf8(writeInitdata({ 'witan.json': '{"kind":"Workload","coordinator":{}}' }));
 const NO_POLICY = 'no guest policy: the host can run any program in the pod';

@@ -9,7 +9,7 @@ import {
   volumeChangeOfText,
   type ValidatedManifest,
 } from '@witan/manifest';
-import { readManifestFile } from '../../manifests/manifest-file.ts';
+import { readManifestFile, parseStored } from '../../manifests/manifest-file.ts';
 import { storeManifest } from '../../applications/history.ts';
 import { planFile, proposedPlan, type Plan } from '../../applications/plan.ts';
 import { refuseLockout } from '../../approvals/changes.ts';
@@ -26,13 +26,7 @@ import { signAs, type SigningOptions } from '../../approvals/signing.ts';
 import { confirmRemoval, reviewOfPlan } from '../../approvals/submit.ts';
 import { noteClocks } from '../../checks/clocks.ts';
 import { checkTransition } from '../../checks/transition.ts';
-import {
-  connect,
-  parseStored,
-  pinnedDeployment,
-  type ClusterOptions,
-  type CommandContext,
-} from '../../context.ts';
+import type { ClusterOptions, CommandContext } from '../../context.ts';
 import { keepDealt } from '../../shares/dealt-shares.ts';
 import { CliError } from '../../errors.ts';
 import { refuseExisting, writeOutput } from '../../files.ts';
@@ -42,6 +36,7 @@ import type { ValueOptions } from '../../secrets/values.ts';
 import { nearestNames, unknownName } from '../../unknown-name.ts';
 import { withStoredInitdata } from '../../workspace/stored.ts';
 import { withClient } from '../cluster/cluster.ts';
+import { connect, pinnedDeployment } from '../../trust/connect.ts';
 
 export interface ApproveOptions extends ClusterOptions, SigningOptions, ValueOptions {
   readonly manifest?: string;

@@ -10,12 +10,13 @@ import {
   verifyReceipt,
   type VerifiedReceipt,
 } from '@witan/manifest';
-import { storeOf, type ClusterOptions, type CommandContext } from '../../context.ts';
+import type { ClusterOptions, CommandContext } from '../../context.ts';
 import { CliError, wrongOption } from '../../errors.ts';
 import { readNormalized, refuseExisting, writeOutput } from '../../files.ts';
 import { describeLeaf, headToJson, leafToJson, timeOf } from '../../output/leaves.ts';
 import { table } from '../../output/printer.ts';
 import { trusted, type TrustOptions } from '../../trust/trust.ts';
+import { storeOf } from '../../trust/connect.ts';
 
 export interface ReceiptGetOptions extends TrustOptions {
   readonly generation?: string;

@@ -12,9 +12,9 @@ import {
   type RunCommand,
   withCluster,
 } from '../../options.ts';
-import type { SimulatedTee } from '../../run.ts';
 import type { RestoreOptions, VerifyBackupOptions } from './backup.ts';
 import type { ExtractOptions } from './extract.ts';
+import type { SimulatedTee } from '../../simulated-tee.ts';
 
 const load = () => import('./backup.ts');
 

@@ -9,14 +9,7 @@ import {
   type ValidatedManifest,
 } from '@witan/manifest';
 import { trusted, type TrustOptions } from '../../trust/trust.ts';
-import {
-  connect,
-  parseStored,
-  readManifest,
-  storeOf,
-  verifiedCluster,
-  type CommandContext,
-} from '../../context.ts';
+import type { CommandContext } from '../../context.ts';
 import { CliError, missingOption } from '../../errors.ts';
 import { refuseExisting, writeOutput } from '../../files.ts';
 import type { Output } from '../../output/printer.ts';
@@ -26,6 +19,8 @@ import { recoverWith, type RecoverOptions } from '../recovery/recover.ts';
 import { describeConsequences, positionOf } from './consequences.ts';
 import { checkRoot, checkSigner, readBackupFile, type BackupFile } from './file.ts';
 import { checkTarget } from './target.ts';
+import { parseStored, readManifest } from '../../manifests/manifest-file.ts';
+import { connect, storeOf, verifiedCluster } from '../../trust/connect.ts';
 
 /** Options of `witan backup verify`. */
 export interface VerifyBackupOptions {

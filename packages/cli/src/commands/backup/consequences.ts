@@ -3,8 +3,8 @@ import { X509Certificate } from 'node:crypto';
 import type { PinnedDeployment } from '@witan/client';
 import { diffManifests, type BackupHeader, type ValidatedManifest } from '@witan/manifest';
 import { describeDiff } from '../../approvals/changes.ts';
-import { parseStored } from '../../context.ts';
 import { rotationOf, type BackupFile, type Contents } from './file.ts';
+import { parseStored } from '../../manifests/manifest-file.ts';
 
 const NAMES_SHOWN = 20;
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { fromUtf8 } from '@witan/core';
 import { installation, SIMULATED_RUNTIME } from '@witan/kubernetes';
 import { GUEST_ENTRIES, POLICY_ENTRY, SETTINGS_ENTRY, type FirstOwnersJson } from '@witan/manifest';
-import { storeOf, verifiedCluster, type CommandContext } from '../../context.ts';
+import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { refuseExisting, writeOutput } from '../../files.ts';
 import { SIMULATED_KEYS } from '../../workspace/file-names.ts';
@@ -17,10 +17,11 @@ import type { Installed, MeasuredImages, Values } from '../install/reference-val
 import { installedServices } from '../install/services.ts';
 import { shellWord } from '../../output/shell-word.ts';
 import { fieldsOf } from '../../protections/documents.ts';
-import type { SimulatedTee } from '../../run.ts';
 import { coordinatorsIn, digestIn } from '../upgrade/target.ts';
 import { VERSION } from '../../version.ts';
 import { checkSigner, readBackupFile, type Contents } from './file.ts';
+import { storeOf, verifiedCluster } from '../../trust/connect.ts';
+import type { SimulatedTee } from '../../simulated-tee.ts';
 
 /** Options of `witan backup extract`. Those of `install` supply what a backup cannot know. */
 export interface ExtractOptions extends Omit<InstallOptions, 'referenceValues'> {

@@ -14,9 +14,9 @@ import {
   type BackupHeader,
   type ValidatedManifest,
 } from '@witan/manifest';
-import { parseStored } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { readInput } from '../../files.ts';
+import { parseStored } from '../../manifests/manifest-file.ts';
 
 /** A backup whose signature matches the key in its own header; see `checkSigner`. */
 export interface BackupFile {

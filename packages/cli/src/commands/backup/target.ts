@@ -6,10 +6,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { isTrustFailure, type EndpointStatus, type ReplicaStatus } from '@witan/client';
 import { FLOOR_KEEPER_GIVEN_UP, isLossName, type ValidatedManifest } from '@witan/manifest';
 import { unknownSlot } from '../cluster/cluster.ts';
-import { connect, type CommandContext } from '../../context.ts';
+import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import type { RecoverOptions } from '../recovery/recover.ts';
 import type { BackupFile } from './file.ts';
+import { connect } from '../../trust/connect.ts';
 
 /** The manifests that the running Coordinators are compared with. */
 export interface Manifests {

@@ -5,9 +5,9 @@ import { addressRangeOf, endpointText, isReservedMeshPort, MESH_LIST_MAX } from 
 import { shareNames, workloadsBehind } from '@witan/manifest';
 import type { Mesh, MeshWorkload, ObservedCall, ValidatedManifest } from '@witan/manifest';
 import { contentsOf, documentOf, partOf, type MeshWorkloadJson } from '../../applications/parts.ts';
-import { parseStored } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { formatManifest } from '../../manifests/manifest-text.ts';
+import { parseStored } from '../../manifests/manifest-file.ts';
 
 type Lists = Readonly<Record<'calls' | 'callsPods' | 'observed', readonly string[]>>;
 

@@ -1,10 +1,12 @@
 /** Names for shell completion, from local state. Only slots are fetched from the cluster. */
 import type { ValidatedManifest } from '@witan/manifest';
-import { parseStored, storeOf, type CommandContext } from '../../context.ts';
+import type { CommandContext } from '../../context.ts';
 import { findTarget, settingsDirectory } from '../../contexts/find.ts';
 import { readContexts } from '../../contexts/file.ts';
 import { trusted } from '../../trust/trust.ts';
 import type { NameKind, NamesOf } from './candidates.ts';
+import { parseStored } from '../../manifests/manifest-file.ts';
+import { storeOf } from '../../trust/connect.ts';
 
 /** Timeout for fetching slots, in seconds. */
 const SLOTS_S = '1';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setManifestFile, type Updated } from '../../approvals/application-update.ts';
 import { generate, type GenerateOptions, type GenerateResult } from '../generate/generate.ts';
 import { withVerified } from '../../trust/trust.ts';
-import { connect, timeoutMsOf, type CommandContext } from '../../context.ts';
+import { timeoutMsOf, type CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { writeOutput } from '../../files.ts';
 import { readInstalled } from '../install/reference-values.ts';
@@ -33,6 +33,7 @@ import {
 import { Steps } from '../../kubernetes/steps.ts';
 import { switchToRecreate } from './strategy.ts';
 import { waitForPods } from './wait.ts';
+import { connect } from '../../trust/connect.ts';
 
 /** Parsed command-line options. */
 export interface DeployOptions extends GenerateOptions, SessionOptions {

@@ -4,7 +4,7 @@ import { ClientError, memoryFloorStore, type SettledDeployment } from '@witan/cl
 import type { Updated } from '../../approvals/application-update.ts';
 import { trusted, withVerified } from '../../trust/trust.ts';
 import { ownerCreate } from '../owner/owner.ts';
-import { connect, pinnedDeployment, type CommandContext } from '../../context.ts';
+import type { CommandContext } from '../../context.ts';
 import { exists, readText, writeOutput } from '../../files.ts';
 import { readInstalled } from '../install/reference-values.ts';
 import { openSigners } from '../../owner-keys/signer.ts';
@@ -15,6 +15,7 @@ import type { Workspace, WorkspaceOptions } from '../../workspace/workspace.ts';
 import { withoutResult } from './results.ts';
 import type { Steps } from '../../kubernetes/steps.ts';
 import { kubernetesVersion, type KubernetesVersion } from './version.ts';
+import { connect, pinnedDeployment } from '../../trust/connect.ts';
 
 /** Options about the owners and the active manifest. */
 export interface SessionOptions extends WorkspaceOptions {

@@ -3,12 +3,7 @@ import { ClientError, type Client, type ReplicaStatus } from '@witan/client';
 import type { EndpointStatus, PendingChange, SettledDeployment } from '@witan/client';
 import { CodedError, describeError } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
-import {
-  endpointsOf,
-  parseStored,
-  type ClusterOptions,
-  type CommandContext,
-} from '../../context.ts';
+import type { ClusterOptions, CommandContext } from '../../context.ts';
 import { findTarget } from '../../contexts/find.ts';
 import { isKubernetesEndpoint } from '../../kubectl/pods.ts';
 import { stepOf } from '../../output/next-steps.ts';
@@ -25,6 +20,8 @@ import { workloadWith } from './origins.ts';
 import { activePods, namespaceOf, podFindings } from './pods.ts';
 import { recentRefusals, refusalFindings } from './refusals.ts';
 import { approvalFindings, secretFindings } from './waiting.ts';
+import { parseStored } from '../../manifests/manifest-file.ts';
+import { endpointsOf } from '../../trust/connect.ts';
 
 /** Options of the commands that diagnose applications. */
 export interface ApplicationOptions extends ClusterOptions, DocumentOptions {

@@ -5,7 +5,7 @@ import type { Client } from '@witan/client';
 import { CodedError, describeError, printable } from '@witan/core';
 import { resolveAddress } from '@witan/transport';
 import { clientFor, type StatusOptions } from '../status/status.ts';
-import { endpointsOf, readManifest, type CommandContext } from '../../context.ts';
+import type { CommandContext } from '../../context.ts';
 import { findTarget, settingsDirectory } from '../../contexts/find.ts';
 import { CliError } from '../../errors.ts';
 import { appraiseMembers, type MemberAppraisal } from '../../reference-values/member-appraisal.ts';
@@ -15,6 +15,8 @@ import { diagnoseActive, type ApplicationOptions } from './applications.ts';
 import { ownerKeyOf, type CallOptions } from './calls.ts';
 import { findingsOf, skippedIn, unreachable, type Finding } from './findings.ts';
 import { firmwareFindings } from './firmware.ts';
+import { readManifest } from '../../manifests/manifest-file.ts';
+import { endpointsOf } from '../../trust/connect.ts';
 
 /** Options of `witan doctor`. */
 export type DoctorOptions = StatusOptions & ApplicationOptions & CallOptions;

@@ -14,10 +14,10 @@ import {
 import { fromUtf8, isObject, utf8, type Clock } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import type { CommandContext } from '../../context.ts';
-import { CliError, wrongOption } from '../../errors.ts';
+import { CliError, wrongOption, invalidValues } from '../../errors.ts';
 import { refuseExisting, writeOutput } from '../../files.ts';
 import { table, type Json, type Output } from '../../output/printer.ts';
-import { checkedTemplate, invalidValues } from '../../reference-values/values-template.ts';
+import { checkedTemplate } from '../../reference-values/values-template.ts';
 import { weakValueWarnings } from '../../reference-values/weak-values.ts';
 import { readBounded, readBoundedText } from '../../bounded-input.ts';
 import type { SnpHost } from '../../kata/registers.ts';

@@ -22,12 +22,13 @@ import {
   verifyFloorCheckpoint,
   type FloorCheckpoint,
 } from '@witan/manifest';
-import { pinnedDeployment, storeOf, verifiedCluster, type CommandContext } from '../../context.ts';
+import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { readNormalized, readText } from '../../files.ts';
 import { describeKeptState, newestKeeper, type KeeperReport } from '../../output/floor-text.ts';
 import type { Output } from '../../output/printer.ts';
 import { clientFor, type StatusOptions } from '../status/status.ts';
+import { pinnedDeployment, storeOf, verifiedCluster } from '../../trust/connect.ts';
 
 /** Interval at which `watch` polls a replica, in milliseconds. */
 const POLL_MS = 2_000;

@@ -2,7 +2,11 @@
 import { utf8 } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import { refuseForbiddenCalls } from '../../applications/calls.ts';
-import { checkApplicationName, parseManifestFile } from '../../manifests/manifest-file.ts';
+import {
+  checkApplicationName,
+  parseManifestFile,
+  parseStored,
+} from '../../manifests/manifest-file.ts';
 import { withApplication, withNamedApplications } from '../../applications/merge.ts';
 import {
   contentsOf,
@@ -11,7 +15,6 @@ import {
   revisionOf,
   type Fields,
 } from '../../applications/parts.ts';
-import { parseStored } from '../../context.ts';
 import { missingOption } from '../../errors.ts';
 import { readBase, type ManifestBase } from '../../manifests/manifest-base.ts';
 import { formatManifest } from '../../manifests/manifest-text.ts';

@@ -11,11 +11,13 @@ import { certificatePem } from '@witan/keys';
 import type { CoordinatorSettings, TransformedDeployment } from '@witan/kubernetes';
 import type { FirstOwnersJson } from '@witan/manifest';
 import { bindingsOf } from '../../trust/binding-files.ts';
-import { parseStored, storeOf, verifiedCluster, type CommandContext } from '../../context.ts';
+import type { CommandContext } from '../../context.ts';
 import { missingOption, wrongOption } from '../../errors.ts';
 import { exists } from '../../files.ts';
 import type { FormerManifest } from '../../manifests/former-manifest.ts';
 import { firstOwnersOf, type Ownership } from './owners.ts';
+import { parseStored } from '../../manifests/manifest-file.ts';
+import { storeOf, verifiedCluster } from '../../trust/connect.ts';
 
 /** Options of `generate` that choose the binding. */
 export interface BindingOptions {

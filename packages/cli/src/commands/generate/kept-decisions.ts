@@ -1,12 +1,12 @@
 /** Keeps stale input files from undoing what owners decided in the manifest of `--keep` (I15). */
 import { utf8 } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
-import { parseStored } from '../../context.ts';
 import { readBase, type ManifestBase } from '../../manifests/manifest-base.ts';
 import { configurationOf } from '../../protections/documents.ts';
 import { loosenedBy, measurementsOf, refuseDowngrades } from '../../protections/downgrades.ts';
 import type { ReferenceValuesFile } from '../../reference-values/reference-values-file.ts';
 import type { FormerManifest, FormerOptions } from '../../manifests/former-manifest.ts';
+import { parseStored } from '../../manifests/manifest-file.ts';
 
 /**
  * @returns what `set` and `approve` need to check the rest; undefined if nothing was kept

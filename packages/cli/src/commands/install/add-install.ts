@@ -4,8 +4,8 @@ import { KUBERNETES_MINOR, STORAGE } from '@witan/kubernetes/settings';
 import type { CommandContext } from '../../context.ts';
 import { wrongOption } from '../../errors.ts';
 import { finish, type JsonOption, list, type RunCommand } from '../../options.ts';
-import type { SimulatedTee } from '../../run.ts';
 import type { ApplyOptions } from './apply.ts';
+import type { SimulatedTee } from '../../simulated-tee.ts';
 
 const ONLY_WITH_APPLY = ['owner-key', 'timeout'];
 const NOT_WITH_APPLY = [

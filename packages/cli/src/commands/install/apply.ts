@@ -6,8 +6,8 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setManifestFile } from '../../approvals/application-update.ts';
 import { ownerCreate } from '../owner/owner.ts';
-import { connect, timeoutMsOf, type ClusterOptions, type CommandContext } from '../../context.ts';
-import { readContexts, type NamedCluster } from '../../contexts/file.ts';
+import { timeoutMsOf, type ClusterOptions, type CommandContext } from '../../context.ts';
+import { readContexts, type NamedCluster, fullEndpoint } from '../../contexts/file.ts';
 import { settingsDirectory } from '../../contexts/find.ts';
 import { kubeContextFor, remember } from '../../contexts/remember.ts';
 import { applyAdmissionPolicy, createNamespace } from '../deploy/namespaces.ts';
@@ -25,10 +25,9 @@ import { formatManifest } from '../../manifests/manifest-text.ts';
 import { openSigner } from '../../owner-keys/signer.ts';
 import { configurationOf } from '../../protections/documents.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
-import type { SimulatedTee } from '../../run.ts';
 import { syncInitdata } from '../../workspace/initdata.ts';
 import { fetchValues, publishValues, type Named } from '../../workspace/published.ts';
-import { fullEndpoint, keysIn, storedDirectory } from '../../workspace/stored.ts';
+import { keysIn, storedDirectory } from '../../workspace/stored.ts';
 import { endpointOf, openStored, type Workspace } from '../../workspace/workspace.ts';
 import { REFERENCE_VALUES } from '../../workspace/file-names.ts';
 import { installOver, resolveInstallation, teeOf, writeValues } from './install.ts';
@@ -36,6 +35,8 @@ import type { InstallOptions } from './install.ts';
 import { mergeOptions, settingsOfOptions } from './recorded-options.ts';
 import { readInstalled } from './reference-values.ts';
 import { shellWord } from '../../output/shell-word.ts';
+import { connect } from '../../trust/connect.ts';
+import type { SimulatedTee } from '../../simulated-tee.ts';
 
 /** Parsed command-line options. */
 export interface ApplyOptions extends InstallOptions, Pick<ClusterOptions, 'timeout'> {

@@ -19,7 +19,6 @@ import { writeOutput } from '../../files.ts';
 import { SIMULATED_WARNING } from '../../output/printer.ts';
 import { launchRecordFiles } from '../../reference-values/guests.ts';
 import { writeCoordinatorInitdata } from '../../protections/documents.ts';
-import type { SimulatedTee } from '../../run.ts';
 import { checkRuntimeClass } from '../../reference-values/runtime-class.ts';
 import { checkedTemplate } from '../../reference-values/values-template.ts';
 import { VERSION } from '../../version.ts';
@@ -48,6 +47,7 @@ import { checkRisks, type RiskOptions } from './risks.ts';
 import { readServices, settingsOf, type Services } from './services.ts';
 import { shellWord } from '../../output/shell-word.ts';
 import { readSimulatedKeys, writeSimulatedKeys, type SecretFiles } from './simulated-keys.ts';
+import type { SimulatedTee } from '../../simulated-tee.ts';
 
 /** Parsed command-line options. */
 export interface InstallOptions extends FirstOwnerOptions, RiskOptions, Partial<RecordedOptions> {

@@ -5,9 +5,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { JsonField } from '@witan/core';
 import { KUBERNETES_MINOR, REPLICAS, STORAGE, type InstallSettings } from '@witan/kubernetes';
-import { wrongOption } from '../../errors.ts';
+import { wrongOption, invalidValues } from '../../errors.ts';
 import { minorOf } from '../../kubectl/kubernetes-version.ts';
-import { invalidValues } from '../../reference-values/values-template.ts';
 import { placementOf } from './placement.ts';
 
 /** The options as they are written on the command line. An empty string means "none". */

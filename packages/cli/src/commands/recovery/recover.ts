@@ -12,18 +12,11 @@ import {
 import { describeError, type ClusterId } from '@witan/core';
 import { encodeShare, type RecoveryShare } from '@witan/keys';
 import { FLOOR_KEEPER_GIVEN_UP, isLossName } from '@witan/manifest';
-import { readManifestFile } from '../../manifests/manifest-file.ts';
+import { readManifestFile, parseStored } from '../../manifests/manifest-file.ts';
 import type { ValidatedManifest } from '@witan/manifest';
 import { unknownSlot } from '../cluster/cluster.ts';
 import { trusted, type TrustOptions } from '../../trust/trust.ts';
-import {
-  connect,
-  expectationsOf,
-  parseStored,
-  storeOf,
-  timeoutMsOf,
-  type CommandContext,
-} from '../../context.ts';
+import { timeoutMsOf, type CommandContext } from '../../context.ts';
 import { CliError, wrongOption } from '../../errors.ts';
 import { SIMULATED_WARNING, type Output } from '../../output/printer.ts';
 import { ownerNames } from '../../trust/recoveries.ts';
@@ -36,6 +29,7 @@ import {
 } from './approved-manifest.ts';
 import { readShares, type GivenShares } from './given-shares.ts';
 import { furthestView, slowSlots, watchRecovery, type RecoveryObservation } from './watch.ts';
+import { connect, expectationsOf, storeOf } from '../../trust/connect.ts';
 
 /** Options of `witan recover`. */
 export interface RecoverOptions extends TrustOptions {

@@ -8,7 +8,7 @@ import {
 import { secretsChange, type Change } from '../../approvals/change.ts';
 import { collect, reportGiven, sendEach, type CollectOptions } from '../../approvals/one-by-one.ts';
 import { noteClocks } from '../../checks/clocks.ts';
-import { pinnedDeployment, type ClusterOptions, type CommandContext } from '../../context.ts';
+import type { ClusterOptions, CommandContext } from '../../context.ts';
 import { CliError, missingOption } from '../../errors.ts';
 import { exists } from '../../files.ts';
 import { table } from '../../output/printer.ts';
@@ -20,6 +20,7 @@ import type { ValueOptions, Values } from '../../secrets/values.ts';
 import { unknownName } from '../../unknown-name.ts';
 import { withClient } from '../cluster/cluster.ts';
 import type { TrustOptions } from '../../trust/trust.ts';
+import { pinnedDeployment } from '../../trust/connect.ts';
 
 export interface SecretChangeOptions extends ClusterOptions, CollectOptions, ValueOptions {}
 

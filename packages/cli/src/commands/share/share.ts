@@ -20,7 +20,7 @@ import {
   type RecoveryShare,
 } from '@witan/keys';
 import type { RecoveryHeader } from '@witan/manifest';
-import { parseStored, type CommandContext } from '../../context.ts';
+import type { CommandContext } from '../../context.ts';
 import { CliError, wrongOption } from '../../errors.ts';
 import { readInput, refuseExisting, writeOutput } from '../../files.ts';
 import { readKeyFile } from '../../owner-keys/key-file.ts';
@@ -34,6 +34,7 @@ import {
 import { unknownName } from '../../unknown-name.ts';
 import { refuseTerminal, STANDARD_STREAM } from '../../stdio/streams.ts';
 import { trusted, type Trusted, type TrustOptions } from '../../trust/trust.ts';
+import { parseStored } from '../../manifests/manifest-file.ts';
 
 export interface ShareGetOptions extends TrustOptions {
   readonly owner?: readonly string[];

@@ -10,7 +10,7 @@ import {
 } from '@witan/client';
 import { describeError } from '@witan/core';
 import { parseReferenceValues } from '@witan/attestation';
-import { connect, type CommandContext } from '../../context.ts';
+import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { isoTime } from '../evidence/text.ts';
 import { describeKeeper } from '../../output/floor-text.ts';
@@ -18,6 +18,7 @@ import { SIMULATED_WARNING, table, type Output } from '../../output/printer.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
 import { watchStatuses } from './watch-status.ts';
 import { trusted, type Trusted, type TrustOptions } from '../../trust/trust.ts';
+import { connect } from '../../trust/connect.ts';
 
 const LEGEND =
   'Members: * leads, + learner, votes later. Confirmed: index of the signed high-water mark;\n' +

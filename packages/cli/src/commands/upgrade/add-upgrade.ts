@@ -2,8 +2,8 @@
 import type { Command } from 'commander';
 import { CONFIG_DIR, finish, INITDATA, VERBOSE, list, MANIFEST } from '../../options.ts';
 import type { JsonOption, RunCommand } from '../../options.ts';
-import type { SimulatedTee } from '../../run.ts';
 import type { GivenOptions } from './upgrade.ts';
+import type { SimulatedTee } from '../../simulated-tee.ts';
 
 /** Options of `install` that an upgrade cannot change, or that have another meaning here. */
 const FIXED: readonly string[] = [

@@ -14,7 +14,7 @@ import { sendEach } from '../../approvals/one-by-one.ts';
 import { secondsOf } from '../../approvals/signing.ts';
 import { approveWith, ownersOf } from '../../checks/owner-keys.ts';
 import { trusted, type TrustOptions } from '../../trust/trust.ts';
-import { parseStored, type CommandContext } from '../../context.ts';
+import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { exists, writeOutput } from '../../files.ts';
 import { DEPLOY_DIRECTORY } from '../../workspace/file-names.ts';
@@ -26,6 +26,7 @@ import { openSigners, type Signer } from '../../owner-keys/signer.ts';
 import { inCluster } from '../../protections/cluster-items.ts';
 import type { Documents } from '../../protections/documents.ts';
 import { reviewOfUpdate, showReview } from '../../protections/review.ts';
+import { parseStored } from '../../manifests/manifest-file.ts';
 
 /** Options for reaching the cluster and signing. */
 export interface OwnerOptions extends TrustOptions {

@@ -29,8 +29,8 @@ import {
   type Initdata,
 } from '../../protections/documents.ts';
 import type { ReferenceValuesFile } from '../../reference-values/reference-values-file.ts';
-import type { SimulatedTee } from '../../run.ts';
 import { blocked, type Live } from './live.ts';
+import type { SimulatedTee } from '../../simulated-tee.ts';
 
 /** Everything that is known about the installation before a change. */
 export interface Before {

@@ -34,7 +34,6 @@ import {
 } from '../../protections/documents.ts';
 import { loosenedBy, refuseDowngrades } from '../../protections/downgrades.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
-import type { SimulatedTee } from '../../run.ts';
 import { fetchValues, publishValues } from '../../workspace/published.ts';
 import { clusterOptionsIn, openWorkspace, type Workspace } from '../../workspace/workspace.ts';
 import { requireHealthy, slotsDown, workloadsAtRisk } from './checks.ts';
@@ -54,6 +53,7 @@ import {
   outdated,
   type Target,
 } from './target.ts';
+import type { SimulatedTee } from '../../simulated-tee.ts';
 
 /** Parsed command-line options; `replicas` is set for `witan scale`. */
 export interface UpgradeOptions extends InstallOptions, OwnerOptions {

@@ -11,7 +11,7 @@ import type {
 import type { ValidatedManifest } from '@witan/manifest';
 import { adviceOnOverlaps } from '../../applications/clashes.ts';
 import { onlyApplication } from '../../applications/parts.ts';
-import { parseStored, type CommandContext } from '../../context.ts';
+import type { CommandContext } from '../../context.ts';
 import { describeKeeper, newestKeeper } from '../../output/floor-text.ts';
 import {
   countKinds,
@@ -38,6 +38,7 @@ import {
 import { describeRecoveries, ownerNames, recoveriesToJson } from '../../trust/recoveries.ts';
 import { withStoredInitdata } from '../../workspace/stored.ts';
 import { requireVerified, trusted, type TrustOptions } from '../../trust/trust.ts';
+import { parseStored } from '../../manifests/manifest-file.ts';
 
 /** Options of `witan verify`. */
 export interface VerifyOptions extends TrustOptions, Pick<DocumentOptions, 'initdata'> {

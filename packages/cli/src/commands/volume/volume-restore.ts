@@ -10,12 +10,13 @@ import {
   type VolumeLabel,
 } from '@witan/keys';
 import { volumeNameText } from '@witan/manifest';
-import { storeOf, type ClusterOptions, type CommandContext } from '../../context.ts';
+import type { ClusterOptions, CommandContext } from '../../context.ts';
 import { CliError, missingOption } from '../../errors.ts';
 import { refuseExisting } from '../../files.ts';
 import { readKeyFile } from '../../owner-keys/key-file.ts';
 import { readShares } from '../recovery/given-shares.ts';
 import { decryptImage, readLabels } from '../../volume-image/index.ts';
+import { storeOf } from '../../trust/connect.ts';
 
 export interface VolumeRestoreOptions extends Pick<ClusterOptions, 'configDir'> {
   readonly image: string;

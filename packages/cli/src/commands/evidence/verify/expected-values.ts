@@ -10,8 +10,8 @@ import {
 } from '@witan/attestation';
 import { CodedError, fromUtf8, isObject } from '@witan/core';
 import { CliError } from '../../../errors.ts';
-import { parseStored } from '../../../context.ts';
 import { readBoundedText } from '../../../bounded-input.ts';
+import { parseStored } from '../../../manifests/manifest-file.ts';
 
 /** One entry with its place in the document. */
 export interface ExpectedValues {

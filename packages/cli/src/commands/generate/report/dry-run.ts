@@ -1,9 +1,10 @@
 /** `witan generate --dry-run`: compares the generated manifest with the existing one. */
 import { diffManifests, type ValidatedManifest } from '@witan/manifest';
 import { changeToJson, describeDiff } from '../../../approvals/changes.ts';
-import { readManifest, type CommandContext } from '../../../context.ts';
+import type { CommandContext } from '../../../context.ts';
 import { exists } from '../../../files.ts';
 import type { Written } from './report.ts';
+import { readManifest } from '../../../manifests/manifest-file.ts';
 
 /** @throws CliError, ManifestError if the existing file is not a manifest */
 export async function reportDryRun(

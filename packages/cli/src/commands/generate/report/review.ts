@@ -4,7 +4,6 @@ import { utf8 } from '@witan/core';
 import type { DeployedWorkload } from '@witan/kubernetes';
 import type { ValidatedManifest } from '@witan/manifest';
 import { reviewOfChanged } from '../../../applications/review.ts';
-import { parseStored, readManifest } from '../../../context.ts';
 import { exists, writeOutput } from '../../../files.ts';
 import { launchRecordFiles } from '../../../reference-values/guests.ts';
 import {
@@ -18,6 +17,7 @@ import { recordsFor } from '../../../protections/launches.ts';
 import { reviewOf, type Review } from '../../../protections/review.ts';
 import type { ReferenceValuesFile } from '../../../reference-values/reference-values-file.ts';
 import type { FormerOptions } from '../../../manifests/former-manifest.ts';
+import { parseStored, readManifest } from '../../../manifests/manifest-file.ts';
 
 /** What `generate` has made, and the files that it was given. */
 export interface Generated {
