@@ -3,7 +3,7 @@
  * rightful process has the secret, so it cannot pass merely because nothing happened.
  */
 import { sleepMs } from '@witan/devcluster';
-import { freeAddresses, logged, until, type Guest, type Stage } from './stage.ts';
+import { freeAddresses, logged, until, type Guest, type Stage } from './fixture.ts';
 
 /** How long a secret is given to spread. Replicas in a recovery talk twice a second. */
 const SPREAD_MS = 4_000;

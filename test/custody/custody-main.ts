@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { ATTACKS, playAttack } from './attacks.ts';
-import { Stage } from './stage.ts';
+import { Stage } from './fixture.ts';
 
 const NAMES = Object.keys(ATTACKS);
 const USAGE = `Usage: npm run drill -- custody [--only NAME,…] [--keep] [--json]

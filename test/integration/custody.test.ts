@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { playAttack } from '../custody/attacks.ts';
-import { Stage } from '../custody/stage.ts';
+import { Stage } from '../custody/fixture.ts';
 
 let directory = '';
 let stage: Stage;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { COORDINATORS, until, type Owner } from '@witan/suite';
 import { inOtherNamespace, install } from './other-namespace.ts';
-import { Stage } from './stage.ts';
+import { Stage } from './fixture.ts';
 
 const example = (name: string): string =>
   new URL(`../../deploy/examples/${name}`, import.meta.url).pathname;

@@ -13,7 +13,7 @@ import { parseArgs } from 'node:util';
 import { describeError } from '@witan/core';
 import { Kubernetes, Owner } from '@witan/suite';
 import { first, STEPS, type Settings } from './steps.ts';
-import { Stage } from './stage.ts';
+import { Stage } from './fixture.ts';
 import { describeSeen } from './load.ts';
 
 const USAGE = `Usage: npm run test:kubernetes -- [options]

@@ -1,7 +1,7 @@
 /** A second installation, for steps that must not disturb the one under load. */
 import assert from 'node:assert/strict';
 import { Kubernetes, Owner } from '@witan/suite';
-import type { Stage } from './stage.ts';
+import type { Stage } from './fixture.ts';
 
 /** Runs `body` in a new namespace that enforces a Pod Security Standard. */
 export async function inOtherNamespace(

@@ -7,7 +7,7 @@ import { delimiter, join } from 'node:path';
 import { until, type Kubernetes } from '@witan/suite';
 import { bundle } from '../../scripts/build/bundle.ts';
 import { ETCD_PORT, TRANSIT_PORT } from './service-ports.ts';
-import type { Stage } from './stage.ts';
+import type { Stage } from './fixture.ts';
 
 const NAME = 'services';
 const DIRECTORY = '/work';

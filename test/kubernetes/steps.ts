@@ -13,7 +13,7 @@ import { deleteLeaders, deleteTwo, drainNode, loseEverything, loseNodes } from '
 import { checkPostRenderer } from './checks/post-render.ts';
 import { checkMesh } from './checks/mesh-checks.ts';
 import { startServices, trustReplicas } from './services.ts';
-import type { Stage } from './stage.ts';
+import type { Stage } from './fixture.ts';
 import { checkTokens } from './checks/tokens.ts';
 import { openUnattended } from './checks/unattended.ts';
 import { replaceCoordinators, upgradeFromRelease } from './checks/upgrade.ts';

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { deployWorkloads } from '@witan/suite';
-import type { Stage } from './stage.ts';
+import type { Stage } from './fixture.ts';
 
 /** Two workloads that call each other. */
 export const TALK: string = join(import.meta.dirname, '../../deploy/examples/talk.yaml');

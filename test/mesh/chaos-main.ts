@@ -12,7 +12,7 @@ import { enterNamespaces, findProgram, until, type Program } from './machine.ts'
 import type { Pod } from './pod.ts';
 import { renewing, withBuilds } from './scenarios/changes.ts';
 import { call, startEcho } from './servers.ts';
-import { Stage, type Plan } from './stage.ts';
+import { Stage, type Plan } from './fixture.ts';
 
 const PROGRAMS = ['ip', 'ss', 'nft', 'unshare', 'nsenter', 'setpriv', 'socat', 'tcpdump'];
 const PLAN: Plan = {

@@ -12,7 +12,7 @@ import { FAILURES } from './scenarios/failures.ts';
 import { HOSTILE_HOST } from './scenarios/hostile-host.ts';
 import { KUBERNETES } from './scenarios/kubernetes.ts';
 import { PROGRAMS } from './scenarios/programs.ts';
-import { Stage, type Scenario } from './stage.ts';
+import { Stage, type Scenario } from './fixture.ts';
 
 const SCENARIOS = {
   ...PROGRAMS,

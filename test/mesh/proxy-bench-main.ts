@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import { enterNamespaces, findProgram, shell, until } from './machine.ts';
 import type { Pod } from './pod.ts';
 import { startNginx } from './servers.ts';
-import { Stage } from './stage.ts';
+import { Stage } from './fixture.ts';
 
 const USAGE = `Usage: npm run bench -- proxy [--rounds N] [--seconds N] [--only TEXT]
 

@@ -15,7 +15,7 @@ import { runFacts } from './report/run-facts.ts';
 import { createView, type Terminal } from './report/view.ts';
 import { writeReport } from './report/write-report.ts';
 import type { Scenario } from './scenario.ts';
-import { hasNamespaces } from './stage/processes/enter.ts';
+import { hasNamespaces } from './fixture/processes/enter.ts';
 
 /** What can be played. */
 export interface Playable {

@@ -2,7 +2,7 @@
 import { runCommand } from './command.ts';
 import { compareWithEtcd } from './etcd/compare.ts';
 import { plantedCommand } from './planted/command.ts';
-import { enterNamespaces } from './stage/processes/enter.ts';
+import { enterNamespaces } from './fixture/processes/enter.ts';
 import { PLAYABLE, runSuite } from './suite.ts';
 
 const args = process.argv.slice(2);

@@ -3,12 +3,12 @@ import { join } from 'node:path';
 import { readFile } from 'node:fs/promises';
 import { gather } from './checks/gather.ts';
 import { SuiteError } from './errors.ts';
-import type { OpenStage } from './open-stage.ts';
-import { Kubernetes } from './stage/pods/kubernetes.ts';
-import { runTemplate, type NodePower } from './stage/pods/nodes.ts';
-import type { PodStage } from './stage/pods/stage.ts';
-import { startPodStage } from './stage/pods/start.ts';
-import { unpackVolume } from './stage/pods/volumes.ts';
+import type { OpenStage } from './open-fixture.ts';
+import { Kubernetes } from './fixture/pods/kubernetes.ts';
+import { runTemplate, type NodePower } from './fixture/pods/nodes.ts';
+import type { PodStage } from './fixture/pods/fixture.ts';
+import { startPodStage } from './fixture/pods/start.ts';
+import { unpackVolume } from './fixture/pods/volumes.ts';
 
 /** What a user says of the cluster that KUBECONFIG names. */
 export interface PodChoice {

@@ -6,7 +6,7 @@ import { SimRandom } from '@witan/simulator';
 import { ScenarioRunner } from './scenario-runner.ts';
 import { phasesOf, samplesOf } from './checks/availability.ts';
 import { checkAll } from './checks/check-all.ts';
-import type { Opened, OpenStage } from './open-stage.ts';
+import type { Opened, OpenStage } from './open-fixture.ts';
 import { watchSamples } from './live-samples.ts';
 import { clockMs, type Operation } from './operation.ts';
 import type { OnEvent } from './report/events.ts';

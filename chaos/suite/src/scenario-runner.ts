@@ -7,7 +7,7 @@ import { clockMs } from './operation.ts';
 import type { CheckResult, FaultSpan, LeaderSpan } from './report/run-report.ts';
 import type { OnEvent } from './report/events.ts';
 import type { ScenarioContext, Fault } from './scenario.ts';
-import { leaderOf, type Stage } from './stage/stage.ts';
+import { leaderOf, type Stage } from './fixture/fixture.ts';
 import type { Work } from './work/work.ts';
 
 /** Far more than a cluster needs, for machines that do much else. */

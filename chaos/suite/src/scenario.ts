@@ -1,7 +1,7 @@
 /** What a scenario is, and what it may use. */
 import type { SimRandom } from '@witan/simulator';
 import type { Work } from './work/work.ts';
-import type { Ability, Stage } from './stage/stage.ts';
+import type { Ability, Stage } from './fixture/fixture.ts';
 
 /** A schedule of faults that a cluster has to survive while clients use it. */
 export interface Scenario {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { REPOSITORY_ROOT } from '@witan/tee-sim';
 import { clockMs } from './operation.ts';
 import { openPods } from './open-pods.ts';
-import { openProcesses, type OpenStage } from './open-stage.ts';
+import { openProcesses, type OpenStage } from './open-fixture.ts';
 import { MESH, playMesh } from './play-mesh.ts';
 import { OPERATORS, playOperators } from './play-operators.ts';
 import { DRILLS, playDrill, type Drill } from './play-drill.ts';
@@ -14,7 +14,7 @@ import { runFacts } from './report/run-facts.ts';
 import type { RunReport, ScenarioReport } from './report/run-report.ts';
 import type { Scenario } from './scenario.ts';
 import { SCENARIOS } from './scenarios/index.ts';
-import { hasNamespaces } from './stage/processes/enter.ts';
+import { hasNamespaces } from './fixture/processes/enter.ts';
 
 const MINUTE_MS = 60_000;
 /** Of a scenario's time, for its cluster and its checks. */

@@ -5,7 +5,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import type { Aftermath, LastAnswers } from '../src/checks/aftermath.ts';
+import type { Aftermath, LastAnswers } from '../src/checks/final-state.ts';
 import { phasesOf, samplesOf } from '../src/checks/availability.ts';
 import { checkAll } from '../src/checks/check-all.ts';
 import { needleOf } from '../src/checks/needles.ts';

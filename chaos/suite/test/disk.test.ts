@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { PlayedDisk } from '../src/stage/processes/disk/disk.ts';
+import { PlayedDisk } from '../src/fixture/processes/disk/disk.ts';
 
 const MAIN = join(import.meta.dirname, '../testing/writer-main.ts');
 let directory = '';

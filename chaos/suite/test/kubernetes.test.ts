@@ -1,8 +1,8 @@
 /** What is said when a command or a pod does not do as it should; kubectl is the test's own. */
 import { expect, it } from 'vitest';
-import { run } from '../src/stage/pods/commands.ts';
+import { run } from '../src/fixture/pods/commands.ts';
 import { until } from '../src/until.ts';
-import { Kubernetes } from '../src/stage/pods/kubernetes.ts';
+import { Kubernetes } from '../src/fixture/pods/kubernetes.ts';
 import { useKubectl } from './support/kubectl.ts';
 
 it('tells what a command said that failed', async () => {

@@ -7,10 +7,10 @@ import { text } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
-import { Door } from '../src/stage/pods/door.ts';
+import { Door } from '../src/fixture/pods/port-forward.ts';
 import { openPods } from '../src/open-pods.ts';
-import { RemoteClock } from '../src/stage/pods/remote-clock.ts';
-import { NO_FILES, unpackVolume } from '../src/stage/pods/volumes.ts';
+import { RemoteClock } from '../src/fixture/pods/remote-clock.ts';
+import { NO_FILES, unpackVolume } from '../src/fixture/pods/volumes.ts';
 import { temporary, useKubectl } from './support/kubectl.ts';
 
 /** A server that says one word to everybody. @returns its port */

@@ -6,9 +6,9 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ReplicaStatus } from '@witan/client';
 import { sleepMs } from '@witan/devcluster';
 import { skipUnless } from '@witan/testkit/needs';
-import { clockObstacle } from '../src/stage/processes/clock.ts';
-import { startProcessStage, type ProcessStage } from '../src/stage/processes/stage.ts';
-import { ABILITIES } from '../src/stage/stage.ts';
+import { clockObstacle } from '../src/fixture/processes/clock.ts';
+import { startProcessStage, type ProcessStage } from '../src/fixture/processes/fixture.ts';
+import { ABILITIES } from '../src/fixture/fixture.ts';
 import { untilStatuses } from '../testing/until.ts';
 
 const HOUR_MS = 3_600_000;

@@ -1,6 +1,6 @@
 /** Plays a cluster in network namespaces, which need a process of their own, and tells of it. */
-import { enterNamespaces } from '../src/stage/processes/enter.ts';
-import { startProcessStage } from '../src/stage/processes/stage.ts';
+import { enterNamespaces } from '../src/fixture/processes/enter.ts';
+import { startProcessStage } from '../src/fixture/processes/fixture.ts';
 import { untilStatuses } from './until.ts';
 
 const missing = enterNamespaces();

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReplicaStatus } from '@witan/client';
-import type { Stage } from '../src/stage/stage.ts';
+import type { Stage } from '../src/fixture/fixture.ts';
 
 const WAIT_MS = 60_000;
 

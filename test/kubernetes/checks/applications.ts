@@ -9,7 +9,7 @@ import { cpSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { COORDINATORS, Kubernetes, Owner, run, until } from '@witan/suite';
-import type { Stage } from '../stage.ts';
+import type { Stage } from '../fixture.ts';
 
 const CHARTS = join(import.meta.dirname, '../../../deploy/examples/charts');
 const SHOP = 'helm upgrade --install shop ./shop';

@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { COORDINATORS, until, type Owner } from '@witan/suite';
 import { findShare } from './life.ts';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import type { Stage } from '../stage.ts';
+import type { Stage } from '../fixture.ts';
 
 const IDLE = "process.on('SIGTERM', () => process.exit()); setInterval(() => {}, 1000)";
 const SHOP = new URL('../../../deploy/examples/shop.yaml', import.meta.url);

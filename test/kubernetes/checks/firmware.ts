@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { until } from '@witan/suite';
 import { demandEpoch, members, settle } from './life.ts';
-import type { Stage } from '../stage.ts';
+import type { Stage } from '../fixture.ts';
 
 const SECRET = 'witan-simulated-tee';
 const REFUSED = 3;

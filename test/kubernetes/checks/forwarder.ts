@@ -7,7 +7,7 @@ import { chmodSync, mkdirSync } from 'node:fs';
 import { delimiter } from 'node:path';
 import { GRPC_PORT, SIMULATED_RUNTIME } from '@witan/kubernetes';
 import { until } from '@witan/suite';
-import type { Stage } from '../stage.ts';
+import type { Stage } from '../fixture.ts';
 
 const GONE_MS = 90_000;
 /** Nothing listens there. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { until, type Owner } from '@witan/suite';
 import { podSpec } from './deploy-checks.ts';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import type { Stage } from '../stage.ts';
+import type { Stage } from '../fixture.ts';
 
 const FILES = ['/login/db/password', '/etc/password'];
 /** Prints the mode and content of each file, once a second. */

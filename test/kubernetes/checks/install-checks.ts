@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { COORDINATORS, type Owner } from '@witan/suite';
 import { askThroughForwarder } from './forwarder.ts';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import { Stage } from '../stage.ts';
+import { Stage } from '../fixture.ts';
 import { scaleChart } from './upgrade.ts';
 import { TALK } from '../workloads.ts';
 

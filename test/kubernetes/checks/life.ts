@@ -11,7 +11,7 @@ import {
   type Owner,
   type Pod,
 } from '@witan/suite';
-import type { Stage, Told } from '../stage.ts';
+import type { Stage, Told } from '../fixture.ts';
 
 interface Members {
   readonly epoch: number;

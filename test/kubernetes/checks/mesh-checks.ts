@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { until, type Kubernetes, type Owner } from '@witan/suite';
 import { captures, meshed, ordinary, REQUEST } from './mesh-objects.ts';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import type { Stage } from '../stage.ts';
+import type { Stage } from '../fixture.ts';
 
 const WAIT_MS = 120_000;
 const ALL_CALLS = 'server:80, db:8080';

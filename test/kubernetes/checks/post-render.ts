@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Kubernetes, run, until, type Owner } from '@witan/suite';
 import { CHART, openHelm, type Helm } from '../helm.ts';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import type { Stage } from '../stage.ts';
+import type { Stage } from '../fixture.ts';
 
 const MANIFEST = 'witan-made/manifest.json';
 const CONFIG = '--config=witan-config.yaml';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { validateJwtSvid, type TokenKeySet } from '@witan/keys';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import type { Stage } from '../stage.ts';
+import type { Stage } from '../fixture.ts';
 
 /** Like Vault, it does not wait for the transit API. It prints a decrypted text and a token. */
 const PROGRAM = `(async () => {

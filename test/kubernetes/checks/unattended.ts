@@ -8,7 +8,7 @@ import { COORDINATORS, until, type Pod } from '@witan/suite';
 import { readDisks, whileOff, writeDisks, type Disks } from '../disks.ts';
 import { demandEpoch, demandHeld, heldByWorkloads, members, settle } from './life.ts';
 import { loadLines } from '../load.ts';
-import type { Stage } from '../stage.ts';
+import type { Stage } from '../fixture.ts';
 
 const SLOTS = ['witan-0', 'witan-1', 'witan-2'];
 const WAIT_MS = 120_000;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { COORDINATORS, until, type Owner } from '@witan/suite';
 import { demandEpoch, members, settle } from './life.ts';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import { Stage } from '../stage.ts';
+import { Stage } from '../fixture.ts';
 import { TALK } from '../workloads.ts';
 
 const WAITING = 6;

@@ -4,7 +4,7 @@ import { MARKER } from '../host.ts';
 import { until } from '../machine.ts';
 import type { Pod } from '../pod.ts';
 import { call, download, startEcho } from '../servers.ts';
-import type { Plan, Scenario, Stage } from '../stage.ts';
+import type { Plan, Scenario, Stage } from '../fixture.ts';
 import { renewing } from './changes.ts';
 
 function plan(builds: readonly string[], callers: readonly string[]): Plan {

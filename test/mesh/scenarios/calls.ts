@@ -7,7 +7,7 @@ import { MESH_PORTS } from '@witan/manifest';
 import { until } from '../machine.ts';
 import type { Pod } from '../pod.ts';
 import { call, download, startEcho } from '../servers.ts';
-import type { Plan, Scenario, Stage, WorkloadPlan } from '../stage.ts';
+import type { Plan, Scenario, Stage, WorkloadPlan } from '../fixture.ts';
 import { renewing } from './changes.ts';
 
 const [SHOP, BLOG] = ['shop', 'blog'].map((application) => ({ application, callsAny: true })) as [

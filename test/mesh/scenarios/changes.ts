@@ -14,7 +14,7 @@ import {
   startNginx,
   startPostgres,
 } from '../servers.ts';
-import type { Plan, Scenario, Stage } from '../stage.ts';
+import type { Plan, Scenario, Stage } from '../fixture.ts';
 
 const CUT_MS_MAX = 2000;
 

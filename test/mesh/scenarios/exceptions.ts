@@ -6,7 +6,7 @@ import { MESH_GROUP, MESH_PORTS } from '@witan/manifest';
 import { HOST_IPV4, MARKER } from '../host.ts';
 import { Program, shell, until } from '../machine.ts';
 import { call, startEcho, startNginx, withOutsideServer } from '../servers.ts';
-import type { Scenario, Stage } from '../stage.ts';
+import type { Scenario, Stage } from '../fixture.ts';
 
 /** Runs a script on the host and returns its trimmed output. */
 async function onHost(script: string): Promise<string> {

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HOST_IPV4, MARKER } from '../host.ts';
 import { shell, until } from '../machine.ts';
 import { call, download, startEcho } from '../servers.ts';
-import type { Plan, Scenario, Stage } from '../stage.ts';
+import type { Plan, Scenario, Stage } from '../fixture.ts';
 
 const PAIR: Plan = {
   workloads: { client: { calls: ['server:7000', 'server:7001'] }, server: {} },

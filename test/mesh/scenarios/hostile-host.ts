@@ -7,7 +7,7 @@ import { HOST_IPV4, MARKER } from '../host.ts';
 import { Program, shell, until } from '../machine.ts';
 import type { Pod } from '../pod.ts';
 import { call, download, startEcho } from '../servers.ts';
-import type { Scenario, Stage } from '../stage.ts';
+import type { Scenario, Stage } from '../fixture.ts';
 
 const RESET = /Connection reset by peer/;
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { HOST_IPV4, MARKER } from '../host.ts';
 import { until } from '../machine.ts';
 import { call, startEcho, startNginx, withOutsideServer } from '../servers.ts';
-import type { Scenario, Stage } from '../stage.ts';
+import type { Scenario, Stage } from '../fixture.ts';
 
 const DOMAIN = 'shop.svc.cluster.local';
 

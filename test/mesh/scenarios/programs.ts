@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import { MARKER } from '../host.ts';
 import { findProgram, until } from '../machine.ts';
 import { call, postgresProgram, startEcho, startNginx, startPostgres } from '../servers.ts';
-import type { Scenario, Stage } from '../stage.ts';
+import type { Scenario, Stage } from '../fixture.ts';
 
 async function control(stage: Stage): Promise<void> {
   const plain = { isMeshed: false } as const;

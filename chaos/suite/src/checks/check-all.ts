@@ -1,6 +1,6 @@
 /** Every check of a scenario, in the order in which a report shows them. */
 import type { CheckResult } from '../report/run-report.ts';
-import type { Aftermath } from './aftermath.ts';
+import type { Aftermath } from './final-state.ts';
 import {
   checkAnswering,
   checkDeadlines,

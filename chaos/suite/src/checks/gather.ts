@@ -8,7 +8,7 @@ import { nodeCrypto } from '@witan/keys';
 import { approvalBytes } from '@witan/manifest';
 import type { Operation } from '../operation.ts';
 import type { ReplicaAddress } from '../work/program.ts';
-import type { Aftermath, KnownTransition, LastAnswers, Search, Usage } from './aftermath.ts';
+import type { Aftermath, KnownTransition, LastAnswers, Search, Usage } from './final-state.ts';
 import { issuedBy } from './answers.ts';
 import { secretsOf } from './needles.ts';
 import { search } from './search.ts';

@@ -5,7 +5,7 @@
 import { NO_TRANSITION } from '@witan/manifest';
 import type { Operation } from '../operation.ts';
 import type { CheckResult } from '../report/run-report.ts';
-import type { KnownTransition } from './aftermath.ts';
+import type { KnownTransition } from './final-state.ts';
 import { Claim } from './claim.ts';
 import { contradiction, type Placed } from './order.ts';
 

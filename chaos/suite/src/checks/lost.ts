@@ -1,7 +1,7 @@
 /** Nothing that was acknowledged is lost (I3), at any replica and for every look-up meanwhile. */
 import type { Operation } from '../operation.ts';
 import type { CheckResult } from '../report/run-report.ts';
-import type { Aftermath, LastAnswers } from './aftermath.ts';
+import type { Aftermath, LastAnswers } from './final-state.ts';
 import { issuedBy } from './answers.ts';
 import { Claim } from './claim.ts';
 

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { median } from '@witan/bench';
 import { clockMs } from '../operation.ts';
 import type { CheckResult } from '../report/run-report.ts';
-import type { Usage } from './aftermath.ts';
+import type { Usage } from './final-state.ts';
 import { Claim } from './claim.ts';
 
 /** A process that runs for a slot, or for whatever else the suite started. */

@@ -1,7 +1,7 @@
 /** A workload that a manifest leaves out gets nothing from then on, and what it had is revoked. */
 import type { Operation } from '../operation.ts';
 import type { CheckResult } from '../report/run-report.ts';
-import type { Aftermath } from './aftermath.ts';
+import type { Aftermath } from './final-state.ts';
 import { issuedBy } from './answers.ts';
 import { Claim } from './claim.ts';
 

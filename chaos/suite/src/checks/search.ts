@@ -2,7 +2,7 @@
 import { open, stat } from 'node:fs/promises';
 import { filesBelow } from '@witan/devcluster';
 import type { CheckResult } from '../report/run-report.ts';
-import type { Search } from './aftermath.ts';
+import type { Search } from './final-state.ts';
 import { Claim } from './claim.ts';
 import type { Needle } from './needles.ts';
 

@@ -1,5 +1,5 @@
 /** What the same schedule needs of both systems, and how long either was away. */
-import type { Link } from '../stage/stage.ts';
+import type { Link } from '../fixture/fixture.ts';
 
 /** Between two questions whether a system is back: short, because the time is measured. */
 export const POLL_MS = 50;

@@ -1,7 +1,7 @@
 /** etcd's own three servers, and clients that write to them as others do to Witan. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcClient, Members, PATHS, putRequest, startEtcd, type EtcdSystem } from '@witan/bench';
-import type { StageNetwork } from '../stage/processes/network.ts';
+import type { StageNetwork } from '../fixture/processes/network.ts';
 import { until } from '../until.ts';
 import { linksOf, nowMs, POLL_MS, RHYTHM, type Contender } from './contender.ts';
 

@@ -1,7 +1,7 @@
 /** Three Coordinators, and workloads that have certificates issued by them. */
 import { allServe, startLoad, type Load } from '@witan/devcluster';
-import { startProcessStage, type ProcessStage } from '../stage/processes/stage.ts';
-import { leaderOf } from '../stage/stage.ts';
+import { startProcessStage, type ProcessStage } from '../fixture/processes/fixture.ts';
+import { leaderOf } from '../fixture/fixture.ts';
 import { until } from '../until.ts';
 import { linksOf, POLL_MS, RHYTHM, type Contender } from './contender.ts';
 

@@ -1,6 +1,6 @@
 /** Checks the checks: each planted bug has to be caught by its scenario, and by the right check. */
 import { join } from 'node:path';
-import { openProcesses } from '../open-stage.ts';
+import { openProcesses } from '../open-fixture.ts';
 import { playScenario } from '../play-scenario.ts';
 import type { OnEvent } from '../report/events.ts';
 import type { ScenarioReport } from '../report/run-report.ts';

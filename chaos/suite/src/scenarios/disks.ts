@@ -1,6 +1,6 @@
 /** Disks that are full, failing and slow, and disks that the host has changed. */
 import type { ScenarioContext, Scenario } from '../scenario.ts';
-import type { DiskFault } from '../stage/stage.ts';
+import type { DiskFault } from '../fixture/fixture.ts';
 import { brokenDisk, copies, killed } from './faults.ts';
 
 const FAULTS: readonly DiskFault[] = [

@@ -1,6 +1,6 @@
 /** Faults that several scenarios use: how each is injected, and how it ends. */
 import type { Fault } from '../scenario.ts';
-import type { DiskFault, Link, Stage } from '../stage/stage.ts';
+import type { DiskFault, Link, Stage } from '../fixture/fixture.ts';
 
 /** Processes killed without warning, and others on their disks afterwards. */
 export function killed(stage: Stage, ...slots: readonly string[]): Fault {

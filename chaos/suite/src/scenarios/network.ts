@@ -1,6 +1,6 @@
 /** Partitions of every shape, and links that lose packets. */
 import type { ScenarioContext, Fault, Scenario } from '../scenario.ts';
-import { CLIENTS, VENDOR, type Link } from '../stage/stage.ts';
+import { CLIENTS, VENDOR, type Link } from '../fixture/fixture.ts';
 import { between, disturbed } from './faults.ts';
 
 type Shape = (context: ScenarioContext) => Promise<Fault>;

@@ -15,7 +15,7 @@ import { generateOwnerKeyPair } from '@witan/keys';
 import { programNamed, type GuestStatus } from '@witan/tee-sim';
 import { clockMs, type Operation } from '../operation.ts';
 import { Caller } from './caller.ts';
-import { OwnersAtWork, WITHDRAWN_AT_TIMES } from './owners-at-work.ts';
+import { OwnersAtWork, WITHDRAWN_AT_TIMES } from './owner-load.ts';
 import type { OwnerKeys } from './owners.ts';
 import {
   WORK_PROGRAM,

@@ -1,13 +1,13 @@
 /** A cluster, its host, and clients that can be put to work on it: all that a scenario needs. */
 import { join } from 'node:path';
 import { coordinatorValues } from '@witan/devcluster';
-import type { Aftermath } from './checks/aftermath.ts';
+import type { Aftermath } from './checks/final-state.ts';
 import { gather } from './checks/gather.ts';
 import { ProcessWatch } from './checks/processes.ts';
 import type { Operation } from './operation.ts';
 import type { CheckResult } from './report/run-report.ts';
-import { startProcessStage, type ProcessStageOptions } from './stage/processes/stage.ts';
-import type { Ability, Stage } from './stage/stage.ts';
+import { startProcessStage, type ProcessStageOptions } from './fixture/processes/fixture.ts';
+import type { Ability, Stage } from './fixture/fixture.ts';
 import { startWork } from './work/start.ts';
 import type { Work } from './work/work.ts';
 
