@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { ATTACKS, playAttack } from './attacks.ts';
-import { Stage } from './fixture.ts';
+import { CustodyFixture } from './fixture.ts';
 
 const NAMES = Object.keys(ATTACKS);
 const USAGE = `Usage: npm run drill -- custody [--only NAME,…] [--keep] [--json]
@@ -31,10 +31,10 @@ async function playAll(
   directory: string,
   names: readonly string[],
 ): Promise<readonly { readonly attack: string; readonly failures: readonly string[] }[]> {
-  const stage = await Stage.open(directory);
+  const fixture = await CustodyFixture.open(directory);
   const attacks = [];
   for (const attack of names) {
-    const failures = await playAttack(stage, attack).catch((error: unknown) => [
+    const failures = await playAttack(fixture, attack).catch((error: unknown) => [
       `could not be played: ${String(error)}`,
     ]);
     attacks.push({ attack, failures });
@@ -42,7 +42,7 @@ async function playAll(
       [`${attack}: ${failures.length === 0 ? 'held' : 'FAILED'}`, ...failures].join('\n  '),
     );
   }
-  await stage.close();
+  await fixture.close();
   return attacks;
 }
 

@@ -69,7 +69,7 @@ export async function freeAddresses(): Promise<readonly string[]> {
   return (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
 }
 
-export class Stage {
+export class CustodyFixture {
   readonly provider: GatedProvider;
   readonly deployment: Deployment;
   /** From when the manifest listed the retired build. */
@@ -88,16 +88,16 @@ export class Stage {
   }
 
   /** Plays the owners' history in an empty directory. */
-  static async open(directory: string): Promise<Stage> {
+  static async open(directory: string): Promise<CustodyFixture> {
     const provider = await startGatedProvider(join(directory, 'token'));
     const settings = { sealing: provider.settings, coordinator: WATCHED, relays: true };
-    let stage: Stage | undefined;
+    let fixture: CustodyFixture | undefined;
     try {
-      stage = new Stage(directory, provider, await deploy(directory, settings));
-      await stage.#playHistory();
-      return stage;
+      fixture = new CustodyFixture(directory, provider, await deploy(directory, settings));
+      await fixture.#playHistory();
+      return fixture;
     } catch (error) {
-      await (stage ?? provider).close();
+      await (fixture ?? provider).close();
       throw error;
     }
   }

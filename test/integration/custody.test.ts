@@ -7,29 +7,29 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { playAttack } from '../custody/attacks.ts';
-import { Stage } from '../custody/fixture.ts';
+import { CustodyFixture } from '../custody/fixture.ts';
 
 let directory = '';
-let stage: Stage;
+let fixture: CustodyFixture;
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'witan-custody-'));
-  stage = await Stage.open(directory);
+  fixture = await CustodyFixture.open(directory);
 });
 
 afterAll(async () => {
-  await stage.close();
+  await fixture.close();
   await rm(directory, { recursive: true, force: true });
 });
 
 it('passes no share on through a member of another cluster (I12)', async () => {
-  expect(await playAttack(stage, 'relay-through-stranger')).toEqual([]);
+  expect(await playAttack(fixture, 'relay-through-stranger')).toEqual([]);
 });
 
 it('gives a retired build no seed on the word of an old disk (I12)', async () => {
-  expect(await playAttack(stage, 'old-disk')).toEqual([]);
+  expect(await playAttack(fixture, 'old-disk')).toEqual([]);
 });
 
 it('gives a retired build no seed from a member that missed the retirement (I12)', async () => {
-  expect(await playAttack(stage, 'survivor-meets-retired')).toEqual([]);
+  expect(await playAttack(fixture, 'survivor-meets-retired')).toEqual([]);
 });

@@ -9,7 +9,7 @@ import { openSigner } from '../../packages/cli/src/owner-keys/signer.ts';
 import { signStatement } from '../../packages/cli/src/workspace/signed.ts';
 import { isInstalled } from '../../packages/kubernetes/test/support/api-server.ts';
 import { runWitan, useDeployment } from '../support/deployment.ts';
-import { HelmReleases, IMAGE, type Said } from '../support/helm-releases.ts';
+import { HelmReleases, IMAGE, type CommandResult } from '../support/helm-releases.ts';
 
 const PASSWORD = 'correct-horse-battery';
 const absent = ['kube-apiserver', 'etcd', 'kubectl', 'helm'].filter((one) => !isInstalled(one));
@@ -20,13 +20,13 @@ interface Manifest {
   readonly owners: readonly object[];
 }
 
-async function succeeds(command: Promise<Said>): Promise<string> {
+async function succeeds(command: Promise<CommandResult>): Promise<string> {
   const { code, stdout, stderr } = await command;
   expect(code, stderr).toBe(0);
   return stderr + stdout;
 }
 
-async function fails(command: Promise<Said>, error: string): Promise<Said> {
+async function fails(command: Promise<CommandResult>, error: string): Promise<CommandResult> {
   const said = await command;
   expect(said.stderr).toContain(`witan: ${error}`);
   expect(said.code).not.toBe(0);
@@ -36,7 +36,7 @@ async function fails(command: Promise<Said>, error: string): Promise<Said> {
 describe('witan helm', { ...needed, timeout: 280_000 }, () => {
   const test = useDeployment({ slotCount: 1 });
   let host: HelmReleases;
-  const ask = (...argv: readonly string[]): Promise<Said> =>
+  const ask = (...argv: readonly string[]): Promise<CommandResult> =>
     runWitan(...argv, ...test.current.options);
   const active = async (): Promise<Manifest> =>
     JSON.parse((await ask('manifest')).stdout) as Manifest;

@@ -3,19 +3,19 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { COORDINATORS, until, type Owner } from '@witan/suite';
 import { inOtherNamespace, install } from './other-namespace.ts';
-import { Stage } from './fixture.ts';
+import { KubernetesFixture } from './fixture.ts';
 
 const example = (name: string): string =>
   new URL(`../../deploy/examples/${name}`, import.meta.url).pathname;
 
-export async function checkBackup(stage: Stage): Promise<void> {
-  await inOtherNamespace(stage, 'backup', async (owner) => {
+export async function checkBackup(fixture: KubernetesFixture): Promise<void> {
+  await inOtherNamespace(fixture, 'backup', async (owner) => {
     const { cluster } = owner;
     const deploy = ['deploy', '-f', example('talk.yaml'), '--namespace', cluster.namespace];
     const { stdout: coordinators } = await install(owner);
     await cluster.apply(coordinators);
     await owner.witan(deploy);
-    const before = await new Stage(owner).told('client');
+    const before = await new KubernetesFixture(owner).told('client');
     await runCronJob(owner);
     await owner.ask(['backup', 'save', 'shop.backup']);
     const issued = await issuedIdentities(owner);
@@ -33,15 +33,15 @@ export async function checkBackup(stage: Stage): Promise<void> {
     await cluster.create();
     await restore(owner, coordinators, 3);
     await owner.witan(deploy);
-    const after = await new Stage(owner).told('client');
+    const after = await new KubernetesFixture(owner).told('client');
     assert.ok(before.root !== undefined && before.secret !== undefined);
     assert.deepEqual([after.root, after.secret], [before.root, before.secret]);
   });
 }
 
 /** Restores a backup from before a scaling, in both ways that docs/operate/backup.md describes. */
-export async function checkRestoreAfterScale(stage: Stage): Promise<void> {
-  await inOtherNamespace(stage, 'scaled', async (owner) => {
+export async function checkRestoreAfterScale(fixture: KubernetesFixture): Promise<void> {
+  await inOtherNamespace(fixture, 'scaled', async (owner) => {
     const { cluster } = owner;
     const { stdout: three } = await install(owner);
     await cluster.apply(three);

@@ -1,9 +1,9 @@
 /** The cluster under test as its owner works with it: through `witan` and kubectl alone. */
 import { until, type Kubernetes, type Owner } from '@witan/suite';
-import { loadLines, seenIn, type Seen } from './load.ts';
+import { loadLines, loadResultOf, type LoadResult } from './load.ts';
 
 /** What the workloads print of what they hold, and of whom they talked to. */
-export interface Told {
+export interface WorkloadReport {
   readonly root?: string;
   readonly secret?: string;
   /** Names in the own certificate, as the other end saw it. */
@@ -14,11 +14,11 @@ export interface Told {
 
 const TELL_MS = 60_000;
 
-export class Stage {
+export class KubernetesFixture {
   readonly owner: Owner;
   readonly cluster: Kubernetes;
   /** What the load saw of each phase so far. */
-  readonly seen: Seen[] = [];
+  readonly seen: LoadResult[] = [];
 
   constructor(owner: Owner) {
     this.owner = owner;
@@ -37,17 +37,19 @@ export class Stage {
     const endedMs = Date.now();
     process.stdout.write(` ${((endedMs - startedMs) / 1000).toFixed(1)} s\n`);
     // At once: the next step may replace the pod that has the lines.
-    const seen = seenIn(await loadLines(this.cluster), { name, startedMs, endedMs });
+    const seen = loadResultOf(await loadLines(this.cluster), { name, startedMs, endedMs });
     this.seen.push(seen);
     if (seen.failed > 0 && !mayFail) throw new Error(`${seen.failed} requests failed`);
   }
 
   /** What a workload's newest pod said when all went well for the first time. */
-  async told(workload: string): Promise<Told> {
+  async told(workload: string): Promise<WorkloadReport> {
     return await until(`a word of ${workload}`, TELL_MS, async () => {
       const text = await this.cluster.kubectl('logs', `deployment/${workload}`, '-c', workload);
       const lines = text.split('\n').filter((one) => one.startsWith('{') && one.endsWith('}'));
-      return lines.map((line) => JSON.parse(line) as Told).find(({ error }) => error === undefined);
+      return lines
+        .map((line) => JSON.parse(line) as WorkloadReport)
+        .find(({ error }) => error === undefined);
     });
   }
 }

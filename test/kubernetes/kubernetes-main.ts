@@ -13,7 +13,7 @@ import { parseArgs } from 'node:util';
 import { describeError } from '@witan/core';
 import { Kubernetes, Owner } from '@witan/suite';
 import { first, STEPS, type Settings } from './steps.ts';
-import { Stage } from './fixture.ts';
+import { KubernetesFixture } from './fixture.ts';
 import { describeSeen } from './load.ts';
 
 const USAGE = `Usage: npm run test:kubernetes -- [options]
@@ -60,7 +60,7 @@ function settingsOf(values: Values): Settings {
   };
 }
 
-async function play(stage: Stage, settings: Settings): Promise<number> {
+async function play(fixture: KubernetesFixture, settings: Settings): Promise<number> {
   let passed = 0;
   let failed = 0;
   const isAlone = settings.only.every((name) => STEPS[name]?.isAlone);
@@ -68,7 +68,7 @@ async function play(stage: Stage, settings: Settings): Promise<number> {
     // Nothing can follow an installation that failed.
     if (failed > 0 || !(settings.only.includes(name) || (step.isNeeded && !isAlone))) continue;
     try {
-      const skipped = await step.run(stage, settings);
+      const skipped = await step.run(fixture, settings);
       if (skipped === undefined) passed += 1;
       else process.stdout.write(`SKIPPED ${name}: ${skipped}\n`);
     } catch (error) {
@@ -76,7 +76,7 @@ async function play(stage: Stage, settings: Settings): Promise<number> {
       process.stdout.write(`\nFAILED ${name}: ${describeError(error)}\n`);
     }
   }
-  process.stdout.write(`\n${describeSeen(stage.seen)}`);
+  process.stdout.write(`\n${describeSeen(fixture.seen)}`);
   process.stdout.write(`${passed} passed, ${failed} failed\n`);
   return failed === 0 ? 0 : 1;
 }
@@ -95,10 +95,10 @@ async function main(): Promise<number> {
   }
   const cluster = new Kubernetes(values.namespace);
   const directory = mkdtempSync(join(tmpdir(), 'witan-kubernetes-'));
-  const stage = new Stage(new Owner(cluster, directory, first.dist));
+  const fixture = new KubernetesFixture(new Owner(cluster, directory, first.dist));
   await cluster.create();
   try {
-    return await play(stage, settings);
+    return await play(fixture, settings);
   } finally {
     if (values.keep) process.stdout.write(`left running in ${cluster.namespace}; ${directory}\n`);
     else {

@@ -10,7 +10,7 @@ export interface Phase {
 }
 
 /** What the load saw of one phase. */
-export interface Seen {
+export interface LoadResult {
   readonly name: string;
   readonly seconds: number;
   readonly issued: number;
@@ -28,7 +28,7 @@ export async function loadLines(cluster: Kubernetes): Promise<readonly LoadLine[
 }
 
 /** A request counts for the phase in which it was sent. */
-export function seenIn(lines: readonly LoadLine[], phase: Phase): Seen {
+export function loadResultOf(lines: readonly LoadLine[], phase: Phase): LoadResult {
   const { name, startedMs, endedMs } = phase;
   const within = (ms: number): boolean => ms >= startedMs && ms <= endedMs;
   const failures = lines.filter((line) => line.kind === 'failed');
@@ -54,7 +54,7 @@ export function seenIn(lines: readonly LoadLine[], phase: Phase): Seen {
 }
 
 /** A table for people. */
-export function describeSeen(phases: readonly Seen[]): string {
+export function describeSeen(phases: readonly LoadResult[]): string {
   const head = ['PHASE', 'SECONDS', 'CERTIFICATES', 'FAILED', 'LONGEST GAP'];
   const rows = phases.map(({ name, seconds, issued, failed, gapMs }) => [
     name,

@@ -1,11 +1,11 @@
 /** A second installation, for steps that must not disturb the one under load. */
 import assert from 'node:assert/strict';
 import { Kubernetes, Owner } from '@witan/suite';
-import type { Stage } from './fixture.ts';
+import type { KubernetesFixture } from './fixture.ts';
 
 /** Runs `body` in a new namespace that enforces a Pod Security Standard. */
 export async function inOtherNamespace(
-  { owner }: Stage,
+  { owner }: KubernetesFixture,
   suffix: string,
   body: (owner: Owner) => Promise<void>,
   level: 'baseline' | 'restricted' = 'restricted',

@@ -7,7 +7,7 @@ import { delimiter, join } from 'node:path';
 import { until, type Kubernetes } from '@witan/suite';
 import { bundle } from '../../scripts/build/bundle.ts';
 import { ETCD_PORT, TRANSIT_PORT } from './service-ports.ts';
-import type { Stage } from './fixture.ts';
+import type { KubernetesFixture } from './fixture.ts';
 
 const NAME = 'services';
 const DIRECTORY = '/work';
@@ -32,7 +32,11 @@ text(process.stdin).then((content) => {
   renameSync(path + '.part', path);
 });`;
 
-async function send({ cluster }: Stage, name: string, content: Uint8Array): Promise<void> {
+async function send(
+  { cluster }: KubernetesFixture,
+  name: string,
+  content: Uint8Array,
+): Promise<void> {
   const input = Buffer.from(content).toString('base64');
   await cluster.runIn(NAME, RECEIVE, { args: [`${DIRECTORY}/${name}`], input });
 }
@@ -48,9 +52,9 @@ async function programFile(name: string): Promise<Uint8Array | undefined> {
 
 /** Starts both services. @returns the file for `witan install --settings`, or why there is none */
 export async function startServices(
-  stage: Stage,
+  fixture: KubernetesFixture,
 ): Promise<{ readonly settings: string } | { readonly missing: string }> {
-  const { cluster } = stage;
+  const { cluster } = fixture;
   const host = `${NAME}.${cluster.namespace}.svc`;
   const programs = new Map<string, Uint8Array>();
   for (const name of PROGRAMS) {
@@ -60,25 +64,25 @@ export async function startServices(
   }
   // As one file, because the pod gets no other.
   const entries = { services: 'test/kubernetes/services-main.ts' };
-  await bundle(root, stage.owner.path('services'), entries, false);
-  programs.set('services.js', await readFile(stage.owner.path('services/services.js')));
+  await bundle(root, fixture.owner.path('services'), entries, false);
+  programs.set('services.js', await readFile(fixture.owner.path('services/services.js')));
   await cluster.apply(JSON.stringify(await objects(cluster, host)));
   await cluster.started(NAME);
-  for (const [name, content] of programs) await send(stage, name, content);
-  await send(stage, 'complete', new Uint8Array());
+  for (const [name, content] of programs) await send(fixture, name, content);
+  await send(fixture, 'complete', new Uint8Array());
   const settings = await until('the settings of the services', WAIT_MS, async () => {
     const text = await cluster.runIn(NAME, readScript('settings.json'));
     return text === '' ? undefined : text;
   });
-  return { settings: stage.owner.write('settings.json', settings) };
+  return { settings: fixture.owner.write('settings.json', settings) };
 }
 
 /** Lets replicas write to the etcd, as the manual says. */
-export async function trustReplicas(stage: Stage): Promise<void> {
-  const authority = await stage.owner.ask(['floor', 'identity']);
-  await send(stage, 'clients.pem', Buffer.from(authority));
+export async function trustReplicas(fixture: KubernetesFixture): Promise<void> {
+  const authority = await fixture.owner.ask(['floor', 'identity']);
+  await send(fixture, 'clients.pem', Buffer.from(authority));
   await until('the etcd to take the replicas', WAIT_MS, async () => {
-    const text = await stage.cluster.runIn(NAME, readScript('trusted.pem'));
+    const text = await fixture.cluster.runIn(NAME, readScript('trusted.pem'));
     return text === '' ? undefined : text;
   });
 }

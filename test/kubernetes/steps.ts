@@ -13,7 +13,7 @@ import { deleteLeaders, deleteTwo, drainNode, loseEverything, loseNodes } from '
 import { checkPostRenderer } from './checks/post-render.ts';
 import { checkMesh } from './checks/mesh-checks.ts';
 import { startServices, trustReplicas } from './services.ts';
-import type { Stage } from './fixture.ts';
+import type { KubernetesFixture } from './fixture.ts';
 import { checkTokens } from './checks/tokens.ts';
 import { openUnattended } from './checks/unattended.ts';
 import { replaceCoordinators, upgradeFromRelease } from './checks/upgrade.ts';
@@ -36,7 +36,7 @@ export interface Step {
   readonly isNeeded?: true;
   /** Whether it installs its own Coordinators, and needs no other step. */
   readonly isAlone?: true;
-  readonly run: (stage: Stage, settings: Settings) => Promise<string | undefined>;
+  readonly run: (fixture: KubernetesFixture, settings: Settings) => Promise<string | undefined>;
 }
 
 const root = join(import.meta.dirname, '../..');
@@ -49,28 +49,28 @@ async function load({ loadImages }: Settings, file: string): Promise<void> {
 }
 
 /** A step that always can be made. */
-function plain(body: (stage: Stage, settings: Settings) => Promise<void>): Step {
+function plain(body: (fixture: KubernetesFixture, settings: Settings) => Promise<void>): Step {
   return {
-    run: async (stage, settings) => {
-      await body(stage, settings);
+    run: async (fixture, settings) => {
+      await body(fixture, settings);
       return undefined;
     },
   };
 }
 
-async function install(stage: Stage, settings: Settings): Promise<void> {
+async function install(fixture: KubernetesFixture, settings: Settings): Promise<void> {
   await load(settings, first.archive);
-  const yaml = await prepareCoordinators(stage.owner, 3, 'load');
-  await stage.during('apply to verified deployment', async () => {
-    await stage.cluster.apply(yaml);
-    await deploy(stage);
+  const yaml = await prepareCoordinators(fixture.owner, 3, 'load');
+  await fixture.during('apply to verified deployment', async () => {
+    await fixture.cluster.apply(yaml);
+    await deploy(fixture);
   });
-  await talk(stage);
+  await talk(fixture);
 }
 
 /** Both ends have proved themselves with what the Coordinators gave them. */
-async function talk(stage: Stage): Promise<void> {
-  const { peer = '', self = '' } = await stage.told('client');
+async function talk(fixture: KubernetesFixture): Promise<void> {
+  const { peer = '', self = '' } = await fixture.told('client');
   if (!peer.includes('/server') || !self.includes('/client')) {
     throw new Error(`the workloads do not know each other: ${JSON.stringify({ peer, self })}`);
   }
@@ -79,17 +79,17 @@ async function talk(stage: Stage): Promise<void> {
 /** By their names on the command line. */
 export const STEPS: Readonly<Record<string, Step>> = {
   install: { ...plain(install), isNeeded: true },
-  forwarder: plain(async (stage) => {
-    await stage.during('asked through a forwarder', () => askThroughForwarder(stage));
+  forwarder: plain(async (fixture) => {
+    await fixture.during('asked through a forwarder', () => askThroughForwarder(fixture));
   }),
   reapply: plain(checkReapply),
   chart: { run: checkChart },
   'post-render': { run: checkPostRenderer },
   applications: {
     isAlone: true,
-    run: async (stage, settings) => {
+    run: async (fixture, settings) => {
       await load(settings, first.archive);
-      return await checkApplications(stage);
+      return await checkApplications(fixture);
     },
   },
   deploy: plain(checkDeploy),
@@ -98,49 +98,49 @@ export const STEPS: Readonly<Record<string, Step>> = {
   backup: plain(checkBackup),
   'restore-scaled': plain(checkRestoreAfterScale),
   tokens: plain(checkTokens),
-  leaders: plain(async (stage, { leaders }) => {
-    await deleteLeaders(stage, leaders);
+  leaders: plain(async (fixture, { leaders }) => {
+    await deleteLeaders(fixture, leaders);
   }),
   two: plain(deleteTwo),
   drain: plain(drainNode),
   node: {
-    run: async (stage, { power, leaders }) => {
+    run: async (fixture, { power, leaders }) => {
       if (power === undefined) return 'nothing says how to switch a node off (--stop-node)';
-      await loseNodes(stage, power, leaders);
+      await loseNodes(fixture, power, leaders);
       return undefined;
     },
   },
-  upgrade: plain(async (stage, settings) => {
-    const build = await nextBuild(stage.owner.path('next'));
+  upgrade: plain(async (fixture, settings) => {
+    const build = await nextBuild(fixture.owner.path('next'));
     await load(settings, build.archive);
-    stage.owner.dist = build.dist;
+    fixture.owner.dist = build.dist;
     const command = { args: ['upgrade'], replicas: 3, killAt: /1 of 3 replicas/ };
-    await replaceCoordinators(stage, 'rolled to the next build', command);
+    await replaceCoordinators(fixture, 'rolled to the next build', command);
   }),
-  scale: plain(async (stage) => {
+  scale: plain(async (fixture) => {
     const up = { args: ['scale', '5'], replicas: 5, killAt: /Step 2 of/ };
-    await replaceCoordinators(stage, 'scaled from 3 to 5', up);
+    await replaceCoordinators(fixture, 'scaled from 3 to 5', up);
     // Killed after the members have left, and before their pods are deleted.
     const down = { args: ['scale', '3'], replicas: 3, killAt: /Step 3 of/ };
-    await replaceCoordinators(stage, 'scaled from 5 to 3', down);
+    await replaceCoordinators(fixture, 'scaled from 5 to 3', down);
   }),
   release: {
-    run: async (stage, settings) => {
+    run: async (fixture, settings) => {
       if (settings.release === undefined) return 'no earlier release was given (--release)';
       await load(settings, buildOf(settings.release).archive);
-      await upgradeFromRelease(stage, settings.release);
+      await upgradeFromRelease(fixture, settings.release);
       return undefined;
     },
   },
   everything: plain(loseEverything),
   unattended: {
-    run: async (stage) => {
-      const services = await startServices(stage);
+    run: async (fixture) => {
+      const services = await startServices(fixture);
       if ('missing' in services) return services.missing;
       const args = ['upgrade', '--settings', services.settings];
-      const command = { args, replicas: 3, trustReplicas: () => trustReplicas(stage) };
-      await replaceCoordinators(stage, 'given services', command);
-      await openUnattended(stage);
+      const command = { args, replicas: 3, trustReplicas: () => trustReplicas(fixture) };
+      await replaceCoordinators(fixture, 'given services', command);
+      await openUnattended(fixture);
       return undefined;
     },
   },

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { deployWorkloads } from '@witan/suite';
-import type { Stage } from './fixture.ts';
+import type { KubernetesFixture } from './fixture.ts';
 
 /** Two workloads that call each other. */
 export const TALK: string = join(import.meta.dirname, '../../deploy/examples/talk.yaml');
@@ -10,7 +10,7 @@ export const TALK: string = join(import.meta.dirname, '../../deploy/examples/tal
 const LOAD_MS = 3_600_000;
 
 /** Sets the manifest and rolls out all workloads. */
-export async function deploy({ owner }: Stage): Promise<void> {
+export async function deploy({ owner }: KubernetesFixture): Promise<void> {
   const keys = 'witan-deployment/keys';
   if (!existsSync(owner.keyFile))
     await owner.witan(['owner', 'create', '--name', owner.name, '--out', keys]);

@@ -12,7 +12,7 @@ import { enterNamespaces, findProgram, until, type Program } from './machine.ts'
 import type { Pod } from './pod.ts';
 import { renewing, withBuilds } from './scenarios/changes.ts';
 import { call, startEcho } from './servers.ts';
-import { Stage, type Plan } from './fixture.ts';
+import { MeshFixture, type Plan } from './fixture.ts';
 
 const PROGRAMS = ['ip', 'ss', 'nft', 'unshare', 'nsenter', 'setpriv', 'socat', 'tcpdump'];
 const PLAN: Plan = {
@@ -42,21 +42,25 @@ function startTraffic(client: Pod): ReadonlyMap<string, Program> {
 }
 
 /** Kills the leader or any replica, and makes the others revoke and renew both certificates. */
-async function killOne(stage: Stage, random: SimRandom, round: number): Promise<string> {
-  const { cluster } = stage.deployment;
-  const leader = await stage.leader();
+async function killOne(fixture: MeshFixture, random: SimRandom, round: number): Promise<string> {
+  const { cluster } = fixture.deployment;
+  const leader = await fixture.leader();
   const slot = round % 2 === 0 ? leader : (random.pick(cluster.slots)?.slot ?? leader);
   await cluster.killSlot(slot);
-  await renewing(stage, () => stage.set(withBuilds(PLAN, 'v1', `round-${round}`)));
+  await renewing(fixture, () => fixture.set(withBuilds(PLAN, 'v1', `round-${round}`)));
   await sleep(random.between(0, DOWN_MS_MAX));
   await cluster.startSlot(slot);
   return slot;
 }
 
-async function play(stage: Stage, random: SimRandom, lastsMs: number): Promise<MeshOutcome> {
-  const stopCapture = await startCapture(join(stage.directory, 'capture.pcap'));
-  await stage.set(withBuilds(PLAN, 'v1', 'v0'));
-  const [client, echo] = await Promise.all([stage.pod('client'), stage.pod('echo')]);
+async function play(
+  fixture: MeshFixture,
+  random: SimRandom,
+  lastsMs: number,
+): Promise<MeshOutcome> {
+  const stopCapture = await startCapture(join(fixture.directory, 'capture.pcap'));
+  await fixture.set(withBuilds(PLAN, 'v1', 'v0'));
+  const [client, echo] = await Promise.all([fixture.pod('client'), fixture.pod('echo')]);
   await startEcho(echo, 7000);
   const traffic = startTraffic(client);
   const countOf = ({ output }: Program): number => output.split(MARKER).length - 1;
@@ -72,9 +76,9 @@ async function play(stage: Stage, random: SimRandom, lastsMs: number): Promise<M
   const faults: MeshOutcome['faults'][number][] = [];
   do {
     const startedMs = nowMs();
-    const slots = [await killOne(stage, random, faults.length)];
+    const slots = [await killOne(fixture, random, faults.length)];
     const endedMs = nowMs();
-    await stage.leader();
+    await fixture.leader();
     const wholeAfterMs = nowMs() - endedMs;
     faults.push({ fault: 'kill', slots, note: '', startedMs, endedMs, wholeAfterMs });
     await flows();
@@ -104,6 +108,6 @@ let outcome: MeshOutcome = {
 };
 if (skipped === undefined) {
   enterNamespaces();
-  outcome = await Stage.use(3, (stage) => play(stage, new SimRandom(seed, 0), lastsMs));
+  outcome = await MeshFixture.use(3, (fixture) => play(fixture, new SimRandom(seed, 0), lastsMs));
 }
 process.stdout.write(`${JSON.stringify(outcome)}\n`, () => process.exit(0));

@@ -56,13 +56,13 @@ export interface Plan {
   readonly services?: Readonly<Record<string, ServicePlan>>;
 }
 
-/** Options of `Stage.pod`. */
+/** Options of `MeshFixture.pod`. */
 export interface PodPlan {
   readonly families?: readonly (4 | 6)[];
   readonly build?: string;
 }
 
-export class Stage {
+export class MeshFixture {
   readonly host: Host;
   readonly deployment: Deployment;
   readonly directory: string;
@@ -81,24 +81,24 @@ export class Stage {
     this.#example = JSON.parse(settings) as Record<string, unknown>;
   }
 
-  /** Runs `body` on a new stage, and removes the stage afterwards. */
+  /** Runs `body` on a new fixture, and removes the fixture afterwards. */
   static async use<Value>(
     slotCount: number,
-    body: (stage: Stage) => Promise<Value>,
+    body: (fixture: MeshFixture) => Promise<Value>,
   ): Promise<Value> {
     const directory = mkdtempSync(join(tmpdir(), 'witan-mesh-'));
     chmodSync(directory, 0o755);
-    const stage = await Stage.#start(directory, slotCount);
+    const fixture = await MeshFixture.#start(directory, slotCount);
     try {
-      return await body(stage);
+      return await body(fixture);
     } finally {
-      await stage.clear();
-      await stage.deployment.cluster.shutdown();
+      await fixture.clear();
+      await fixture.deployment.cluster.shutdown();
       rmSync(directory, { recursive: true, force: true });
     }
   }
 
-  static async #start(directory: string, slotCount: number): Promise<Stage> {
+  static async #start(directory: string, slotCount: number): Promise<MeshFixture> {
     const host = await Host.start();
     const places = Array.from({ length: slotCount }, (_, at) => ({
       address: `${HOST_IPV4}:${7070 + at}`,
@@ -109,7 +109,7 @@ export class Stage {
       places,
       allowOverrides: true,
     });
-    return new Stage(host, deployment, directory, await deployment.initdata('orders'));
+    return new MeshFixture(host, deployment, directory, await deployment.initdata('orders'));
   }
 
   get pods(): readonly Pod[] {
@@ -301,7 +301,7 @@ export interface Scenario {
   /** Whether the capture must contain the marker instead of lacking it. */
   readonly isControl?: boolean;
   /** May return figures to print. */
-  readonly run: (stage: Stage) => Promise<string | void>;
+  readonly run: (fixture: MeshFixture) => Promise<string | void>;
 }
 
 function workloadOf(ports: ServicePlan['ports']): string {

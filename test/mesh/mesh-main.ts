@@ -12,7 +12,7 @@ import { FAILURES } from './scenarios/failures.ts';
 import { HOSTILE_HOST } from './scenarios/hostile-host.ts';
 import { KUBERNETES } from './scenarios/kubernetes.ts';
 import { PROGRAMS } from './scenarios/programs.ts';
-import { Stage, type Scenario } from './fixture.ts';
+import { MeshFixture, type Scenario } from './fixture.ts';
 
 const SCENARIOS = {
   ...PROGRAMS,
@@ -34,9 +34,9 @@ ${Object.entries(SCENARIOS)
   .map(([name, { summary }]) => `  ${name.padEnd(12)} ${summary}\n`)
   .join('')}`;
 
-async function play(stage: Stage, scenario: Scenario): Promise<string> {
-  const stopCapture = await startCapture(join(stage.directory, 'capture.pcap'));
-  const outcome = scenario.run(stage);
+async function play(fixture: MeshFixture, scenario: Scenario): Promise<string> {
+  const stopCapture = await startCapture(join(fixture.directory, 'capture.pcap'));
+  const outcome = scenario.run(fixture);
   await outcome.catch(() => undefined);
   const { packets, dropped, hasMarker } = await stopCapture();
   const figures = await outcome;
@@ -48,24 +48,24 @@ async function play(stage: Stage, scenario: Scenario): Promise<string> {
 }
 
 async function main(
-  stage: Stage,
+  fixture: MeshFixture,
   selected: readonly (readonly [string, Scenario])[],
 ): Promise<number> {
   let failed = 0;
   for (const [name, scenario] of selected) {
     const startMs = performance.now();
     try {
-      const text = await play(stage, scenario);
+      const text = await play(fixture, scenario);
       const seconds = Math.round((performance.now() - startMs) / 1000);
       process.stdout.write(`ok     ${name} (${seconds} s): ${text}\n`);
     } catch (error) {
       failed += 1;
       process.stdout.write(`FAILED ${name}: ${inspect(error)}\n`);
-      for (const { name: pod, log } of stage.pods) {
+      for (const { name: pod, log } of fixture.pods) {
         process.stdout.write(`--- ${pod}\n${log.split('\n').slice(-12).join('\n')}`);
       }
     }
-    await stage.clear();
+    await fixture.clear();
   }
   process.stdout.write(`${selected.length - failed} passed, ${failed} failed\n`);
   return failed === 0 ? 0 : 1;
@@ -90,4 +90,4 @@ if (missing.length > 0) {
   process.exit(2);
 }
 enterNamespaces();
-process.exit(await Stage.use(3, (stage) => main(stage, selected)));
+process.exit(await MeshFixture.use(3, (fixture) => main(fixture, selected)));

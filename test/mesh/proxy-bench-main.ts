@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import { enterNamespaces, findProgram, shell, until } from './machine.ts';
 import type { Pod } from './pod.ts';
 import { startNginx } from './servers.ts';
-import { Stage } from './fixture.ts';
+import { MeshFixture } from './fixture.ts';
 
 const USAGE = `Usage: npm run bench -- proxy [--rounds N] [--seconds N] [--only TEXT]
 
@@ -138,16 +138,16 @@ function medians(samples: readonly number[][]): Pick<Figure, 'mesh' | 'other'> {
 }
 
 /** From the start of the initializer until the sidecar is ready, without a kubelet. */
-async function compareStart(stage: Stage, { rounds }: Options): Promise<Figure> {
+async function compareStart(fixture: MeshFixture, { rounds }: Options): Promise<Figure> {
   const samples: [number[], number[]] = [[], []];
   for (let round = 0; round < rounds; round += 1) {
     for (const [at, name] of ['client-1', 'near-1'].entries()) {
-      const pod = stage.createPod(name);
+      const pod = fixture.createPod(name);
       const startMs = performance.now();
       await pod.initialize();
       await pod.startSidecar();
       samples[at]?.push(performance.now() - startMs);
-      await stage.deletePod(pod);
+      await fixture.deletePod(pod);
     }
   }
   return { name: 'ms to start, beside a plain pod', ...medians(samples), target: undefined };
@@ -170,17 +170,17 @@ async function compareMemory(
   ];
 }
 
-async function* measure(stage: Stage, options: Options): AsyncGenerator<Figure> {
+async function* measure(fixture: MeshFixture, options: Options): AsyncGenerator<Figure> {
   const plain = { isMeshed: false } as const;
-  await stage.set({
+  await fixture.set({
     workloads: { client: { calls: ['web:80'] }, web: {}, near: plain, far: plain },
     services: { web: { ports: { 80: 'web:8080' } } },
   });
   const [client, web, near, far] = await Promise.all([
-    stage.pod('client'),
-    stage.pod('web'),
-    stage.pod('near'),
-    stage.pod('far'),
+    fixture.pod('client'),
+    fixture.pod('web'),
+    fixture.pod('near'),
+    fixture.pod('far'),
   ]);
   // Simulated guests run from source. A process that exits fills Node's compile cache, so the next
   // one does not load the TypeScript parser, which the images do not load either.
@@ -207,7 +207,7 @@ async function* measure(stage: Stage, options: Options): AsyncGenerator<Figure> 
   if ('MiB'.includes(options.only))
     yield* await compareMemory([mesh, haproxy], sidecars(near, far));
   yield* compareCpu([mesh, haproxy], options);
-  if ('start'.includes(options.only)) yield await compareStart(stage, options);
+  if ('start'.includes(options.only)) yield await compareStart(fixture, options);
 }
 
 function row(name: string, ...cells: readonly string[]): string {
@@ -234,9 +234,9 @@ if (
 }
 enterNamespaces();
 process.stdout.write(row('', 'mesh', 'haproxy', 'ratio', 'target'));
-const isMet = await Stage.use(1, async (stage) => {
+const isMet = await MeshFixture.use(1, async (fixture) => {
   let allMet = true;
-  for await (const figure of measure(stage, { rounds, seconds, only: values.only })) {
+  for await (const figure of measure(fixture, { rounds, seconds, only: values.only })) {
     const { name, mesh, other, target } = figure;
     const meets = mesh / other <= (target ?? Infinity);
     const cells = [mesh, other, mesh / other].map((value) => value.toFixed(2));

@@ -9,7 +9,7 @@ import type { Deployment } from '@witan/devcluster';
 import { ApiServer } from '../../packages/kubernetes/test/support/api-server.ts';
 
 /** The result of a command. */
-export interface Said {
+export interface CommandResult {
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
@@ -104,7 +104,10 @@ export class HelmReleases {
   }
 
   /** Runs `witan` in this process, on a machine that starts with nothing but the owner's key. */
-  async witan(argv: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<Said> {
+  async witan(
+    argv: readonly string[],
+    env: Readonly<Record<string, string>> = {},
+  ): Promise<CommandResult> {
     const said = { stdout: '', stderr: '' };
     const code = await run({
       argv: [...argv, '--endpoint', this.#deployment().cluster.endpoints.join()],
@@ -140,7 +143,7 @@ export class HelmReleases {
   }
 
   /** `witan helm`, with the test's chart and the owner's key. */
-  helm(line: string, env?: Readonly<Record<string, string>>): Promise<Said> {
+  helm(line: string, env?: Readonly<Record<string, string>>): Promise<CommandResult> {
     const [verb = '', ...rest] = line.split(' ');
     const ofChart = [this.path('chart'), ...this.imageOptions()];
     const key = line.includes('--owner-key') ? [] : [this.#deployment().ownerKeyFile];

@@ -1,7 +1,7 @@
 /** Only the pod that holds the volume and sees it mounted gets a certificate. */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
-import type { Machine, Ran } from './machine.ts';
+import type { Machine, ShellResult } from './machine.ts';
 import { Pod } from './pod.ts';
 import { assertExit, blankDisk, boot, MIB, type Context } from './scenario.ts';
 
@@ -48,7 +48,7 @@ export async function fencing(context: Context): Promise<void> {
   passed('the pod that opened a clone is the holder, and the other gets no credentials');
   await first.startSidecar();
   assertExit(await first.wait('sidecar'), 3, 'VOLUME_NOT_HOLDER');
-  const write = (pod: Pod): Promise<Ran> =>
+  const write = (pod: Pod): Promise<ShellResult> =>
     machine.attempt(`echo more | dd of=${pod.data}/file conv=fsync`);
   assert.notEqual((await write(first)).code, 0);
   assert.equal((await write(second)).code, 0);
@@ -56,7 +56,7 @@ export async function fencing(context: Context): Promise<void> {
   passed("the displaced pod's sidecar does not take the volume back, and its writes fail");
 }
 
-async function assertNoCredentials(machine: Machine, pod: Pod, ran: Ran): Promise<void> {
+async function assertNoCredentials(machine: Machine, pod: Pod, ran: ShellResult): Promise<void> {
   assertExit(ran, 2, NOT_MOUNTED);
   assert.equal(await machine.run(`ls -A ${pod.directory}/output`), '');
 }

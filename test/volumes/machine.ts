@@ -13,7 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 export const LOCAL_WRAPPER: readonly string[] = [join(import.meta.dirname, 'local-machine.sh')];
 
 /** The result of a shell command. `output` has both streams. */
-export interface Ran {
+export interface ShellResult {
   readonly code: number;
   readonly output: string;
 }
@@ -86,7 +86,7 @@ export class Machine implements AsyncDisposable {
   }
 
   /** Runs a command in the machine's one shell. Calls must not overlap. */
-  async attempt(command: string): Promise<Ran> {
+  async attempt(command: string): Promise<ShellResult> {
     this.#shell.write(`{ ${command}\n} </dev/null; printf '\\n${END} %s\\n' $?\n`);
     const lines: string[] = [];
     for (;;) {

@@ -3,7 +3,7 @@
  * sets. The sidecar and the initializer see only the files of their image.
  */
 import { USER, type Deployment } from './deployment.ts';
-import { until, type Machine, type Ran } from './machine.ts';
+import { until, type Machine, type ShellResult } from './machine.ts';
 
 type Propagation = 'rshared' | 'rslave' | 'rprivate';
 
@@ -71,7 +71,7 @@ export class Pod {
   }
 
   /** Starts the sidecar, and waits until it has mounted the volume or exited. */
-  async startSidecar(plan: SidecarPlan = {}): Promise<Ran> {
+  async startSidecar(plan: SidecarPlan = {}): Promise<ShellResult> {
     const { disk = 0, propagation = 'rshared', check = 3600 } = plan;
     const devices: object[] = [];
     for (const [index, claim] of this.#deployment.claims.entries()) {
@@ -98,7 +98,7 @@ export class Pod {
   async runInitializer(
     propagation: Propagation = 'rslave',
     meanwhile?: () => Promise<void>,
-  ): Promise<Ran> {
+  ): Promise<ShellResult> {
     const container = this.#own('initializer', propagation, ['WITAN_TIMEOUT=120'], 'ro');
     const mounts = [...container.mounts, bind(`${this.directory}/output`, '/witan')];
     const once = { ...container, args: [...container.args, '--once'], mounts };
@@ -134,19 +134,19 @@ export class Pod {
   }
 
   /** A container's log and exit code, which is NaN while it runs. */
-  async status(name: string): Promise<Ran> {
+  async status(name: string): Promise<ShellResult> {
     const path = `${this.directory}/${name}`;
     const text = await this.#machine.run(`echo "code $(cat ${path}.code 2>&-)"; cat ${path}.log`);
     const [first = '', ...lines] = text.split('\n');
     return { code: Number.parseInt(first.slice('code '.length), 10), output: lines.join('\n') };
   }
 
-  async wait(name: string): Promise<Ran> {
+  async wait(name: string): Promise<ShellResult> {
     await this.#poll(`the exit of the ${name}`, `-s ${this.directory}/${name}.code`);
     return await this.status(name);
   }
 
-  async stop(name: string, signal: 'TERM' | 'KILL' | 'INT'): Promise<Ran> {
+  async stop(name: string, signal: 'TERM' | 'KILL' | 'INT'): Promise<ShellResult> {
     await this.#machine.run(`${this.#runc} kill ${this.#name}-${name} ${signal}`);
     return await this.wait(name);
   }

@@ -5,7 +5,7 @@ import { createReadStream } from 'node:fs';
 import { truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execute, witan, type Deployment } from './deployment.ts';
-import { Machine, type Ran } from './machine.ts';
+import { Machine, type ShellResult } from './machine.ts';
 
 export const MIB: number = 1024 * 1024;
 
@@ -51,7 +51,7 @@ export async function digestOf(path: string): Promise<string> {
 }
 
 /** Checks a container's exit code and a part of its log. */
-export function assertExit({ code, output }: Ran, expected: number, text: string): void {
+export function assertExit({ code, output }: ShellResult, expected: number, text: string): void {
   assert.ok(code === expected && output.includes(text), `exit code ${code}:\n${output}`);
 }
 

@@ -1,5 +1,5 @@
 /** Carries out a schedule of faults. What cannot happen in the current state does nothing. */
-import type { DiskFate, Fault, Trouble } from './cluster/faults.ts';
+import type { DiskAtStart, Fault, Trouble } from './cluster/faults.ts';
 import type { SimProcess } from './cluster/process.ts';
 import { restoreFromDisk } from './control.ts';
 import type { DiskTrouble } from './cluster/disk.ts';
@@ -280,7 +280,7 @@ export class Injector {
     if (!trouble.takesName) this.#world.names.set(trouble.slot, original);
     const stop = (): void => {
       if (!clone.alive || !this.#world.canLose(clone)) return;
-      this.#world.kill(clone, true, trouble.disk satisfies DiskFate);
+      this.#world.kill(clone, true, trouble.disk satisfies DiskAtStart);
       if (original.alive) this.#world.names.set(trouble.slot, original);
       this.#world.supervise(trouble.slot);
     };

@@ -29,7 +29,7 @@ export interface Playable {
 }
 
 /** Where the command talks, and who may interrupt it. */
-export interface Surroundings {
+export interface CommandIo {
   readonly stdout: (text: string) => unknown;
   readonly stderr: Terminal;
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -46,33 +46,29 @@ const INTERRUPTED = 130;
 export async function runCommand(
   args: readonly string[],
   playable: Playable,
-  surroundings: Surroundings,
+  io: CommandIo,
 ): Promise<number> {
   try {
-    return await run(args, playable, surroundings);
+    return await run(args, playable, io);
   } catch (error) {
     // Anything else is a fault of this program, which its stack helps to find.
     if (!(error instanceof CodedError)) throw error;
     const isRefused = error instanceof SuiteError && error.code === 'SUITE_ARGUMENT_INVALID';
     const text = isRefused ? explainRefusal(error) : `${describeError(error)}\n`;
-    surroundings.stderr.write(printable(text, '\n'));
+    io.stderr.write(printable(text, '\n'));
     return isRefused ? REFUSED : BROKEN;
   }
 }
 
-async function run(
-  args: readonly string[],
-  playable: Playable,
-  surroundings: Surroundings,
-): Promise<number> {
-  const { stdout, stderr, signal } = surroundings;
+async function run(args: readonly string[], playable: Playable, io: CommandIo): Promise<number> {
+  const { stdout, stderr, signal } = io;
   const names = playable.scenarios.map(({ name }) => name);
   const options = parseOptions(args, names, randomInt(SEEDS));
   if (options.mode === 'help') stdout(USAGE);
   if (options.mode === 'list') stdout(listed(playable.scenarios));
   if (options.mode !== 'play') return HELD;
   const directory = await reportDirectory(options.out);
-  const report = await played({ ...options, directory, signal }, options, playable, surroundings);
+  const report = await played({ ...options, directory, signal }, options, playable, io);
   const files = await writeReport(directory, report);
   stderr.write(`${told(report)}The report: ${printable(files.page)}\n`);
   if (options.json) stdout(`${JSON.stringify(report)}\n`);
@@ -99,7 +95,7 @@ async function played(
   settings: RunSettings,
   { plays }: Pick<Options, 'plays'>,
   { scenarios, play, compare }: Playable,
-  { stderr, env, signal }: Surroundings,
+  { stderr, env, signal }: CommandIo,
 ): Promise<RunReport> {
   const { seed, minutes } = settings;
   if (plays.scenarios) stderr.write(`${planRun(scenarios, settings).announcement}\n`);

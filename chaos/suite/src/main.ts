@@ -18,12 +18,12 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   });
 }
 const playable = { scenarios: PLAYABLE, play: runSuite, compare: compareWithEtcd };
-const surroundings = {
+const io = {
   stdout: (text: string) => process.stdout.write(text),
   stderr: process.stderr,
   env: process.env,
   signal: stop.signal,
 };
 process.exitCode = args.includes('--planted')
-  ? await plantedCommand(args, surroundings)
-  : await runCommand(args, playable, surroundings);
+  ? await plantedCommand(args, io)
+  : await runCommand(args, playable, io);

@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { readFile } from 'node:fs/promises';
 import { gather } from './checks/gather.ts';
 import { SuiteError } from './errors.ts';
-import type { OpenStage } from './open-fixture.ts';
+import type { OpenFixture } from './open-fixture.ts';
 import { Kubernetes } from './fixture/pods/kubernetes.ts';
 import { runTemplate, type NodePower } from './fixture/pods/nodes.ts';
-import type { PodStage } from './fixture/pods/fixture.ts';
-import { startPodStage } from './fixture/pods/start.ts';
+import type { PodFixture } from './fixture/pods/fixture.ts';
+import { startPodFixture } from './fixture/pods/start.ts';
 import { unpackVolume } from './fixture/pods/volumes.ts';
 
 /** What a user says of the cluster that KUBECONFIG names. */
@@ -20,29 +20,29 @@ export interface PodChoice {
 }
 
 /** See the head of this file. */
-export function openPods({ dist, loadImages, power }: PodChoice): OpenStage {
+export function openPods({ dist, loadImages, power }: PodChoice): OpenFixture {
   let ready: Promise<void> | undefined;
   return async ({ directory, signal }) => {
     ready ??= prepareNodes(join(dist, 'witan-images.tar'), loadImages);
     await ready;
     signal.throwIfAborted();
-    const started = await startPodStage({
+    const started = await startPodFixture({
       directory,
       dist,
       ...(power === undefined ? {} : { power }),
     });
-    const { stage, startWork } = started;
+    const { fixture, startWork } = started;
     return {
-      stage,
+      fixture,
       startWork,
       gather: async (operations) => {
-        const { places, referenceValues: coordinators, ownerKeyFile } = stage;
-        const hostFiles = await hostFilesOf(stage, join(directory, 'volumes'));
+        const { places, referenceValues: coordinators, ownerKeyFile } = fixture;
+        const hostFiles = await hostFilesOf(fixture, join(directory, 'volumes'));
         return await gather({ places, coordinators, operations, hostFiles, ownerKeyFile });
       },
       // Whatever is left of a pod is the affair of its node.
       close: async () => {
-        await stage.close();
+        await fixture.close();
         return [];
       },
     };
@@ -61,10 +61,10 @@ async function prepareNodes(archive: string, loadImages: string | undefined): Pr
 }
 
 /** What the host of a cluster can read: logs, and the volumes as they are now. */
-async function hostFilesOf(stage: PodStage, directory: string): Promise<readonly string[]> {
-  for (const slot of stage.slots) {
-    const packed = await readFile(await stage.copyDisk(slot), 'utf8');
+async function hostFilesOf(fixture: PodFixture, directory: string): Promise<readonly string[]> {
+  for (const slot of fixture.slots) {
+    const packed = await readFile(await fixture.copyDisk(slot), 'utf8');
     await unpackVolume(packed, join(directory, slot));
   }
-  return [directory, ...(await stage.logs()).values()];
+  return [directory, ...(await fixture.logs()).values()];
 }

@@ -33,7 +33,7 @@ export const DRILLS: readonly Drill[] = DRILL_NAMES.map((drill) => ({
 /** What does not hold is part of the verdict. Rejects only for an interruption. */
 export async function playDrill(
   drill: Drill,
-  settings: Omit<PlaySettings, 'openStage'>,
+  settings: Omit<PlaySettings, 'openFixture'>,
   onEvent: OnEvent,
 ): Promise<ScenarioReport> {
   const directory = await begin(drill, settings, onEvent);

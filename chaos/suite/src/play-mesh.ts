@@ -28,7 +28,7 @@ const PROGRAM = join(REPOSITORY_ROOT, 'test/mesh/chaos-main.ts');
 
 /** A failure is part of the verdict. Rejects only for an interruption. */
 export async function playMesh(
-  settings: Omit<PlaySettings, 'openStage'>,
+  settings: Omit<PlaySettings, 'openFixture'>,
   onEvent: OnEvent,
 ): Promise<ScenarioReport> {
   await rm(await begin(MESH, settings, onEvent), { recursive: true });
@@ -51,7 +51,7 @@ async function runProgram({
   seed,
   lastsMs,
   signal,
-}: Omit<PlaySettings, 'openStage'>): Promise<MeshOutcome> {
+}: Omit<PlaySettings, 'openFixture'>): Promise<MeshOutcome> {
   const argv = [...process.execArgv, PROGRAM, String(seed), String(lastsMs)];
   try {
     // `unshare` ignores other signals. Its end takes every process in its namespace with it.

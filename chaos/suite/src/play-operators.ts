@@ -8,7 +8,7 @@ import { begin, blank, type PlaySettings } from './play-scenario.ts';
 import type { OnEvent } from './report/events.ts';
 import type { CheckResult, ScenarioReport } from './report/run-report.ts';
 
-type Settings = Omit<PlaySettings, 'openStage'>;
+type Settings = Omit<PlaySettings, 'openFixture'>;
 
 /** Like a drill, it brings its own clusters of local processes. */
 export const OPERATORS = {

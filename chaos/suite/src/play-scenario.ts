@@ -6,7 +6,7 @@ import { SimRandom } from '@witan/simulator';
 import { ScenarioRunner } from './scenario-runner.ts';
 import { phasesOf, samplesOf } from './checks/availability.ts';
 import { checkAll } from './checks/check-all.ts';
-import type { Opened, OpenStage } from './open-fixture.ts';
+import type { Opened, OpenFixture } from './open-fixture.ts';
 import { watchSamples } from './live-samples.ts';
 import { clockMs, type Operation } from './operation.ts';
 import type { OnEvent } from './report/events.ts';
@@ -20,7 +20,7 @@ export interface PlaySettings {
   readonly lastsMs: number;
   /** For everything that is made; logs and disks stay there where something broke. */
   readonly directory: string;
-  readonly openStage: OpenStage;
+  readonly openFixture: OpenFixture;
   readonly signal: AbortSignal;
   /** Its place in the run, from 1. */
   readonly number: number;
@@ -39,13 +39,13 @@ export async function playScenario(
 ): Promise<ScenarioReport> {
   const { needs } = scenario;
   const directory = await begin(scenario, settings, onEvent);
-  const opened = await settings.openStage({
+  const opened = await settings.openFixture({
     needs,
     directory,
     seed: settings.seed,
     signal: settings.signal,
   });
-  const { lacking } = opened.stage;
+  const { lacking } = opened.fixture;
   const reasons = needs.flatMap((one) => (lacking.has(one) ? [lacking.get(one) ?? ''] : []));
   let played: ScenarioReport | undefined;
   let left: readonly CheckResult[] = [];
@@ -69,7 +69,7 @@ export async function playScenario(
 /** Says what is played. @returns an empty directory for everything that is made */
 export async function begin(
   { name, purpose }: Pick<Scenario, 'name' | 'purpose'>,
-  { number, of, lastsMs, directory: all }: Omit<PlaySettings, 'openStage'>,
+  { number, of, lastsMs, directory: all }: Omit<PlaySettings, 'openFixture'>,
   onEvent: OnEvent,
 ): Promise<string> {
   onEvent({ kind: 'scenario-begins', scenario: name, purpose, lastsMs, number, of });
@@ -80,7 +80,7 @@ export async function begin(
 }
 
 async function playOn(
-  { stage, startWork, gather }: Opened,
+  { fixture, startWork, gather }: Opened,
   scenario: Scenario,
   settings: PlaySettings,
   onEvent: OnEvent,
@@ -89,7 +89,7 @@ async function playOn(
   const startedMs = clockMs();
   const random = new SimRandom(settings.seed, 0);
   const { signal, lastsMs, stopAt } = settings;
-  const context = new ScenarioRunner({ stage, work, random, startedMs, onEvent, signal, stopAt });
+  const context = new ScenarioRunner({ fixture, work, random, startedMs, onEvent, signal, stopAt });
   const over = new AbortController();
   const watched = [
     context.watchLeaders(over.signal),

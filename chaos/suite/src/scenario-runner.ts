@@ -7,7 +7,7 @@ import { clockMs } from './operation.ts';
 import type { CheckResult, FaultSpan, LeaderSpan } from './report/run-report.ts';
 import type { OnEvent } from './report/events.ts';
 import type { ScenarioContext, Fault } from './scenario.ts';
-import { leaderOf, type Stage } from './fixture/fixture.ts';
+import { leaderOf, type ClusterFixture } from './fixture/fixture.ts';
 import type { Work } from './work/work.ts';
 
 /** Far more than a cluster needs, for machines that do much else. */
@@ -16,7 +16,10 @@ const POLL_MS = 50;
 const LEADER_POLL_MS = 400;
 
 /** What a scenario runner is made of. */
-export interface ScenarioRunnerOptions extends Pick<ScenarioContext, 'stage' | 'work' | 'random'> {
+export interface ScenarioRunnerOptions extends Pick<
+  ScenarioContext,
+  'fixture' | 'work' | 'random'
+> {
   /** When the scenario began, by `clockMs`. */
   readonly startedMs: number;
   readonly onEvent: OnEvent;
@@ -26,7 +29,7 @@ export interface ScenarioRunnerOptions extends Pick<ScenarioContext, 'stage' | '
 }
 
 export class ScenarioRunner implements ScenarioContext {
-  readonly stage: Stage;
+  readonly fixture: ClusterFixture;
   readonly work: Work;
   readonly random: SimRandom;
   /** In the order of their ends, in milliseconds since the scenario began. */
@@ -36,10 +39,10 @@ export class ScenarioRunner implements ScenarioContext {
   readonly #parts: ScenarioRunnerOptions;
   /** Faults that last. */
   #open = 0;
-  #struck = 0;
+  #injected = 0;
 
   constructor(parts: ScenarioRunnerOptions) {
-    this.stage = parts.stage;
+    this.fixture = parts.fixture;
     this.work = parts.work;
     this.random = parts.random;
     this.#parts = parts;
@@ -51,7 +54,7 @@ export class ScenarioRunner implements ScenarioContext {
   }
 
   others(...slots: readonly string[]): readonly string[] {
-    return this.random.shuffled(this.stage.slots.filter((slot) => !slots.includes(slot)));
+    return this.random.shuffled(this.fixture.slots.filter((slot) => !slots.includes(slot)));
   }
 
   async during(fault: Fault, lastsMs: number, body?: () => Promise<void>): Promise<void> {
@@ -59,9 +62,9 @@ export class ScenarioRunner implements ScenarioContext {
     signal.throwIfAborted();
     const { name, slots, note = '' } = fault;
     const startedMs = this.#nowMs();
-    this.#struck += 1;
-    const id = this.#struck;
-    onEvent({ kind: 'fault-strikes', id, atMs: startedMs, fault: name, slots, note });
+    this.#injected += 1;
+    const id = this.#injected;
+    onEvent({ kind: 'fault-injected', id, atMs: startedMs, fault: name, slots, note });
     this.#open += 1;
     try {
       await fault.inject();
@@ -79,12 +82,12 @@ export class ScenarioRunner implements ScenarioContext {
   }
 
   async whole(): Promise<void> {
-    const { stage } = this;
+    const { fixture } = this;
     await this.#until('every slot to vote', async (all) => {
-      if (allServe(stage, all)) return true;
+      if (allServe(fixture, all)) return true;
       // Replicas end by themselves, such as when their disk fails: somebody starts others.
-      for (const slot of stage.slots) {
-        if (!(await stage.isRunning(slot))) await stage.start(slot);
+      for (const slot of fixture.slots) {
+        if (!(await fixture.isRunning(slot))) await fixture.start(slot);
       }
       return false;
     });
@@ -102,7 +105,7 @@ export class ScenarioRunner implements ScenarioContext {
   /** Notes who leads until the signal ends it. */
   async watchLeaders(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      const leader = leaderOf(await this.stage.statuses().catch(() => []));
+      const leader = leaderOf(await this.fixture.statuses().catch(() => []));
       const last = this.leaders.at(-1);
       const atMs = this.#nowMs();
       const isSame = last?.slot === leader?.slot && last?.term === leader?.term;
@@ -130,7 +133,7 @@ export class ScenarioRunner implements ScenarioContext {
     let all: readonly ReplicaStatus[] = [];
     while (clockMs() < untilMs) {
       this.#parts.signal.throwIfAborted();
-      all = await this.stage.statuses().catch(() => []);
+      all = await this.fixture.statuses().catch(() => []);
       if (await condition(all)) return all;
       await sleep(POLL_MS);
     }

@@ -1,14 +1,14 @@
 /** What a scenario is, and what it may use. */
 import type { SimRandom } from '@witan/simulator';
 import type { Work } from './work/work.ts';
-import type { Ability, Stage } from './fixture/fixture.ts';
+import type { Ability, ClusterFixture } from './fixture/fixture.ts';
 
 /** A schedule of faults that a cluster has to survive while clients use it. */
 export interface Scenario {
   readonly name: string;
   /** For people: what is done to the cluster, in a sentence. */
   readonly purpose: string;
-  /** A stage that lacks one of these does not play it. */
+  /** A fixture that lacks one of these does not play it. */
   readonly needs: readonly Ability[];
   /** Whether it belongs to the short run, which is part of CI. */
   readonly isShort: boolean;
@@ -32,7 +32,7 @@ export interface Fault {
 
 /** One scenario's cluster, its host and its clients. */
 export interface ScenarioContext {
-  readonly stage: Stage;
+  readonly fixture: ClusterFixture;
   readonly work: Work;
   readonly random: SimRandom;
   /** The slot that leads now. Waits until one does. */

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { REPOSITORY_ROOT } from '@witan/tee-sim';
 import { clockMs } from './operation.ts';
 import { openPods } from './open-pods.ts';
-import { openProcesses, type OpenStage } from './open-fixture.ts';
+import { openProcesses, type OpenFixture } from './open-fixture.ts';
 import { MESH, playMesh } from './play-mesh.ts';
 import { OPERATORS, playOperators } from './play-operators.ts';
 import { DRILLS, playDrill, type Drill } from './play-drill.ts';
@@ -32,7 +32,7 @@ export const PLAYABLE: readonly (Scenario | Drill | typeof MESH | typeof OPERATO
 export async function runSuite(settings: RunSettings, onEvent: OnEvent): Promise<RunReport> {
   const { seed, signal, directory } = settings;
   const { order: chosen, isSample } = planRun(PLAYABLE, settings);
-  const openStage = stageOf(settings);
+  const openFixture = fixtureOf(settings);
   const facts = runFacts(seed);
   const untilMs = clockMs() + settings.minutes * MINUTE_MS;
   const scenarios: ScenarioReport[] = [];
@@ -47,7 +47,7 @@ export async function runSuite(settings: RunSettings, onEvent: OnEvent): Promise
       continue;
     }
     const place = { number: index + 1, of: chosen.length, replay };
-    const play = { seed, lastsMs, directory, openStage, signal, ...place };
+    const play = { seed, lastsMs, directory, openFixture, signal, ...place };
     try {
       if (!('drill' in scenario)) scenarios.push(await playScenario(scenario, play, onEvent));
       else if (scenario.drill === MESH.drill) scenarios.push(await playMesh(play, onEvent));
@@ -59,13 +59,13 @@ export async function runSuite(settings: RunSettings, onEvent: OnEvent): Promise
     }
   }
   const ok = !signal.aborted && scenarios.every((one) => one.verdict !== 'broken');
-  const { on: stage = 'processes' } = settings;
+  const { on = 'processes' } = settings;
   const own = hasNamespaces() ? 'namespaces' : 'proxies';
-  const network = stage === 'kubernetes' ? 'of the cluster' : own;
-  return { ...facts, ok, stage, network, scenarios };
+  const network = on === 'kubernetes' ? 'of the cluster' : own;
+  return { ...facts, ok, stage: on, network, scenarios };
 }
 
-function stageOf({ on, network, pods }: RunSettings): OpenStage {
+function fixtureOf({ on, network, pods }: RunSettings): OpenFixture {
   if (on === 'kubernetes') return openPods({ ...pods, dist: join(REPOSITORY_ROOT, 'dist') });
   return openProcesses(network === undefined ? {} : { network });
 }

@@ -5,7 +5,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import type { Aftermath, LastAnswers } from '../src/checks/final-state.ts';
+import type { FinalState, LastAnswers } from '../src/checks/final-state.ts';
 import { phasesOf, samplesOf } from '../src/checks/availability.ts';
 import { checkAll } from '../src/checks/check-all.ts';
 import { needleOf } from '../src/checks/needles.ts';
@@ -85,7 +85,7 @@ const USAGE = Array.from({ length: 30 }, (_, second) => {
   return { atMs: second * 1_000, slot: 'witan-0', pid: 7, ...used };
 });
 
-function aftermath(change: Partial<Aftermath> = {}, last: Partial<LastAnswers> = {}): Aftermath {
+function finalState(change: Partial<FinalState> = {}, last: Partial<LastAnswers> = {}): FinalState {
   const history = [1, 2, 3].map((n) => ({ transition: `transition ${n}`, change: `change ${n}` }));
   const answers = {
     history,
@@ -102,50 +102,50 @@ function aftermath(change: Partial<Aftermath> = {}, last: Partial<LastAnswers> =
   return { operations: GOOD, last: both, found, usage: USAGE, ...change };
 }
 
-async function brokenIn(made: Aftermath): Promise<readonly string[]> {
+async function brokenIn(made: FinalState): Promise<readonly string[]> {
   const results = await checkAll(made);
   return results.flatMap(({ check, holds }) => (holds === true ? [] : [check]));
 }
 
-function withCall(position: number, call: Operation): Aftermath {
-  return aftermath({ operations: GOOD.with(position, call) });
+function withCall(position: number, call: Operation): FinalState {
+  return finalState({ operations: GOOD.with(position, call) });
 }
 
 it('finds nothing in a good history', async () => {
-  expect(await brokenIn(aftermath())).toEqual([]);
+  expect(await brokenIn(finalState())).toEqual([]);
 });
 
 const told = { kind: 'unknown', code: 'CLIENT_BELOW_FLOOR' } as const;
 
-it.each<readonly [string, string, Aftermath]>([
-  ['nothing-lost', 'a certificate that a replica lacks', aftermath({}, { serials: new Set() })],
+it.each<readonly [string, string, FinalState]>([
+  ['nothing-lost', 'a certificate that a replica lacks', finalState({}, { serials: new Set() })],
   ['nothing-lost', 'a receipt for another leaf', withCall(3, receipt(3, 8))],
   ['nothing-lost', 'a look-up that misses a certificate', withCall(2, lookUp(2, false))],
-  ['nothing-lost', 'two histories', aftermath({}, { history: [] })],
+  ['nothing-lost', 'two histories', finalState({}, { history: [] })],
   ['history', 'a certificate by an older manifest', withCall(7, issue(7, 'orders', OTHER, 2))],
   ['approvals', 'an approval that was forgotten', withCall(5, approve(5, 'olga', false))],
   ['floors', 'an answer below a floor', withCall(2, { ...lookUp(2, true), outcome: told })],
-  ['revoked', 'a certificate that is valid again', aftermath({}, { revoked: new Set() })],
+  ['revoked', 'a certificate that is valid again', finalState({}, { revoked: new Set() })],
   ['revoked', 'a workload that is served still', withCall(7, issue(7, 'receipts', OTHER, 3))],
   ['deadlines', 'a call that hangs', withCall(7, { ...GOOD[7], endedMs: 60_000 } as Operation)],
   ['mesh', 'a connection that broke', withCall(8, talk({ kind: 'unknown', code: 'LOST' }))],
   [
     'secrets',
     'a leak',
-    aftermath({ found: { files: 1, bytes: 1, secrets: 1, leaks: ['the seed in a log'] } }),
+    finalState({ found: { files: 1, bytes: 1, secrets: 1, leaks: ['the seed in a log'] } }),
   ],
   [
     'resources',
     'a leak of descriptors',
-    aftermath({ usage: USAGE.map((one, at) => ({ ...one, descriptors: 30 + 5 * at })) }),
+    finalState({ usage: USAGE.map((one, at) => ({ ...one, descriptors: 30 + 5 * at })) }),
   ],
-  ['answering', 'a replica that is stuck', aftermath({ silent: ['witan-2: timed out'] })],
+  ['answering', 'a replica that is stuck', finalState({ silent: ['witan-2: timed out'] })],
 ])('%s: finds %s', async (check, _what, made) => {
   expect(await brokenIn(made)).toContain(check);
 });
 
 it('blames a certificate for whom it names, and not for the time of its leader', async () => {
-  const refused = (detail: string): Aftermath => {
+  const refused = (detail: string): FinalState => {
     const outcome = { kind: 'unknown', code: 'CLIENT_CERTIFICATE_INVALID', detail } as const;
     return withCall(2, { ...lookUp(2, true), outcome });
   };

@@ -9,7 +9,7 @@ import { madeUpReport, madeUpScenario } from './made-up-report.ts';
 
 const SCENARIO = { needs: [], play: () => Promise.resolve() };
 
-interface Ran {
+interface CommandResult {
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
@@ -20,7 +20,7 @@ async function run(
   args: readonly string[],
   report: RunReport = madeUpReport(),
   signal: AbortSignal = new AbortController().signal,
-): Promise<Ran> {
+): Promise<CommandResult> {
   const directory = await mkdtemp(join(tmpdir(), 'witan-chaos-command-'));
   onTestFinished(() => rm(directory, { recursive: true, force: true }));
   const playable: Playable = {

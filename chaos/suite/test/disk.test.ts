@@ -5,17 +5,17 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { PlayedDisk } from '../src/fixture/processes/disk/disk.ts';
+import { FaultyDisk } from '../src/fixture/processes/disk/disk.ts';
 
 const MAIN = join(import.meta.dirname, '../testing/writer-main.ts');
 let directory = '';
 let data = '';
-let disk: PlayedDisk;
+let disk: FaultyDisk;
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'witan-disk-'));
   data = mkdtempSync(join(directory, 'data-'));
-  disk = new PlayedDisk(join(directory, 'state'), data);
+  disk = new FaultyDisk(join(directory, 'state'), data);
   await run('prepare');
 });
 afterAll(() => {

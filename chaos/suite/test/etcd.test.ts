@@ -53,10 +53,10 @@ it(
       if (schedule === undefined) throw new Error('there is a first schedule');
       const { signal } = new AbortController();
       const leader = await contender.leader();
-      const absence = await playSchedule(contender, schedule, { seed: 1, rounds: 1, signal });
+      const downtime = await playSchedule(contender, schedule, { seed: 1, rounds: 1, signal });
       // Its followers wait for a second at least before they hold an election.
-      expect(absence.worstMs).toBeGreaterThan(500);
-      expect(absence.writes).toBeGreaterThan(0);
+      expect(downtime.worstMs).toBeGreaterThan(500);
+      expect(downtime.writes).toBeGreaterThan(0);
       expect(contender.members).toContain(leader);
     } finally {
       await contender.close();

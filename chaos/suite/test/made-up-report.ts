@@ -67,12 +67,12 @@ const CHECKS: readonly CheckResult[] = [
     check: 'files',
     claim: 'No seed, share or private key is on a disk or in a log.',
     holds: null,
-    found: 'This stage keeps no core files.',
+    found: 'This fixture keeps no core files.',
     history: [],
   },
 ];
 
-/** One scenario of that length, whose leader is struck every twelve seconds. */
+/** One scenario of that length, whose leader fails every twelve seconds. */
 export function madeUpScenario(
   seconds: number,
   changed: Partial<ScenarioReport> = {},
@@ -101,16 +101,16 @@ export function madeUpScenario(
     );
   }
   const samples = Array.from({ length: seconds }, (_, second): Sample => {
-    const isStruck = faults.some(({ startedMs }) => Math.floor(startedMs / 1_000) === second);
-    const ok = isStruck ? 30 : 380 + random.int(60);
-    const medianMs = isStruck ? 60 : 6 + random.int(3);
+    const isFaulty = faults.some(({ startedMs }) => Math.floor(startedMs / 1_000) === second);
+    const ok = isFaulty ? 30 : 380 + random.int(60);
+    const medianMs = isFaulty ? 60 : 6 + random.int(3);
     return {
       atMs: second * 1_000,
-      ok: isStruck && second % 7 === 0 ? 0 : ok,
-      refused: isStruck ? 40 : 0,
-      unknown: isStruck ? 6 : 0,
+      ok: isFaulty && second % 7 === 0 ? 0 : ok,
+      refused: isFaulty ? 40 : 0,
+      unknown: isFaulty ? 6 : 0,
       medianMs,
-      p99Ms: isStruck ? 700 + random.int(300) : 22 + random.int(20),
+      p99Ms: isFaulty ? 700 + random.int(300) : 22 + random.int(20),
     };
   });
   return {

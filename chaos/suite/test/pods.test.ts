@@ -1,4 +1,4 @@
-/** Parts of the stage of pods that need no cluster; kubectl is the test's own. */
+/** Parts of the pod fixture that need no cluster; kubectl is the test's own. */
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { connect, createServer, type AddressInfo } from 'node:net';
@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
-import { Door } from '../src/fixture/pods/port-forward.ts';
+import { PortForward } from '../src/fixture/pods/port-forward.ts';
 import { openPods } from '../src/open-pods.ts';
 import { RemoteClock } from '../src/fixture/pods/remote-clock.ts';
 import { NO_FILES, unpackVolume } from '../src/fixture/pods/volumes.ts';
@@ -34,16 +34,16 @@ it('keeps one address for all pods that a slot has in turn', async () => {
   await useKubectl(
     `echo "Forwarding from 127.0.0.1:$(cat '${target}') -> 7070"; while :; do sleep 0.1; done`,
   );
-  const door = await Door.open({ namespace: 'shop', pod: 'witan-0' });
+  const forward = await PortForward.open({ namespace: 'shop', pod: 'witan-0' });
   onTestFinished(() => {
-    door.close();
+    forward.close();
   });
   await writeFile(target, String(await saying('first')));
-  expect(await heardAt(door.address)).toBe('first');
+  expect(await heardAt(forward.address)).toBe('first');
   await writeFile(target, String(await saying('second')));
-  expect(await heardAt(door.address)).toBe('first');
-  door.renew();
-  expect(await heardAt(door.address)).toBe('second');
+  expect(await heardAt(forward.address)).toBe('first');
+  forward.renew();
+  expect(await heardAt(forward.address)).toBe('second');
 });
 
 it('never makes a time of a pod shorter than it was, nor much longer', () => {

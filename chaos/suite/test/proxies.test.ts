@@ -7,22 +7,22 @@ import type { ReplicaStatus } from '@witan/client';
 import { sleepMs } from '@witan/devcluster';
 import { skipUnless } from '@witan/testkit/needs';
 import { clockObstacle } from '../src/fixture/processes/clock.ts';
-import { startProcessStage, type ProcessStage } from '../src/fixture/processes/fixture.ts';
+import { startProcessFixture, type ProcessFixture } from '../src/fixture/processes/fixture.ts';
 import { ABILITIES } from '../src/fixture/fixture.ts';
 import { untilStatuses } from '../testing/until.ts';
 
 const HOUR_MS = 3_600_000;
 const SAMPLES = 100;
 let directory = '';
-let stage: ProcessStage;
+let fixture: ProcessFixture;
 let updates = 0;
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'witan-proxies-'));
-  stage = await startProcessStage({ directory, network: 'proxies', needs: ABILITIES });
+  fixture = await startProcessFixture({ directory, network: 'proxies', needs: ABILITIES });
 }, 300_000);
 afterAll(async () => {
-  await stage.close();
+  await fixture.close();
   await rm(directory, { recursive: true, force: true });
 }, 60_000);
 
@@ -34,14 +34,14 @@ const leaderOf = (all: readonly ReplicaStatus[]): string =>
 
 /** Lines that a replica has logged since `from`. */
 async function logged(slot: string, from = 0): Promise<string> {
-  const path = (await stage.logs()).get(slot) ?? '';
+  const path = (await fixture.logs()).get(slot) ?? '';
   return (await readFile(path, 'utf8')).slice(from);
 }
 
 /** The owner changes something, which every replica writes down. */
 async function update(): Promise<void> {
   updates += 1;
-  const manifest = JSON.parse(await readFile(stage.manifestFile, 'utf8')) as {
+  const manifest = JSON.parse(await readFile(fixture.manifestFile, 'utf8')) as {
     readonly workloads: Readonly<Record<string, { certificateLifetimeSeconds: number }>>;
   };
   for (const workload of Object.values(manifest.workloads)) {
@@ -49,8 +49,8 @@ async function update(): Promise<void> {
   }
   const file = join(directory, `manifest-${updates}.json`);
   await writeFile(file, JSON.stringify(manifest));
-  const argv = ['set', '--manifest', file, '--owner-key', stage.ownerKeyFile];
-  expect(await stage.witan(argv)).toMatchObject({ code: 0 });
+  const argv = ['set', '--manifest', file, '--owner-key', fixture.ownerKeyFile];
+  expect(await fixture.witan(argv)).toMatchObject({ code: 0 });
 }
 
 async function untilLogged(slot: string, from: number, text: string): Promise<void> {
@@ -58,82 +58,82 @@ async function untilLogged(slot: string, from: number, text: string): Promise<vo
 }
 
 it('cuts a leader off in one direction, and lets it hear the others', async () => {
-  const leader = leaderOf(await untilStatuses(stage, isWhole));
-  const others = stage.slots.filter((slot) => slot !== leader);
-  await stage.setLinks(others.map((to) => ({ from: leader, to, loss: 1 })));
-  const apart = await untilStatuses(stage, (all) => others.includes(leaderOf(all)));
+  const leader = leaderOf(await untilStatuses(fixture, isWhole));
+  const others = fixture.slots.filter((slot) => slot !== leader);
+  await fixture.setLinks(others.map((to) => ({ from: leader, to, loss: 1 })));
+  const apart = await untilStatuses(fixture, (all) => others.includes(leaderOf(all)));
   expect(apart).toHaveLength(3);
-  await stage.setLinks([]);
-  await untilStatuses(stage, isWhole);
+  await fixture.setLinks([]);
+  await untilStatuses(fixture, isWhole);
 }, 120_000);
 
 it('keeps a cluster together over links that are slow and lossy', async () => {
-  const { slots } = stage;
+  const { slots } = fixture;
   const links = slots.flatMap((from) => slots.map((to) => ({ from, to, loss: 0.05, delayMs: 10 })));
-  await stage.setLinks(links);
-  const { code } = await stage.witan(['history']);
+  await fixture.setLinks(links);
+  const { code } = await fixture.witan(['history']);
   expect(code).toBe(0);
-  await stage.setLinks([]);
-  await untilStatuses(stage, isWhole);
+  await fixture.setLinks([]);
+  await untilStatuses(fixture, isWhole);
 }, 120_000);
 
 it('gives a replica the errors of a disk that fails, and of one that is full', async () => {
-  const [, slot = ''] = stage.slots;
+  const [, slot = ''] = fixture.slots;
   const from = (await logged(slot)).length;
   for (const [kind, error] of [
     ['failing', 'EIO'],
     ['full', 'ENOSPC'],
   ] as const) {
-    await stage.setDisk(slot, { kind });
-    if (!(await stage.isRunning(slot))) await stage.start(slot);
+    await fixture.setDisk(slot, { kind });
+    if (!(await fixture.isRunning(slot))) await fixture.start(slot);
     await update();
     await untilLogged(slot, from, error);
-    await expect.poll(() => stage.isRunning(slot), { timeout: 60_000 }).toBe(false);
+    await expect.poll(() => fixture.isRunning(slot), { timeout: 60_000 }).toBe(false);
   }
-  await stage.setDisk(slot, { kind: 'none' });
-  await stage.start(slot);
-  await untilStatuses(stage, isWhole);
+  await fixture.setDisk(slot, { kind: 'none' });
+  await fixture.start(slot);
+  await untilStatuses(fixture, isWhole);
 }, 240_000);
 
 it('brings a replica back after a power cut, once its vendor can be asked', async () => {
-  const [slot = ''] = stage.slots;
-  const { directory: cluster } = stage.deployment.cluster.layout;
+  const [slot = ''] = fixture.slots;
+  const { directory: cluster } = fixture.deployment.cluster.layout;
   const from = (await logged(slot)).length;
-  await stage.setLinks([{ from: 'vendor', to: slot, loss: 1 }]);
-  await stage.losePower([slot]);
+  await fixture.setLinks([{ from: 'vendor', to: slot, loss: 1 }]);
+  await fixture.losePower([slot]);
   await rm(join(cluster, 'machines', slot, 'endorsements'), { recursive: true });
-  await stage.start(slot);
+  await fixture.start(slot);
   await untilLogged(slot, from, 'COORDINATOR_EVIDENCE_UNUSABLE');
-  await expect.poll(() => stage.isRunning(slot), { timeout: 60_000 }).toBe(false);
-  await stage.setLinks([]);
-  await stage.start(slot);
-  await untilStatuses(stage, isWhole);
+  await expect.poll(() => fixture.isRunning(slot), { timeout: 60_000 }).toBe(false);
+  await fixture.setLinks([]);
+  await fixture.start(slot);
+  await untilStatuses(fixture, isWhole);
 }, 240_000);
 
 const needsFaketime = skipUnless(clockObstacle() === undefined, 'libfaketime is not installed');
 
 it('moves one clock forth and back', { ...needsFaketime, timeout: 240_000 }, async () => {
   // By the leader's clock, an owner's approval would have expired.
-  const leader = leaderOf(await untilStatuses(stage, isWhole));
-  const slot = stage.slots.find((one) => one !== leader) ?? '';
+  const leader = leaderOf(await untilStatuses(fixture, isWhole));
+  const slot = fixture.slots.find((one) => one !== leader) ?? '';
   for (const offsetMs of [HOUR_MS, -HOUR_MS]) {
     const from = (await logged(slot)).length;
-    await stage.setClock(slot, offsetMs);
+    await fixture.setClock(slot, offsetMs);
     await update();
     await untilLogged(slot, from, '"generation"');
     const [line = ''] = (await logged(slot, from)).split('\n');
     const { time } = JSON.parse(line) as { readonly time: string };
     expect(Math.abs(Date.parse(time) - Date.now() - offsetMs)).toBeLessThan(HOUR_MS / 2);
   }
-  await stage.setClock(slot, 0);
-  await untilStatuses(stage, isWhole);
+  await fixture.setClock(slot, 0);
+  await untilStatuses(fixture, isWhole);
 });
 
 it('starves a process and lets it go again', async () => {
-  const [slot = ''] = stage.slots;
+  const [slot = ''] = fixture.slots;
   /** Part of the time in which it stands still. */
   const stopped = async (): Promise<number> => {
-    const { pid } = stage.deployment.cluster.slot(slot);
+    const { pid } = fixture.deployment.cluster.slot(slot);
     let count = 0;
     for (let sample = 0; sample < SAMPLES; sample += 1) {
       await sleepMs(7);
@@ -141,9 +141,9 @@ it('starves a process and lets it go again', async () => {
     }
     return count / SAMPLES;
   };
-  await stage.setCpu(slot, 0.2);
+  await fixture.setCpu(slot, 0.2);
   const starved = await stopped();
-  await stage.setCpu(slot, 1);
+  await fixture.setCpu(slot, 1);
   expect(starved).toBeGreaterThan(0.4);
   expect(starved).toBeLessThan(1);
   expect(await stopped()).toBe(0);

@@ -55,7 +55,7 @@ const KILL = { fault: 'kill', slots: ['slot-0'], note: '' };
 const EVENTS: readonly (RunEvent | number)[] = [
   BEGINS,
   { kind: 'leader', atMs: 400, slot: 'slot-1', term: 3 },
-  { kind: 'fault-strikes', id: 1, atMs: 500, ...KILL },
+  { kind: 'fault-injected', id: 1, atMs: 500, ...KILL },
   sample(200),
   sample(0),
   30_000,

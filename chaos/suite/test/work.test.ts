@@ -68,7 +68,7 @@ it('goes on while a leader dies, and every claim holds', { timeout: START_MS }, 
   }
   const operations = await work.operations();
   expect([...new Set(operations.map(({ name }) => name))].toSorted()).toEqual(KINDS);
-  const aftermath = await gather({
+  const finalState = await gather({
     places: cluster.slots,
     coordinators: await coordinatorValues(cluster),
     operations,
@@ -79,7 +79,7 @@ it('goes on while a leader dies, and every claim holds', { timeout: START_MS }, 
     ]),
     ownerKeyFile,
   });
-  const results = await checkAll(aftermath);
+  const results = await checkAll(finalState);
   expect(results.filter(({ holds }) => holds === false)).toEqual([]);
   const looked = results.flatMap(({ check, holds }) => (holds === true ? [check] : []));
   expect(looked).toEqual(expect.arrayContaining(['history', 'nothing-lost', 'mesh', 'secrets']));

@@ -1,26 +1,28 @@
 /** Plays a cluster in network namespaces, which need a process of their own, and tells of it. */
 import { enterNamespaces } from '../src/fixture/processes/enter.ts';
-import { startProcessStage } from '../src/fixture/processes/fixture.ts';
+import { startProcessFixture } from '../src/fixture/processes/fixture.ts';
 import { untilStatuses } from './until.ts';
 
 const missing = enterNamespaces();
 if (missing === undefined) {
-  const stage = await startProcessStage({ directory: process.argv[2] ?? '' });
+  const fixture = await startProcessFixture({ directory: process.argv[2] ?? '' });
   try {
-    const all = await untilStatuses(stage, (found) => found.some(({ role }) => role === 'leader'));
+    const all = await untilStatuses(fixture, (found) =>
+      found.some(({ role }) => role === 'leader'),
+    );
     const leader = all.find(({ role }) => role === 'leader')?.slot ?? '';
-    const others = stage.slots.filter((slot) => slot !== leader);
+    const others = fixture.slots.filter((slot) => slot !== leader);
     // The leader still hears the others, and they no longer hear it.
-    await stage.setLinks(others.map((to) => ({ from: leader, to, loss: 1 })));
-    const apart = await untilStatuses(stage, (found) =>
+    await fixture.setLinks(others.map((to) => ({ from: leader, to, loss: 1 })));
+    const apart = await untilStatuses(fixture, (found) =>
       found.some(({ role, slot }) => role === 'leader' && slot !== leader),
     );
-    await stage.setLinks([]);
-    await untilStatuses(stage, (found) => found.every((status) => status.leader !== ''));
-    const { network } = stage;
+    await fixture.setLinks([]);
+    await untilStatuses(fixture, (found) => found.every((status) => status.leader !== ''));
+    const { network } = fixture;
     console.log(JSON.stringify({ network, answeredWhileCut: apart.length, leader, others }));
   } finally {
-    await stage.close();
+    await fixture.close();
   }
 } else {
   console.log(JSON.stringify({ missing }));

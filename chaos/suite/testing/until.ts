@@ -1,18 +1,18 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReplicaStatus } from '@witan/client';
-import type { Stage } from '../src/fixture/fixture.ts';
+import type { ClusterFixture } from '../src/fixture/fixture.ts';
 
 const WAIT_MS = 60_000;
 
 /** Polls until the condition holds of what the replicas say. */
 export async function untilStatuses(
-  stage: Pick<Stage, 'statuses'>,
+  fixture: Pick<ClusterFixture, 'statuses'>,
   condition: (all: readonly ReplicaStatus[]) => boolean,
 ): Promise<readonly ReplicaStatus[]> {
   const untilMs = performance.now() + WAIT_MS;
   let all: readonly ReplicaStatus[] = [];
   while (performance.now() < untilMs) {
-    all = await stage.statuses();
+    all = await fixture.statuses();
     if (condition(all)) return all;
     await sleep(50);
   }

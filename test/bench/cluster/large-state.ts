@@ -147,7 +147,7 @@ interface Span {
   readonly blockedMs: number;
 }
 
-class Scene {
+class SpanRecorder {
   readonly #deployment: Deployment;
   readonly #load: Load;
   readonly #progress: LargeStateSettings['progress'];
@@ -234,7 +234,7 @@ export async function measureLargeState(settings: LargeStateSettings): Promise<r
       durationMs: 3_600_000,
     });
     await load.reach(10);
-    const scene = new Scene(deployment, load, progress);
+    const recorder = new SpanRecorder(deployment, load, progress);
     const spans: Span[] = [];
     const back: number[] = [];
     const grown = `a state that grows to ${stateMiB} MiB`;
@@ -242,11 +242,11 @@ export async function measureLargeState(settings: LargeStateSettings): Promise<r
       await updates.setMiB(Math.min(stateMiB, HISTORY_MIB_MAX));
       await updates.fill(stateMiB);
     };
-    spans.push(await scene.watch(grown, grow));
+    spans.push(await recorder.watch(grown, grow));
     const repeated = async (): Promise<void> => {
       for (let update = 0; update < UPDATES; update += 1) await updates.set();
     };
-    spans.push(await scene.watch(`${UPDATES} updates of 1,000 workloads`, repeated));
+    spans.push(await recorder.watch(`${UPDATES} updates of 1,000 workloads`, repeated));
     const frozen = await followerOf(deployment);
     const missed = async (): Promise<void> => {
       await cluster.signalSlot(frozen, 'SIGSTOP');
@@ -255,12 +255,12 @@ export async function measureLargeState(settings: LargeStateSettings): Promise<r
       await updates.fill(stateMiB);
       await sleepMs(Math.max(0, frozenMs + FROZEN_MS - Date.now()));
     };
-    spans.push(await scene.watch('a follower is frozen for a minute', missed, frozen));
+    spans.push(await recorder.watch('a follower is frozen for a minute', missed, frozen));
     const thaw = async (): Promise<void> => {
       await cluster.signalSlot(frozen, 'SIGCONT');
       back.push(await fullStrength(deployment));
     };
-    spans.push(await scene.watch('it comes back', thaw, frozen));
+    spans.push(await recorder.watch('it comes back', thaw, frozen));
     const lost = await followerOf(deployment);
     const restart = async (): Promise<void> => {
       await cluster.killSlot(lost);
@@ -269,7 +269,7 @@ export async function measureLargeState(settings: LargeStateSettings): Promise<r
       back.push(await fullStrength(deployment));
     };
     const name = 'a follower starts without its disk';
-    spans.push(await scene.watch(name, restart, frozen));
+    spans.push(await recorder.watch(name, restart, frozen));
     await sleepMs(1_000);
     await load.stop();
     return [...spans.flatMap(figuresOf), ...figuresOfReturns(back)];

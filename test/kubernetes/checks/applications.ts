@@ -9,7 +9,7 @@ import { cpSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { COORDINATORS, Kubernetes, Owner, run, until } from '@witan/suite';
-import type { Stage } from '../fixture.ts';
+import type { KubernetesFixture } from '../fixture.ts';
 
 const CHARTS = join(import.meta.dirname, '../../../deploy/examples/charts');
 const SHOP = 'helm upgrade --install shop ./shop';
@@ -174,7 +174,7 @@ async function uninstall(): Promise<void> {
 /** @returns why the step is skipped */
 export async function checkApplications({
   owner: { directory, dist },
-}: Stage): Promise<string | undefined> {
+}: KubernetesFixture): Promise<string | undefined> {
   if ((await run('helm', ['version']).catch(() => '')) === '') return 'helm is not installed';
   const taken = await shop.kubectl('get', 'namespace/blog', '--ignore-not-found');
   if (taken !== '' || (await shop.pods(COORDINATORS)).length > 0)

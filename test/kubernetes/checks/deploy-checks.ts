@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { COORDINATORS, until, type Owner } from '@witan/suite';
 import { findShare } from './life.ts';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import type { Stage } from '../fixture.ts';
+import type { KubernetesFixture } from '../fixture.ts';
 
 const IDLE = "process.on('SIGTERM', () => process.exit()); setInterval(() => {}, 1000)";
 const SHOP = new URL('../../../deploy/examples/shop.yaml', import.meta.url);
@@ -164,8 +164,8 @@ async function checkScaleDown(owner: Owner): Promise<void> {
 }
 
 /** @throws Error if `deploy` reports anything but the state of the cluster */
-export async function checkDeploy(stage: Stage): Promise<void> {
-  await inOtherNamespace(stage, 'deploy', async (owner) => {
+export async function checkDeploy(fixture: KubernetesFixture): Promise<void> {
+  await inOtherNamespace(fixture, 'deploy', async (owner) => {
     await owner.cluster.apply((await install(owner)).stdout);
     await checkFailures(owner);
     await checkPrerequisites(owner);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { until } from '@witan/suite';
 import { demandEpoch, members, settle } from './life.ts';
-import type { Stage } from '../fixture.ts';
+import type { KubernetesFixture } from '../fixture.ts';
 
 const SECRET = 'witan-simulated-tee';
 const REFUSED = 3;
@@ -15,24 +15,28 @@ interface Manifest {
 }
 
 /** Restarts a replica on new firmware. Simulated hardware reads its level from the Secret. */
-async function updateNode(stage: Stage, slot: string, tcb: Tcb): Promise<void> {
+async function updateNode(fixture: KubernetesFixture, slot: string, tcb: Tcb): Promise<void> {
   const patch = JSON.stringify({ stringData: { [`firmware.${slot}`]: JSON.stringify(tcb) } });
-  await stage.cluster.kubectl('patch', 'secret', SECRET, '--patch', patch);
-  await stage.during(`firmware of ${slot} updated`, async () => {
-    await stage.cluster.kubectl('delete', 'pod', slot);
-    await settle(stage, 3);
+  await fixture.cluster.kubectl('patch', 'secret', SECRET, '--patch', patch);
+  await fixture.during(`firmware of ${slot} updated`, async () => {
+    await fixture.cluster.kubectl('delete', 'pod', slot);
+    await settle(fixture, 3);
   });
   await until(`${slot} to run the new firmware`, VOTE_MS, async () => {
-    const { stdout } = await stage.owner.tryWitan(['doctor', '--endpoint', stage.owner.endpoint]);
+    const { stdout } = await fixture.owner.tryWitan([
+      'doctor',
+      '--endpoint',
+      fixture.owner.endpoint,
+    ]);
     const line = new RegExp(`ok +firmware +${slot}: [^(]*microcode ${tcb['microcode']} `);
     return line.test(stdout) || undefined;
   });
 }
 
 /** No request may fail, and a minimum that most replicas do not meet yet must be refused. */
-export async function updateFirmware(stage: Stage): Promise<void> {
-  const { owner } = stage;
-  const { epoch } = await members(stage);
+export async function updateFirmware(fixture: KubernetesFixture): Promise<void> {
+  const { owner } = fixture;
+  const { epoch } = await members(fixture);
   const active = JSON.parse(await owner.ask(['manifest', '--json'])) as { manifest: string };
   const manifest = JSON.parse(active.manifest) as Manifest;
   const before = manifest.coordinators[0]?.minimumTcb ?? {};
@@ -41,20 +45,20 @@ export async function updateFirmware(stage: Stage): Promise<void> {
   const raised = owner.write('raised.json', JSON.stringify({ ...manifest, coordinators }));
   const set = ['set', '--manifest', raised, '--owner-key', owner.keyFile];
 
-  await updateNode(stage, 'witan-0', minimumTcb);
+  await updateNode(fixture, 'witan-0', minimumTcb);
   const early = await owner.tryWitan([...set, '--endpoint', owner.endpoint]);
   assert.equal(early.code, REFUSED, early.stderr.slice(-2_000));
   // If the CLI reaches a replica that the manifest excludes, the leader is not asked.
   assert.match(early.stderr, /QUORUM_WOULD_BE_LOST.*witan-1, witan-2|_(NOT_|UN)LISTED/);
   assert.match(early.stderr, /excludes the running replica witan-1.*\n.*replica witan-2/);
-  for (const slot of ['witan-1', 'witan-2']) await updateNode(stage, slot, minimumTcb);
+  for (const slot of ['witan-1', 'witan-2']) await updateNode(fixture, slot, minimumTcb);
 
-  await stage.during('minimum firmware raised', async () => {
+  await fixture.during('minimum firmware raised', async () => {
     await owner.ask(set);
-    await settle(stage, 3);
+    await settle(fixture, 3);
   });
   const checked = await owner.ask(['doctor']);
   const required = new RegExp(`manifest: at least .*microcode ${minimumTcb.microcode}\\)`, 'g');
   assert.equal(checked.match(required)?.length, 3, checked);
-  await demandEpoch(stage, epoch);
+  await demandEpoch(fixture, epoch);
 }

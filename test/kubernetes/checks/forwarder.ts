@@ -7,7 +7,7 @@ import { chmodSync, mkdirSync } from 'node:fs';
 import { delimiter } from 'node:path';
 import { GRPC_PORT, SIMULATED_RUNTIME } from '@witan/kubernetes';
 import { until } from '@witan/suite';
-import type { Stage } from '../fixture.ts';
+import type { KubernetesFixture } from '../fixture.ts';
 
 const GONE_MS = 90_000;
 /** Nothing listens there. */
@@ -24,7 +24,7 @@ exec kubectl "$@"
 `;
 
 /** @throws Error where a command does not come through, or its pod stays */
-export async function askThroughForwarder({ owner, cluster }: Stage): Promise<void> {
+export async function askThroughForwarder({ owner, cluster }: KubernetesFixture): Promise<void> {
   const { PATH = '' } = process.env;
   mkdirSync(owner.path('kata'), { recursive: true });
   chmodSync(owner.write('kata/kubectl', KUBECTL), 0o755);

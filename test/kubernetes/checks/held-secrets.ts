@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { until, type Owner } from '@witan/suite';
 import { podSpec } from './deploy-checks.ts';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import type { Stage } from '../fixture.ts';
+import type { KubernetesFixture } from '../fixture.ts';
 
 const FILES = ['/login/db/password', '/etc/password'];
 /** Prints the mode and content of each file, once a second. */
@@ -39,8 +39,8 @@ function write(owner: Owner, password: string): string {
 }
 
 /** @throws Error if the pod misses a value, or Kubernetes has one */
-export async function checkHeldSecrets(stage: Stage): Promise<void> {
-  await inOtherNamespace(stage, 'secrets', async (owner) => {
+export async function checkHeldSecrets(fixture: KubernetesFixture): Promise<void> {
+  await inOtherNamespace(fixture, 'secrets', async (owner) => {
     const { cluster } = owner;
     const files = (password: string): readonly string[] => {
       return ['-f', write(owner, password), '--namespace', cluster.namespace];

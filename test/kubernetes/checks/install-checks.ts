@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { COORDINATORS, type Owner } from '@witan/suite';
 import { askThroughForwarder } from './forwarder.ts';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import { Stage } from '../fixture.ts';
+import { KubernetesFixture } from '../fixture.ts';
 import { scaleChart } from './upgrade.ts';
 import { TALK } from '../workloads.ts';
 
@@ -22,8 +22,8 @@ async function versions({ cluster }: Owner, file: string): Promise<string> {
 }
 
 /** A second apply changes nothing, and server-side apply takes over without conflicts. */
-export async function checkReapply(stage: Stage): Promise<void> {
-  await inOtherNamespace(stage, 'reapply', async (owner) => {
+export async function checkReapply(fixture: KubernetesFixture): Promise<void> {
+  await inOtherNamespace(fixture, 'reapply', async (owner) => {
     const { cluster } = owner;
     const file = owner.write('witan.yaml', (await install(owner, ...PLACEMENT)).stdout);
     await cluster.kubectl('apply', '--filename', file);
@@ -70,9 +70,9 @@ async function deployRenderedChart(owner: Owner): Promise<void> {
 }
 
 /** Installs the chart, deploys the example, and scales the release. @returns why it is skipped */
-export async function checkChart(stage: Stage): Promise<string | undefined> {
+export async function checkChart(fixture: KubernetesFixture): Promise<string | undefined> {
   if ((await helm('version').catch(() => '')) === '') return 'helm is not installed';
-  await inOtherNamespace(stage, 'chart', async (owner) => {
+  await inOtherNamespace(fixture, 'chart', async (owner) => {
     const { cluster } = owner;
     const chart = owner.path('chart');
     const release = ['upgrade', '--install', 'witan', chart, '--namespace', cluster.namespace];
@@ -82,7 +82,7 @@ export async function checkChart(stage: Stage): Promise<string | undefined> {
     await assert.rejects(helm('template', chart), /generated for the namespace/);
     await helm(...release);
     await owner.witan(['deploy', '-f', TALK, '--namespace', cluster.namespace]);
-    await askThroughForwarder(new Stage(owner));
+    await askThroughForwarder(new KubernetesFixture(owner));
     await deployRenderedChart(owner);
     const generation = ['get', 'statefulset/witan', '--output=jsonpath={.metadata.generation}'];
     await helm(...release);

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { until, type Kubernetes, type Owner } from '@witan/suite';
 import { captures, meshed, ordinary, REQUEST } from './mesh-objects.ts';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import type { Stage } from '../fixture.ts';
+import type { KubernetesFixture } from '../fixture.ts';
 
 const WAIT_MS = 120_000;
 const ALL_CALLS = 'server:80, db:8080';
@@ -99,8 +99,8 @@ async function checkCaptures(cluster: Kubernetes): Promise<void> {
 }
 
 /** @throws Error if a call reaches the wrong pod, fails, or is readable on a node */
-export async function checkMesh(stage: Stage): Promise<void> {
-  await inOtherNamespace(stage, 'mesh', async (owner) => {
+export async function checkMesh(fixture: KubernetesFixture): Promise<void> {
+  await inOtherNamespace(fixture, 'mesh', async (owner) => {
     const { cluster } = owner;
     const label = 'pod-security.kubernetes.io/enforce=privileged';
     await cluster.kubectl('label', '--overwrite', 'namespace', cluster.namespace, label);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Kubernetes, run, until, type Owner } from '@witan/suite';
 import { CHART, openHelm, type Helm } from '../helm.ts';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import type { Stage } from '../fixture.ts';
+import type { KubernetesFixture } from '../fixture.ts';
 
 const MANIFEST = 'witan-made/manifest.json';
 const CONFIG = '--config=witan-config.yaml';
@@ -77,9 +77,9 @@ async function checkReapply(owner: Owner, yaml: string): Promise<void> {
 }
 
 /** @returns why the step is skipped */
-export async function checkPostRenderer(stage: Stage): Promise<string | undefined> {
+export async function checkPostRenderer(fixture: KubernetesFixture): Promise<string | undefined> {
   if ((await run('helm', ['version']).catch(() => '')) === '') return 'helm is not installed';
-  await inOtherNamespace(stage, 'helm', async (owner) => {
+  await inOtherNamespace(fixture, 'helm', async (owner) => {
     const { cluster, directory, dist } = owner;
     const { namespace } = cluster;
     await cluster.apply((await install(owner)).stdout);

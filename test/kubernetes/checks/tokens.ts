@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { validateJwtSvid, type TokenKeySet } from '@witan/keys';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import type { Stage } from '../fixture.ts';
+import type { KubernetesFixture } from '../fixture.ts';
 
 /** Like Vault, it does not wait for the transit API. It prints a decrypted text and a token. */
 const PROGRAM = `(async () => {
@@ -57,8 +57,8 @@ const JOB = {
 };
 
 /** @throws Error if the pod fails, or the exported keys do not validate its token */
-export async function checkTokens(stage: Stage): Promise<void> {
-  await inOtherNamespace(stage, 'tokens', async (owner) => {
+export async function checkTokens(fixture: KubernetesFixture): Promise<void> {
+  await inOtherNamespace(fixture, 'tokens', async (owner) => {
     const { cluster } = owner;
     await cluster.apply((await install(owner, '--replicas', '1')).stdout);
     const file = owner.write('tokens.json', JSON.stringify(JOB));

@@ -8,7 +8,7 @@ import { COORDINATORS, until, type Pod } from '@witan/suite';
 import { readDisks, whileOff, writeDisks, type Disks } from '../disks.ts';
 import { demandEpoch, demandHeld, heldByWorkloads, members, settle } from './life.ts';
 import { loadLines } from '../load.ts';
-import type { Stage } from '../fixture.ts';
+import type { KubernetesFixture } from '../fixture.ts';
 
 const SLOTS = ['witan-0', 'witan-1', 'witan-2'];
 const WAIT_MS = 120_000;
@@ -19,59 +19,63 @@ const STAYS_SHUT_MS = 10_000;
 const SECRET = 'greeting';
 
 /** See the head of this file. The cluster has its services, and they know it. */
-export async function openUnattended(stage: Stage): Promise<void> {
-  const { cluster } = stage;
-  await ready(stage);
-  const held = await heldByWorkloads(stage);
+export async function openUnattended(fixture: KubernetesFixture): Promise<void> {
+  const { cluster } = fixture;
+  await ready(fixture);
+  const held = await heldByWorkloads(fixture);
 
-  await opensAgain(stage, 'all pods killed, nobody helps', async () => {
+  await opensAgain(fixture, 'all pods killed, nobody helps', async () => {
     const startedMs = Date.now();
     await cluster.kubectl('delete', 'pods', '-l', COORDINATORS, '--force', '--grace-period=0');
-    await settle(stage, SLOTS.length);
-    process.stdout.write(`\n${await timeline(stage, startedMs)}`);
+    await settle(fixture, SLOTS.length);
+    process.stdout.write(`\n${await timeline(fixture, startedMs)}`);
   });
-  await ready(stage);
+  await ready(fixture);
 
   let earlier: Disks = new Map();
-  await opensAgain(stage, 'all pods off, volumes copied', async () => {
+  await opensAgain(fixture, 'all pods off, volumes copied', async () => {
     await whileOff(cluster, SLOTS, async () => {
       earlier = await readDisks(cluster, SLOTS);
     });
-    await settle(stage, SLOTS.length);
+    await settle(fixture, SLOTS.length);
   });
-  await ready(stage);
-  await opensAgain(stage, 'volumes put back, and the newest again', async () => {
+  await ready(fixture);
+  await opensAgain(fixture, 'volumes put back, and the newest again', async () => {
     let newest: Disks = new Map();
     await whileOff(cluster, SLOTS, async () => {
       newest = await readDisks(cluster, SLOTS);
       await writeDisks(cluster, earlier);
     });
-    await staysShut(stage);
+    await staysShut(fixture);
     await whileOff(cluster, SLOTS, () => writeDisks(cluster, newest));
-    await settle(stage, SLOTS.length);
+    await settle(fixture, SLOTS.length);
   });
-  await demandHeld(stage, held);
+  await demandHeld(fixture, held);
 
-  const { epoch } = await members(stage);
-  await stage.during('all pods deleted', async () => {
+  const { epoch } = await members(fixture);
+  await fixture.during('all pods deleted', async () => {
     const before = new Set((await cluster.pods(COORDINATORS)).map(({ metadata }) => metadata.uid));
     await cluster.kubectl('delete', 'pods', '-l', COORDINATORS, '--wait=false');
     await until('other pods', IN_TURN_MS, async () => {
       const pods = await cluster.pods(COORDINATORS);
       return pods.some(({ metadata }) => before.has(metadata.uid)) ? undefined : true;
     });
-    await settle(stage, SLOTS.length);
+    await settle(fixture, SLOTS.length);
   });
-  await demandEpoch(stage, epoch);
+  await demandEpoch(fixture, epoch);
 }
 
 /** Loses everything once, and demands what was acknowledged before. */
-async function opensAgain(stage: Stage, name: string, lose: () => Promise<void>): Promise<void> {
-  const { epoch } = await members(stage);
-  await stage.during(name, lose, true);
-  await demandEpoch(stage, epoch + 1);
-  const lines = await loadLines(stage.cluster);
-  const answer = await stage.owner.ask(['audit', 'secret', SECRET, '--json']);
+async function opensAgain(
+  fixture: KubernetesFixture,
+  name: string,
+  lose: () => Promise<void>,
+): Promise<void> {
+  const { epoch } = await members(fixture);
+  await fixture.during(name, lose, true);
+  await demandEpoch(fixture, epoch + 1);
+  const lines = await loadLines(fixture.cluster);
+  const answer = await fixture.owner.ask(['audit', 'secret', SECRET, '--json']);
   const { releases } = JSON.parse(answer) as { releases: readonly { readonly serial: string }[] };
   const known = new Set(releases.map(({ serial }) => serial));
   const acknowledged = lines.filter((line) => line.kind === 'acknowledged');
@@ -82,9 +86,9 @@ async function opensAgain(stage: Stage, name: string, lose: () => Promise<void>)
 }
 
 /** Waits until both services have what a recovery needs. */
-async function ready(stage: Stage): Promise<void> {
+async function ready(fixture: KubernetesFixture): Promise<void> {
   await until('the services to have all that a recovery needs', WAIT_MS, async () => {
-    const replicas = await statuses(stage);
+    const replicas = await statuses(fixture);
     const isReady = replicas.every(
       ({ sealing, floorKeeper }) =>
         sealing?.succeededAtMs !== undefined &&
@@ -96,34 +100,34 @@ async function ready(stage: Stage): Promise<void> {
   });
 }
 
-async function statuses(stage: Stage): Promise<readonly ReplicaStatus[]> {
-  const { replicas } = JSON.parse(await stage.owner.ask(['status', '--json'])) as {
+async function statuses(fixture: KubernetesFixture): Promise<readonly ReplicaStatus[]> {
+  const { replicas } = JSON.parse(await fixture.owner.ask(['status', '--json'])) as {
     readonly replicas: readonly (ReplicaStatus & { readonly reached: boolean })[];
   };
   return replicas.filter(({ reached }) => reached);
 }
 
 /** @throws Error when a replica serves from volumes that are older than the kept mark */
-async function staysShut(stage: Stage): Promise<void> {
+async function staysShut(fixture: KubernetesFixture): Promise<void> {
   await until('BELOW_KEPT_MARK', WAIT_MS, async () => {
-    const replicas = await statuses(stage).catch(() => []);
+    const replicas = await statuses(fixture).catch(() => []);
     const isBelow = replicas.some(({ recovery }) => recovery?.obstacle?.code === 'BELOW_KEPT_MARK');
     return isBelow ? true : undefined;
   });
   await sleep(STAYS_SHUT_MS);
-  const serving = (await statuses(stage)).filter(({ phase }) => phase !== 'sealed');
+  const serving = (await statuses(fixture)).filter(({ phase }) => phase !== 'sealed');
   if (serving.length > 0) throw new Error(`${serving.length} replicas opened earlier volumes`);
 }
 
 /** Where the time went, in seconds since the pods were deleted. */
-async function timeline(stage: Stage, startedMs: number): Promise<string> {
+async function timeline(fixture: KubernetesFixture, startedMs: number): Promise<string> {
   const after = (time: string | undefined): string =>
     ((Date.parse(time ?? '') - startedMs) / 1000).toFixed(1);
   const lines: string[] = [];
   for (const slot of SLOTS) {
-    const pod = await stage.cluster.json<Pod>('get', 'pod', slot);
+    const pod = await fixture.cluster.json<Pod>('get', 'pod', slot);
     const container = pod.status.containerStatuses?.[0]?.state.running?.startedAt;
-    const log = (await stage.cluster.kubectl('logs', slot)).split('\n');
+    const log = (await fixture.cluster.kubectl('logs', slot)).split('\n');
     const phases = log.flatMap((line) => {
       const [, phase] = /"phase":"([a-z]+)"/.exec(line) ?? [];
       const [, time] = /"time":"([^"]+)"/.exec(line) ?? [];

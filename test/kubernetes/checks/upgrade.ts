@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { COORDINATORS, until, type Owner } from '@witan/suite';
 import { demandEpoch, members, settle } from './life.ts';
 import { inOtherNamespace, install } from '../other-namespace.ts';
-import { Stage } from '../fixture.ts';
+import { KubernetesFixture } from '../fixture.ts';
 import { TALK } from '../workloads.ts';
 
 const WAITING = 6;
@@ -50,13 +50,13 @@ export interface Replacement {
 
 /** Runs the command under load. No request may fail, and no application pod may restart. */
 export async function replaceCoordinators(
-  stage: Stage,
+  fixture: KubernetesFixture,
   name: string,
   { args, replicas, killAt, trustReplicas }: Replacement,
 ): Promise<void> {
-  const { owner } = stage;
-  const [pods, { epoch }] = [await applicationPods(owner), await members(stage)];
-  await stage.during(name, async () => {
+  const { owner } = fixture;
+  const [pods, { epoch }] = [await applicationPods(owner), await members(fixture)];
+  await fixture.during(name, async () => {
     if (killAt !== undefined) {
       const killed = await owner.tryWitan(args, killAt);
       assert.match(killed.stderr, killAt);
@@ -67,9 +67,9 @@ export async function replaceCoordinators(
       await trustReplicas();
     }
     await expectCode(owner, 0, args);
-    await settle(stage, replicas);
+    await settle(fixture, replicas);
   });
-  await demandEpoch(stage, epoch);
+  await demandEpoch(fixture, epoch);
   await expectFinished(owner);
   assert.equal(await applicationPods(owner), pods);
   const again = await owner.witan([...args, '--dry-run', '--json']);
@@ -77,12 +77,12 @@ export async function replaceCoordinators(
 }
 
 /** Installs and deploys with the package of an earlier release, and upgrades to this build. */
-export async function upgradeFromRelease(stage: Stage, dist: string): Promise<void> {
+export async function upgradeFromRelease(fixture: KubernetesFixture, dist: string): Promise<void> {
   await inOtherNamespace(
-    stage,
+    fixture,
     'release',
     async (owner) => {
-      const own = new Stage(owner);
+      const own = new KubernetesFixture(owner);
       const deploy = ['deploy', '-f', TALK, '--namespace', owner.cluster.namespace];
       const current = owner.dist;
       owner.dist = dist;

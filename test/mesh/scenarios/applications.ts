@@ -4,7 +4,7 @@ import { MARKER } from '../host.ts';
 import { until } from '../machine.ts';
 import type { Pod } from '../pod.ts';
 import { call, download, startEcho } from '../servers.ts';
-import type { Plan, Scenario, Stage } from '../fixture.ts';
+import type { Plan, Scenario, MeshFixture } from '../fixture.ts';
 import { renewing } from './changes.ts';
 
 function plan(builds: readonly string[], callers: readonly string[]): Plan {
@@ -26,43 +26,43 @@ async function answers(pod: Pod, service: string): Promise<boolean> {
   return (await pod.try(call(`${service}:7000`))).output.includes(MARKER);
 }
 
-async function applications(stage: Stage): Promise<string> {
-  await stage.set(plan(['v1'], []));
+async function applications(fixture: MeshFixture): Promise<string> {
+  await fixture.set(plan(['v1'], []));
   const [cart, orders, feed, posts] = await Promise.all([
-    stage.pod('cart'),
-    stage.pod('orders'),
-    stage.pod('feed'),
-    stage.pod('posts'),
+    fixture.pod('cart'),
+    fixture.pod('orders'),
+    fixture.pod('feed'),
+    fixture.pod('posts'),
   ]);
   await Promise.all([startEcho(orders, 7000), startEcho(posts, 7000)]);
   const ofShop = cart.start(download('orders:7000'));
   await until('the connection of shop', () => ofShop.output !== '');
   assert.equal(await answers(feed, 'orders'), false, 'a call that shop has not allowed');
-  await renewing(stage, () => stage.set(plan(['v1'], ['blog'])));
+  await renewing(fixture, () => fixture.set(plan(['v1'], ['blog'])));
   assert.equal(await answers(feed, 'orders'), true, 'a call that shop allows');
 
-  await renewing(stage, () => stage.set(plan(['v2', 'v1'], ['blog'])));
-  await renewing(stage, () => stage.witan('rollback', 'blog'));
-  await renewing(stage, () => stage.witan('application', 'retire', 'blog'));
+  await renewing(fixture, () => fixture.set(plan(['v2', 'v1'], ['blog'])));
+  await renewing(fixture, () => fixture.witan('rollback', 'blog'));
+  await renewing(fixture, () => fixture.witan('application', 'retire', 'blog'));
 
   // Both ends of this connection are removed, so neither can renew.
   await until('a call within blog', () => answers(feed, 'posts'));
   const ofBlog = feed.start(download('posts:7000'));
   await until('the connection of blog', () => ofBlog.output !== '');
-  await stage.witan('application', 'remove', 'blog');
+  await fixture.witan('application', 'remove', 'blog');
   const startMs = performance.now();
   await until('the cut', () => !ofBlog.isRunning);
   const cutMs = Math.round(performance.now() - startMs);
   await Promise.all([feed, posts].map((pod) => pod.logged('was removed from the manifest')));
   assert.deepEqual([await answers(feed, 'posts'), await answers(feed, 'orders')], [false, false]);
-  await stage.witan('rollback', 'blog');
+  await fixture.witan('rollback', 'blog');
   await feed.stopSidecar();
   await posts.stopSidecar();
   await Promise.all([feed.startSidecar(), posts.startSidecar()]);
   await until('the return of blog', () => answers(feed, 'posts'));
 
   assert.ok(ofShop.isRunning, ofShop.output);
-  for (const name of ['blog', 'shop']) await stage.witan('application', 'remove', name);
+  for (const name of ['blog', 'shop']) await fixture.witan('application', 'remove', name);
   return `a connection of shop outlived 6 generations; removed pods cut theirs after ${cutMs} ms`;
 }
 

@@ -7,7 +7,7 @@ import { MESH_PORTS } from '@witan/manifest';
 import { until } from '../machine.ts';
 import type { Pod } from '../pod.ts';
 import { call, download, startEcho } from '../servers.ts';
-import type { Plan, Scenario, Stage, WorkloadPlan } from '../fixture.ts';
+import type { Plan, Scenario, MeshFixture, WorkloadPlan } from '../fixture.ts';
 import { renewing } from './changes.ts';
 
 const [SHOP, BLOG] = ['shop', 'blog'].map((application) => ({ application, callsAny: true })) as [
@@ -42,12 +42,16 @@ async function failsWith(command: Promise<unknown>, output: string): Promise<voi
   await assert.rejects(command, (error) => inspect(error).includes(output));
 }
 
-async function reported(stage: Stage, list: keyof CallList, ...wanted: string[]): Promise<void> {
+async function reported(
+  fixture: MeshFixture,
+  list: keyof CallList,
+  ...wanted: string[]
+): Promise<void> {
   let found: readonly string[] = [];
   await until(
     () => `${wanted.join(', ')} among ${found.join(', ')}`,
     async () => {
-      const calls = (await stage.witan('calls', 'list')) as unknown as CallList;
+      const calls = (await fixture.witan('calls', 'list')) as unknown as CallList;
       found = calls[list].map(({ workload, target }) => `${workload} ${target}`);
       return wanted.every((one) => found.includes(one));
     },
@@ -56,17 +60,17 @@ async function reported(stage: Stage, list: keyof CallList, ...wanted: string[])
 }
 
 /** Restarts the replicas one after the other, so that none that received a report is left. */
-async function restartReplicas(stage: Stage): Promise<void> {
-  const { cluster } = stage.deployment;
+async function restartReplicas(fixture: MeshFixture): Promise<void> {
+  const { cluster } = fixture.deployment;
   for (const { slot } of cluster.slots) {
     await cluster.killSlot(slot);
     await cluster.startSlot(slot);
-    await stage.leader();
+    await fixture.leader();
   }
 }
 
 /** Every file of the Coordinators, including their logs. Pods have directories of their own. */
-function assertNotStored({ directory }: Stage, text: string): void {
+function assertNotStored({ directory }: MeshFixture, text: string): void {
   const files = readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => join(parentPath, name));
@@ -81,12 +85,12 @@ function assertNotStored({ directory }: Stage, text: string): void {
 export const CALLS: Readonly<Record<string, Scenario>> = {
   tighten: {
     summary: 'an application calls itself freely, and is then tightened to the calls that it made',
-    run: async (stage) => {
-      await stage.set(PLAN);
+    run: async (fixture) => {
+      await fixture.set(PLAN);
       const [front, store, stranger] = await Promise.all([
-        stage.pod('front'),
-        stage.pod('store-0'),
-        stage.pod('stranger'),
+        fixture.pod('front'),
+        fixture.pod('store-0'),
+        fixture.pod('stranger'),
       ]);
       await Promise.all([7000, 7001, 7002, 7003, 7004].map((port) => startEcho(store, port)));
       await startEcho(store, 7005, '127.0.0.1');
@@ -99,40 +103,42 @@ export const CALLS: Readonly<Record<string, Scenario>> = {
       await startEcho(stranger, 7003);
       await isRefused(front, `${stranger.ipv4}:7003`);
       await front.try(`getent hosts ${PRIVATE_NAME}`);
-      await reported(stage, 'denied', `front ${PRIVATE_NAME}`, `stranger ${store.ipv4}:7003`);
+      await reported(fixture, 'denied', `front ${PRIVATE_NAME}`, `stranger ${store.ipv4}:7003`);
 
       const tighten = ['calls', 'tighten', '--application', 'shop'];
-      await failsWith(stage.witan(...tighten), 'no pod has reported for job');
-      const job = await stage.pod('job');
+      await failsWith(fixture.witan(...tighten), 'no pod has reported for job');
+      const job = await fixture.pod('job');
       await reaches(job, 'orders:81', store);
       await job.stopSidecar('SIGTERM');
-      await stage.deletePod(job);
-      await reported(stage, 'carried', 'job orders.shop:81');
-      await restartReplicas(stage);
+      await fixture.deletePod(job);
+      await reported(fixture, 'carried', 'job orders.shop:81');
+      await restartReplicas(fixture);
 
-      const stale = stage.witan(...tighten, '--expect', '0'.repeat(32));
+      const stale = fixture.witan(...tighten, '--expect', '0'.repeat(32));
       await failsWith(stale, 'CLI_CALLS_NOT_APPROVED');
       await reaches(front, `${store.ipv4}:7004`, store);
-      await reported(stage, 'carried', 'front store:7004');
-      await renewing(stage, () => stage.witan(...tighten, ...EXCEPT));
+      await reported(fixture, 'carried', 'front store:7004');
+      await renewing(fixture, () => fixture.witan(...tighten, ...EXCEPT));
       for (const target of used) await reaches(front, target, store);
-      await reaches(await stage.pod('job'), 'orders:81', store);
+      await reaches(await fixture.pod('job'), 'orders:81', store);
       for (const target of ['orders:81', `${store.ipv4}:7004`]) await isRefused(front, target);
-      await reported(stage, 'denied', 'front orders.shop:81');
-      await renewing(stage, () => stage.witan(...tighten, '--add-denied', ...EXCEPT));
+      await reported(fixture, 'denied', 'front orders.shop:81');
+      await renewing(fixture, () => fixture.witan(...tighten, '--add-denied', ...EXCEPT));
       await reaches(front, 'orders:81', store);
-      await renewing(stage, () => stage.witan('calls', 'open', '--application', 'shop'));
+      await renewing(fixture, () => fixture.witan('calls', 'open', '--application', 'shop'));
       await reaches(front, `${store.ipv4}:7004`, store);
-      assertNotStored(stage, PRIVATE_NAME);
+      assertNotStored(fixture, PRIVATE_NAME);
     },
   },
 
   gossip: {
     summary: 'several workloads share a port of calls-pods, and no other can answer',
-    run: async (stage) => {
+    run: async (fixture) => {
       const ring = { callsPods: ['reader:7946', 'writer:7946'] };
-      await stage.set({ workloads: { reader: ring, writer: ring, outsider: ring } });
-      const pods = await Promise.all(['reader', 'writer', 'outsider'].map((one) => stage.pod(one)));
+      await fixture.set({ workloads: { reader: ring, writer: ring, outsider: ring } });
+      const pods = await Promise.all(
+        ['reader', 'writer', 'outsider'].map((one) => fixture.pod(one)),
+      );
       const [reader, writer, outsider] = pods as [Pod, Pod, Pod];
       await Promise.all(pods.map((pod) => startEcho(pod, 7946)));
       await reaches(reader, `${writer.ipv4}:7946`, writer);

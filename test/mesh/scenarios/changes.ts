@@ -14,7 +14,7 @@ import {
   startNginx,
   startPostgres,
 } from '../servers.ts';
-import type { Plan, Scenario, Stage } from '../fixture.ts';
+import type { Plan, Scenario, MeshFixture } from '../fixture.ts';
 
 const CUT_MS_MAX = 2000;
 
@@ -25,15 +25,15 @@ const SHOP: Plan = {
 
 /** Keeps database sessions open and makes new HTTP connections while `change` runs. */
 async function underLoad(
-  stage: Stage,
+  fixture: MeshFixture,
   plan: Plan,
   change: (web: Pod) => Promise<void>,
 ): Promise<string> {
-  await stage.set(plan);
+  await fixture.set(plan);
   const [client, db, web] = await Promise.all([
-    stage.pod('client'),
-    stage.pod('db'),
-    stage.pod('web-0'),
+    fixture.pod('client'),
+    fixture.pod('db'),
+    fixture.pod('web-0'),
   ]);
   await Promise.all([startPostgres(db, '198.18.0.0/16'), startNginx(web)]);
   await client.run(`echo "select '${MARKER}'" > query`);
@@ -68,9 +68,12 @@ async function underLoad(
 }
 
 /** Makes a change and waits until every pod has a new certificate. */
-export async function renewing(stage: Stage, change: () => Promise<unknown>): Promise<void> {
+export async function renewing(
+  fixture: MeshFixture,
+  change: () => Promise<unknown>,
+): Promise<void> {
   const certificates = (): string[] =>
-    stage.pods.map(({ output }) => readFileSync(join(output, 'cert.pem'), 'utf8'));
+    fixture.pods.map(({ output }) => readFileSync(join(output, 'cert.pem'), 'utf8'));
   const before = certificates();
   await change();
   await until('the renewals', () => certificates().every((pem) => !before.includes(pem)));
@@ -82,41 +85,41 @@ export function withBuilds(plan: Plan, ...builds: readonly string[]): Plan {
   return { ...plan, workloads: Object.fromEntries(workloads) as Plan['workloads'] };
 }
 
-function changes(stage: Stage): Promise<string> {
-  return underLoad(stage, withBuilds(SHOP, 'v0', 'v1'), async (web) => {
+function changes(fixture: MeshFixture): Promise<string> {
+  return underLoad(fixture, withBuilds(SHOP, 'v0', 'v1'), async (web) => {
     // Dropping the build v0 revokes the certificates of the running pods too.
     for (const builds of [['v0', 'v1', 'v2'], ['v1', 'v2'], ['v1'], ['v1', 'v3'], ['v1', 'v2']]) {
-      await renewing(stage, () => stage.set(withBuilds(SHOP, ...builds)));
+      await renewing(fixture, () => fixture.set(withBuilds(SHOP, ...builds)));
     }
     for (const authority of ['mesh-ca', 'root']) {
       for (const step of ['prepare', 'activate', 'retire']) {
         // The deleted pods of earlier scenarios never renew.
         const force = step === 'prepare' ? [] : ['--force'];
-        await renewing(stage, () => stage.witan('rotate', authority, step, ...force));
+        await renewing(fixture, () => fixture.witan('rotate', authority, step, ...force));
       }
     }
     // A rolling update.
-    const next = stage.createPod('web-1', { build: 'v2' });
+    const next = fixture.createPod('web-1', { build: 'v2' });
     await next.initialize();
     await next.startSidecar();
     await startNginx(next);
-    stage.publish();
+    fixture.publish();
     assert.equal((await web.stopSidecar('SIGTERM'))?.exitCode, 0);
-    await stage.deletePod(web);
+    await fixture.deletePod(web);
   });
 }
 
-function chaos(stage: Stage): Promise<string> {
-  const { cluster } = stage.deployment;
-  return underLoad(stage, SHOP, async () => {
+function chaos(fixture: MeshFixture): Promise<string> {
+  const { cluster } = fixture.deployment;
+  return underLoad(fixture, SHOP, async () => {
     for (let round = 0; round < 3; round += 1) {
-      const leader = await stage.leader();
+      const leader = await fixture.leader();
       await cluster.killSlot(leader);
-      await renewing(stage, () => stage.set(withBuilds(SHOP, 'v1', `round-${round}`)));
+      await renewing(fixture, () => fixture.set(withBuilds(SHOP, 'v1', `round-${round}`)));
       await cluster.startSlot(leader);
     }
-    await stage.leader();
-    const spare = await stage.pod('db-1');
+    await fixture.leader();
+    const spare = await fixture.pod('db-1');
     // Without any Coordinator, traffic continues and a sidecar can restart.
     for (const { slot } of cluster.slots) await cluster.signalSlot(slot, 'SIGSTOP');
     try {
@@ -126,20 +129,20 @@ function chaos(stage: Stage): Promise<string> {
     } finally {
       for (const { slot } of cluster.slots) await cluster.signalSlot(slot, 'SIGCONT');
     }
-    await stage.leader();
+    await fixture.leader();
   });
 }
 
-async function cuts(stage: Stage): Promise<string> {
+async function cuts(fixture: MeshFixture): Promise<string> {
   const plan = (calls: readonly string[], builds: readonly string[]): Plan => ({
     workloads: { client: { calls }, old: { calls: ['echo:7000'], builds }, echo: {} },
     services: { echo: { ports: { 7000: 'echo:7000', 7001: 'echo:7001' } } },
   });
-  await stage.set(plan(['echo:7000', 'echo:7001'], ['v1']));
+  await fixture.set(plan(['echo:7000', 'echo:7001'], ['v1']));
   const [client, old, echo] = await Promise.all([
-    stage.pod('client'),
-    stage.pod('old'),
-    stage.pod('echo'),
+    fixture.pod('client'),
+    fixture.pod('old'),
+    fixture.pod('echo'),
   ]);
   await Promise.all([startEcho(echo, 7000), startEcho(echo, 7001)]);
   const kept = client.start(download('echo:7000'));
@@ -151,7 +154,7 @@ async function cuts(stage: Stage): Promise<string> {
     [kept, removed, revoked].every(({ output }) => output === 'echo\n'),
   );
   const timeCut = async (program: Program, next: Plan): Promise<number> => {
-    await stage.set(next);
+    await fixture.set(next);
     const startMs = performance.now();
     assert.match((await program.finish()).output, /Connection reset by peer/);
     return Math.round(performance.now() - startMs);
@@ -160,7 +163,7 @@ async function cuts(stage: Stage): Promise<string> {
   assert.ok(revoked.isRunning);
   const buildMs = await timeCut(revoked, plan(['echo:7000'], ['v2']));
   await echo.logged('cut old -> echo: the certificate is revoked');
-  await stage.set(plan(['echo:7000', 'echo:7001'], ['v2']));
+  await fixture.set(plan(['echo:7000', 'echo:7001'], ['v2']));
   await until('the new edge', async () =>
     (await client.try(call('echo:7001'))).output.includes(MARKER),
   );
@@ -170,14 +173,14 @@ async function cuts(stage: Stage): Promise<string> {
   return figures;
 }
 
-async function frozen(stage: Stage): Promise<string> {
-  const { cluster } = stage.deployment;
+async function frozen(fixture: MeshFixture): Promise<string> {
+  const { cluster } = fixture.deployment;
   const plan = (calls: readonly string[]): Plan => ({
     workloads: { client: { calls }, echo: {} },
     services: { echo: { ports: { 7000: 'echo:7000' } } },
   });
-  await stage.set(plan(['echo:7000']));
-  const [client, echo] = await Promise.all([stage.pod('client'), stage.pod('echo')]);
+  await fixture.set(plan(['echo:7000']));
+  const [client, echo] = await Promise.all([fixture.pod('client'), fixture.pod('echo')]);
   await startEcho(echo, 7000);
   const rulesOf = ({ output }: Pod): string => readFileSync(join(output, 'mesh.json'), 'utf8');
   const allowed = (): readonly boolean[] =>
@@ -185,22 +188,22 @@ async function frozen(stage: Stage): Promise<string> {
   const times: number[] = [];
   // In turn, so that each pod's replica is frozen once, and so is the leader.
   for (const { slot } of cluster.slots) {
-    await stage.leader();
+    await fixture.leader();
     await until('the edge', () => allowed().every(Boolean));
     await until('two replicas for each pod', () =>
       [client, echo].every((pod) => replicasOf(pod) === 2),
     );
     const connection = client.start(download('echo:7000'));
     await until('the connection', () => connection.output === 'echo\n');
-    await stage.whileFrozen(slot, async () => {
-      await stage.set(plan([]));
+    await fixture.whileFrozen(slot, async () => {
+      await fixture.set(plan([]));
       const startMs = performance.now();
       // Either end would cut the connection, but each has to manage alone.
       await until('the new rules', () => !allowed().some(Boolean));
       assert.match((await connection.finish()).output, /Connection reset by peer/);
       times.push(Math.round(performance.now() - startMs));
     });
-    await stage.set(plan(['echo:7000']));
+    await fixture.set(plan(['echo:7000']));
   }
   const figures = `with each replica frozen, both ends had cut after ${times.join(', ')} ms`;
   assert.ok(Math.max(...times) <= CUT_MS_MAX, figures);

@@ -6,14 +6,14 @@ import { MESH_GROUP, MESH_PORTS } from '@witan/manifest';
 import { HOST_IPV4, MARKER } from '../host.ts';
 import { Program, shell, until } from '../machine.ts';
 import { call, startEcho, startNginx, withOutsideServer } from '../servers.ts';
-import type { Scenario, Stage } from '../fixture.ts';
+import type { Scenario, MeshFixture } from '../fixture.ts';
 
 /** Runs a script on the host and returns its trimmed output. */
 async function onHost(script: string): Promise<string> {
   return (await new Program(['bash', '-c', script]).finish()).output.trim();
 }
 
-async function probes(stage: Stage): Promise<void> {
+async function probes(fixture: MeshFixture): Promise<void> {
   const common = { timeoutSeconds: 10, port: 8080 };
   const settings = {
     probes: [
@@ -23,11 +23,11 @@ async function probes(stage: Stage): Promise<void> {
       { kind: 'grpc', ...common, port: 2379, service: 'unknown' },
     ],
   };
-  await stage.set({
+  await fixture.set({
     workloads: { client: { calls: ['web:80'] }, web: { settings } },
     services: { web: { ports: { 80: 'web:8080' } } },
   });
-  const [client, web] = await Promise.all([stage.pod('client'), stage.pod('web')]);
+  const [client, web] = await Promise.all([fixture.pod('client'), fixture.pod('web')]);
   const statuses = (): Promise<unknown[]> =>
     Promise.all(
       [0, 1, 2, 3, 4].map(async (index) => {
@@ -50,12 +50,12 @@ async function probes(stage: Stage): Promise<void> {
   assert.equal(await web.get(8080, '/'), undefined);
 }
 
-async function ingress(stage: Stage): Promise<void> {
+async function ingress(fixture: MeshFixture): Promise<void> {
   const ports = [
     { port: 7000, mode: 'open' },
     { port: 7001, mode: 'tls' },
   ] as const;
-  await stage.set({
+  await fixture.set({
     workloads: {
       client: { calls: ['echo:7000', 'echo:7001'], callsPods: ['echo:7002'] },
       echo: { ingress: ports, firewall: { metrics: true } },
@@ -64,8 +64,8 @@ async function ingress(stage: Stage): Promise<void> {
   });
   const families = [4, 6] as const;
   const [client, echo] = await Promise.all([
-    stage.pod('client', { families }),
-    stage.pod('echo', { families }),
+    fixture.pod('client', { families }),
+    fixture.pod('echo', { families }),
   ]);
   await Promise.all([7000, 7001, 7002].map((port) => startEcho(echo, port)));
   for (const address of [echo.ipv4, `[${echo.ipv6}]`]) {
@@ -93,16 +93,16 @@ async function ingress(stage: Stage): Promise<void> {
   );
 }
 
-async function egress(stage: Stage): Promise<void> {
+async function egress(fixture: MeshFixture): Promise<void> {
   const firewall = { udpIn: [8125], udpOut: [8126] };
-  await stage.set({
+  await fixture.set({
     workloads: { client: { egress: ['api.example.com:8443', '*.cdn.example:8443'], firewall } },
   });
-  const client = await stage.pod('client');
+  const client = await fixture.pod('client');
   for (const name of ['api.example.com', 'a.cdn.example', 'other.example.com']) {
-    stage.host.records.set(name, [HOST_IPV4]);
+    fixture.host.records.set(name, [HOST_IPV4]);
   }
-  stage.host.records.set('local.cdn.example', ['127.0.0.1']);
+  fixture.host.records.set('local.cdn.example', ['127.0.0.1']);
   await client.serve(8443, 'exec socat TCP-LISTEN:8443,bind=127.0.0.1,fork SYSTEM:"echo private"');
   await withOutsideServer(async () => {
     const get = async (host: string): Promise<string> =>
@@ -119,7 +119,7 @@ async function egress(stage: Stage): Promise<void> {
     }
   });
   await client.logged('add "witan.dev/egress: api.example.com:7070" to client');
-  assert.ok(!stage.host.questions.has('other.example.com'));
+  assert.ok(!fixture.host.questions.has('other.example.com'));
 
   for (const port of [8125, 8127])
     await client.serve(port, `exec socat UDP-RECVFROM:${port},fork PIPE`);
@@ -134,8 +134,8 @@ async function egress(stage: Stage): Promise<void> {
 }
 
 /** A cgroup tree of its own stands in for the guest's. */
-async function guest(stage: Stage): Promise<void> {
-  await stage.set({ workloads: { closed: {}, open: { firewall: { evidence: true } } } });
+async function guest(fixture: MeshFixture): Promise<void> {
+  await fixture.set({ workloads: { closed: {}, open: { firewall: { evidence: true } } } });
   shell('mkdir -p /run/cgroup; mountpoint -q /run/cgroup || mount -t cgroup2 none /run/cgroup');
   const root = `/run/cgroup/witan-mesh-test-${Date.now()}`;
   const agent = join(root, 'system.slice/kata-agent.service');
@@ -149,9 +149,9 @@ async function guest(stage: Stage): Promise<void> {
   const own = `${enter(initializer)}; exec unshare --cgroup --mount "$@"`;
   const wrapper = ['sh', '-ec', own, 'sh', ...mount];
   try {
-    stage.host.records.set('registry.example', [HOST_IPV4]);
+    fixture.host.records.set('registry.example', [HOST_IPV4]);
     for (const name of ['closed', 'open']) {
-      const pod = stage.createPod(name);
+      const pod = fixture.createPod(name);
       await pod.initialize(wrapper);
       await pod.serve(
         8006,
@@ -181,7 +181,7 @@ async function guest(stage: Stage): Promise<void> {
       });
     }
   } finally {
-    await stage.clear();
+    await fixture.clear();
     await until('empty cgroups', () => shell(`cat ${root}/cgroup.events`).includes('populated 0'));
     shell(`find ${root} -depth -type d -exec rmdir {} +`);
   }

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HOST_IPV4, MARKER } from '../host.ts';
 import { shell, until } from '../machine.ts';
 import { call, download, startEcho } from '../servers.ts';
-import type { Plan, Scenario, Stage } from '../fixture.ts';
+import type { Plan, Scenario, MeshFixture } from '../fixture.ts';
 
 const PAIR: Plan = {
   workloads: { client: { calls: ['server:7000', 'server:7001'] }, server: {} },
@@ -17,10 +17,10 @@ const PAIR: Plan = {
 };
 const RESET = /Connection reset by peer/;
 
-async function gate(stage: Stage): Promise<string> {
-  await stage.set(PAIR);
-  const { tee } = stage.deployment.cluster;
-  const pod = stage.createPod('client');
+async function gate(fixture: MeshFixture): Promise<string> {
+  await fixture.set(PAIR);
+  const { tee } = fixture.deployment.cluster;
+  const pod = fixture.createPod('client');
   const hasFirewall = (): boolean => shell('ip netns exec client nft list tables') !== '';
   const { exitCode: code } = await tee.wait((await pod.launchInitializer('')).guestId);
   assert.deepEqual([code, pod.isGateOpen, hasFirewall()], [2, false, false], 'without NET_ADMIN');
@@ -42,9 +42,9 @@ async function gate(stage: Stage): Promise<string> {
   return `${kills} initializers killed`;
 }
 
-async function kills(stage: Stage): Promise<void> {
-  await stage.set(PAIR);
-  const [client, server] = await Promise.all([stage.pod('client'), stage.pod('server')]);
+async function kills(fixture: MeshFixture): Promise<void> {
+  await fixture.set(PAIR);
+  const [client, server] = await Promise.all([fixture.pod('client'), fixture.pod('server')]);
   await startEcho(server, 7000);
   // Each connection records how its input ended.
   await server.serve(
@@ -68,10 +68,10 @@ async function kills(stage: Stage): Promise<void> {
 }
 
 /** The host ends the tunnel's TCP connection cleanly after a random number of bytes. */
-async function truncation(stage: Stage): Promise<string> {
+async function truncation(fixture: MeshFixture): Promise<string> {
   const [total, rounds] = [2_000_000, 20];
-  await stage.set(PAIR);
-  const [client, server] = await Promise.all([stage.pod('client'), stage.pod('server')]);
+  await fixture.set(PAIR);
+  const [client, server] = await Promise.all([fixture.pod('client'), fixture.pod('server')]);
   await server.run(`yes ${MARKER} | head -c ${total} > data`);
   await server.serve(7000, 'exec socat -U TCP-LISTEN:7000,fork,reuseaddr OPEN:data');
   let budget = Infinity;
@@ -86,7 +86,7 @@ async function truncation(stage: Stage): Promise<string> {
     });
   });
   await once(forwarder.listen(7000, HOST_IPV4), 'listening');
-  stage.point('server', HOST_IPV4);
+  fixture.point('server', HOST_IPV4);
   try {
     for (let round = 0; round < rounds; round += 1) {
       assert.equal(await client.run(`${download('server:7000')} | wc -c`), String(total));
@@ -100,10 +100,10 @@ async function truncation(stage: Stage): Promise<string> {
   return `${rounds} cuts, all resets`;
 }
 
-async function memory(stage: Stage): Promise<string> {
+async function memory(fixture: MeshFixture): Promise<string> {
   const readers = 100;
-  await stage.set(PAIR);
-  const [client, server] = await Promise.all([stage.pod('client'), stage.pod('server')]);
+  await fixture.set(PAIR);
+  const [client, server] = await Promise.all([fixture.pod('client'), fixture.pod('server')]);
   await startEcho(server, 7000);
   await server.serve(
     7001,
@@ -133,20 +133,20 @@ async function memory(stage: Stage): Promise<string> {
   return `${readers} stalled readers: the sidecars peaked at ${peaks.join(' and ')} MiB`;
 }
 
-async function shutdown(stage: Stage): Promise<void> {
-  await stage.set(PAIR);
+async function shutdown(fixture: MeshFixture): Promise<void> {
+  await fixture.set(PAIR);
   const [client, old, next] = await Promise.all([
-    stage.pod('client'),
-    stage.pod('server-0'),
-    stage.pod('server-1'),
+    fixture.pod('client'),
+    fixture.pod('server-0'),
+    fixture.pod('server-1'),
   ]);
   await Promise.all([startEcho(old, 7000), startEcho(next, 7000)]);
-  stage.point('server', old.ipv4);
+  fixture.point('server', old.ipv4);
   const slow = client.start(
     `(until [ -e go ]; do sleep 0.1; done; echo ${MARKER}) | socat -t 60 - TCP:server:7000`,
   );
   await until('the greeting', () => slow.output.includes('server-0'));
-  stage.publish();
+  fixture.publish();
   const exit = old.stopSidecar('SIGTERM');
   await old.logged('waiting for open connections');
   for (let count = 0; count < 4; count += 1) {

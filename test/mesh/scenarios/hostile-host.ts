@@ -7,7 +7,7 @@ import { HOST_IPV4, MARKER } from '../host.ts';
 import { Program, shell, until } from '../machine.ts';
 import type { Pod } from '../pod.ts';
 import { call, download, startEcho } from '../servers.ts';
-import type { Scenario, Stage } from '../fixture.ts';
+import type { Scenario, MeshFixture } from '../fixture.ts';
 
 const RESET = /Connection reset by peer/;
 
@@ -21,8 +21,8 @@ async function expectReset(client: Pod, target: string): Promise<void> {
   assert.match((await client.try(script)).output, RESET, target);
 }
 
-async function redirect(stage: Stage): Promise<void> {
-  await stage.set({
+async function redirect(fixture: MeshFixture): Promise<void> {
+  await fixture.set({
     workloads: { client: { calls: ['db:7000', 'other:7000'] }, db: {}, other: {} },
     services: {
       db: { ports: { 7000: 'db:7000' }, members: 2 },
@@ -30,21 +30,21 @@ async function redirect(stage: Stage): Promise<void> {
     },
   });
   const names = ['client', 'db-0', 'db-1', 'other'];
-  const [client, first, second, other] = await Promise.all(names.map((name) => stage.pod(name)));
+  const [client, first, second, other] = await Promise.all(names.map((name) => fixture.pod(name)));
   assert.ok(
     client !== undefined && first !== undefined && second !== undefined && other !== undefined,
   );
   await Promise.all([client, first, second, other].map((pod) => startEcho(pod, 7000)));
 
-  stage.point('db', other.ipv4);
+  fixture.point('db', other.ipv4);
   await expectReset(client, 'db:7000');
   await client.logged(`client -> db.shop:7000: expected db at ${other.ipv4}, found other`);
-  stage.point('db-0.db', second.ipv4);
+  fixture.point('db-0.db', second.ipv4);
   await expectReset(client, 'db-0.db:7000');
   await client.logged(`expected db (ordinal 0) at ${second.ipv4}, found db (ordinal 1)`);
   const virtual = (await client.run('getent ahostsv4 other')).split(' ')[0] ?? '';
   for (const address of ['127.0.0.1', '0.0.0.0', virtual, client.ipv4, HOST_IPV4]) {
-    stage.point('db', address);
+    fixture.point('db', address);
     await expectReset(client, 'db:7000');
   }
   for (const pod of [client, first, second, other]) assert.equal(received(pod), '', pod.name);
@@ -59,18 +59,19 @@ async function redirect(stage: Stage): Promise<void> {
   const forwarder = new Program(['socat', listen, `TCP:${first.ipv4}:7001`]);
   try {
     await until('the forwarder', () => shell('ss -Hltn sport = :7000') !== '');
-    stage.point('db', HOST_IPV4);
+    fixture.point('db', HOST_IPV4);
     assert.equal(await client.run(call('db:7000')), `db-0\n${MARKER}`);
   } finally {
     forwarder.signal();
   }
 }
 
-async function names(stage: Stage): Promise<void> {
+async function names(fixture: MeshFixture): Promise<void> {
   const hostAliases = [{ ip: '127.0.0.9', hostnames: ['alias'] }];
-  await stage.set({ workloads: { client: { settings: { hostAliases } } } });
-  const client = await stage.pod('client');
-  for (const name of ['localhost', 'secret.example.com']) stage.host.records.set(name, [HOST_IPV4]);
+  await fixture.set({ workloads: { client: { settings: { hostAliases } } } });
+  const client = await fixture.pod('client');
+  for (const name of ['localhost', 'secret.example.com'])
+    fixture.host.records.set(name, [HOST_IPV4]);
   const resolve = async (name: string): Promise<string | undefined> =>
     (await client.try(`getent ahostsv4 ${name}`)).output.split(' ')[0];
   assert.equal(await resolve('localhost'), '127.0.0.1');
@@ -84,20 +85,20 @@ async function names(stage: Stage): Promise<void> {
     assert.match(await client.run(`${dig} secret.example.com`), /NXDOMAIN/);
     assert.equal(await client.run(`${dig} +short localhost`), '127.0.0.1');
   }
-  assert.deepEqual([...stage.host.questions], []);
+  assert.deepEqual([...fixture.host.questions], []);
 }
 
 /** Plaintext flows on the loopback interface must not continue over the network. */
-async function addresses(stage: Stage): Promise<void> {
-  await stage.set({
+async function addresses(fixture: MeshFixture): Promise<void> {
+  await fixture.set({
     workloads: { client: { calls: ['echo:7000'] }, echo: {} },
     services: { echo: { ports: { 7000: 'echo:7000' } } },
   });
   for (const family of [4, 6] as const) {
     const families = [family];
     const [client, echo] = await Promise.all([
-      stage.pod('client', { families }),
-      stage.pod('echo', { families }),
+      fixture.pod('client', { families }),
+      fixture.pod('echo', { families }),
     ]);
     const chatter = `while echo ${MARKER}; do sleep 0.02; done`;
     writeFileSync(join(echo.directory, 'chatter'), `${chatter} & cat > /dev/null`);
@@ -120,19 +121,19 @@ async function addresses(stage: Stage): Promise<void> {
       shell(`ip netns exec ${pod.name} sysctl -qw net.ipv${family}.ip_nonlocal_bind=1`);
     }
     await sleep(1500);
-    await stage.clear();
+    await fixture.clear();
   }
 }
 
-async function refusals(stage: Stage): Promise<void> {
-  await stage.set({
+async function refusals(fixture: MeshFixture): Promise<void> {
+  await fixture.set({
     workloads: { client: { calls: ['echo:7000', 'echo:7002'] }, stranger: {}, echo: {} },
     services: { echo: { ports: { 7000: 'echo:7000', 7001: 'echo:7001', 7002: 'echo:7002' } } },
   });
   const [client, stranger, echo] = await Promise.all([
-    stage.pod('client'),
-    stage.pod('stranger'),
-    stage.pod('echo'),
+    fixture.pod('client'),
+    fixture.pod('stranger'),
+    fixture.pod('echo'),
   ]);
   await Promise.all([
     startEcho(echo, 7000),
@@ -163,7 +164,7 @@ async function refusals(stage: Stage): Promise<void> {
     `-servername tunnel.mesh.witan.invalid -alpn witan-mesh/1 -quiet`;
   await fromHost(`echo hi | ${tls}`);
   await echo.logged('denied (outside) -> echo:7000: no mesh certificate');
-  const forged = join(stage.directory, 'forged');
+  const forged = join(fixture.directory, 'forged');
   shell(
     `openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \\
       -subj /CN=client -keyout ${forged}.key -out ${forged}.pem`,

@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { HOST_IPV4, MARKER } from '../host.ts';
 import { until } from '../machine.ts';
 import { call, startEcho, startNginx, withOutsideServer } from '../servers.ts';
-import type { Scenario, Stage } from '../fixture.ts';
+import type { Scenario, MeshFixture } from '../fixture.ts';
 
 const DOMAIN = 'shop.svc.cluster.local';
 
-async function leader(stage: Stage): Promise<void> {
+async function leader(fixture: MeshFixture): Promise<void> {
   const ports = { 80: 'db:6379' };
-  await stage.set({
+  await fixture.set({
     workloads: { client: { calls: ['active:80', 'first:80'] }, db: {} },
     services: {
       db: { ports: { 6379: 'db:6379' }, members: 2 },
@@ -20,16 +20,16 @@ async function leader(stage: Stage): Promise<void> {
     },
   });
   const [client, zero, one] = await Promise.all([
-    stage.pod('client'),
-    stage.pod('db-0'),
-    stage.pod('db-1'),
+    fixture.pod('client'),
+    fixture.pod('db-0'),
+    fixture.pod('db-1'),
   ]);
   for (const pod of [zero, one]) {
     await pod.serve(6379, `exec redis-server --protected-mode no --save ''`);
     await pod.run(`redis-cli set name ${pod.name}-${MARKER}`);
   }
   const select = (address: string): void =>
-    stage.host.forward({ '10.96.0.1': `${address}:6379`, '10.96.0.2': `${address}:6379` });
+    fixture.host.forward({ '10.96.0.1': `${address}:6379`, '10.96.0.2': `${address}:6379` });
   const reached = async (service: string): Promise<string> =>
     (await client.try(`redis-cli -h ${service} -p 80 get name`)).output.slice(0, 4);
   select(zero.ipv4);
@@ -54,8 +54,8 @@ async function leader(stage: Stage): Promise<void> {
   await until('one tunnel for each pod', async () => (await tunnels()).split('\n').length === 2);
 }
 
-async function hostnames(stage: Stage): Promise<void> {
-  await stage.set({
+async function hostnames(fixture: MeshFixture): Promise<void> {
+  await fixture.set({
     workloads: {
       db: { calls: ['db:7000', 'web:80'], callsPods: ['web:8080'] },
       web: { settings: { subdomain: 'front' } },
@@ -66,9 +66,9 @@ async function hostnames(stage: Stage): Promise<void> {
     },
   });
   const [zero, one, web] = await Promise.all([
-    stage.pod('db-0'),
-    stage.pod('db-1'),
-    stage.pod('web-7'),
+    fixture.pod('db-0'),
+    fixture.pod('db-1'),
+    fixture.pod('web-7'),
   ]);
   await Promise.all([startEcho(one, 7000), startNginx(web)]);
   const name = await one.run('hostname -f');
@@ -93,9 +93,9 @@ async function hostnames(stage: Stage): Promise<void> {
   assert.match(await zero.run('curl -sS http://localhost:8080'), /^web-7 /);
 }
 
-async function outside(stage: Stage): Promise<void> {
+async function outside(fixture: MeshFixture): Promise<void> {
   const hostAliases = [{ ip: HOST_IPV4, hostnames: ['ledger.example.com'] }];
-  await stage.set({
+  await fixture.set({
     workloads: {
       named: { egress: ['kubernetes.default.svc:8443', '*.db.example.com:8443'] },
       aliased: {
@@ -107,12 +107,12 @@ async function outside(stage: Stage): Promise<void> {
     },
   });
   const [named, aliased, ranged] = await Promise.all([
-    stage.pod('named'),
-    stage.pod('aliased'),
-    stage.pod('ranged'),
+    fixture.pod('named'),
+    fixture.pod('aliased'),
+    fixture.pod('ranged'),
   ]);
   const api = 'kubernetes.default.svc.cluster.local';
-  const { records, otherRecords, questions } = stage.host;
+  const { records, otherRecords, questions } = fixture.host;
   for (const name of [api, 'a.db.example.com']) records.set(name, [HOST_IPV4]);
   otherRecords.set('shop.db.example.com', [{ type: 'TXT', texts: ['replicaSet=shop'] }]);
   otherRecords.set(
@@ -140,9 +140,9 @@ async function outside(stage: Stage): Promise<void> {
   assert.ok(![...questions].some((name) => name.includes('ledger')));
 }
 
-async function udp(stage: Stage): Promise<void> {
+async function udp(fixture: MeshFixture): Promise<void> {
   const sender = { udpOut: [8124, 8125] };
-  await stage.set({
+  await fixture.set({
     workloads: {
       web: { calls: ['stats:9102'], udpNames: ['logs.shop.svc'], firewall: sender },
       stats: { firewall: { udpIn: [8125, 8126] } },
@@ -151,15 +151,15 @@ async function udp(stage: Stage): Promise<void> {
   });
   const families = [4, 6] as const;
   const [web, six, stats] = await Promise.all([
-    stage.pod('web-4'),
-    stage.pod('web-6', { families: [6] }),
-    stage.pod('stats', { families }),
+    fixture.pod('web-4'),
+    fixture.pod('web-6', { families: [6] }),
+    fixture.pod('stats', { families }),
   ]);
   for (const port of [8125, 8126]) {
     await stats.serve(port, `exec socat UDP6-RECVFROM:${port},fork SYSTEM:"sed s/^/${port}-/"`);
   }
-  stage.point('logs', '10.96.0.3');
-  stage.host.forward({ '10.96.0.3': `${stats.ipv4}:8126` });
+  fixture.point('logs', '10.96.0.3');
+  fixture.host.forward({ '10.96.0.3': `${stats.ipv4}:8126` });
   // As in gossip, the sender listens on the port that it sends to.
   const send = (target: string): string => `echo hi | socat -t 3 - ${target},sourceport=8125`;
   assert.equal(await web.run(send('UDP4:stats:8125')), '8125-hi');

@@ -4,24 +4,24 @@ import { dirname } from 'node:path';
 import { MARKER } from '../host.ts';
 import { findProgram, until } from '../machine.ts';
 import { call, postgresProgram, startEcho, startNginx, startPostgres } from '../servers.ts';
-import type { Scenario, Stage } from '../fixture.ts';
+import type { Scenario, MeshFixture } from '../fixture.ts';
 
-async function control(stage: Stage): Promise<void> {
+async function control(fixture: MeshFixture): Promise<void> {
   const plain = { isMeshed: false } as const;
   const services = { echo: { ports: { 7000: 'echo:7000' } } };
-  await stage.set({ workloads: { client: plain, echo: plain }, services });
-  const [client, echo] = await Promise.all([stage.pod('client'), stage.pod('echo')]);
+  await fixture.set({ workloads: { client: plain, echo: plain }, services });
+  const [client, echo] = await Promise.all([fixture.pod('client'), fixture.pod('echo')]);
   await startEcho(echo, 7000);
   assert.equal(await client.run(call('echo.shop.svc.cluster.local:7000')), `echo\n${MARKER}`);
 }
 
-async function basics(stage: Stage): Promise<void> {
-  await stage.set({
+async function basics(fixture: MeshFixture): Promise<void> {
+  await fixture.set({
     workloads: { client: { calls: ['echo:7', 'echo:8'] }, echo: { calls: ['echo:7'] } },
     services: { echo: { ports: { 7: 'echo:7000', 8: 'echo:7001' } } },
   });
   for (const families of [[4], [6], [4, 6]] as const) {
-    const pods = ['client', 'echo'].map((name) => stage.pod(name, { families }));
+    const pods = ['client', 'echo'].map((name) => fixture.pod(name, { families }));
     const [client, echo] = await Promise.all(pods);
     assert.ok(client !== undefined && echo !== undefined);
     await startEcho(echo, 7000);
@@ -38,19 +38,19 @@ async function basics(stage: Stage): Promise<void> {
     assert.equal(await echo.run(call('localhost:7000')), answer);
     const large = `head -c 20000000 /dev/urandom > in; socat -t 60 - TCP:echo:7,${own} < in > out`;
     await client.run(`${large}; tail -n +2 out | cmp - in`);
-    await stage.clear();
+    await fixture.clear();
   }
 }
 
-async function postgres(stage: Stage): Promise<string> {
-  await stage.set({
+async function postgres(fixture: MeshFixture): Promise<string> {
+  await fixture.set({
     workloads: { client: { calls: ['db:5432'] }, report: { calls: ['db:5432'] }, db: {} },
     services: { db: { ports: { 5432: 'db:5432' } } },
   });
   const [client, report, db] = await Promise.all([
-    stage.pod('client'),
-    stage.pod('report'),
-    stage.pod('db'),
+    fixture.pod('client'),
+    fixture.pod('report'),
+    fixture.pod('db'),
   ]);
   await startPostgres(db, 'client.workload.witan.internal');
   const server = '-h db -U postgres';
@@ -63,12 +63,12 @@ async function postgres(stage: Stage): Promise<string> {
   return '800 pgbench transactions';
 }
 
-async function mariadb(stage: Stage): Promise<void> {
-  await stage.set({
+async function mariadb(fixture: MeshFixture): Promise<void> {
+  await fixture.set({
     workloads: { client: { calls: ['db:3306'] }, db: {} },
     services: { db: { ports: { 3306: 'db:3306' } } },
   });
-  const [client, db] = await Promise.all([stage.pod('client'), stage.pod('db')]);
+  const [client, db] = await Promise.all([fixture.pod('client'), fixture.pod('db')]);
   const base = dirname(dirname(findProgram('mariadb-install-db') ?? ''));
   const options = `--no-defaults --basedir=${base} --datadir=${db.directory}/data --user=root`;
   const small = '--innodb-log-file-size=4M --innodb-use-native-aio=0';
@@ -78,15 +78,15 @@ async function mariadb(stage: Stage): Promise<void> {
   assert.equal(await client.run(query), MARKER);
 }
 
-async function redis(stage: Stage): Promise<void> {
-  await stage.set({
+async function redis(fixture: MeshFixture): Promise<void> {
+  await fixture.set({
     workloads: { client: { calls: ['redis:6379'] }, redis: { calls: ['redis:6379'] } },
     services: { redis: { ports: { 6379: 'redis:6379' }, members: 2 } },
   });
   const [client, first, second] = await Promise.all([
-    stage.pod('client'),
-    stage.pod('redis-0'),
-    stage.pod('redis-1'),
+    fixture.pod('client'),
+    fixture.pod('redis-0'),
+    fixture.pod('redis-1'),
   ]);
   const server = "exec redis-server --protected-mode no --save '' --repl-diskless-sync-delay 0";
   await first.serve(6379, server);
@@ -97,14 +97,14 @@ async function redis(stage: Stage): Promise<void> {
   assert.match(await client.run('redis-cli -h redis-1.redis role'), /^slave/);
 }
 
-async function nginx(stage: Stage): Promise<string> {
-  await stage.set({
+async function nginx(fixture: MeshFixture): Promise<string> {
+  await fixture.set({
     workloads: { client: { calls: ['web:80'] }, web: {} },
     services: { web: { ports: { 80: 'web:8080' } } },
   });
-  const replicas = await Promise.all(['web-0', 'web-1', 'web-2'].map((name) => stage.pod(name)));
+  const replicas = await Promise.all(['web-0', 'web-1', 'web-2'].map((name) => fixture.pod(name)));
   await Promise.all(replicas.map(startNginx));
-  const client = await stage.pod('client');
+  const client = await fixture.pod('client');
   const answers = await client.run("curl -sSf -H 'Connection: close' 'http://web/[1-300]'");
   const counts = replicas.map(({ name }) => answers.split(`${name} 198.18.`).length - 1);
   assert.ok(
@@ -114,15 +114,15 @@ async function nginx(stage: Stage): Promise<string> {
   return `300 connections reached the replicas ${counts.join(', ')} times`;
 }
 
-async function etcd(stage: Stage): Promise<void> {
-  await stage.set({
+async function etcd(fixture: MeshFixture): Promise<void> {
+  await fixture.set({
     workloads: { client: { calls: ['etcd:2379'] }, etcd: { calls: ['etcd:2380'] } },
     services: {
       etcd: { ports: { 2379: 'etcd:2379', 2380: 'etcd:2380' }, members: 3, publishNotReady: true },
     },
   });
   const names = ['etcd-0', 'etcd-1', 'etcd-2'];
-  const members = await Promise.all(names.map((name) => stage.pod(name)));
+  const members = await Promise.all(names.map((name) => fixture.pod(name)));
   const cluster = names.map((name) => `${name}=http://${name}.etcd:2380`).join(',');
   for (const member of members) {
     const own = `http://${member.name}.etcd`;
@@ -130,7 +130,7 @@ async function etcd(stage: Stage): Promise<void> {
       --listen-peer-urls http://${member.ipv4}:2380 --initial-advertise-peer-urls ${own}:2380 \\
       --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls ${own}:2379`);
   }
-  const client = await stage.pod('client');
+  const client = await fixture.pod('client');
   const etcdctl = 'ETCDCTL_API=3 etcdctl --command-timeout 30s --endpoints';
   await until(
     'etcd',

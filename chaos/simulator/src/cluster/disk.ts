@@ -6,7 +6,7 @@ import { openJournal, type DiskJournal, type JournalFile, type JournalFs } from 
 import { decodeDurableRecord, type DurableLog, type Scheduler } from '@witan/replica';
 import { decodeSnapshot, type Entry, type HardState } from 'raft-ts';
 import { CrashFs, type DiskImage } from '@witan/journal/testing';
-import type { DiskFate } from './faults.ts';
+import type { DiskAtStart } from './faults.ts';
 import type { SimRandom } from '../random.ts';
 
 const SEGMENT_BYTES = 16 * 1024;
@@ -43,7 +43,12 @@ export class Disk {
 }
 
 /** What the next process of the slot finds where the last one left `image`. */
-export function fated(disk: Disk, image: DiskImage, fate: DiskFate, random: SimRandom): DiskImage {
+export function fated(
+  disk: Disk,
+  image: DiskImage,
+  fate: DiskAtStart,
+  random: SimRandom,
+): DiskImage {
   switch (fate) {
     case 'kept':
       return image;

@@ -3,7 +3,7 @@ import type { DiskTrouble } from './disk.ts';
 import type { SimRandom } from '../random.ts';
 
 /** What a process finds on its disk when it starts. */
-export type DiskFate = 'kept' | 'rolled-back' | 'wiped' | 'flipped';
+export type DiskAtStart = 'kept' | 'rolled-back' | 'wiped' | 'flipped';
 
 /** Slots are numbers from 0, sets of slots are bit masks, times are in simulated milliseconds. */
 export type Trouble =
@@ -25,7 +25,7 @@ export type Trouble =
       readonly afterCalls: number;
       /** Whether the machine lost power, and with it what was not synced. */
       readonly power: boolean;
-      readonly disk: DiskFate;
+      readonly disk: DiskAtStart;
       readonly restartMs: number;
     }
   /** Paused long enough to be replaced, then brought back; `apart` from those who replaced it. */
@@ -36,7 +36,7 @@ export type Trouble =
       readonly slot: number;
       readonly forMs: number;
       readonly takesName: boolean;
-      readonly disk: DiskFate;
+      readonly disk: DiskAtStart;
     }
   | {
       readonly kind: 'disk';
@@ -54,7 +54,7 @@ export type Trouble =
   /**
    * A leader and a partner are cut off together until the others have a leader of their own. Then
    * it is let back in, and made the leader again, while the partner stays away: it alone still has
-   * what the first reign left.
+   * what its first term left.
    */
   | {
       readonly kind: 'usurp';
@@ -220,6 +220,6 @@ function drawTrouble(
   }
 }
 
-function drawFate(random: SimRandom): DiskFate {
+function drawFate(random: SimRandom): DiskAtStart {
   return random.pick(['kept', 'kept', 'rolled-back', 'wiped', 'flipped']);
 }

@@ -4,7 +4,7 @@
  */
 import type { Configuration } from '@witan/replica';
 import { RawNode, decodeConfChangeV2, type ConfState, type Entry, type Ready } from 'raft-ts';
-import { isNeedless, isPlainlyHeard, type Reign } from './liveness.ts';
+import { isNeedless, isPlainlyHeard, type Leadership } from './liveness.ts';
 import { hashOf } from '../hash.ts';
 import { SimulatorError } from '../errors.ts';
 import type { SimProcess } from './process.ts';
@@ -22,7 +22,7 @@ export class Group {
   readonly committed: (Committed | undefined)[] = [];
   maxCommitted = 0;
   readonly leaders: Map<number, number> = new Map();
-  reign: Reign | undefined;
+  leadership: Leadership | undefined;
   readonly votes: Map<string, number> = new Map();
   /** Fingerprint and the term before, of every entry that stood in any log, by index and term. */
   readonly entries: Map<string, { readonly print: number; readonly before: number }> = new Map();
@@ -199,7 +199,7 @@ export class Invariants {
     if (known !== undefined) return;
     this.elections += 1;
     const { process } = mirror;
-    group.reign = { leader: process, term, sinceMs: process.world.timeline.nowMs };
+    group.leadership = { leader: process, term, sinceMs: process.world.timeline.nowMs };
     group.leaders.set(term, leader);
     for (let index = mirror.base + 1; index <= group.maxCommitted; index += 1) {
       const committed = group.committed[index];
@@ -314,9 +314,9 @@ export class Invariants {
 
 /** A majority gives its leader up, or was asked to. Elections that follow have the same cause. */
 function deposed(group: Group, term: number): void {
-  if (group.reign === undefined || term <= group.reign.term) return;
+  if (group.leadership === undefined || term <= group.leadership.term) return;
   check(!isNeedless(group), 'ELECTION_NEEDED', { term });
-  group.reign = undefined;
+  group.leadership = undefined;
 }
 
 function checkMatches(mirror: Mirror, node: RawNode): void {

@@ -9,7 +9,7 @@ const ALIVE_MS = 1_500;
 const LOSS_MAX = 0.01;
 
 /** Who led last, and since when. */
-export interface Reign {
+export interface Leadership {
   readonly leader: SimProcess;
   readonly term: number;
   readonly sinceMs: number;
@@ -38,13 +38,13 @@ export function isPlainlyHeard(process: SimProcess, group: Group): boolean {
  * for so long that the others give its process up is no excuse.
  */
 export function isNeedless(group: Group): boolean {
-  const { reign, configuration } = group;
-  if (reign === undefined || configuration === undefined) return false;
-  const { world, self } = reign.leader;
+  const { leadership, configuration } = group;
+  if (leadership === undefined || configuration === undefined) return false;
+  const { world, self } = leadership.leader;
   if (world.network.noise.loss > LOSS_MAX) return false;
   const { nowMs } = world.timeline;
-  const settledMs = nowMs - Math.max(reign.sinceMs, world.unsettledMs);
-  if (settledMs <= ALIVE_MS || !isPlainlyAlive(reign.leader, group)) return false;
+  const settledMs = nowMs - Math.max(leadership.sinceMs, world.unsettledMs);
+  if (settledMs <= ALIVE_MS || !isPlainlyAlive(leadership.leader, group)) return false;
   const { voters, votersOutgoing } = configuration.state;
   return [voters, votersOutgoing].every((half) => {
     if (half.length === 0) return true;

@@ -24,7 +24,7 @@ import { simCrypto } from './crypto.ts';
 import { checkInvention, checkJournal } from './disk-checks.ts';
 import type { DiskImage } from '@witan/journal/testing';
 import { Disk, fated } from './disk.ts';
-import type { DiskFate } from './faults.ts';
+import type { DiskAtStart } from './faults.ts';
 import { newestFormerLog } from './previous-log.ts';
 import { Invariants, observeReadies } from './invariants.ts';
 import { breakLines } from './connections.ts';
@@ -149,7 +149,7 @@ export class World {
   }
 
   /** The end of a process: nothing of its memory is left, and of its disk what the fate leaves. */
-  kill(process: SimProcess, power: boolean, fate: DiskFate): void {
+  kill(process: SimProcess, power: boolean, fate: DiskAtStart): void {
     if (!process.alive) return;
     process.die();
     const random = this.diskRandom;

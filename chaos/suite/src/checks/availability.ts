@@ -63,12 +63,12 @@ export function phasesOf(
       wholeAfterMs,
     };
   };
-  const struck = faults.map(({ fault, startedMs: fromMs, endedMs, wholeAfterMs }) => {
+  const faulty = faults.map(({ fault, startedMs: fromMs, endedMs, wholeAfterMs }) => {
     const span = { startedMs: fromMs, endedMs: endedMs + (wholeAfterMs ?? 0) };
     return phaseOf(fault, span, wholeAfterMs);
   });
-  const healthy = restOf(struck, calls.at(-1)?.endedMs ?? 0);
-  return [...struck, ...healthy.map((span) => phaseOf('no fault', span, null))].toSorted(
+  const healthy = restOf(faulty, calls.at(-1)?.endedMs ?? 0);
+  return [...faulty, ...healthy.map((span) => phaseOf('no fault', span, null))].toSorted(
     (a, b) => a.startedMs - b.startedMs,
   );
 }

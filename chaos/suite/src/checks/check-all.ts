@@ -1,6 +1,6 @@
 /** Every check of a scenario, in the order in which a report shows them. */
 import type { CheckResult } from '../report/run-report.ts';
-import type { Aftermath } from './final-state.ts';
+import type { FinalState } from './final-state.ts';
 import {
   checkAnswering,
   checkDeadlines,
@@ -16,16 +16,16 @@ import { checkRevoked } from './revoked.ts';
 import { checkSecrets } from './search.ts';
 
 /** See above. */
-export async function checkAll(aftermath: Aftermath): Promise<readonly CheckResult[]> {
-  const { operations, last, silent = [], found, usage } = aftermath;
+export async function checkAll(finalState: FinalState): Promise<readonly CheckResult[]> {
+  const { operations, last, silent = [], found, usage } = finalState;
   return await Promise.resolve([
     checkAnswering(silent),
     checkHistory(operations, last[0]?.history ?? []),
-    checkLost(aftermath),
+    checkLost(finalState),
     checkApprovals(operations),
     checkFloors(operations),
     checkSameCredentials(operations),
-    checkRevoked(aftermath),
+    checkRevoked(finalState),
     checkDeadlines(operations),
     checkMesh(operations),
     checkSecrets(found),

@@ -22,7 +22,7 @@ export interface LastAnswers {
 }
 
 /** See above. */
-export interface Aftermath {
+export interface FinalState {
   /** By the time at which they ended. */
   readonly operations: readonly Operation[];
   readonly last: readonly LastAnswers[];

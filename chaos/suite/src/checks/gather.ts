@@ -8,7 +8,7 @@ import { nodeCrypto } from '@witan/keys';
 import { approvalBytes } from '@witan/manifest';
 import type { Operation } from '../operation.ts';
 import type { ReplicaAddress } from '../work/program.ts';
-import type { Aftermath, KnownTransition, LastAnswers, Search, Usage } from './final-state.ts';
+import type { FinalState, KnownTransition, LastAnswers, Search, Usage } from './final-state.ts';
 import { issuedBy } from './answers.ts';
 import { secretsOf } from './needles.ts';
 import { search } from './search.ts';
@@ -35,7 +35,7 @@ export interface GatherSettings {
  *
  * @throws ClientError where none answers
  */
-export async function gather(settings: GatherSettings): Promise<Aftermath> {
+export async function gather(settings: GatherSettings): Promise<FinalState> {
   const { places, coordinators, operations, usage } = settings;
   // In parallel, so that the timeouts of silent replicas do not add up.
   const replicas = places.map(({ slot, address }) => {

@@ -1,7 +1,7 @@
 /** Nothing that was acknowledged is lost (I3), at any replica and for every look-up meanwhile. */
 import type { Operation } from '../operation.ts';
 import type { CheckResult } from '../report/run-report.ts';
-import type { Aftermath, LastAnswers } from './final-state.ts';
+import type { FinalState, LastAnswers } from './final-state.ts';
 import { issuedBy } from './answers.ts';
 import { Claim } from './claim.ts';
 
@@ -11,7 +11,7 @@ const CLAIM = new Claim(
 );
 
 /** See above. */
-export function checkLost({ operations, last }: Aftermath): CheckResult {
+export function checkLost({ operations, last }: FinalState): CheckResult {
   for (const operation of operations) {
     const missing = last.find((answers) => !knows(answers, operation));
     if (missing !== undefined) {

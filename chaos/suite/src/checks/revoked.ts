@@ -1,7 +1,7 @@
 /** A workload that a manifest leaves out gets nothing from then on, and what it had is revoked. */
 import type { Operation } from '../operation.ts';
 import type { CheckResult } from '../report/run-report.ts';
-import type { Aftermath } from './final-state.ts';
+import type { FinalState } from './final-state.ts';
 import { issuedBy } from './answers.ts';
 import { Claim } from './claim.ts';
 
@@ -11,7 +11,7 @@ const CLAIM = new Claim(
 );
 
 /** See above. */
-export function checkRevoked({ operations, last }: Aftermath): CheckResult {
+export function checkRevoked({ operations, last }: FinalState): CheckResult {
   const withdrawals = withdrawnAt(operations, last[0]?.history ?? []);
   const asked = operations.filter(
     ({ name, asked: one }) =>
@@ -39,7 +39,7 @@ export function checkRevoked({ operations, last }: Aftermath): CheckResult {
 /** Generations that leave a workload out, in ascending order. */
 function withdrawnAt(
   operations: readonly Operation[],
-  history: Aftermath['last'][number]['history'],
+  history: FinalState['last'][number]['history'],
 ): ReadonlyMap<string, readonly number[]> {
   const withdrawn = new Map<string, readonly string[]>();
   for (const { name, asked } of operations) {

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { etcdVersion } from '@witan/bench';
 import { describeError } from '@witan/core';
 import type { RunSettings } from '../report/events.ts';
-import type { Absence, Comparison } from '../report/run-report.ts';
+import type { Downtime, Comparison } from '../report/run-report.ts';
 import { counted, duration } from '../report/words.ts';
 import { hasNamespaces } from '../fixture/processes/enter.ts';
 import { namespaceNetwork } from '../fixture/processes/namespaces.ts';
@@ -45,7 +45,7 @@ export async function compareWithEtcd(
     );
     return SCHEDULES.map((schedule, at): Comparison => {
       if (!canPlay(schedule)) return notPlayed(schedule, 'it needs network namespaces');
-      const systems = [witan, etcd].flatMap(({ absences }) => absences[at] ?? []);
+      const systems = [witan, etcd].flatMap(({ downtimes }) => downtimes[at] ?? []);
       if (systems.length < 2) return notPlayed(schedule, `${witan.failure} ${etcd.failure}`.trim());
       const { name, purpose } = schedule;
       return { schedule: name, purpose, skipped: '', systems };
@@ -75,7 +75,7 @@ export function comparisonMinutes(minutes: number): number {
 
 interface Played {
   /** As far as it came, in the order of the schedules. */
-  readonly absences: readonly Absence[];
+  readonly downtimes: readonly Downtime[];
   /** Why it came no further; empty where it did. */
   readonly failure: string;
 }
@@ -89,19 +89,19 @@ async function playAll(
   },
 ): Promise<Played> {
   const directory = await mkdtemp(join(tmpdir(), 'witan-beside-'));
-  const absences: Absence[] = [];
+  const downtimes: Downtime[] = [];
   let contender: Contender | undefined;
   try {
     contender = await start(directory);
     for (const schedule of course.schedules) {
-      const absence = await playSchedule(contender, schedule, course);
-      absences.push(absence);
-      const [times, middle] = [counted(course.rounds, 'time'), duration(absence.medianMs)];
+      const downtime = await playSchedule(contender, schedule, course);
+      downtimes.push(downtime);
+      const [times, middle] = [counted(course.rounds, 'time'), duration(downtime.medianMs)];
       course.note(`${schedule.name} ${times}: ${contender.system} is away for ${middle}`);
     }
-    return { absences, failure: '' };
+    return { downtimes, failure: '' };
   } catch (error) {
-    return { absences, failure: `${contender?.system ?? 'The start'}: ${describeError(error)}.` };
+    return { downtimes, failure: `${contender?.system ?? 'The start'}: ${describeError(error)}.` };
   } finally {
     await contender?.close();
     await rm(directory, { recursive: true, force: true });

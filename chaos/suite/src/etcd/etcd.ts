@@ -1,7 +1,7 @@
 /** etcd's own three servers, and clients that write to them as others do to Witan. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcClient, Members, PATHS, putRequest, startEtcd, type EtcdSystem } from '@witan/bench';
-import type { StageNetwork } from '../fixture/processes/network.ts';
+import type { FixtureNetwork } from '../fixture/processes/network.ts';
 import { until } from '../until.ts';
 import { linksOf, nowMs, POLL_MS, RHYTHM, type Contender } from './contender.ts';
 
@@ -23,7 +23,7 @@ export interface EtcdContenderOptions {
   /** A file descriptor for what they say. */
   readonly log: number;
   /** Default: loopback, where nothing can be cut. */
-  readonly makeNetwork?: (members: readonly string[]) => Promise<StageNetwork>;
+  readonly makeNetwork?: (members: readonly string[]) => Promise<FixtureNetwork>;
 }
 
 /** Starts servers and clients. */
@@ -53,13 +53,13 @@ class EtcdContender implements Contender {
   readonly system = 'etcd';
   readonly members: readonly string[] = MEMBERS;
   readonly #servers: EtcdSystem;
-  readonly #network: StageNetwork | undefined;
+  readonly #network: FixtureNetwork | undefined;
   readonly #status: Members;
   readonly #acknowledged: number[] = [];
   readonly #loops: Promise<void>[] = [];
   readonly #ended = new AbortController();
 
-  constructor(servers: EtcdSystem, network: StageNetwork | undefined) {
+  constructor(servers: EtcdSystem, network: FixtureNetwork | undefined) {
     this.#servers = servers;
     this.#network = network;
     this.#status = new Members(servers.endpoints);

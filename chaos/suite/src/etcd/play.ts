@@ -1,8 +1,8 @@
-/** Lets one fault strike one system again and again, and measures how long writes stop. */
+/** Injects one fault into one system repeatedly, and measures how long writes stop. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { median, percentile } from '@witan/bench';
 import { SimRandom } from '@witan/simulator';
-import type { Absence } from '../report/run-report.ts';
+import type { Downtime } from '../report/run-report.ts';
 import { gapMs, nowMs, type Contender } from './contender.ts';
 import { SCHEDULES, type Schedule } from './schedules.ts';
 
@@ -21,18 +21,18 @@ export async function playSchedule(
   contender: Contender,
   schedule: Schedule,
   { seed, rounds, signal }: Course,
-): Promise<Absence> {
+): Promise<Downtime> {
   const random = new SimRandom(seed, SCHEDULES.indexOf(schedule));
   const beganMs = nowMs();
   const gapsMs: number[] = [];
   for (let round = 0; round < rounds; round += 1) {
     await sleep(CALM_MS, undefined, { signal });
-    const struckMs = nowMs();
+    const injectedMs = nowMs();
     await schedule.inject(contender, random);
     await contender.whole();
     const wholeMs = nowMs();
     await sleep(CALM_MS, undefined, { signal });
-    gapsMs.push(Math.round(gapMs(await contender.writes(), struckMs, wholeMs)));
+    gapsMs.push(Math.round(gapMs(await contender.writes(), injectedMs, wholeMs)));
   }
   const writes = (await contender.writes()).filter((atMs) => atMs >= beganMs).length;
   return {

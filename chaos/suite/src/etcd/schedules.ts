@@ -1,4 +1,4 @@
-/** Faults that can strike any group of three with a leader. */
+/** Faults for any cluster of three with a leader. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SimRandom } from '@witan/simulator';
 import type { Contender } from './contender.ts';

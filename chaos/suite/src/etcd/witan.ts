@@ -1,6 +1,6 @@
 /** Three Coordinators, and workloads that have certificates issued by them. */
 import { allServe, startLoad, type Load } from '@witan/devcluster';
-import { startProcessStage, type ProcessStage } from '../fixture/processes/fixture.ts';
+import { startProcessFixture, type ProcessFixture } from '../fixture/processes/fixture.ts';
 import { leaderOf } from '../fixture/fixture.ts';
 import { until } from '../until.ts';
 import { linksOf, POLL_MS, RHYTHM, type Contender } from './contender.ts';
@@ -15,10 +15,10 @@ export async function startWitanContender(
   directory: string,
   signal: AbortSignal,
 ): Promise<Contender> {
-  const stage = await startProcessStage({ directory, signal });
+  const fixture = await startProcessFixture({ directory, signal });
   try {
-    const { cluster } = stage.deployment;
-    const initdata = await stage.deployment.initdata(WORKLOAD);
+    const { cluster } = fixture.deployment;
+    const initdata = await fixture.deployment.initdata(WORKLOAD);
     const loads = await Promise.all(
       cluster.endpoints.map((endpoint) =>
         startLoad(cluster, initdata, {
@@ -31,56 +31,56 @@ export async function startWitanContender(
         }),
       ),
     );
-    return new WitanContender(stage, loads);
+    return new WitanContender(fixture, loads);
   } catch (error) {
-    await stage.close();
+    await fixture.close();
     throw error;
   }
 }
 
 class WitanContender implements Contender {
   readonly system = 'witan';
-  readonly #stage: ProcessStage;
+  readonly #fixture: ProcessFixture;
   readonly #loads: readonly Load[];
 
-  constructor(stage: ProcessStage, loads: readonly Load[]) {
-    this.#stage = stage;
+  constructor(fixture: ProcessFixture, loads: readonly Load[]) {
+    this.#fixture = fixture;
     this.#loads = loads;
   }
 
   get members(): readonly string[] {
-    return this.#stage.slots;
+    return this.#fixture.slots;
   }
 
   async leader(): Promise<string> {
     const ask = async (): Promise<string | undefined> =>
-      leaderOf(await this.#stage.statuses())?.slot;
+      leaderOf(await this.#fixture.statuses())?.slot;
     return await until('a leader', WHOLE_MS, ask, POLL_MS);
   }
 
   kill(member: string): Promise<void> {
-    return this.#stage.kill(member);
+    return this.#fixture.kill(member);
   }
 
   start(member: string): Promise<void> {
-    return this.#stage.start(member);
+    return this.#fixture.start(member);
   }
 
   pause(member: string): Promise<void> {
-    return this.#stage.pause(member);
+    return this.#fixture.pause(member);
   }
 
   resume(member: string): Promise<void> {
-    return this.#stage.resume(member);
+    return this.#fixture.resume(member);
   }
 
   lose(member: string, part: number): Promise<void> {
-    return this.#stage.setLinks(linksOf(member, this.members, part));
+    return this.#fixture.setLinks(linksOf(member, this.members, part));
   }
 
   async whole(): Promise<void> {
     const isWhole = async (): Promise<true | undefined> =>
-      allServe(this.#stage, await this.#stage.statuses()) || undefined;
+      allServe(this.#fixture, await this.#fixture.statuses()) || undefined;
     await until('every slot to vote', WHOLE_MS, isWhole, POLL_MS);
   }
 
@@ -92,8 +92,8 @@ class WitanContender implements Contender {
       .toSorted((a, b) => a - b);
   }
 
-  /** The clients are guests of the stage's hardware and end with it. */
+  /** The clients are guests of the fixture's hardware and end with it. */
   close(): Promise<void> {
-    return this.#stage.close();
+    return this.#fixture.close();
   }
 }

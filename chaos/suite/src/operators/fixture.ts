@@ -52,7 +52,7 @@ export interface Change {
 }
 
 /** The parts of a fixture. */
-export interface Cast {
+export interface FixtureParts {
   readonly directory: string;
   readonly signal: AbortSignal;
   readonly site: Site;
@@ -64,13 +64,13 @@ export interface Cast {
 }
 
 /** The state of a sequence. */
-export class Fixture implements Cast {
+export class Fixture implements FixtureParts {
   readonly directory: string;
   readonly signal: AbortSignal;
   readonly site: Site;
   readonly pod: Pod;
   readonly operators: readonly [Operator, Operator];
-  readonly rival: Cast['rival'];
+  readonly rival: FixtureParts['rival'];
   decided: Decided;
   installation: Installation;
   /** Whose command was acknowledged last. */
@@ -86,16 +86,16 @@ export class Fixture implements Cast {
   intent: Intent = {};
   #files = 0;
 
-  constructor(cast: Cast, decided: Decided, installation: Installation) {
-    this.directory = cast.directory;
-    this.signal = cast.signal;
-    this.site = cast.site;
-    this.pod = cast.pod;
-    this.operators = cast.operators;
-    this.rival = cast.rival;
+  constructor(parts: FixtureParts, decided: Decided, installation: Installation) {
+    this.directory = parts.directory;
+    this.signal = parts.signal;
+    this.site = parts.site;
+    this.pod = parts.pod;
+    this.operators = parts.operators;
+    this.rival = parts.rival;
     this.decided = decided;
     this.installation = installation;
-    [this.author] = cast.operators;
+    [this.author] = parts.operators;
   }
 
   /** The slots whose build and firmware the manifest accepts. */

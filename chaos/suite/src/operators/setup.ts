@@ -8,7 +8,7 @@ import { Operator } from './operator.ts';
 import type { Plan } from './plan.ts';
 import { Pod } from './pod.ts';
 import { install } from './rollouts.ts';
-import { Fixture, type Cast } from './fixture.ts';
+import { Fixture, type FixtureParts } from './fixture.ts';
 import type { Build, Site } from './site.ts';
 import { PATIENCE_MS } from './violation.ts';
 
@@ -82,7 +82,7 @@ async function rivalBackup(
   build: Build,
   directory: string,
   signal: AbortSignal,
-): Promise<Cast['rival']> {
+): Promise<FixtureParts['rival']> {
   const operator = await enrol('stranger', directory, signal);
   const [out, backup] = [join(directory, 'stranger'), join(directory, 'stranger.backup')];
   await operator.must([

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { printable } from '@witan/core';
-import type { Surroundings } from '../command.ts';
+import type { CommandIo } from '../command.ts';
 import { createView } from '../report/view.ts';
 import { runPlanted, type PlantedVerdict } from './run-planted.ts';
 import { PLANTED_BUGS, type PlantedBug } from './table.ts';
@@ -33,7 +33,7 @@ type Asked = { readonly bugs: readonly PlantedBug[]; readonly seed: number } | s
 /** @returns the exit code */
 export async function plantedCommand(
   args: readonly string[],
-  { stdout, stderr, env, signal }: Surroundings,
+  { stdout, stderr, env, signal }: CommandIo,
 ): Promise<number> {
   if (args.includes('--help')) stdout(USAGE);
   else if (args.includes('--list')) stdout(PLANTED_BUGS.map(listed).join(''));

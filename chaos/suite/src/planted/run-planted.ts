@@ -42,7 +42,7 @@ export async function* runPlanted(
       seed,
       lastsMs: PLAYED_MS,
       directory: join(directory, bug.name),
-      openStage: openProcesses({ coordinator: plantedCoordinator(bug.name) }),
+      openFixture: openProcesses({ coordinator: plantedCoordinator(bug.name) }),
       signal,
       stopAt: bug.check,
       number: index + 1,

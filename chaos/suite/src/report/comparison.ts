@@ -1,6 +1,6 @@
 /** Witan beside etcd: who is away longer, in words, in a picture and in figures. */
 import { markup, NOTHING, type Markup } from './markup.ts';
-import type { Absence, Comparison } from './run-report.ts';
+import type { Downtime, Comparison } from './run-report.ts';
 import { count, duration } from './words.ts';
 
 /** From 1 ms to 100 s, logarithmic. */
@@ -13,7 +13,7 @@ export function comparedInWords({ schedule, skipped, systems }: Comparison): str
   if (skipped !== '' || first === undefined || second === undefined) {
     return `${schedule}: not played. ${skipped}`.trim();
   }
-  const tell = ({ medianMs, p99Ms, worstMs }: Absence): string =>
+  const tell = ({ medianMs, p99Ms, worstMs }: Downtime): string =>
     `${duration(medianMs)} (p99 ${duration(p99Ms)}, worst ${duration(worstMs)})`;
   const [away, other] = [nameOf(first), nameOf(second)];
   return `${schedule}: ${away} is away longer, ${tell(first)}; ${other} ${tell(second)}.`;
@@ -38,11 +38,11 @@ function one(comparison: Comparison): Markup {
     return markup`<h3>${comparison.schedule}</h3><p>${purpose}</p><p>Not played: ${skipped}</p>`;
   }
   const rows = systems.map(
-    (absence) => markup`<tr><th scope="row">${nameOf(absence)}</th>\
-<td class="number">${absence.gapsMs.length}</td><td class="number">${count(absence.writes)}</td>\
-<td class="number">${duration(absence.medianMs)}</td>\
-<td class="number">${duration(absence.p99Ms)}</td>\
-<td class="number">${duration(absence.worstMs)}</td><td class="strip">${strip(absence)}</td></tr>
+    (downtime) => markup`<tr><th scope="row">${nameOf(downtime)}</th>\
+<td class="number">${downtime.gapsMs.length}</td><td class="number">${count(downtime.writes)}</td>\
+<td class="number">${duration(downtime.medianMs)}</td>\
+<td class="number">${duration(downtime.p99Ms)}</td>\
+<td class="number">${duration(downtime.worstMs)}</td><td class="strip">${strip(downtime)}</td></tr>
 `,
   );
   return markup`<h3>${comparison.schedule}</h3><p>${purpose}</p>
@@ -55,9 +55,9 @@ function one(comparison: Comparison): Markup {
 <p><strong>${comparedInWords(comparison)}</strong></p>`;
 }
 
-const nameOf = ({ system }: Absence): string => (system === 'witan' ? 'Witan' : 'etcd');
+const nameOf = ({ system }: Downtime): string => (system === 'witan' ? 'Witan' : 'etcd');
 
-function strip({ system, gapsMs }: Absence): Markup {
+function strip({ system, gapsMs }: Downtime): Markup {
   const across = (valueMs: number): string =>
     `${Math.round(Math.min(1, Math.log10(Math.max(1, valueMs)) / DECADES) * PERCENT * 10) / 10}%`;
   const rules = Array.from({ length: DECADES + 1 }, (_, at) => {

@@ -40,7 +40,7 @@ export type RunEvent =
       readonly of: number;
     }
   /** `id` names one fault of the scenario until it is healed. */
-  | ({ readonly kind: 'fault-strikes'; readonly id: number; readonly atMs: number } & Pick<
+  | ({ readonly kind: 'fault-injected'; readonly id: number; readonly atMs: number } & Pick<
       FaultSpan,
       'fault' | 'slots' | 'note'
     >)

@@ -44,7 +44,7 @@ function facts(report: RunReport): Markup {
     ...(operations === 0 ? [] : played),
     ['Commit', commit],
     ['Seed', String(seed)],
-    ['Stage', stage],
+    ['Runs on', stage],
     ['Network', network],
     ['Machine', machine],
   ];

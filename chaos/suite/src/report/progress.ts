@@ -36,7 +36,7 @@ export function follow(
   switch (event.kind) {
     case 'scenario-ends':
       return undefined;
-    case 'fault-strikes':
+    case 'fault-injected':
       return { ...playing, faults: new Map([...playing.faults, [event.id, event]]) };
     case 'fault-heals': {
       const rest = [...playing.faults].filter(([id]) => id !== event.id);

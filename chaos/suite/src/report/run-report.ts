@@ -11,7 +11,7 @@ export interface Span {
 export interface FaultSpan extends Span {
   /** For people: `kill`, `partition`, `disk full`. */
   readonly fault: string;
-  /** Slots that it struck. */
+  /** The affected slots. */
   readonly slots: readonly string[];
   /** What a reader would want to know beside. */
   readonly note: string;
@@ -83,7 +83,7 @@ export interface ScenarioReport {
 }
 
 /** How long one system's clients went without a successful write, fault by fault. */
-export interface Absence {
+export interface Downtime {
   readonly system: 'witan' | 'etcd';
   /** Writes that succeeded. */
   readonly writes: number;
@@ -101,7 +101,7 @@ export interface Comparison {
   readonly purpose: string;
   /** Why it was not played; empty where it was. */
   readonly skipped: string;
-  readonly systems: readonly Absence[];
+  readonly systems: readonly Downtime[];
 }
 
 /** What became of a run. Version 1 of this format. */

@@ -18,8 +18,8 @@ export const approvals: Scenario = {
       const waits = 'A change waits for its second owner.';
       context.claim(waits, !begun.inEffect && begun.said.startsWith('1 of'), begun.said);
       for (const slot of context.others()) {
-        const fault = { ...killed(context.stage, slot), name: 'disk wiped' };
-        await context.during(fault, 0, () => context.stage.wipeDisk(slot));
+        const fault = { ...killed(context.fixture, slot), name: 'disk wiped' };
+        await context.during(fault, 0, () => context.fixture.wipeDisk(slot));
       }
       let last = begun;
       for (const owner of others) last = await approve(context, next, owner);
@@ -34,12 +34,12 @@ interface Approved {
 }
 
 async function approve(
-  { stage }: ScenarioContext,
+  { fixture }: ScenarioContext,
   manifest: string,
   key: string,
 ): Promise<Approved> {
   const argv = ['approve', `--manifest=${manifest}`, `--key=${key}`];
-  const { code, stdout, stderr } = await stage.witan(argv);
+  const { code, stdout, stderr } = await fixture.witan(argv);
   const answer = JSON.parse(stdout || '{}') as { readonly [name: string]: unknown };
   const { inEffect, count, needed } = answer;
   const said = code === 0 ? `${String(count)} of ${String(needed)} approvals` : stderr;

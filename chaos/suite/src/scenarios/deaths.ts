@@ -29,34 +29,34 @@ export const deaths: Scenario = {
 
 /** A slot's replica is replaced, and somebody dies before that is done. */
 function amidSwap(context: ScenarioContext, slot: string, dies: string, isWiped: boolean): Fault {
-  const { stage, random } = context;
+  const { fixture, random } = context;
   return {
     name: isWiped ? 'death in a snapshot' : 'death in a swap',
     slots: [slot, ...(dies === slot ? [] : [dies])],
     inject: async () => {
-      await stage.kill(slot);
-      if (isWiped) await stage.wipeDisk(slot);
+      await fixture.kill(slot);
+      if (isWiped) await fixture.wipeDisk(slot);
     },
     heal: async () => {
-      await stage.start(slot);
+      await fixture.start(slot);
       await context.calm(random.between(200, 2_500));
-      await stage.kill(dies);
-      await stage.start(dies);
+      await fixture.kill(dies);
+      await fixture.start(dies);
     },
   };
 }
 
 /** Kills the leader while it works on a rotation; given again, the command must succeed. */
 async function duringRotation(context: ScenarioContext): Promise<void> {
-  const { stage, work } = context;
+  const { fixture, work } = context;
   const keys = work.ownerKeyFiles.flatMap((file) => ['--owner-key', file]);
   const leader = await context.leader();
-  const said = stage.witan(['rotate', 'sealing', ...keys]);
+  const said = fixture.witan(['rotate', 'sealing', ...keys]);
   await context.calm(context.random.between(0, STEP_MS));
-  await context.during(killed(stage, leader), 300);
+  await context.during(killed(fixture, leader), 300);
   const first = await said;
   // An update that came first would refuse it, and rightly so.
-  const again = await work.whileOwnersRest(() => stage.witan(['rotate', 'sealing', ...keys]));
+  const again = await work.whileOwnersRest(() => fixture.witan(['rotate', 'sealing', ...keys]));
   const found = `exit codes ${first.code} and ${again.code}: ${again.stderr}`;
   context.claim('A rotation can be retried after a crash.', again.code === 0, found);
 }
@@ -67,7 +67,7 @@ export const foundings: Scenario = {
   needs: ['processes'],
   isShort: false,
   play: async (context) => {
-    const directory = await mkdtemp(join(context.stage.ownerKeyFile, '..', 'founding-'));
+    const directory = await mkdtemp(join(context.fixture.ownerKeyFile, '..', 'founding-'));
     const cluster = await upCluster({ directory, slotCount: 3, exitWithParent: true });
     try {
       for (let turn = 0; turn < 2; turn += 1) {

@@ -20,8 +20,8 @@ export const disks: Scenario = {
       const leader = await context.leader();
       const [follower = ''] = context.others(leader);
       const lastsMs = context.random.between(2_000, 5_000);
-      await context.during(brokenDisk(context.stage, leader, fault), lastsMs);
-      await context.during(brokenDisk(context.stage, follower, fault), lastsMs);
+      await context.during(brokenDisk(context.fixture, leader, fault), lastsMs);
+      await context.during(brokenDisk(context.fixture, follower, fault), lastsMs);
     }
   },
 };
@@ -32,21 +32,21 @@ export const hostDisks: Scenario = {
   needs: ['processes', 'host-disk'],
   isShort: true,
   play: async (context) => {
-    const { stage } = context;
-    const old = await copies(stage);
+    const { fixture } = context;
+    const old = await copies(fixture);
     await context.work.more(200);
     const first = await context.leader();
     const [second = '', third = ''] = context.others(first);
-    await exchanged(context, 'disk wiped', first, () => stage.wipeDisk(first));
+    await exchanged(context, 'disk wiped', first, () => fixture.wipeDisk(first));
     await exchanged(context, 'disk of another', second, () =>
-      stage.putDisk(second, old.get(third) ?? ''),
+      fixture.putDisk(second, old.get(third) ?? ''),
     );
     // An old disk and an old log beside it would be a majority, if disks had a vote (I2, I4).
     await exchanged(context, 'disk rolled back', second, () =>
-      stage.putDisk(second, old.get(second) ?? ''),
+      fixture.putDisk(second, old.get(second) ?? ''),
     );
     await exchanged(context, 'disk rolled back', third, () =>
-      stage.putDisk(third, old.get(third) ?? ''),
+      fixture.putDisk(third, old.get(third) ?? ''),
     );
   },
 };
@@ -57,6 +57,6 @@ async function exchanged(
   slot: string,
   exchange: () => Promise<void>,
 ): Promise<void> {
-  const fault = killed(context.stage, slot);
+  const fault = killed(context.fixture, slot);
   await context.during({ ...fault, name }, context.random.between(0, 1_000), exchange);
 }

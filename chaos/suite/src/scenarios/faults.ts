@@ -1,48 +1,48 @@
 /** Faults that several scenarios use: how each is injected, and how it ends. */
 import type { Fault } from '../scenario.ts';
-import type { DiskFault, Link, Stage } from '../fixture/fixture.ts';
+import type { DiskFault, Link, ClusterFixture } from '../fixture/fixture.ts';
 
 /** Processes killed without warning, and others on their disks afterwards. */
-export function killed(stage: Stage, ...slots: readonly string[]): Fault {
+export function killed(fixture: ClusterFixture, ...slots: readonly string[]): Fault {
   return {
     name: 'kill',
     slots,
     inject: async () => {
-      await Promise.all(slots.map((slot) => stage.kill(slot)));
+      await Promise.all(slots.map((slot) => fixture.kill(slot)));
     },
     heal: async () => {
-      for (const slot of slots) await stage.start(slot);
+      for (const slot of slots) await fixture.start(slot);
     },
   };
 }
 
 /** A process that is asked to end. */
-export function terminated(stage: Stage, slot: string): Fault {
+export function terminated(fixture: ClusterFixture, slot: string): Fault {
   return {
     name: 'terminate',
     slots: [slot],
-    inject: () => stage.terminate(slot),
-    heal: () => stage.start(slot),
+    inject: () => fixture.terminate(slot),
+    heal: () => fixture.start(slot),
   };
 }
 
 /** Processes that stand still, with all their connections open. */
-export function paused(stage: Stage, ...slots: readonly string[]): Fault {
+export function paused(fixture: ClusterFixture, ...slots: readonly string[]): Fault {
   return {
     name: 'pause',
     slots,
     inject: async () => {
-      await Promise.all(slots.map((slot) => stage.pause(slot)));
+      await Promise.all(slots.map((slot) => fixture.pause(slot)));
     },
     heal: async () => {
-      await Promise.all(slots.map((slot) => stage.resume(slot)));
+      await Promise.all(slots.map((slot) => fixture.resume(slot)));
     },
   };
 }
 
 /** Links that are not as they should be. */
 export function disturbed(
-  stage: Stage,
+  fixture: ClusterFixture,
   name: string,
   links: readonly Link[],
   note: string = '',
@@ -50,10 +50,10 @@ export function disturbed(
   const ends = links.flatMap(({ from, to }) => [from, to]);
   return {
     name,
-    slots: stage.slots.filter((slot) => ends.includes(slot)),
+    slots: fixture.slots.filter((slot) => ends.includes(slot)),
     note,
-    inject: () => stage.setLinks(links),
-    heal: () => stage.setLinks([]),
+    inject: () => fixture.setLinks(links),
+    heal: () => fixture.setLinks([]),
   };
 }
 
@@ -68,21 +68,21 @@ export function between(left: readonly string[], right: readonly string[]): read
 }
 
 /** The disks of all slots as they are now, by slot. */
-export async function copies(stage: Stage): Promise<ReadonlyMap<string, string>> {
+export async function copies(fixture: ClusterFixture): Promise<ReadonlyMap<string, string>> {
   const made = new Map<string, string>();
   const copy = async (slot: string): Promise<void> => {
-    made.set(slot, await stage.copyDisk(slot));
+    made.set(slot, await fixture.copyDisk(slot));
   };
-  await Promise.all(stage.slots.map(copy));
+  await Promise.all(fixture.slots.map(copy));
   return made;
 }
 
 /** A disk that fails its replica, which may end by itself. */
-export function brokenDisk(stage: Stage, slot: string, fault: DiskFault): Fault {
+export function brokenDisk(fixture: ClusterFixture, slot: string, fault: DiskFault): Fault {
   return {
     name: `disk ${fault.kind}`,
     slots: [slot],
-    inject: () => stage.setDisk(slot, fault),
-    heal: () => stage.setDisk(slot, { kind: 'none' }),
+    inject: () => fixture.setDisk(slot, fault),
+    heal: () => fixture.setDisk(slot, { kind: 'none' }),
   };
 }

@@ -8,12 +8,12 @@ export const fullDisk: Scenario = {
   needs: ['processes', 'disk'],
   isShort: false,
   play: async (context) => {
-    const { stage } = context;
+    const { fixture } = context;
     const leader = await context.leader();
     for (const slot of [leader, ...context.others(leader).slice(0, 1)]) {
-      await context.during(brokenDisk(stage, slot, { kind: 'full' }), 0, async () => {
+      await context.during(brokenDisk(fixture, slot, { kind: 'full' }), 0, async () => {
         await context.work.more(100);
-        const stays = await stage.isRunning(slot);
+        const stays = await fixture.isRunning(slot);
         const claim = 'No replica exits because its disk is full.';
         context.claim(claim, stays, `${slot} ${stays ? 'runs' : 'has ended'}`);
       });

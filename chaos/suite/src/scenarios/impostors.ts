@@ -46,14 +46,14 @@ export const impostors: Scenario = {
   play: async (context) => {
     await knockEverywhere(context);
     const leader = await context.leader();
-    await context.during(killed(context.stage, leader), 0);
+    await context.during(killed(context.fixture, leader), 0);
     await knockEverywhere(context);
   },
 };
 
 /** Each impostor in each role at each replica. */
 async function knockEverywhere(context: ScenarioContext): Promise<void> {
-  const replicas = await context.stage.statuses();
+  const replicas = await context.fixture.statuses();
   for (const [impostor, forge] of IMPOSTORS) {
     const heard: string[] = [];
     for (const { endpoint: shown } of replicas) {

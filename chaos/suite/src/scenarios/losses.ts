@@ -15,15 +15,15 @@ export const majorityGone: Scenario = {
   needs: ['processes', 'pause', 'cut'],
   isShort: false,
   play: async (context) => {
-    const { stage } = context;
+    const { fixture } = context;
     const [a = '', b = '', c = ''] = context.others();
-    await nothingGoesOn(context, paused(stage, a, b));
+    await nothingGoesOn(context, paused(fixture, a, b));
     const apart = [...between([a], [b, c]), ...between([b], [c])];
     await nothingGoesOn(
       context,
-      disturbed(stage, 'total partition', apart, 'nobody hears anybody'),
+      disturbed(fixture, 'total partition', apart, 'nobody hears anybody'),
     );
-    await nothingGoesOn(context, killed(stage, b, c));
+    await nothingGoesOn(context, killed(fixture, b, c));
   },
 };
 
@@ -51,25 +51,25 @@ export const totalLoss: Scenario = {
   needs: ['processes', 'host-disk'],
   isShort: false,
   play: async (context) => {
-    const { stage } = context;
+    const { fixture } = context;
     const share = await fetchShare(context);
-    const old = await copies(stage);
+    const old = await copies(fixture);
     await context.work.more(100);
     // What the owner has seen is the floor below which nothing opens (I6).
-    const seen = await stage.witan(['history']);
+    const seen = await fixture.witan(['history']);
     if (seen.code !== 0) throw new Error(`the owner cannot read the history: ${seen.stderr}`);
     let newest: ReadonlyMap<string, string> = new Map();
     const fault: Fault = {
       name: 'total loss',
-      slots: stage.slots,
+      slots: fixture.slots,
       inject: async () => {
-        await Promise.all(stage.slots.map((slot) => stage.kill(slot)));
-        newest = await copies(stage);
+        await Promise.all(fixture.slots.map((slot) => fixture.kill(slot)));
+        newest = await copies(fixture);
         await startOn(context, old);
         await demandShut(context, share);
       },
       heal: async () => {
-        await Promise.all(stage.slots.map((slot) => stage.kill(slot)));
+        await Promise.all(fixture.slots.map((slot) => fixture.kill(slot)));
         await startOn(context, newest);
         await demandOpen(context, share);
       },
@@ -79,20 +79,20 @@ export const totalLoss: Scenario = {
 };
 
 async function startOn(
-  { stage }: ScenarioContext,
+  { fixture }: ScenarioContext,
   disks: ReadonlyMap<string, string>,
 ): Promise<void> {
   const startSlot = async (slot: string): Promise<void> => {
-    await stage.putDisk(slot, disks.get(slot) ?? '');
-    await stage.start(slot);
+    await fixture.putDisk(slot, disks.get(slot) ?? '');
+    await fixture.start(slot);
   };
   // Together: on Kubernetes each of them takes up to a minute.
-  await Promise.all(stage.slots.map(startSlot));
+  await Promise.all(fixture.slots.map(startSlot));
 }
 
 async function demandShut(context: ScenarioContext, share: string): Promise<void> {
   await recover(context, share, '5');
-  const all = await context.stage.statuses();
+  const all = await context.fixture.statuses();
   const reasons = all.flatMap(({ recovery }) => recovery?.obstacle?.code ?? []);
   const isShut = all.every(({ phase }) => phase !== 'serving') && reasons.includes('BELOW_FLOOR');
   const found = all.map(({ slot, phase }) => `${slot} ${phase}`).join(', ');
@@ -108,15 +108,15 @@ export const powerLoss: Scenario = {
   needs: ['processes', 'power'],
   isShort: false,
   play: async (context) => {
-    const { stage } = context;
+    const { fixture } = context;
     const share = await fetchShare(context);
     await context.work.more(100);
     const fault: Fault = {
       name: 'power loss',
-      slots: stage.slots,
-      inject: () => stage.losePower(stage.slots),
+      slots: fixture.slots,
+      inject: () => fixture.losePower(fixture.slots),
       heal: async () => {
-        for (const slot of stage.slots) await stage.start(slot);
+        for (const slot of fixture.slots) await fixture.start(slot);
         await demandOpen(context, share);
       },
     };
@@ -125,9 +125,9 @@ export const powerLoss: Scenario = {
 };
 
 /** @returns the directory of the owner's encrypted share */
-async function fetchShare({ stage }: ScenarioContext): Promise<string> {
-  const directory = join(stage.ownerKeyFile, '..', 'shares');
-  const { code, stderr } = await stage.witan(['share', 'get', '--all', '--out', directory]);
+async function fetchShare({ fixture }: ScenarioContext): Promise<string> {
+  const directory = join(fixture.ownerKeyFile, '..', 'shares');
+  const { code, stderr } = await fixture.witan(['share', 'get', '--all', '--out', directory]);
   if (code !== 0) throw new Error(`the owner has no share: ${stderr}`);
   return join(directory, 'alice.share.jwe');
 }
@@ -137,9 +137,17 @@ async function recover(
   context: ScenarioContext,
   share: string,
   waitS: string,
-): ReturnType<ScenarioContext['stage']['witan']> {
-  const argv = ['recover', '--share', share, '--key', context.stage.ownerKeyFile, '--wait', waitS];
-  return await context.stage.witan(argv, context.others().slice(0, 1));
+): ReturnType<ScenarioContext['fixture']['witan']> {
+  const argv = [
+    'recover',
+    '--share',
+    share,
+    '--key',
+    context.fixture.ownerKeyFile,
+    '--wait',
+    waitS,
+  ];
+  return await context.fixture.witan(argv, context.others().slice(0, 1));
 }
 
 async function demandOpen(context: ScenarioContext, share: string): Promise<void> {

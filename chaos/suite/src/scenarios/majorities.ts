@@ -20,29 +20,29 @@ export const oldMajority: Scenario = {
   needs: ['processes', 'pause', 'cut', 'host-disk'],
   isShort: false,
   play: async (context) => {
-    const { stage, work } = context;
+    const { fixture, work } = context;
     const leader = await context.leader();
     const [victim = '', apart = ''] = context.others(leader);
-    const old = await stage.copyDisk(victim);
+    const old = await fixture.copyDisk(victim);
     const fault: Fault = {
       name: 'disk rolled back',
       slots: [leader, victim, apart],
       note: `${victim} has an old disk, ${apart} was partitioned, ${leader} is paused`,
-      inject: () => stage.setLinks(between([apart], [leader, victim])),
+      inject: () => fixture.setLinks(between([apart], [leader, victim])),
       heal: async () => {
-        await stage.setLinks([]);
-        await stage.resume(leader);
+        await fixture.setLinks([]);
+        await fixture.resume(leader);
       },
     };
     await context.during(fault, 0, async () => {
       await context.calm(DISCONNECT_MS);
       // Neither of the two replicas that remain will have these writes.
       await work.more(100);
-      await stage.kill(victim);
-      await stage.putDisk(victim, old);
-      await stage.pause(leader);
-      await stage.setLinks([]);
-      await stage.start(victim);
+      await fixture.kill(victim);
+      await fixture.putDisk(victim, old);
+      await fixture.pause(leader);
+      await fixture.setLinks([]);
+      await fixture.start(victim);
       await answering(context, victim);
       await context.calm(TEMPTED_MS);
     });
@@ -55,9 +55,9 @@ export const freshMajority: Scenario = {
   needs: ['processes', 'pause', 'host-disk'],
   isShort: false,
   play: async (context) => {
-    const { stage } = context;
+    const { fixture } = context;
     // The first slot by name is the one that founds, so it is among the fresh ones.
-    const [founder = '', ...rest] = stage.slots;
+    const [founder = '', ...rest] = fixture.slots;
     const still = context.random.pick(rest) ?? '';
     const fresh = [founder, ...rest.filter((slot) => slot !== still)];
     const disks = new Map<string, string>();
@@ -66,25 +66,25 @@ export const freshMajority: Scenario = {
       slots: [...fresh, still],
       note: `${still} stands still`,
       inject: async () => {
-        await stage.pause(still);
-        await Promise.all(fresh.map((slot) => stage.kill(slot)));
+        await fixture.pause(still);
+        await Promise.all(fresh.map((slot) => fixture.kill(slot)));
         for (const slot of fresh) {
-          disks.set(slot, await stage.copyDisk(slot));
-          await stage.wipeDisk(slot);
-          await stage.start(slot);
+          disks.set(slot, await fixture.copyDisk(slot));
+          await fixture.wipeDisk(slot);
+          await fixture.start(slot);
         }
       },
       heal: async () => {
-        await Promise.all(fresh.map((slot) => stage.kill(slot)));
-        for (const slot of fresh) await stage.putDisk(slot, disks.get(slot) ?? '');
-        await stage.resume(still);
-        for (const slot of fresh) await stage.start(slot);
+        await Promise.all(fresh.map((slot) => fixture.kill(slot)));
+        for (const slot of fresh) await fixture.putDisk(slot, disks.get(slot) ?? '');
+        await fixture.resume(still);
+        for (const slot of fresh) await fixture.start(slot);
       },
     };
     await context.during(fault, 0, async () => {
       await answering(context, ...fresh);
       await context.calm(TEMPTED_MS);
-      const founded = (await stage.statuses()).filter(({ clusterId }) => clusterId !== '');
+      const founded = (await fixture.statuses()).filter(({ clusterId }) => clusterId !== '');
       const found = `${founded.map(({ slot }) => slot).join(' and ') || 'none'} in a cluster`;
       const claim = 'No cluster bootstraps while a slot is unreachable.';
       context.claim(claim, founded.length === 0, found);
@@ -97,7 +97,7 @@ export const freshMajority: Scenario = {
 async function answering(context: ScenarioContext, ...slots: readonly string[]): Promise<void> {
   const untilMs = clockMs() + START_MS;
   while (clockMs() < untilMs) {
-    const there = new Set((await context.stage.statuses()).map(({ slot }) => slot));
+    const there = new Set((await context.fixture.statuses()).map(({ slot }) => slot));
     if (slots.every((slot) => there.has(slot))) return;
     await context.calm(POLL_MS);
   }

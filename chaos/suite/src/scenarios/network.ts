@@ -9,7 +9,7 @@ type Shape = (context: ScenarioContext) => Promise<Fault>;
 const isolated: Shape = async (context) => {
   const alone = await context.leader();
   return disturbed(
-    context.stage,
+    context.fixture,
     'partition',
     between([alone], context.others(alone)),
     `${alone} alone`,
@@ -20,28 +20,33 @@ const isolated: Shape = async (context) => {
 const deaf: Shape = async (context) => {
   const alone = await context.leader();
   const links = context.others(alone).map((from): Link => ({ from, to: alone, loss: 1 }));
-  return disturbed(context.stage, 'one-way partition', links, `${alone} hears nobody`);
+  return disturbed(context.fixture, 'one-way partition', links, `${alone} hears nobody`);
 };
 
 /** The leader hears all and is heard by nobody. */
 const mute: Shape = async (context) => {
   const alone = await context.leader();
   const links = context.others(alone).map((to): Link => ({ from: alone, to, loss: 1 }));
-  return disturbed(context.stage, 'one-way partition', links, `nobody hears ${alone}`);
+  return disturbed(context.fixture, 'one-way partition', links, `nobody hears ${alone}`);
 };
 
 /** The leader has lost one follower, which still hears the third replica. */
 const partial: Shape = async (context) => {
   const from = await context.leader();
   const [to = ''] = context.others(from);
-  return disturbed(context.stage, 'partial partition', between([from], [to]), `${from} and ${to}`);
+  return disturbed(
+    context.fixture,
+    'partial partition',
+    between([from], [to]),
+    `${from} and ${to}`,
+  );
 };
 
 /** Clients reach a follower that reaches nobody. */
 const stranded: Shape = async (context) => {
   const [alone = ''] = context.others(await context.leader());
   return disturbed(
-    context.stage,
+    context.fixture,
     'partition',
     between([alone], context.others(alone)),
     `${alone} alone`,
@@ -60,12 +65,12 @@ export const partitions: Scenario = {
       await context.during(await shape(context), context.random.between(1_500, 5_000));
     }
     const links = between([await context.leader()], context.others(await context.leader()));
-    await context.during(disturbed(context.stage, 'flapping partition', links), 0, async () => {
+    await context.during(disturbed(context.fixture, 'flapping partition', links), 0, async () => {
       for (let turn = 0; turn < 6; turn += 1) {
         await context.calm(context.random.between(200, 900));
-        await context.stage.setLinks([]);
+        await context.fixture.setLinks([]);
         await context.calm(context.random.between(200, 900));
-        await context.stage.setLinks(links);
+        await context.fixture.setLinks(links);
       }
     });
   },
@@ -77,16 +82,16 @@ export const badLinks: Scenario = {
   needs: ['disturb'],
   isShort: false,
   play: async (context) => {
-    const ends = [...context.stage.slots, CLIENTS];
+    const ends = [...context.fixture.slots, CLIENTS];
     const every = (loss: number): readonly Link[] =>
       ends.flatMap((from) =>
         ends.filter((to) => to !== from).map((to): Link => ({ from, to, loss })),
       );
     const loss = context.random.between(2, 8) / 100;
-    await context.during(disturbed(context.stage, 'loss', every(loss), `${loss * 100} %`), 6_000);
+    await context.during(disturbed(context.fixture, 'loss', every(loss), `${loss * 100} %`), 6_000);
     const [slot = ''] = context.others();
     const toSlot = every(0.3).filter(({ to }) => to === slot);
-    await context.during(disturbed(context.stage, 'loss', toSlot, `30 % to ${slot}`), 6_000);
+    await context.during(disturbed(context.fixture, 'loss', toSlot, `30 % to ${slot}`), 6_000);
   },
 };
 
@@ -96,20 +101,20 @@ export const slowLinks: Scenario = {
   needs: ['delay'],
   isShort: false,
   play: async (context) => {
-    const { stage, random } = context;
+    const { fixture, random } = context;
     const [far = ''] = context.others();
-    const pairs = stage.slots.flatMap((from) =>
-      stage.slots.filter((to) => to !== from).map((to) => ({ from, to })),
+    const pairs = fixture.slots.flatMap((from) =>
+      fixture.slots.filter((to) => to !== from).map((to) => ({ from, to })),
     );
     const delayMs = random.between(20, 80);
     const slow = pairs.map((pair): Link => ({ ...pair, delayMs }));
-    await context.during(disturbed(stage, 'slow links', slow, `${delayMs} ms`), 6_000);
+    await context.during(disturbed(fixture, 'slow links', slow, `${delayMs} ms`), 6_000);
     const slower = pairs.map((pair): Link => {
       const isFar = pair.from === far || pair.to === far;
       return { ...pair, delayMs: isFar ? 3 * delayMs : 0 };
     });
     await context.during(
-      disturbed(stage, 'slow links', slower, `${3 * delayMs} ms to ${far}`),
+      disturbed(fixture, 'slow links', slower, `${3 * delayMs} ms to ${far}`),
       6_000,
     );
   },
@@ -121,12 +126,12 @@ export const vendorAway: Scenario = {
   needs: ['processes', 'vendor'],
   isShort: false,
   play: async (context) => {
-    const { stage } = context;
-    const links = between([VENDOR], stage.slots);
-    await context.during(disturbed(stage, 'vendor away', links), 0, async () => {
+    const { fixture } = context;
+    const links = between([VENDOR], fixture.slots);
+    await context.during(disturbed(fixture, 'vendor away', links), 0, async () => {
       for (const slot of context.others()) {
-        await stage.kill(slot);
-        await stage.start(slot);
+        await fixture.kill(slot);
+        await fixture.start(slot);
         await context.whole();
       }
     });

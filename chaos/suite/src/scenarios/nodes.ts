@@ -9,7 +9,7 @@ export const evictions: Scenario = {
   play: async (context) => {
     const leader = await context.leader();
     for (const slot of [leader, ...context.others(leader).slice(0, 1)]) {
-      const inject = (): Promise<void> => context.stage.evict(slot);
+      const inject = (): Promise<void> => context.fixture.evict(slot);
       await context.during({ name: 'eviction', slots: [slot], inject, heal: nothing }, 0);
     }
   },
@@ -42,7 +42,7 @@ export const nodes: Scenario = {
 };
 
 function ofNode(
-  { stage }: ScenarioContext,
+  { fixture }: ScenarioContext,
   slot: string,
   inject: 'drain' | 'stopNode',
   heal: 'uncordon' | 'startNode',
@@ -50,8 +50,8 @@ function ofNode(
   return {
     name: inject === 'drain' ? 'drain' : 'node off',
     slots: [slot],
-    inject: () => stage[inject](slot),
-    heal: () => stage[heal](slot),
+    inject: () => fixture[inject](slot),
+    heal: () => fixture[heal](slot),
   };
 }
 

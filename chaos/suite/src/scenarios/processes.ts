@@ -13,7 +13,7 @@ export const leaderKills: Scenario = {
   play: async (context) => {
     for (let turn = 0; turn < 3; turn += 1) {
       const downMs = context.random.between(0, 1_500);
-      await context.during(killed(context.stage, await context.leader()), downMs);
+      await context.during(killed(context.fixture, await context.leader()), downMs);
       await context.calm(500);
     }
   },
@@ -26,16 +26,20 @@ export const restarts: Scenario = {
   isShort: false,
   play: async (context) => {
     for (const slot of context.others()) {
-      await context.during(terminated(context.stage, slot), context.random.between(0, 500));
+      await context.during(terminated(context.fixture, slot), context.random.between(0, 500));
     }
     const [slot = ''] = context.others();
-    await context.during({ ...killed(context.stage, slot), name: 'restart storm' }, 0, async () => {
-      for (let turn = 0; turn < 5; turn += 1) {
-        await context.stage.start(slot);
-        await context.calm(context.random.between(50, 1_500));
-        await context.stage.kill(slot);
-      }
-    });
+    await context.during(
+      { ...killed(context.fixture, slot), name: 'restart storm' },
+      0,
+      async () => {
+        for (let turn = 0; turn < 5; turn += 1) {
+          await context.fixture.start(slot);
+          await context.calm(context.random.between(50, 1_500));
+          await context.fixture.kill(slot);
+        }
+      },
+    );
   },
 };
 
@@ -47,9 +51,9 @@ export const pauses: Scenario = {
   play: async (context) => {
     const leader = await context.leader();
     const lastsMs = PAST_ELECTION_MS + context.random.between(0, 1_500);
-    await context.during(paused(context.stage, leader), lastsMs);
+    await context.during(paused(context.fixture, leader), lastsMs);
     const [follower = ''] = context.others(await context.leader());
-    await context.during(paused(context.stage, follower), context.random.between(200, 3_000));
+    await context.during(paused(context.fixture, follower), context.random.between(200, 3_000));
   },
 };
 
@@ -64,8 +68,8 @@ export const starved: Scenario = {
       const fault = {
         name: 'starve',
         slots: [slot],
-        inject: () => context.stage.setCpu(slot, 0.2),
-        heal: () => context.stage.setCpu(slot, 1),
+        inject: () => context.fixture.setCpu(slot, 0.2),
+        heal: () => context.fixture.setCpu(slot, 1),
       };
       await context.during(fault, context.random.between(3_000, 6_000));
     }
@@ -87,8 +91,8 @@ export const clocks: Scenario = {
         name: 'clock jump',
         slots: [slot],
         note: `${offsetMs / 1000} s`,
-        inject: () => context.stage.setClock(slot, offsetMs),
-        heal: () => context.stage.setClock(slot, 0),
+        inject: () => context.fixture.setClock(slot, offsetMs),
+        heal: () => context.fixture.setClock(slot, 0),
       };
       // Long enough for the others to notice, and to go on under another leader.
       await context.during(fault, context.random.between(5_000, 9_000));

@@ -42,7 +42,7 @@ export interface OwnersSettings {
 }
 
 /** See above. */
-export class OwnersAtWork {
+export class OwnerLoad {
   readonly #settings: OwnersSettings;
   readonly #author: Author;
   readonly #reader: Caller;
@@ -55,7 +55,7 @@ export class OwnersAtWork {
   }
 
   /** Sets a manifest that lists the clients' program, and an owner more whom changes need. */
-  static async open(settings: OwnersSettings): Promise<OwnersAtWork> {
+  static async open(settings: OwnersSettings): Promise<OwnerLoad> {
     const { deployment, keys } = settings;
     const measurement = await deployment.cluster.tee.measure(WORK_PROGRAM);
     const draft = JSON.parse(await readFile(deployment.manifestFile, 'utf8')) as Draft;
@@ -68,7 +68,7 @@ export class OwnersAtWork {
       await importSecret(caller.client, active);
       const author = new Author(before.clusterId, sharedDraft(draft, keys, measurement));
       const done = await update(caller, author.next(before.transitionHash), active);
-      if (done !== undefined) return new OwnersAtWork(settings, author);
+      if (done !== undefined) return new OwnerLoad(settings, author);
       const message = 'the owners could not set the manifest for the clients';
       const fields = { expected: 'a cluster that serves', found: 'the update was not confirmed' };
       throw new DevClusterError('DEVCLUSTER_STEP_FAILED', message, { fields });

@@ -15,7 +15,7 @@ import { generateOwnerKeyPair } from '@witan/keys';
 import { programNamed, type GuestStatus } from '@witan/tee-sim';
 import { clockMs, type Operation } from '../operation.ts';
 import { Caller } from './caller.ts';
-import { OwnersAtWork, WITHDRAWN_AT_TIMES } from './owner-load.ts';
+import { OwnerLoad, WITHDRAWN_AT_TIMES } from './owner-load.ts';
 import type { OwnerKeys } from './owners.ts';
 import {
   WORK_PROGRAM,
@@ -94,7 +94,7 @@ export class ClusterWork implements Work {
   readonly #ended = new AbortController();
   readonly #loops: Promise<void>[] = [];
   readonly #guests: string[] = [];
-  #owners: OwnersAtWork | undefined;
+  #owners: OwnerLoad | undefined;
   #mesh: { readonly pair: MeshPair; readonly startedMs: number } | undefined;
 
   constructor(parts: Parts) {
@@ -118,7 +118,7 @@ export class ClusterWork implements Work {
     await Promise.all([serving, calling].map((directory) => this.#initialize(directory)));
     const pair = await MeshPair.open(serving, calling, 'orders');
     this.#mesh = { pair, startedMs: clockMs() };
-    this.#owners = await OwnersAtWork.open({ ...settings, keys, signal, caller });
+    this.#owners = await OwnerLoad.open({ ...settings, keys, signal, caller });
     await this.#ask('orders', CLIENTS, ISSUE_PAUSE_MS);
     await this.#ask(WITHDRAWN_AT_TIMES, 1, WITHDRAWN_PAUSE_MS);
     for (const { slot, address } of this.#places) {
