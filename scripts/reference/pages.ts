@@ -6,6 +6,7 @@ import { readText } from '../gates/files.ts';
 import type { Finding } from '../gates/gate.ts';
 import { RESULT_SCHEMA, RESULT_TYPES, resultTypes } from './result-types.ts';
 import { coverageFindings, SETTING_KINDS, settingsPage } from './settings.ts';
+import { telemetryPage } from './telemetry.ts';
 
 /** The text of each page, by its path. */
 export function referencePages(root: string): ReadonlyMap<string, string> {
@@ -13,6 +14,7 @@ export function referencePages(root: string): ReadonlyMap<string, string> {
   const main = join(import.meta.dirname, 'cli-main.ts');
   const pages = new Map([
     ['docs/reference/cli.md', execFileSync(process.execPath, [main], { encoding: 'utf8' })],
+    ['docs/reference/telemetry.md', telemetryPage()],
     ...SETTING_KINDS.map((kind) => [kind.page, settingsPage(root, kind)] as const),
   ]);
   if (existsSync(join(root, RESULT_SCHEMA))) pages.set(RESULT_TYPES, resultTypes(root));

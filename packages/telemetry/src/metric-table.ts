@@ -1,7 +1,4 @@
-/**
- * Every metric of Witan, a row each. docs/operate/monitoring.md lists the same rows and a test
- * compares them.
- */
+/** Every metric of Witan, a row each. docs/reference/telemetry.md is generated from this table. */
 
 /** Definition of a metric. */
 export interface MetricRow {

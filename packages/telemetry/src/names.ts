@@ -4,7 +4,7 @@
  * logger.
  */
 
-/** Every field with its description. docs/operate/monitoring.md lists the same rows. */
+/** Every field with its description. docs/reference/telemetry.md is generated from it. */
 export const FIELDS = {
   accepted: 'whether the peer accepted the request',
   address: 'host and port that this process connects to',

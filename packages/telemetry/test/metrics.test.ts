@@ -104,8 +104,8 @@ describe('metrics with labels', () => {
   });
 });
 
-describe('docs/operate/monitoring.md', () => {
-  const path = join(import.meta.dirname, '../../../docs/operate/monitoring.md');
+describe('docs/reference/telemetry.md', () => {
+  const path = join(import.meta.dirname, '../../../docs/reference/telemetry.md');
   const sections = readFileSync(path, 'utf8').split(/^## /m);
   const rowsOf = (heading: string): readonly string[] =>
     (sections.find((section) => section.startsWith(`${heading}\n`)) ?? '')
