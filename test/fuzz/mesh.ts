@@ -6,7 +6,7 @@ import { deniedCalls } from '../../packages/cli/src/commands/calls/denied.ts';
 import { virtualAddress } from '../../packages/initializer/src/mesh/addresses.ts';
 import { DNS_TYPE } from '../../packages/initializer/src/mesh/dns-message.ts';
 import { EgressNames } from '../../packages/initializer/src/mesh/egress-names.ts';
-import { Rules } from '../../packages/initializer/src/mesh/rules.ts';
+import { Rules } from '../../packages/initializer/src/mesh/proxy/rules.ts';
 import { Zone } from '../../packages/initializer/src/mesh/zone.ts';
 import { mentionsOf } from '../../packages/kubernetes/src/mesh/mentions.ts';
 import type { ConfidentialPod } from '../../packages/kubernetes/src/objects/pods.ts';

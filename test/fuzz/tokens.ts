@@ -1,7 +1,7 @@
 /** The readers of JWT-SVIDs and of transit requests, for `npm run fuzz`. */
 import { generateKeyPairSync } from 'node:crypto';
 import { signJwtSvid, spkiOf, tokenKeySet, validateJwtSvid } from '@witan/keys';
-import { decrypt, encrypt } from '../../packages/initializer/src/transit/operations.ts';
+import { decrypt, encrypt } from '../../packages/initializer/src/renewer/transit/operations.ts';
 import type { ImageTarget } from './images.ts';
 
 const TRANSIT_KEY = new Uint8Array(32).fill(1);

@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
-import { pemBlocks } from '../../packages/initializer/src/mesh/peer-verifier.ts';
+import { pemBlocks } from '../../packages/initializer/src/mesh/proxy/peer-verifier.ts';
 import { runWitan, useDeployment } from '../support/deployment.ts';
 
 const test = useDeployment({ slotCount: 1 });

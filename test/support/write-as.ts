@@ -4,7 +4,7 @@
  * the repository may be closed to others, and changes then.
  */
 import { mkdirSync, rmdirSync } from 'node:fs';
-import { writeOutput } from '../../packages/initializer/src/files/files.ts';
+import { writeOutput } from '../../packages/initializer/src/shared/files/files.ts';
 
 const [user = '', group = '', groups = '', directory = '', outputGroup] = process.argv.slice(2);
 

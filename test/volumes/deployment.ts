@@ -7,7 +7,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { layoutOf, readClusterFile } from '@witan/devcluster';
-import { parseWorkloadInitdata } from '../../packages/initializer/src/initdata.ts';
+import { parseWorkloadInitdata } from '../../packages/initializer/src/shared/initdata.ts';
 import { buildInto } from '../../scripts/build/build.ts';
 import { readBase } from '../../scripts/images/base.ts';
 import { readProgram } from '../../scripts/images/programs.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { ClientError } from '@witan/client';
 import { VolumeAuthority } from '@witan/coordinator/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { VOLUME_DIRECTORIES } from '../../packages/initializer/src/volumes/claims.ts';
+import { VOLUME_DIRECTORIES } from '../../packages/initializer/src/shared/volumes/claims.ts';
 import type { VolumePorts } from '../../packages/initializer/src/volumes/protocol.ts';
 import { runSidecar } from '../../packages/initializer/src/volumes/sidecar.ts';
 import { TestDisk, TestPod } from './memory-host.ts';

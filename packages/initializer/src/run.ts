@@ -19,25 +19,32 @@ import {
   type EvidenceProvider,
 } from '@witan/evidence';
 import { openAnnouncer } from './renewer/announcer.ts';
-import { copyChecked, type ContentDirectories } from './files/contents.ts';
+import { copyChecked, type ContentDirectories } from './shared/files/contents.ts';
 import { InitializerError } from './errors.ts';
-import { writeOutput } from './files/files.ts';
-import { openGate, waitForFiles, waitForGate } from './gate.ts';
-import { parseWorkloadInitdata, readUnmeasured } from './initdata.ts';
-import { launcherFiles } from './files/launcher.ts';
-import { podOrdinal } from './ordinal.ts';
+import { writeOutput } from './shared/files/files.ts';
+import { openGate, waitForFiles, waitForGate } from './shared/gate.ts';
+import { parseWorkloadInitdata, readUnmeasured } from './shared/initdata.ts';
+import { launcherFiles } from './init/launcher.ts';
+import { podOrdinal } from './shared/ordinal.ts';
 import type { Sidecar } from './mesh/sidecar.ts';
-import { OwnCluster } from './own-cluster.ts';
+import { OwnCluster } from './shared/own-cluster.ts';
 import type { CurrentCredentials } from './renewer/renew.ts';
-import { ATTEMPT_MS, clientFor, placeOf, Session, type PodGpus, type Task } from './session.ts';
+import {
+  ATTEMPT_MS,
+  clientFor,
+  placeOf,
+  Session,
+  type PodGpus,
+  type Task,
+} from './shared/session.ts';
 import { INITIALIZER_USAGE, parseSettings } from './settings.ts';
-import { TokenSource } from './token-source.ts';
-import { isRefused } from './tokens/cache.ts';
-import { TokenFiles } from './tokens/files.ts';
-import { VOLUME_DIRECTORIES } from './volumes/claims.ts';
+import { TokenSource } from './shared/tokens/source.ts';
+import { isRefused } from './shared/tokens/cache.ts';
+import { TokenFiles } from './shared/tokens/files.ts';
+import { VOLUME_DIRECTORIES } from './shared/volumes/claims.ts';
 import { requireDeviceMapper } from './volumes/device-mapper.ts';
 import { runSidecar } from './volumes/sidecar.ts';
-import { Shutdown } from './shutdown.ts';
+import { Shutdown } from './shared/shutdown.ts';
 
 /** Kinds of evidence that an initializer may run on. */
 type InitializerTee = 'snp' | 'tdx';

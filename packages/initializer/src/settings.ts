@@ -15,7 +15,7 @@ import {
   type EndorsementValues,
 } from '@witan/evidence';
 import { InitializerError } from './errors.ts';
-import type { Reload } from './reload.ts';
+import type { Reload } from './renewer/reload.ts';
 
 const GROUP_MAX = 0xffff_fffd;
 

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, readdir, readFile, readlink, rm, stat, writeFile } from
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { copyChecked, type ContentDirectories } from '../src/files/contents.ts';
+import { copyChecked, type ContentDirectories } from '../src/shared/files/contents.ts';
 
 let places: ContentDirectories;
 

@@ -2,7 +2,7 @@ import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { writeOutput, type OutputFile } from '../src/files/files.ts';
+import { writeOutput, type OutputFile } from '../src/shared/files/files.ts';
 
 const FILES: readonly OutputFile[] = [
   { name: 'secrets/database', content: 'secret', mode: 0o400 },

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { Secret, utf8 } from '@witan/core';
 import { expect, it, onTestFinished } from 'vitest';
-import { copyChecked } from '../src/files/contents.ts';
-import { missingSecrets, writeImported } from '../src/files/imported.ts';
+import { copyChecked } from '../src/shared/files/contents.ts';
+import { missingSecrets, writeImported } from '../src/shared/files/imported.ts';
 
 const HELD = 'shop/db/password';
 const VOLUMES = {

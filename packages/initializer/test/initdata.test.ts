@@ -1,7 +1,7 @@
 /** What the initializer takes out of a pod's initdata. */
 import { writeInitdata } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
-import { parseWorkloadInitdata, type WorkloadInitdata } from '../src/initdata.ts';
+import { parseWorkloadInitdata, type WorkloadInitdata } from '../src/shared/initdata.ts';
 
 const REFERENCE_VALUES = {
   tee: 'snp',

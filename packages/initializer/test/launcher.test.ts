@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { skipUnless } from '@witan/testkit/needs';
-import { launcherFiles } from '../src/files/launcher.ts';
+import { launcherFiles } from '../src/init/launcher.ts';
 
 const isNative = process.platform === 'linux' && process.arch === 'x64';
 const directory = mkdtempSync(join(tmpdir(), 'witan-launcher-'));

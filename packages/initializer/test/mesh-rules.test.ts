@@ -1,7 +1,7 @@
 import { utf8 } from '@witan/core';
 import { meshViewOf, readMesh, type Mesh, type MeshFirewall } from '@witan/manifest';
 import { expect, it } from 'vitest';
-import { meshFiles, meshMismatch } from '../src/files/mesh-rules.ts';
+import { meshFiles, meshMismatch } from '../src/shared/files/mesh-rules.ts';
 
 const CLOSED: MeshFirewall = { udpIn: [], udpOut: [], metrics: false, evidence: false };
 const web = { namespace: 'shop', address: 1, udpOut: [123], egress: ['example.com:443'] };

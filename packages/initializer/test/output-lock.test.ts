@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { clusterId, epoch, generation, sha256Hex } from '@witan/core';
 import { expect, it, onTestFinished } from 'vitest';
-import { OwnCluster } from '../src/own-cluster.ts';
+import { OwnCluster } from '../src/shared/own-cluster.ts';
 
 it('lets no container replace the files of a newer state, however slow it is (I15)', async () => {
   const outputDirectory = await mkdtemp(join(tmpdir(), 'witan-output-'));

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { ClientError } from '@witan/client';
 import { signJwtSvid, spkiOf, tokenKeySet } from '@witan/keys';
 import { expect, it, vi } from 'vitest';
-import { readIdentity } from '../src/identity.ts';
-import { TokenFiles } from '../src/tokens/files.ts';
+import { readIdentity } from '../src/shared/identity.ts';
+import { TokenFiles } from '../src/shared/tokens/files.ts';
 import { bind, directory, initialize, output, setManifest, written } from './support/pod.ts';
 
 const FILES = [

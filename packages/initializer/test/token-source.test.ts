@@ -1,10 +1,10 @@
 /** When the token source replaces its client. test/integration/tokens.test.ts uses a cluster. */
 import { ClientError, type Client, type ClientErrorCode } from '@witan/client';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { clientFor, type Pod } from '../src/session.ts';
-import { TokenSource } from '../src/token-source.ts';
+import { clientFor, type Pod } from '../src/shared/session.ts';
+import { TokenSource } from '../src/shared/tokens/source.ts';
 
-vi.mock('../src/session.ts', () => ({
+vi.mock('../src/shared/session.ts', () => ({
   clientFor: vi.fn<typeof clientFor>(),
   podInstance: () => Promise.resolve({}),
 }));

@@ -9,10 +9,10 @@ import { ClientError } from '@witan/client';
 import { signJwtSvid, spkiOf, tokenKeySet } from '@witan/keys';
 import { ValidateJWTSVIDRequestSchema, ValidateJWTSVIDResponseSchema } from '@witan/protocol';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { Identity } from '../src/identity.ts';
-import { listenPrivately } from '../src/renewer/private-socket.ts';
-import { PENDING_MAX, TokenCache, type IssueToken } from '../src/tokens/cache.ts';
-import { WorkloadApi } from '../src/renewer/workload-api.ts';
+import type { Identity } from '../src/shared/identity.ts';
+import { listenPrivately } from '../src/renewer/spiffe/private-socket.ts';
+import { PENDING_MAX, TokenCache, type IssueToken } from '../src/shared/tokens/cache.ts';
+import { WorkloadApi } from '../src/renewer/spiffe/workload-api.ts';
 import { callUnary, fetchToken } from './support/tokens.ts';
 
 const newKey = (): KeyObject => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;

@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Secret } from '@witan/core';
 import { beforeAll, expect, it } from 'vitest';
-import { writeOutput } from '../src/files/files.ts';
+import { writeOutput } from '../src/shared/files/files.ts';
 import { parseSettings } from '../src/settings.ts';
-import { transitFiles } from '../src/transit/files.ts';
-import { serveTransit } from '../src/transit/server.ts';
+import { transitFiles } from '../src/shared/files/transit.ts';
+import { serveTransit } from '../src/renewer/transit/server.ts';
 
 /** "hello" under the key of 32 ones. Vaults have stored such values, so it must always decrypt. */
 const STORED = 'vault:v1:BwcHBwcHBwcHBwcH5ZaGyGDFcQZxfV+0ANhgh/pSnGmj';

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { describeError } from '@witan/core';
-import { copyChecked } from '../src/files/contents.ts';
-import { reload } from '../src/reload.ts';
+import { copyChecked } from '../src/shared/files/contents.ts';
+import { reload } from '../src/renewer/reload.ts';
 import { directory, hardware, initialize, launch, setManifest } from './support/pod.ts';
 
 const SECRET = 'hunter2';

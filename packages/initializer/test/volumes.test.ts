@@ -18,12 +18,12 @@ import type { ClusterBinding } from '@witan/manifest';
 import { skipUnless } from '@witan/testkit/needs';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { run } from '../src/index.ts';
-import { podOrdinal } from '../src/ordinal.ts';
-import { readPodVolumes, type Claim, type Ownership } from '../src/volumes/claims.ts';
+import { podOrdinal } from '../src/shared/ordinal.ts';
+import { readPodVolumes, type Claim, type Ownership } from '../src/shared/volumes/claims.ts';
 import { prepareDirectories } from '../src/volumes/directories.ts';
 import { blockDevice } from '../src/volumes/disk.ts';
-import { holderProof } from '../src/volumes/gate.ts';
-import { createHolder, writeAttached } from '../src/volumes/state.ts';
+import { holderProof } from '../src/shared/volumes/gate.ts';
+import { createHolder, writeAttached } from '../src/shared/volumes/state.ts';
 import { runTool } from '../src/volumes/tools.ts';
 
 vi.mock('node:child_process', async (original) => {

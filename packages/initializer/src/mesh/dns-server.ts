@@ -1,7 +1,7 @@
 /** Serves DNS over UDP and TCP to the pod's own programs. */
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { createServer, type Server, type Socket } from 'node:net';
-import { accountOf, writeCounted } from '../buffers.ts';
+import { accountOf, writeCounted } from '../shared/buffers.ts';
 import type { Family } from './addresses.ts';
 import { respond, type Answerer } from './dns-message.ts';
 

@@ -2,13 +2,13 @@
 import type { Socket } from 'node:net';
 import { explainError } from '@witan/core';
 import { InitializerError } from '../errors.ts';
-import { readIdentity } from '../identity.ts';
-import { listenPrivately, type CloseSocket } from './private-socket.ts';
+import { readIdentity } from '../shared/identity.ts';
+import { listenPrivately, type CloseSocket } from './spiffe/private-socket.ts';
 import { ReadyFile } from './ready-file.ts';
-import { reload } from '../reload.ts';
+import { reload } from './reload.ts';
 import type { Settings } from '../settings.ts';
-import type { AskCoordinator } from '../tokens/profile.ts';
-import { WorkloadApi } from './workload-api.ts';
+import type { AskCoordinator } from './spiffe/jwt-profile.ts';
+import { WorkloadApi } from './spiffe/workload-api.ts';
 
 /** Sends the notifications for updated files until it is closed. */
 export interface Announcer {
@@ -42,7 +42,7 @@ export async function openAnnouncer(
   const closeTransit =
     transitPort === undefined
       ? undefined
-      : await (await import('../transit/server.ts')).serveTransit(transitPort, outputDirectory);
+      : await (await import('./transit/server.ts')).serveTransit(transitPort, outputDirectory);
   let closeSocket: CloseSocket | undefined;
   if (workloadApi !== '') {
     const accept = (socket: Socket): void => api.accept(socket);

@@ -6,10 +6,10 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClientError, type PodClient } from '@witan/client';
-import { writeOutput, type OutputDirectory } from '../files/files.ts';
-import { meshFiles, type MeshedPod } from '../files/mesh-rules.ts';
-import { crlFiles } from '../output.ts';
-import type { OwnCluster } from '../own-cluster.ts';
+import { writeOutput, type OutputDirectory } from '../shared/files/files.ts';
+import { meshFiles, type MeshedPod } from '../shared/files/mesh-rules.ts';
+import { crlFiles } from '../shared/output.ts';
+import type { OwnCluster } from '../shared/own-cluster.ts';
 import { isListed } from './renew.ts';
 
 /**

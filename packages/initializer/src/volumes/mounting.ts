@@ -6,11 +6,11 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { explainError } from '@witan/core';
 import { InitializerError } from '../errors.ts';
-import type { Claim, VolumeDirectories } from './claims.ts';
+import type { Claim, VolumeDirectories } from '../shared/volumes/claims.ts';
 import { EncryptedDevice } from './device-mapper.ts';
 import { DATA_DIRECTORY, prepareDirectories } from './directories.ts';
-import { missingMounts } from './mount-table.ts';
-import type { AttachedVolume } from './state.ts';
+import { missingMounts } from '../shared/volumes/mount-table.ts';
+import type { AttachedVolume } from '../shared/volumes/state.ts';
 import { runTool } from './tools.ts';
 
 /** Adds the mounts that are missing, so a restarted sidecar leaves a running pod undisturbed. */

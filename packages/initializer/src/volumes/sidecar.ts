@@ -7,13 +7,19 @@ import { backoffMs, ClientError, pause, volumeRefusalOf, volumeRefusalText } fro
 import { CodedError, describeError, explainError } from '@witan/core';
 import { nodeRandom } from '@witan/keys';
 import { InitializerError } from '../errors.ts';
-import type { Claim, PodVolumes, VolumeDirectories } from './claims.ts';
+import type { Claim, PodVolumes, VolumeDirectories } from '../shared/volumes/claims.ts';
 import { EncryptedDevice } from './device-mapper.ts';
 import { blockDevice, deviceNumberOf } from './disk.ts';
 import { flushVolume, mountVolume } from './mounting.ts';
 import { advanceVolume, openVolume, type VolumeCoordinator, type VolumePorts } from './protocol.ts';
-import { createHolder, readAttached, readHolder, writeAttached, writeReady } from './state.ts';
-import type { AttachedVolume, Holder } from './state.ts';
+import {
+  createHolder,
+  readAttached,
+  readHolder,
+  writeAttached,
+  writeReady,
+} from '../shared/volumes/state.ts';
+import type { AttachedVolume, Holder } from '../shared/volumes/state.ts';
 
 /** Dependencies and settings of the sidecar. */
 export interface SidecarOptions {

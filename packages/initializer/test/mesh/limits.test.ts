@@ -4,13 +4,13 @@ import { once } from 'node:events';
 import { connect, type AddressInfo } from 'node:net';
 import { Duplex } from 'node:stream';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { Channel, Reader } from '../../src/mesh/channel.ts';
+import type { Channel, Reader } from '../../src/mesh/proxy/channel.ts';
 import type { Answerer } from '../../src/mesh/dns-message.ts';
 import { createUdpResolver } from '../../src/mesh/dns-server.ts';
-import { Probes } from '../../src/mesh/probes.ts';
-import { Relays } from '../../src/mesh/relays.ts';
-import { createStatusServer } from '../../src/mesh/status-server.ts';
-import { OUTSIDE, Telemetry } from '../../src/mesh/telemetry.ts';
+import { Probes } from '../../src/mesh/proxy/probes.ts';
+import { Relays } from '../../src/mesh/proxy/relays.ts';
+import { createStatusServer } from '../../src/mesh/proxy/status-server.ts';
+import { OUTSIDE, Telemetry } from '../../src/mesh/proxy/telemetry.ts';
 
 test('a failing lookup gets SERVFAIL, and an address may have a zone', async () => {
   const answer: Answerer = ({ name }) => {

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Hints } from '../../src/mesh/hints.ts';
-import type { RelayLimits } from '../../src/mesh/relays.ts';
+import type { RelayLimits } from '../../src/mesh/proxy/relays.ts';
 import { Authority, listen, NEEDS_FFI, newKey, TestPod, transcript, viewOf } from './support.ts';
 
 const [SERVICE, MEMBER_0, MEMBER_1] = [21, 22, 23];

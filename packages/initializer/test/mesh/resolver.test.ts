@@ -13,7 +13,7 @@ import { DNS_TYPE, type Answerer } from '../../src/mesh/dns-message.ts';
 import { createUdpResolver } from '../../src/mesh/dns-server.ts';
 import { EgressNames } from '../../src/mesh/egress-names.ts';
 import { Hints } from '../../src/mesh/hints.ts';
-import { Rules } from '../../src/mesh/rules.ts';
+import { Rules } from '../../src/mesh/proxy/rules.ts';
 import { Zone, type ZoneOptions } from '../../src/mesh/zone.ts';
 import { Authority, TestPod, viewOf } from './support.ts';
 

@@ -18,13 +18,13 @@ import {
 } from '@witan/keys';
 import { meshViewOf, readMesh, type MeshView, type ReportedCall } from '@witan/manifest';
 import { skipUnless } from '@witan/testkit/needs';
-import type { LiveCredentials, PodCredentials } from '../../src/live-credentials.ts';
+import type { LiveCredentials, PodCredentials } from '../../src/shared/live-credentials.ts';
 import { virtualAddress } from '../../src/mesh/addresses.ts';
-import { dial } from '../../src/mesh/dial.ts';
+import { dial } from '../../src/mesh/proxy/dial.ts';
 import type { LookUpRecords } from '../../src/mesh/egress/records.ts';
-import { Proxy } from '../../src/mesh/proxy.ts';
-import type { RelayLimits } from '../../src/mesh/relays.ts';
-import { wasReset } from '../../src/mesh/socket-options.ts';
+import { Proxy } from '../../src/mesh/proxy/proxy.ts';
+import type { RelayLimits } from '../../src/mesh/proxy/relays.ts';
+import { wasReset } from '../../src/mesh/proxy/socket-options.ts';
 
 export const NEEDS_FFI = skipUnless(
   process.platform === 'linux' && process.getBuiltinModule('node:ffi') !== undefined,

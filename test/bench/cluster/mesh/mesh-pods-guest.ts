@@ -18,7 +18,7 @@ import {
 import { createIncarnationIdentity, nodeCrypto } from '@witan/keys';
 import { simulatedProgramProvider } from '@witan/tee-sim';
 import { ConcurrencyLimiter } from '@witan/transport';
-import { parseWorkloadInitdata } from '../../../../packages/initializer/src/initdata.ts';
+import { parseWorkloadInitdata } from '../../../../packages/initializer/src/shared/initdata.ts';
 import {
   Renewal,
   type CurrentCredentials,

@@ -1,0 +1,157 @@
+/** Handles the connections that arrive from the network: tunnels, and declared ingress. */
+import type { Socket } from 'node:net';
+import { createServer, type Server, type TLSSocket } from 'node:tls';
+import type { MeshIngress } from '@witan/manifest';
+import { OUTSIDE_CALLER } from '../addresses.ts';
+import { ignore, SocketChannel } from './channel.ts';
+import type { ProxyContext } from './state.ts';
+import { OUTSIDE, type Denial, type Edge } from './telemetry.ts';
+import { TunnelServer, type Applications } from './tunnel-server.ts';
+import { TUNNEL_PROTOCOL, TUNNEL_SERVER_NAME } from './tunnel.ts';
+
+/** Connections whose peer is not known yet. A new one replaces the oldest. */
+const PENDING_MAX = 512;
+const HANDSHAKE_TIMEOUT_MS = 10_000;
+/** After this silence on an `open` port, the caller is taken to wait for the server's greeting. */
+const FIRST_BYTES_TIMEOUT_MS = 250;
+/** Outside callers cannot use up the connections that mesh callers need. */
+const OUTSIDE_SHARE = 0.5;
+const TLS_HANDSHAKE_RECORD = 22;
+
+/** The inbound side of the proxy. */
+export class Inbound {
+  readonly tunnels: TunnelServer;
+  readonly #context: ProxyContext;
+  readonly #applications: Applications;
+  /** These servers never listen. They only run handshakes. */
+  readonly #tunnelTls: Server;
+  readonly #ingressTls: Server;
+  readonly #pending = new Set<Socket>();
+  readonly #handshakes = new Map<Socket, (secure: TLSSocket) => void>();
+
+  constructor(context: ProxyContext, applications: Applications) {
+    this.#context = context;
+    this.#applications = applications;
+    this.tunnels = new TunnelServer(context, applications);
+    this.#tunnelTls = this.#tlsServer({
+      ALPNProtocols: [TUNNEL_PROTOCOL],
+      requestCert: true,
+      // `TunnelServer` verifies the certificate before it reads anything.
+      rejectUnauthorized: false,
+    });
+    this.#ingressTls = this.#tlsServer({});
+    this.update();
+  }
+
+  /** Call after the pod's credentials have changed. */
+  update(): void {
+    const { tlsOptions } = this.#context.state();
+    const { key, cert } = tlsOptions;
+    this.#tunnelTls.setSecureContext(tlsOptions);
+    this.#ingressTls.setSecureContext({ key, cert, ca: tlsOptions.ca });
+    for (const tunnel of this.tunnels) tunnel.verify();
+  }
+
+  /** @param port what the peer connected to */
+  async accept(socket: Socket, port: number): Promise<void> {
+    const [oldest] = this.#pending;
+    if (oldest !== undefined && this.#pending.size >= PENDING_MAX) {
+      this.#pending.delete(oldest);
+      oldest.destroy();
+    }
+    this.#pending.add(socket.on('error', ignore));
+    try {
+      await this.#dispatch(socket, port);
+    } finally {
+      this.#pending.delete(socket);
+    }
+  }
+
+  close(): void {
+    for (const socket of this.#pending) socket.destroy();
+    for (const tunnel of this.tunnels) tunnel.abort();
+  }
+
+  async #dispatch(socket: Socket, port: number): Promise<void> {
+    const { state, telemetry } = this.#context;
+    const mode = state().rules.ingressMode(port);
+    const first = await peek(
+      socket,
+      mode === 'open' ? FIRST_BYTES_TIMEOUT_MS : HANDSHAKE_TIMEOUT_MS,
+    );
+    if (socket.destroyed) return;
+    // A wrong guess is harmless: a tunnel still has to authenticate, and sends nothing before that.
+    if (first?.[0] === TLS_HANDSHAKE_RECORD && first.includes(TUNNEL_SERVER_NAME)) {
+      socket.allowHalfOpen = false;
+      const secure = await this.#handshake(this.#tunnelTls, socket);
+      if (secure !== undefined) return await this.tunnels.accept(secure, port);
+      return telemetry.deny(state().rules.outsideDenial(port, 'the TLS handshake failed'));
+    }
+    if (mode === undefined) {
+      const detail = `${socket.remoteAddress ?? 'the caller'} did not open a mesh tunnel`;
+      telemetry.deny(state().rules.outsideDenial(port, detail));
+      return new SocketChannel(socket).abort();
+    }
+    const outside = mode === 'open' ? socket : await this.#handshake(this.#ingressTls, socket);
+    this.#pending.delete(socket);
+    if (outside !== undefined) await this.#relayOutside(new SocketChannel(outside), port, mode);
+  }
+
+  async #relayOutside(peer: SocketChannel, port: number, mode: MeshIngress['mode']): Promise<void> {
+    const { state, relays, telemetry } = this.#context;
+    const target = `${state().rules.workload}:${port}`;
+    const edge: Edge = { direction: 'inbound', caller: OUTSIDE, target };
+    if (!relays.admit(peer, edge, OUTSIDE_SHARE)) return;
+    const socket = await this.#applications.dial(OUTSIDE_CALLER, port);
+    if (socket === undefined) {
+      telemetry.deny({ ...edge, reason: 'unreachable', detail: 'no program listens on the port' });
+      return peer.abort();
+    }
+    const check = (): Denial | undefined => {
+      const { rules } = state();
+      if (rules.ingressMode(port) === mode) return undefined;
+      return rules.outsideDenial(port, 'the ingress entry has changed');
+    };
+    relays.start({ application: new SocketChannel(socket), peer, edge, check });
+  }
+
+  /** Resolves with undefined if the handshake fails. */
+  #handshake(server: Server, socket: Socket): Promise<TLSSocket | undefined> {
+    return new Promise((resolve) => {
+      const settle = (secure?: TLSSocket): void => {
+        clearTimeout(timer);
+        this.#handshakes.delete(socket);
+        resolve(secure);
+      };
+      const timer = setTimeout(() => socket.destroy(), HANDSHAKE_TIMEOUT_MS);
+      this.#handshakes.set(socket, settle);
+      socket.once('close', () => settle());
+      server.emit('connection', socket);
+    });
+  }
+
+  #tlsServer(options: Parameters<typeof createServer>[0]): Server {
+    return createServer(options, (secure) => {
+      secure.on('error', ignore);
+      // Node has no public link from a TLS socket to the socket that it wraps.
+      const settle = this.#handshakes.get((secure as TLSSocket & { _parent: Socket })._parent);
+      if (settle === undefined) secure.destroy();
+      else settle(secure);
+    }).on('tlsClientError', (_error, secure) => secure.destroy());
+  }
+}
+
+/** The first bytes of a connection, which stay in its buffer. Undefined if there are none. */
+function peek(socket: Socket, timeoutMs: number): Promise<Buffer | undefined> {
+  return new Promise((resolve) => {
+    const settle = (): void => {
+      clearTimeout(timer);
+      socket.off('readable', settle).off('close', settle);
+      const first = (socket.read() as Buffer | null) ?? undefined;
+      if (first !== undefined) socket.unshift(first);
+      resolve(first);
+    };
+    const timer = setTimeout(settle, timeoutMs);
+    socket.on('readable', settle).on('close', settle);
+  });
+}

@@ -1,0 +1,50 @@
+/** Everything that the proxy derives from the pod's current credentials. */
+import { constants } from 'node:crypto';
+import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
+import type { PodCredentials } from '../../shared/live-credentials.ts';
+import { pemBlocks, PeerVerifier } from './peer-verifier.ts';
+import type { Rules } from './rules.ts';
+import type { Relays } from './relays.ts';
+import type { Telemetry } from './telemetry.ts';
+
+/** Replaced as a whole whenever the certificate, the CRLs or the manifest change. */
+export interface State {
+  readonly rules: Rules;
+  readonly verifier: PeerVerifier;
+  /** For servers. */
+  readonly tlsOptions: SecureContextOptions;
+  /** For clients. */
+  readonly tlsContext: SecureContext;
+  /** The pod's certificate and mesh CA, as sent inside tunnels. */
+  readonly chainHeader: string;
+}
+
+/** What the inbound and the outbound side of the proxy share. */
+export interface ProxyContext {
+  readonly state: () => State;
+  /** Asks the Coordinators for changes. Rate limited; never rejects. */
+  readonly refresh: () => Promise<void>;
+  readonly relays: Relays;
+  readonly telemetry: Telemetry;
+}
+
+export function stateOf(credentials: PodCredentials, rules: Rules): State {
+  const { keyPem, chainPem, rootsPem } = credentials;
+  const tlsOptions: SecureContextOptions = {
+    key: keyPem,
+    cert: chainPem,
+    ca: rootsPem,
+    minVersion: 'TLSv1.3',
+    ciphers: 'TLS_AES_128_GCM_SHA256',
+    // A resumed session would skip the certificates.
+    secureOptions: constants.SSL_OP_NO_TICKET,
+  };
+  const chain = pemBlocks(chainPem).slice(0, 2);
+  return {
+    rules,
+    verifier: new PeerVerifier(credentials),
+    tlsOptions,
+    tlsContext: createSecureContext(tlsOptions),
+    chainHeader: chain.map((der) => der.toString('base64')).join(' '),
+  };
+}

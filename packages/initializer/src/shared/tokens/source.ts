@@ -1,0 +1,66 @@
+/**
+ * Requests JWT-SVIDs over a connection of their own, with a short timeout, so that they neither
+ * wait for a renewal nor disturb one. A pod that uses no tokens never opens it.
+ */
+import { ClientError, type PodClient } from '@witan/client';
+import { clientFor, podInstance, type Pod } from '../session.ts';
+
+const TIMEOUT_MS = 10_000;
+/** The connection outlasts the interval at which a token in use is replaced. */
+const IDLE_MS = 300_000;
+
+type PodRequest = Omit<Parameters<PodClient['issueToken']>[0], 'audiences'>;
+type Send<Value> = (client: PodClient, pod: PodRequest) => Promise<Value>;
+
+export class TokenSource {
+  readonly #pod: Pod;
+  #client: PodClient | undefined;
+  #idle: NodeJS.Timeout | undefined;
+  /** Requests take turns: concurrent ones would each attest a new connection after a failure. */
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(pod: Pod) {
+    this.#pod = pod;
+  }
+
+  /** @throws ClientError */
+  issue(audiences: readonly string[]): Promise<string> {
+    return this.#inTurn((client, pod) => client.issueToken({ ...pod, audiences }));
+  }
+
+  /** The same with a second token, signed with RS256. @throws ClientError */
+  issueRsa(audiences: readonly string[]): ReturnType<PodClient['issueTokenPair']> {
+    return this.#inTurn((client, pod) => client.issueTokenPair({ ...pod, audiences }));
+  }
+
+  /** Waiting requests share the failure of the one before them. */
+  #inTurn<Value>(send: Send<Value>): Promise<Value> {
+    const token = this.#last.then(() => this.#ask(send));
+    this.#last = token;
+    token.catch(() => {
+      if (this.#last === token) this.#last = Promise.resolve();
+    });
+    return token;
+  }
+
+  close(): void {
+    clearTimeout(this.#idle);
+    this.#client?.close();
+    this.#client = undefined;
+  }
+
+  async #ask<Value>(send: Send<Value>): Promise<Value> {
+    clearTimeout(this.#idle);
+    this.#idle = setTimeout(() => this.close(), IDLE_MS).unref();
+    // The renewer may have seen a newer state since this client was created (I6).
+    const pod = { ...(await podInstance(this.#pod)), floor: this.#pod.cluster.floor };
+    this.#client ??= await clientFor(this.#pod, TIMEOUT_MS);
+    try {
+      return await send(this.#client, pod);
+    } catch (error) {
+      // A new client starts from the keys and the floor that the renewer has verified by then.
+      if (!(error instanceof ClientError && error.code === 'CLIENT_REQUEST_REFUSED')) this.close();
+      throw error;
+    }
+  }
+}
