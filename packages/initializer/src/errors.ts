@@ -50,3 +50,8 @@ export class InitializerError extends CodedError<InitializerErrorCode> {
     super(code, ERRORS[code], ...details);
   }
 }
+
+/** The error for a failed system call on a volume's device or files. */
+export function ioFailed(path: string, cause: unknown): InitializerError {
+  return new InitializerError('INITIALIZER_VOLUME_IO_FAILED', { fields: { path }, cause });
+}

@@ -15,7 +15,6 @@ import {
   type EndorsementValues,
 } from '@witan/evidence';
 import { InitializerError } from './errors.ts';
-import type { Reload } from './renewer/reload.ts';
 
 const GROUP_MAX = 0xffff_fffd;
 
@@ -51,6 +50,15 @@ export interface Settings {
   readonly transitPort: number | undefined;
   /** Sources of the endorsements that evidence does not include. */
   readonly endorsements: EndorsementSettings;
+}
+
+/** The action to take after each change of the files. */
+export interface Reload {
+  /** File with the PID to signal; empty for none. */
+  readonly pidFile: string;
+  readonly signal: NodeJS.Signals;
+  /** Program and arguments, run without a shell; empty for none. */
+  readonly command: readonly string[];
 }
 
 /** Text of `--help`. */

@@ -1,10 +1,10 @@
 /** When the token source replaces its client. test/integration/tokens.test.ts uses a cluster. */
 import { ClientError, type Client, type ClientErrorCode } from '@witan/client';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { clientFor, type Pod } from '../src/shared/session.ts';
+import { clientFor, type Pod } from '../src/shared/pod.ts';
 import { TokenSource } from '../src/shared/tokens/source.ts';
 
-vi.mock('../src/shared/session.ts', () => ({
+vi.mock('../src/shared/pod.ts', () => ({
   clientFor: vi.fn<typeof clientFor>(),
   podInstance: () => Promise.resolve({}),
 }));

@@ -1,7 +1,7 @@
 /** Loads the firewall of a meshed pod. Nothing removes it, so it outlasts a dead proxy. */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { MESH_GROUP, type MeshFirewall } from '@witan/manifest';
+import type { MeshFirewall } from '@witan/manifest';
 import { InitializerError } from '../errors.ts';
 import { firewallRules } from './firewall-rules.ts';
 
@@ -9,21 +9,6 @@ const NFT = '/usr/sbin/nft';
 /** Exists in every cgroup of version 2 except the root, so only in a cgroup namespace. */
 const OWN_CGROUP = '/sys/fs/cgroup/cgroup.type';
 const TIMEOUT_MS = 60_000;
-
-/**
- * Prepares this process to pass the firewall. Call it before the first name lookup.
- *
- * @throws InitializerError INITIALIZER_MESH_FAILED
- */
-export function joinMeshGroup(): void {
-  // The firewall allows the group only TCP, because it cannot check who receives a UDP reply.
-  process.env['RES_OPTIONS'] = 'use-vc';
-  const found = process.getegid?.() ?? 'none';
-  if (found === MESH_GROUP) return;
-  const message = "this container does not run in the mesh's group; generate the pod again";
-  const fields = { expected: MESH_GROUP, found };
-  throw new InitializerError('INITIALIZER_MESH_FAILED', message, { fields });
-}
 
 /**
  * @param needsGuest whether to fail if image pulls would stop; simulated pods can run under runc

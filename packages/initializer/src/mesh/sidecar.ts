@@ -5,7 +5,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { MESH_PORTS, UDP_RELAY_PORT, type MeshSettings } from '@witan/manifest';
 import { InitializerError } from '../errors.ts';
 import type { LiveCredentials } from '../shared/live-credentials.ts';
-import type { Pod } from '../shared/session.ts';
+import type { Pod } from '../shared/pod.ts';
 import { ownAddresses, type Family } from './addresses.ts';
 import { dialApplication } from './proxy/dial.ts';
 import { createTcpResolver, createUdpResolver } from './dns-server.ts';

@@ -3,15 +3,7 @@ import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { InitializerError } from '../errors.ts';
-
-/** The action to take after each change of the files. */
-export interface Reload {
-  /** File with the PID to signal; empty for none. */
-  readonly pidFile: string;
-  readonly signal: NodeJS.Signals;
-  /** Program and arguments, run without a shell; empty for none. */
-  readonly command: readonly string[];
-}
+import type { Reload } from '../settings.ts';
 
 /** Timeout of the command. Renewal is blocked while it runs. */
 const COMMAND_MS = 30_000;

@@ -6,9 +6,8 @@
 import { chmod, lchown, lstat, mkdir, opendir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { InitializerError } from '../errors.ts';
+import { InitializerError, ioFailed } from '../errors.ts';
 import type { Claim, Ownership } from '../shared/volumes/claims.ts';
-import { ioFailed } from './disk.ts';
 import { readJson, writeJson } from '../shared/volumes/state.ts';
 
 /** Applications get this subdirectory, because some refuse a directory with `lost+found`. */

@@ -1,6 +1,6 @@
 /** Access to the host's block device, which holds the labels and the ciphertext. */
 import { open, readFile, stat, type FileHandle } from 'node:fs/promises';
-import { InitializerError } from '../errors.ts';
+import { ioFailed } from '../errors.ts';
 
 /** A block device. The host controls its size and contents. */
 export interface Disk {
@@ -79,9 +79,4 @@ export async function withFile<Value>(
   } catch (cause) {
     throw ioFailed(path, cause);
   }
-}
-
-/** The error for a failed system call on a volume's device or files. */
-export function ioFailed(path: string, cause: unknown): InitializerError {
-  return new InitializerError('INITIALIZER_VOLUME_IO_FAILED', { fields: { path }, cause });
 }

@@ -1,6 +1,7 @@
 /** `npm run test:mesh` tests the rules themselves, in network namespaces. */
 import { afterEach, expect, test, vi } from 'vitest';
-import { joinMeshGroup, loadFirewall } from '../../src/mesh/firewall.ts';
+import { loadFirewall } from '../../src/mesh/firewall.ts';
+import { joinMeshGroup } from '../../src/shared/mesh-group.ts';
 
 const spawnSync = vi.hoisted(() => vi.fn<() => object>());
 vi.mock('node:child_process', () => ({ spawnSync }));

@@ -19,10 +19,8 @@ import { createIncarnationIdentity, nodeCrypto } from '@witan/keys';
 import { simulatedProgramProvider } from '@witan/tee-sim';
 import { ConcurrencyLimiter } from '@witan/transport';
 import { parseWorkloadInitdata } from '../../../../packages/initializer/src/shared/initdata.ts';
-import {
-  Renewal,
-  type CurrentCredentials,
-} from '../../../../packages/initializer/src/renewer/renew.ts';
+import { Renewal } from '../../../../packages/initializer/src/renewer/renew.ts';
+import type { CurrentCredentials } from '../../../../packages/initializer/src/shared/session.ts';
 
 /** What the pods do. */
 export type PodLoad =

@@ -1,6 +1,6 @@
 /** Connects a pod's reporter to the Coordinators. */
 import type { LiveCredentials } from '../../shared/live-credentials.ts';
-import { clientFor, type Pod } from '../../shared/session.ts';
+import { clientFor, type Pod } from '../../shared/pod.ts';
 import { CallReporter } from './reporter.ts';
 
 const TIMEOUT_MS = 5000;

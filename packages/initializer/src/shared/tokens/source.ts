@@ -3,7 +3,7 @@
  * wait for a renewal nor disturb one. A pod that uses no tokens never opens it.
  */
 import { ClientError, type PodClient } from '@witan/client';
-import { clientFor, podInstance, type Pod } from '../session.ts';
+import { clientFor, podInstance, type Pod } from '../pod.ts';
 
 const TIMEOUT_MS = 10_000;
 /** The connection outlasts the interval at which a token in use is replaced. */

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ioFailed } from '../../volumes/disk.ts';
+import { ioFailed } from '../../errors.ts';
 
 /** This pod as the holder of its volumes. */
 export interface Holder {
