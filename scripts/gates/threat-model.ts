@@ -40,9 +40,9 @@ function missing(root: string, cell: string): readonly string[] {
   if (names.every((name) => name.trim() === '')) return ['no test is named'];
   return names.flatMap((item) => {
     const name = item.trim();
-    const [first = '', second] = name.split('/');
-    if (second !== undefined) directory = first;
-    const path = pathOf(directory, second ?? first);
+    const [first = '', ...rest] = name.split('/');
+    if (rest.length > 0) directory = first;
+    const path = pathOf(directory, rest.join('/') || first);
     return existsSync(join(root, path)) ? [] : [`test ${name} does not exist: ${path}`];
   });
 }
