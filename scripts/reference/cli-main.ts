@@ -1,13 +1,12 @@
 /** Prints docs/reference/cli.md: the `--help` text of every command of the shipped programs. */
 import { COMMAND_GROUPS } from '../../packages/cli/src/help/command-groups.ts';
-import { exitCodesHelp } from '../../packages/cli/src/help/exit-code-help.ts';
-import type { ExtraCommands } from '../../packages/cli/src/program.ts';
-import { run } from '../../packages/cli/src/run.ts';
+import { exitCodesHelp } from '../../packages/cli/src/exit-codes.ts';
+import { createProgram } from '../../packages/cli/src/program.ts';
 import { COORDINATOR_USAGE } from '../../packages/coordinator/src/config.ts';
 import { extraCommands } from '../../packages/devcluster/src/extra-commands.ts';
 import { INITIALIZER_USAGE } from '../../packages/initializer/src/settings.ts';
 
-type Command = Parameters<ExtraCommands>[0];
+type Command = ReturnType<typeof createProgram>;
 
 const HELP_COLUMNS = 100;
 
@@ -72,14 +71,5 @@ function page(program: Command): string {
   ].join('\n\n');
 }
 
-// `run` assembles the program and passes it to `extraCommands`; `--version` then does nothing.
-await run({
-  argv: ['--version'],
-  env: {},
-  stdout: () => undefined,
-  stderr: (text) => process.stderr.write(text),
-  extraCommands: (program, runCommand) => {
-    extraCommands(program, runCommand);
-    process.stdout.write(`${page(program)}\n`);
-  },
-});
+const quiet = { stdout: () => undefined, stderr: () => undefined };
+process.stdout.write(`${page(createProgram({ ...quiet, extraCommands }))}\n`);

@@ -14,6 +14,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { fileParametersOf } from '../../packages/cli/src/stdio/file-parameters.ts';
 import { writeKataRelease } from '../../packages/cli/testing/kata-release.ts';
 import { useDeployment } from '../support/deployment.ts';
+import { createProgram } from '../../packages/cli/src/program.ts';
 
 type Command = Parameters<typeof fileParametersOf>[0];
 
@@ -27,7 +28,7 @@ function collect(command: Command, path: readonly string[]): void {
   for (const one of command.commands) collect(one, [...path, one.name()]);
 }
 const quiet = { env: {}, stdout: () => undefined, stderr: () => undefined };
-await run({ ...quiet, argv: ['--version'], extraCommands: (program) => collect(program, []) });
+collect(createProgram(quiet), []);
 
 const CASES = [...commands].flatMap(([path, command]) =>
   fileParametersOf(command).map((one) => ({ ...one, path, command, title: `${path} ${one.name}` })),

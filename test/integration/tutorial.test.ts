@@ -52,5 +52,5 @@ it('runs the tutorial, and parses the hints that it prints', { timeout: 600_000 
   expect(output).toMatch(/^witan-1 +\w+ +no /m);
   const hints = (output.match(/^Next: .*/gm) ?? []).flatMap(commandsInScript);
   expect(hints.length).toBeGreaterThan(1);
-  for (const argv of hints) expect(await parseProblem(argv), argv.join(' ')).toBe('');
+  for (const argv of hints) expect(parseProblem(argv), argv.join(' ')).toBe('');
 });

@@ -1,9 +1,10 @@
 /** Finds `witan` commands in text, and checks them with the CLI's own parser. */
-import type { ExtraCommands } from '../../packages/cli/src/program.ts';
-import { run } from '../../packages/cli/src/run.ts';
+import { createProgram, parse } from '../../packages/cli/src/program.ts';
 import { extraCommands } from '../../packages/devcluster/src/extra-commands.ts';
 
-type Command = Parameters<ExtraCommands>[0];
+type Command = ReturnType<typeof createProgram>;
+
+const QUIET = { stdout: () => undefined, stderr: () => undefined, extraCommands };
 
 /** The `sh` code blocks of a Markdown page. */
 export function shellBlocks(markdown: string): readonly string[] {
@@ -32,37 +33,15 @@ function withoutEllipsis(words: readonly string[]): readonly string[] {
  *
  * @returns the parser's error message, or the empty string
  */
-export async function parseProblem(argv: readonly string[]): Promise<string> {
-  const disarm = (command: Command): void => {
-    if (command.commands.length === 0) command.action(() => undefined);
-    for (const nested of command.commands) disarm(nested);
-  };
-  let stderr = '';
-  const code = await run({
-    argv,
-    env: {},
-    stdout: () => undefined,
-    stderr: (text) => {
-      stderr += text;
-    },
-    extraCommands: (program, runCommand) => {
-      extraCommands(program, runCommand);
-      disarm(program);
-    },
-  });
-  return code === 0 ? '' : (stderr.trim().split('\n')[0] ?? '');
+export function parseProblem(argv: readonly string[]): string {
+  const errors: string[] = [];
+  const result = parse(argv, { ...QUIET, stderr: (text) => errors.push(text) });
+  return result === 0 ? '' : (errors.join('').trim().split('\n')[0] ?? '');
 }
 
 /** The whole command tree. */
-export async function commandTree(): Promise<Command> {
-  const { promise, resolve } = Promise.withResolvers<Command>();
-  const ignore = (): void => undefined;
-  const capture: ExtraCommands = (program, runCommand) => {
-    extraCommands(program, runCommand);
-    resolve(program);
-  };
-  await run({ argv: ['--help'], env: {}, stdout: ignore, stderr: ignore, extraCommands: capture });
-  return await promise;
+export function commandTree(): Command {
+  return createProgram(QUIET);
 }
 
 /** The commands that the help shows and that have no subcommands. */

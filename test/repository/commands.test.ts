@@ -12,14 +12,11 @@ import {
 } from './command-lines.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
-const tree = await commandTree();
+const tree = commandTree();
 
 type Find = (text: string) => readonly (readonly string[])[];
 
-async function problemsIn(
-  texts: Iterable<readonly [string, string]>,
-  find: Find,
-): Promise<string[]> {
+function problemsIn(texts: Iterable<readonly [string, string]>, find: Find): string[] {
   const places = new Map<string, string>();
   for (const [place, text] of texts) {
     for (const argv of find(text)) places.set(JSON.stringify(argv), place);
@@ -28,7 +25,7 @@ async function problemsIn(
   const problems: string[] = [];
   for (const [json, place] of places) {
     const argv = JSON.parse(json) as readonly string[];
-    const problem = await parseProblem(argv);
+    const problem = parseProblem(argv);
     if (problem !== '') problems.push(`${place}: witan ${argv.join(' ')}: ${problem}`);
   }
   return problems;
@@ -50,32 +47,32 @@ function messagesIn(source: string): string {
 
 const inMessages: Find = (source) => commandsInSentence(messagesIn(source), tree);
 
-it('accepts the commands in all hints and messages', async () => {
-  expect(await problemsIn(files('packages/*/src/**/*.ts'), inMessages)).toEqual([]);
+it('accepts the commands in all hints and messages', () => {
+  expect(problemsIn(files('packages/*/src/**/*.ts'), inMessages)).toEqual([]);
 });
 
-it('accepts the commands that follow witan install', async () => {
+it('accepts the commands that follow witan install', () => {
   const outcome = { name: 'a', namespace: 'b', referenceValues: 'my values.json', apply: '' };
   const hints = [1, 3].flatMap((replicas) =>
     [false, true].map(
       (isUpgrade) => ['hint', nextCommands({ ...outcome, replicas, isUpgrade })] as const,
     ),
   );
-  expect(await problemsIn(hints, commandsInScript)).toEqual([]);
+  expect(problemsIn(hints, commandsInScript)).toEqual([]);
 });
 
-it('accepts the shell blocks of the manual, and the examples in the help', async () => {
+it('accepts the shell blocks of the manual, and the examples in the help', () => {
   const inBlocks: Find = (text) => shellBlocks(text).flatMap(commandsInScript);
   const inExamples: Find = (text) =>
     (text.match(/(?<=^Example:\n)[^`]*/gm) ?? []).flatMap(commandsInScript);
-  expect(await problemsIn(files('*.md', 'docs/**/*.md'), inBlocks)).toEqual([]);
-  expect(await problemsIn(files('docs/reference/cli.md'), inExamples)).toEqual([]);
+  expect(problemsIn(files('*.md', 'docs/**/*.md'), inBlocks)).toEqual([]);
+  expect(problemsIn(files('docs/reference/cli.md'), inExamples)).toEqual([]);
 });
 
 it.each([
   ['Next: witan generate --keep --reference-values VALUE, then apply.', 'argument missing'],
   ['see witan clusters members', 'unknown command'],
   ['run witan cluster members --all first', 'unknown option'],
-])('finds the mistake in "%s"', async (hint, problem) => {
-  expect((await problemsIn([['hint', hint]], inMessages)).join()).toContain(problem);
+])('finds the mistake in "%s"', (hint, problem) => {
+  expect(problemsIn([['hint', hint]], inMessages).join()).toContain(problem);
 });

@@ -1,18 +1,13 @@
 /** The help of each command lists exactly the exit codes of the errors that it can reach. */
 import { join } from 'node:path';
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { CliError, type CliErrorCode } from '../../packages/cli/src/errors.ts';
 import { exitCodeOf } from '../../packages/cli/src/exit-code-of.ts';
 import { pathOf } from '../../packages/cli/src/help/command-path.ts';
-import { run } from '../../packages/cli/src/run.ts';
+import { parse } from '../../packages/cli/src/program.ts';
 import { extraCommands } from '../../packages/devcluster/src/extra-commands.ts';
 import { commandTree, helpOf, leavesOf, requiredWords } from './command-lines.ts';
 import { Declarations } from './reachable-errors.ts';
-
-const actions = vi.hoisted((): string[] => []);
-vi.mock('../../packages/cli/src/perform.ts', () => ({
-  perform: (action: () => unknown) => Promise.resolve(actions.push(action.toString()) && 0),
-}));
 
 /** Any command can succeed, meet an unexpected error, or get an invalid option. */
 const ALWAYS = [0, 1, 2];
@@ -25,11 +20,6 @@ const CALLS: readonly (readonly [RegExp, readonly number[]])[] = [
   [/\.(?:setManifest|approve|withdraw|changeSlots|rotate|changeVolume|changeSecrets)\(/, [4, 7]],
 ];
 
-/** Implementations whose names are in neither the action nor the command. */
-const IMPLEMENTATIONS: Readonly<Record<string, string>> = {
-  'helm install': 'helmUpgrade',
-  install: 'install installAndApply',
-};
 const SELF_CONTAINED: readonly string[] = ['version', 'completion'];
 
 const declarations = new Declarations(
@@ -38,10 +28,10 @@ const declarations = new Declarations(
 );
 
 /** The source text of the function that a command line would run. */
-async function actionOf(argv: readonly string[]): Promise<string> {
+function actionOf(argv: readonly string[]): string {
   const stderr = (text: string): void => expect.fail(text);
-  await run({ argv, env: {}, stdout: stderr, stderr, extraCommands });
-  return actions.pop() ?? '';
+  const selection = parse(argv, { stdout: stderr, stderr, extraCommands });
+  return typeof selection === 'number' ? '' : selection.details.run.toString();
 }
 
 function codesOf(source: string): readonly number[] {
@@ -57,10 +47,10 @@ function codesOf(source: string): readonly number[] {
   return [...new Set(codes)].toSorted((a, b) => a - b);
 }
 
-it('lists the exit codes that each command can return, and no others', async () => {
+it('lists the exit codes that each command can return, and no others', () => {
   const listed: Record<string, string> = {};
   const reached: Record<string, string> = {};
-  for (const command of leavesOf(await commandTree())) {
+  for (const command of leavesOf(commandTree())) {
     const path = pathOf(command);
     const help = helpOf(command);
     listed[path] =
@@ -68,13 +58,10 @@ it('lists the exit codes that each command can return, and no others', async () 
         .exec(help)?.[0]
         .match(/(?<=^ +)\d+/gm)
         ?.join() ?? '';
-    const action = await actionOf([...path.split(' '), ...requiredWords(command)]);
-    const camel = path.replaceAll(/[ -](\w)/g, (_, letter: string) => letter.toUpperCase());
-    const computed = /\[verb\]|load\(\)\)\(/.test(action) ? `${command.name()} ${camel}` : '';
-    const names = IMPLEMENTATIONS[path] ?? `${action} ${computed}`;
-    const source = SELF_CONTAINED.includes(path) ? action : declarations.reachedFrom(names);
+    const action = actionOf([...path.split(' '), ...requiredWords(command)]);
+    const source = SELF_CONTAINED.includes(path) ? action : declarations.reachedFrom(action);
     expect(source, `the implementation of ${path}`).not.toBe('');
     reached[path] = codesOf(source).join();
   }
-  expect(listed, 'update packages/cli/src/help/exit-code-help.ts').toEqual(reached);
+  expect(listed, 'update exitCodes in the definition of the command').toEqual(reached);
 });

@@ -5,7 +5,7 @@ import { pathOf } from '../../packages/cli/src/help/command-path.ts';
 import { fileParametersOf } from '../../packages/cli/src/stdio/file-parameters.ts';
 import { commandTree, helpOf, leavesOf } from './command-lines.ts';
 
-const tree = await commandTree();
+const tree = commandTree();
 
 it('lists every command under one task, the everyday commands first', () => {
   const help = helpOf(tree);
@@ -39,14 +39,14 @@ it.each([
   ['set', '--key a --owner-key b --key=c', { ownerKey: ['a', 'b', 'c'] }],
   ['recover', '--key a --owner-key b', { key: ['a'], ownerKey: ['b'] }],
   ['dev up', '--slots 5', { replicas: '5' }],
-])('%s reads %s', async (path, flags, expected) => {
-  const command = leavesOf(await commandTree()).find((one) => pathOf(one) === path);
+])('%s reads %s', (path, flags, expected) => {
+  const command = leavesOf(commandTree()).find((one) => pathOf(one) === path);
   expect(command?.parseOptions(flags.split(' ')).unknown).toEqual([]);
   expect(command?.opts()).toMatchObject(expected);
 });
 
-it('counts standard input once if it is given to an alias', async () => {
-  const command = leavesOf(await commandTree()).find((one) => pathOf(one) === 'approve');
+it('counts standard input once if it is given to an alias', () => {
+  const command = leavesOf(commandTree()).find((one) => pathOf(one) === 'approve');
   command?.parseOptions(['--key', '-']);
   const dashes = command && fileParametersOf(command).filter(({ values }) => values.includes('-'));
   expect(dashes?.map(({ name }) => name)).toEqual(['--owner-key']);

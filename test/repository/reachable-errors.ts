@@ -40,7 +40,7 @@ export class Declarations {
   }
 
   /**
-   * @param action its source text, and other names under which it may call its implementation
+   * @param action its source text
    * @returns the text of every declaration that it reaches
    */
   reachedFrom(action: string): string {

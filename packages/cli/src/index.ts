@@ -4,8 +4,6 @@ export { CliError, type CliErrorCode } from './errors.ts';
 export { describeStatuses } from './commands/status/status.ts';
 export { table, type Output, type Printer } from './output/printer.ts';
 export { Forward, type PodName } from './kubectl/forward.ts';
-export { finish, type RunCommand } from './options.ts';
-export type { ExtraCommands } from './program.ts';
 export { runProcess } from './process.ts';
 export { run, type RunOptions } from './run.ts';
 export type { SimulatedTee, SimulatedTeeFiles } from './simulated-tee.ts';

@@ -3,34 +3,36 @@ import type { Client } from '@witan/client';
 import type { Command } from 'commander';
 import type { CommandContext } from './context.ts';
 import { exitCodeOf } from './exit-code-of.ts';
-import { EXIT_OK } from './exit-codes.ts';
+import { EXIT } from './exit-codes.ts';
 import { describeHeld } from './output/pinned-cluster-hint.ts';
 import { requireKept } from './output/kept.ts';
 import { KubernetesPods } from './kubectl/pods.ts';
-import { formatOf, type JsonOption } from './options.ts';
+import { wrongOption } from './errors.ts';
+import { pathOf } from './help/command-path.ts';
+import { OUTPUT_FORMATS, type OutputFormat } from './output/output-formats.ts';
+import type { Selection } from './program.ts';
 import { createPrinter } from './output/printer.ts';
 import type { RunOptions } from './run.ts';
 import { fileParametersOf, streamUsers } from './stdio/file-parameters.ts';
 import { withStreams, type Streams } from './stdio/streams.ts';
 
-/** Run options plus the kind of the command's result; see `PrinterOptions`. */
-export type PerformOptions = Omit<RunOptions, 'argv'> & {
-  readonly kind: string;
-  /** The parsed command. */
-  readonly command?: Command | undefined;
-};
+interface OutputFlags {
+  readonly json?: boolean;
+  readonly output?: string;
+  readonly verbose?: boolean;
+}
 
 /** Never rejects. @returns the exit code */
 export async function perform(
-  body: (context: CommandContext) => Promise<void>,
-  given: JsonOption,
-  options: PerformOptions,
+  { details, parsed }: Selection,
+  options: RunOptions,
 ): Promise<number> {
-  const { kind, env, stderr, askSecret, ask, command } = options;
+  const { env, stderr, askSecret, ask } = options;
+  const given = parsed.opts<OutputFlags>();
   const streams = streamsOf(options);
   const stdout = (text: string): void => (streams.isOutputTaken ? stderr : options.stdout)(text);
   const signal = options.signal ?? new AbortController().signal;
-  const say = { kind, stdout, stderr, colours: options.colours === true };
+  const say = { kind: kindOf(parsed), stdout, stderr, colours: options.colours === true };
   let printer = createPrinter({ ...say, format: 'text' });
   const kubernetes = new KubernetesPods(env, signal, (text) => {
     printer.note(text);
@@ -42,17 +44,20 @@ export async function perform(
     const yaml = format === 'yaml' ? await import('@witan/kubernetes/yaml') : {};
     printer = createPrinter({ ...say, format, verbose: given.verbose, ...yaml });
     const asked = { ...(askSecret && { askSecret }), ...(ask && { ask }) };
-    const users = streamUsers(command === undefined ? [] : fileParametersOf(command));
+    const users = streamUsers(fileParametersOf(parsed));
     streams.inputUser = users.input;
     streams.isOutputTaken = users.output !== undefined;
-    await withStreams(streams, () =>
-      body({ env, printer, signal, kubernetes, heldTo, clients, ...asked }),
+    const context = { env, printer, signal, kubernetes, heldTo, clients, ...asked };
+    const values = [...(parsed.processedArgs as unknown[]), given] as [never];
+    await withStreams(
+      streams,
+      async () => await details.run({ ...context, parsed, ports: options }, ...values),
     );
     for (const client of clients) {
       if (client.changed !== 'nothing')
         await requireKept(printer, client, client.changed === 'first');
     }
-    return EXIT_OK;
+    return EXIT.ok;
   } catch (error) {
     printer.failure(error);
     printer.note(describeHeld(error, heldTo.cluster));
@@ -63,7 +68,22 @@ export async function perform(
   }
 }
 
-function streamsOf({ stdin, stdout, stdoutBytes, isOutputTerminal }: PerformOptions): Streams {
+function streamsOf({ stdin, stdout, stdoutBytes, isOutputTerminal }: RunOptions): Streams {
   const write = stdoutBytes ?? ((bytes: Uint8Array) => stdout(Buffer.from(bytes).toString()));
   return { stdin, write, isTerminal: isOutputTerminal === true, isOutputTaken: false };
+}
+
+/** @throws CliError CLI_USAGE */
+function formatOf({ json, output = 'text' }: OutputFlags): OutputFormat {
+  if (json === true) return 'json';
+  const format = OUTPUT_FORMATS.find((one) => one === output);
+  if (format !== undefined) return format;
+  throw wrongOption({ option: '--output', expected: OUTPUT_FORMATS.join(', '), found: output });
+}
+
+/** `witan cluster can-stop` gives a `ClusterCanStop`. */
+function kindOf(command: Command): string {
+  return pathOf(command).replaceAll(/(?:^|[ -])([a-z])/g, (_, letter: string) =>
+    letter.toUpperCase(),
+  );
 }

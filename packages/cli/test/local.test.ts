@@ -3,9 +3,9 @@ import { generateKeyPairSync } from 'node:crypto';
 import { readFile, readdir, stat } from 'node:fs/promises';
 import { CodedError } from '@witan/core';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { finish } from '../src/index.ts';
 import { Desk, type Said } from './support/desk.ts';
 import { VALUES, WORKLOAD } from '../testing/reference-values.ts';
+import { command, group } from '../src/commands/define.ts';
 
 const SHOP = new URL('../../../deploy/examples/shop.yaml', import.meta.url).pathname;
 
@@ -339,12 +339,12 @@ describe('the command line', () => {
 
   it('takes further commands, which speak and fail through the same printer', async () => {
     class DevError extends CodedError<'DEV_BROKEN'> {}
-    const said = await desk.witan(['dev', 'up', '--json'], (program, run) => {
-      const command = program.command('dev').command('up');
-      finish(command, 'witan dev up').action((options: { readonly json?: boolean }) =>
-        run(options, () => Promise.reject(new DevError('DEV_BROKEN', 'it is broken'))),
-      );
-    });
+    const fail = () => Promise.reject(new DevError('DEV_BROKEN', 'it is broken'));
+    const extraCommands = [
+      group('dev', ''),
+      command('dev up', { description: '', example: '', run: fail }),
+    ];
+    const said = await desk.witan(['dev', 'up', '--json'], { extraCommands });
     expect(said.code).toBe(1);
     expect(JSON.parse(said.stdout)).toMatchObject({ ok: false, error: { code: 'DEV_BROKEN' } });
   });

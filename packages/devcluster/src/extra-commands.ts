@@ -1,11 +1,11 @@
 /** The commands that run on simulated hardware, which `witan` adds to those of the CLI package. */
-import type { ExtraCommands } from '@witan/cli';
-import { addDevCommands } from './commands.ts';
-import { addDrillCommands } from './drills/commands.ts';
-import { addQuickstart } from './quickstart/command.ts';
+import type { Definition } from '@witan/cli/define';
+import { DEV_COMMANDS } from './commands.ts';
+import { DRILL_COMMANDS } from './drills/commands.ts';
+import { QUICKSTART_COMMANDS } from './quickstart/command.ts';
 
-export const extraCommands: ExtraCommands = (program, runCommand) => {
-  addQuickstart(program, runCommand);
-  addDevCommands(program, runCommand);
-  addDrillCommands(program, runCommand);
-};
+export const extraCommands: readonly Definition[] = [
+  ...QUICKSTART_COMMANDS,
+  ...DEV_COMMANDS,
+  ...DRILL_COMMANDS,
+];

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { run } from '@witan/cli';
 import { interruptionMs, isRunning, Relay, freePorts, upCluster } from '@witan/devcluster';
-import { addDevCommands } from '../src/commands.ts';
-import { addQuickstart } from '../src/quickstart/command.ts';
+import { DEV_COMMANDS } from '../src/commands.ts';
+import { QUICKSTART_COMMANDS } from '../src/quickstart/command.ts';
 import { connect, createServer } from 'node:net';
 
 let home = '';
@@ -29,10 +29,7 @@ async function witan(...argv: readonly string[]): Promise<{
   const code = await run({
     argv: [...argv],
     env: { WITAN_CONFIG_HOME: join(home, 'config') },
-    extraCommands: (program, runCommand) => {
-      addDevCommands(program, runCommand);
-      addQuickstart(program, runCommand);
-    },
+    extraCommands: [...DEV_COMMANDS, ...QUICKSTART_COMMANDS],
     stdout: (text) => {
       stdout += text;
     },

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { run } from '@witan/cli';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { addDrillCommands } from '../src/drills/commands.ts';
+import { DRILL_COMMANDS } from '../src/drills/commands.ts';
 import { refuseFailed } from '../src/drills/drill.ts';
 import { describeReport, DRILL_NAMES, type DrillReport } from '../src/drills/report.ts';
 import { COMMON_NEEDLES, filesBelow, foundIn } from '../src/drills/search.ts';
@@ -107,7 +107,7 @@ describe('witan drill', () => {
     const hear = (text: string): void => {
       said += text;
     };
-    const streams = { env: {}, stdout: hear, stderr: hear, extraCommands: addDrillCommands };
+    const streams = { env: {}, stdout: hear, stderr: hear, extraCommands: DRILL_COMMANDS };
     expect(await run({ argv: ['drill', name, '--help'], ...streams })).toBe(0);
     expect(said).toContain(`witan drill ${name} --json`);
   });

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { run } from '@witan/cli';
 import { EXAMPLE } from '@witan/devcluster';
-import { addDevCommands } from '../src/commands.ts';
+import { DEV_COMMANDS } from '../src/commands.ts';
 
 let home = '';
 const at = (...names: readonly string[]): string => join(home, ...names);
@@ -29,7 +29,7 @@ async function witan(
   const code = await run({
     argv: [...argv, ...directory],
     env: { WITAN_CONFIG_HOME: at('config') },
-    extraCommands: addDevCommands,
+    extraCommands: DEV_COMMANDS,
     stdout: (text) => {
       stdout += text;
     },

@@ -12,8 +12,6 @@ import {
   type IntelVendor,
   type Mirror,
 } from '@witan/evidence/testing';
-import { addEndorsements } from '../../src/commands/endorsements/endorsements-group.ts';
-import type { ExtraCommands } from '../../src/index.ts';
 import { Desk } from '../support/desk.ts';
 
 const AT = '2026-06-01T00:00:00Z';
@@ -46,14 +44,7 @@ afterEach(async () => {
 });
 
 /** The commands as of the vendors' day. */
-const onTheirDay: ExtraCommands = (program, run) => {
-  const groups = program.commands as unknown as { name(): string }[];
-  groups.splice(
-    groups.findIndex((command) => command.name() === 'endorsements'),
-    1,
-  );
-  addEndorsements(program, run, { now: () => NOW_MS as never });
-};
+const onTheirDay = { clock: { now: () => NOW_MS as never } };
 
 async function endorsements(...argv: readonly string[]) {
   const said = await desk.witan(

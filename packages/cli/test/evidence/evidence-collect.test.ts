@@ -7,7 +7,7 @@ import { toHex, utf8 } from '@witan/core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { skipUnless } from '@witan/testkit/needs';
 import type { Said } from '../support/desk.ts';
-import { EvidenceScene, HOST_DATA, MEASUREMENT, withEvidence } from '../support/evidence-scene.ts';
+import { EvidenceScene, HOST_DATA, MEASUREMENT } from '../support/evidence-scene.ts';
 
 let scene: EvidenceScene;
 
@@ -24,9 +24,9 @@ async function collect(...argv: readonly string[]): Promise<Said> {
   const guest = { measurement: MEASUREMENT, hostData: HOST_DATA };
   const ports = {
     clock: systemClock,
-    provider: () => inProcessEvidenceProvider(scene.hierarchy, guest),
+    evidenceProvider: () => inProcessEvidenceProvider(scene.hierarchy, guest),
   };
-  return await scene.desk.witan(['evidence', 'collect', ...argv], withEvidence(ports));
+  return await scene.desk.witan(['evidence', 'collect', ...argv], ports);
 }
 
 const needsNoTee = skipUnless(

@@ -5,7 +5,7 @@ import { withBodyType4 } from '@witan/attestation/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { testData } from '@witan/testkit/needs';
 import { Desk } from '../support/desk.ts';
-import { withEvidence, type Json } from '../support/evidence-scene.ts';
+import type { Json } from '../support/evidence-scene.ts';
 
 const DATA = testData('vectors/attestation');
 const FOLDER = `${DATA.path}/`;
@@ -48,10 +48,7 @@ function index<Content>(group: string): Content {
 async function witan(
   ...argv: readonly string[]
 ): Promise<{ readonly code: number; readonly value: Json; readonly stderr: string }> {
-  const { code, stdout, stderr } = await desk.witan(
-    ['evidence', ...argv, '--json'],
-    withEvidence(),
-  );
+  const { code, stdout, stderr } = await desk.witan(['evidence', ...argv, '--json']);
   return { code, value: JSON.parse(stdout) as Json, stderr };
 }
 

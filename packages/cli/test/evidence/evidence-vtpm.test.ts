@@ -16,7 +16,7 @@ import { inProcessEvidenceProvider } from '@witan/tee-sim';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { skipUnless } from '@witan/testkit/needs';
 import type { Said } from '../support/desk.ts';
-import { EvidenceScene, HOST_DATA, MEASUREMENT, withEvidence } from '../support/evidence-scene.ts';
+import { EvidenceScene, HOST_DATA, MEASUREMENT } from '../support/evidence-scene.ts';
 import { hasSwtpm, SoftwareTpm } from '../support/software-tpm.ts';
 
 const REPORT_INDEX = 0x01400001;
@@ -88,8 +88,8 @@ describe('a vTPM', needsSwtpm, () => {
     const retry = { attemptsMax: 3, delayMs: 0 };
     const provider = (): ReturnType<typeof createAzureProvider> =>
       createAzureProvider({ tpm: azure, imds, accept, renewalPollMs: 1, retry });
-    const ports = { clock: systemClock, provider };
-    return await scene.desk.witan(['evidence', 'collect', ...argv], withEvidence(ports));
+    const ports = { clock: systemClock, evidenceProvider: provider };
+    return await scene.desk.witan(['evidence', 'collect', ...argv], ports);
   }
 
   async function verified(file: string, ...more: readonly string[]) {

@@ -3,7 +3,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { demandDescribed } from '../../testing/index.ts';
-import { run, type ExtraCommands, type SimulatedTee } from '../../src/index.ts';
+import { run, type SimulatedTee, type RunOptions } from '../../src/index.ts';
 
 export interface Said {
   readonly code: number;
@@ -42,7 +42,7 @@ export class Desk {
 
   async witan(
     argv: readonly string[],
-    extraCommands?: ExtraCommands,
+    more: Partial<RunOptions> = {},
     env: Readonly<Record<string, string>> = {},
   ): Promise<Said> {
     let stdout = '';
@@ -57,11 +57,10 @@ export class Desk {
         stderr += text;
       },
       ...(this.ask && { ask: this.ask }),
-      ...(extraCommands === undefined ? {} : { extraCommands }),
+      ...more,
       ...(this.simulatedTee === undefined ? {} : { simulatedTee: this.simulatedTee }),
     });
-    // Commands that a test adds are not described.
-    if (extraCommands === undefined) demandDescribed(stdout);
+    demandDescribed(stdout);
     return { code, stdout, stderr };
   }
 

@@ -1,13 +1,9 @@
 /** A simulated guest and its evidence, made in this process, and the commands on a desk. */
 import { encodeEvidence, type SnpEvidence } from '@witan/attestation';
 import { toHex } from '@witan/core';
-import { systemClock } from '@witan/keys';
 import { inProcessEvidenceProvider, type Hierarchy } from '@witan/tee-sim';
 import { commonVendor } from '@witan/tee-sim/testing';
 import { writeFile } from 'node:fs/promises';
-import { addEvidence, type EvidencePorts } from '../../src/commands/evidence/add-evidence.ts';
-import { machineProvider } from '../../src/commands/evidence/providers.ts';
-import type { ExtraCommands } from '../../src/index.ts';
 import { Desk, type Said } from './desk.ts';
 
 /** Overrides of the simulated hardware; see `@witan/tee-sim`. */
@@ -16,18 +12,6 @@ export type Overrides = NonNullable<Parameters<typeof inProcessEvidenceProvider>
 export const MEASUREMENT: Uint8Array = new Uint8Array(48).fill(0x11);
 export const HOST_DATA: Uint8Array = new Uint8Array(32).fill(0x22);
 export const REPORT_DATA: Uint8Array = new Uint8Array(64).fill(0x33);
-
-const REAL_PORTS: EvidencePorts = { clock: systemClock, provider: machineProvider };
-
-/** The evidence commands, with other ports where given, in place of those that are there. */
-export function withEvidence(ports: EvidencePorts = REAL_PORTS): ExtraCommands {
-  return (program, run) => {
-    const groups = program.commands as unknown as { name(): string }[];
-    const at = groups.findIndex((command) => command.name() === 'evidence');
-    if (at !== -1) groups.splice(at, 1);
-    addEvidence(program, run, ports);
-  };
-}
 
 export class EvidenceScene {
   readonly desk: Desk;
@@ -78,7 +62,7 @@ export class EvidenceScene {
   }
 
   async witan(...argv: readonly string[]): Promise<Said> {
-    return await this.desk.witan(['evidence', ...argv], withEvidence());
+    return await this.desk.witan(['evidence', ...argv]);
   }
 
   /** The one JSON object that a command prints. */

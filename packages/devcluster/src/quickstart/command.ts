@@ -1,20 +1,21 @@
-/** The command `witan quickstart` and its options, for commander. */
-import { Option, type Command } from 'commander';
-import { finish, type JsonOption, type RunCommand } from '@witan/cli/options';
+/** Defines `witan quickstart`. */
+import { VERIFY_CODES } from '@witan/cli/exit-codes';
+import { command, type Definition } from '@witan/cli/define';
 import { QUICKSTART_DIRECTORY, TEE_CHOICES } from '../defaults.ts';
-import type { QuickstartCommandOptions } from './show.ts';
 
-/** Adds the command `quickstart`. */
-export function addQuickstart(program: Command, run: RunCommand): void {
-  const kinds = new Option('--tee <kind>', 'simulated TEE').choices(TEE_CHOICES).default('snp');
-  const command = program
-    .command('quickstart')
-    .description('run a complete local demo deployment on a simulated TEE')
-    .addOption(kinds)
-    .option('--keep', 'leave the cluster running and print how to use it')
-    .option('--directory <dir>', 'output directory, which is emptied first', QUICKSTART_DIRECTORY);
-  finish(command, 'witan quickstart --json').action(
-    (options: QuickstartCommandOptions & JsonOption) =>
-      run(options, async (context) => (await import('./show.ts')).showQuickstart(context, options)),
-  );
-}
+export const QUICKSTART_COMMANDS: readonly Definition[] = [
+  command('quickstart', {
+    description: 'run a complete local demo deployment on a simulated TEE',
+    flags: {
+      '--tee <kind>': { help: 'simulated TEE', choices: TEE_CHOICES, default: 'snp' },
+      '--keep': 'leave the cluster running and print how to use it',
+      '--directory <dir>': {
+        help: 'output directory, which is emptied first',
+        default: QUICKSTART_DIRECTORY,
+      },
+    },
+    example: 'witan quickstart --json',
+    exitCodes: VERIFY_CODES,
+    run: async (...args) => (await import('./show.ts')).showQuickstart(...args),
+  }),
+];

@@ -12,10 +12,10 @@ import { verify } from '../verify/verify.ts';
 import { CliError } from '../../errors.ts';
 import { shellWord } from '../../output/shell-word.ts';
 import { configurationOf } from '../../protections/documents.ts';
-import type { GenerateSettings } from './generate-options.ts';
 import { hasFinished, initdataOf, isActive, titleOf } from '../../kubernetes/objects.ts';
 import { resultOf, type Result } from './results.ts';
 import type { Session } from './session.ts';
+import type { GenerateSettings } from '../generate/config-file.ts';
 
 const POLL_INTERVAL_MS = 1_000;
 

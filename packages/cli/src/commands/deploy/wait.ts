@@ -1,7 +1,7 @@
 /** Waits until the pods of a deployment have started, and reports what blocks them. */
 import { pause } from '@witan/client';
 import { CliError } from '../../errors.ts';
-import { EXIT_FAILED } from '../../exit-codes.ts';
+import { EXIT } from '../../exit-codes.ts';
 import { diagnose, showLogs } from './diagnose.ts';
 import {
   initdataOf,
@@ -98,7 +98,7 @@ async function fail(
   await showLogs(steps, objects, pods);
   const fields = {
     command: 'kubectl get',
-    exitCode: EXIT_FAILED,
+    exitCode: EXIT.failed,
     objects: objects.map(titleOf).join(', '),
     found: findings[0] ?? lines[0] ?? '',
   };

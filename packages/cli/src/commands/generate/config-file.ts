@@ -4,24 +4,22 @@ import { KubernetesError, readConfig } from '@witan/kubernetes';
 import type { Command, Option } from 'commander';
 import type { GenerateOptions } from './generate.ts';
 import { readText } from '../../files.ts';
-import { list } from '../../options.ts';
+import { collect, optionsOf } from '../define.ts';
+import { RENDER_FLAGS } from './flags.ts';
 import { Problems } from '../../problems.ts';
+
+/** Options of `generate`, without those for its input. */
+export type GenerateSettings = Omit<GenerateOptions, 'file'>;
 
 /** Options that describe one run rather than the deployment. */
 const OF_ONE_RUN: ReadonlySet<string> = new Set([
-  'file',
-  'recursive',
-  'out',
   'config',
-  'dry-run',
   'check',
   'resolve-tags',
   'upgrade-done',
   'refuse-retired',
   'allow-downgrade',
   'adopt',
-  'output',
-  'json',
 ]);
 /** Giving one option of a group on the command line overrides the whole group. */
 const EXCLUSIVE: readonly (readonly string[])[] = [
@@ -37,7 +35,7 @@ const TAKES_PATH = /<(?:file|dir|manifest)>/;
  * @throws CliError CLI_FILE_UNREADABLE; ProblemsError
  */
 export async function withConfigFile(
-  command: Pick<Command, 'options' | 'getOptionValueSource'>,
+  command: Command,
   given: GenerateOptions,
 ): Promise<GenerateOptions> {
   const { config: name } = given;
@@ -45,7 +43,7 @@ export async function withConfigFile(
   const problems = new Problems();
   const text = await readText(name, 'configuration file');
   const { options, rules, secrets, locate } = readConfig({ name, text }, problems.report);
-  const known = command.options.filter((option) => !OF_ONE_RUN.has(option.name()));
+  const known = optionsOf(RENDER_FLAGS).filter((option) => !OF_ONE_RUN.has(option.name()));
   const values: Record<string, unknown> = {};
   for (const [key, value] of Object.entries(options.value)) {
     const option = known.find((one) => one.name() === key);
@@ -69,7 +67,7 @@ export async function withConfigFile(
 /** @returns undefined for a value of the wrong type */
 function valueOf(option: Option, value: unknown, directory: string): unknown {
   if (!option.required) return typeof value === 'boolean' ? value !== option.negate : undefined;
-  const isRepeatable = option.parseArg === list;
+  const isRepeatable = option.parseArg === collect;
   const items: readonly unknown[] = isRepeatable && Array.isArray(value) ? value : [value];
   // Numbers such as 1.30 would lose digits.
   if (!items.every((item) => typeof item === 'string' || Number.isSafeInteger(item)))
@@ -82,7 +80,7 @@ function valueOf(option: Option, value: unknown, directory: string): unknown {
 
 function shapeOf(option: Option): string {
   if (!option.required) return 'true or false';
-  return option.parseArg === list
+  return option.parseArg === collect
     ? 'a string or a list of strings'
     : 'a string, in quotes if needed';
 }

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Updated } from '../../approvals/application-update.ts';
 import type { CommandContext } from '../../context.ts';
-import type { GenerateSettings } from '../deploy/generate-options.ts';
 import { initdataOf, type KubeObject } from '../../kubernetes/objects.ts';
 import { retireOldPods, verdictOf, verifyCluster } from '../deploy/rollout.ts';
 import { openSession, type Session, type SessionOptions } from '../deploy/session.ts';
@@ -17,6 +16,7 @@ import type { Output } from '../../output/printer.ts';
 import { openWorkspace } from '../../workspace/workspace.ts';
 import { isOn, parseArguments, secondsIn, type HelmArguments } from './arguments.ts';
 import { Helm } from './client.ts';
+import type { GenerateSettings } from '../generate/config-file.ts';
 
 /** Parsed command-line options. */
 export interface HelmOptions extends GenerateSettings, SessionOptions {

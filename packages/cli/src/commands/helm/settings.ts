@@ -1,12 +1,12 @@
 /** The options of `generate` for a release. A forgotten flag must not remove a protection (I13). */
 import { checkApplicationName } from '../../manifests/manifest-file.ts';
-import type { GenerateSettings } from '../deploy/generate-options.ts';
 import { generateOptions } from '../deploy/rollout.ts';
 import { CliError, missingOption } from '../../errors.ts';
 import { readInstalled } from '../install/reference-values.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
 import { isAccepted, type ReleaseRecord } from './record.ts';
 import type { ReleaseJob } from './release.ts';
+import type { GenerateSettings } from '../generate/config-file.ts';
 
 /** How a release is generated. */
 export interface Settings {

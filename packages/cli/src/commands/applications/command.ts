@@ -1,0 +1,58 @@
+/** Defines `witan application` and `witan rollback`. */
+import { UPDATE_CODES, VERIFY_CODES } from '../../exit-codes.ts';
+import { command, group, repeatable, type Definition, type Flags } from '../define.ts';
+import { CLUSTER, MANIFEST, UPDATE, VERBOSE } from '../flags.ts';
+
+const CHANGE: Flags = {
+  ...UPDATE,
+  '--dry-run': 'show what would change, and send nothing; needs no keys',
+  ...VERBOSE,
+  ...MANIFEST,
+  ...CLUSTER,
+};
+
+export const APPLICATIONS_COMMANDS: readonly Definition[] = [
+  group('application', 'list and remove applications, and retire their old pods'),
+  command('application list', {
+    description: 'list the applications in the active manifest',
+    flags: { ...MANIFEST, ...CLUSTER },
+    example: 'witan application list',
+    exitCodes: VERIFY_CODES,
+    run: async (...args) => (await import('./applications.ts')).list(...args),
+  }),
+  command('application history <application>', {
+    description: 'list the generations that changed an application',
+    flags: { ...MANIFEST, ...CLUSTER },
+    example: 'witan application history shop',
+    exitCodes: VERIFY_CODES,
+    run: async (context, application, options: object) =>
+      (await import('../manifest/history.ts')).history(context, { ...options, application }),
+  }),
+  command('application remove <application>', {
+    description: 'remove the workloads of an application, and revoke their certificates',
+    flags: { '-y, --yes': 'do not ask for confirmation on a terminal', ...CHANGE },
+    example: 'witan application remove shop --owner-key alice.key.pem',
+    exitCodes: UPDATE_CODES,
+    run: async (...args) => (await import('./applications.ts')).remove(...args),
+  }),
+  command('application retire <application>', {
+    description: 'after a rollout, stop accepting all but the newest pods of an application',
+    flags: CHANGE,
+    example: 'witan application retire shop --owner-key alice.key.pem',
+    exitCodes: UPDATE_CODES,
+    run: async (...args) => (await import('./applications.ts')).retire(...args),
+  }),
+  command('rollback <application>', {
+    description: 'return an application to an earlier generation, as a new approved change',
+    flags: {
+      '--to <generation>': 'generation to return to (default: before its last change)',
+      '--allow-downgrade': 'allow a retired guest image, or looser platform requirements',
+      '--adopt': 'take over workload names that a removed application has used since',
+      '--share-secret <name>': repeatable('secret that another application also uses'),
+      ...CHANGE,
+    },
+    example: 'witan rollback shop --owner-key alice.key.pem',
+    exitCodes: UPDATE_CODES,
+    run: async (...args) => (await import('./applications.ts')).rollback(...args),
+  }),
+];

@@ -1,0 +1,67 @@
+/** Defines `witan backup`. */
+import { RECOVERY_CODES, VERIFY_CODES } from '../../exit-codes.ts';
+import { command, group, repeatable, required, type Definition } from '../define.ts';
+import { CLUSTER, CONFIG_DIR, INITDATA, MANIFEST } from '../flags.ts';
+import { PLACEMENT } from '../install/command.ts';
+
+export const BACKUP_COMMANDS: readonly Definition[] = [
+  group('backup', 'save, verify and restore encrypted backups'),
+  command('backup save <file>', {
+    description: 'save the current state, encrypted for a threshold of recovery owners',
+    flags: { ...MANIFEST, ...CLUSTER },
+    example: 'witan backup save shop.backup --endpoint witan-0:7070',
+    exitCodes: VERIFY_CODES,
+    run: async (...args) => (await import('./backup.ts')).saveBackup(...args),
+  }),
+  command('backup verify <file>', {
+    description:
+      'check offline that a backup is complete and signed, and show what a restore would do',
+    flags: {
+      '--key <file>': repeatable('also check that this key decrypts its share'),
+      ...CONFIG_DIR,
+    },
+    example: 'witan backup verify shop.backup --key alice.key.pem',
+    exitCodes: VERIFY_CODES,
+    run: async (...args) => (await import('./backup.ts')).verifyBackup(...args),
+  }),
+  command('backup extract <file>', {
+    description: "write a backup's manifest, and the objects that reinstall its Coordinators",
+    flags: {
+      '--out <dir>': required('output directory'),
+      '--unverified': 'accept a backup of a cluster that this machine has never verified',
+      '--settings <file>': 'settings of the installation, if they had aa.toml or cdh.toml',
+      '--reference-values-from <file>': "guest measurements (default: the manifest's)",
+      '--storage <size>': 'volume size of each Coordinator, as for witan install',
+      '--storage-class <name>': 'StorageClass of the volumes (default: the cluster’s)',
+      '--kubernetes <version>': 'oldest Kubernetes version to support, as for witan install',
+      '--kustomize <dir>': 'write kustomize files instead of YAML',
+      '--helm <dir>': 'write a Helm chart instead of YAML',
+      '--simulated-keys <file>': 'keys of the simulated TEE (default: in this directory)',
+      ...CONFIG_DIR,
+      ...PLACEMENT,
+    },
+    example: 'witan backup extract shop.backup --out restored',
+    exitCodes: VERIFY_CODES,
+    run: async (context, ...rest) =>
+      (await import('./extract.ts')).extractBackup(context, ...rest, context.ports.simulatedTee),
+  }),
+  command('backup restore <file>', {
+    description: 'restore a backup into a new installation; needs a threshold of owners',
+    flags: {
+      '--key <file>': repeatable('private key of a recovery owner'),
+      '--share <file>': repeatable('decrypted recovery share, instead of --key'),
+      '--accept-loss': 'give up every change made after the backup',
+      '--accept-missing <slot...>': 'restore without these slots, or the floor-keeper',
+      '--manifest <file>': 'trust these Coordinators (default: the last verified ones)',
+      '--owner-key <file>': repeatable('approve --manifest as the next manifest'),
+      ...INITDATA,
+      '--no-floor': 'restore from a machine that has never verified the cluster',
+      '--wait <seconds>': 'wait up to this many seconds for the cluster (default: 30)',
+      ...CLUSTER,
+    },
+    example:
+      'witan backup restore shop.backup --key alice.key.pem --accept-loss --endpoint kubernetes',
+    exitCodes: RECOVERY_CODES,
+    run: async (...args) => (await import('./backup.ts')).restoreBackup(...args),
+  }),
+];

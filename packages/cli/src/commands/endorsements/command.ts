@@ -1,0 +1,53 @@
+/** Defines `witan endorsements`. */
+import { VERIFY_CODES } from '../../exit-codes.ts';
+import { command, group, required, type Definition, type Flags } from '../define.ts';
+
+/** Flags for the cache and for downloads. */
+export const CACHE: Flags = {
+  '--endorsements <dir>': 'cache directory (default: $WITAN_ENDORSEMENTS)',
+  '--mirror <name=url...>': 'mirror to use for kds, pcs, certificates, pccs or ocsp',
+  '--proxy <url>': 'proxy to use, or none (default: $HTTPS_PROXY)',
+  '--offline': 'do not use the network',
+  '--max-age <days>': 'refresh CRLs and collateral after this many days (default: 30)',
+  '--trust-root <file...>':
+    'also trust this root certificate, besides those of the vendors (dangerous)',
+};
+
+export const ENDORSEMENTS_COMMANDS: readonly Definition[] = [
+  group(
+    'endorsements',
+    'manage the hardware vendors’ certificates, for example for air-gapped sites',
+  ),
+  command('endorsements export', {
+    description: 'write the cache, or a selection, to a bundle file',
+    flags: {
+      '--out <file>': required('the bundle to write'),
+      '--for <evidence...>': 'include what is needed to verify these evidence files',
+      '--product <name...>': 'include certificates and CRLs of Milan, Genoa or Turin',
+      '--chip-id <hex>': 'include the VCEK of this chip; needs --tcb and one --product',
+      '--tcb <parts>':
+        'firmware versions BL.TEE.SNP.UCODE, such as 4.0.24.219; for Turin FMC comes first',
+      '--fmspc <hex...>': 'include the collateral of TDX platforms with this FMSPC',
+      ...CACHE,
+    },
+    example: 'witan endorsements export --for evidence.bin --out bundle.json',
+    exitCodes: VERIFY_CODES,
+    run: async (context, ...rest) =>
+      (await import('./endorsements.ts')).endorsementsExport(context, ...rest, context.ports.clock),
+  }),
+  command('endorsements import <file>', {
+    description: 'verify a bundle and add it to the cache',
+    flags: CACHE,
+    example: 'witan endorsements import bundle.json',
+    exitCodes: VERIFY_CODES,
+    run: async (context, ...rest) =>
+      (await import('./endorsements.ts')).endorsementsImport(context, ...rest, context.ports.clock),
+  }),
+  command('endorsements list', {
+    description: 'list the cache and how long each item is valid',
+    flags: CACHE,
+    example: 'witan endorsements list --json',
+    run: async (context, ...rest) =>
+      (await import('./endorsements.ts')).endorsementsList(context, ...rest, context.ports.clock),
+  }),
+];

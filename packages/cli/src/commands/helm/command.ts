@@ -1,0 +1,115 @@
+/** Defines `witan helm`. */
+import { UPDATE_CODES, VERIFY_CODES } from '../../exit-codes.ts';
+import {
+  command,
+  group,
+  repeatable,
+  type Definition,
+  type Flags,
+  type RunContext,
+} from '../define.ts';
+import { CONFIG_DIR } from '../flags.ts';
+import { INSTALLATION } from '../deploy/command.ts';
+import { WORKLOAD_SETTINGS } from '../generate/flags.ts';
+import { configuredOptions } from '../generate/command.ts';
+import type { HelmOptions, Invocation } from './release.ts';
+
+const RELEASE: Flags = {
+  ...INSTALLATION,
+  '-n, --namespace <name>': 'namespace of the release (default: as for Helm)',
+  '--kube-context <name>': 'kubeconfig context (default: that of the context)',
+  '--kubeconfig <file>': 'kubeconfig file for Helm and kubectl',
+  '--timeout <duration>': { help: 'timeout of each step, such as 90s or 10m', default: '5m' },
+};
+
+const ROLLOUT: Flags = {
+  '--dry-run': 'show what would change in the manifest, and change nothing',
+  '--no-wait': 'do not wait until the pods are ready',
+  '--recreate': 'delete and recreate Pods and Jobs that cannot be updated in place',
+};
+
+const CHART: Flags = {
+  ...RELEASE,
+  ...ROLLOUT,
+  '--owner <file>': repeatable('public key of an owner'),
+  // For Helm, -l means --labels.
+  '--selector <labels>': 'also make the pods with these labels confidential',
+  ...WORKLOAD_SETTINGS,
+  '--no-mesh': 'take the release out of the mesh (default: as the previous revision)',
+  '--no-hold-secrets': 'stop holding all Secrets (default: as the previous revision)',
+  '--no-strict': 'stop using --strict (default: as the previous revision)',
+  '--trust-lookup': 'sign what the chart reads from the cluster, which the host chooses',
+};
+
+const HELM_NOTES = `
+  All other flags go to Helm, such as --set, --values, --version and --wait.`;
+
+export const HELM_COMMANDS: readonly Definition[] = [
+  group('helm', 'install, upgrade, roll back, test and uninstall Helm charts as applications'),
+  command('helm install', {
+    description: 'install a chart with confidential pods',
+    flags: CHART,
+    notes: HELM_NOTES,
+    passThrough: '<release> <chart>',
+    example: 'witan helm install shop ./shop --mesh',
+    exitCodes: UPDATE_CODES,
+    run: async (context) =>
+      (await import('./upgrade.ts')).helmUpgrade(context, await invocationOf(context)),
+  }),
+  command('helm upgrade', {
+    description: 'upgrade a release, and retire its old pods',
+    flags: CHART,
+    notes: HELM_NOTES,
+    passThrough: '<release> <chart>',
+    example: 'witan helm upgrade --install shop ./shop',
+    exitCodes: UPDATE_CODES,
+    run: async (context) =>
+      (await import('./upgrade.ts')).helmUpgrade(context, await invocationOf(context)),
+  }),
+  command('helm rollback', {
+    description: 'return a release and its application to an earlier revision',
+    flags: {
+      ...RELEASE,
+      ...ROLLOUT,
+      '--allow-downgrade': 'allow guest images or platforms that owners have retired since',
+      ...CONFIG_DIR,
+    },
+    notes: HELM_NOTES,
+    passThrough: '<release> [revision]',
+    example: 'witan helm rollback shop',
+    exitCodes: UPDATE_CODES,
+    run: async (context) =>
+      (await import('./rollback.ts')).helmRollback(context, await invocationOf(context)),
+  }),
+  command('helm uninstall', {
+    description: 'uninstall a release, and remove its application from the manifest',
+    flags: {
+      ...RELEASE,
+      '--application <name>': 'application to remove (default: that of the release)',
+      '--dry-run': 'show what would change in the manifest, and change nothing',
+      ...CONFIG_DIR,
+    },
+    notes: HELM_NOTES,
+    passThrough: '<release>',
+    example: 'witan helm uninstall shop',
+    exitCodes: UPDATE_CODES,
+    run: async (context) =>
+      (await import('./uninstall.ts')).helmUninstall(context, await invocationOf(context)),
+  }),
+  command('helm test', {
+    description: 'run the tests of a release',
+    flags: { ...RELEASE, ...CONFIG_DIR },
+    notes: HELM_NOTES,
+    passThrough: '<release>',
+    example: 'witan helm test shop',
+    exitCodes: VERIFY_CODES,
+    run: async (context) =>
+      (await import('./uninstall.ts')).helmTest(context, await invocationOf(context)),
+  }),
+];
+
+async function invocationOf(context: RunContext): Promise<Invocation> {
+  const { parsed } = context;
+  const options = { ...parsed.opts<HelmOptions>(), ...(await configuredOptions(context)) };
+  return { verb: parsed.name(), argv: parsed.args, options };
+}

@@ -1,0 +1,106 @@
+/** Defines `witan install`. */
+import { KUBERNETES_MINOR, STORAGE } from '@witan/kubernetes/settings';
+import { wrongOption } from '../../errors.ts';
+import { UPDATE_CODES } from '../../exit-codes.ts';
+import { command, repeatable, type Definition, type Flags, type RunContext } from '../define.ts';
+import type { ApplyOptions } from './apply.ts';
+
+/** Flags that say where the Coordinators run. */
+export const PLACEMENT: Flags = {
+  '--node-selector <key=value>': repeatable('run only on nodes with this label'),
+  '--toleration <taint>': repeatable('tolerate the taint KEY[=VALUE][:EFFECT]'),
+  '--image-pull-secret <name>': repeatable('Secret with registry credentials'),
+};
+
+/** Flags that say where the objects and keys are. */
+export const INSTALL_FILES: Flags = {
+  '--kustomize <dir>': 'write kustomize files instead of printing YAML',
+  '--helm <dir>': 'write a Helm chart instead of printing YAML',
+  '--simulated-keys <file>': 'keys of the simulated TEE (default: next to the reference values)',
+};
+
+/** Flags that an upgrade can change. */
+export const COORDINATOR_SETTINGS: Flags = {
+  '--reference-values-from <file>':
+    'output of witan evidence reference-values; required with --tee',
+  '--runtime-class <name>':
+    'runtime class, such as kata-qemu-snp-runtime-rs (default: the current or measured ' +
+    'class, else kata-qemu-snp or kata-qemu-tdx)',
+  '--allow-host-readable-login':
+    'allow a Vault login whose credential the host can read and use to decrypt the seed',
+  '--allow-old-tdx-kernel':
+    'allow a TDX guest kernel before Linux 6.16, on which the host can swap the initdata',
+  ...PLACEMENT,
+  '--owner <file>': repeatable(
+    'public key of an owner who approves the first manifest (default: anyone can set it)',
+  ),
+  '--threshold <n>': 'number of these owners who must approve it (default: 1)',
+  '--image <image>': 'Coordinator image, pinned by digest (default: from this build)',
+  '--registry <prefix>': 'registry prefix under which this build’s images were pushed',
+  '--settings <file>': 'JSON file with the sealing provider, floor keeper, aa.toml and cdh.toml',
+  '--key-broker': 'serve registry credentials and image keys to attested guests',
+  '--no-key-broker': 'disable the key broker in an upgrade',
+  '--kubernetes <version>': `oldest Kubernetes version to support (default: 1.${KUBERNETES_MINOR})`,
+  ...INSTALL_FILES,
+};
+
+const ONLY_WITH_APPLY = ['owner-key', 'timeout'];
+const NOT_WITH_APPLY = [
+  'helm',
+  'kustomize',
+  'upgrade-from',
+  'upgrade-done',
+  'reference-values',
+  'simulated-keys',
+];
+
+export const INSTALL_COMMANDS: readonly Definition[] = [
+  command('install', {
+    description: 'install a cluster of Coordinators on Kubernetes, or print its objects',
+    flags: {
+      '--apply':
+        'apply the objects, create an owner key and a context, set the first manifest, and verify',
+      '--owner-key <file>': repeatable(
+        'with --apply: private key of an owner, instead of a new one',
+      ),
+      '--timeout <seconds>': 'with --apply: timeout of each step (default: 300)',
+      '--simulated': 'use a simulated TEE, which provides no protection (development only)',
+      '--tee <kind>': 'TEE of the nodes: snp or tdx',
+      '--name <name>': 'name of the Kubernetes objects (default: witan)',
+      '-n, --namespace <name>': 'namespace of the Kubernetes objects (default: default)',
+      '--replicas <n>': 'number of Coordinators: 1, 3, 5 or 7 (default: 3)',
+      '--storage <size>': `volume size of each Coordinator (default: ${STORAGE})`,
+      '--storage-class <name>': 'StorageClass of the volumes (default: the cluster’s)',
+      '--reference-values <file>': {
+        help: 'output file for the Coordinators’ expected measurements',
+        default: 'witan-reference-values.json',
+      },
+      '--upgrade-from <file>':
+        'upgrade the Coordinators with these reference values; keeps their owners, settings, ' +
+        'size, storage, registry and placement unless overridden',
+      '--upgrade-done':
+        'remove the replaced Coordinators from the reference values; prints no YAML',
+      ...COORDINATOR_SETTINGS,
+    },
+    example: 'witan install --simulated --apply',
+    exitCodes: UPDATE_CODES,
+    run: async (context, options: ApplyOptions) => {
+      checkFlags(context, options.apply === true);
+      const start = options.apply
+        ? (await import('./apply.ts')).installAndApply
+        : (await import('./install.ts')).install;
+      await start(context, options, context.ports.simulatedTee);
+    },
+  }),
+];
+
+function checkFlags({ parsed }: RunContext, isApplied: boolean): void {
+  const wrong = parsed.options.find(
+    (option) =>
+      (isApplied ? NOT_WITH_APPLY : ONLY_WITH_APPLY).includes(option.name()) &&
+      parsed.getOptionValueSource(option.attributeName()) === 'cli',
+  );
+  if (wrong === undefined) return;
+  const [expected, found] = isApplied ? ['no --apply', 'both'] : ['--apply', 'nothing'];
+  throw wrongOption({ option: `--${wrong.name()}`, expected, found });
+}
