@@ -41,9 +41,12 @@ export class LeaderCommands {
   async prepare(cluster: Leader, operation: Operation): Promise<Prepared> {
     const manifest = manifestIn(operation);
     // The request may have been forwarded by another replica. The parser caches the result.
-    if (manifest !== undefined) await parseInTurns(this.#options.parseManifest, manifest);
+    const { parseManifest } = this.#options;
+    const parsed = manifest && (await parseInTurns(parseManifest, manifest));
     return await prepareOperation(operation, {
       ...this.#options,
+      // Looking it up in that cache would hash it each time.
+      parseManifest: (bytes) => (parsed && bytes === manifest ? parsed : parseManifest(bytes)),
       issuedMax: ISSUED_MAX,
       view: cluster.state.machine,
       seedOf: (number) => seedOf(cluster, number),
