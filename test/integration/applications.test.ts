@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
 import { pemBlocks } from '../../packages/initializer/src/mesh/proxy/peer-verifier.ts';
 import { runWitan, useDeployment } from '../support/deployment.ts';
@@ -69,6 +70,29 @@ it('tells a removed pod, which returns with a rollback', async () => {
   expect(await sign('rollback', 'blog')).toMatchObject({ code: 0 });
   await logged('certificate of generation 6');
   expect(await isRevoked()).toBe(false);
+});
+
+it('renews a pod only for its own changes, if the owners choose that', async () => {
+  const log = (): Promise<string> => readFile(path('blog.log'), 'utf8');
+  const lists = (): Promise<string> => readFile(path('blog-output', 'crl.pem'), 'utf8');
+  const rename = async (name: string, generation: number): Promise<void> => {
+    const document = JSON.parse((await witan('manifest')).stdout) as {
+      workloads: Record<string, object>;
+    };
+    document.workloads[name] = { ...document.workloads[name], dnsNames: [`name-${generation}`] };
+    await writeFile(path('next.json'), JSON.stringify({ ...document, renewOnUpdate: 'changed' }));
+    expect(await sign('set', '--manifest', path('next.json'))).toMatchObject({ code: 0 });
+  };
+  await rename('docs', 7);
+  await vi.waitUntil(async () => (await log()).includes('certificate of generation 7'), WAIT);
+  const before = await lists();
+  await rename('docs', 8);
+  await vi.waitUntil(async () => (await lists()) !== before, WAIT);
+  // A renewal would follow the CRLs after a second.
+  await sleep(3_000);
+  await rename('blog', 9);
+  await vi.waitUntil(async () => (await log()).includes('certificate of generation 9'), WAIT);
+  expect(await log()).not.toContain('certificate of generation 8');
 });
 
 it('waits for a second owner, who sees only that application', async () => {

@@ -108,6 +108,30 @@ describe('a pod that follows its owners (I12)', () => {
     expect(next.calls).not.toContain('followHistory');
   });
 
+  it('refuses a build that was retired while it kept its certificate (I15)', async () => {
+    const [pod, replica] = [newPod(), await stage.scene.start(COORDINATOR)];
+    const tagged =
+      (credentialsTag: string) =>
+      <Answer>(answer: Answer) => ({ ...answer, trust: { credentialsTag } });
+    replica.faults.issue = tagged('tag');
+    await issue(pod, replica);
+    append(real, manifestOf([COORDINATOR, NEXT], [alice]), [alice]);
+    const retired = await stage.scene.start(NEXT, stolen());
+    append(real, manifestOf([COORDINATOR], [alice]), [alice]);
+    const prover = stage.hardware.prover(WORKLOAD);
+    const client = stage.scene.client({
+      endpoints: [replica.address],
+      approvedBuilds: pod,
+      prover,
+    });
+    replica.faults.trust = tagged('another tag');
+    await client.getTrust();
+    expect(pod.known.checkpoint?.generation).toBe(1);
+    replica.faults.trust = tagged('tag');
+    await client.getTrust();
+    await expectRefused(pod, retired, UNAPPROVED);
+  });
+
   const rogue = (owners = [alice]) => manifestOf([IMPOSTER], owners);
   it.each<[string, (fork: TestCluster) => void]>([
     ['no approval', (fork) => append(fork, rogue(), [])],

@@ -59,7 +59,7 @@ import { sealingGauges, seedWrappingOf, type SeedWrapping } from './sealing/seed
 import { servicesByRole } from './services/by-role.ts';
 import { measured } from './services/measured.ts';
 import { ClockWatch } from './services/clock-watch.ts';
-import type { ServiceContext } from './services/context.ts';
+import { clusterOf, type ServiceContext } from './services/context.ts';
 import { rememberRevocations } from './services/trust/revocations.ts';
 import { handOver, waitUntilSafe } from './services/hand-over.ts';
 import { quorumGuard } from './services/write/quorum-guard.ts';
@@ -155,7 +155,11 @@ class Wiring {
   readonly #sealing: SeedWrapping | undefined;
   readonly #signing = new Signing(systemClock);
   readonly #capacity = capacityFor(process.constrainedMemory());
-  readonly #trustWatch = new TrustWatch(this.#capacity.watchesMax);
+  readonly #trustWatch: TrustWatch = new TrustWatch(this.#capacity.watchesMax, async () => {
+    const revocations = this.#services.revocationsOf(clusterOf(this.#services));
+    await revocations.prepare();
+    return revocations.current().listsLeftOut === 0;
+  });
   readonly #floor: CheckpointWriter | undefined;
   readonly #rules: Rules;
   readonly #network: PeerNetwork;
@@ -236,7 +240,10 @@ class Wiring {
     this.#server = this.#createServer(channel);
     this.#reverification = new Reverification(options, [
       () => this.#network.reverify(),
-      () => this.#server.reverifyConnections(),
+      (cause) =>
+        this.#server.reverifyConnections(
+          ({ claims }) => cause === 'manifest' && this.#rules.carryOver(claims) !== undefined,
+        ),
     ]);
   }
 
@@ -441,7 +448,7 @@ class Wiring {
     if (`${generation} ${digest}` !== this.#verifiedAgainst) {
       this.#verifiedAgainst = `${generation} ${digest}`;
       this.#event('manifest in force', { generation, digest });
-      this.#reverification.now();
+      this.#reverification.now('manifest');
     }
     this.#storage.dropEarlier(phase, cluster);
   }

@@ -27,6 +27,30 @@ import {
 
 useHardware();
 
+it('carries a verdict over to a manifest only if its entries are the same (I1)', async () => {
+  const initdata = initdataWith();
+  const self = await selfOf(snp(initdata), initdata);
+  const own = { ...snpValues(), hostData: toHex(digestOf(initdata)) };
+  const under = (workloads: Parameters<typeof manifestWith>[1]) =>
+    rulesOf(self, initdata, manifestWith([own], workloads));
+  const verdict = await judge(under({ web: [own] }), snp(initdata), 'workload');
+  const claims = verdict.ok ? { ...verdict.claims, generation: 0 } : undefined;
+  const other = { ...own, hostData: '07'.repeat(32) };
+  expect(under({ web: [own], db: [other] }).carryOver(claims)).toMatchObject({
+    workloads: ['web'],
+    generation: 1,
+  });
+  const narrowed = { ...own, measurement: [toHex(OTHER_PROGRAM)] };
+  for (const workloads of [
+    { web: [other] },
+    { web: [narrowed] },
+    { db: [own] },
+    { web: [own], db: [own] },
+  ]) {
+    expect(under(workloads).carryOver(claims)).toBeUndefined();
+  }
+});
+
 describe('before the first manifest', () => {
   it('a twin on the same TEE is like this replica', async () => {
     const initdata = initdataWith();

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { capacityFor } from '../src/capacity.ts';
 import { TrustWatch } from '../src/services/trust/trust-watch.ts';
 import { LeaderState } from './support/state.ts';
@@ -38,8 +38,14 @@ it('releases a request on a rotation step', async () => {
   expect(await isHeldAfter()).toBe(false);
 });
 
-it('releases a request when the replica loses its leader', async () => {
+it('holds a request through an election, and releases it if no leader emerges', async () => {
   const { isHeldAfter } = await watching();
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  for (const hasLeader of [false, true, true, false, false]) {
+    expect(await isHeldAfter(hasLeader)).toBe(true);
+    vi.advanceTimersByTime(600);
+  }
   expect(await isHeldAfter(false)).toBe(false);
 });
 

@@ -29,11 +29,16 @@ function trustOf(version: number, revocationLists: readonly Uint8Array[] = []): 
   };
 }
 
-function start() {
+function start(first: Trust = trustOf(1)) {
   const events: string[] = [];
-  let [current, answer] = [trustOf(1), (): void => undefined];
+  let [current, answer] = [first, (): void => undefined];
   let responses = 0;
-  const held = () => ({ certificate, notAfter: Date.now() + DAY_MS, trust: current });
+  const held = () => ({
+    certificate,
+    notAfter: Date.now() + DAY_MS,
+    trust: current,
+    generation: current.version,
+  });
   const trust = ({ changedFrom, waitMs = 0, signal }: TrustRequest): Promise<Trust> =>
     new Promise((resolve, reject) => {
       if (changedFrom === undefined) events.push('check');
@@ -107,6 +112,23 @@ it.each(['roots', 'meshCas'])(
     await vi.waitFor(() => expect(events).toContain('lists 3'), { timeout: 10_000 });
   },
 );
+
+const keeps = { tag: 'a', generation: 1 };
+it.for<[string, Trust]>([
+  ['its tag changes', { ...trustOf(3), keeps: { ...keeps, tag: 'b' } }],
+  ['its generation is too old', { ...trustOf(3), keeps: { ...keeps, generation: 2 } }],
+  ['it is revoked', { ...trustOf(3, [serial]), keeps }],
+  ['the tag is withdrawn', { ...trustOf(2), tag: 'other', meshCas: [Uint8Array.of(1)] }],
+])('keeps a certificate across updates until %s', async ([, next]) => {
+  const { events, change } = start({ ...trustOf(1), keeps });
+  const meshCas = [Uint8Array.of(1)];
+  change({ ...trustOf(2), meshCas, keeps });
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect(events).toEqual(['lists 2']);
+  change({ ...next, meshCas });
+  await vi.advanceTimersByTimeAsync(1_100);
+  expect(events.at(-1)).toBe(`certificate ${next.version}`);
+});
 
 it('renews a revoked certificate at once', async () => {
   const { events, change } = start();

@@ -29,7 +29,12 @@ const SUBJECTS_MAX = 20;
 /** Subjects that are named for the items that a short list leaves out, unless those are missing. */
 const OTHER_SUBJECTS_MAX = 4;
 /** Items that an owner's own setting adds. */
-const DECISIONS: ReadonlySet<string> = new Set(['grants', 'token-issuer', 'mesh-exception']);
+const DECISIONS: ReadonlySet<string> = new Set([
+  'grants',
+  'token-issuer',
+  'renewal',
+  'mesh-exception',
+]);
 /** Chooses the examples of an exposed kind. Every pod has `/secrets/kubernetes.io`. */
 const SENSITIVE = /key|secret(?!s\/kubernetes)|token|passw|credential|\.pem/i;
 const EXAMPLES_MAX = 2;

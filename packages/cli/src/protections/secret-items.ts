@@ -1,4 +1,4 @@
-/** The items about imported secrets, the key broker, transit keys and tokens in a manifest. */
+/** The items about imported secrets, the key broker, transit keys, tokens and renewal. */
 import type { Workload } from '@witan/manifest';
 import { keyBrokerWarnings } from '../reference-values/key-broker.ts';
 import { when, type Items, type Statement } from './items.ts';
@@ -30,6 +30,13 @@ export const TOKEN_ITEMS: Items<Guests> = {
       'ok',
       `the token issuer is ${tokenIssuer}; whoever controls that URL can impersonate ` +
         'any workload to services that fetch keys from it',
+    ),
+  renewal: ({ renewOnUpdate }) =>
+    when(
+      renewOnUpdate === 'changed',
+      'ok',
+      'an update renews only the pods that it changes: programs must trust ca.pem instead of ' +
+        'mesh-ca.pem, and in the mesh, crl.pem can lag by a minute except for declared peers',
     ),
 };
 

@@ -13,6 +13,7 @@ export type Guests = Pick<ValidatedManifest, 'workloads' | 'coordinators'> &
       | 'mesh'
       | 'keyBroker'
       | 'tokenIssuer'
+      | 'renewOnUpdate'
       | 'allowQuorumLossAtGeneration'
     >
   >;

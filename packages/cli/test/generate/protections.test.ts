@@ -477,6 +477,17 @@ describe('secrets and keys in a manifest', () => {
     expect(text(granting({}))).not.toContain('receives');
   });
 
+  it('say that pods keep their certificates across updates (I13)', () => {
+    const coordinators = [valuesOf('unknown')];
+    const [before, after] = [
+      granting({}, { coordinators }),
+      granting({}, { coordinators, renewOnUpdate: 'changed' }),
+    ];
+    expect(describeReview(reviewOfUpdate(before, after, documents()))).toContain('renews only');
+    expect(text(after)).toContain('renews only');
+    expect(text(before)).not.toContain('renews only');
+  });
+
   it('name the token issuer', () => {
     const coordinators = [valuesOf('unknown')];
     const issuing = granting({}, { coordinators, tokenIssuer: 'https://id.example.com' });

@@ -85,6 +85,8 @@ export class PodCalls implements PodClient {
       WITH_MANIFEST,
     );
     this.#calls.learnBuilds(credentials);
+    const { trust, manifest } = credentials;
+    this.#calls.options.approvedBuilds?.remember(trust.keeps?.tag, manifest.bytes);
     return credentials;
   }
 
@@ -111,15 +113,17 @@ export class PodCalls implements PodClient {
     });
   }
 
-  getTrust(request: TrustRequest = {}): Promise<Trust> {
+  async getTrust(request: TrustRequest = {}): Promise<Trust> {
     const endsAtMs = performance.now() + (request.waitMs ?? 0);
     const ask = (attempt: Attempt, signal = request.signal): ReturnType<typeof fetchTrust> => {
       const rest = { ...request, ...(signal && { signal }), waitMs: endsAtMs - performance.now() };
       return fetchTrust(attempt, rest, this.#settings);
     };
-    return request.isHedged === true
+    const { trust, mark } = await (request.isHedged === true
       ? this.#calls.hedge(ask, request.signal)
-      : this.#calls.runAsWorkload(ask, PIN);
+      : this.#calls.runAsWorkload(ask, PIN));
+    if (trust.keeps) this.#calls.options.approvedBuilds?.confirm(mark, trust.keeps.tag);
+    return trust;
   }
 
   getRevocations(): Promise<RevocationsAnswer> {

@@ -32,6 +32,7 @@ export class ApprovedBuilds {
   #needsHistory: boolean;
   /** The epoch of the last accepted loss that was followed. */
   #lossEpoch = 0;
+  #issued: { readonly tag: string; readonly manifest: Uint8Array } | undefined;
   readonly #listeners = new Set<() => void>();
 
   constructor({ approvers, checkpoint, clusterId }: ClusterBinding) {
@@ -71,6 +72,20 @@ export class ApprovedBuilds {
     if (isAfterLoss) this.#lossEpoch = lossEpoch;
     this.advance(next, isAfterLoss);
     if (this.#known.checkpoint?.transitionHash === transitionHash) this.#needsHistory = false;
+  }
+
+  /** Keeps the manifest that came with a pod's credentials, for `confirm`. */
+  remember(tag: string | undefined, manifest: Uint8Array): void {
+    this.#issued = tag === undefined ? undefined : { tag, manifest };
+  }
+
+  /**
+   * Moves the checkpoint to a later state whose tag shows the same owners and builds. A pod that
+   * does not renew would otherwise accept a build that was added and retired meanwhile (I15).
+   */
+  confirm(floor: Floor, tag: string): void {
+    const isLater = floor.generation > (this.#known.checkpoint?.generation ?? 0);
+    if (isLater && tag === this.#issued?.tag) this.learn(floor, this.#issued.manifest);
   }
 
   /** Adopts what was verified, unless it is older or of another cluster. */

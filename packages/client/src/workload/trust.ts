@@ -1,10 +1,17 @@
 /** Fetches a workload's trust bundle and CRLs. */
-import { ManifestError, MESH_VERSION, readMesh, type Mesh } from '@witan/manifest';
+import {
+  ManifestError,
+  MESH_VERSION,
+  readMesh,
+  type HighWaterMark,
+  type Mesh,
+} from '@witan/manifest';
 import { WorkloadService, type Trust as WireTrust } from '@witan/protocol';
 import { checkAuthorities, readCertificate } from '../trust/certificates.ts';
 import type { Attempt } from '../connection/connector.ts';
 import type { AppraisalSettings } from '../trust/coordinator-verifier.ts';
 import { ClientError } from '../errors.ts';
+import { markFromWire } from '../wire.ts';
 import { tokenKeysFromWire } from './tokens.ts';
 
 /** CA certificates and CRLs in DER, the active ones first. */
@@ -27,6 +34,8 @@ export interface Trust {
   readonly isWatched: boolean;
   /** The workload's part of the service mesh; undefined if it is not in one. */
   readonly mesh: Mesh | undefined;
+  /** Credentials need no renewal if they came with this tag, in this generation or a later one. */
+  readonly keeps?: { readonly tag: string; readonly generation: number };
 }
 
 /** Options of a request for the trust bundle. */
@@ -52,7 +61,7 @@ export async function fetchTrust(
   attempt: Attempt,
   request: TrustRequest,
   { clock }: AppraisalSettings,
-): Promise<Trust> {
+): Promise<{ readonly trust: Trust; readonly mark: HighWaterMark }> {
   const { connection, timeoutMs } = attempt;
   const { workload = '', changedFrom = '', signal } = request;
   // Leave time for the response.
@@ -63,7 +72,8 @@ export async function fetchTrust(
     { timeoutMs, ...(signal && { signal }) },
   );
   checkAuthorities(wire.rootCertificate, wire.meshCaCertificate, clock.now());
-  return trustFromWire(wire.trust, wire.rootCertificate, wire.meshCaCertificate);
+  const trust = trustFromWire(wire.trust, wire.rootCertificate, wire.meshCaCertificate);
+  return { trust, mark: markFromWire(wire.highWaterMark).mark };
 }
 
 /** @throws ClientError CLIENT_CERTIFICATE_INVALID, CLIENT_ANSWER_MALFORMED */
@@ -88,6 +98,10 @@ export function trustFromWire(
     tag: wire?.tag ?? '',
     isWatched: wire?.watched ?? false,
     mesh: meshFromWire(wire?.mesh),
+    ...(wire !== undefined &&
+      wire.credentialsTag !== '' && {
+        keeps: { tag: wire.credentialsTag, generation: Number(wire.oldestGeneration) },
+      }),
   };
 }
 

@@ -12,21 +12,24 @@ interface Reports {
   readonly counters: Metrics;
 }
 
+/** Periodic rounds notice new endorsements, so they skip no peer. */
+type Cause = 'manifest' | 'period';
+
 /** Appraises connected peers again, on request and periodically. */
 export class Reverification {
   readonly #reports: Reports;
-  readonly #ends: readonly (() => Promise<number>)[];
+  readonly #ends: readonly ((cause: Cause) => Promise<number>)[];
   #cancel: () => void = () => undefined;
 
   /** @param ends each appraises one kind of connection and returns how many it closed */
-  constructor(reports: Reports, ends: readonly (() => Promise<number>)[]) {
+  constructor(reports: Reports, ends: readonly ((cause: Cause) => Promise<number>)[]) {
     this.#reports = reports;
     this.#ends = ends;
   }
 
   start(): void {
     this.#cancel = nodeScheduler.after(REVERIFY_MS, () => {
-      this.now();
+      this.now('period');
       this.start();
     });
   }
@@ -35,9 +38,9 @@ export class Reverification {
     this.#cancel();
   }
 
-  now(): void {
+  now(cause: Cause): void {
     const { log, counters } = this.#reports;
-    Promise.all(this.#ends.map((judge) => judge())).then(
+    Promise.all(this.#ends.map((judge) => judge(cause))).then(
       (counts) => {
         const closed = counts.reduce((sum, count) => sum + count, 0);
         if (closed === 0) return;

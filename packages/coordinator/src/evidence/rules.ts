@@ -19,7 +19,7 @@ import {
   type ReferenceValues,
 } from '@witan/attestation';
 import type { EndorsementSource } from '@witan/evidence';
-import { CodedError, describeError, toHex, type Clock, type Crypto } from '@witan/core';
+import { CodedError, describeError, toHex, utf8, type Clock, type Crypto } from '@witan/core';
 import type { ValidatedManifest, Workload } from '@witan/manifest';
 import type { PeerAppraisal } from '@witan/replica';
 import type { ChannelVerifier, Verification, VerificationRequest } from '@witan/transport';
@@ -50,7 +50,12 @@ export type PeerClaims =
       readonly workloads: readonly string[];
       /** The generation of the manifest against which it was appraised. */
       readonly generation: number;
+      /** The entries of that manifest that decided the verdict. */
+      readonly basis?: { readonly configuration: string; readonly digest: string };
     } & GpuClaims);
+
+/** The appraised claims of a pod. */
+export type WorkloadClaims = PeerClaims & { readonly kind: 'workload' };
 
 /** Whether a peer is only listed, and so may only admit this replica. See `PeerRule`. */
 export function isListed(claims: PeerClaims | undefined): boolean {
@@ -113,6 +118,7 @@ export class Rules implements PeerAppraisal {
   readonly #chains = new RecentSnpChains(SNP_CHAINS_MAX);
   readonly #crypto: Crypto;
   readonly #byConfiguration = new WeakMap<ValidatedManifest, Configurations>();
+  readonly #digests = new WeakMap<readonly Workload[], string>();
   /** By incarnation, oldest first. */
   readonly #replicas = new Map<string, PresentedEvidence>();
 
@@ -191,7 +197,8 @@ export class Rules implements PeerAppraisal {
       refusals: [],
     };
     const digest = toHex(readConfigDigestUnverified(evidence));
-    const fitting = this.#fitting(manifest, `${evidence.kind} ${digest}`);
+    const configuration = `${evidence.kind} ${digest}`;
+    const fitting = this.#fitting(manifest, configuration);
     const candidates = fitting ?? [...manifest.workloads.values()].slice(0, WORKLOADS_TRIED);
     const gpuEntries = new Map<string, readonly ReferenceValues[]>();
     for (const { name, referenceValues } of candidates) {
@@ -220,10 +227,33 @@ export class Rules implements PeerAppraisal {
         claims,
         workloads,
         generation,
+        ...(fitting && { basis: { configuration, digest: this.#digestOf(fitting) } }),
         ...(gpuEntries.size > 0 && { gpuEntries }),
       },
       validUntilMs: validUntil,
     };
+  }
+
+  /**
+   * A pod's claims under the active manifest, if that has the same reference values for the pod's
+   * configuration. Undefined if the evidence has to be appraised again (I1).
+   */
+  carryOver(claims: PeerClaims | undefined): WorkloadClaims | undefined {
+    const manifest = this.#options.manifest();
+    if (claims?.kind !== 'workload' || claims.basis === undefined) return undefined;
+    const fitting = manifest && this.#fitting(manifest, claims.basis.configuration);
+    if (fitting === undefined || this.#digestOf(fitting) !== claims.basis.digest) return undefined;
+    return { ...claims, generation: this.#options.generation() };
+  }
+
+  #digestOf(fitting: readonly Workload[]): string {
+    let digest = this.#digests.get(fitting);
+    if (digest === undefined) {
+      const entries = fitting.map(({ name, referenceTexts }) => [name, referenceTexts]);
+      digest = toHex(this.#crypto.hash('sha256', utf8(JSON.stringify(entries))));
+      this.#digests.set(fitting, digest);
+    }
+    return digest;
   }
 
   /** The most recent refusals, newest first. */

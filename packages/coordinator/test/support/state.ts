@@ -63,9 +63,9 @@ export class LeaderState {
   }
 
   /** Sets a manifest with these workloads, each with what a pod's measured document gives it. */
-  async set(workloads: Readonly<Record<string, object>>): Promise<CommandResult> {
+  async set(workloads: Readonly<Record<string, object>>, top: object = {}): Promise<CommandResult> {
     const { head: previousTransition } = this.machine;
-    const manifest = this.#manifest(workloads);
+    const manifest = this.#manifest(workloads, top);
     const digest = manifestDigest(manifest, nodeCrypto);
     const content = approvalBytes({
       clusterId: CLUSTER,
@@ -154,7 +154,7 @@ export class LeaderState {
     return { ownerFingerprint, signature: signP256(privateKey, content) };
   }
 
-  #manifest(workloads: Readonly<Record<string, object>>): Uint8Array {
+  #manifest(workloads: Readonly<Record<string, object>>, top: object): Uint8Array {
     const referenceValues = {
       tee: 'snp',
       hostData: '00'.repeat(32),
@@ -173,6 +173,7 @@ export class LeaderState {
       workloads: Object.fromEntries(entries) as object,
       owners: [{ name: 'alice', publicKey, roles: ['update'] }],
       updateThreshold: 1,
+      ...top,
     };
     return utf8(JSON.stringify(document));
   }

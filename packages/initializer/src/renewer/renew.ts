@@ -2,7 +2,8 @@
  * Renews credentials for as long as the workload runs. Keeps a request for the trust bundle open,
  * which a Coordinator answers when something changes, and polls Coordinators that answer at once.
  * Requests new credentials when a third of their lifetime is left or the bundle's version changes:
- * a rotation proceeds only once every workload has renewed. The private key stays the same.
+ * a rotation proceeds only once every workload has renewed. The bundle can exempt a pod that an
+ * update does not change. The private key stays the same.
  */
 import { randomInt, X509Certificate } from 'node:crypto';
 import { backoffMs, ClientError, pause, type Trust, type TrustRequest } from '@witan/client';
@@ -15,6 +16,8 @@ export interface CurrentCredentials {
   readonly certificate: Uint8Array;
   readonly notAfter: number;
   readonly trust: Trust;
+  /** The certificate's generation. Unknown if another process obtained it. */
+  readonly generation?: number;
 }
 
 /** Dependencies and settings of the renewal loop. */
@@ -48,6 +51,8 @@ const CHECK_NOW = { intervalMs: 1_000, timeoutMs: 5_000 };
 export class Renewal {
   readonly #options: RenewalOptions;
   #held: CurrentCredentials;
+  /** The tag that came with the certificate. */
+  #issuedTag: string | undefined;
   /** When to renew at the latest. */
   #dueMs: number;
   /** When to renew because the bundle has changed. */
@@ -63,6 +68,7 @@ export class Renewal {
   constructor(first: CurrentCredentials, options: RenewalOptions) {
     this.#options = options;
     this.#held = first;
+    this.#issuedTag = first.trust.keeps?.tag;
     this.#dueMs = performance.now() + dueInMs(first);
   }
 
@@ -162,7 +168,10 @@ export class Renewal {
   async #accept(trust: Trust): Promise<void> {
     const before = this.#held.trust;
     // After a restore, a cluster can reach the same version again with another CA.
-    const isNew = trust.version !== before.version || !isSame(trust.meshCas, before.meshCas);
+    const isNew =
+      trust.version !== before.version ||
+      trust.keeps?.tag !== before.keeps?.tag ||
+      !isSame(trust.meshCas, before.meshCas);
     // Owners can retire a CA once its last holder was issued a new certificate, which that pod may
     // not have loaded yet.
     const isRetired =
@@ -171,7 +180,15 @@ export class Renewal {
     // Even if it is unchanged: the host can rerun the initializer and delay its response.
     await this.#options.writeTrust(trust);
     this.#held = { ...this.#held, trust };
-    if (isNew) this.#scheduleRenewal();
+    if (isNew && !this.#mayKeep()) this.#scheduleRenewal();
+  }
+
+  #mayKeep(): boolean {
+    const { certificate, generation, trust } = this.#held;
+    const { keeps, revocationLists } = trust;
+    if (keeps === undefined || generation === undefined) return false;
+    const isCurrent = keeps.tag === this.#issuedTag && generation >= keeps.generation;
+    return isCurrent && !isListed(certificate, revocationLists);
   }
 
   #scheduleRenewal(): void {
@@ -184,6 +201,7 @@ export class Renewal {
 
   async #renew(): Promise<void> {
     this.#held = await this.#options.renew();
+    this.#issuedTag = this.#held.trust.keeps?.tag;
     this.#dueMs = performance.now() + Math.max(MIN_WAIT_MS, dueInMs(this.#held));
     this.#settledMs = Number.POSITIVE_INFINITY;
   }

@@ -19,6 +19,8 @@ export interface CurrentCredentials {
   readonly certificate: Uint8Array;
   readonly notAfter: number;
   readonly trust: Trust;
+  /** The certificate's generation. Unknown if another process obtained it. */
+  readonly generation?: number;
 }
 
 /** Fetches and writes the pod's files, over a connection that stays open between requests. */
@@ -82,7 +84,7 @@ export class Session {
 
   async #write(credentials: Credentials): Promise<CurrentCredentials> {
     const { settings, initdata, stderr, contentDirectories } = this.#pod;
-    const { certificate, notAfter, trust } = credentials;
+    const { certificate, notAfter, trust, generation } = credentials;
     const [{ importedSecrets }, isRenewer] = [credentials, settings.renew === 'only'];
     await this.#pod.cluster.writeIfNewest(async () => {
       await writeImported(
@@ -99,7 +101,7 @@ export class Session {
     });
     await this.#announce(trust);
     stderr(describeDone(credentials, settings.outputDirectory));
-    return { certificate, notAfter, trust };
+    return { certificate, notAfter, trust, generation };
   }
 
   async writeTrust(trust: Trust): Promise<void> {

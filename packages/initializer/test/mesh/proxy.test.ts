@@ -133,6 +133,15 @@ describe('the mesh proxy', NEEDS_FFI, () => {
     expect([await call(), raw.length]).toEqual(['hello ping<end>', 1]);
   });
 
+  test('a pod asks for the CRL of a CA that its peer presents in a tunnel', PATIENT, async () => {
+    const { authority, client, server, open } = await scene();
+    await open();
+    const renewNow = vi.spyOn(server, 'renewNow');
+    authority.addMeshCa();
+    client.renew(authority);
+    await vi.waitFor(() => expect(renewNow).toHaveBeenCalled(), { timeout: 10_000 });
+  });
+
   test('a revoked peer keeps its tunnel only by renewing its own key', PATIENT, async () => {
     const outcomes = (['renews', 'does not renew', 'has another key'] as const).map(async (how) => {
       const { authority, client, server, open } = await scene();

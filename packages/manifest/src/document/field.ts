@@ -33,6 +33,7 @@ const LATER_FIELDS: readonly string[] = [
   'application',
   'format',
   'allowQuorumLossAtGeneration',
+  'renewOnUpdate',
 ];
 
 function refuse(problem: JsonProblem): ManifestError {

@@ -72,6 +72,7 @@ const TOP_FIELDS = [
   'keyBroker',
   'mesh',
   'tokenIssuer',
+  'renewOnUpdate',
 ];
 const WORKLOAD_FIELDS = [
   'referenceValues',
@@ -130,12 +131,13 @@ export function* parseManifestSlices(
   const allowQuorumLossAtGeneration = top
     .optional('allowQuorumLossAtGeneration')
     ?.integer(1, Number.MAX_SAFE_INTEGER);
+  const renewOnUpdate = parseRenewOnUpdate(top);
   const usual =
     (mesh ?? tokenIssuer ?? keyBroker) === undefined
       ? stateVersionOf(copy, [...workloads.values()])
       : 3;
   const needsFourth =
-    allowQuorumLossAtGeneration !== undefined ||
+    (allowQuorumLossAtGeneration ?? renewOnUpdate) !== undefined ||
     (section !== undefined && mesh !== undefined && hasLaterFields(section, mesh)) ||
     [...workloads.values()].some((one) => one.application !== undefined || hasGpus(one));
   yield;
@@ -149,21 +151,35 @@ export function* parseManifestSlices(
     tokenIssuer,
     keyBroker,
     allowQuorumLossAtGeneration,
+    renewOnUpdate,
     stateVersion: needsFourth ? 4 : usual,
-    textBeside: JSON.stringify({
-      ...top.value,
-      workloads: undefined,
-      mesh: undefined,
-      tokenIssuer: undefined,
-      keyBroker: undefined,
-      allowQuorumLossAtGeneration: undefined,
-    }),
+    textBeside: textBesideOf(top),
     owners,
     ...parseUpdateRules(top, owners),
     recoveryThreshold: parseThreshold(top, 'recoveryThreshold', 'recovery', owners),
     membershipThreshold: parseThreshold(top, 'membershipThreshold', 'membership', owners),
   };
   return content as ValidatedManifest;
+}
+
+function textBesideOf(top: JsonFields): string {
+  return JSON.stringify({
+    ...top.value,
+    workloads: undefined,
+    mesh: undefined,
+    tokenIssuer: undefined,
+    keyBroker: undefined,
+    allowQuorumLossAtGeneration: undefined,
+    renewOnUpdate: undefined,
+  });
+}
+
+function parseRenewOnUpdate(top: JsonFields): ManifestContent['renewOnUpdate'] {
+  const field = top.optional('renewOnUpdate');
+  if (field === undefined) return undefined;
+  const value = field.string();
+  if (value !== 'all' && value !== 'changed') throw field.invalid('all or changed');
+  return value;
 }
 
 function stateVersionOf(bytes: Uint8Array, workloads: readonly Workload[]): number {

@@ -120,6 +120,8 @@ export interface ManifestContent {
    * any other generation the field has no effect, so an old file cannot override the check.
    */
   readonly allowQuorumLossAtGeneration: number | undefined;
+  /** Which pods get a new certificate after an update. Undefined means `all`. */
+  readonly renewOnUpdate: 'all' | 'changed' | undefined;
   /** The state version that every replica needs to accept it. 0 if the first release does. */
   readonly stateVersion: number;
   /** The fields other than workloads that every release's pods can parse, as JSON. */

@@ -92,9 +92,10 @@ export interface AttestedServer<Claims> {
   /**
    * Reverifies every attested peer against the current policy and closes the connections that fail.
    * Peers still in their handshake are reverified before they are served.
+   * @param isUnaffected selects established workloads for which the policy has not changed
    * @returns the number of connections closed
    */
-  reverifyConnections(): Promise<number>;
+  reverifyConnections(isUnaffected?: (peer: AttestedPeer<Claims>) => boolean): Promise<number>;
   /** Stops listening, lets running calls finish for `graceMs` (default 1000), then ends all. */
   close(graceMs?: number): Promise<void>;
 }
@@ -196,7 +197,9 @@ class Listener<Claims> implements AttestedServer<Claims> {
     return matching.length;
   }
 
-  async reverifyConnections(): Promise<number> {
+  async reverifyConnections(
+    isUnaffected?: (peer: AttestedPeer<Claims>) => boolean,
+  ): Promise<number> {
     this.#reverifications += 1;
     const all: Promise<boolean>[] = [];
     const workloads: EstablishedConnection<Claims>[] = [];
@@ -207,6 +210,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
     // Thousands of workloads at once would block the event loop past an election timeout.
     for (const [at, connection] of workloads.entries()) {
       if (at > 0 && at % REVERIFIED_PER_TURN === 0) await setImmediate();
+      if (isUnaffected?.(connection.view.peer) === true) continue;
       if (this.#connections.has(connection)) all.push(connection.reverify());
     }
     const stillGood = await Promise.all(all);

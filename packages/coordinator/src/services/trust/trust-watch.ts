@@ -1,15 +1,21 @@
 /**
  * Holds workloads' trust requests until there is something new to tell them, so that a change
- * reaches every pod at once without polling.
+ * reaches the pods that it concerns at once, without polling.
  */
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
+import type { ValidatedManifest } from '@witan/manifest';
+import { inTurns } from '@witan/replica';
 import type { StateView } from '@witan/state-machine';
+import { nodeScheduler } from '../../scheduler.ts';
 import { trustVersion } from './revocations.ts';
+import { affectedWorkloads, credentialsTag, oldestGeneration } from './update-scope.ts';
 
 /** Longest wait, after which the workload is sent the unchanged bundle. */
 const WAIT_MS_MAX = 60_000;
 /** Long waits end together at this interval, so that their responses share a ReadIndex round. */
 const EXPIRY_INTERVAL_MS = 1_000;
+/** Requests stay held this long without a leader, so that an election costs no responses. */
+const LEADERLESS_MS = 1_000;
 /** Responses per event loop iteration. Thousands at once would delay Raft's heartbeats. */
 const RESPONSES_PER_TURN = 8;
 /** Rate at which CRLs are sent to released requests: 50 MB/s. */
@@ -25,18 +31,47 @@ export function trustTag(view: Watched): string {
   return `${view.head}/${trustVersion(view)}/${view.revocationNumber}`;
 }
 
+/** What a pod knew when it began to wait. */
+export interface Watcher {
+  readonly workload: string;
+  readonly credentials: string;
+  readonly generation: number;
+}
+
+/** Undefined if every change concerns the pod. Outside the mesh, any workload can be its peer. */
+export function watcherOf(view: StateView, workload: string): Watcher | undefined {
+  if (view.manifest?.mesh?.workloads.has(workload) !== true) return undefined;
+  const credentials = credentialsTag(view, workload);
+  return credentials === '' ? undefined : { workload, credentials, generation: view.generation };
+}
+
+/** The state at the last change of the bundle. */
+interface Seen extends Pick<StateView, 'generation' | 'manifest'> {
+  readonly tag: string;
+  readonly displacements: number;
+}
+
 export class TrustWatch {
-  readonly #waiting = new Set<() => void>();
+  readonly #waiting = new Map<() => void, Watcher | undefined>();
   readonly #waitingMax: number;
-  #state = '';
+  readonly #hasAllLists: () => Promise<boolean>;
+  #seen: Seen | undefined;
+  #leaderless: NodeJS.Timeout | undefined;
   #isStopped = false;
   /** When the responses that have had their turn are sent, on the monotonic clock. */
   #sentAtMs = 0;
   #turn: Promise<void> = Promise.resolve();
   #paced = 0;
 
-  /** @param waitingMax maximum held requests; further workloads poll */
-  constructor(waitingMax: number = Infinity) {
+  /**
+   * @param waitingMax maximum held requests; further workloads poll
+   * @param hasAllLists whether every mesh CA has a CRL. If not, all pods have to renew.
+   */
+  constructor(
+    waitingMax: number = Infinity,
+    hasAllLists: () => Promise<boolean> = () => Promise.resolve(false),
+  ) {
+    this.#hasAllLists = hasAllLists;
     this.#waitingMax = waitingMax;
   }
 
@@ -46,18 +81,48 @@ export class TrustWatch {
   }
 
   /**
-   * Call after each change of the replica. Losing the leader also releases the requests: an
+   * Call after each change of the replica. Staying without a leader also releases the requests: an
    * isolated replica would miss changes, and its next read fails, which sends workloads elsewhere.
    */
-  changed(view: Watched | undefined, hasLeader: boolean): void {
-    const state = `${view === undefined ? '' : trustTag(view)} ${hasLeader}`;
-    if (state === this.#state) return;
-    this.#state = state;
-    this.#release();
+  changed(view: StateView | undefined, hasLeader: boolean): void {
+    if (hasLeader) {
+      clearTimeout(this.#leaderless);
+      this.#leaderless = undefined;
+    } else this.#leaderless ??= setTimeout(() => this.#release(), LEADERLESS_MS).unref();
+    if (view === undefined) return this.#release();
+    const [before, tag] = [this.#seen, trustTag(view)];
+    if (tag === before?.tag) return;
+    const { generation, manifest } = view;
+    const displacements = view.volumes.revocations;
+    this.#seen = { tag, generation, manifest, displacements };
+    // Comparing two manifests misses what one between them, or a volume's new holder, has revoked.
+    const isOneStep =
+      displacements === before?.displacements && generation <= before.generation + 1;
+    if (isOneStep && before.manifest !== undefined && manifest?.renewOnUpdate === 'changed') {
+      this.#releaseAffected(view, before.manifest, manifest).catch(() => this.#release());
+    } else this.#release();
   }
 
-  /** Resolves on the next change, after the timeout, or when the caller has gone. */
-  wait(timeoutMs: number, signal: AbortSignal): Promise<void> {
+  async #releaseAffected(
+    view: StateView,
+    before: ValidatedManifest,
+    after: ValidatedManifest,
+  ): Promise<void> {
+    const affected = await inTurns(affectedWorkloads(before, after), nodeScheduler);
+    if (!(await this.#hasAllLists())) return this.#release();
+    const oldest = oldestGeneration(view);
+    const tags = new Map<string, string>();
+    const isConcerned = ({ workload, credentials, generation }: Watcher): boolean => {
+      if (!tags.has(workload)) tags.set(workload, credentialsTag(view, workload));
+      return affected.has(workload) || credentials !== tags.get(workload) || generation < oldest;
+    };
+    // Proxies first: they have connections to cut.
+    for (const [release, watcher] of this.#waiting) if (watcher && isConcerned(watcher)) release();
+    for (const [release, watcher] of this.#waiting) if (!watcher) release();
+  }
+
+  /** Resolves on a change that concerns the caller, after the timeout, or when it has gone. */
+  wait(timeoutMs: number, signal: AbortSignal, watcher?: Watcher): Promise<void> {
     if (!this.hasRoom || signal.aborted) return Promise.resolve();
     return new Promise((resolve) => {
       const release = (): void => {
@@ -68,7 +133,7 @@ export class TrustWatch {
       };
       const timer = setTimeout(release, aligned(Math.min(timeoutMs, WAIT_MS_MAX)));
       signal.addEventListener('abort', release);
-      this.#waiting.add(release);
+      this.#waiting.set(release, watcher);
     });
   }
 
@@ -92,7 +157,7 @@ export class TrustWatch {
   }
 
   #release(): void {
-    for (const release of this.#waiting) release();
+    for (const release of this.#waiting.keys()) release();
   }
 }
 

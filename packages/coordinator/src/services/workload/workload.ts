@@ -34,7 +34,7 @@ import {
   type CallContext,
   type ServiceRegistration,
 } from '@witan/transport';
-import type { PeerClaims } from '../../evidence/rules.ts';
+import type { PeerClaims, WorkloadClaims } from '../../evidence/rules.ts';
 import { isSimulated } from '../../evidence/simulated.ts';
 import { requireGpus } from '../../gpus/require-gpus.ts';
 import type { Operation, Written } from '../../commands/operations.ts';
@@ -53,12 +53,10 @@ import { excerptOf, historyOf } from '../trust/whole-history.ts';
 import { awaitSecrets, importedSecretsOf } from './imported-secrets.ts';
 import { releasedSecrets } from './secrets.ts';
 import { createTransitKeys, releasedTransitKeys } from './transit-keys.ts';
-import { trustTag } from '../trust/trust-watch.ts';
+import { trustTag, watcherOf } from '../trust/trust-watch.ts';
 import { trustOf } from '../trust/trust.ts';
 import { tokenDigest, volumeRefusal } from './volume-steps.ts';
 import { seedOf } from '../../commands/seed-parts.ts';
-
-type WorkloadClaims = PeerClaims & { readonly kind: 'workload' };
 
 /** Maximum number of attempts. A manifest change during a request restarts it. */
 const ATTEMPTS_MAX = 4;
@@ -120,7 +118,8 @@ async function getTrust(
     (isInStep && known.leader() !== undefined && isUnchanged(known.state.machine)) ||
     isUnchanged(await currentView(context));
   if (isHeld) {
-    await context.trustWatch.wait(request.waitMs, signal);
+    const watcher = watcherOf(clusterOf(context).state.machine, request.workload);
+    await context.trustWatch.wait(request.waitMs, signal, watcher);
     signal.throwIfAborted();
     await currentView(context);
     const revocations = context.revocationsOf(clusterOf(context));
@@ -286,6 +285,8 @@ export async function appraiseNow(
   const isCurrent =
     claims?.kind === 'workload' && claims.generation === context.replica.cluster?.generation;
   if (isCurrent) return claims;
+  const carried = context.rules.carryOver(claims);
+  if (carried !== undefined) return carried;
   if (evidence === undefined || expectedReportData === undefined) throw refused('NO_EVIDENCE');
   const complete = await context.rules.complete(decodeEvidence(evidence));
   const verdict = context.rules.appraiseWorkload(complete, expectedReportData);

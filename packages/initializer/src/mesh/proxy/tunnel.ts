@@ -108,7 +108,10 @@ export class Tunnel<Session extends Http2Session = Http2Session> {
       verdict.peer.workload === this.peer.workload &&
       verdict.peer.ordinal === this.peer.ordinal &&
       chain.leaf.publicKey.equals(this.#chain.leaf.publicKey);
-    if (isSamePeer) this.#offered = chain;
+    if (!isSamePeer) return;
+    this.#offered = chain;
+    // This pod may not have been told of the update that created the CA.
+    if (verdict.kind === 'unknown-ca') void this.#context.refresh();
   }
 
   /** Verifies the peer against the current CRLs. */

@@ -39,6 +39,8 @@ export interface InstanceCertificate extends PodInstance {
 
 /** Read access to the volumes. */
 export interface VolumesView {
+  /** How often a change of holder has revoked certificates. */
+  readonly revocations: number;
   /** Number of records. */
   readonly size: number;
   /** Returns the record, or an empty one if the name was never used. */

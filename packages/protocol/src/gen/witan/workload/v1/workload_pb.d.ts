@@ -324,6 +324,21 @@ export declare type Trust = Message<"witan.workload.v1.Trust"> & {
    * @generated from field: repeated bytes token_keys = 15;
    */
   tokenKeys: Uint8Array[];
+
+  /**
+   * Set if the owners let pods keep their credentials across updates. A pod may ignore a new
+   * `version` and mesh CA while this is the value that came with its unrevoked certificate.
+   *
+   * @generated from field: string credentials_tag = 16;
+   */
+  credentialsTag: string;
+
+  /**
+   * With `credentials_tag`: certificates of earlier generations have to be renewed anyway.
+   *
+   * @generated from field: uint64 oldest_generation = 17;
+   */
+  oldestGeneration: bigint;
 };
 
 /**
@@ -346,7 +361,8 @@ export declare type GetTrustRequest = Message<"witan.workload.v1.GetTrustRequest
   workload: string;
 
   /**
-   * A `Trust.tag`. The response is held while the bundle has this tag.
+   * A `Trust.tag`. The response is held while the bundle has this tag, and across later changes
+   * that do not concern the workload.
    *
    * @generated from field: string changed_from = 2;
    */
