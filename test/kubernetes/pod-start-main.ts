@@ -14,6 +14,7 @@ import { Kubernetes, Owner, until } from '@witan/suite';
 
 const IMAGE = 'localhost/witan/cli:0.3.0';
 const NODE = '/usr/local/bin/node';
+const ADDED_SECONDS_MAX = 1.2;
 const TIMEOUT_MS = 90_000;
 const CONFIDENTIAL = { runtimeClassName: 'kata-qemu-snp' };
 const SMALL = { requests: { cpu: '100m', memory: '128Mi' }, limits: { cpu: '1', memory: '128Mi' } };
@@ -135,10 +136,16 @@ async function measure(cluster: Kubernetes, rounds: number): Promise<void> {
       list.push(await timeStart(cluster, name, then));
     }
   }
+  const medians: number[] = [];
   for (const [name, list] of times) {
     const sorted = list.toSorted((left, right) => left - right).map((time) => time.toFixed(2));
     console.log(`${name}: median ${sorted[sorted.length >> 1]} s of ${sorted.join(' ')}`);
+    medians.push(Number(sorted[sorted.length >> 1]));
   }
+  const [ordinary = NaN, confidential = NaN] = medians;
+  const added = confidential - ordinary;
+  const verdict = added <= ADDED_SECONDS_MAX ? 'met' : 'MISSED';
+  console.log(`Witan adds ${added.toFixed(2)} s; target: ${ADDED_SECONDS_MAX} s, ${verdict}`);
 }
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '9' } } });

@@ -1,5 +1,6 @@
 /** `npm run bench -- proxy`: the mesh's two proxies beside a pair of haproxy with mutual TLS. */
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -22,6 +23,8 @@ const CONNECTIONS = 5000;
 const TICKS_PER_SECOND = 100;
 /** V8 returns the memory that it used during start-up after a few idle seconds. */
 const IDLE_MS = 15_000;
+/** A process that has loaded TLS, and ends with its parent. */
+const BARE_NODE = "require('node:tls').createSecureContext(); process.stdin.resume()";
 
 /** A way from a client to nginx. */
 interface Path {
@@ -113,9 +116,9 @@ async function* compareCpu(
     (await wrk(path, `-d ${seconds}s ${options}`)) / scale;
   const loads = [
     ['ms per new connection', 0.33, requests("-c 20 -H 'Connection: close'", 1e3)],
-    ['µs per request, 20 connections', 1.25, requests('-c 20', 1e6)],
+    ['µs per request, 20 connections', 1, requests('-c 20', 1e6)],
     ['µs per request, 1 connection', 2.5, requests('-c 1', 1e6)],
-    ['s per GB', 2, download],
+    ['s per GB', 1.1, download],
   ] as const;
   for (const [name, target, load] of loads.filter(([name]) => name.includes(only))) {
     const samples: [number[], number[]] = [[], []];
@@ -158,7 +161,10 @@ async function compareMemory(
   [mesh, haproxy]: readonly [Path, Path],
   renewers: readonly number[],
 ): Promise<Figure[]> {
+  const node = spawn(process.execPath, ['-e', BARE_NODE]);
   await sleep(IDLE_MS);
+  const bare = mebibytes([node.pid ?? 0]);
+  node.kill();
   const idle = { mesh: mebibytes(mesh.pids), other: mebibytes(renewers) };
   const busy = {
     mesh: await memoryWithConnections(mesh),
@@ -167,6 +173,7 @@ async function compareMemory(
   return [
     { name: `MiB with ${CONNECTIONS} connections`, ...busy, target: 0.75 },
     { name: 'MiB idle, beside a plain renewer', ...idle, target: 1.15 },
+    { name: 'MiB idle, beside bare Node', mesh: idle.mesh, other: bare, target: 1.3 },
   ];
 }
 

@@ -12,13 +12,13 @@ import { VALUES } from '@witan/cli/testing';
 import { figure, tellFigures, type Figure } from './measure.ts';
 
 /** Witan's time divided by kustomize's. */
-const RATIO_MAX = 1.1;
+const RATIO_MAX = 1;
 
 const USAGE = `Usage: npm run bench -- generate [--count N] [--runs N] [--json]
 
 Prepares files of N documents (default: 1000) with the program of \`npm run build\`: one
 with a ConfigMap, a Service and a confidential Deployment for each application, and one with such
-Deployments alone. Exits with code 1 if either takes more than ${RATIO_MAX} times as long as
+Deployments alone. Exits with code 1 if either takes longer than
 kubectl kustomize.
 
 Example: npm run -s bench -- generate --count 10000 --runs 1

@@ -24,7 +24,7 @@ Example: npm run -s bench -- workloads --count 10000 --runs 5
 
 /** Until the founding counts no longer in the longest delay of a replica's loop: two windows. */
 const WINDOWS_MS = 121_000;
-const BLOCKED_MS_MAX = 200;
+const BLOCKED_MS_MAX = 100;
 
 interface Settings {
   readonly count: number;

@@ -3,6 +3,7 @@ import { isSwapOf, parsed } from '../cluster/logged.ts';
 import { costOf, describeCosts, timesOf } from '../cluster/mesh/mesh-cost.ts';
 import { summariseOverload } from '../cluster/mesh/mesh-overload.ts';
 import type { PodLine } from '../cluster/mesh/mesh-pods-guest.ts';
+import { describeUpdates } from '../cluster/mesh/mesh-update.ts';
 import { cpuMsOf, residentBytesOf } from '../cluster/process-figures.ts';
 
 it('tells when a slot’s newcomer was swapped in, and no other line', () => {
@@ -41,11 +42,21 @@ it('counts the certificates of a span, and pods without an answer as failed', ()
 
 it('holds each run against Vault, and reports a missed ratio', () => {
   const cost = (cpuMs: number) => ({ cpuMs, rate: 1 });
-  const run = { vault: cost(8), vaultKept: cost(1), first: cost(10), renewal: cost(4.4) };
+  const run = { vault: cost(8), vaultKept: cost(4), first: cost(6), renewal: cost(4.4) };
   expect(describeCosts([run]).filter(({ target }) => target !== undefined)).toMatchObject([
-    { median: 1.25, met: true },
-    { median: 0.55, met: false },
+    { median: 0.75, met: true },
+    { median: 1, met: true },
+    { median: 1.1, met: false },
   ]);
+});
+
+it('holds an update against that of a small cluster, and lets no noise pass', () => {
+  const small = { cpuMs: 100, revokedMs: 500, otherRenewals: 0 };
+  const missed = (change: Partial<typeof small>) =>
+    describeUpdates([small], [{ ...small, ...change }]).filter(({ met }) => met === false);
+  expect(missed({ cpuMs: 200 })).toEqual([]);
+  for (const change of [{ cpuMs: 201 }, { cpuMs: -5 }, { revokedMs: 2_001 }, { otherRenewals: 1 }])
+    expect(missed(change)).toHaveLength(1);
 });
 
 it('reads CPU time and memory of a process whose name has brackets and blanks', async () => {

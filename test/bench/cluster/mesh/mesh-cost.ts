@@ -10,8 +10,9 @@ import { startPods, withBuiltCluster } from './mesh-pods.ts';
 import { cpuMsOf } from '../process-figures.ts';
 import { VaultPki } from './vault-pki.ts';
 
-const FIRST_RATIO_MAX = 1.25;
-const RENEWAL_RATIO_MAX = 0.5;
+const FIRST_RATIO_MAX = 0.75;
+const RATE_RATIO_MIN = 1;
+const RENEWAL_RATIO_MAX = 0.75;
 /** The shortest interval that the renewal loop allows. */
 const RENEW_MS = 500;
 /** This many sidecars per loop renew about as often as the loops get first certificates. */
@@ -43,11 +44,19 @@ export interface Span {
 }
 
 /** Waits for the duration. */
-export async function spanOf(pids: readonly number[], durationMs: number): Promise<Span> {
+export function spanOf(pids: readonly number[], durationMs: number): Promise<Span> {
+  return spanDuring(pids, () => sleepMs(durationMs));
+}
+
+/** Runs the work. */
+export async function spanDuring(
+  pids: readonly number[],
+  work: () => Promise<unknown>,
+): Promise<Span> {
   const used = async (): Promise<number> =>
     (await Promise.all(pids.map(cpuMsOf))).reduce((sum, one) => sum + one, 0);
   const [before, fromMs] = [await used(), Date.now()];
-  await sleepMs(durationMs);
+  await work();
   return { fromMs, untilMs: Date.now(), cpuMs: (await used()) - before };
 }
 
@@ -114,15 +123,17 @@ export function describeCosts(runs: readonly Run[]): readonly Figure[] {
       figure(`${name}: rate`, '/s', 'higher', all('rate')),
     ];
   };
-  const ratios = (key: keyof Run): readonly number[] =>
-    runs.map((run) => run[key].cpuMs / run.vault.cpuMs);
+  const first = runs.map((run) => run.first.cpuMs / run.vault.cpuMs);
+  const rate = runs.map((run) => run.first.rate / run.vault.rate);
+  const renewal = runs.map((run) => run.renewal.cpuMs / run.vaultKept.cpuMs);
   return [
     ...rows('Vault, login and certificate', 'vault'),
     ...rows('Vault, kept connection and token', 'vaultKept'),
     ...rows('Witan, first certificate', 'first'),
     ...rows('Witan, renewal', 'renewal'),
-    figure('first certificate / Vault', '', 'lower', ratios('first'), FIRST_RATIO_MAX),
-    figure('renewal / Vault', '', 'lower', ratios('renewal'), RENEWAL_RATIO_MAX),
+    figure('first certificate / Vault', '', 'lower', first, FIRST_RATIO_MAX),
+    figure('first certificates per second / Vault', '', 'higher', rate, RATE_RATIO_MIN),
+    figure('renewal / Vault with a kept connection', '', 'lower', renewal, RENEWAL_RATIO_MAX),
   ];
 }
 

@@ -8,6 +8,7 @@ import { costFigures, type MeshPlan } from './mesh-cost.ts';
 import { herdFigures } from './mesh-herd.ts';
 import { overloadFigures } from './mesh-overload.ts';
 import { growthFigures, sidecarFigures } from './mesh-sidecars.ts';
+import { updateFigures } from './mesh-update.ts';
 import { vaultVersion } from './vault-pki.ts';
 
 const USAGE = `Usage: npm run bench -- mesh [--only PART,...] [OPTION]... [--json]
@@ -19,15 +20,17 @@ Parts:
   cost      CPU time per certificate, beside three Vault servers; needs vault and openssl
   overload  pods that arrive at three times the cluster's capacity
   sidecars  connected sidecars: memory, a manifest update, and a failover
+  update    one application's update, beside a cluster of a tenth of the size
   state     memory per certificate, and the size of a snapshot
 
 Options:
-  --runs N         runs of cost and overload (default 3)
+  --runs N         runs of cost, overload and update (default 3)
   --seconds N      duration of a measurement (default 8)
   --warm-up N      seconds before the first measurement (default 20)
   --concurrency N  concurrent clients (default 16)
   --cpu-share N    cores per replica in overload; lower it on a busy machine (default 0.15)
   --sidecars N     connected sidecars, an even number (default 5000)
+  --apps N         applications in update, with an even number of sidecars each (default 100)
   --resident N     renewals over which a replica's growth is measured; 0 for none (default 5000)
   --identities N   certificates in the state, at least 20000 (default 100000)
   --herd N         instead of the parts, start N pods at the same moment
@@ -36,7 +39,7 @@ Examples: npm run -s bench -- mesh --only cost --runs 5 --json
           npm run -s bench -- mesh --herd 1000
 `;
 
-const PARTS = ['cost', 'overload', 'sidecars', 'state'];
+const PARTS = ['cost', 'overload', 'sidecars', 'update', 'state'];
 
 /** A process of its own, so that its memory is that of the state alone. */
 async function stateFigures(identities: number): Promise<readonly Figure[]> {
@@ -66,6 +69,7 @@ async function main(): Promise<number> {
       concurrency: { type: 'string', default: '16' },
       'cpu-share': { type: 'string', default: '0.15' },
       sidecars: { type: 'string', default: '5000' },
+      apps: { type: 'string', default: '100' },
       identities: { type: 'string', default: '100000' },
       resident: { type: 'string', default: '5000' },
       herd: { type: 'string' },
@@ -97,6 +101,9 @@ async function main(): Promise<number> {
   const identities = number('identities', 20_000);
   const parts = values.only.split(',');
   if (!parts.every((part) => PARTS.includes(part))) usage(`--only takes ${PARTS.join(', ')}`);
+  const applications = number('apps', 20, 10);
+  const size = { applications, podsEach: sidecars / applications };
+  if (parts.includes('update')) number('sidecars', 2 * applications, 2 * applications);
   const figures: Figure[] = [];
   if (parts.includes('cost')) {
     plan.progress(
@@ -106,6 +113,7 @@ async function main(): Promise<number> {
   }
   if (parts.includes('overload')) figures.push(...(await overloadFigures(cpuShare, plan)));
   if (parts.includes('sidecars')) figures.push(...(await sidecarFigures(sidecars, plan)));
+  if (parts.includes('update')) figures.push(...(await updateFigures(size, plan)));
   if (parts.includes('state')) {
     if (resident > 0) figures.push(await growthFigures(resident));
     figures.push(...(await stateFigures(identities)));

@@ -4,7 +4,7 @@
  *
  * Argument: the path of a JSON file with the settings below. Exits on SIGTERM.
  */
-import { generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { generateKeyPairSync, hash, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeEvidence, rememberingSignatures } from '@witan/attestation';
@@ -16,7 +16,11 @@ import {
   type ClientOptions,
 } from '@witan/client';
 import { createIncarnationIdentity, nodeCrypto } from '@witan/keys';
-import { simulatedProgramProvider } from '@witan/tee-sim';
+import {
+  inProcessEvidenceProvider,
+  loadOrCreateHierarchy,
+  simulatedProgramProvider,
+} from '@witan/tee-sim';
 import { ConcurrencyLimiter } from '@witan/transport';
 import { parseWorkloadInitdata } from '../../../../packages/initializer/src/shared/initdata.ts';
 import { Renewal } from '../../../../packages/initializer/src/renewer/renew.ts';
@@ -29,21 +33,29 @@ export type PodLoad =
   /** Pods start at a fixed rate. Each makes one attempt. */
   | { readonly kind: 'arrivals'; readonly count: number }
   /** Sidecars stay connected. By default, they renew only when they have to. */
-  | { readonly kind: 'sidecars'; readonly count: number; readonly renewMs?: number };
+  | {
+      readonly kind: 'sidecars';
+      readonly count: number;
+      readonly renewMs?: number;
+      /** Divides the sidecars among these. The host data of each is the SHA-256 of its name. */
+      readonly workloads?: readonly string[];
+    };
 
 /** Settings of the program. */
 export interface PodSettings {
   readonly endpoints: readonly string[];
   readonly initdataFile: string;
+  /** For the evidence of other workloads than the one that this process was launched as. */
+  readonly hardware: { readonly directory: string; readonly measurement: string };
   readonly load: PodLoad;
 }
 
 /** One line of output. Times are Unix milliseconds. */
 export interface PodLine {
-  readonly kind: 'issued' | 'renewed' | 'deferred' | 'failed' | 'connected' | 'lost';
+  readonly kind: 'issued' | 'renewed' | 'deferred' | 'failed' | 'connected' | 'lost' | 'told';
   readonly sentMs: number;
   readonly atMs: number;
-  /** The endpoint, or the error. */
+  /** The endpoint, a sidecar's workload, or the error. */
   readonly detail: string;
 }
 
@@ -53,12 +65,15 @@ const CHECK_MS = 60_000;
 /** Sidecars that start concurrently. */
 const STARTING_MAX = 16;
 
-const { endpoints, initdataFile, load } = JSON.parse(
-  readFileSync(process.argv[2] ?? '', 'utf8'),
-) as PodSettings;
+const {
+  endpoints,
+  initdataFile,
+  load,
+  hardware: simulated,
+} = JSON.parse(readFileSync(process.argv[2] ?? '', 'utf8')) as PodSettings;
 const initdata = parseWorkloadInitdata(readFileSync(initdataFile));
 const { firstOwners, workload } = initdata;
-const provider = simulatedProgramProvider('pods');
+const ownProvider = simulatedProgramProvider('pods');
 /** The simulated CPU accepts 64 concurrent requests. */
 const hardware = new ConcurrencyLimiter(48);
 // Sharing these leaves more CPU time for the Coordinators, and saves them no work.
@@ -71,7 +86,19 @@ function print(kind: PodLine['kind'], sentMs: number, detail = ''): void {
   process.stdout.write(`${JSON.stringify(line)}\n`);
 }
 
-function connect(options: Partial<ClientOptions> = {}): Client {
+/** A workload, and the source of its evidence. */
+type Guest = readonly [workload: string, provider: typeof ownProvider];
+
+function guestsOf(names: readonly string[]): readonly Guest[] {
+  const hierarchy = loadOrCreateHierarchy(simulated.directory, 'Genoa');
+  const measurement = Buffer.from(simulated.measurement, 'hex');
+  return names.map((name) => {
+    const hostData = hash('sha256', name, 'buffer');
+    return [name, inProcessEvidenceProvider(hierarchy, { measurement, hostData })];
+  });
+}
+
+function connect(provider: Guest[1], options: Partial<ClientOptions>): Client {
   return createClient({
     endpoints,
     // As pods generated for Kubernetes, they learn the Coordinators' builds from the history.
@@ -101,7 +128,7 @@ function newKey(): KeyObject {
 
 async function firstCertificate(sentMs: number, isRetried: boolean): Promise<void> {
   const ended = new AbortController();
-  const client = connect({
+  const client = connect(ownProvider, {
     signal: ended.signal,
     onEvent: (event) => {
       if (isRetried || ended.signal.aborted || event.kind !== 'attempt-failed') return;
@@ -134,10 +161,13 @@ async function arrivals(perSecond: number): Promise<never> {
 }
 
 /** Resolves when the sidecar has its first certificate. */
-async function startSidecar(renewMs: number | undefined): Promise<void> {
+async function startSidecar(
+  renewMs: number | undefined,
+  [name, provider]: Guest = [workload, ownProvider],
+): Promise<void> {
   const privateKey = newKey();
   let endpoint: string | undefined;
-  const client = connect({
+  const client = connect(provider, {
     onEvent: (event) => {
       if (event.kind === 'connected') {
         endpoint = event.endpoint;
@@ -153,18 +183,24 @@ async function startSidecar(renewMs: number | undefined): Promise<void> {
   });
   const issue = async (kind: PodLine['kind']): Promise<CurrentCredentials> => {
     const sentMs = Date.now();
-    const held = await client.issueCredentials({ privateKey, workload });
-    print(kind, sentMs);
+    const held = await client.issueCredentials({ privateKey, workload: name });
+    print(kind, sentMs, name);
     // A certificate is renewed after two thirds of its lifetime.
     return renewMs === undefined ? held : { ...held, notAfter: Date.now() + renewMs * 1.5 };
   };
-  void new Renewal(await issue('issued'), {
+  const first = await issue('issued');
+  let { version } = first.trust;
+  void new Renewal(first, {
     checkMs: CHECK_MS,
     signal: new AbortController().signal,
     stderr: (text) => print('failed', Date.now(), text),
     renew: () => issue('renewed'),
-    trust: (request) => client.getTrust({ ...request, workload }),
-    writeTrust: () => Promise.resolve(),
+    trust: (request) => client.getTrust({ ...request, workload: name }),
+    writeTrust: (trust) => {
+      if (trust.version !== version) print('told', Date.now(), name);
+      ({ version } = trust);
+      return Promise.resolve();
+    },
     disconnect: () => client.close(),
   }).run();
 }
@@ -173,10 +209,11 @@ process.on('SIGTERM', () => process.exit(0));
 if (load.kind === 'arrivals') await arrivals(load.count);
 else if (load.kind === 'loops') await Promise.all(Array.from({ length: load.count }, loop));
 else {
+  const guests = load.workloads && guestsOf(load.workloads);
   let left = load.count;
   for (let lane = 0; lane < STARTING_MAX; lane += 1) {
     void (async () => {
-      while (left-- > 0) await startSidecar(load.renewMs);
+      while (left-- > 0) await startSidecar(load.renewMs, guests?.[left % guests.length]);
     })();
   }
 }

@@ -99,6 +99,7 @@ export async function startPods(deployment: Deployment, load: PodLoad): Promise<
   const settings: PodSettings = {
     endpoints,
     initdataFile: `${base}.toml`,
+    hardware: { directory: layout.tee, measurement: await tee.measure(PODS_PROGRAM) },
     load: { ...load, count: load.count / processes },
   };
   await writeFile(settings.initdataFile, initdata);

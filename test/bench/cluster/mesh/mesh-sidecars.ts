@@ -13,6 +13,8 @@ const MIB = 2 ** 20;
 const MEMORY_MIB_MAX = 1_024;
 /** Time for the survivors to notice that the leader is gone. */
 const NOTICE_MS = 3_000;
+/** For the third of 5,000 sidecars that a leader has. */
+const RECONNECTED_SECONDS_MAX = 15;
 /** Renewals before the growth of memory is measured. */
 const GROWTH_FROM = 1_000;
 
@@ -61,7 +63,13 @@ async function failover(deployment: Deployment, pods: Pods): Promise<Figure[]> {
   return [
     figure('failover: sidecars of the leader', '', 'higher', [moved - others.length], 1),
     figure('failover: other connections lost', '', 'lower', [others.length]),
-    figure('failover: all connected again', 's', 'lower', [(lastMs - fromMs) / 1000]),
+    figure(
+      'failover: all connected again',
+      's',
+      'lower',
+      [(lastMs - fromMs) / 1000],
+      RECONNECTED_SECONDS_MAX,
+    ),
     figure('failover: peak memory of a survivor', 'MiB', 'lower', [peak], MEMORY_MIB_MAX),
   ];
 }
