@@ -52,6 +52,16 @@ describe('the documentation gate', () => {
     expect(text).toBe('docs/a.md:1 npm run bench has no gone');
   });
 
+  it('keeps the manual within its word budget, code included', () => {
+    const full = {
+      'docs/a.md': `# ${'word '.repeat(64_998)}\n| --- | é 7 |\n`,
+      'docs/reference/cli.md': 'generated',
+      'README.md': 'outside',
+    };
+    expect(findings(full)).toBe('');
+    expect(findings({ ...full, 'docs/install/cli.md': '```\nls\n```\n' })).toContain('65001 words');
+  });
+
   describe('in the attack tables', () => {
     const table = (...rows: readonly string[]): string =>
       `| attack | held by | tests |\n| --- | --- | --- |\n${rows.join('\n')}\n`;
@@ -61,12 +71,14 @@ describe('the documentation gate', () => {
         'docs/development/attack-tests.md': text,
         'packages/keys/test/a.test.ts': '',
         'packages/keys/test/b.test.ts': '',
+        'packages/keys/test/folder/e.test.ts': '',
         'test/integration/c.test.ts': '',
         'test/scenarios/raft/d.txt': '',
       });
 
     it('accepts tests that exist, in packages, across them and as scenarios', () => {
       expect(found(table('| x | I1 | keys/a, b (time), integration/c, scenarios/d |'))).toBe('');
+      expect(found(table('| x | I1 | keys/folder/e |'))).toBe('');
       expect(found(table(...numbered))).toBe('');
     });
 
