@@ -19,7 +19,7 @@ import {
   type Fields,
   type Located,
 } from './fields.ts';
-import { KEY_BROKER_ANNOTATIONS } from './key-broker.ts';
+import { KEY_BROKER_ANNOTATIONS } from './inject/credentials/key-broker.ts';
 import { MESH_ANNOTATIONS, readMeshAnnotations, type MeshAnnotations } from './mesh/annotations.ts';
 import { readAmounts, type OwnResources } from './objects/own-resources.ts';
 import type { ConfidentialPod } from './objects/pods.ts';

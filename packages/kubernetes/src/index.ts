@@ -34,7 +34,7 @@ export {
   type Toleration,
 } from './install/settings.ts';
 export * from './limits.ts';
-export { describeLostWrites, lostWritesOf } from './lost-writes.ts';
+export { describeLostWrites, lostWritesOf } from './inject/volumes/lost-writes.ts';
 export {
   HYPERVISOR_ANNOTATION,
   machineSize,
@@ -79,7 +79,7 @@ export { readConfig, type WorkloadRule } from './adapt/config.ts';
 export { holdAll } from './held/hold-all.ts';
 export { imagesForLauncher } from './held/entrypoints.ts';
 export { markHeld, type SecretRule } from './held/secrets.ts';
-export { placeholderIn, SOPS, type Placeholder } from './held/placeholders.ts';
+export { placeholderIn, SOPS, type Placeholder } from './objects/placeholders.ts';
 export { secretKeysIn, type SecretKey } from './held/values.ts';
 export { imagesOfDeployment, imageUses, withImages } from './adapt/image-uses.ts';
 export { selectPods } from './adapt/select.ts';

@@ -6,7 +6,7 @@ import { asFields, field, optionalList, type Fields, type Located } from './fiel
 import type { PodDraft } from './inject/injector.ts';
 import type { HostVolume } from './inject/volumes/pinned-contents.ts';
 import { hostInputsOf, type HostInput } from './host-inputs.ts';
-import { lostWritesOf } from './lost-writes.ts';
+import { lostWritesOf } from './inject/volumes/lost-writes.ts';
 import { readPolicyRego } from './policy/rego.ts';
 
 /**

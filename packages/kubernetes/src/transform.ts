@@ -19,8 +19,8 @@ import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from
 import { gpusOfPod } from './inject/gpus.ts';
 import { inject } from './inject/index.ts';
 import type { InjectionSettings, PodDraft } from './inject/injector.ts';
-import { guestComponentsOf, pullAccountsOf } from './key-broker.ts';
-import { describeLostWrites, lostWritesOf } from './lost-writes.ts';
+import { guestComponentsOf, pullAccountsOf } from './inject/credentials/key-broker.ts';
+import { describeLostWrites, lostWritesOf } from './inject/volumes/lost-writes.ts';
 import { moveRulesToObject } from './mesh/rule-annotations.ts';
 import { servicePorts, withServiceLinks, type FindPort } from './service-links.ts';
 import { tooManyNames, withServiceNames } from './mesh/certificate-names.ts';

@@ -15,8 +15,8 @@ import {
   placeholdersOf,
   SOPS,
   VARIABLE_IN_LINE,
-} from '../held/placeholders.ts';
-import type { Placeholder } from '../held/placeholders.ts';
+} from '../objects/placeholders.ts';
+import type { Placeholder } from '../objects/placeholders.ts';
 
 /** A pod's reference to a Secret or ConfigMap. */
 interface Use {

@@ -7,7 +7,7 @@ import { contentsOf } from '../policy/contents.ts';
 import { attempt } from '../report.ts';
 import type { Source } from '../yaml/source.ts';
 import { heldIn, secretsIn } from './secrets.ts';
-import { secretVariables, variablesToFill } from './uses.ts';
+import { secretVariables, variablesToFill } from '../inject/credentials/secret-uses.ts';
 
 /** The images of the containers that have a held variable and no command of their own. */
 export function imagesForLauncher(

@@ -1,6 +1,6 @@
 /** The values that `witan secret set` imports from Kubernetes Secrets. */
 import { heldName } from '@witan/manifest';
-import { placeholdersOf, type Placeholder } from './placeholders.ts';
+import { placeholdersOf, type Placeholder } from '../objects/placeholders.ts';
 import { objectsOf } from '../objects/objects.ts';
 import { mapIn, textIn } from '../objects/pods.ts';
 import { isBase64 } from '../policy/contents.ts';

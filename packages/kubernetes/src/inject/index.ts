@@ -13,11 +13,11 @@ import { mesh } from './mesh.ts';
 import { mixedProjections } from './volumes/mixed-projections.ts';
 import { optionalObjects } from './optional-objects.ts';
 import { renewer } from './renewer.ts';
-import { protectedVariables } from './secret-variables.ts';
+import { protectedVariables } from './credentials/secret-variables.ts';
 import { startGate } from './start-gate.ts';
 import { subPaths } from './volumes/sub-paths.ts';
-import { tokenFiles } from './volumes/token-files.ts';
-import { transit } from './transit.ts';
+import { tokenFiles } from './credentials/token-files.ts';
+import { transit } from './credentials/transit.ts';
 import type { Container, PodSpec } from '../objects/api-types.ts';
 
 /** All injectors, in the order in which they run. */

@@ -11,7 +11,7 @@ import type { VolumeSettings } from './volumes/encrypted-volumes.ts';
 import type { HostVolume, PinnedContents, PinnedModes } from './volumes/pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
 import type { PolicySource } from '../policy/subject.ts';
-import type { TokenFile } from './volumes/token-files.ts';
+import type { TokenFile } from './credentials/token-files.ts';
 import type {
   Container,
   EnvVar,

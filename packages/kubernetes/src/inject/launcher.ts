@@ -13,7 +13,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { asText, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
-import { variablesToFill } from '../held/uses.ts';
+import { variablesToFill } from './credentials/secret-uses.ts';
 import { entrypointOf } from '../images/configuration.ts';
 import { launcherWords, parseLaunch, withoutLauncher } from '../launcher/command.ts';
 import { hasPlaceholder } from '../launcher/placeholders.ts';

@@ -19,7 +19,7 @@ import {
 import { ANNOTATIONS } from '../../annotations.ts';
 import { KubernetesError } from '../../errors.ts';
 import type { FindHeld } from '../../held/secrets.ts';
-import { heldInVolume } from '../../held/uses.ts';
+import { heldInVolume } from '../credentials/secret-uses.ts';
 import { copyModes } from './file-modes.ts';
 import { addVolume, type Injector, type PodDraft } from '../injector.ts';
 import type { Volume } from '../../objects/api-types.ts';

@@ -1,5 +1,5 @@
 /** Recognizes values of Secrets and ConfigMaps that another tool replaces later. */
-import { mapIn } from '../objects/pods.ts';
+import { mapIn } from './pods.ts';
 import type { Fields, Located } from '../fields.ts';
 
 /** A value that stands for another one. */

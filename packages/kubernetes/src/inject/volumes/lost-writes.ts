@@ -3,9 +3,9 @@
  * its host: Kata copies a directory into the guest's memory once, and nothing back.
  */
 import { isObject } from '@witan/core';
-import { ANNOTATIONS } from './annotations.ts';
-import type { Fields } from './fields.ts';
-import { GUEST_PATHS } from './policy/container/mounts.ts';
+import { ANNOTATIONS } from '../../annotations.ts';
+import type { Fields } from '../../fields.ts';
+import { GUEST_PATHS } from '../../policy/container/mounts.ts';
 
 /** A volume that a container can write to, although the data ends with the pod. */
 export interface LostWrites {

@@ -1,8 +1,8 @@
 /** Makes the renewer serve the transit API, with which Vault unseals itself. */
-import { ANNOTATIONS } from '../annotations.ts';
-import { invalid } from '../fields.ts';
-import { RENEWER_NAME } from '../objects/names.ts';
-import { addVariables, type Injector } from './injector.ts';
+import { ANNOTATIONS } from '../../annotations.ts';
+import { invalid } from '../../fields.ts';
+import { RENEWER_NAME } from '../../objects/names.ts';
+import { addVariables, type Injector } from '../injector.ts';
 
 /** Vault's own listeners use 8200 to 8202. */
 const PORT = 8209;

@@ -5,18 +5,18 @@
  */
 import { textList } from '@witan/core';
 import { isHeldName, NAMES_PER_WORKLOAD_MAX } from '@witan/manifest';
-import { KubernetesError } from './errors.ts';
-import { asText, field, invalid, optionalList, type Fields, type Located } from './fields.ts';
-import { guestTexts } from './objects/guest-texts.ts';
+import { KubernetesError } from '../../errors.ts';
+import { asText, field, invalid, optionalList, type Fields, type Located } from '../../fields.ts';
+import { guestTexts } from '../../objects/guest-texts.ts';
 import {
   imageTable,
   kernelParameters,
   tomlTable,
   type KernelParameters,
-} from './objects/image-pull.ts';
-import type { CoordinatorSettings } from './initdata.ts';
-import type { KubernetesObject } from './objects/objects.ts';
-import { mapIn, textIn, type ConfidentialPod } from './objects/pods.ts';
+} from '../../objects/image-pull.ts';
+import type { CoordinatorSettings } from '../../initdata.ts';
+import type { KubernetesObject } from '../../objects/objects.ts';
+import { mapIn, textIn, type ConfidentialPod } from '../../objects/pods.ts';
 
 /** The annotations for a pod's image pulls. */
 export const KEY_BROKER_ANNOTATIONS: {
