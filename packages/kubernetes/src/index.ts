@@ -1,5 +1,4 @@
 /** Reads Kubernetes deployments, derives policies and initdata, and adds the initializer. */
-export { ANNOTATIONS } from './annotations.ts';
 export {
   coordinatorProblems,
   unmetConditions,
@@ -9,7 +8,8 @@ export {
 export { KubernetesError, type KubernetesErrorCode, type KubernetesErrorFields } from './errors.ts';
 export { INITDATA_ANNOTATION, hostDataOf, type CoordinatorSettings } from './initdata.ts';
 export { isLocalhostFixed } from './inject/hosts-check.ts';
-export { isOwnContainer } from './inject/index.ts';
+export { WORKLOAD_NAME } from './inject/credentials/certificate.ts';
+export { annotationKeys, isOwnContainer, manifestFields } from './inject/index.ts';
 export {
   ADMISSION_POLICY,
   ADMISSION_POLICY_MINOR,

@@ -1,6 +1,6 @@
 /** The mesh turns service links off. A pod that refers to one gets it whatever its rules are. */
-import type { WorkloadAnnotations } from './annotations.ts';
 import { asFields, optionalList } from './fields.ts';
+import type { MeshAnnotations } from './mesh/annotations.ts';
 import type { KubernetesObject } from './objects/objects.ts';
 import { isBuiltIn, type ConfidentialPod } from './objects/pods.ts';
 import type { FindContents } from './policy/contents.ts';
@@ -28,15 +28,13 @@ export function servicePorts(objects: readonly KubernetesObject[], namespace: st
 
 /** Adds the Services whose variables the pod's settings use. */
 export function withServiceLinks(
-  requested: WorkloadAnnotations,
+  mesh: MeshAnnotations,
   pod: ConfidentialPod,
   known: { readonly portOf: FindPort; readonly contentsIn: (namespace: string) => FindContents },
-): WorkloadAnnotations {
-  const { mesh } = requested;
-  if (mesh === undefined) return requested;
+): MeshAnnotations {
   const linked = linkedServices(pod, known.contentsIn(pod.namespace)).flatMap((name) => {
     const port = known.portOf(name, pod.namespace);
     return port === undefined ? [] : { name, port };
   });
-  return { ...requested, mesh: { ...mesh, templateCalls: [...mesh.templateCalls, ...linked] } };
+  return { ...mesh, templateCalls: [...mesh.templateCalls, ...linked] };
 }

@@ -1,10 +1,9 @@
 /** `--strict`: whatever the host fills in a pod is measured, listed as changing, or refused. */
 import { posix } from 'node:path';
-import { ANNOTATIONS } from './annotations.ts';
 import { KubernetesError, clip } from './errors.ts';
 import { asFields, field, optionalList, type Fields, type Located } from './fields.ts';
 import type { PodDraft } from './inject/injector.ts';
-import type { HostVolume } from './inject/volumes/pinned-contents.ts';
+import { CHANGING, type HostVolume } from './inject/volumes/pinned-contents.ts';
 import { hostInputsOf, type HostInput } from './host-inputs.ts';
 import { lostWritesOf } from './inject/volumes/lost-writes.ts';
 import { readPolicyRego } from './policy/rego.ts';
@@ -34,7 +33,7 @@ export function checkStrict(
  */
 function refuseUnmeasured(left: readonly HostVolume[]): void {
   for (const { volume, reason, place } of left) {
-    const listed = `${ANNOTATIONS.changing}: ${volume}`;
+    const listed = `${CHANGING.key}: ${volume}`;
     if (reason === 'missing') {
       throw new KubernetesError('KUBERNETES_CONTENT_UNKNOWN', {
         path: place.path,
@@ -89,7 +88,7 @@ function refusalOf(
   const volume = kind === 'files' ? volumeAt(container, name) : undefined;
   if (volume === undefined || accepted.has(volume)) return undefined;
   return [
-    `an emptyDir, a measured volume, a block device, or ${ANNOTATIONS.changing}: ${volume}`,
+    `an emptyDir, a measured volume, a block device, or ${CHANGING.key}: ${volume}`,
     `volume ${volume}, which the host copies to ${name}`,
   ];
 }

@@ -4,33 +4,32 @@
  */
 import { randomUUID } from 'node:crypto';
 import { bytesEqual, type Sha256Hex } from '@witan/core';
-import type { Mesh, Ordinals } from '@witan/manifest';
+import type { Mesh } from '@witan/manifest';
+import { CERTIFICATE_NAMES } from './inject/credentials/certificate.ts';
+import { MESH } from './inject/mesh.ts';
 import { fillEmptyValues, withoutEmptyFields } from './yaml/empty-fields.ts';
-import { readAnnotations } from './annotations.ts';
-import { claimsOf, type FindClaim } from './objects/claims.ts';
+import { claimsOf } from './objects/claims.ts';
 import { draftOf, type Drafts } from './objects/drafts.ts';
 import { KubernetesError, clip } from './errors.ts';
 import { field } from './fields.ts';
 import { unpackAnnotation } from './objects/guest-texts.ts';
 import { leftoverWarnings } from './held/leftovers.ts';
 import { withoutHeldValues } from './held/remove-values.ts';
-import { heldIn, type FindHeld } from './held/secrets.ts';
+import { heldIn } from './held/secrets.ts';
 import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from './initdata.ts';
-import { gpusOfPod } from './inject/gpus.ts';
-import { inject } from './inject/index.ts';
-import type { InjectionSettings, PodDraft } from './inject/injector.ts';
-import { guestComponentsOf, pullAccountsOf } from './inject/credentials/key-broker.ts';
-import { describeLostWrites, lostWritesOf } from './inject/volumes/lost-writes.ts';
+import { inject, summarize, readAnnotations, type WorkloadSummary } from './inject/index.ts';
+import type { InjectionSettings, PodDraft, RelatedObjects } from './inject/injector.ts';
+import { pullAccountsOf } from './inject/credentials/key-broker.ts';
 import { moveRulesToObject } from './mesh/rule-annotations.ts';
-import { servicePorts, withServiceLinks, type FindPort } from './service-links.ts';
-import { tooManyNames, withServiceNames } from './mesh/certificate-names.ts';
+import { servicePorts } from './service-links.ts';
+import { withServiceNames } from './mesh/certificate-names.ts';
 import { planMesh, type Candidate, type MeshPlan } from './mesh/plan.ts';
 import { objectsOf, type KubernetesObject } from './objects/objects.ts';
-import { importedFiles, type HostVolume } from './inject/volumes/pinned-contents.ts';
+import type { HostVolume } from './inject/volumes/pinned-contents.ts';
 import { podMachine, type PodMachine } from './pod-machine.ts';
 import { findPods, type ConfidentialPod } from './objects/pods.ts';
-import { contentsOf, type FindContents } from './policy/contents.ts';
-import { agentPolicyOf, sourceOf, type Images } from './inject/policy-inputs.ts';
+import { contentsOf } from './policy/contents.ts';
+import { agentPolicyOf, sourceOf, policyAnnotations, type Images } from './inject/policy-inputs.ts';
 import { checkContainers, isPinned, policyDocument } from './policy.ts';
 import { atInputPaths, diagnose, withPlaceholder } from './problems/diagnose.ts';
 import { attempt, stopAtFirst, type Report } from './report.ts';
@@ -38,7 +37,7 @@ import { rewrite } from './yaml/rewrite.ts';
 import { requireConditions } from './conditions/index.ts';
 import { policyRego } from './policy/rego.ts';
 import { checkRuntimeClass } from './objects/runtime-classes.ts';
-import { NAMES_MAX, ordinalsOf, serviceNames, type NamesOf } from './services.ts';
+import { serviceNames } from './services.ts';
 import { checkStrict } from './strict.ts';
 import { toYaml } from './yaml/to-yaml.ts';
 import type { DeploymentFile, Source, SourceDocument } from './yaml/source.ts';
@@ -51,10 +50,6 @@ const STAND_IN = /H4sI[\da-f]{32}/g;
 export interface TransformSettings extends InjectionSettings {
   /** Namespace of objects that name none. */
   readonly namespace: string;
-  /** `name:port` of the key broker; undefined if the Coordinators have none. */
-  readonly keyBroker?: string | undefined;
-  /** The guests' kernel command lines by runtime class, as far as they are known. */
-  readonly commandLines?: ReadonlyMap<string, string> | undefined;
   /** Takes the place of every confidential runtime class. */
   readonly runtimeClassName?: string;
   /** The configuration of every image; a missing one is an error. Undefined: no guest policies. */
@@ -63,8 +58,6 @@ export interface TransformSettings extends InjectionSettings {
   readonly entrypoints?: Images | undefined;
   /** Rejects host-controlled code and files that the owner has not explicitly allowed. */
   readonly strict?: boolean;
-  /** Puts every confidential pod in the service mesh, unless it opts out. */
-  readonly mesh?: boolean;
   /** The application that all pods belong to. */
   readonly application?: string | undefined;
   /** Lets the meshed pods call each other, unless owners have tightened their rules. */
@@ -76,9 +69,7 @@ export interface TransformSettings extends InjectionSettings {
 }
 
 /** One confidential pod of the deployment. */
-export interface DeployedWorkload {
-  /** Name in the manifest. */
-  readonly name: string;
+export interface DeployedWorkload extends WorkloadSummary {
   /** Kind, namespace and name of the object, for people. */
   readonly object: string;
   /** Path of its pod specification, for errors. */
@@ -87,34 +78,16 @@ export interface DeployedWorkload {
   readonly runtimeClass: string;
   /** Of its containers, without the initializer. */
   readonly images: readonly string[];
-  readonly dnsNames: readonly string[];
-  readonly ipAddresses: readonly string[];
-  /** Imported secrets that its guest components get from the key broker. */
-  readonly brokerSecrets: readonly string[];
-  readonly secrets: readonly string[];
-  /** The derived secrets that are passwords. */
-  readonly textSecrets: readonly string[];
-  /** From the annotation, and the keys of the held Secrets that it mounts. */
-  readonly importedSecrets: readonly string[];
-  /** Undefined: the manifest's default. */
-  readonly certificateLifetimeSeconds: number | undefined;
   /** The inputs that determine the size and contents of its VM. */
   readonly needs: PodMachine;
   /** Canonical JSON of what may run in the pod. */
   readonly policy: string;
   /** Whether the guest enforces a policy on host requests. */
   readonly isEnforced: boolean;
-  readonly isMeshed: boolean;
   /** Whether its application's workloads call it without annotations. */
   readonly hasApplicationCalls?: boolean;
   /** Volumes whose contents the host decides. */
   readonly hostVolumes: readonly string[];
-  readonly encryptedVolumes: readonly string[];
-  readonly transitKeys: readonly string[];
-  /** Number of GPUs that its pods get. */
-  readonly gpus: number;
-  /** Undefined unless the pods' ordinals are part of their identity. */
-  readonly ordinals: Ordinals | undefined;
   /** What the owner has to know about the changes to this pod. */
   readonly warnings: readonly string[];
   /** The exact bytes that are measured. */
@@ -171,7 +144,7 @@ export function transformDeployment(
   }
   const drafts: Drafts = new Map();
   const findHeldIn = heldIn(cleaned.held);
-  const knownFrom = (some: readonly KubernetesObject[]): Known => ({
+  const relatedIn = (some: readonly KubernetesObject[]): RelatedObjects => ({
     claimsIn: claimsOf(some, namespace, drafts),
     namesOf: serviceNames(some, namespace),
     portOf: servicePorts(some, namespace),
@@ -179,20 +152,20 @@ export function transformDeployment(
     contentsIn: contentsOf(some, namespace),
     findHeldIn,
   });
-  const known = knownFrom(objects.filter((one) => attempt(report, () => knownFrom([one]))));
+  const related = relatedIn(objects.filter((one) => attempt(report, () => relatedIn([one]))));
   const prepared = confidential.flatMap((pod) => {
     const onError: Report = (error) => {
       report(error);
       drafts.delete(pod.object.document);
       const images = settings.images && withPlaceholder(settings.images);
-      diagnose(pod, error, (draft) => prepare(draft, known, { ...settings, images }), report);
+      diagnose(pod, error, (draft) => prepare(draft, related, { ...settings, images }), report);
     };
-    return attempt(onError, () => prepare(draftOf(pod, drafts), known, settings)) ?? [];
+    return attempt(onError, () => prepare(draftOf(pod, drafts), related, settings)) ?? [];
   });
   checkNames(prepared, report);
   // A call to a pod that was refused would be reported as a second problem.
   const candidates = prepared.length === confidential.length ? prepared : [];
-  const { contentsIn } = known;
+  const { contentsIn } = related;
   const inputs = { objects, namespace, contentsIn, former: settings.formerMesh, drafts, report };
   const plan = planMesh(candidates, { ...settings, ...inputs });
   const files = sources.map((one) => rewriteFile(one, prepared, { drafts, ...plan }, report));
@@ -214,16 +187,6 @@ function inMesh({ workload, listsNames }: Prepared, mesh: Mesh | undefined): Dep
   return rule === undefined ? named : { ...named, hasApplicationCalls: true };
 }
 
-/** Information about a pod from the deployment's other objects. */
-interface Known {
-  readonly namesOf: NamesOf;
-  readonly portOf: FindPort;
-  readonly pullAccounts: ReadonlySet<string>;
-  readonly claimsIn: (namespace: string) => FindClaim;
-  readonly contentsIn: (namespace: string) => FindContents;
-  readonly findHeldIn: (namespace: string) => FindHeld;
-}
-
 interface Prepared extends Candidate {
   readonly workload: DeployedWorkload;
   /** Whether the owner has chosen the names in its certificates. */
@@ -234,69 +197,63 @@ interface Prepared extends Candidate {
 }
 
 /** @param pod a draft, which is changed in place */
-function prepare(pod: ConfidentialPod, known: Known, settings: TransformSettings): Prepared {
+function prepare(
+  pod: ConfidentialPod,
+  related: RelatedObjects,
+  settings: TransformSettings,
+): Prepared {
   fillEmptyValues(pod.spec.value);
   const images = checkContainers(pod.spec, settings.simulated === undefined);
-  const requested = withServiceLinks(readAnnotations(pod, settings.mesh), pod, known);
+  const input = { pod, settings, related };
+  const requested = readAnnotations(input);
   const { namespace, name, object } = pod;
   const { kind } = object;
   const configurations = settings.images ?? settings.entrypoints;
   const domain = settings.formerMesh?.clusterDomain;
-  const source = sourceOf(pod, requested, known.contentsIn(namespace), configurations, domain);
+  const contents = related.contentsIn(namespace);
+  const source = sourceOf(pod, policyAnnotations(requested), contents, configurations, domain);
   const isEnforced = settings.images !== undefined;
-  const inputs = { settings, requested, source, isEnforced, findClaim: known.claimsIn(namespace) };
-  const findHeld = known.findHeldIn(namespace);
-  const injected = inject({ object: object.top, template: pod.template, findHeld, ...inputs });
+  const injected = inject({ ...input, requested, source, isEnforced });
+  const summary = summarize(injected);
   moveRulesToObject(pod);
   const spec = injected.spec.value;
   spec.runtimeClassName = settings.runtimeClassName ?? pod.runtimeClass;
-  const policy = policyDocument({ workload: requested.name, namespace, kind, name }, spec);
+  const policy = policyDocument({ workload: summary.name, namespace, kind, name }, spec);
   const changing = new Set([...source.changing, ...freshVolumes(injected.hostVolumes)]);
   const agentPolicy = atInputPaths(injected, () => {
     const rego = isEnforced ? checkedPolicy(injected, changing) : undefined;
     if (settings.strict === true) checkStrict(injected, rego, changing);
     return rego;
   });
-  const guest = guestComponentsOf(pod, settings, known.pullAccounts);
   const initdata = podInitdata(
-    { policy, agentPolicy, others: guest.texts },
+    { policy, agentPolicy, others: injected.guestFiles },
     {
       kind: 'Workload',
-      workload: requested.name,
+      workload: summary.name,
       coordinator: settings.coordinator,
       ...injected.measured,
     },
   );
   const annotation = annotationFor(pod, initdata);
-  const lostWrites = lostWritesOf(spec).map(describeLostWrites);
   const isThere = pod.annotations.value[INITDATA_ANNOTATION] === annotation;
   const standIn = isThere ? annotation : standInForAnnotation();
   ((injected.template.value.metadata ??= {}).annotations ??= {})[INITDATA_ANNOTATION] = standIn;
   return {
-    name: requested.name,
+    name: summary.name,
     pod,
-    requested: requested.mesh,
-    listsNames: requested.dnsNames !== undefined,
+    requested: requested(MESH),
+    listsNames: requested(CERTIFICATE_NAMES) !== undefined,
     workload: {
-      name: requested.name,
+      ...summary,
       object: `${kind} ${namespace}/${name}`,
       path: pod.spec.path,
       runtimeClass: pod.runtimeClass,
       images,
-      ...identityOf(pod, injected, known),
-      ipAddresses: requested.ipAddresses,
-      ...secretsOf(injected),
-      brokerSecrets: guest.brokerSecrets,
-      certificateLifetimeSeconds: requested.certificateLifetimeSeconds,
       needs: atInputPaths(injected, () => podMachine(pod)),
       policy,
       isEnforced,
-      isMeshed: requested.mesh !== undefined,
       hostVolumes: injected.hostVolumes.map(({ volume }) => volume),
-      encryptedVolumes: requested.encryptedVolumes,
-      transitKeys: requested.transitKeys,
-      gpus: gpusOfPod(injected.applications),
-      warnings: [...injected.warnings, ...guest.warnings, ...lostWrites],
+      warnings: injected.warnings,
       initdata,
       hostData: hostDataOf(initdata),
     },
@@ -310,31 +267,6 @@ function checkedPolicy(draft: PodDraft, changing: ReadonlySet<string>): string {
   const pod = agentPolicyOf(draft, changing);
   requireConditions({ pod, settings: { ...measured }, spec: spec.value }, spec.path);
   return policyRego(pod, spec.path);
-}
-
-function secretsOf({
-  requested,
-  measured,
-}: PodDraft): Pick<DeployedWorkload, 'secrets' | 'textSecrets' | 'importedSecrets'> {
-  const { secrets, textSecrets, importedSecrets } = requested;
-  const held = new Set([...importedFiles(measured.contents).values()].flat().toSorted());
-  return { secrets, textSecrets, importedSecrets: [...importedSecrets, ...held] };
-}
-
-/** The DNS names in the certificates of a workload's pods. */
-function identityOf(
-  pod: ConfidentialPod,
-  { requested, measured, warnings }: PodDraft,
-  known: Known,
-): Pick<DeployedWorkload, 'dnsNames' | 'ordinals'> {
-  const hasOrdinals = measured.ordinals ?? measured.volumes?.ordinals ?? false;
-  const ordinals = hasOrdinals ? ordinalsOf(pod) : undefined;
-  const { dnsNames } = requested;
-  if (dnsNames !== undefined)
-    return { dnsNames, ordinals: ordinals && { ...ordinals, dnsNames: [] } };
-  const names = known.namesOf(pod, ordinals !== undefined);
-  if (names.length > NAMES_MAX) warnings.push(tooManyNames(names));
-  return { dnsNames: names.length > 0 ? names.slice(0, NAMES_MAX) : [requested.name], ordinals };
 }
 
 /** Tokens and cluster-assigned fields also change while a pod runs. */

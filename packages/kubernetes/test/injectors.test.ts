@@ -2,13 +2,14 @@
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, parseDocument, stringify } from 'yaml';
-import type { Fields } from '../src/fields.ts';
+import { annotation } from '../src/annotations.ts';
+import { asSwitch, type Fields } from '../src/fields.ts';
 import { hostInputsOf } from '../src/index.ts';
-import { INJECTORS } from '../src/inject/index.ts';
+import { INJECTORS, manifestFields } from '../src/inject/index.ts';
 import { initializerContainer } from '../src/inject/initializer.ts';
 import { addContainer, type Injector } from '../src/inject/injector.ts';
 import { editText } from '../src/yaml/edit.ts';
-import { IMAGE, pod, transform } from './support/deployments.ts';
+import { IMAGE, pod, transform, advising } from './support/deployments.ts';
 import { guestsOf, refusalsOf } from './support/guest.ts';
 
 function register(injector: Injector): void {
@@ -21,7 +22,7 @@ describe('one injector', () => {
   const auditor: Injector = {
     containers: { [NAME]: 'initializer' },
     inject(draft) {
-      const container = initializerContainer(draft, NAME, 'renewer');
+      const container = initializerContainer(draft, NAME);
       addContainer(draft, { ...container, restartPolicy: 'Always' }, 'first');
     },
   };
@@ -46,6 +47,35 @@ describe('one injector', () => {
     expect(transform(yaml).yaml).toBe(yaml);
     expect(() => transform(pod(`  initContainers: [{name: ${NAME}, image: x}]\n`))).toThrow(
       expect.objectContaining({ code: 'KUBERNETES_NAME_RESERVED' }),
+    );
+  });
+
+  it('declares its annotation, measured setting, manifest field and warning', () => {
+    const annotated = (value: string): string =>
+      pod('', `  annotations: {witan.dev/audit: "${value}"}\n`);
+    expect(() => transform(annotated('true'))).toThrow(advising('witan.dev/workload'));
+    const AUDIT = { ...annotation('witan.dev/audit', asSwitch), needsNativeSidecars: true };
+    const audit: Injector<{ isAudited: boolean }> = {
+      annotations: [AUDIT],
+      inject({ requested, measured, warnings }) {
+        measured['audit'] = requested(AUDIT);
+        warnings.push('is audited');
+      },
+      summarize: ({ requested }) => ({ isAudited: requested(AUDIT) === true }),
+      manifestFields: ({ isAudited }, former) => ({ audit: [former['audit'], isAudited] }),
+    };
+    register(audit);
+    const [workload] = transform(annotated('true')).workloads;
+    if (workload === undefined) throw new Error('no workload');
+    expect(workload.warnings).toEqual(['is audited']);
+    expect(Buffer.from(workload.initdata).toString()).toMatch(/"audit": ?true/);
+    expect(JSON.stringify(manifestFields(workload, { audit: false }))).toBe(
+      '{"dnsNames":["web"],"ipAddresses":[],"secrets":[],' +
+        '"certificateLifetimeSeconds":86400,"audit":[false,true]}',
+    );
+    expect(() => transform(annotated('yes'))).toThrow(advising('"true" or "false"'));
+    expect(() => transform(annotated('true'), { kubernetesMinor: 28 })).toThrow(
+      advising('witan.dev/audit needs native sidecars'),
     );
   });
 

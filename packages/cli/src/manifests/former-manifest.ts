@@ -7,7 +7,6 @@ import { existsSync, readFileSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { bytesEqual, fromUtf8, isObject, utf8 } from '@witan/core';
-import type { DeployedWorkload } from '@witan/kubernetes';
 import type { Mesh } from '@witan/manifest';
 import { missingOption } from '../errors.ts';
 import { readText } from '../files.ts';
@@ -32,10 +31,7 @@ export interface FormerManifest {
 interface FormerWorkload {
   readonly application?: string;
   readonly referenceValues: readonly unknown[];
-  readonly ipAddresses?: readonly unknown[];
   readonly importedSecrets?: readonly string[];
-  /** Names, or objects that say more than a deployment can. */
-  readonly secrets?: readonly (string | { readonly name: string })[];
 }
 
 interface FormerOwner {
@@ -96,19 +92,6 @@ export function withFormer(
 
 function withoutGpus(entry: unknown): unknown {
   return isObject(entry) ? { ...entry, gpus: undefined } : entry;
-}
-
-/** A workload's secrets in the manifest, with the versions and kinds of the former manifest. */
-export function secretFields(
-  { secrets, textSecrets, importedSecrets }: DeployedWorkload,
-  before: FormerWorkload | undefined,
-): Readonly<Record<string, unknown>> {
-  const grants = secrets.map((name) => {
-    const former = before?.secrets?.find((one) => typeof one !== 'string' && one.name === name);
-    if (!textSecrets.includes(name)) return former ?? name;
-    return { name, ...(typeof former === 'object' && former), format: 'text' };
-  });
-  return { secrets: grants, ...(importedSecrets.length > 0 && { importedSecrets }) };
 }
 
 /** Keeps the previous initdata under its digest, so that owners can see what an update changes. */

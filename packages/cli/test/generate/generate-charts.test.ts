@@ -1,6 +1,6 @@
 /** `witan generate` with files as charts render them: selection, settings, problems, warnings. */
 import { existsSync } from 'node:fs';
-import { ANNOTATIONS } from '@witan/kubernetes';
+import { annotationKeys } from '@witan/kubernetes';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { VALUES } from '../../testing/reference-values.ts';
 import { deployment, GenerateScene, IMAGE, type Outcome } from '../support/generate-scene.ts';
@@ -108,7 +108,7 @@ workloads:
   });
 
   it('can set every annotation', async () => {
-    const annotations = Object.fromEntries(Object.values(ANNOTATIONS).map((key) => [key, '']));
+    const annotations = Object.fromEntries(annotationKeys().map((key) => [key, '']));
     const text = JSON.stringify({ workloads: [{ runtimeClass: 'kata-qemu-snp', annotations }] });
     expect(await withConfig(text)).toMatchObject({ code: 0 });
     const yaml = await scene.desk.read('made/in.yaml');

@@ -1,6 +1,6 @@
 /** The configuration file of `witan generate`: default options, and settings for workloads. */
 import { isObject } from '@witan/core';
-import { ANNOTATIONS } from '../annotations.ts';
+import { annotationKeys } from '../inject/index.ts';
 import { RUNTIME_CLASS_PREFIX } from '../objects/custom-kinds.ts';
 import {
   asFields,
@@ -133,7 +133,7 @@ function fits(text: string, [first = '', ...others]: readonly string[]): boolean
 
 /** Annotations are strings. The file may also have a number, a boolean or a list. */
 function annotationValue(key: string, located: Located): string {
-  const known: readonly string[] = Object.values(ANNOTATIONS);
+  const known: readonly string[] = annotationKeys();
   if (!known.includes(key) && (key.startsWith(PREFIX) || !/[./]/.test(key))) {
     throw invalid({ ...located, value: key }, known.join(', '));
   }

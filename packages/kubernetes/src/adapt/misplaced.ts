@@ -1,8 +1,8 @@
 /** Finds Witan's annotations where they have no effect, and keys that look like misspelt ones. */
 import { isObject } from '@witan/core';
-import { ANNOTATIONS } from '../annotations.ts';
 import { clip } from '../errors.ts';
 import { keyPath } from '../fields.ts';
+import { annotationKeys } from '../inject/index.ts';
 import { RULE_ANNOTATIONS } from '../mesh/annotations.ts';
 import type { KubernetesObject } from '../objects/objects.ts';
 import type { ConfidentialPod } from '../objects/pods.ts';
@@ -23,9 +23,7 @@ export function misplacedAnnotations(
   objects: readonly KubernetesObject[],
   pods: readonly ConfidentialPod[],
 ): readonly Warning[] {
-  const known = new Map(
-    Object.values(ANNOTATIONS).map((key) => [plain(key.slice(PREFIX.length)), key]),
-  );
+  const known = new Map(annotationKeys().map((key) => [plain(key.slice(PREFIX.length)), key]));
   const effective = new Set(pods.map(({ annotations }) => annotations.path));
   const podsOf = Map.groupBy(pods, ({ object }) => object.top.path);
   const warnings: Warning[] = [];

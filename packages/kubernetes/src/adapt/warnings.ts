@@ -1,8 +1,8 @@
 /** Warnings about a deployment's files that do not stop `generate`. */
-import { ANNOTATIONS } from '../annotations.ts';
 import { runChecks } from '../checks/index.ts';
 import { field, keyPath } from '../fields.ts';
 import { secretsIn, type FoundSecret } from '../held/secrets.ts';
+import { CHANGING } from '../inject/volumes/pinned-contents.ts';
 import type { PodSpec } from '../objects/api-types.ts';
 import { HOST_PREFIX } from '../objects/names.ts';
 import { objectsOf, type KubernetesObject } from '../objects/objects.ts';
@@ -100,7 +100,7 @@ function renderedSecrets(
     const text =
       `the contents of Secret ${title} are measured; if the chart generates them (randAlphaNum, ` +
       "genCA), each rendering needs a new approval: set them in the chart's values, or list " +
-      `the volume in ${ANNOTATIONS.changing}`;
+      `the volume in ${CHANGING.key}`;
     return [{ path: object.top.path, text }];
   });
 }

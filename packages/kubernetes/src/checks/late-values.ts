@@ -1,10 +1,10 @@
 /** Names the Secrets and ConfigMaps whose values are filled in after `generate` has read them. */
+import { CHANGING } from '../inject/volumes/pinned-contents.ts';
 import type { Warning } from '../report.ts';
-import { ANNOTATIONS } from '../annotations.ts';
 import { clip } from '../errors.ts';
 import type { Fields, Located } from '../fields.ts';
-import { HELD_ANNOTATION, secretsIn } from '../held/secrets.ts';
-import { HOST_PREFIX } from '../objects/names.ts';
+import { secretsIn } from '../held/secrets.ts';
+import { HOST_PREFIX, HELD_ANNOTATION } from '../objects/names.ts';
 import { mapIn, textIn } from '../objects/pods.ts';
 import { readContents } from '../policy/contents.ts';
 import { containersOf, fromEach, mapsAt } from './deployment.ts';
@@ -98,7 +98,7 @@ function usesOf(user: CheckedPod): readonly Use[] {
 }
 
 function isChanging({ pod }: CheckedPod, item: string): boolean {
-  const listed = (textIn(pod.annotations, ANNOTATIONS.changing) ?? '').split(/[\s,]+/);
+  const listed = (textIn(pod.annotations, CHANGING.key) ?? '').split(/[\s,]+/);
   return listed.includes(item) || listed.includes('*');
 }
 
@@ -167,9 +167,7 @@ function consequence(object: NamedObject, uses: readonly Use[]): string {
   const changing = [...new Set(items)].join(', ');
   const ways = [
     isSecret ? HOLD : 'run generate on the final values',
-    ...(changing === ''
-      ? []
-      : [`let the host supply them with "${ANNOTATIONS.changing}: ${changing}"`]),
+    ...(changing === '' ? [] : [`let the host supply them with "${CHANGING.key}: ${changing}"`]),
   ];
   return `but ${titlesOf(measured)} accepts only the contents in the files; ${ways.join(', or ')}`;
 }

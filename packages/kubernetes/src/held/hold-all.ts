@@ -1,12 +1,13 @@
 /** `--hold-secrets`: marks every Secret of a deployment that only pods need to read. */
 import { isObject } from '@witan/core';
+import { HELD_ANNOTATION } from '../objects/names.ts';
 import { objectsOf, type KubernetesObject } from '../objects/objects.ts';
 import { mapIn, templatesOf, textIn } from '../objects/pods.ts';
 import { contentsOf } from '../policy/contents.ts';
 import { attempt } from '../report.ts';
 import { withChanges } from '../yaml/source-changes.ts';
 import type { Source } from '../yaml/source.ts';
-import { HELD_ANNOTATION, heldIn, NODE_TYPES, secretsIn, type FoundSecret } from './secrets.ts';
+import { heldIn, NODE_TYPES, secretsIn, type FoundSecret } from './secrets.ts';
 import { heldInPod } from '../inject/credentials/secret-uses.ts';
 
 /** The fields in which objects for a proxy outside the pods name its certificate. */

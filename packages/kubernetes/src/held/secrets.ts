@@ -4,18 +4,17 @@
  */
 import { isObject, textList } from '@witan/core';
 import { heldName, isHeldName } from '@witan/manifest';
-import { ANNOTATIONS } from '../annotations.ts';
 import { KubernetesError } from '../errors.ts';
 import { asText, field, invalid, keyPath, type Fields, type Located } from '../fields.ts';
+import type { FindHeld } from '../inject/credentials/secret-uses.ts';
+import { annotationKeys } from '../inject/index.ts';
+import { HELD_ANNOTATION } from '../objects/names.ts';
 import { objectsOf, type KubernetesObject } from '../objects/objects.ts';
 import { isBuiltIn, mapIn, textIn } from '../objects/pods.ts';
 import { readContents, type Contents } from '../policy/contents.ts';
 import { attempt, type Position, type Report } from '../report.ts';
 import { withChanges, type Change } from '../yaml/source-changes.ts';
 import type { Source } from '../yaml/source.ts';
-
-/** On a Secret: `true`, or the keys to hold, separated by commas. */
-export const HELD_ANNOTATION = 'witan.dev/held';
 
 /** The node or the control plane reads these, so they cannot be empty. */
 export const NODE_TYPES: RegExp =
@@ -34,9 +33,6 @@ export interface FoundSecret {
   /** The names of the imported secrets, by held key. Empty unless the Secret is marked. */
   readonly held: ReadonlyMap<string, string>;
 }
-
-/** Finds the held keys of a Secret in a pod's namespace. */
-export type FindHeld = (secret: string) => FoundSecret['held'] | undefined;
 
 /** One item of `secrets` in the configuration file. */
 export interface SecretRule {
@@ -128,7 +124,7 @@ export function refuseUnmarked(
 /** A misspelt annotation or key is an error, because it would leave a value in the output. */
 function heldKeys(annotations: Located<Fields>, contents: Contents): readonly string[] {
   // Charts copy common annotations to every object.
-  const known: readonly string[] = [HELD_ANNOTATION, ...Object.values(ANNOTATIONS)];
+  const known: readonly string[] = [HELD_ANNOTATION, ...annotationKeys()];
   const wrong = Object.keys(annotations.value).find(
     (key) => /^witan\b/i.test(key) && !known.includes(key),
   );

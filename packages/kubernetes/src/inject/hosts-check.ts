@@ -4,7 +4,8 @@
  * once the container is created, so a launcher can check the file before the program starts.
  */
 import { posix } from 'node:path';
-import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
+import { annotation, type Annotation } from '../annotations.ts';
+import { asFields, optionalList, asSwitch, type Fields, type Located } from '../fields.ts';
 import { parseLaunch } from '../launcher/command.ts';
 import { mapIn, textIn } from '../objects/pods.ts';
 import type { PodPolicy } from '../policy/document.ts';
@@ -13,10 +14,13 @@ import type { InputContainer, PodDraft } from './injector.ts';
 /** The launcher compares eight bytes. */
 const REFUSED_NAME = /localhos/i;
 
+/** `false` starts containers without the check. */
+export const CHECK_HOSTS: Annotation<boolean> = annotation('witan.dev/check-hosts', asSwitch);
+
 /** Whether the container's launcher is to check the file. Warns if an honest one would fail. */
 export function checksHostsOf(pod: PodDraft, container: InputContainer): boolean {
   const { requested, isEnforced, warnings } = pod;
-  if (!isEnforced || requested.mesh !== undefined || !requested.checksHosts) return false;
+  if (!isEnforced || pod.source.isMeshed || requested(CHECK_HOSTS) === false) return false;
   const name = namesInFile(pod).find((one) => REFUSED_NAME.test(one));
   if (name === undefined && !mountsFile(container)) return true;
   const cause = name === undefined ? 'it mounts its own /etc/hosts' : `of the name ${name}`;

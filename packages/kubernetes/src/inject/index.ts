@@ -1,5 +1,17 @@
 /** Runs the injectors on a confidential pod. Injection is idempotent. */
-import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
+import { assert } from '@witan/core';
+import {
+  asFields,
+  optionalList,
+  invalid,
+  membersOf,
+  type Fields,
+  type Located,
+} from '../fields.ts';
+import { certificate } from './credentials/certificate.ts';
+import { imagePulls } from './credentials/key-broker.ts';
+import { secrets } from './credentials/secrets.ts';
+import { lostWrites } from './volumes/lost-writes.ts';
 import { pinnedContents } from './volumes/pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
 import { encryptedVolumes } from './volumes/encrypted-volumes.ts';
@@ -7,7 +19,14 @@ import { gpus } from './gpus.ts';
 import { heldMounts } from './volumes/held-mounts.ts';
 import { imageSettings } from './image-settings.ts';
 import { initializer } from './initializer.ts';
-import { reserved, type Injector, type InputContainer, type PodDraft } from './injector.ts';
+import {
+  reserved,
+  type Injector,
+  type InputContainer,
+  type PodDraft,
+  type PodInput,
+  type Requested,
+} from './injector.ts';
 import { launcher } from './launcher.ts';
 import { mesh } from './mesh.ts';
 import { mixedProjections } from './volumes/mixed-projections.ts';
@@ -33,12 +52,78 @@ export const INJECTORS: readonly Injector[] = [
   startGate,
   initializer,
   renewer,
-  transit,
   tokenFiles,
   gpus,
   encryptedVolumes,
+  transit,
   mesh,
+  certificate,
+  secrets,
+  imagePulls,
+  lostWrites,
 ];
+
+/** The summaries that code outside their injectors reads. */
+export type WorkloadSummary = SummaryOf<typeof certificate> &
+  SummaryOf<typeof secrets> &
+  SummaryOf<typeof imagePulls> &
+  SummaryOf<typeof encryptedVolumes> &
+  SummaryOf<typeof transit> &
+  SummaryOf<typeof gpus> &
+  SummaryOf<typeof mesh>;
+type SummaryOf<One> = One extends Injector<infer Summary> ? Summary : never;
+
+/** A manifest is signed as bytes, so released fields keep their order. Any other follows them. */
+const FIELD_ORDER = [
+  'dnsNames',
+  'ipAddresses',
+  'secrets',
+  'importedSecrets',
+  'certificateLifetimeSeconds',
+  'encryptedVolumes',
+  'ordinals',
+  'transitKeys',
+  'brokerSecrets',
+];
+
+function annotations(): NonNullable<Injector['annotations']> {
+  return INJECTORS.flatMap((injector) => injector.annotations ?? []);
+}
+
+/** The keys of all pod annotations, sorted. */
+export function annotationKeys(): readonly string[] {
+  return [
+    ...new Set(annotations().flatMap(({ key, otherKeys = [] }) => [key, ...otherKeys])),
+  ].toSorted();
+}
+
+/** @throws KubernetesError for an invalid value, or an unknown key under `witan.dev/` */
+export function readAnnotations(input: PodInput): Requested {
+  const known = annotationKeys();
+  for (const [key, { path }] of membersOf(input.pod.annotations)) {
+    if (!key.startsWith('witan.dev/') || known.includes(key)) continue;
+    throw invalid({ path, value: key }, known.join(', '));
+  }
+  const values = new Map(annotations().map((one) => [one, one.read(input)]));
+  return (one) => {
+    assert(values.has(one), 'an injector declares the annotation');
+    return values.get(one) as ReturnType<typeof one.read>;
+  };
+}
+
+/** Call it once, after `inject`. */
+export function summarize(pod: PodDraft): WorkloadSummary {
+  return Object.assign({}, ...INJECTORS.map((one) => one.summarize?.(pod))) as WorkloadSummary;
+}
+
+/** A workload's entry in the manifest, without its reference values. */
+export function manifestFields(workload: WorkloadSummary, former: Fields): Fields {
+  const fields = new Map(
+    INJECTORS.flatMap((one) => Object.entries(one.manifestFields?.(workload, former) ?? {})),
+  );
+  const keys = [...FIELD_ORDER.filter((key) => fields.has(key)), ...fields.keys()];
+  return Object.fromEntries(keys.map((key) => [key, fields.get(key)]));
+}
 
 /** The image of each container that Witan can add, by container name. */
 export function ownContainers(): ReadonlyMap<string, OwnProgram> {
@@ -50,21 +135,13 @@ export function isOwnContainer({ name }: Fields): boolean {
   return INJECTORS.some(({ containers = {} }) => Object.hasOwn(containers, String(name)));
 }
 
-/** The inputs of the injectors. `object` contains `source.spec` and is changed in place. */
-export type Injection = Pick<
-  PodDraft,
-  | 'object'
-  | 'template'
-  | 'settings'
-  | 'requested'
-  | 'source'
-  | 'isEnforced'
-  | 'findClaim'
-  | 'findHeld'
->;
+/** The inputs of the injectors. `pod` is changed in place. */
+type Injection = PodInput & Pick<PodDraft, 'requested' | 'source' | 'isEnforced'>;
 
 /** @throws KubernetesError KUBERNETES_NAME_RESERVED, and errors for fields of the wrong form */
 export function inject(injection: Injection): PodDraft {
+  const { related, requested } = injection;
+  const { object, template, namespace } = injection.pod;
   const spec = injection.source.spec as Located<PodSpec>;
   const found = [...containersIn(spec, true), ...containersIn(spec, false)];
   const applications = found.filter(({ value }) => !isOwnContainer(value));
@@ -73,15 +150,21 @@ export function inject(injection: Injection): PodDraft {
   spec.value.initContainers &&= spec.value.initContainers.filter((one) => !isOwnContainer(one));
   const pod: PodDraft = {
     ...injection,
+    object: object.top,
+    template,
+    findClaim: related.claimsIn(namespace),
+    findHeld: related.findHeldIn(namespace),
+    nativeSidecarsFor: annotations().find((one) => one.needsNativeSidecars && requested(one))?.key,
     spec,
     applications,
     previous: new Map(previous.map((one) => [one.value.name, one])),
     own: new Map(),
     measured: {},
+    guestFiles: {},
     hostVolumes: [],
     warnings: [],
   };
-  for (const injector of INJECTORS) injector.inject(pod);
+  for (const injector of INJECTORS) injector.inject?.(pod);
   for (const one of previous) checkReplaced(pod, one);
   return pod;
 }

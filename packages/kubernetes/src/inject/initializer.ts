@@ -1,12 +1,16 @@
 /** Adds the init container that attests the pod and writes its certificate, key and secrets. */
 import { INITDATA_ANNOTATION } from '@witan/manifest';
+import { annotation, type Annotation } from '../annotations.ts';
+import { asSwitch } from '../fields.ts';
 import { CONFIGFS_MOUNT, CONFIGFS_VOLUME } from '../guest-configfs.ts';
+import { limitOf } from '../objects/machine-size.ts';
 import { HOST_PREFIX, INITIALIZER_NAME, OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
-import type { OwnResources } from '../objects/own-resources.ts';
+import { readAmounts, type Amounts } from '../objects/own-resources.ts';
 import { addContainer, addMounts, addVariables, addVolume } from './injector.ts';
 import type { Injector, PodDraft } from './injector.ts';
 import { usesLauncher } from './launcher.ts';
-import { defaultSize, resourcesOf } from './resources.ts';
+import { hasNativeSidecars } from './native-sidecars.ts';
+import { resourcesOf, type Size } from './resources.ts';
 import type { Container, Volume, VolumeMount } from '../objects/api-types.ts';
 import { addOutputGroup, initializerUser, OUTPUT_GROUP } from './users.ts';
 
@@ -21,11 +25,19 @@ const SIMULATED_VOLUME = 'witan-simulated';
 /** Where they find the keys of simulated hardware. */
 export const SIMULATED_DIRECTORY = '/run/witan-simulated';
 
+const RESOURCES = annotation('witan.dev/initializer-resources', readAmounts);
+/** Lets the pod start on a TDX kernel that cannot verify the initdata. */
+const ALLOW_OLD_TDX_KERNEL = annotation('witan.dev/allow-old-tdx-kernel', asSwitch);
+
 /** Adds the initializer, its volumes, and a shared group if containers run as other users. */
-export const initializer: Injector = { containers: { [INITIALIZER_NAME]: 'initializer' }, inject };
+export const initializer: Injector = {
+  annotations: [RESOURCES, ALLOW_OLD_TDX_KERNEL],
+  containers: { [INITIALIZER_NAME]: 'initializer' },
+  inject,
+};
 
 function inject(pod: PodDraft): void {
-  const container = initializerContainer(pod, INITIALIZER_NAME, 'initializer');
+  const container = initializerContainer(pod, INITIALIZER_NAME);
   for (const name of Object.keys(pod.measured.contents ?? {})) {
     addMounts(
       container,
@@ -76,12 +88,13 @@ function evidenceAccess(pod: PodDraft): { volume: Volume; mount: VolumeMount } |
 export function initializerContainer(
   pod: PodDraft,
   name: string,
-  role: keyof OwnResources,
+  size: Size = initializerSize(pod),
+  sizeOverride: Annotation<Partial<Amounts>> = RESOURCES,
 ): Container {
   const { settings, requested } = pod;
   const { runAsUser, runAsNonRoot, needsGroup } = initializerUser(pod);
   const evidence = evidenceAccess(pod);
-  const resources = resourcesOf(pod, defaultSize(pod, role), requested.resources[role]);
+  const resources = resourcesOf(pod, size, requested(sizeOverride));
   const container: Container = {
     name,
     image: settings.initializerImage,
@@ -106,7 +119,15 @@ export function initializerContainer(
     WITAN_OUTPUT: OUTPUT_PATH,
     ...(needsGroup && { WITAN_OUTPUT_GROUP: String(OUTPUT_GROUP) }),
     ...(settings.simulated && { WITAN_SIM_KEYS: SIMULATED_DIRECTORY }),
-    ...(requested.allowOldTdxKernel && { WITAN_ALLOW_OLD_TDX_KERNEL: 'true' }),
+    ...(requested(ALLOW_OLD_TDX_KERNEL) && { WITAN_ALLOW_OLD_TDX_KERNEL: 'true' }),
   });
   return container;
+}
+
+/** An init container runs alone. Up to the largest limit of another, it adds nothing to the pod. */
+function initializerSize(pod: PodDraft): Size {
+  const limits = pod.applications.map((one) => limitOf(one, 'cpu'));
+  const millis = Math.ceil(Math.max(hasNativeSidecars(pod) ? 500 : 250, ...limits));
+  const cpu = millis >= 1000 ? '1' : `${millis}m`;
+  return { requests: { cpu: '100m', memory: '64Mi' }, limits: { cpu, memory: '256Mi' } };
 }

@@ -1,17 +1,19 @@
 /** The interface of an injector, and the operations that injectors share. */
 import { isDeepStrictEqual } from 'node:util';
-import type { MeshSettings } from '@witan/manifest';
-import type { WorkloadAnnotations } from '../annotations.ts';
+import type { Annotation } from '../annotations.ts';
 import type { FindClaim } from '../objects/claims.ts';
 import { KubernetesError } from '../errors.ts';
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
-import type { FindHeld } from '../held/secrets.ts';
 import type { CoordinatorSettings } from '../initdata.ts';
+import type { ConfidentialPod } from '../objects/pods.ts';
+import type { FindContents } from '../policy/contents.ts';
+import type { FindPort } from '../service-links.ts';
+import type { NamesOf } from '../services.ts';
+import type { FindHeld } from './credentials/secret-uses.ts';
 import type { VolumeSettings } from './volumes/encrypted-volumes.ts';
 import type { HostVolume, PinnedContents, PinnedModes } from './volumes/pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
 import type { PolicySource } from '../policy/subject.ts';
-import type { TokenFile } from './credentials/token-files.ts';
 import type {
   Container,
   EnvVar,
@@ -21,14 +23,44 @@ import type {
   VolumeMount,
 } from '../objects/api-types.ts';
 
-/** One addition to confidential pods. */
-export interface Injector {
+/** One feature of confidential pods. `Summary` is what it adds to a `DeployedWorkload`. */
+export interface Injector<Summary = object> {
+  /** They are read before any injector runs. A key that no injector declares is rejected. */
+  readonly annotations?: readonly Annotation<unknown, PodInput>[];
   /** The containers that it may add, with the image of each. Their names are reserved. */
   readonly containers?: Readonly<Record<string, OwnProgram>>;
   /** Those of its init containers that may follow the owner's. All others must come first. */
   readonly lateContainers?: readonly string[];
   /** Changes the draft. Running it on its own output must change nothing. */
-  readonly inject: (pod: PodDraft) => void;
+  inject?(pod: PodDraft): void;
+  /** Runs when all injectors have changed the draft. It may add warnings and guest files. */
+  summarize?(pod: PodDraft): Summary;
+  /**
+   * Its fields in the workload's entry of the manifest.
+   *
+   * @param former the entry in the active manifest; empty for a new workload
+   */
+  manifestFields?(summary: Summary, former: Fields): Fields;
+}
+
+/** Returns the value of an annotation that some injector declares. */
+export type Requested = <Value>(annotation: Annotation<Value, PodInput>) => Value | undefined;
+
+/** A pod and its surroundings. */
+export interface PodInput {
+  readonly pod: ConfidentialPod;
+  readonly settings: InjectionSettings;
+  readonly related: RelatedObjects;
+}
+
+/** Information about a pod from the deployment's other objects. */
+export interface RelatedObjects {
+  readonly namesOf: NamesOf;
+  readonly portOf: FindPort;
+  readonly pullAccounts: ReadonlySet<string>;
+  readonly claimsIn: (namespace: string) => FindClaim;
+  readonly contentsIn: (namespace: string) => FindContents;
+  readonly findHeldIn: (namespace: string) => FindHeld;
 }
 
 /** Injection settings that do not come from the pod. */
@@ -42,6 +74,12 @@ export interface InjectionSettings {
   readonly kubernetesMinor?: number | undefined;
   /** Whether the manifest will have reference values for GPUs. */
   readonly attestsGpus?: boolean;
+  /** `name:port` of the key broker; undefined if the Coordinators have none. */
+  readonly keyBroker?: string | undefined;
+  /** The guests' kernel command lines by runtime class, as far as they are known. */
+  readonly commandLines?: ReadonlyMap<string, string> | undefined;
+  /** Puts every confidential pod in the service mesh, unless it opts out. */
+  readonly mesh?: boolean;
 }
 
 /** A container of the input, with its path there. */
@@ -57,7 +95,7 @@ export interface InputContainer extends Located<Container> {
  * A mutable copy of a pod, without the containers that an earlier run added. Its values come from
  * YAML, so a field may be null or have a wrong type; the accessors of fields.ts validate.
  */
-export interface PodDraft {
+export interface PodDraft extends PodInput {
   /** The object that contains the pod template, such as a StatefulSet. */
   readonly object: Located<Fields>;
   readonly template: Located<PodTemplate>;
@@ -68,24 +106,25 @@ export interface PodDraft {
   readonly own: Map<string, Container>;
   /** The containers that an earlier run added. */
   readonly previous: ReadonlyMap<string, InputContainer>;
-  readonly settings: InjectionSettings;
-  readonly requested: WorkloadAnnotations;
+  readonly requested: Requested;
+  /** The key of an annotation of this pod that needs native sidecars. */
+  readonly nativeSidecarsFor: string | undefined;
   readonly source: PolicySource;
   readonly findClaim: FindClaim;
   readonly findHeld: FindHeld;
   /** Whether the pod gets a guest policy. Without one, image configurations are unknown. */
   readonly isEnforced: boolean;
-  /** Additions to the initializer's settings in the initdata. */
+  /** Additions to the initializer's settings in the initdata. Other injectors read the named ones. */
   readonly measured: {
+    [setting: string]: unknown;
     contents?: PinnedContents;
     modes?: PinnedModes;
     volumes?: VolumeSettings;
-    mesh?: MeshSettings;
-    tokenFiles?: readonly TokenFile[];
-    gpus?: number;
     /** Whether the certificate records the ordinal in the hostname. */
     ordinals?: true;
   };
+  /** Further entries of the initdata, such as `cdh.toml`. */
+  readonly guestFiles: Record<string, string>;
   /** Volumes whose contents stay under the host's control. */
   readonly hostVolumes: HostVolume[];
   /** Changes of behavior that the owner has to know about. */

@@ -11,6 +11,7 @@
  * An exec probe or hook inherits nothing from the main process, so it needs the launcher too.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { annotation, readParts, type Annotation } from '../annotations.ts';
 import { asText, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import { variablesToFill } from './credentials/secret-uses.ts';
@@ -20,7 +21,7 @@ import { hasPlaceholder } from '../launcher/placeholders.ts';
 import { mapIn } from '../objects/pods.ts';
 import { expandStatic } from '../policy/container/expansion.ts';
 import type { PolicySource } from '../policy/subject.ts';
-import { checksHostsOf } from './hosts-check.ts';
+import { checksHostsOf, CHECK_HOSTS } from './hosts-check.ts';
 import type { Injector, InputContainer, PodDraft } from './injector.ts';
 import { filesToCheck } from './volumes/volume-uses.ts';
 
@@ -33,8 +34,13 @@ const EXEC_PATHS: readonly (readonly string[])[] = [
   ['lifecycle', 'preStop', 'exec'],
 ];
 
+/** The containers whose output the host may read. */
+export const LOGS: Annotation<ReadonlySet<string>> = annotation('witan.dev/logs', (found, pod) =>
+  readParts(found, pod, ['initContainers', 'containers']),
+);
+
 /** Adds the launcher that each command needs, and removes any other. */
-export const launcher: Injector = { inject };
+export const launcher: Injector = { annotations: [LOGS, CHECK_HOSTS], inject };
 
 function inject(pod: PodDraft): void {
   for (const container of pod.applications) {

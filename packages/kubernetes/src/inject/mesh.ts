@@ -8,10 +8,16 @@ import { posix } from 'node:path';
 import { isObject } from '@witan/core';
 import { MESH_GROUP, MESH_LIST_MAX, MESH_NODE_OPTIONS, MESH_PORTS } from '@witan/manifest';
 import { isDnsName, isLabel, type MeshEndpoint, type MeshSettings } from '@witan/manifest';
+import type { Annotation } from '../annotations.ts';
 import { asFields, asText, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import { earlierSettings } from '../objects/guest-texts.ts';
-import { checkPort, MESH_ANNOTATIONS, type MeshAnnotations } from '../mesh/annotations.ts';
+import {
+  checkPort,
+  MESH_ANNOTATIONS,
+  readMeshAnnotations,
+  type MeshAnnotations,
+} from '../mesh/annotations.ts';
 import { HOSTS_PATH, isNameFile, nameFiles, RESOLVER_PATH } from '../name-files.ts';
 import { INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../objects/names.ts';
 import { mapIn } from '../objects/pods.ts';
@@ -21,11 +27,20 @@ import {
   refuseNodeNamespaces,
   usersOf,
 } from '../policy/container/security.ts';
+import { withServiceLinks } from '../service-links.ts';
 import { hasMembers, subdomainOf } from '../services.ts';
-import { addMounts, addVariables, addVolume, reserved } from './injector.ts';
-import type { Injector, InputContainer, PodDraft } from './injector.ts';
+import {
+  addMounts,
+  addVariables,
+  addVolume,
+  reserved,
+  type PodInput,
+  type Injector,
+  type InputContainer,
+  type PodDraft,
+} from './injector.ts';
 import { rewriteProbes } from './mesh-probes.ts';
-import { variableNames } from './renewer.ts';
+import { variableNames, RENEWER } from './renewer.ts';
 
 /** Capabilities that can change the firewall or send packets past it. */
 export const FORBIDDEN_CAPABILITIES: readonly string[] = [
@@ -39,11 +54,26 @@ const API_SERVER = { name: 'kubernetes.default.svc', port: 443 };
 /** The proxy starts from files, so it is slow only on a starved node. */
 const STARTUP_ATTEMPTS = 600;
 
+/** All mesh settings of a pod; undefined outside the mesh. */
+export const MESH: Annotation<MeshAnnotations, PodInput> = {
+  key: MESH_ANNOTATIONS.mesh,
+  otherKeys: Object.values(MESH_ANNOTATIONS),
+  needsNativeSidecars: true,
+  read({ pod, settings, related }) {
+    const requested = readMeshAnnotations(pod, settings.mesh === true);
+    return requested && withServiceLinks(requested, pod, related);
+  },
+};
+
 /** Runs after the injectors that add Witan's containers. */
-export const mesh: Injector = { inject };
+export const mesh: Injector<{ readonly isMeshed: boolean }> = {
+  annotations: [MESH],
+  summarize: ({ requested }) => ({ isMeshed: requested(MESH) !== undefined }),
+  inject,
+};
 
 function inject(pod: PodDraft): void {
-  const requested = pod.requested.mesh;
+  const requested = pod.requested(MESH);
   const earlier = pod.previous.size > 0 ? earlierSettings(pod.template)['mesh'] : undefined;
   if (requested === undefined) {
     if (earlier === undefined) return;
@@ -69,13 +99,13 @@ function inject(pod: PodDraft): void {
   const templated = { object: { top: pod.object }, template: pod.template };
   const subdomain = subdomainOf(templated);
   const searches = searchesOf(pod.spec);
-  pod.measured.mesh = {
+  pod.measured['mesh'] = {
     ...requested.firewall,
     hostAliases: hostAliasesOf(pod.spec),
     ...(subdomain !== undefined && isLabel(subdomain) && { subdomain }),
     ...(searches.length > 0 && { searches }),
     probes: rewriteProbes(pod, isObject(earlier) ? earlier['probes'] : undefined),
-  };
+  } satisfies MeshSettings;
   if (hasMembers(templated)) pod.measured.ordinals = true;
   else if (pod.source.isIndexed === true && subdomain !== undefined) {
     pod.warnings.push(
@@ -87,7 +117,7 @@ function inject(pod: PodDraft): void {
 
 function checkPod({ spec, requested }: PodDraft): void {
   refuseNodeNamespaces(spec);
-  if (requested.renewer === false) {
+  if (requested(RENEWER) === false) {
     const expected = 'no witan.dev/renewer: "false" in the mesh; the renewer runs the proxy';
     throw invalid({ path: spec.path, value: 'a pod without the renewer' }, expected);
   }

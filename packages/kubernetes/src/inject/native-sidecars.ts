@@ -6,13 +6,6 @@ import type { PodDraft } from './injector.ts';
 /** The first Kubernetes release that enables them by default. */
 const FIRST_MINOR = 29;
 
-/** Features that work only with native sidecars, and whether a pod uses each. */
-const FEATURES: readonly (readonly [name: string, isUsed: (pod: PodDraft) => boolean])[] = [
-  ['witan.dev/encrypted-volumes', (pod) => pod.requested.encryptedVolumes.length > 0],
-  ['witan.dev/transit-keys', (pod) => pod.requested.transitKeys.length > 0],
-  ['witan.dev/mesh', (pod) => pod.requested.mesh !== undefined],
-];
-
 /**
  * An older cluster would wait forever for a sidecar to exit. So if the version is unknown, only a
  * pod that depends on native sidecars anyway gets one.
@@ -22,7 +15,7 @@ const FEATURES: readonly (readonly [name: string, isUsed: (pod: PodDraft) => boo
 export function hasNativeSidecars(pod: PodDraft): boolean {
   const minor = pod.settings.kubernetesMinor;
   if (minor !== undefined && minor >= FIRST_MINOR) return true;
-  const [feature] = FEATURES.find(([, isUsed]) => isUsed(pod)) ?? [];
+  const feature = pod.nativeSidecarsFor;
   if (minor === undefined) {
     const containers = [...pod.applications, pod.previous.get(RENEWER_NAME)];
     return (

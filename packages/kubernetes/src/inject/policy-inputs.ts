@@ -3,13 +3,12 @@
  * contents and the guest policy.
  */
 import { DEFAULT_CLUSTER_DOMAIN } from '@witan/manifest';
-import type { WorkloadAnnotations } from '../annotations.ts';
 import { KubernetesError, clip } from '../errors.ts';
 import { asFields, asText, optionalList, type Fields, type Located } from '../fields.ts';
 import type { ImageConfiguration } from '../images/configuration.ts';
 import type { WantedImage } from '../images/reachable.ts';
 import { isOwnContainer, ownContainers } from './index.ts';
-import type { PodDraft } from './injector.ts';
+import type { PodDraft, Requested } from './injector.ts';
 import { mapIn, type ConfidentialPod } from '../objects/pods.ts';
 import { podPolicy } from '../policy/build.ts';
 import type { FindContents } from '../policy/contents.ts';
@@ -17,6 +16,9 @@ import type { PodPolicy } from '../policy/document.ts';
 import { ownImage } from '../policy/own-images.ts';
 import type { PolicySource } from '../policy/subject.ts';
 import { subdomainOf } from '../services.ts';
+import { LOGS } from './launcher.ts';
+import { MESH } from './mesh.ts';
+import { CHANGING } from './volumes/pinned-contents.ts';
 
 /** Image configurations by reference. */
 export type Images = ReadonlyMap<string, ImageConfiguration>;
@@ -36,16 +38,21 @@ export function imagesIn(spec: Located<Fields>): readonly WantedImage[] {
   );
 }
 
+/** The annotations that the guest policy depends on. */
+export function policyAnnotations(requested: Requested): Parameters<typeof sourceOf>[1] {
+  const [logs = new Set<string>(), changing = new Set<string>()] = [LOGS, CHANGING].map(requested);
+  return { logs, changing, isMeshed: requested(MESH) !== undefined };
+}
+
 /** @param images undefined where they do not matter yet */
 export function sourceOf(
   pod: ConfidentialPod,
-  requested: Pick<WorkloadAnnotations, 'logs' | 'changing'> &
-    Partial<Pick<WorkloadAnnotations, 'mesh'>>,
+  requested: Pick<PolicySource, 'logs' | 'changing'> & { readonly isMeshed?: boolean },
   contents: FindContents,
   images: Images = new Map(),
   clusterDomain: string = DEFAULT_CLUSTER_DOMAIN,
 ): PolicySource {
-  const hasDomain = requested.mesh !== undefined && pod.spec.value['setHostnameAsFQDN'] === true;
+  const hasDomain = requested.isMeshed === true && pod.spec.value['setHostnameAsFQDN'] === true;
   const subdomain = hasDomain ? subdomainOf(pod) : undefined;
   const { name, namespace } = pod.object.top.value['metadata'] as Fields;
   const { top, at } = pod.object;
@@ -66,7 +73,7 @@ export function sourceOf(
     logs: new Set([...ownContainers().keys(), ...requested.logs]),
     injected: new Set(ownContainers().keys()),
     changing: requested.changing,
-    isMeshed: requested.mesh !== undefined,
+    isMeshed: requested.isMeshed === true,
     domain: subdomain && `${subdomain}.${pod.namespace}.svc.${clusterDomain}`,
   };
 }

@@ -2,14 +2,17 @@
  * Adds the sidecar that renews the initializer's output and serves the SPIFFE Workload API on a
  * socket in the shared volume.
  */
-import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
+import { annotation, type Annotation } from '../annotations.ts';
+import { asFields, optionalList, asSwitch, type Fields, type Located } from '../fields.ts';
 import { VARIABLES_PREFIX } from '../launcher/placeholders.ts';
 import { INITIALIZER_NAME, OUTPUT_PATH, RENEWER_NAME } from '../objects/names.ts';
+import { readAmounts } from '../objects/own-resources.ts';
 import { mapIn, textIn } from '../objects/pods.ts';
 import type { FindContents } from '../policy/contents.ts';
 import { CONTENTS_DIRECTORY, initializerContainer } from './initializer.ts';
 import { addContainer, addMounts, addVariables, type Injector, type PodDraft } from './injector.ts';
 import { hasNativeSidecars } from './native-sidecars.ts';
+import type { Size } from './resources.ts';
 import { importedFiles } from './volumes/pinned-contents.ts';
 import type { Container } from '../objects/api-types.ts';
 
@@ -19,13 +22,21 @@ export const READY_FILE: string = `${OUTPUT_PATH}/ready`;
 /** The environment variable that the SPIFFE standard defines for clients. */
 const SOCKET_VARIABLE = 'SPIFFE_ENDPOINT_SOCKET';
 
+/** Whether a long-running pod gets the renewer. Default: unless it runs its own. */
+export const RENEWER: Annotation<boolean> = annotation('witan.dev/renewer', asSwitch);
+const RESOURCES = annotation('witan.dev/renewer-resources', readAmounts);
+
 /** Adds the renewer, and points the containers that run beside it to its socket. */
-export const renewer: Injector = { containers: { [RENEWER_NAME]: 'initializer' }, inject };
+export const renewer: Injector = {
+  annotations: [RENEWER, RESOURCES],
+  containers: { [RENEWER_NAME]: 'initializer' },
+  inject,
+};
 
 function inject(pod: PodDraft): void {
   const isNative = hasNativeSidecars(pod);
   if (!needsRenewer(pod, isNative)) return;
-  const container = initializerContainer(pod, RENEWER_NAME, 'renewer');
+  const container = initializerContainer(pod, RENEWER_NAME, renewerSize(pod, isNative), RESOURCES);
   addVariables(container, {
     WITAN_RENEW: 'only',
     WITAN_WORKLOAD_API: SOCKET,
@@ -44,6 +55,15 @@ function inject(pod: PodDraft): void {
   }
 }
 
+function renewerSize({ source }: PodDraft, isNative: boolean): Size {
+  // All of a meshed pod's traffic passes through the renewer, which has one thread.
+  if (source.isMeshed) {
+    return { requests: { cpu: '100m', memory: '128Mi' }, limits: { cpu: '1', memory: '512Mi' } };
+  }
+  const limits = { cpu: isNative ? '500m' : '50m', memory: '192Mi' };
+  return { requests: { cpu: '10m', memory: '64Mi' }, limits };
+}
+
 /**
  * The kubelet starts one init container per poll, once a second. If the renewer comes first, it
  * loads while the kubelet waits anyway, and the initializer holds back the application until the
@@ -51,7 +71,7 @@ function inject(pod: PodDraft): void {
  */
 function addNative(pod: PodDraft, container: Container): void {
   const initializer = pod.own.get(INITIALIZER_NAME);
-  const isFirst = initializer !== undefined && pod.requested.mesh === undefined;
+  const isFirst = initializer !== undefined && !pod.source.isMeshed;
   container.restartPolicy = 'Always';
   if (isFirst) addVariables(initializer, { WITAN_WAIT_FOR: `${SOCKET},${READY_FILE}` });
   addContainer(pod, container, isFirst ? 'first' : 'init');
@@ -63,9 +83,9 @@ function addNative(pod: PodDraft, container: Container): void {
  */
 function needsRenewer(pod: PodDraft, isNative: boolean): boolean {
   const { spec, requested, previous, applications } = pod;
-  if (requested.mesh !== undefined) return true;
+  if (pod.source.isMeshed) return true;
   if (!isNative && (spec.value.restartPolicy || 'Always') !== 'Always') return false;
-  return requested.renewer ?? (previous.has(RENEWER_NAME) || !applications.some(runsRenewal));
+  return requested(RENEWER) ?? (previous.has(RENEWER_NAME) || !applications.some(runsRenewal));
 }
 
 /** Other programs have a `--renew` option too, so the option alone proves nothing. */

@@ -4,45 +4,22 @@
  */
 import { field, type Fields, type Located } from '../fields.ts';
 import { limitOf } from '../objects/machine-size.ts';
-import type { Amounts, OwnResources } from '../objects/own-resources.ts';
+import type { Amounts } from '../objects/own-resources.ts';
 import { mapIn } from '../objects/pods.ts';
 import { asMillis } from '../objects/quantity.ts';
 import type { PodDraft } from './injector.ts';
-import { hasNativeSidecars } from './native-sidecars.ts';
 import type { Container } from '../objects/api-types.ts';
 
-/** What a container normally uses, and what it may use. */
+/**
+ * What a container normally uses, and what it may use. Node takes a few tenths of a CPU second to
+ * start, so the CPU limit of a container that the application waits for decides the start time.
+ */
 export interface Size {
   readonly requests: Amounts;
   readonly limits: Amounts;
 }
 
 const RESOURCES = ['cpu', 'memory'] as const;
-
-/**
- * Node takes a few tenths of a CPU second to start, so the CPU limit of a container that the
- * application waits for decides how fast the pod starts.
- */
-export function defaultSize(pod: PodDraft, role: keyof OwnResources): Size {
-  const isNative = hasNativeSidecars(pod);
-  // All of a meshed pod's traffic passes through the renewer, which has one thread.
-  if (role === 'renewer' && pod.requested.mesh !== undefined) {
-    return { requests: { cpu: '100m', memory: '128Mi' }, limits: { cpu: '1', memory: '512Mi' } };
-  }
-  if (role === 'renewer') {
-    const limits = { cpu: isNative ? '500m' : '50m', memory: '192Mi' };
-    return { requests: { cpu: '10m', memory: '64Mi' }, limits };
-  }
-  // The kernel encrypts in its own threads. The sidecar needs memory for mke2fs and e2fsck.
-  if (role === 'volumes') {
-    return { requests: { cpu: '10m', memory: '64Mi' }, limits: { cpu: '500m', memory: '256Mi' } };
-  }
-  // An init container runs alone. Up to the largest limit of another, it adds nothing to the pod.
-  const limits = pod.applications.map((one) => limitOf(one, 'cpu'));
-  const millis = Math.ceil(Math.max(isNative ? 500 : 250, ...limits));
-  const cpu = millis >= 1000 ? '1' : `${millis}m`;
-  return { requests: { cpu: '100m', memory: '64Mi' }, limits: { cpu, memory: '256Mi' } };
-}
 
 /**
  * A container gets a limit only for a resource that the application limits too. In a Guaranteed pod

@@ -30,13 +30,13 @@ export interface InitializerUser {
  * NET_ADMIN has no effect for another user.
  */
 export function initializerUser(pod: PodDraft): InitializerUser {
-  const { spec, applications, settings, requested } = pod;
+  const { spec, applications, settings, source } = pod;
   const needsRoot = settings.simulated === undefined || hasPrivateMode(spec.value.volumes);
   const settingOf = (name: string): readonly unknown[] =>
     applications.map((container) => inContext(container, name) ?? inContext(spec, name));
   const users = new Set(settingOf('runAsUser'));
   const allowsRoot = !settingOf('runAsNonRoot').every((value) => value === true);
-  const isRoot = requested.mesh !== undefined || (needsRoot && allowsRoot);
+  const isRoot = source.isMeshed === true || (needsRoot && allowsRoot);
   const [user] = users;
   const isOneUser = users.size === 1 && typeof user === 'number' && user > 0;
   const runAsUser = isRoot ? 0 : isOneUser ? user : IMAGE_USER;

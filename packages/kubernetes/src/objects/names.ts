@@ -26,3 +26,6 @@ export const TWIN_LABEL: string = 'witan.dev/headless-for';
  * unless the pod sets that sysctl. Files in `/sys` report a wrong size.
  */
 export const EMPTY_GUEST_FILE: string = '/proc/sys/net/ipv4/ip_local_reserved_ports';
+
+/** On a Secret: `true`, or the keys to hold, separated by commas. */
+export const HELD_ANNOTATION = 'witan.dev/held';

@@ -9,20 +9,12 @@ export interface Amounts {
   readonly memory: string;
 }
 
-/** What a pod's annotations set instead of the defaults. */
-export interface OwnResources {
-  readonly initializer?: Partial<Amounts> | undefined;
-  readonly renewer?: Partial<Amounts> | undefined;
-  readonly volumes?: Partial<Amounts> | undefined;
-}
-
 /**
  * Reads an annotation such as `cpu=500m,memory=384Mi`.
  *
  * @throws KubernetesError KUBERNETES_FIELD_INVALID
  */
-export function readAmounts(located: Located | undefined): Partial<Amounts> | undefined {
-  if (located === undefined) return undefined;
+export function readAmounts(located: Located): Partial<Amounts> {
   const expected = 'cpu=QUANTITY, memory=QUANTITY or both, above 0 and separated by a comma';
   const pairs = textList(asText(located)).map((pair) => {
     const [, name, value = ''] = /^(cpu|memory)=(.+)$/.exec(pair) ?? [];

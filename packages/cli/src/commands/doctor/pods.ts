@@ -1,5 +1,5 @@
 /** Compares the pods in Kubernetes with the manifest. */
-import { ANNOTATIONS, INITIALIZER_NAME } from '@witan/kubernetes';
+import { INITIALIZER_NAME, WORKLOAD_NAME } from '@witan/kubernetes';
 import { INITDATA_ANNOTATION, POLICY_ENTRY } from '@witan/manifest';
 import type { ValidatedManifest, Workload } from '@witan/manifest';
 import { initdataOf, isActive, type KubeObject } from '../../kubernetes/objects.ts';
@@ -187,7 +187,7 @@ function unprotected({ object }: Pod, places: readonly PodLocation[]): Problem |
   const place = places.find(
     (one) =>
       (one.namespace ?? namespace) === namespace &&
-      (owners.includes(one.name) || annotations?.[ANNOTATIONS.workload] === one.workload.name),
+      (owners.includes(one.name) || annotations?.[WORKLOAD_NAME.key] === one.workload.name),
   );
   if (place === undefined) return undefined;
   const isCertain = place.namespace !== undefined;

@@ -8,6 +8,7 @@ import {
   readSources,
   secretKeysIn,
   transformDeployment,
+  manifestFields,
   type CoordinatorSettings,
   type DeployedWorkload,
   type DeploymentFile,
@@ -31,12 +32,7 @@ import {
   outputPaths,
   readDeployment,
 } from '../../kubernetes/deployment-files.ts';
-import {
-  readFormer,
-  secretFields,
-  withFormer,
-  type FormerManifest,
-} from '../../manifests/former-manifest.ts';
+import { readFormer, withFormer, type FormerManifest } from '../../manifests/former-manifest.ts';
 import { completeManifest, type ApplicationOptions } from './application.ts';
 import { applyNotes, type ApplyOptions } from './report/apply-notes.ts';
 import { checkOutputs } from './check.ts';
@@ -138,7 +134,6 @@ export interface GenerateResult {
   readonly simulated: boolean;
 }
 
-const DEFAULT_LIFETIME_SECONDS = 86_400;
 /** Every manifest names its version. */
 const MANIFEST_MARK = 'witan.dev/v1';
 /** Placeholder for an unknown image; no image has this digest. */
@@ -511,14 +506,6 @@ function initdataFile(out: string, workload: string): string {
   return join(out, 'initdata', `${workload}.toml`);
 }
 
-/** Addresses from the annotation, else those that owners added to the manifest. */
-function addressesOf(
-  { ipAddresses }: DeployedWorkload,
-  before: FormerManifest['workloads'][string] | undefined,
-): readonly unknown[] {
-  return ipAddresses.length > 0 ? ipAddresses : (before?.ipAddresses ?? []);
-}
-
 function manifestText(
   values: ReferenceValuesFile,
   workloads: readonly SizedWorkload[],
@@ -539,7 +526,6 @@ function manifestText(
 ): string {
   const rollingOut = new Set<string>();
   const entries = workloads.map((workload) => {
-    const { encryptedVolumes, ordinals, transitKeys } = workload;
     const before = former?.workloads[workload.name];
     const referenceValues = workload.machine.values.map(({ tee, fields }) => ({
       ...fields,
@@ -547,14 +533,7 @@ function manifestText(
     }));
     const fields = {
       referenceValues: withFormer(referenceValues, before?.referenceValues, isDone),
-      dnsNames: workload.dnsNames,
-      ipAddresses: addressesOf(workload, before),
-      ...secretFields(workload, before),
-      certificateLifetimeSeconds: workload.certificateLifetimeSeconds ?? DEFAULT_LIFETIME_SECONDS,
-      ...(encryptedVolumes.length > 0 && { encryptedVolumes }),
-      ...(ordinals && { ordinals }),
-      ...(transitKeys.length > 0 && { transitKeys }),
-      ...(workload.brokerSecrets.length > 0 && { brokerSecrets: workload.brokerSecrets }),
+      ...manifestFields(workload, { ...before }),
     };
     if (fields.referenceValues.length > referenceValues.length) rollingOut.add(workload.name);
     return [workload.name, fields];

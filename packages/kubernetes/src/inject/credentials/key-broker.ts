@@ -5,8 +5,9 @@
  */
 import { textList } from '@witan/core';
 import { isHeldName, NAMES_PER_WORKLOAD_MAX } from '@witan/manifest';
+import { annotation } from '../../annotations.ts';
 import { KubernetesError } from '../../errors.ts';
-import { asText, field, invalid, optionalList, type Fields, type Located } from '../../fields.ts';
+import { asText, invalid, optionalList, type Fields, type Located } from '../../fields.ts';
 import { guestTexts } from '../../objects/guest-texts.ts';
 import {
   imageTable,
@@ -14,41 +15,22 @@ import {
   tomlTable,
   type KernelParameters,
 } from '../../objects/image-pull.ts';
-import type { CoordinatorSettings } from '../../initdata.ts';
 import type { KubernetesObject } from '../../objects/objects.ts';
-import { mapIn, textIn, type ConfidentialPod } from '../../objects/pods.ts';
+import { mapIn, textIn } from '../../objects/pods.ts';
+import type { Injector, PodDraft } from '../injector.ts';
 
-/** The annotations for a pod's image pulls. */
-export const KEY_BROKER_ANNOTATIONS: {
-  /** The imported secret with a Docker `config.json`. */
-  readonly registryCredentials: string;
-  /** Imported secrets with the keys of encrypted images, comma separated. */
-  readonly imageKeys: string;
-  /** PEM certificates of the CAs of private registries. */
-  readonly registryCa: string;
-  /** URL of the HTTP proxy for image pulls. */
-  readonly registryProxy: string;
-  /** Registries that are reached without the proxy, comma separated. */
-  readonly registryNoProxy: string;
-} = {
-  registryCredentials: 'witan.dev/registry-credentials',
-  imageKeys: 'witan.dev/image-keys',
-  registryCa: 'witan.dev/registry-ca',
-  registryProxy: 'witan.dev/registry-proxy',
-  registryNoProxy: 'witan.dev/registry-no-proxy',
-};
-
-/** The settings of `generate` that the guest components depend on. */
-export interface KeyBrokerSettings {
-  /** `name:port` of the key broker; undefined if the Coordinators have none. */
-  readonly keyBroker?: string | undefined;
-  /** The guests' kernel command lines by runtime class, as far as they are known. */
-  readonly commandLines?: ReadonlyMap<string, string> | undefined;
-  readonly coordinator: Pick<CoordinatorSettings, 'rootCertificatePem'>;
-}
+const unparsed = (found: Located): Located => found;
+/** The imported secret with a Docker `config.json`. */
+const CREDENTIALS = annotation('witan.dev/registry-credentials', unparsed);
+/** Imported secrets with the keys of encrypted images. */
+const IMAGE_KEYS = annotation('witan.dev/image-keys', unparsed);
+/** PEM certificates of the CAs of private registries. */
+const CA = annotation('witan.dev/registry-ca', unparsed);
+const PROXY = annotation('witan.dev/registry-proxy', unparsed);
+const NO_PROXY = annotation('witan.dev/registry-no-proxy', unparsed);
 
 /** The configuration of a pod's guest components. */
-export interface GuestComponents {
+interface GuestComponents {
   /** `aa.toml` and `cdh.toml`, by name. */
   readonly texts: Readonly<Record<string, string>>;
   /** The secrets that the manifest has to grant through the key broker. */
@@ -63,10 +45,22 @@ const KERNEL_PARAMETERS = 'io.katacontainers.config.hypervisor.kernel_params';
 
 const PRIVATE_IMAGE =
   'has imagePullSecrets, which the guest does not receive, so it cannot pull a private image; ' +
-  `set ${KEY_BROKER_ANNOTATIONS.registryCredentials} (docs/deploy/private-images.md)`;
+  `set ${CREDENTIALS.key} (docs/deploy/private-images.md)`;
 const NO_ROOT =
   "cannot pull its images yet, because the key broker's root CA is unknown; set this manifest, " +
   'then generate again with --pin-cluster ID';
+
+/** Leaves the pod's specification as it is. */
+export const imagePulls: Injector<Pick<GuestComponents, 'brokerSecrets'>> = {
+  annotations: [CREDENTIALS, IMAGE_KEYS, CA, PROXY, NO_PROXY],
+  summarize(pod) {
+    const { texts, brokerSecrets, warnings } = guestComponentsOf(pod);
+    Object.assign(pod.guestFiles, texts);
+    pod.warnings.push(...warnings);
+    return { brokerSecrets };
+  },
+  manifestFields: ({ brokerSecrets }) => (brokerSecrets.length > 0 ? { brokerSecrets } : {}),
+};
 
 /** The service accounts that give their pods `imagePullSecrets`, as `namespace/name`. */
 export function pullAccountsOf(
@@ -85,24 +79,18 @@ function hasPullSecrets(owner: Located<Fields>): boolean {
 }
 
 /** @throws KubernetesError KUBERNETES_FIELD_INVALID, KUBERNETES_KEY_BROKER_MISSING */
-export function guestComponentsOf(
-  pod: ConfidentialPod,
-  { keyBroker, commandLines, coordinator: { rootCertificatePem: root } }: KeyBrokerSettings,
-  pullAccounts: ReadonlySet<string>,
-): GuestComponents {
+function guestComponentsOf({ pod, settings, related, requested }: PodDraft): GuestComponents {
+  const { keyBroker, commandLines } = settings;
+  const root = settings.coordinator.rootCertificatePem;
   const own = Object.entries(guestTexts(pod)).filter(([, text]) => !text.startsWith(HEADER));
-  const annotation = (key: keyof typeof KEY_BROKER_ANNOTATIONS): Located | undefined => {
-    const found = field(pod.annotations, KEY_BROKER_ANNOTATIONS[key]);
-    return found?.value === '' ? undefined : found;
-  };
-  const [login, keys] = [annotation('registryCredentials'), annotation('imageKeys')];
-  const [proxy, noProxy] = [annotation('registryProxy'), annotation('registryNoProxy')];
-  const ca = annotation('registryCa');
+  const [login, keys, ca, proxy, noProxy] = [CREDENTIALS, IMAGE_KEYS, CA, PROXY, NO_PROXY].map(
+    requested,
+  );
   const credentials = readNames(login, 1);
   const names = new Set([...credentials, ...readNames(keys, NAMES_PER_WORKLOAD_MAX - 1)]);
   const isConfigured = login !== undefined || own.some(([name]) => name === 'cdh.toml');
   const account = `${pod.namespace}/${textIn(pod.spec, 'serviceAccountName') ?? 'default'}`;
-  const isPrivate = hasPullSecrets(pod.spec) || pullAccounts.has(account);
+  const isPrivate = hasPullSecrets(pod.spec) || related.pullAccounts.has(account);
   const warnings = isPrivate && !isConfigured ? [PRIVATE_IMAGE] : [];
   const first = login ?? keys ?? ca ?? proxy ?? noProxy;
   if (first === undefined) return { texts: Object.fromEntries(own), brokerSecrets: [], warnings };

@@ -4,7 +4,6 @@ import { hasPlaceholder, keysIn } from '../../launcher/placeholders.ts';
 import { mapIn, textIn } from '../../objects/pods.ts';
 import type { FindContents } from '../../policy/contents.ts';
 import { expandStatic } from '../../policy/container/expansion.ts';
-import type { FindHeld } from '../../held/secrets.ts';
 
 /** An environment variable whose value comes from a Secret. */
 export interface SecretVariable {
@@ -88,3 +87,6 @@ export function variablesToFill(container: Located<Fields>): ReadonlyMap<string,
   }
   return values;
 }
+
+/** Finds the held keys of a Secret in a pod's namespace, with their imported secrets. */
+export type FindHeld = (secret: string) => ReadonlyMap<string, string> | undefined;

@@ -7,11 +7,14 @@ import { createHash } from 'node:crypto';
 import { isFinal } from '../../objects/placeholders.ts';
 import { KubernetesError, clip } from '../../errors.ts';
 import { asFields, optionalList } from '../../fields.ts';
-import { HELD_ANNOTATION } from '../../held/secrets.ts';
 import { secretVariables, variablesToFill, type SecretVariable } from './secret-uses.ts';
 import { keysIn, placeholderOf } from '../../launcher/placeholders.ts';
-import { VARIABLES_PATH, VARIABLES_PREFIX, type SecretKeyName } from '../../launcher/placeholders.ts';
-import { HOST_PREFIX } from '../../objects/names.ts';
+import {
+  VARIABLES_PATH,
+  VARIABLES_PREFIX,
+  type SecretKeyName,
+} from '../../launcher/placeholders.ts';
+import { HOST_PREFIX, HELD_ANNOTATION } from '../../objects/names.ts';
 import { textIn } from '../../objects/pods.ts';
 import { addMounts, reserved } from '../injector.ts';
 import type { Injector, InputContainer, PodDraft } from '../injector.ts';

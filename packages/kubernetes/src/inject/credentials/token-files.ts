@@ -1,13 +1,13 @@
 /** Makes the initializer and the renewer keep JWT-SVIDs in files, for cloud SDKs. */
 import { textList } from '@witan/core';
-import { ANNOTATIONS } from '../../annotations.ts';
-import { asText, field, invalid, type Located } from '../../fields.ts';
+import { annotation } from '../../annotations.ts';
+import { asText, invalid, type Located } from '../../fields.ts';
 import { RENEWER_NAME } from '../../objects/names.ts';
-import { mapIn } from '../../objects/pods.ts';
 import type { Injector } from '../injector.ts';
+import { RENEWER } from '../renewer.ts';
 
 /** One file in `/witan/tokens`. */
-export interface TokenFile {
+interface TokenFile {
   readonly name: string;
   readonly audience: string;
   readonly algorithm: string;
@@ -18,14 +18,20 @@ const ITEM = /^([a-z0-9][a-z0-9-]{0,62})(?::(ES256|RS256))?=([!-~]{1,512})$/;
 /** The audiences of Microsoft Entra ID in all Azure clouds. It accepts only RS256. */
 const AZURE = /^api:\/\/AzureADTokenExchange/i;
 
+const TOKEN_FILES = annotation('witan.dev/token-files', (found) => ({
+  ...found,
+  value: readTokenFiles(found),
+}));
+
 /** Runs after the renewer was added. The audiences are measured. */
 export const tokenFiles: Injector = {
-  inject({ template, own, measured }) {
-    const found = field(mapIn(mapIn(template, 'metadata'), 'annotations'), ANNOTATIONS.tokenFiles);
-    if (found === undefined || found.value === '') return;
-    measured.tokenFiles = readTokenFiles(found);
+  annotations: [TOKEN_FILES],
+  inject({ requested, own, measured }) {
+    const found = requested(TOKEN_FILES);
+    if (found === undefined) return;
+    measured['tokenFiles'] = found.value;
     if (own.has(RENEWER_NAME)) return;
-    const expected = `${ANNOTATIONS.renewer}: "true", and for a Job Kubernetes 1.29 or later`;
+    const expected = `${RENEWER.key}: "true", and for a Job Kubernetes 1.29 or later`;
     throw invalid({ ...found, value: 'a pod without the renewer' }, expected);
   },
 };

@@ -3,7 +3,6 @@
  * container create a directory, as in `cp -r logs /emptydir/logs`, and mount it with `subPath`.
  * That directory must not exist beforehand, so it cannot be a mount point in the init container.
  */
-import { ANNOTATIONS } from '../../annotations.ts';
 import { asText, optionalList } from '../../fields.ts';
 import { COPIER_NAME } from '../../objects/names.ts';
 import { mapIn } from '../../objects/pods.ts';
@@ -12,6 +11,7 @@ import { numberIn } from '../../policy/container/security.ts';
 import { initializerContainer } from '../initializer.ts';
 import type { InputContainer, PodDraft } from '../injector.ts';
 import type { Container } from '../../objects/api-types.ts';
+import { SUB_PATH_FILES } from './volume-uses.ts';
 
 /** A directory in one volume, and the volume that receives its contents. */
 export interface DirectoryCopy {
@@ -37,7 +37,7 @@ function copy(from, to, isTop) {
     fs.mkdirSync(to, { recursive: true });
     for (const name of fs.readdirSync(from)) copy(from + '/' + name, to + '/' + name, false);
   } else if (isTop || !(found.isFile() || found.isSymbolicLink())) {
-    const advice = 'is a file; list it in ${ANNOTATIONS.subPathFiles}';
+    const advice = 'is a file; list it in ${SUB_PATH_FILES.key}';
     console.error(from, found.isFile() ? advice : 'is a link or special file and cannot be copied');
     process.exit(1);
   } else if (found.isFile()) fs.copyFileSync(from, to);
@@ -72,7 +72,7 @@ export function addCopier(
   const volumes = new Set(
     copies.flatMap(({ from, to }) => [...from.split('/', 1), ...to.split('/', 1)]),
   );
-  const { env: _env, ...base } = initializerContainer(pod, COPIER_NAME, 'initializer');
+  const { env: _env, ...base } = initializerContainer(pod, COPIER_NAME);
   const copier: Container = {
     ...base,
     command: [...COPY_COMMAND],

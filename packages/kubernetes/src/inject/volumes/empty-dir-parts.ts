@@ -10,7 +10,14 @@ import { bindFile } from './single-files.ts';
 import type { DirectoryCopy } from './directory-copier.ts';
 import { addMounts, addVolume, type InputContainer, type PodDraft } from '../injector.ts';
 import type { Container, VolumeMount } from '../../objects/api-types.ts';
-import { below, mountPathOf, partName, remount, type VolumeUse } from './volume-uses.ts';
+import {
+  below,
+  mountPathOf,
+  partName,
+  remount,
+  SUB_PATH_FILES,
+  type VolumeUse,
+} from './volume-uses.ts';
 
 /** A volume with its mounts. */
 export interface UsedVolume {
@@ -112,7 +119,7 @@ function isCopiedFile(
   if (isVariable) {
     throw invalid(above.mount, 'a volume that no other container mounts with subPathExpr');
   }
-  const isListed = pod.requested.subPathFiles.includes(`${volume}/${subPath}`);
+  const isListed = pod.requested(SUB_PATH_FILES)?.includes(`${volume}/${subPath}`) === true;
   const isLikely = FILE_PATHS.some((form) => form.test(subPath) || form.test(mountPathOf(mount)));
   if (!isListed && !isLikely) return false;
   const { isCopied, inside } = accessTo(pod, uses, subPath, writer);

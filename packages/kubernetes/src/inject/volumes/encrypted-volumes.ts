@@ -5,6 +5,7 @@
  */
 import { posix } from 'node:path';
 import { isObject } from '@witan/core';
+import { annotation } from '../../annotations.ts';
 import { asFields, invalid, optionalList, requiredField } from '../../fields.ts';
 import { earlierSettings } from '../../objects/guest-texts.ts';
 import {
@@ -13,6 +14,7 @@ import {
   RENEWER_NAME,
   VOLUMES_NAME,
 } from '../../objects/names.ts';
+import { readAmounts } from '../../objects/own-resources.ts';
 import { mapIn } from '../../objects/pods.ts';
 import { terminationLogOf } from '../../policy/container/mounts.ts';
 import { capabilitiesOf, numberIn } from '../../policy/container/security.ts';
@@ -20,7 +22,8 @@ import { initializerContainer } from '../initializer.ts';
 import { addContainer, addMounts, addVariables, addVolume, reserved } from '../injector.ts';
 import type { Injector, PodDraft } from '../injector.ts';
 import type { Container } from '../../objects/api-types.ts';
-import { convertClaim, keepToOnePod } from './volume-claims.ts';
+import type { Size } from '../resources.ts';
+import { convertClaim, keepToOnePod, ENCRYPTED_VOLUMES } from './volume-claims.ts';
 import { below, mountPathOf, partName, remount, usesOf, type VolumeUse } from './volume-uses.ts';
 
 /** The member `volumes` of the measured settings. */
@@ -56,12 +59,26 @@ const STARTUP_ATTEMPTS = 86_400;
 /** Capabilities that give access to the device mapper or to kernel memory. */
 const KERNEL_CAPABILITIES: readonly string[] = ['SYS_ADMIN', 'SYS_MODULE', 'SYS_RAWIO', 'PERFMON'];
 
+const RESOURCES = annotation('witan.dev/volumes-resources', readAmounts);
+/** The kernel encrypts in its own threads. The sidecar needs memory for mke2fs and e2fsck. */
+const SIZE: Size = {
+  requests: { cpu: '10m', memory: '64Mi' },
+  limits: { cpu: '500m', memory: '256Mi' },
+};
+
 /** Adds the sidecar for the volumes that `witan.dev/encrypted-volumes` lists. */
-export const encryptedVolumes: Injector = { containers: { [VOLUMES_NAME]: 'initializer' }, inject };
+export const encryptedVolumes: Injector<{ readonly encryptedVolumes: readonly string[] }> = {
+  annotations: [ENCRYPTED_VOLUMES, RESOURCES],
+  containers: { [VOLUMES_NAME]: 'initializer' },
+  inject,
+  summarize: ({ requested }) => ({ encryptedVolumes: requested(ENCRYPTED_VOLUMES) ?? [] }),
+  manifestFields: ({ encryptedVolumes: names }) =>
+    names.length > 0 ? { encryptedVolumes: names } : {},
+};
 
 function inject(pod: PodDraft): void {
-  const names = pod.requested.encryptedVolumes;
-  if (names.length === 0) return;
+  const names = pod.requested(ENCRYPTED_VOLUMES);
+  if (names === undefined) return;
   requireBinding(pod);
   keepToOnePod(pod);
   restoreMounts(pod);
@@ -205,14 +222,14 @@ function refuseReservedMounts({ applications, requested }: PodDraft): void {
       if (isReserved(name)) throw reserved(mount, 'the name of the claim', name);
     }
     for (const device of optionalList(container, 'volumeDevices').map(asFields)) {
-      if (!requested.encryptedVolumes.includes(String(device.value['name']))) continue;
+      if (!requested(ENCRYPTED_VOLUMES)?.includes(String(device.value['name']))) continue;
       throw invalid(device, 'an entry in volumeMounts; an encrypted volume is a directory');
     }
   }
 }
 
 function addSidecar(pod: PodDraft, claims: readonly ClaimSettings[]): void {
-  const sidecar = initializerContainer(pod, VOLUMES_NAME, 'volumes');
+  const sidecar = initializerContainer(pod, VOLUMES_NAME, SIZE, RESOURCES);
   sidecar.env &&= sidecar.env.filter(({ name }) => !name.startsWith('WITAN_OUTPUT'));
   sidecar.volumeMounts &&= sidecar.volumeMounts.filter(({ name }) => name !== OUTPUT_VOLUME);
   addVariables(sidecar, { WITAN_VOLUMES: 'true' });

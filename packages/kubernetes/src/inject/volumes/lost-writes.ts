@@ -3,9 +3,10 @@
  * its host: Kata copies a directory into the guest's memory once, and nothing back.
  */
 import { isObject } from '@witan/core';
-import { ANNOTATIONS } from '../../annotations.ts';
 import type { Fields } from '../../fields.ts';
 import { GUEST_PATHS } from '../../policy/container/mounts.ts';
+import type { Injector } from '../injector.ts';
+import { ENCRYPTED_VOLUMES } from './volume-claims.ts';
 
 /** A volume that a container can write to, although the data ends with the pod. */
 export interface LostWrites {
@@ -25,6 +26,14 @@ const TEMPORARY: readonly string[] = [
   'secret',
 ];
 
+/** Only warns. */
+export const lostWrites: Injector = {
+  summarize({ spec, warnings }) {
+    warnings.push(...lostWritesOf(spec.value).map(describeLostWrites));
+    return {};
+  },
+};
+
 /** @param spec a pod specification; it may come from unverified initdata, so it has any form */
 export function lostWritesOf(spec: Fields): readonly LostWrites[] {
   const volumes = new Map(objectsIn(spec['volumes']).map((volume) => [volume['name'], volume]));
@@ -33,7 +42,7 @@ export function lostWritesOf(spec: Fields): readonly LostWrites[] {
     .filter((mount) => mount['readOnly'] !== true)
     .map((mount) => String(mount['name']));
   return [...new Set(written)].flatMap((volume) => {
-    const annotate = `set the annotation ${ANNOTATIONS.encryptedVolumes}: ${volume}`;
+    const annotate = `set the annotation ${ENCRYPTED_VOLUMES.key}: ${volume}`;
     // A volume that the pod does not have comes from the claim templates of a StatefulSet.
     const { name: _name, ...sources } = volumes.get(volume) ?? { persistentVolumeClaim: {} };
     const [type, source] = Object.entries(sources).find(([, value]) => isObject(value)) ?? [];

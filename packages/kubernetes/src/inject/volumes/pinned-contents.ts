@@ -7,6 +7,8 @@
 import { scryptSync, createHash } from 'node:crypto';
 import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { textList } from '@witan/core';
+import { annotation, readParts, type Annotation } from '../../annotations.ts';
 import {
   asFields,
   asText,
@@ -16,17 +18,15 @@ import {
   type Fields,
   type Located,
 } from '../../fields.ts';
-import { ANNOTATIONS } from '../../annotations.ts';
 import { KubernetesError } from '../../errors.ts';
-import type { FindHeld } from '../../held/secrets.ts';
-import { heldInVolume } from '../credentials/secret-uses.ts';
+import { heldInVolume, type FindHeld } from '../credentials/secret-uses.ts';
 import { copyModes } from './file-modes.ts';
 import { addVolume, type Injector, type PodDraft } from '../injector.ts';
 import type { Volume } from '../../objects/api-types.ts';
 import { hasVerifiedCopy } from './volume-uses.ts';
 import { FILE_PREFIX } from '../../launcher/files.ts';
 import { HOST_PREFIX } from '../../objects/names.ts';
-import { mapIn, textIn } from '../../objects/pods.ts';
+import { mapIn, textIn, type ConfidentialPod } from '../../objects/pods.ts';
 import type { ContentKind } from '../../policy/contents.ts';
 import { fieldValue } from '../../policy/container/field-references.ts';
 import type { PolicySource } from '../../policy/subject.ts';
@@ -78,8 +78,14 @@ interface File {
 /** The contents of a volume by path. */
 type Files = ReadonlyMap<string, File>;
 
+/** Volumes whose contents the host decides, also while the pod runs. */
+export const CHANGING: Annotation<ReadonlySet<string>> = annotation(
+  'witan.dev/changing',
+  readChanging,
+);
+
 /** Replaces the volumes whose contents are known, and records their digests. */
-export const pinnedContents: Injector = { inject };
+export const pinnedContents: Injector = { annotations: [CHANGING], inject };
 
 /**
  * Adds a volume for this injector to replace, or updates the one that it has replaced earlier.
@@ -151,7 +157,7 @@ function inject(pod: PodDraft): void {
     if (isEmpty && !name.startsWith(FILE_PREFIX)) {
       pod.warnings.push(
         `volume ${name} is measured as empty; if a controller or a Job fills its ConfigMap or ` +
-          `Secret later, list the volume in ${ANNOTATIONS.changing}`,
+          `Secret later, list the volume in ${CHANGING.key}`,
       );
     }
     contents[name] = { ...linksTo(byName.get(LINKED_PREFIX + name)), ...digestsOf(name, found) };
@@ -317,4 +323,16 @@ function slowDigestOf(content: Uint8Array, salt: string): Buffer {
   const digest = known.get(salt) ?? scryptSync(content, salt, 32);
   slowDigests.set(content, known.set(salt, digest));
   return digest;
+}
+
+/** `secret/NAME` stands for the variables from a Secret, and `secret/*` for those from any. */
+function readChanging(found: Located, pod: ConfidentialPod): ReadonlySet<string> {
+  const names = textList(asText(found));
+  const secrets = names.includes('*')
+    ? ['secret/*']
+    : names.filter((one) => /^secret\/./.test(one));
+  const volumes = [...readParts(found, pod, ['volumes'], secrets)];
+  // `*` must not include the volumes that an earlier run added.
+  const isAdded = (name: string): boolean => names.includes('*') && /^witan(-|$)/.test(name);
+  return new Set([...volumes.filter((name) => !isAdded(name)), ...secrets]);
 }

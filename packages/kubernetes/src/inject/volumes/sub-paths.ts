@@ -14,13 +14,14 @@ import { lastWriter, splitEmptyDir, type UsedVolume } from './empty-dir-parts.ts
 import { addVolume, type Injector, type PodDraft } from '../injector.ts';
 import type { Volume } from '../../objects/api-types.ts';
 import { claimTemplateOf } from './volume-claims.ts';
-import { below, partName, remount, usesOf, type VolumeUse } from './volume-uses.ts';
+import { below, partName, remount, usesOf, SUB_PATH_FILES, type VolumeUse } from './volume-uses.ts';
 
 /** Volume sources that list their files in `items`. */
 const ITEM_SOURCES: readonly string[] = ['configMap', 'secret', 'downwardAPI'];
 
 /** Splits `emptyDir` volumes, and the directories of volumes that Kubernetes fills. */
 export const subPaths: Injector = {
+  annotations: [SUB_PATH_FILES],
   containers: { [COPIER_NAME]: 'initializer' },
   lateContainers: [COPIER_NAME],
   inject,

@@ -1,5 +1,6 @@
 /** Turns the claims of encrypted volumes into block devices that one pod uses at a time. */
-import { ANNOTATIONS } from '../../annotations.ts';
+import { VOLUMES_PER_WORKLOAD_MAX } from '@witan/manifest';
+import { annotation, readLabels, type Annotation } from '../../annotations.ts';
 import { KubernetesError } from '../../errors.ts';
 import { asFields, asText, field, invalid, optionalList, requiredField } from '../../fields.ts';
 import type { Fields, Located } from '../../fields.ts';
@@ -12,6 +13,14 @@ const SHARED_MODES: readonly string[] = ['ReadWriteMany', 'ReadOnlyMany'];
 /** The smallest disk that the sidecar formats. */
 const DISK_MIB_MIN = 128;
 const ONE_POD = 'a StatefulSet with volumeClaimTemplates gives each replica its own volume';
+
+/** The claims that the guest encrypts, by the names of their volumes. */
+export const ENCRYPTED_VOLUMES: Annotation<readonly string[]> = {
+  ...annotation('witan.dev/encrypted-volumes', (found) =>
+    readLabels(found, 'volume', VOLUMES_PER_WORKLOAD_MAX),
+  ),
+  needsNativeSidecars: true,
+};
 
 /**
  * Two kernels must not write to one disk, so a controller has to end a pod before it starts the
@@ -110,7 +119,7 @@ function claimReferenceOf({ spec, template }: PodDraft, name: string): Located<F
     .find(({ value }) => value['name'] === name);
   if (volume === undefined) {
     const annotations = mapIn(mapIn(template, 'metadata'), 'annotations');
-    const { path } = field(annotations, ANNOTATIONS.encryptedVolumes) ?? annotations;
+    const { path } = field(annotations, ENCRYPTED_VOLUMES.key) ?? annotations;
     throw invalid({ path, value: name }, "names of the pod's volumes or volumeClaimTemplates");
   }
   const reference = field(volume, 'persistentVolumeClaim');

@@ -1,6 +1,7 @@
 /** Where the owner's containers mount a volume, and which part of it. */
 import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
+import { readNames, annotation, type Annotation } from '../../annotations.ts';
 import { asFields, asText, invalid, optionalList, requiredField } from '../../fields.ts';
 import type { Fields, Located } from '../../fields.ts';
 import { FILE_PREFIX, FILES_PATH } from '../../launcher/files.ts';
@@ -21,6 +22,12 @@ export interface VolumeUse {
 /** Leaves room for the prefix that a measured volume gets. */
 const NAME_LENGTH_MAX = 52;
 const HASH_LENGTH = 8;
+
+/** The parts of `emptyDir` volumes that are files. */
+export const SUB_PATH_FILES: Annotation<readonly string[]> = annotation(
+  'witan.dev/sub-path-files',
+  (found) => readNames(found, (one) => /^[^/]+\/./.test(one), 'paths of the form VOLUME/SUBPATH'),
+);
 
 /**
  * The mounts of a volume, in the order in which the containers start.
