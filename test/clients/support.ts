@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { mkdtemp, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { allServe, waitForStatuses } from '@witan/devcluster';
+import { waitUntilServing } from '@witan/devcluster';
 import { vi } from 'vitest';
 import { runWitan, type DeploymentUnderTest } from '../support/deployment.ts';
 import { writeManifest } from '../support/owners.ts';
@@ -105,10 +105,10 @@ export async function withoutLeader(
   meanwhile: () => Promise<void>,
 ): Promise<void> {
   const { cluster } = test.current;
-  const [status] = await waitForStatuses(cluster, 'all serve', (all) => allServe(cluster, all));
+  const [status] = await waitUntilServing(cluster);
   const leader = status?.leader ?? '';
   await cluster.killSlot(leader);
   await meanwhile();
   await cluster.startSlot(leader);
-  await waitForStatuses(cluster, 'all serve', (all) => allServe(cluster, all));
+  await waitUntilServing(cluster);
 }

@@ -9,7 +9,7 @@ import { copyFile, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:https';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { allServe, freePorts, waitForStatuses } from '@witan/devcluster';
+import { freePorts, waitForStatuses, waitUntilServing } from '@witan/devcluster';
 import { skipUnless } from '@witan/testkit/needs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { fetchToken } from '../../packages/initializer/test/support/tokens.ts';
@@ -135,7 +135,7 @@ describe('Vault', skipUnless(hasVault, 'vault is not installed'), () => {
 
   async function untilServing(): Promise<void> {
     const { cluster } = test.current;
-    await waitForStatuses(cluster, 'all serve', (all) => allServe(cluster, all));
+    await waitUntilServing(cluster);
   }
 
   beforeAll(async () => {

@@ -3,7 +3,8 @@
  * rightful process has the secret, so it cannot pass merely because nothing happened.
  */
 import { sleepMs } from '@witan/devcluster';
-import { freeAddresses, logged, until, type Guest, type CustodyFixture } from './fixture.ts';
+import { until } from '../../chaos/suite/src/until.ts';
+import { freeAddresses, logged, WAIT_MS, type Guest, type CustodyFixture } from './fixture.ts';
 
 /** How long a secret is given to spread. Replicas in a recovery talk twice a second. */
 const SPREAD_MS = 4_000;
@@ -123,7 +124,7 @@ async function lateProvider(fixture: CustodyFixture): Promise<void> {
   for (const other of others) await other.signal('SIGSTOP');
   fixture.provider.setGate('holding');
   const late = await fixture.launch('current', 0, addresses, fixture.newDisks);
-  await until('the provider is asked', () => fixture.provider.waiting() > 0);
+  await until('the provider is asked', WAIT_MS, () => fixture.provider.waiting() > 0);
   for (const other of others) await other.signal('SIGCONT');
   await sleepMs(2_000);
   fixture.provider.setGate('open');

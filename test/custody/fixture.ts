@@ -13,11 +13,11 @@ import {
   freePorts,
   readReferenceValues,
   runWitan,
-  sleepMs,
   type Deployment,
 } from '@witan/devcluster';
 import { encodeShare, openShare, ShareCollector } from '@witan/keys';
 import { PROGRAMS, REPOSITORY_ROOT, type ProgramSpec } from '@witan/tee-sim';
+import { until } from '../../chaos/suite/src/until.ts';
 import { deploy } from '../support/deployment.ts';
 import { startGatedProvider, type GatedProvider } from './provider.ts';
 
@@ -48,20 +48,12 @@ const WATCHED: ProgramSpec = {
   files: [...(PROGRAMS.find(({ name }) => name === 'coordinator')?.files ?? []), ENTRY],
   root: REPOSITORY_ROOT,
 };
-const WAIT_MS = 90_000;
-
-/** @throws Error unless the condition comes to hold */
-export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  const endMs = performance.now() + WAIT_MS;
-  while (!(await holds())) {
-    if (performance.now() > endMs) throw new Error(`timeout while waiting until ${what}`);
-    await sleepMs(100);
-  }
-}
+export const WAIT_MS = 90_000;
 
 /** Waits until a process has logged this text. */
-export function logged(guest: Pick<Guest, 'name' | 'log'>, text: string): Promise<void> {
-  return until(`${guest.name} logs "${text}"`, async () => (await guest.log()).includes(text));
+export async function logged(guest: Pick<Guest, 'name' | 'log'>, text: string): Promise<void> {
+  const isLogged = async (): Promise<boolean> => (await guest.log()).includes(text);
+  await until(`"${text}" from ${guest.name}`, WAIT_MS, isLogged, 100);
 }
 
 /** Addresses for the three slots of a new group of processes. */
@@ -109,26 +101,24 @@ export class CustodyFixture {
     addresses: readonly string[],
     ...disks: readonly Disks[]
   ): Promise<Guest> {
-    const { tee } = this.deployment.cluster;
+    const { cluster } = this.deployment;
+    const { tee } = cluster;
     this.#count += 1;
     const name = `${build}-${this.#count}`;
     const [data, logFile] = [join(this.#directory, name), join(this.#directory, `${name}.log`)];
     await mkdir(data, { mode: 0o700 });
     for (const from of disks) await copyInUse(from[slot] ?? '', data);
     const address = addresses[slot] ?? '';
-    const { guestId } = await tee.launch({
+    const { guestId } = await cluster.launchReplica({
       program: WATCHED,
       initdata: await this.#initdataOf(build),
       chip: `chip-host-${slot}`,
-      env: {
-        WITAN_SLOT: `witan-${slot}`,
-        WITAN_LISTEN: address,
-        WITAN_PEERS: addresses.map((one, at) => `witan-${at}=${one}`).join(),
-        WITAN_DATA: data,
-        WATCHED_SECRETS: [...this.#secrets].map((entry) => entry.join('=')).join(),
-      },
-      stdoutPath: logFile,
-      stderrPath: logFile,
+      slot: `witan-${slot}`,
+      listen: address,
+      peers: addresses.map((one, at) => `witan-${at}=${one}`).join(),
+      data,
+      env: { WATCHED_SECRETS: [...this.#secrets].map((entry) => entry.join('=')).join() },
+      log: logFile,
     });
     const kill = async (): Promise<void> => {
       // It may have ended by itself.

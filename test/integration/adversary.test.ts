@@ -2,17 +2,16 @@
  * A host that plays with processes and the network: zombies, clones and cuts (I2, I3, I5). Each
  * slot is behind a relay of this test, which is the network.
  */
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { ReplicaStatus } from '@witan/client';
 import {
-  allServe,
   clientOf,
   freePorts,
   startLoad,
   statusesOf,
   waitForStatuses,
+  waitUntilServing,
 } from '@witan/devcluster';
 import { countLost, useDeployment } from '../support/deployment.ts';
 
@@ -20,9 +19,7 @@ const test = useDeployment({ relays: true });
 
 async function slotOf(role: 'leader' | 'voter'): Promise<string> {
   const { cluster } = test.current;
-  const statuses = await waitForStatuses(cluster, 'all slots vote', (all) =>
-    allServe(cluster, all),
-  );
+  const statuses = await waitUntilServing(cluster);
   return statuses.find((status) => status.role === role)?.slot ?? '';
 }
 
@@ -59,7 +56,7 @@ describe('a lying host', () => {
       const zombie = cluster.slot(slot).guestId;
       await cluster.signalSlot(slot, 'SIGSTOP');
       await startClone(slot);
-      await waitForStatuses(cluster, 'the successor votes', (all) => allServe(cluster, all));
+      await waitUntilServing(cluster);
       await cluster.tee.signal(zombie, 'SIGCONT');
       const exit = await cluster.tee.wait(zombie);
       expect(exit.exitCode).toBe(4);
@@ -76,16 +73,11 @@ describe('a lying host', () => {
     // The clone calls the others, while the slot's address still leads to the original.
     const [port = 0] = await freePorts(1);
     const original = cluster.slot(slot);
-    const clone = await cluster.tee.launch({
-      program: 'coordinator',
-      initdata: await coordinatorInitdata(),
+    const clone = await cluster.launchReplica({
       chip: 'chip-clone',
-      env: {
-        WITAN_SLOT: slot,
-        WITAN_LISTEN: `127.0.0.1:${port}`,
-        WITAN_PEERS: cluster.slots.map((item) => `${item.slot}=${item.address}`).join(','),
-        WITAN_DATA: join(test.directory, 'clone'),
-      },
+      slot,
+      listen: `127.0.0.1:${port}`,
+      data: join(test.directory, 'clone'),
     });
     const all = await waitForStatuses(cluster, 'the clone is refused', (statuses) => {
       return clonesRefused(statuses) > clonesRefused(earlier);
@@ -110,10 +102,6 @@ describe('a lying host', () => {
     expect(status).toMatchObject({ kind: 'ok', status: { mark: { confirmed: false } } });
     client.close();
     for (const relay of cluster.relays.values()) relay.heal();
-    await waitForStatuses(cluster, 'all slots vote', (all) => allServe(cluster, all));
+    await waitUntilServing(cluster);
   });
 });
-
-async function coordinatorInitdata(): Promise<Uint8Array> {
-  return new Uint8Array(await readFile(test.current.cluster.layout.initdata));
-}

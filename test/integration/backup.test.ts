@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { generateKeyPairSync, sign } from 'node:crypto';
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { allServe, clientOf, waitForStatuses } from '@witan/devcluster';
+import { clientOf, waitUntilServing } from '@witan/devcluster';
 import { nodeCrypto } from '@witan/keys';
 import { backupPrefix, readBackup } from '@witan/manifest';
 import { runWitan, useDeployment } from '../support/deployment.ts';
@@ -100,7 +100,7 @@ describe('a backup', () => {
     const restored = await restore('config', ...key('carol'), '--json');
     expect(JSON.parse(restored.stdout), restored.stderr).toMatchObject({ epoch: 2, generation: 1 });
     const { cluster: running } = test.current;
-    await waitForStatuses(running, 'all vote', (all) => allServe(running, all));
+    await waitUntilServing(running);
 
     // A machine that took no part, and has verified the lost generation.
     const verified = await witan('auditor', 'verify');

@@ -9,7 +9,12 @@ import { createClient, type Client, type Expectations } from '@witan/client';
 import { makeHardware, type Launch } from '@witan/client/testing';
 import { refusalOf, VolumePod, type Disk } from '@witan/coordinator/testing';
 import { clusterId } from '@witan/core';
-import { allServe, coordinatorValues, filesBelow, waitForStatuses } from '@witan/devcluster';
+import {
+  coordinatorValues,
+  filesBelow,
+  waitForStatuses,
+  waitUntilServing,
+} from '@witan/devcluster';
 import {
   createSeed,
   createVolumeKey,
@@ -155,7 +160,7 @@ async function recover(between: (data: string, slot: string) => Promise<void>, .
   const keys = keysOf('--key', 'alice', 'bob');
   const ran = await runWitan('recover', ...shares, ...keys, ...flags, ...options);
   expect(ran.code, ran.stderr).toBe(0);
-  await waitForStatuses(cluster, 'all serve', (all) => allServe(cluster, all));
+  await waitUntilServing(cluster);
 }
 
 /** dm-integrity's journal without entries: every sector ends with the mark of the first pass. */

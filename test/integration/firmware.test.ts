@@ -1,6 +1,6 @@
 /** Firmware is updated node by node, and owners raise the minimum: too early, and then in time. */
 import { expect, it } from 'vitest';
-import { allServe, waitForStatuses } from '@witan/devcluster';
+import { waitForStatuses, waitUntilServing } from '@witan/devcluster';
 import { useDeployment } from '../support/deployment.ts';
 import { createOwner, ownerEntry, witanAt, writeManifest } from '../support/owners.ts';
 
@@ -13,7 +13,7 @@ async function update(slot: string, tcb: typeof TCB = TCB): Promise<void> {
   const { cluster } = test.current;
   await cluster.killSlot(slot);
   await cluster.startSlot(slot, { hardware: { overrides: { tcb } } });
-  await waitForStatuses(cluster, `${slot} votes again`, (all) => allServe(cluster, all));
+  await waitUntilServing(cluster);
 }
 
 /** A manifest of two owners; with `minimumTcb`, its Coordinators need that level. */

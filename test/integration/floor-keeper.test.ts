@@ -12,9 +12,10 @@ import { startTransitServer, type TransitServer } from '@witan/coordinator/testi
 import { fromBase64 } from '@witan/core';
 import { allServe, clientOf, freePorts, waitForStatuses, type Deployment } from '@witan/devcluster';
 import { KEY_PREFIX } from '@witan/floor-keeper';
-import { EtcdCluster, isEtcdInstalled } from '@witan/floor-keeper/testing';
+import { EtcdCluster, isEtcdInstalled } from '@witan/devcluster/servers';
 import { decodeFloorCheckpoint, type FloorCheckpoint } from '@witan/manifest';
 import { skipUnless } from '@witan/testkit/needs';
+import { until } from '../../chaos/suite/src/until.ts';
 import { deploy, runWitan } from '../support/deployment.ts';
 
 let directory = '';
@@ -79,32 +80,19 @@ function shutBy(code: string): Promise<readonly ReplicaStatus[]> {
   );
 }
 
-async function until(what: string, condition: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + 90_000;
-  while (!(await condition())) {
-    if (performance.now() > deadline) throw new Error(`in vain: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-}
-
 /** Starts the same code for a slot once more, on a copy of its disk. @returns the guest's id */
 async function startTwin(slot: string, at: number, endpoints: readonly string[]): Promise<string> {
-  const { tee, coordinator, layout } = current.cluster;
+  const { cluster } = current;
   const log = join(directory, `twin-${slot}.log`);
-  const { guestId } = await tee.launch({
-    program: coordinator,
-    initdata: new Uint8Array(await readFile(layout.initdata)),
+  const { guestId } = await cluster.launchReplica({
     chip: `chip-twin-${slot}`,
-    env: {
-      WITAN_SLOT: slot,
-      WITAN_LISTEN: endpoints[at] ?? '',
-      WITAN_PEERS: slots()
-        .map((name, index) => `${name}=${endpoints[index] ?? ''}`)
-        .join(),
-      WITAN_DATA: join(directory, 'apart', slot),
-    },
-    stdoutPath: log,
-    stderrPath: log,
+    slot,
+    listen: endpoints[at] ?? '',
+    peers: slots()
+      .map((name, index) => `${name}=${endpoints[index] ?? ''}`)
+      .join(),
+    data: join(directory, 'apart', slot),
+    log,
   });
   return guestId;
 }
@@ -211,7 +199,7 @@ describe('a floor keeper', needsEtcd, () => {
     const endpoints = ports.map((port) => `127.0.0.1:${port}`);
     const twins = await Promise.all(slots().map((slot, at) => startTwin(slot, at, endpoints)));
     const twinClient = await clientOf(cluster, endpoints, 5_000);
-    await until('the twins serve', async () => {
+    await until('the twins serve', 90_000, async () => {
       const answers = await twinClient.getStatus();
       return answers.every(
         (answer) => answer.kind === 'ok' && keptIn(answer.status)?.mark.epoch === 4,

@@ -11,7 +11,6 @@ import { parseReferenceValues } from '@witan/attestation';
 import { run } from '@witan/cli';
 import { createClient, type ReplicaStatus } from '@witan/client';
 import {
-  allServe,
   freePorts,
   LOAD_PROGRAM,
   readReferenceValues,
@@ -19,6 +18,7 @@ import {
   statusesOf,
   upCluster,
   waitForStatuses,
+  waitUntilServing,
   type DevCluster,
   type Tee,
 } from '@witan/devcluster';
@@ -168,19 +168,13 @@ describe('a replica', () => {
     const data = freshPath();
     const log = `${data}.log`;
     const address = `127.0.0.1:${port}`;
-    const guest = await cluster.tee.launch({
-      ...hardware,
-      program: 'coordinator',
-      initdata: new Uint8Array(await readFile(cluster.layout.initdata)),
+    const guest = await cluster.launchReplica({
+      hardware,
       chip: 'chip-bad',
-      env: {
-        WITAN_SLOT: slot,
-        WITAN_LISTEN: address,
-        WITAN_PEERS: cluster.slots.map((item) => `${item.slot}=${item.address}`).join(','),
-        WITAN_DATA: data,
-      },
-      stdoutPath: log,
-      stderrPath: log,
+      slot,
+      listen: address,
+      data,
+      log,
     });
     const end = async (): Promise<void> => {
       await cluster.tee.signal(guest.guestId, 'SIGKILL').catch(() => undefined);
@@ -265,7 +259,7 @@ describe('a replica', () => {
     const slot = cluster.slots.at(-1)?.slot ?? '';
     await cluster.killSlot(slot);
     await cluster.startSlot(slot, { tee: 'tdx' });
-    await waitForStatuses(cluster, 'all vote', (all) => allServe(cluster, all), 60_000);
+    await waitUntilServing(cluster);
     expect(await logOf(slot)).toMatch(ADMITTED);
     const { code, text } = await witan('verify', '--manifest', manifestFile, ...options, '--json');
     const { replicas } = JSON.parse(text) as { replicas: readonly { platform: string }[] };
@@ -294,7 +288,7 @@ describe('endorsements that evidence does not bring', () => {
 
   async function serves(): Promise<void> {
     const { cluster } = test.current;
-    await waitForStatuses(cluster, 'all vote', (all) => allServe(cluster, all), 60_000);
+    await waitUntilServing(cluster);
   }
 
   it('come from a mirror, then from its cache; without both a replica stays out', async () => {

@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
-import { allServe, sleepMs, waitForStatuses } from '@witan/devcluster';
+import { sleepMs, waitUntilServing } from '@witan/devcluster';
 import { runWitan, useDeployment } from '../support/deployment.ts';
 
 const test = useDeployment();
@@ -79,7 +79,7 @@ describe('witan cluster', () => {
     expect(idle.json).toMatchObject({ ok: true, changed: false, to: leader });
     const ended = await cluster(other.address, 'step-down');
     expect(ended).toMatchObject({ code: 0, json: { ok: true, changed: true, from: leader } });
-    const now = await waitForStatuses(dev, 'a leader', (all) => allServe(dev, all));
+    const now = await waitUntilServing(dev);
     expect(now.every((status) => status.leader === ended.json['to'])).toBe(true);
     expect(ended.json['to']).not.toBe(leader);
   });
@@ -90,7 +90,7 @@ describe('witan cluster', () => {
     if (first === undefined || second === undefined) throw new Error('three slots');
     await dev.killSlot(first.slot);
     await dev.startSlot(first.slot, { env: { WITAN_STOP_WAIT: '60' } });
-    await waitForStatuses(dev, 'all vote', (all) => allServe(dev, all));
+    await waitUntilServing(dev);
     await dev.signalSlot(second.slot, 'SIGSTOP');
     // What it has sent before arrives, and speaks for it no more.
     await sleepMs(1_000);
@@ -108,7 +108,7 @@ describe('witan cluster', () => {
     await dev.signalSlot(second.slot, 'SIGCONT');
     expect(await ended).toMatchObject({ exitCode: 0 });
     await dev.startSlot(first.slot);
-    await waitForStatuses(dev, 'all vote', (all) => allServe(dev, all));
+    await waitUntilServing(dev);
   });
 
   it('refuses what it cannot read', async () => {

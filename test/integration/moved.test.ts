@@ -3,7 +3,7 @@
  * know only where its slot was. It is let in, votes, and counts for the majority (I2).
  */
 import { expect, it } from 'vitest';
-import { allServe, freePorts, waitForStatuses } from '@witan/devcluster';
+import { freePorts, waitForStatuses, waitUntilServing } from '@witan/devcluster';
 import { useDeployment } from '../support/deployment.ts';
 
 const test = useDeployment();
@@ -20,9 +20,7 @@ it('votes again, and its vote counts for a majority', async () => {
     ),
   );
   await cluster.startSlot('witan-1');
-  const whole = await waitForStatuses(cluster, 'all slots vote again', (all) =>
-    allServe(cluster, all),
-  );
+  const whole = await waitUntilServing(cluster);
   const moved = whole.find(({ slot }) => slot === 'witan-1');
   expect(moved).toMatchObject({ endpoint: address, phase: 'serving' });
 
@@ -35,5 +33,5 @@ it('votes again, and its vote counts for a majority', async () => {
   );
   expect(left.map(({ slot }) => slot).toSorted()).toEqual(['witan-0', 'witan-1']);
   await cluster.startSlot('witan-2');
-  await waitForStatuses(cluster, 'all vote', (all) => allServe(cluster, all));
+  await waitUntilServing(cluster);
 });

@@ -6,12 +6,12 @@
 import { cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { allServe, statusesOf, waitForStatuses } from '@witan/devcluster';
+import { statusesOf, waitUntilServing } from '@witan/devcluster';
 import { PROGRAMS, type ProgramSpec } from '@witan/tee-sim';
 import { useDeployment } from '../support/deployment.ts';
 
 const test = useDeployment();
-const START_MS = 20_000;
+const START_MS = 60_000;
 const KNOCKS_MS = 2_500;
 /** What a replica logs of a peer whose build no entry of the manifest lists. */
 const REFUSAL = 'verifierCode=SNP_MEASUREMENT';
@@ -24,18 +24,9 @@ function coordinator(): ProgramSpec {
   return found;
 }
 
-async function until(condition: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + START_MS;
-  while (performance.now() < deadline && !(await condition())) {
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-}
-
 async function whole(): Promise<readonly string[]> {
   const { cluster } = test.current;
-  const all = await waitForStatuses(cluster, 'all slots vote', (statuses) =>
-    allServe(cluster, statuses),
-  );
+  const all = await waitUntilServing(cluster);
   return all.filter(({ role }) => role !== 'leader').map(({ slot }) => slot);
 }
 
@@ -67,19 +58,14 @@ async function knocks(slot: string): Promise<number> {
   const before = await refusals();
   const log = join(test.directory, `old-build-${before}.log`);
   await rm(log, { force: true });
-  const { guestId } = await cluster.tee.launch({
+  const { guestId } = await cluster.launchReplica({
     program: OLD_BUILD,
-    initdata: new Uint8Array(await readFile(cluster.layout.initdata)),
-    chip: `chip-${slot}`,
-    env: {
-      WITAN_SLOT: slot,
-      WITAN_LISTEN: cluster.slot(slot).listen,
-      WITAN_PEERS: cluster.slots.map((item) => `${item.slot}=${item.address}`).join(','),
-      WITAN_DATA: join(test.directory, 'old-build'),
-    },
-    stdoutPath: log,
+    slot,
+    listen: cluster.slot(slot).listen,
+    data: join(test.directory, 'old-build'),
+    log,
   });
-  await until(async () => (await readFile(log, 'utf8').catch(() => '')).includes('listening'));
+  await expect.poll(() => readFile(log, 'utf8'), { timeout: START_MS }).toContain('listening');
   await new Promise((resolve) => setTimeout(resolve, KNOCKS_MS));
   const refused = (await refusals()) - before;
   const members = (await statusesOf(cluster)).map((status) => status.members.length);

@@ -42,18 +42,15 @@ async function launch(name: string, initdata?: string, program?: ProgramSpec) {
   const { cluster } = test.current;
   const endpoint = `127.0.0.1:${String((await freePorts(1))[0])}`;
   const file = path(`${name}-${endpoint}.log`);
-  const { guestId } = await cluster.tee.launch({
-    program: program ?? cluster.coordinator,
-    initdata: new Uint8Array(Buffer.from(initdata ?? (await readFile(cluster.layout.initdata)))),
+  const { guestId } = await cluster.launchReplica({
+    program,
+    initdata: initdata === undefined ? undefined : Buffer.from(initdata),
     chip: `chip-${name}`,
-    stdoutPath: file,
-    stderrPath: file,
-    env: {
-      WITAN_SLOT: 'witan-0',
-      WITAN_LISTEN: endpoint,
-      WITAN_PEERS: `witan-0=${endpoint}`,
-      WITAN_DATA: path(name),
-    },
+    log: file,
+    slot: 'witan-0',
+    listen: endpoint,
+    peers: `witan-0=${endpoint}`,
+    data: path(name),
   });
   const log = (): Promise<string> => readFile(file, 'utf8').catch(() => '');
   await vi.waitUntil(async () => (await log()).includes('listening'), WAIT);

@@ -8,7 +8,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTransitServer, type TransitServer } from '@witan/coordinator/testing';
-import { allServe, statusesOf, waitForStatuses, type Deployment } from '@witan/devcluster';
+import {
+  allServe,
+  statusesOf,
+  waitForStatuses,
+  waitUntilServing,
+  type Deployment,
+} from '@witan/devcluster';
+import { until } from '../../chaos/suite/src/until.ts';
 import { deploy, runWitan } from '../support/deployment.ts';
 
 let directory = '';
@@ -43,14 +50,6 @@ function slots(): readonly string[] {
   return current.cluster.slots.map(({ slot }) => slot);
 }
 
-async function until(what: string, condition: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + 90_000;
-  while (!(await condition())) {
-    if (performance.now() > deadline) throw new Error(`in vain: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-}
-
 async function logsHold(text: string, count = 1): Promise<boolean> {
   const logs = slots().map((slot) => readFile(current.cluster.layout.log(slot), 'utf8'));
   return (await Promise.all(logs)).every((log) => log.split(text).length > count);
@@ -62,7 +61,7 @@ async function startAll(): Promise<void> {
 
 describe('a sealing provider', () => {
   it('has wrapped a key for each replica, and never seen a seed (I1)', async () => {
-    await until('all seeds wrapped', () => logsHold('seed wrapped'));
+    await until('all seeds wrapped', 90_000, () => logsHold('seed wrapped'));
     expect(service.plaintexts).toHaveLength(3);
     for (const slot of slots()) {
       const data = current.cluster.layout.data(slot);
@@ -83,7 +82,7 @@ describe('a sealing provider', () => {
   it('opens nothing while a slot of the last configuration has not answered', async () => {
     for (const slot of slots()) await current.cluster.killSlot(slot);
     for (const slot of slots().slice(0, 2)) await current.cluster.startSlot(slot);
-    await until('unwrapped', async () => {
+    await until('unwrapped', 90_000, async () => {
       const statuses = await statusesOf(current.cluster);
       const codes = statuses.map(({ recovery }) => recovery?.obstacle?.code);
       return codes.length === 2 && codes.every((code) => code === 'STATE_MISSING');
@@ -97,7 +96,7 @@ describe('a sealing provider', () => {
     service.sealed = true;
     for (const slot of slots().slice(0, 2)) await cluster.killSlot(slot);
     await startAll();
-    await until('asked in vain', () => logsHold('COORDINATOR_SEALING_SERVICE_SEALED'));
+    await until('asked in vain', 90_000, () => logsHold('COORDINATOR_SEALING_SERVICE_SEALED'));
     const shut = await statusesOf(cluster);
     expect(shut.every(({ phase }) => phase === 'sealed')).toBe(true);
     service.sealed = false;
@@ -109,16 +108,14 @@ describe('a sealing provider', () => {
     const verified = await runWitan('verify', '--manifest', manifestFile, ...options);
     expect(verified.code, verified.stderr).toBe(0);
     expect(verified.stdout).toContain('provider');
-    await until('wrapped again', () => logsHold('seed wrapped', 2));
+    await until('wrapped again', 90_000, () => logsHold('seed wrapped', 2));
   });
 
   it('leaves disks that newcomers of the new epoch reuse', async () => {
     const { cluster } = current;
     await cluster.killSlot('witan-2');
     await cluster.startSlot('witan-2');
-    const all = await waitForStatuses(cluster, 'all slots vote', (found) =>
-      allServe(cluster, found),
-    );
+    const all = await waitUntilServing(cluster);
     const counters = all.find(({ slot }) => slot === 'witan-2')?.counters;
     expect(counters?.['reused_index']).toBeGreaterThan(0);
     expect(counters?.['snapshot_bytes_received']).toBe(0);

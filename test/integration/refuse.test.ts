@@ -108,22 +108,18 @@ describe('a replica is refused', () => {
     const [port = 0] = await freePorts(1);
     const [victim] = cluster.slots;
     const slot = victim?.slot ?? '';
-    const impostor = await cluster.tee.launch({
+    const impostor = await cluster.launchReplica({
       program: {
         name: 'coordinator-with-other-code',
         entry: 'packages/tee-sim/src/guests/coordinator.ts',
         files: ['packages', 'package-lock.json'],
         root: REPOSITORY_ROOT,
       },
-      initdata: new Uint8Array(await readFile(cluster.layout.initdata)),
       chip: 'chip-impostor',
-      env: {
-        WITAN_SLOT: slot,
-        WITAN_LISTEN: `127.0.0.1:${port}`,
-        WITAN_PEERS: cluster.slots.map((item) => `${item.slot}=${item.address}`).join(','),
-        WITAN_DATA: join(scratch, 'impostor'),
-      },
-      stdoutPath: join(scratch, 'impostor.log'),
+      slot,
+      listen: `127.0.0.1:${port}`,
+      data: join(scratch, 'impostor'),
+      log: join(scratch, 'impostor.log'),
     });
     // Refused again and again.
     const isRefused = async (): Promise<boolean> => (await refusals()) >= before + REFUSALS;

@@ -11,10 +11,10 @@ import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
-  allServe,
   prepareUpgrade,
   upCluster,
   waitForStatuses,
+  waitUntilServing,
   type DevCluster,
 } from '@witan/devcluster';
 import { PROGRAMS, type ProgramSpec } from '@witan/tee-sim';
@@ -228,7 +228,7 @@ function testRecording(release: (typeof RELEASES)[number]): void {
       await current.tee.signal(guestId, 'SIGTERM');
       await current.tee.wait(guestId);
       await current.startSlot(slot, { version: upgrade });
-      await waitForStatuses(current, `${slot} is upgraded`, (all) => allServe(current, all));
+      await waitUntilServing(current);
     }
     expect(await set(await manifestWith('after.json', upgrade.after))).toMatchObject({ ok: true });
     await expectWhole(release);

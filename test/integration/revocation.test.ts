@@ -6,7 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { allServe, runInitializer, waitForStatuses } from '@witan/devcluster';
+import { runInitializer, waitUntilServing } from '@witan/devcluster';
 import { runWitan, useDeployment } from '../support/deployment.ts';
 
 const test = useDeployment();
@@ -27,7 +27,7 @@ async function witan(...argv: readonly string[]) {
 
 it('stops issuance at a follower that was paused meanwhile, and revokes (I3, I5)', async () => {
   const { cluster, manifestFile, ownerKeyFile, options } = test.current;
-  const statuses = await waitForStatuses(cluster, 'all serve', (all) => allServe(cluster, all));
+  const statuses = await waitUntilServing(cluster);
   const leader = statuses[0]?.leader ?? '';
   const follower = cluster.slots.find(({ slot }) => slot !== leader);
   const asked = cluster.slots.find(({ slot }) => slot === leader);

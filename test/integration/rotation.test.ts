@@ -7,7 +7,7 @@ import { readFile, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import { afterAll, describe, expect, it, vi } from 'vitest';
-import { allServe, waitForStatuses } from '@witan/devcluster';
+import { waitUntilServing } from '@witan/devcluster';
 import { runWitan, useDeployment } from '../support/deployment.ts';
 
 const test = useDeployment();
@@ -183,7 +183,7 @@ async function rotateAll(): Promise<void> {
   await cluster.startSlot(leader);
   await rotated('root', 'retire');
   // A second death before the successor votes would be the loss of a majority.
-  await waitForStatuses(cluster, 'all serve', (all) => allServe(cluster, all));
+  await waitUntilServing(cluster);
   await retireSeed();
 }
 

@@ -8,8 +8,8 @@ import { createPrivateKey } from 'node:crypto';
 import { mkdtemp, readFile, readdir, readlink, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { allServe, runInitializer, waitForStatuses } from '@witan/devcluster';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { runInitializer, waitUntilServing } from '@witan/devcluster';
 import { Secret } from '@witan/core';
 import { decodeShareFile } from '@witan/keys';
 import type { RecoveryHeader } from '@witan/manifest';
@@ -71,10 +71,10 @@ async function addSeedAndShares(): Promise<void> {
     needles.push([`file of ${owner}`, (await readFile(path)).subarray(-60)]);
   }
   let header: RecoveryHeader | undefined;
-  await until(async () => {
+  await vi.waitUntil(async () => {
     header = await headerOnDisk(test.current, cluster.slots[0]?.slot ?? '', scratch);
     return header !== undefined;
-  });
+  }, WAIT_MS);
   const seed = await combine(header ?? expect.fail(), opened.slice(1));
   addForms('seed', Buffer.from(seed.expose()));
 }
@@ -102,14 +102,6 @@ async function foundIn(paths: readonly string[]): Promise<readonly string[]> {
   return found;
 }
 
-async function until(condition: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + WAIT_MS;
-  while (!(await condition())) {
-    if (performance.now() > deadline) throw new Error('it did not come to pass');
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-}
-
 function logsOf(): readonly string[] {
   const { cluster } = test.current;
   return cluster.slots.map(({ slot }) => cluster.layout.log(slot));
@@ -130,11 +122,11 @@ describe('a host that searches everything', () => {
     const [, , slot] = cluster.slots;
     await cluster.killSlot(slot?.slot ?? '');
     await cluster.startSlot(slot?.slot ?? '');
-    await waitForStatuses(cluster, 'all slots vote', (all) => allServe(cluster, all));
-    await until(async () => {
+    await waitUntilServing(cluster);
+    await vi.waitUntil(async () => {
       const logs = await Promise.all(logsOf().map((path) => readFile(path, 'utf8')));
       return logs.filter((log) => log.includes('sealing keys renewed')).length >= 2;
-    });
+    }, WAIT_MS);
     const disks = cluster.slots.map(({ slot: name }) => filesBelow(cluster.layout.data(name)));
     const files = (await Promise.all(disks)).flat();
     expect(files.length).toBeGreaterThan(3);
@@ -155,10 +147,10 @@ describe('a host that searches everything', () => {
     execFileSync('prlimit', ['--core=unlimited:unlimited', '--pid', String(pid)]);
     process.kill(pid, 'SIGABRT');
     let core = '';
-    await until(async () => {
+    await vi.waitUntil(async () => {
       core = (await readdir(directory)).find(isCore) ?? '';
       return core !== '' && (await stat(`/proc/${pid}`).catch(() => undefined)) === undefined;
-    });
+    }, WAIT_MS);
     const path = join(directory, core);
     try {
       expect((await stat(path)).size).toBeLessThan(CORE_BYTES_MAX);

@@ -6,7 +6,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
-import { allServe, clientOf, runInitializer, waitForStatuses } from '@witan/devcluster';
+import { clientOf, runInitializer, waitForStatuses, waitUntilServing } from '@witan/devcluster';
 import { sha256Hex } from '@witan/core';
 import { IMPORTED_BYTES_MAX } from '@witan/manifest';
 import { runWitan, useDeployment } from '../support/deployment.ts';
@@ -83,7 +83,7 @@ async function restartAll(phase: string): Promise<void> {
 
 async function serving(): Promise<void> {
   const { cluster } = test.current;
-  await waitForStatuses(cluster, 'all serve', (all) => allServe(cluster, all));
+  await waitUntilServing(cluster);
 }
 
 beforeAll(async () => {

@@ -6,7 +6,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { parseReferenceValues } from '@witan/attestation';
 import type { SettledDeployment } from '@witan/client';
 import { clientOf, waitForStatuses } from '@witan/devcluster';
@@ -42,16 +42,14 @@ afterAll(async () => {
 /** What every disk claims, once all claim the same set. */
 async function onAllDisks(resharing: number): Promise<readonly RecoveryHeader[]> {
   const { cluster } = test.current;
-  const deadline = performance.now() + 30_000;
-  for (;;) {
+  return await vi.waitFor(async () => {
     const found = await Promise.all(
       cluster.slots.map(({ slot }) => headerOnDisk(test.current, slot, scratch)),
     );
     const headers = found.filter((header) => header?.resharing === resharing);
     if (headers.length === cluster.slots.length) return headers.flatMap((header) => header ?? []);
-    if (performance.now() > deadline) throw new Error(`disks claim ${JSON.stringify(found)}`);
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
+    throw new Error(`disks claim ${JSON.stringify(found)}`);
+  }, 30_000);
 }
 
 async function settledDeployment(): Promise<

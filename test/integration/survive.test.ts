@@ -6,11 +6,11 @@ import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import {
-  allServe,
   interruptionMs,
   startLoad,
   statusesOf,
   waitForStatuses,
+  waitUntilServing,
   type Load,
 } from '@witan/devcluster';
 import { countLost, useDeployment } from '../support/deployment.ts';
@@ -39,7 +39,7 @@ async function slotOf(role: 'leader' | 'voter'): Promise<string> {
 
 async function whole(): Promise<void> {
   const { cluster } = test.current;
-  await waitForStatuses(cluster, 'all slots vote', (all) => allServe(cluster, all));
+  await waitUntilServing(cluster);
 }
 
 describe('under load', () => {

@@ -9,7 +9,12 @@ import { createClient, type Client } from '@witan/client';
 import { makeHardware, type Launch } from '@witan/client/testing';
 import { refusalOf } from '@witan/coordinator/testing';
 import { epoch, generation } from '@witan/core';
-import { allServe, coordinatorValues, filesBelow, waitForStatuses } from '@witan/devcluster';
+import {
+  coordinatorValues,
+  filesBelow,
+  waitForStatuses,
+  waitUntilServing,
+} from '@witan/devcluster';
 import { validateJwtSvid, type TokenKeySet } from '@witan/keys';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { rotate, setManifest, witan } from '../clients/support.ts';
@@ -182,7 +187,7 @@ it('keeps the RSA key through a full recovery (I8)', async () => {
   const isSealed = ({ phase }: { phase: string }): boolean => phase === 'sealed';
   await waitForStatuses(cluster, 'sealed', (all) => all.filter(isSealed).length === pods.length);
   await witan(test, 'recover', '--share', path('shares', 'alice.share.jwe'), '--key', ownerKeyFile);
-  await waitForStatuses(cluster, 'all serve', (all) => allServe(cluster, all));
+  await waitUntilServing(cluster);
   expect(await areValid([...before, ...(await rsaTokens())])).not.toContain(false);
 });
 

@@ -6,7 +6,13 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { allServe, statusesOf, waitForStatuses, type Deployment } from '@witan/devcluster';
+import {
+  allServe,
+  statusesOf,
+  waitForStatuses,
+  waitUntilServing,
+  type Deployment,
+} from '@witan/devcluster';
 import { makeVolume, type TestVolume } from '@witan/journal/testing';
 import { deploy, runWitan } from '../support/deployment.ts';
 
@@ -72,9 +78,7 @@ describe('a cluster on block devices', () => {
     const { cluster } = deployment;
     await cluster.killSlot('witan-1');
     await cluster.startSlot('witan-1');
-    const all = await waitForStatuses(cluster, 'all slots vote', (found) =>
-      allServe(cluster, found),
-    );
+    const all = await waitUntilServing(cluster);
     expect(all).toHaveLength(3);
   });
 });

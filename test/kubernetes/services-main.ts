@@ -8,7 +8,7 @@
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startTransitServer } from '@witan/coordinator/testing';
-import { EtcdCluster } from '@witan/floor-keeper/testing';
+import { EtcdCluster } from '@witan/devcluster/servers';
 import { ETCD_PORT, TRANSIT_PORT } from './service-ports.ts';
 
 const host = process.argv[2] ?? '';

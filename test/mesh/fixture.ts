@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { allServe, startDeployment, waitForStatuses, type Deployment } from '@witan/devcluster';
+import { startDeployment, waitUntilServing, type Deployment } from '@witan/devcluster';
 import { readInitdata, SETTINGS_ENTRY, writeInitdata } from '@witan/manifest';
 import { Host, HOST_IPV4 } from './host.ts';
 import { Pod } from './pod.ts';
@@ -118,9 +118,7 @@ export class MeshFixture {
 
   /** Waits until every replica serves, and returns the leader's slot. */
   async leader(): Promise<string> {
-    const { cluster } = this.deployment;
-    const what = 'serving replicas';
-    const all = await waitForStatuses(cluster, what, (some) => allServe(cluster, some), SERVING_MS);
+    const all = await waitUntilServing(this.deployment.cluster, SERVING_MS);
     return all[0]?.leader ?? '';
   }
 

@@ -2,7 +2,7 @@
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { until as poll } from '../../chaos/suite/src/until.ts';
 
 const ENTERED = 'WITAN_MESH_NAMESPACES';
 /** Generous, for heavily loaded machines. */
@@ -92,17 +92,11 @@ export class Program {
   }
 }
 
-/** Polls until the condition holds. */
+/** Polls with the timeout of these tests. */
 export async function until(
   what: string | (() => string),
   condition: () => boolean | Promise<boolean>,
   intervalMs = 100,
 ): Promise<void> {
-  const deadlineMs = performance.now() + TIMEOUT_MS;
-  while (!(await condition())) {
-    if (performance.now() > deadlineMs) {
-      throw new Error(`timed out waiting for ${typeof what === 'string' ? what : what()}`);
-    }
-    await sleep(intervalMs);
-  }
+  await poll(what, TIMEOUT_MS, condition, intervalMs);
 }

@@ -15,7 +15,7 @@ import type { Metafile } from 'esbuild';
 import { afterAll, describe, expect, it, vi } from 'vitest';
 import { clusterId, Secret } from '@witan/core';
 import type * as FloorKeeperPackage from '@witan/floor-keeper';
-import { EtcdCluster, isEtcdInstalled } from '@witan/floor-keeper/testing';
+import { EtcdCluster, isEtcdInstalled } from '@witan/devcluster/servers';
 import { skipUnless } from '@witan/testkit/needs';
 import { buildInto } from '../../scripts/build/build.ts';
 import { bundle, bundleAll } from '../../scripts/build/bundle.ts';

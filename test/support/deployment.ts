@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
 import { run } from '@witan/cli';
 import { demandDescribed } from '@witan/cli/testing';
-import type { OwnerKeyType } from '@witan/keys';
 import {
   clientOf,
   layoutOf,
@@ -14,7 +13,6 @@ import {
   type Deployment,
   type DeploymentSettings,
   type DevCluster,
-  type TeeChoice,
 } from '@witan/devcluster';
 import { placeCommonVendor } from '@witan/tee-sim/testing';
 
@@ -34,14 +32,7 @@ export async function deploy(
 
 /** Registers the hooks; `current` is there in tests. */
 export function useDeployment(
-  options: {
-    readonly slotCount?: number;
-    readonly relays?: boolean;
-    readonly operators?: boolean;
-    readonly keyBroker?: boolean;
-    readonly tee?: TeeChoice;
-    readonly allowOverrides?: boolean;
-    readonly recoveryOwners?: Readonly<Record<string, OwnerKeyType>>;
+  options: Omit<DeploymentSettings, 'prepare'> & {
     /** Runs once the cluster is founded, with a directory of the test's own. */
     readonly prepare?: (cluster: DevCluster, directory: string) => Promise<void>;
   } = {},

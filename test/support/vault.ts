@@ -7,8 +7,9 @@ import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_pr
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import * as https from 'node:https';
-import { createServer, type AddressInfo } from 'node:net';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { freePorts } from '@witan/devcluster/servers';
 import { vi } from 'vitest';
 
 /** Whether the program is there. */
@@ -151,7 +152,7 @@ async function startNode(
   cert: Certificate,
   leader: string | undefined,
 ): Promise<Started> {
-  const [port, clusterPort] = [await freePort(), await freePort()];
+  const [port = 0, clusterPort = 0] = await freePorts(2);
   const direct = `https://127.0.0.1:${port}`;
   const answers: string[] = [];
   const proxy = startProxy(direct, cert, answers);
@@ -211,13 +212,4 @@ function startProxy(target: string, cert: Certificate, answers: string[]): https
     request.pipe(outgoing);
   });
   return server.listen(0, '127.0.0.1');
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  await once(server, 'close');
-  return port;
 }

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { until as poll } from '../../chaos/suite/src/until.ts';
 
 /** Runs on this machine's own kernel. */
 export const LOCAL_WRAPPER: readonly string[] = [join(import.meta.dirname, 'local-machine.sh')];
@@ -126,15 +126,11 @@ export async function listen(): Promise<{ readonly server: Server; readonly port
   return { server, port: (server.address() as AddressInfo).port };
 }
 
-/** Polls until the condition holds. */
+/** Polls with the timeout of these tests. */
 export async function until(
   what: string,
   condition: () => boolean | Promise<boolean>,
   intervalMs = 250,
 ): Promise<void> {
-  const deadlineMs = performance.now() + WAIT_MS;
-  while (!(await condition())) {
-    if (performance.now() > deadlineMs) throw new Error(`timed out waiting for ${what}`);
-    await sleep(intervalMs);
-  }
+  await poll(what, WAIT_MS, condition, intervalMs);
 }

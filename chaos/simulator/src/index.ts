@@ -11,7 +11,7 @@ export {
   type RegisterInput,
 } from './linearizability/history.ts';
 export { HISTORY_BYTES_MAX, parseHistory, type Recorded } from './linearizability/recorded.ts';
-export type { DiskAtStart, Fault, Trouble } from './cluster/faults.ts';
+export type { DiskAtStart, ScheduledFault, Fault } from './cluster/faults.ts';
 export { minimise } from './minimise.ts';
 export { runSeed, type RunOptions, type RunResult } from './run.ts';
 export { SimRandom } from './random.ts';

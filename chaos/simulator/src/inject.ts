@@ -1,8 +1,8 @@
 /** Carries out a schedule of faults. What cannot happen in the current state does nothing. */
-import type { DiskAtStart, Fault, Trouble } from './cluster/faults.ts';
+import type { DiskAtStart, ScheduledFault, Fault } from './cluster/faults.ts';
 import type { SimProcess } from './cluster/process.ts';
 import { restoreFromDisk } from './control.ts';
-import type { DiskTrouble } from './cluster/disk.ts';
+import type { DiskFault } from './cluster/disk.ts';
 import { breakLines } from './cluster/connections.ts';
 import type { Cut, Noise } from './cluster/network.ts';
 import type { World } from './cluster/world.ts';
@@ -11,7 +11,7 @@ import type { World } from './cluster/world.ts';
 const APART_MS = 4_000;
 const FULL_CIRCLE = 60_000;
 
-type NetworkTrouble = Extract<Trouble, { readonly kind: 'partition' | 'cut' | 'clog' | 'noise' }>;
+type NetworkFault = Extract<Fault, { readonly kind: 'partition' | 'cut' | 'clog' | 'noise' }>;
 
 export interface InjectorOptions {
   readonly noise: Noise;
@@ -29,12 +29,12 @@ export class Injector {
   #noiseRound = 0;
   carriedOut = 0;
 
-  constructor(world: World, options: InjectorOptions, faults: readonly Fault[]) {
+  constructor(world: World, options: InjectorOptions, faults: readonly ScheduledFault[]) {
     this.#world = world;
     this.#options = options;
-    for (const { atMs, trouble } of faults) {
+    for (const { atMs, fault } of faults) {
       world.timeline.after(atMs, () => {
-        if (!this.#isOver) this.#inject(trouble);
+        if (!this.#isOver) this.#inject(fault);
       });
     }
   }
@@ -47,8 +47,8 @@ export class Injector {
     for (const process of world.live()) {
       process.resume();
       process.setRate(1);
-      if (process.diskTrouble !== 'none') process.troubledUntilMs = world.timeline.nowMs + LATE_MS;
-      process.diskTrouble = 'none';
+      if (process.diskFault !== 'none') process.faultyUntilMs = world.timeline.nowMs + LATE_MS;
+      process.diskFault = 'none';
       process.mayFail = false;
       this.#reveal(process);
     }
@@ -80,67 +80,67 @@ export class Injector {
     });
   }
 
-  #inject(trouble: Trouble): void {
+  #inject(fault: Fault): void {
     this.carriedOut += 1;
-    if (isOfNetwork(trouble)) this.#world.network.disturb(trouble.forMs);
-    switch (trouble.kind) {
+    if (isOfNetwork(fault)) this.#world.network.disturb(fault.forMs);
+    switch (fault.kind) {
       case 'partition':
-        this.#cut(trouble.forMs, (from, to) => {
-          const sides = [(trouble.mask >> from.slot) & 1, (trouble.mask >> to.slot) & 1];
-          return trouble.oneWay ? (sides[0] ?? 0) > (sides[1] ?? 0) : sides[0] !== sides[1];
+        this.#cut(fault.forMs, (from, to) => {
+          const sides = [(fault.mask >> from.slot) & 1, (fault.mask >> to.slot) & 1];
+          return fault.oneWay ? (sides[0] ?? 0) > (sides[1] ?? 0) : sides[0] !== sides[1];
         });
         return;
       case 'cut':
-        this.#cut(trouble.forMs, (from, to) => {
-          return from.slot === trouble.from && to.slot === trouble.to;
+        this.#cut(fault.forMs, (from, to) => {
+          return from.slot === fault.from && to.slot === fault.to;
         });
         return;
       case 'clog': {
-        const until = this.#world.timeline.nowMs + trouble.forMs;
-        this.#world.network.cloggedUntilMs.set(trouble.slot, until);
+        const until = this.#world.timeline.nowMs + fault.forMs;
+        this.#world.network.cloggedUntilMs.set(fault.slot, until);
         return;
       }
       case 'noise':
-        this.#noise(trouble);
+        this.#noise(fault);
         return;
       case 'clone':
-        this.#clone(trouble);
+        this.#clone(fault);
         return;
       case 'usurp':
-        this.#usurp(trouble);
+        this.#usurp(fault);
         return;
       case 'interrupt':
-        this.#interrupt(trouble);
+        this.#interrupt(fault);
         return;
       default:
-        this.#injectInto(trouble, this.#at(trouble.slot));
+        this.#injectInto(fault, this.#at(fault.slot));
     }
   }
 
   #injectInto(
-    trouble: Exclude<Trouble, NetworkTrouble | { readonly kind: 'clone' | 'usurp' | 'interrupt' }>,
+    fault: Exclude<Fault, NetworkFault | { readonly kind: 'clone' | 'usurp' | 'interrupt' }>,
     process: SimProcess | undefined,
   ): void {
     if (process === undefined) return;
-    this.#world.event(process, 'fault', trouble);
-    switch (trouble.kind) {
+    this.#world.event(process, 'fault', fault);
+    switch (fault.kind) {
       case 'pause':
-        this.#pause(process, trouble.forMs);
+        this.#pause(process, fault.forMs);
         return;
       case 'zombie':
-        this.#zombie(process, trouble.forMs, trouble.apart);
+        this.#zombie(process, fault.forMs, fault.apart);
         return;
       case 'crash':
-        this.#crash(process, trouble);
+        this.#crash(process, fault);
         return;
       case 'disk':
-        this.#breakDisk(process, trouble.fault, trouble.forMs);
+        this.#breakDisk(process, fault.fault, fault.forMs);
         return;
       case 'drift':
-        process.setRate(trouble.rate);
+        process.setRate(fault.rate);
         return;
       case 'jump':
-        process.jump(trouble.byMs);
+        process.jump(fault.byMs);
         return;
       case 'reset':
         this.#world.unsettledMs = this.#world.timeline.nowMs;
@@ -150,7 +150,7 @@ export class Injector {
         this.#transferTo(process);
         return;
       default:
-        trouble satisfies never;
+        fault satisfies never;
     }
   }
 
@@ -162,7 +162,7 @@ export class Injector {
     }
   }
 
-  #usurp({ partner, apartMs, backMs, awayMs }: Trouble & { readonly kind: 'usurp' }): void {
+  #usurp({ partner, apartMs, backMs, awayMs }: Fault & { readonly kind: 'usurp' }): void {
     const world = this.#world;
     const leader = world.live().find(({ replica }) => {
       return replica.cluster?.status().role === 'leader';
@@ -181,7 +181,7 @@ export class Injector {
     });
   }
 
-  #interrupt({ times, forMs }: Trouble & { readonly kind: 'interrupt' }): void {
+  #interrupt({ times, forMs }: Fault & { readonly kind: 'interrupt' }): void {
     const world = this.#world;
     const untilMs = world.timeline.nowMs + forMs;
     let left = times;
@@ -205,13 +205,13 @@ export class Injector {
     });
   }
 
-  #noise(trouble: Trouble & { readonly kind: 'noise' }): void {
+  #noise(fault: Fault & { readonly kind: 'noise' }): void {
     const { network } = this.#world;
     this.#noiseRound += 1;
     const round = this.#noiseRound;
-    const { loss, duplicate, delayMs } = trouble;
+    const { loss, duplicate, delayMs } = fault;
     network.noise = { loss, duplicate, delayMs };
-    this.#after(trouble.forMs, () => {
+    this.#after(fault.forMs, () => {
       if (this.#noiseRound === round) network.noise = this.#options.noise;
     });
   }
@@ -257,8 +257,8 @@ export class Injector {
     });
   }
 
-  #crash(process: SimProcess, trouble: Trouble & { readonly kind: 'crash' }): void {
-    const { afterCalls, power, disk, restartMs } = trouble;
+  #crash(process: SimProcess, fault: Fault & { readonly kind: 'crash' }): void {
+    const { afterCalls, power, disk, restartMs } = fault;
     process.crashAfter(afterCalls, () => {
       if (!this.#options.i2) {
         void restoreFromDisk(this.#world, process, { power, restartMs });
@@ -270,37 +270,37 @@ export class Injector {
     });
   }
 
-  #clone(trouble: Trouble & { readonly kind: 'clone' }): void {
-    const original = this.#at(trouble.slot);
+  #clone(fault: Fault & { readonly kind: 'clone' }): void {
+    const original = this.#at(fault.slot);
     if (original === undefined || !this.#isSettled() || !this.#options.i2) return;
-    if (trouble.disk !== 'wiped') this.#world.copyDisk(original);
-    const clone = this.#world.start(trouble.slot);
+    if (fault.disk !== 'wiped') this.#world.copyDisk(original);
+    const clone = this.#world.start(fault.slot);
     clone.isClone = true;
-    this.#world.event(clone, 'fault', trouble);
-    if (!trouble.takesName) this.#world.names.set(trouble.slot, original);
+    this.#world.event(clone, 'fault', fault);
+    if (!fault.takesName) this.#world.names.set(fault.slot, original);
     const stop = (): void => {
       if (!clone.alive || !this.#world.canLose(clone)) return;
-      this.#world.kill(clone, true, trouble.disk satisfies DiskAtStart);
-      if (original.alive) this.#world.names.set(trouble.slot, original);
-      this.#world.supervise(trouble.slot);
+      this.#world.kill(clone, true, fault.disk satisfies DiskAtStart);
+      if (original.alive) this.#world.names.set(fault.slot, original);
+      this.#world.supervise(fault.slot);
     };
-    this.#world.timeline.after(trouble.forMs, stop);
+    this.#world.timeline.after(fault.forMs, stop);
   }
 
-  #breakDisk(process: SimProcess, fault: Exclude<DiskTrouble, 'none'>, forMs: number): void {
+  #breakDisk(process: SimProcess, fault: Exclude<DiskFault, 'none'>, forMs: number): void {
     if (fault !== 'slow' && fault !== 'misdirect') {
       const isNobody = process.replica.cluster === undefined;
       if (isNobody || !this.#world.canLose(process) || !this.#options.i2) return;
       // It counts as lost from now on: the next write ends it.
       process.mayFail = true;
     }
-    process.diskTrouble = fault;
+    process.diskFault = fault;
     this.#after(forMs, () => {
-      if (process.diskTrouble === 'slow') process.diskTrouble = 'none';
+      if (process.diskFault === 'slow') process.diskFault = 'none';
     });
   }
 }
 
-function isOfNetwork(trouble: Trouble): trouble is NetworkTrouble {
-  return ['partition', 'cut', 'clog', 'noise'].includes(trouble.kind);
+function isOfNetwork(fault: Fault): fault is NetworkFault {
+  return ['partition', 'cut', 'clog', 'noise'].includes(fault.kind);
 }

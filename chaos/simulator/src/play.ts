@@ -62,8 +62,8 @@ async function report(
   const smallest = runs > 0 ? await minimise(options, result, runs) : result;
   const numbers = smallest.faults.map(({ number }) => number).join(',');
   print(`seed ${result.seed} failed at commit ${commit()}: ${smallest.failure?.text ?? ''}`);
-  for (const { atMs, number, trouble } of smallest.faults) {
-    print(`  ${number} at ${atMs.toFixed(1)} ms: ${JSON.stringify(trouble)}`);
+  for (const { atMs, number, fault } of smallest.faults) {
+    print(`  ${number} at ${atMs.toFixed(1)} ms: ${JSON.stringify(fault)}`);
   }
   print(
     `  replay: npm run -s sim -- --seeds 1 --from ${result.seed} --events ${events}` +

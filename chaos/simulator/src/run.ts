@@ -2,7 +2,7 @@
 import { describeError } from '@witan/core';
 import { DEFAULT_TUNING, type EngineTuning } from '@witan/replica';
 import { SimulatorError } from './errors.ts';
-import { drawFaults, type Fault } from './cluster/faults.ts';
+import { drawFaults, type ScheduledFault } from './cluster/faults.ts';
 import { Injector } from './inject.ts';
 import { check, termAt } from './cluster/invariants.ts';
 import { checkLinearizable } from './linearizability/checker.ts';
@@ -34,7 +34,7 @@ export interface RunResult {
   readonly hash: string;
   readonly events: number;
   readonly simulatedMs: number;
-  readonly faults: readonly Fault[];
+  readonly faults: readonly ScheduledFault[];
   readonly counts: Readonly<Record<string, number>>;
 }
 

@@ -1,4 +1,4 @@
-/** Waits for what comes by itself. */
+/** Polling with a timeout that names what was awaited. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SuiteError } from './errors.ts';
 
@@ -6,24 +6,25 @@ import { SuiteError } from './errors.ts';
 const POLL_MS = 250;
 
 /**
- * Asks until the answer is there.
+ * Polls until the answer is neither undefined nor false.
  *
  * @param what for the error, as in "waited for …"
  * @throws SuiteError SUITE_STEP_LATE when it does not come in time
  */
 export async function until<Value>(
-  what: string,
+  what: string | (() => string),
   timeoutMs: number,
-  ask: () => Promise<Value | undefined>,
+  ask: () => Value | false | undefined | Promise<Value | false | undefined>,
   pollMs: number = POLL_MS,
 ): Promise<Value> {
   const endsMs = performance.now() + timeoutMs;
   for (;;) {
     const answer = await ask();
-    if (answer !== undefined) return answer;
+    if (answer !== undefined && answer !== false) return answer;
     if (performance.now() >= endsMs) {
-      const fields = { expected: what, waitedSeconds: Math.round(timeoutMs / 1000) };
-      throw new SuiteError('SUITE_STEP_LATE', 'a step timed out', { fields });
+      const expected = typeof what === 'string' ? what : what();
+      const fields = { expected, waitedSeconds: Math.round(timeoutMs / 1000) };
+      throw new SuiteError('SUITE_STEP_LATE', `timed out waiting for ${expected}`, { fields });
     }
     await sleep(pollMs);
   }

@@ -1,12 +1,11 @@
 /** Witan beside etcd: how long writes stop, and a schedule on real servers. */
-import { mkdtemp, open, rm } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { etcdVersion } from '@witan/bench';
+import { etcdVersion, startEtcdSubject, waitUntilHealthy } from '@witan/bench';
 import { expect, it, onTestFinished } from 'vitest';
 import { skipUnless } from '@witan/testkit/needs';
-import { gapMs, linksOf } from '../src/etcd/contender.ts';
-import { startEtcdContender } from '../src/etcd/etcd.ts';
+import { CLIENTS, gapMs, linksOf } from '../src/etcd/target.ts';
 import { playSchedule } from '../src/etcd/play.ts';
 import { SCHEDULES } from '../src/etcd/schedules.ts';
 import { until } from '../src/until.ts';
@@ -46,21 +45,19 @@ it(
   async () => {
     const directory = await mkdtemp(join(tmpdir(), 'witan-chaos-etcd-'));
     onTestFinished(() => rm(directory, { recursive: true, force: true }));
-    const log = await open(join(directory, 'log'), 'w');
-    const contender = await startEtcdContender({ directory, log: log.fd });
+    const subject = await startEtcdSubject(directory, CLIENTS);
     try {
       const [schedule] = SCHEDULES;
       if (schedule === undefined) throw new Error('there is a first schedule');
       const { signal } = new AbortController();
-      const leader = await contender.leader();
-      const downtime = await playSchedule(contender, schedule, { seed: 1, rounds: 1, signal });
+      const { leader } = await waitUntilHealthy(subject);
+      const downtime = await playSchedule({ subject }, schedule, { seed: 1, rounds: 1, signal });
       // Its followers wait for a second at least before they hold an election.
       expect(downtime.worstMs).toBeGreaterThan(500);
       expect(downtime.writes).toBeGreaterThan(0);
-      expect(contender.members).toContain(leader);
+      expect([0, 1, 2]).toContain(leader);
     } finally {
-      await contender.close();
-      await log.close();
+      await subject.close();
     }
   },
 );

@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReplicaStatus } from '@witan/client';
 import type { ClusterFixture } from '../src/fixture/fixture.ts';
+import { until } from '../src/until.ts';
 
 const WAIT_MS = 60_000;
 
@@ -9,13 +9,10 @@ export async function untilStatuses(
   fixture: Pick<ClusterFixture, 'statuses'>,
   condition: (all: readonly ReplicaStatus[]) => boolean,
 ): Promise<readonly ReplicaStatus[]> {
-  const untilMs = performance.now() + WAIT_MS;
   let all: readonly ReplicaStatus[] = [];
-  while (performance.now() < untilMs) {
-    all = await fixture.statuses();
-    if (condition(all)) return all;
-    await sleep(50);
-  }
-  const found = all.map(({ slot, phase, role, leader }) => `${slot} ${phase} ${role} ${leader}`);
-  throw new Error(`the cluster did not get there: ${found.join(', ')}`);
+  const found = (): string =>
+    all.map(({ slot, phase, role, leader }) => `${slot} ${phase} ${role} ${leader}`).join(', ');
+  const isMet = async (): Promise<boolean> => condition((all = await fixture.statuses()));
+  await until(() => `other statuses than ${found()}`, WAIT_MS, isMet, 50);
+  return all;
 }

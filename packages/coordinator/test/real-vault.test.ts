@@ -6,10 +6,10 @@
 import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { generateKeyPairSync, sign, type KeyObject } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
+import { freePorts } from '@witan/devcluster/servers';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { clusterId } from '@witan/core';
 import { createSeed, parseTransitSettings, type TransitSettings } from '@witan/keys';
@@ -46,14 +46,6 @@ function attestationToken(key: KeyObject, initData: string, isDebugged = false):
     dsaEncoding: 'ieee-p1363',
   });
   return [...parts, signature.toString('base64url')].join('.');
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await new Promise((resolve) => server.once('listening', resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }
 
 const needsVault = skipUnless(isInstalled, 'vault is not installed');
@@ -96,7 +88,7 @@ describe('a real Vault', needsVault, () => {
 
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'witan-vault-'));
-    const port = await freePort();
+    const [port = 0] = await freePorts(1);
     address = `https://127.0.0.1:${port}`;
     const options = [
       `-dev-listen-address=127.0.0.1:${port}`,

@@ -7,6 +7,7 @@ import { dirname } from 'node:path';
 import {
   connectTeeSim,
   type GuestExit,
+  type GuestStatus,
   type HardwarePlan,
   type ProgramSpec,
   type TeeSimClient,
@@ -22,7 +23,7 @@ import {
   type SlotSettings,
   type SlotState,
 } from './layout.ts';
-import { freePorts, isTeeSim, startTeeSim } from './processes.ts';
+import { isTeeSim, startTeeSim } from './processes.ts';
 import {
   coordinatorValuesOf,
   developmentRootsOf,
@@ -32,6 +33,7 @@ import {
   type TeeChoice,
 } from './reference-values.ts';
 import { Relay } from './relay.ts';
+import { freePorts } from './servers/ports.ts';
 
 /** Options for starting a cluster. */
 export interface UpOptions {
@@ -205,6 +207,21 @@ export async function downCluster(directory: string, keepFiles: boolean): Promis
   if (!keepFiles) await rm(layout.directory, { recursive: true, force: true });
 }
 
+/** A Coordinator process. The program, initdata and peers default to the cluster's. */
+export interface ReplicaLaunch {
+  readonly slot: string;
+  readonly listen: string;
+  readonly data: string;
+  readonly log?: string;
+  readonly chip?: string;
+  readonly hardware?: HardwarePlan;
+  readonly program?: string | ProgramSpec | undefined;
+  readonly initdata?: Uint8Array | undefined;
+  readonly peers?: string | undefined;
+  readonly through?: readonly string[] | undefined;
+  readonly env?: Readonly<Record<string, string>>;
+}
+
 /** A running development cluster, as the host sees it. */
 export class DevCluster {
   readonly layout: Layout;
@@ -277,26 +294,21 @@ export class DevCluster {
     const hardware = change.hardware ?? known.hardware ?? { tee: change.tee ?? before };
     const log = this.layout.log(slot);
     await mkdir(dirname(log), { recursive: true, mode: 0o700 });
-    const addresses = this.#file.slots.map((item) => `${item.slot}=${item.address}`).join(',');
-    const guest = await this.tee.launch({
-      ...hardware,
-      program: change.version?.program ?? this.coordinator,
-      initdata: new Uint8Array(
-        await readFile(change.version?.initdataFile ?? this.layout.initdata),
-      ),
-      chip: `chip-${slot}`,
-      ...(known.through === undefined ? {} : { through: known.through }),
+    const guest = await this.launchReplica({
+      slot,
+      listen,
+      log,
+      hardware,
+      program: change.version?.program,
+      initdata: change.version && (await readFile(change.version.initdataFile)),
+      through: known.through,
+      peers: known.peers,
+      data: change.dataDirectory ?? this.layout.data(slot),
       env: {
         ...change.env,
-        WITAN_SLOT: slot,
-        WITAN_LISTEN: listen,
-        WITAN_PEERS: known.peers ?? addresses,
-        WITAN_DATA: change.dataDirectory ?? this.layout.data(slot),
         ...(known.operators === undefined ? {} : { WITAN_OPERATORS: known.operators }),
         ...(known.keyBroker === undefined ? {} : { WITAN_KEY_BROKER: known.keyBroker }),
       },
-      stdoutPath: log,
-      stderrPath: log,
     });
     const { guestId, pid, tee } = guest;
     const state = { ...known, slot, address, listen, tee, guestId, pid };
@@ -304,6 +316,26 @@ export class DevCluster {
     this.#file = { ...this.#file, slots };
     writeClusterFile(this.layout, this.#file);
     return state;
+  }
+
+  /** Launches a Coordinator without recording it in the cluster file, such as a clone. */
+  async launchReplica(launch: ReplicaLaunch): Promise<GuestStatus> {
+    const { slot, through, log } = launch;
+    return await this.tee.launch({
+      ...launch.hardware,
+      ...(through && { through }),
+      ...(log !== undefined && { stdoutPath: log, stderrPath: log }),
+      program: launch.program ?? this.coordinator,
+      initdata: new Uint8Array(launch.initdata ?? (await readFile(this.layout.initdata))),
+      chip: launch.chip ?? `chip-${slot}`,
+      env: {
+        ...launch.env,
+        WITAN_SLOT: slot,
+        WITAN_LISTEN: launch.listen,
+        WITAN_PEERS: launch.peers ?? this.slots.map((one) => `${one.slot}=${one.address}`).join(),
+        WITAN_DATA: launch.data,
+      },
+    });
   }
 
   /** Sends a signal to a slot's process. */

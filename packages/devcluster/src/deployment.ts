@@ -6,9 +6,9 @@ import { REPOSITORY_ROOT, type ProgramSpec } from '@witan/tee-sim';
 import { upCluster, type DevCluster } from './cluster.ts';
 import { LOAD_PROGRAM, waitForStatuses } from './harness.ts';
 import type { SlotSettings } from './layout.ts';
-import { freePorts } from './processes.ts';
 import type { TeeChoice } from './reference-values.ts';
 import { witanRunner, type RunCli } from './quickstart/witan.ts';
+import { freePorts } from './servers/ports.ts';
 
 /** A generous timeout, for heavily loaded machines. */
 const WAIT_MS = 90_000;

@@ -121,6 +121,16 @@ export function allServe(
   );
 }
 
+/** Waits for `allServe`. */
+export function waitUntilServing(
+  cluster: DevCluster,
+  timeoutMs?: number,
+  signal?: AbortSignal,
+): Promise<readonly ReplicaStatus[]> {
+  const isServing = (all: readonly ReplicaStatus[]): boolean => allServe(cluster, all);
+  return waitForStatuses(cluster, 'all slots vote', isServing, timeoutMs, signal);
+}
+
 export interface InitializerRun {
   readonly exit: GuestExit;
   readonly log: string;

@@ -28,6 +28,7 @@ export {
   startLoad,
   statusesOf,
   waitForStatuses,
+  waitUntilServing,
   type Acknowledged,
 } from './harness.ts';
 export { copyInUse } from './copy-in-use.ts';
@@ -38,7 +39,8 @@ export {
   type SlotSettings,
   type SlotState,
 } from './layout.ts';
-export { freePorts, isRunning, sleepMs } from './processes.ts';
+export { freePorts } from './servers/ports.ts';
+export { isRunning, sleepMs } from './processes.ts';
 export { type Tee, type TeeChoice } from './reference-values.ts';
 export {
   NEXT_VERSION,

@@ -17,7 +17,6 @@ import {
 } from './cluster.ts';
 import { DevClusterError } from './errors.ts';
 import type { Layout } from './layout.ts';
-import { isFree } from './processes.ts';
 import {
   acceptedTees,
   configured,
@@ -25,6 +24,7 @@ import {
   writeReferenceValues,
   type TeeChoice,
 } from './reference-values.ts';
+import { isFree } from './servers/ports.ts';
 
 /** A stopped cluster with state on its disks. */
 export interface KeptCluster {

@@ -1,8 +1,7 @@
-/** The simulated hardware as a process of its own, and free ports for its guests. */
+/** The simulated hardware as a process of its own. */
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { connectTeeSim, modulePath, type TeeSimClient } from '@witan/tee-sim';
 import { DevClusterError } from './errors.ts';
 import type { Layout } from './layout.ts';
@@ -53,52 +52,6 @@ export async function startTeeSim(
   if (!exited) child.kill('SIGKILL');
   const message = 'the simulated TEE did not start; check its log';
   throw new DevClusterError('DEVCLUSTER_START_FAILED', message, { fields: { log: layout.teeLog } });
-}
-
-/**
- * Ports are allocated below the kernel's ephemeral range, so that no outgoing connection takes one
- * before its process listens on it.
- */
-const PORT_MIN = 12_000;
-const PORTS = 20_000;
-/** Processes begin at different ports, so that two clusters can start at the same time. */
-const PORTS_APART = 100;
-
-let triedPorts = 0;
-
-/**
- * Ports on loopback that were free a moment ago, and that this process was not given before.
- *
- * @throws DevClusterError DEVCLUSTER_START_FAILED where none is left
- */
-export async function freePorts(count: number): Promise<readonly number[]> {
-  const ports: number[] = [];
-  while (ports.length < count) {
-    if (triedPorts >= PORTS) {
-      const message = 'no free port is left';
-      const fields = { expected: `a port from ${PORT_MIN} to ${PORT_MIN + PORTS - 1}` };
-      throw new DevClusterError('DEVCLUSTER_START_FAILED', message, { fields });
-    }
-    const port = PORT_MIN + ((process.pid * PORTS_APART + triedPorts) % PORTS);
-    triedPorts += 1;
-    if (await isFree(port)) ports.push(port);
-  }
-  return ports;
-}
-
-/** Whether nothing listens at a port of loopback. */
-export function isFree(port: number): Promise<boolean> {
-  const server = createServer();
-  return new Promise((resolve) => {
-    server.once('error', () => {
-      resolve(false);
-    });
-    server.listen(port, '127.0.0.1', () => {
-      server.close(() => {
-        resolve(true);
-      });
-    });
-  });
 }
 
 /**

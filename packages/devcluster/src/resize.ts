@@ -6,7 +6,6 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import type { DevCluster } from './cluster.ts';
 import type { SlotState } from './layout.ts';
-import { freePorts } from './processes.ts';
 import {
   acceptedTees,
   configured,
@@ -15,6 +14,7 @@ import {
   publishInitdata,
   type Tee,
 } from './reference-values.ts';
+import { freePorts } from './servers/ports.ts';
 
 interface Initdata {
   readonly slots: readonly string[];

@@ -9,7 +9,7 @@ import { DevClusterError } from './errors.ts';
 import { waitForStatuses } from './harness.ts';
 import { readKept, removeKept, resumeCluster, type KeptCluster } from './kept.ts';
 import { layoutOf, readClusterFile, type SlotState } from './layout.ts';
-import { isFree } from './processes.ts';
+import { isFree } from './servers/ports.ts';
 
 const PORT_MAX = 65_535;
 const SLOT_COUNTS = ['1', '3', '5', '7'];

@@ -22,7 +22,7 @@ import {
   type KeeperClientIdentity,
   type KeeperEntry,
 } from '@witan/floor-keeper';
-import { EtcdCluster, isEtcdInstalled } from '@witan/floor-keeper/testing';
+import { EtcdCluster, isEtcdInstalled } from '@witan/devcluster/servers';
 import { skipUnless } from '@witan/testkit/needs';
 
 const CLUSTER = clusterId('c1'.repeat(32));

@@ -1,3 +1,2 @@
-/** A real etcd cluster, and a keeper in memory, for tests, drills and benchmarks. */
-export * from './etcd-cluster.ts';
+/** A floor keeper in memory, for tests. */
 export * from './memory-keeper.ts';

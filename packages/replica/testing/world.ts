@@ -1,7 +1,6 @@
 /**
  * A small world for replicas: virtual time, a network that can be cut, disks that are lists. It
- * runs
- * the real driver, with a keyring that only marks bytes. Seeded, so that a run can be repeated.
+ * runs the real driver, with a keyring that only marks bytes. A seed makes a run repeatable.
  */
 import type { ReferenceValues } from '@witan/attestation';
 import { createHash } from 'node:crypto';
@@ -42,7 +41,8 @@ import { RecordingDisk, VirtualScheduler, seededRandom } from '@witan/testkit';
 import { rememberingParser, type ParseManifest } from '@witan/manifest';
 import { nodeIdOf, STATE_VERSION } from '@witan/state-machine';
 
-const testCrypto: Crypto = {
+/** Real digests, and no valid signature. */
+export const testCrypto: Crypto = {
   hash: (algorithm, ...parts) => {
     const hash = createHash(algorithm);
     for (const part of parts) hash.update(part);
@@ -75,7 +75,8 @@ async function readFormerLog(disk: PreviousJournal | undefined): Promise<Durable
   return replayDurableLog(snapshot, records, (...parts) => testCrypto.hash('sha256', ...parts));
 }
 
-const parseAnyValues = rememberingParser({
+/** No evidence is appraised, so reference values may be anything. */
+export const parseAnyValues: ParseManifest = rememberingParser({
   parseReferenceValues: (value) => value as ReferenceValues,
   crypto: testCrypto,
 });

@@ -19,7 +19,7 @@ import {
 } from '../src/index.ts';
 import { listenControl } from '../src/daemon/control-server.ts';
 import type { OperationContext } from '../src/daemon/operations.ts';
-import { alive, startDaemon, startScript, until, type Started } from './support/daemon.ts';
+import { alive, startDaemon, startScript, type Started } from './support/daemon.ts';
 import { freshDirectory, simDirectory } from './support/hierarchy.ts';
 
 const FIXTURES = 'packages/tee-sim/test/fixtures';
@@ -60,7 +60,7 @@ async function hold(
   });
   // The file appears before its content does.
   const written = (): string => (existsSync(readyPath) ? readFileSync(readyPath, 'utf8') : '');
-  expect(await until(() => written() === `${pid}\n`)).toBe(true);
+  await expect.poll(() => written() === `${pid}\n`).toBe(true);
   return { guestId, pid };
 }
 
@@ -91,7 +91,7 @@ describe('guests end with their host', () => {
     const { pid } = await hold(sim, 'stubborn');
     daemon.process.kill('SIGKILL');
     await daemon.ended;
-    expect(await until(() => !alive(pid))).toBe(true);
+    await expect.poll(() => !alive(pid)).toBe(true);
   });
 
   it('when the parent of the daemon dies, where that was asked for', async () => {
@@ -103,7 +103,7 @@ describe('guests end with their host', () => {
     const daemonPid = (await sim.info()).pid;
     parent.process.kill('SIGKILL');
     await parent.ended;
-    expect(await until(() => !alive(daemonPid) && !alive(pid))).toBe(true);
+    await expect.poll(() => !alive(daemonPid) && !alive(pid)).toBe(true);
     expect(existsSync(join(directory, 'control.sock'))).toBe(false);
   });
 

@@ -4,23 +4,24 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { etcdVersion } from '../src/index.ts';
-import { startEtcdSubject, startWitanSubject } from './failover-subjects.ts';
+import { startEtcdSubject, startWitanSubject } from '../src/failover/subjects.ts';
 import {
-  CLIENTS,
   measureFailovers,
   nowMs,
   type Failovers,
   type Fault,
   type Series,
   type Subject,
-} from './failover.ts';
+} from '../src/failover/series.ts';
 import { figure, tellFigures, type Figure } from './measure.ts';
+
+const OPTIONS = { clients: 6, etcdAttemptMs: 200, etcdRetryMs: 5 };
 
 const USAGE = `Usage: npm run bench -- failover [--times N] [--minutes M]
                                  [--fault kill|pause] [--json]
 
 Fails the leader of three Coordinators, and at the same time that of three etcd servers. Each
-cluster has ${CLIENTS} clients. The result of a failure is the slowest request of any client,
+cluster has ${OPTIONS.clients} clients. The result of a failure is the slowest request of any client,
 including its retries.
 
   --times N      number of failures (default: 100)
@@ -43,9 +44,9 @@ async function measure(series: Series): Promise<readonly Figure[]> {
       if (round % 10 === 0) process.stderr.write(`${name}: ${round} of ${times}\n`);
     });
   try {
-    const witan = await startWitanSubject(directory);
+    const witan = await startWitanSubject(directory, OPTIONS);
     subjects.push(witan);
-    const etcd = await startEtcdSubject(directory);
+    const etcd = await startEtcdSubject(directory, OPTIONS);
     subjects.push(etcd);
     const [ours, theirs] = await Promise.all([run('Witan', witan), run('etcd', etcd)]);
     const ratio = p99(ours) / p99(theirs);

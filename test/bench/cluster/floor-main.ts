@@ -7,7 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { EtcdCluster, isEtcdInstalled } from '@witan/floor-keeper/testing';
+import { EtcdCluster, isEtcdInstalled } from '@witan/devcluster/servers';
 import { startDeployment, type Deployment } from '../../../packages/devcluster/src/deployment.ts';
 import { trustCluster } from '../../../packages/devcluster/src/drills/keeper.ts';
 import { startLoad } from '../../../packages/devcluster/src/harness.ts';

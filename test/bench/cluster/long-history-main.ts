@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { run } from '@witan/cli';
 import { LongHistory, Scene } from '@witan/client/testing';
-import { freePorts } from '../../../packages/devcluster/src/processes.ts';
+import { freePorts } from '@witan/devcluster/servers';
 import { Relay } from '../../../packages/devcluster/src/relay.ts';
 import { describeFigures, figure, type Figure } from './measure.ts';
 

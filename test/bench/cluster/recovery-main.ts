@@ -8,7 +8,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startDeployment, type Deployment } from '../../../packages/devcluster/src/deployment.ts';
-import { allServe, clientOf, waitForStatuses } from '../../../packages/devcluster/src/harness.ts';
+import {
+  clientOf,
+  waitForStatuses,
+  waitUntilServing,
+} from '../../../packages/devcluster/src/harness.ts';
 import { sleepMs } from '../../../packages/devcluster/src/processes.ts';
 import { measureLargeState, STATE_MIB_MAX } from './large-state.ts';
 import { figure, tellFigures, type Figure } from './measure.ts';
@@ -48,7 +52,7 @@ async function restart({ cluster }: Deployment, slot: string): Promise<number> {
   const startedMs = Date.now();
   await cluster.startSlot(slot);
   const { swappedMs } = await swapOf(cluster, slot, startedMs);
-  await waitForStatuses(cluster, 'all slots vote', (all) => allServe(cluster, all));
+  await waitUntilServing(cluster);
   return swappedMs - startedMs;
 }
 
@@ -77,7 +81,7 @@ async function reopen(deployment: Deployment, directory: string): Promise<number
   await client.getDeployment();
   const answeredMs = Date.now();
   client.close();
-  await waitForStatuses(cluster, 'all slots vote', (all) => allServe(cluster, all));
+  await waitUntilServing(cluster);
   return answeredMs - loggedMs;
 }
 

@@ -9,11 +9,10 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startDeployment, type Deployment } from '../../../packages/devcluster/src/deployment.ts';
 import {
-  allServe,
   interruptionMs,
   startLoad,
   statusesOf,
-  waitForStatuses,
+  waitUntilServing,
 } from '../../../packages/devcluster/src/harness.ts';
 import { figure, percentile, tellFigures, type Figure } from './measure.ts';
 import { probeTimes } from './probe-times.ts';
@@ -73,7 +72,7 @@ async function interruption(deployment: Deployment): Promise<number> {
   await load.reach((await load.acknowledged()).length + 100);
   const acknowledged = await load.stop();
   await cluster.startSlot(slot);
-  await waitForStatuses(cluster, 'all slots vote', (all) => allServe(cluster, all));
+  await waitUntilServing(cluster);
   return interruptionMs(acknowledged, killedMs);
 }
 

@@ -1,8 +1,8 @@
 /** A group of three etcd servers with their own defaults and fsync on. */
-import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
+import { spawnSync, type ChildProcess } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { freePorts } from './ports.ts';
+import { launchEtcd, loopbackMembers, type EtcdMember } from '@witan/devcluster/servers';
 import { killProcess } from './processes.ts';
 import type { RunningSystem } from './system.ts';
 
@@ -18,16 +18,6 @@ export function etcdVersion(): string | undefined {
   return status === 0 ? stdout.split('\n')[0] : undefined;
 }
 
-/** Where a server runs. */
-export interface EtcdLocation {
-  /** host:port for clients. */
-  readonly client: string;
-  /** host:port for the other servers. */
-  readonly peer: string;
-  /** Command that puts a program there; empty for this process's own network. */
-  readonly through: readonly string[];
-}
-
 /** Servers that can be stopped and started one by one. */
 export interface EtcdSystem extends RunningSystem {
   /** Starts a member that has ended, on its data. */
@@ -38,7 +28,7 @@ export interface EtcdSystem extends RunningSystem {
 /** Where servers run, and where they say what is wrong. */
 export interface EtcdOptions {
   /** Default: loopback. */
-  readonly places?: readonly EtcdLocation[];
+  readonly members?: readonly EtcdMember[] | undefined;
   /** A file descriptor. Default: standard error. */
   readonly log?: number;
 }
@@ -46,16 +36,16 @@ export interface EtcdOptions {
 /** Starts three servers. */
 export async function startEtcd(directory: string, options: EtcdOptions = {}): Promise<EtcdSystem> {
   const home = await mkdtemp(join(directory, 'etcd-'));
-  const places = options.places ?? (await loopback());
-  const launch = (at: number): ChildProcess =>
-    launchMember(home, places, at, options.log ?? 'inherit');
-  const children = places.map((_, at) => launch(at));
+  const { members = await loopbackMembers(MEMBERS), log = process.stderr.fd } = options;
+  const launch = (member: EtcdMember): ChildProcess => launchEtcd(member, members, home, { log });
+  const children = members.map(launch);
   return {
     name: 'etcd',
-    endpoints: places.map(({ client }) => client),
+    endpoints: members.map(({ client }) => client),
     kill: (member) => killProcess(children[member]),
     start: (member) => {
-      children[member] = launch(member);
+      const ended = members[member];
+      if (ended !== undefined) children[member] = launch(ended);
     },
     signal: (member, signal) => {
       children[member]?.kill(signal);
@@ -65,38 +55,4 @@ export async function startEtcd(directory: string, options: EtcdOptions = {}): P
       await rm(home, { recursive: true, force: true });
     },
   };
-}
-
-const nameOf = (member: number): string => `member-${member + 1}`;
-
-async function loopback(): Promise<readonly EtcdLocation[]> {
-  const ports = await freePorts(2 * MEMBERS);
-  return Array.from({ length: MEMBERS }, (_, at) => ({
-    client: `127.0.0.1:${ports[at]}`,
-    peer: `127.0.0.1:${ports[MEMBERS + at]}`,
-    through: [],
-  }));
-}
-
-function launchMember(
-  home: string,
-  places: readonly EtcdLocation[],
-  member: number,
-  log: number | 'inherit',
-): ChildProcess {
-  const initial = places.map(({ peer }, at) => `${nameOf(at)}=http://${peer}`).join(',');
-  const { client = '', peer = '', through = [] } = places[member] ?? {};
-  const options = [
-    ['--name', nameOf(member)],
-    ['--data-dir', join(home, nameOf(member))],
-    ['--listen-client-urls', `http://${client}`],
-    ['--advertise-client-urls', `http://${client}`],
-    ['--listen-peer-urls', `http://${peer}`],
-    ['--initial-advertise-peer-urls', `http://${peer}`],
-    ['--initial-cluster', initial],
-    ['--logger', 'zap'],
-    ['--log-level', 'error'],
-  ];
-  const [command = 'etcd', ...args] = [...through, 'etcd', ...options.flat()];
-  return spawn(command, args, { stdio: ['ignore', 'ignore', log] });
 }

@@ -3,9 +3,9 @@ import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { freePorts } from '@witan/devcluster/servers';
 import type { EngineTuning } from '@witan/replica';
 import type { ReplicaFigures, ReplicaSettings } from './replica.ts';
-import { freePorts } from './ports.ts';
 import { killProcess } from './processes.ts';
 import type { RunningSystem } from './system.ts';
 

@@ -1,5 +1,6 @@
 /** The benchmark's client and server over a real socket, and the messages that they carry. */
 import { connect } from 'node:net';
+import { freePorts } from '@witan/devcluster/servers';
 import { expect, it } from 'vitest';
 import {
   PATHS,
@@ -13,7 +14,6 @@ import {
 } from '../src/grpc/etcd-wire.ts';
 import { CallFailed, GrpcClient } from '../src/grpc/grpc-client.ts';
 import { serveUnary, type UnaryHandler } from '../src/grpc/grpc-front.ts';
-import { freePorts } from '../src/ports.ts';
 
 async function serve(handlers: readonly (readonly [string, UnaryHandler])[]) {
   const [port = 0] = await freePorts(1);

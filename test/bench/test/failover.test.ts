@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { slowestRequests } from '../cluster/failover.ts';
+import { slowestRequests } from '../src/failover/series.ts';
 
 it('reports the slowest client of each failure, even if others were served meanwhile', () => {
   const requests = [

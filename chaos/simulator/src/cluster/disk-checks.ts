@@ -10,7 +10,7 @@ import type { SimProcess } from './process.ts';
  * @throws SimulatorError SIMULATOR_INVARIANT_VIOLATED
  */
 export async function checkJournal(process: SimProcess, image: DiskImage): Promise<void> {
-  const { durable, diskTrouble, wasMisled } = process;
+  const { durable, diskFault, wasMisled } = process;
   // A disk that has put a write elsewhere may have lost what it confirmed, but makes nothing up.
   if (wasMisled) return checkInvention(process, image);
   if (!durable.isOpen || (durable.terms.size === 0 && durable.snapshotIndex === 0))
@@ -18,7 +18,7 @@ export async function checkJournal(process: SimProcess, image: DiskImage): Promi
   const confirmed = [...durable.terms].filter(([index]) => index > durable.snapshotIndex);
   const expected = durable.snapshotIndex;
   const found = await readBack(process.log.directory, image);
-  check(found !== undefined, 'JOURNAL_READABLE', { diskTrouble });
+  check(found !== undefined, 'JOURNAL_READABLE', { diskFault });
   check(found.snapshotIndex >= expected, 'SNAPSHOT_DURABLE', { expected });
   for (const [index, term] of confirmed) {
     // An entry can have been overwritten by one that was written, but not confirmed.

@@ -12,7 +12,7 @@ import type { SimRandom } from '../random.ts';
 const SEGMENT_BYTES = 16 * 1024;
 const IMAGES_MAX = 8;
 
-export type DiskTrouble = 'none' | 'sync' | 'write' | 'full' | 'slow' | 'misdirect';
+export type DiskFault = 'none' | 'sync' | 'write' | 'full' | 'slow' | 'misdirect';
 
 /** What a process needs of its surroundings for every operation on the disk. */
 export interface DiskHost {

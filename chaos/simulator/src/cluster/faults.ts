@@ -1,12 +1,12 @@
 /** What goes wrong in a run, as a list that is drawn from the seed before the run starts. */
-import type { DiskTrouble } from './disk.ts';
+import type { DiskFault } from './disk.ts';
 import type { SimRandom } from '../random.ts';
 
 /** What a process finds on its disk when it starts. */
 export type DiskAtStart = 'kept' | 'rolled-back' | 'wiped' | 'flipped';
 
 /** Slots are numbers from 0, sets of slots are bit masks, times are in simulated milliseconds. */
-export type Trouble =
+export type Fault =
   | { readonly kind: 'partition'; readonly mask: number; readonly oneWay: boolean; forMs: number }
   | { readonly kind: 'cut'; readonly from: number; readonly to: number; readonly forMs: number }
   | { readonly kind: 'clog'; readonly slot: number; readonly forMs: number }
@@ -41,7 +41,7 @@ export type Trouble =
   | {
       readonly kind: 'disk';
       readonly slot: number;
-      readonly fault: Exclude<DiskTrouble, 'none'>;
+      readonly fault: Exclude<DiskFault, 'none'>;
       readonly forMs: number;
     }
   | { readonly kind: 'drift'; readonly slot: number; readonly rate: number }
@@ -66,16 +66,16 @@ export type Trouble =
       readonly awayMs: number;
     };
 
-/** A trouble at a time of the schedule; its number names it when a schedule is replayed. */
-export interface Fault {
+/** A fault at a time of the schedule; its number names it when a schedule is replayed. */
+export interface ScheduledFault {
   /** Its place in the whole schedule; names it on the command line. */
   readonly number: number;
   readonly atMs: number;
-  readonly trouble: Trouble;
+  readonly fault: Fault;
 }
 
 /** What comes alone; the others have shares of their own. */
-type Single = Exclude<Trouble['kind'], 'usurp'>;
+type Single = Exclude<Fault['kind'], 'usurp'>;
 
 const KINDS: readonly [Single, ...Single[]] = [
   'partition',
@@ -113,15 +113,15 @@ export function drawFaults(
   slots: number,
   untilMs: number,
   pace = 1,
-): readonly Fault[] {
-  const drawn: { atMs: number; trouble: Trouble }[] = [];
+): readonly ScheduledFault[] {
+  const drawn: { atMs: number; fault: Fault }[] = [];
   const meanMs = random.pick([250, 500, 1_000, 2_000]) * pace;
   for (let atMs = random.exponential(500); atMs < untilMs; atMs += random.exponential(meanMs)) {
     if (slots >= USURPED_SLOTS && random.chance(0.1))
-      drawn.push({ atMs, trouble: usurp(random, slots) });
+      drawn.push({ atMs, fault: usurp(random, slots) });
     else if (random.chance(0.04)) drawn.push(...swizzle(random, slots, atMs));
     else if (random.chance(0.02)) drawn.push(...zombieQuorum(random, slots, atMs));
-    else drawn.push({ atMs, trouble: drawTrouble(random, slots, pace) });
+    else drawn.push({ atMs, fault: drawFault(random, slots, pace) });
   }
   drawn.sort((left, right) => left.atMs - right.atMs);
   return drawn.map((fault, number) => ({ number, ...fault }));
@@ -130,7 +130,7 @@ export function drawFaults(
 /** With fewer, whoever is cut off together has a majority. */
 const USURPED_SLOTS = 5;
 
-function usurp(random: SimRandom, slots: number): Trouble {
+function usurp(random: SimRandom, slots: number): Fault {
   const partner = 1 + random.int(slots - 1);
   const apartMs = random.between(400, 1_200);
   const backMs = random.between(5, 400);
@@ -138,14 +138,10 @@ function usurp(random: SimRandom, slots: number): Trouble {
 }
 
 /** A random subset is clogged one by one and set free in another order. */
-function swizzle(
-  random: SimRandom,
-  slots: number,
-  atMs: number,
-): { atMs: number; trouble: Trouble }[] {
+function swizzle(random: SimRandom, slots: number, atMs: number): { atMs: number; fault: Fault }[] {
   return Array.from({ length: slots }, (_, slot) => ({
     atMs: atMs + random.exponential(100),
-    trouble: { kind: 'clog' as const, slot, forMs: random.between(200, 3_000) },
+    fault: { kind: 'clog' as const, slot, forMs: random.between(200, 3_000) },
   })).filter(() => random.chance(0.6));
 }
 
@@ -154,19 +150,19 @@ function zombieQuorum(
   random: SimRandom,
   slots: number,
   atMs: number,
-): { atMs: number; trouble: Trouble }[] {
+): { atMs: number; fault: Fault }[] {
   const stepMs = random.between(2_500, 4_000);
   return Array.from({ length: slots }, (_, slot) => ({
     atMs: atMs + slot * stepMs,
-    trouble: { kind: 'zombie' as const, slot, forMs: (slots - slot) * stepMs, apart: true },
+    fault: { kind: 'zombie' as const, slot, forMs: (slots - slot) * stepMs, apart: true },
   }));
 }
 
-function drawTrouble(
+function drawFault(
   random: SimRandom,
   slots: number,
   pace: number,
-): Exclude<Trouble, { readonly kind: 'usurp' }> {
+): Exclude<Fault, { readonly kind: 'usurp' }> {
   const slot = random.int(slots);
   const forMs = Math.round(100 + random.exponential(1_500) * pace);
   const kind = random.pick(KINDS);

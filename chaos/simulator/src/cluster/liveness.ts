@@ -17,11 +17,11 @@ export interface Leadership {
 
 /** Whether a process runs where everybody can hear it, and has done so for a while. */
 export function isPlainlyAlive(process: SimProcess, group: Group): boolean {
-  const { alive, paused, isApart, diskTrouble, mayFail, steadySinceMs, world, replica } = process;
+  const { alive, paused, isApart, diskFault, mayFail, steadySinceMs, world, replica } = process;
   const isReachable = !paused && !isApart && world.network.quietForMs > ALIVE_MS;
   const sinceMs = Math.max(steadySinceMs, process.work.readUntilMs);
   const isSteady = world.timeline.nowMs - sinceMs > ALIVE_MS;
-  const isWell = diskTrouble === 'none' && !mayFail && replica.phase() !== 'removed';
+  const isWell = diskFault === 'none' && !mayFail && replica.phase() !== 'removed';
   const takesPart = replica.cluster?.clusterId === group.id;
   return alive && isReachable && isSteady && isWell && takesPart;
 }

@@ -6,7 +6,7 @@ import type { IncarnationId, SlotName } from '@witan/core';
 import type { DurableState, PeerIdentity, Replica, Scheduler } from '@witan/replica';
 import { raftStreams } from '@witan/coordinator/testing';
 import { SimulatedCrash, type CrashFs } from '@witan/journal/testing';
-import { DurableView, SimDurableLog, hostedFs, type DiskHost, type DiskTrouble } from './disk.ts';
+import { DurableView, SimDurableLog, hostedFs, type DiskHost, type DiskFault } from './disk.ts';
 import type { Mirror } from './invariants.ts';
 import { Register } from './register.ts';
 import { Thread } from './thread.ts';
@@ -54,11 +54,11 @@ export class SimProcess implements Scheduler, DiskHost {
   /** Paused until somebody has taken its place. */
   isZombie = false;
   isClone = false;
-  diskTrouble: DiskTrouble = 'none';
+  diskFault: DiskFault = 'none';
   /** Whether a failed disk explains that it ends. */
   mayFail = false;
   /** What its disk refused before the faults were over may reach it until then. */
-  troubledUntilMs = 0;
+  faultyUntilMs = 0;
   /** Whether its disk has confirmed a write that it put somewhere else. */
   wasMisled = false;
   /** Since when it runs, and is one of many, without a break. */
@@ -169,8 +169,8 @@ export class SimProcess implements Scheduler, DiskHost {
   ): Promise<Value> {
     // Crashes stand before an operation and behind it: also between a write and its sync.
     if (!this.called()) throw new SimulatedCrash();
-    if (this.diskTrouble === what) throw this.#failure('EIO');
-    if (this.diskTrouble === 'full' && what === 'write') throw this.#failure('ENOSPC');
+    if (this.diskFault === what) throw this.#failure('EIO');
+    if (this.diskFault === 'full' && what === 'write') throw this.#failure('ENOSPC');
     if (what === 'sync') await this.#wait();
     const value = await run();
     if (!this.called()) throw new SimulatedCrash();
@@ -178,8 +178,8 @@ export class SimProcess implements Scheduler, DiskHost {
   }
 
   misdirected(files: number): { readonly file: number; readonly byBytes: number } | undefined {
-    if (this.diskTrouble !== 'misdirect') return undefined;
-    this.diskTrouble = 'none';
+    if (this.diskFault !== 'misdirect') return undefined;
+    this.diskFault = 'none';
     this.wasMisled = true;
     const { diskRandom } = this.world;
     const byBytes = diskRandom.pick([-4_096, -512, 512, 4_096, 65_536]);
@@ -187,7 +187,7 @@ export class SimProcess implements Scheduler, DiskHost {
   }
 
   #wait(): Promise<void> {
-    const meanMs = this.diskTrouble === 'slow' ? 150 : 1.5;
+    const meanMs = this.diskFault === 'slow' ? 150 : 1.5;
     const delayMs = this.world.diskRandom.exponential(meanMs);
     return new Promise((resolve) => {
       this.world.timeline.at(this.thread.freeAtMs + delayMs, () => {

@@ -2,7 +2,6 @@
  * A simulated cluster: slots with their disks, the processes that live and lived in them, and the
  * supervisor that starts a new incarnation when one ends. Everything follows from the seed.
  */
-import type { ReferenceValues } from '@witan/attestation';
 import { createHash } from 'node:crypto';
 import { CodedError, incarnationId, slotName, utf8, type SlotName } from '@witan/core';
 import {
@@ -16,11 +15,10 @@ import {
   type PeerIdentity,
   type ReplicaOptions,
 } from '@witan/replica';
-import { rememberingParser } from '@witan/manifest';
+import { ALL_TWINS, parseAnyValues, testCrypto } from '@witan/replica/testing';
 import { nodeIdOf } from '@witan/state-machine';
 import { CrashFs } from '@witan/journal/testing';
 import { peerCalls } from './calls.ts';
-import { simCrypto } from './crypto.ts';
 import { checkInvention, checkJournal } from './disk-checks.ts';
 import type { DiskImage } from '@witan/journal/testing';
 import { Disk, fated } from './disk.ts';
@@ -36,12 +34,6 @@ import { registerKeyring } from './register.ts';
 import { sendSnapshot } from './snapshots.ts';
 import { Timeline } from '../timeline.ts';
 import { MESSAGE_MS, type Costs } from './work.ts';
-
-/** Simulated evidence is not judged, so reference values may be anything. */
-const parseAnyValues = rememberingParser({
-  parseReferenceValues: (value) => value as ReferenceValues,
-  crypto: simCrypto,
-});
 
 const RESTART_MS = 500;
 
@@ -264,7 +256,7 @@ export class World {
       slots: this.slotNames,
       holdsSealedState,
       peers: peerCalls(this, process),
-      appraisal: { isTwin: () => true, isAccepted: () => true },
+      appraisal: ALL_TWINS,
       recovery: withoutRecovery(),
       readFormerLog: () => this.#formerLog(process, image),
       historyPublicKey: (seed) => seed.expose(),
@@ -294,7 +286,7 @@ export class World {
         });
       },
       openDurableLog: () => process.log,
-      crypto: simCrypto,
+      crypto: testCrypto,
       random,
       machine: { parseManifest: parseAnyValues },
       scheduler: process,
@@ -313,7 +305,7 @@ export class World {
 
   async #formerLog(process: SimProcess, image: DiskImage): Promise<DurableState | undefined> {
     if (!this.options.reuses) return undefined;
-    const hash: HashParts = (...parts) => simCrypto.hash('sha256', ...parts);
+    const hash: HashParts = (...parts) => testCrypto.hash('sha256', ...parts);
     process.former = await newestFormerLog(image, hash);
     return process.former;
   }
@@ -335,9 +327,9 @@ export class World {
     const fields = { error: error instanceof Error ? error.message : String(error) };
     this.event(process, 'fatal', fields);
     const isDisk = error instanceof CodedError && String(error.code).startsWith('JOURNAL_');
-    const mayFail = process.mayFail || this.timeline.nowMs < process.troubledUntilMs;
+    const mayFail = process.mayFail || this.timeline.nowMs < process.faultyUntilMs;
     if (!isDisk || !mayFail) this.options.onViolation(error);
-    process.diskTrouble = 'none';
+    process.diskFault = 'none';
     this.#replace(process);
   }
 

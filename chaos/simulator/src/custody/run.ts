@@ -8,7 +8,7 @@ import { ATTACK_NAMES, type AttackName, type CustodyResult, type CustodyTask } f
 import { Stuck, World, type Guest } from './world.ts';
 
 /** For the consequences of an attack's last step. */
-const AFTERMATH_MS = 3_000;
+const SETTLE_MS = 3_000;
 const SHUFFLE_SHARE = 0.25;
 
 /** Plays one seed. The same task gives the same result. */
@@ -72,7 +72,7 @@ async function story(
   world.say('host', `begins the attack ${attack}`);
   world.keeper.isCut = random.chance(0.5);
   await ATTACKS[attack](fixture);
-  await world.time.sleep(AFTERMATH_MS);
+  await world.time.sleep(SETTLE_MS);
   const alive = world.guests.filter(({ isAlive }) => isAlive);
   await Promise.all(alive.map((guest) => fixture.owners.importSecret(guest)));
   world.say('host', 'ends the attack');

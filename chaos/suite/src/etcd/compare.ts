@@ -2,21 +2,19 @@
  * Witan beside etcd: both play the same schedules from the same seed, one after the other, because
  * they would take the processor from each other.
  */
-import { mkdtemp, open, rm } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { etcdVersion } from '@witan/bench';
+import { etcdVersion, startEtcdSubject, startWitanSubject, type Subject } from '@witan/bench';
 import { describeError } from '@witan/core';
 import type { RunSettings } from '../report/events.ts';
 import type { Downtime, Comparison } from '../report/run-report.ts';
 import { counted, duration } from '../report/words.ts';
 import { hasNamespaces } from '../fixture/processes/enter.ts';
 import { namespaceNetwork } from '../fixture/processes/namespaces.ts';
-import type { Contender } from './contender.ts';
-import { startEtcdContender } from './etcd.ts';
-import { playSchedule, type Course } from './play.ts';
+import { playSchedule, type PlayOptions } from './play.ts';
 import { SCHEDULES, type Schedule } from './schedules.ts';
-import { startWitanContender } from './witan.ts';
+import { CLIENTS, MEMBERS } from './target.ts';
 
 /** What one fault takes with everything around it, about. */
 const ROUND_MS = 7_000;
@@ -34,25 +32,18 @@ export async function compareWithEtcd(
   }
   const { seed, signal } = settings;
   const schedules = SCHEDULES.filter((one) => canPlay(one));
-  const course = { seed, signal, rounds: roundsOf(settings, schedules.length), schedules, note };
-  const log = await open(join(settings.directory, 'etcd.log'), 'w');
-  const network = hasNamespaces() ? { makeNetwork: namespaceNetwork } : {};
-  try {
-    const witan = await playAll((directory) => startWitanContender(directory, signal), course);
-    const etcd = await playAll(
-      (directory) => startEtcdContender({ directory, log: log.fd, ...network }),
-      course,
-    );
-    return SCHEDULES.map((schedule, at): Comparison => {
-      if (!canPlay(schedule)) return notPlayed(schedule, 'it needs network namespaces');
-      const systems = [witan, etcd].flatMap(({ downtimes }) => downtimes[at] ?? []);
-      if (systems.length < 2) return notPlayed(schedule, `${witan.failure} ${etcd.failure}`.trim());
-      const { name, purpose } = schedule;
-      return { schedule: name, purpose, skipped: '', systems };
-    });
-  } finally {
-    await log.close();
-  }
+  const etcdLog = join(settings.directory, 'etcd.log');
+  const rounds = roundsOf(settings, schedules.length);
+  const options = { seed, signal, rounds, schedules, note, etcdLog };
+  const witan = await playAll(startWitanSubject, options);
+  const etcd = await playAll(startEtcdSubject, options);
+  return SCHEDULES.map((schedule, at): Comparison => {
+    if (!canPlay(schedule)) return notPlayed(schedule, 'it needs network namespaces');
+    const systems = [witan, etcd].flatMap(({ downtimes }) => downtimes[at] ?? []);
+    if (systems.length < 2) return notPlayed(schedule, `${witan.failure} ${etcd.failure}`.trim());
+    const { name, purpose } = schedule;
+    return { schedule: name, purpose, skipped: '', systems };
+  });
 }
 
 function canPlay({ needsNetwork }: Schedule): boolean {
@@ -82,28 +73,35 @@ interface Played {
 
 /** Plays schedules on one system. One that does not come back is told of, and ends its part. */
 async function playAll(
-  start: (directory: string) => Promise<Contender>,
-  course: Course & {
+  start: typeof startEtcdSubject,
+  options: PlayOptions & {
     readonly schedules: readonly Schedule[];
+    readonly etcdLog: string;
     readonly note: (text: string) => void;
   },
 ): Promise<Played> {
   const directory = await mkdtemp(join(tmpdir(), 'witan-beside-'));
   const downtimes: Downtime[] = [];
-  let contender: Contender | undefined;
+  const network = hasNamespaces() ? await namespaceNetwork(MEMBERS) : undefined;
+  let subject: Subject | undefined;
   try {
-    contender = await start(directory);
-    for (const schedule of course.schedules) {
-      const downtime = await playSchedule(contender, schedule, course);
+    subject = await start(directory, {
+      ...options,
+      ...CLIENTS,
+      ...(network && { places: network.places }),
+    });
+    for (const schedule of options.schedules) {
+      const downtime = await playSchedule({ subject, network }, schedule, options);
       downtimes.push(downtime);
-      const [times, middle] = [counted(course.rounds, 'time'), duration(downtime.medianMs)];
-      course.note(`${schedule.name} ${times}: ${contender.system} is away for ${middle}`);
+      const [times, middle] = [counted(options.rounds, 'time'), duration(downtime.medianMs)];
+      options.note(`${schedule.name} ${times}: ${subject.system} is away for ${middle}`);
     }
     return { downtimes, failure: '' };
   } catch (error) {
-    return { downtimes, failure: `${contender?.system ?? 'The start'}: ${describeError(error)}.` };
+    return { downtimes, failure: `${subject?.system ?? 'The start'}: ${describeError(error)}.` };
   } finally {
-    await contender?.close();
+    await subject?.close();
+    await network?.close();
     await rm(directory, { recursive: true, force: true });
   }
 }

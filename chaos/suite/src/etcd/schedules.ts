@@ -1,7 +1,8 @@
 /** Faults for any cluster of three with a leader. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { waitUntilHealthy } from '@witan/bench';
 import type { SimRandom } from '@witan/simulator';
-import type { Contender } from './contender.ts';
+import { linksOf, MEMBERS, type Target } from './target.ts';
 
 /** One fault, again and again. */
 export interface Schedule {
@@ -10,19 +11,19 @@ export interface Schedule {
   readonly purpose: string;
   readonly needsNetwork: boolean;
   /** Injects the fault and heals it. Its length comes from chance alone. */
-  inject(contender: Contender, random: SimRandom): Promise<void>;
+  inject(target: Target, random: SimRandom): Promise<void>;
 }
 
 /** Past the election of either system; etcd's takes one to two seconds by its defaults. */
 const PAST_ELECTION_MS = 3_000;
 
-async function losing(contender: Contender, part: number, lastsMs: number): Promise<void> {
-  const leader = await contender.leader();
-  await contender.lose(leader, part);
+async function losing({ subject, network }: Target, part: number, lastsMs: number): Promise<void> {
+  const { leader } = await waitUntilHealthy(subject);
+  await network?.setLinks(linksOf(MEMBERS[leader] ?? '', MEMBERS, part));
   try {
     await sleep(lastsMs);
   } finally {
-    await contender.lose(leader, 0);
+    await network?.setLinks([]);
   }
 }
 
@@ -32,24 +33,24 @@ export const SCHEDULES: readonly Schedule[] = [
     name: 'leader killed',
     purpose: 'The leader is killed, and restarted shortly afterwards.',
     needsNetwork: false,
-    inject: async (contender, random) => {
-      const leader = await contender.leader();
-      await contender.kill(leader);
+    inject: async ({ subject }, random) => {
+      const { leader } = await waitUntilHealthy(subject);
+      await subject.fail(leader, 'kill');
       await sleep(random.between(500, 2_000));
-      await contender.start(leader);
+      await subject.heal(leader, 'kill');
     },
   },
   {
     name: 'leader paused',
     purpose: 'The leader is paused until after an election, and then resumed.',
     needsNetwork: false,
-    inject: async (contender, random) => {
-      const leader = await contender.leader();
-      await contender.pause(leader);
+    inject: async ({ subject }, random) => {
+      const { leader } = await waitUntilHealthy(subject);
+      await subject.fail(leader, 'pause');
       try {
         await sleep(random.between(PAST_ELECTION_MS, PAST_ELECTION_MS + 1_000));
       } finally {
-        await contender.resume(leader);
+        await subject.heal(leader, 'pause');
       }
     },
   },
@@ -57,14 +58,14 @@ export const SCHEDULES: readonly Schedule[] = [
     name: 'leader cut off',
     purpose: 'The leader is partitioned from the followers, while clients can reach all replicas.',
     needsNetwork: true,
-    inject: (contender, random) =>
-      losing(contender, 1, random.between(PAST_ELECTION_MS, PAST_ELECTION_MS + 1_000)),
+    inject: (target, random) =>
+      losing(target, 1, random.between(PAST_ELECTION_MS, PAST_ELECTION_MS + 1_000)),
   },
   {
     name: 'lossy link',
     purpose: 'A third of the packets between the leader and the others is lost.',
     needsNetwork: true,
-    inject: (contender, random) =>
-      losing(contender, 1 / 3, random.between(PAST_ELECTION_MS, PAST_ELECTION_MS + 2_000)),
+    inject: (target, random) =>
+      losing(target, 1 / 3, random.between(PAST_ELECTION_MS, PAST_ELECTION_MS + 2_000)),
   },
 ];

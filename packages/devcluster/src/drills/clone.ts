@@ -3,8 +3,9 @@
  * running (I2): on the same disk, on a copy of it, and with the slot's name routed to the copy.
  */
 import { join } from 'node:path';
-import { freePorts, sleepMs } from '../processes.ts';
+import { sleepMs } from '../processes.ts';
 import { statusesOf } from '../harness.ts';
+import { freePorts } from '../servers/ports.ts';
 import type { DrillFixture } from './fixture.ts';
 
 const WATCH_MS = 4_000;

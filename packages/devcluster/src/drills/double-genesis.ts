@@ -8,7 +8,8 @@ import { join } from 'node:path';
 import { run as runCli } from '@witan/cli';
 import { clientOf, runInitializer } from '../harness.ts';
 import { EXAMPLE } from '../deployment.ts';
-import { freePorts, sleepMs } from '../processes.ts';
+import { sleepMs } from '../processes.ts';
+import { freePorts } from '../servers/ports.ts';
 import { emptyDisk, portOf } from './clone.ts';
 import type { DrillFixture } from './fixture.ts';
 

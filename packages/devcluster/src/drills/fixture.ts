@@ -8,17 +8,16 @@ import { dirname, join } from 'node:path';
 import type { ReplicaStatus } from '@witan/client';
 import { CodedError, describeError } from '@witan/core';
 import type { GuestExit, ProgramSpec } from '@witan/tee-sim';
-import { refuseInterrupted, type DevCluster } from '../cluster.ts';
+import { refuseInterrupted, type DevCluster, type ReplicaLaunch } from '../cluster.ts';
 import { copyInUse } from '../copy-in-use.ts';
 import { startDeployment, type Deployment, type DeploymentSettings } from '../deployment.ts';
 import { DevClusterError } from '../errors.ts';
 import {
-  allServe,
   clientOf,
   runInitializer,
   startLoad,
   statusesOf,
-  waitForStatuses,
+  waitUntilServing,
   type InitializerRun,
   type Load,
 } from '../harness.ts';
@@ -161,9 +160,7 @@ export class DrillFixture {
   /** Waits until the latest process of every slot is a voter. */
   async whole(): Promise<readonly ReplicaStatus[]> {
     const { wholeMs = WHOLE_MS, signal } = this.options;
-    const { cluster } = this;
-    const isWhole = (all: readonly ReplicaStatus[]): boolean => allServe(cluster, all);
-    return await waitForStatuses(cluster, 'all slots vote', isWhole, wholeMs, signal);
+    return await waitUntilServing(this.cluster, wholeMs, signal);
   }
 
   /** The leader first, then the other slots by name. */
@@ -202,32 +199,12 @@ export class DrillFixture {
   /** Starts a Coordinator that is not in the cluster file, and watches its log. */
   async launch(
     name: string,
-    env: {
-      readonly slot: string;
-      readonly listen: string;
-      readonly data: string;
-      /** Default: the addresses that the slots have. */
-      readonly peers?: string;
-    },
+    env: Pick<ReplicaLaunch, 'slot' | 'listen' | 'data' | 'peers'>,
   ): Promise<string> {
-    const { cluster } = this;
     const log = join(this.options.directory, 'extra', `${name}.log`);
     await mkdir(dirname(log), { recursive: true, mode: 0o700 });
     await this.watch.add(log);
-    const guest = await cluster.tee.launch({
-      program: cluster.coordinator,
-      initdata: new Uint8Array(await readFile(cluster.layout.initdata)),
-      chip: `chip-${name}`,
-      env: {
-        WITAN_SLOT: env.slot,
-        WITAN_LISTEN: env.listen,
-        WITAN_PEERS:
-          env.peers ?? cluster.slots.map((item) => `${item.slot}=${item.address}`).join(','),
-        WITAN_DATA: env.data,
-      },
-      stdoutPath: log,
-      stderrPath: log,
-    });
+    const guest = await this.cluster.launchReplica({ ...env, chip: `chip-${name}`, log });
     return guest.guestId;
   }
 

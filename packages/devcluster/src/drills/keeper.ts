@@ -1,5 +1,5 @@
 /** A real etcd as the floor keeper of a drill's cluster. */
-import { EtcdCluster, isEtcdInstalled } from '@witan/floor-keeper/testing';
+import { EtcdCluster, isEtcdInstalled } from '../servers/etcd-cluster.ts';
 import type { DevCluster } from '../cluster.ts';
 import { DevClusterError } from '../errors.ts';
 import { waitForStatuses } from '../harness.ts';

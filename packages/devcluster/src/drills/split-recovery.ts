@@ -6,7 +6,8 @@
 import { cp } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { run as runCli } from '@witan/cli';
-import { freePorts, sleepMs } from '../processes.ts';
+import { sleepMs } from '../processes.ts';
+import { freePorts } from '../servers/ports.ts';
 import { portOf } from './clone.ts';
 import type { DrillFixture } from './fixture.ts';
 

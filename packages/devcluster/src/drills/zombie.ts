@@ -2,7 +2,7 @@
  * Drill `zombie`: the host suspends a replica until it has been replaced and then resumes it. It
  * also starts a process on the retired replica's disk (I2, I4).
  */
-import { freePorts } from '../processes.ts';
+import { freePorts } from '../servers/ports.ts';
 import { emptyDisk } from './clone.ts';
 import type { DrillFixture } from './fixture.ts';
 

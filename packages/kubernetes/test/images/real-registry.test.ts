@@ -7,12 +7,13 @@ import { createPrivateKey, sign, X509Certificate } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, request as plainRequest, type Server } from 'node:http';
 import { request as secureRequest } from 'node:https';
-import { createServer as createPort, type AddressInfo } from 'node:net';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { describeError } from '@witan/core';
+import { freePorts } from '@witan/devcluster/servers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { skipUnless } from '@witan/testkit/needs';
 import { makeImage, makeIndex, makeLayer, type TestImage } from '../../testing/index.ts';
@@ -45,14 +46,6 @@ const EXPECTED = {
   volumes: [],
   user: { uid: 1000, gid: 1001, groups: [7] },
 };
-
-async function freePort(): Promise<number> {
-  const server = createPort().listen(0, '127.0.0.1');
-  await new Promise((resolve) => server.once('listening', resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
 
 /** One request of a push; the registry's own status. */
 async function send(
@@ -108,7 +101,7 @@ describe('a real registry', needsRegistry, () => {
   let [plain, secure, guarded] = ['', '', ''];
 
   async function start(name: string, http: string, auth = ''): Promise<string> {
-    const port = await freePort();
+    const [port = 0] = await freePorts(1);
     const file = at(`${name}.yml`);
     writeFileSync(
       file,

@@ -3,22 +3,14 @@ import { spawn, spawnSync, type ChildProcess, type SpawnSyncReturns } from 'node
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { freePorts, launchEtcd, loopbackMembers } from '@witan/devcluster/servers';
 import { assert, vi } from 'vitest';
 
 /** Whether a program is on the PATH. */
 export function isInstalled(program: string): boolean {
   return spawnSync('sh', ['-c', 'command -v "$0"', program]).status === 0;
-}
-
-async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(servers.map((server) => once(server, 'listening')));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => once(server.close(), 'close')));
-  return ports;
 }
 
 export class ApiServer {
@@ -27,19 +19,14 @@ export class ApiServer {
 
   /** @param flags further ones of kube-apiserver, which runs in `directory` */
   async start(flags: Readonly<Record<string, string>> = {}): Promise<void> {
-    const [client, peer, port] = await freePorts(3);
-    const etcd = `http://127.0.0.1:${client}`;
+    const [port] = await freePorts(1);
+    const etcd = await loopbackMembers(1);
     const token = randomUUID();
     const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
     const key = this.#write('key', String(privateKey.export({ type: 'sec1', format: 'pem' })));
-    this.#spawn('etcd', {
-      'data-dir': 'etcd',
-      'listen-client-urls': etcd,
-      'advertise-client-urls': etcd,
-      'listen-peer-urls': `http://127.0.0.1:${peer}`,
-    });
+    this.#children.push(...etcd.map((member) => launchEtcd(member, etcd, this.directory)));
     this.#spawn('kube-apiserver', {
-      'etcd-servers': etcd,
+      'etcd-servers': `http://${etcd[0]?.client}`,
       'bind-address': '127.0.0.1',
       'advertise-address': '127.0.0.1',
       'endpoint-reconciler-type': 'none',

@@ -60,12 +60,3 @@ export function alive(pid: number): boolean {
     return false;
   }
 }
-
-export async function until(condition: () => boolean, deadlineMs = 10_000): Promise<boolean> {
-  const endMs = Date.now() + deadlineMs;
-  while (!condition()) {
-    if (Date.now() > endMs) return false;
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-  return true;
-}

@@ -11,7 +11,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { createSecureContext, type SecureContext } from 'node:tls';
-import { freePorts, sleepMs } from '../../../../packages/devcluster/src/processes.ts';
+import { freePorts } from '@witan/devcluster/servers';
+import { sleepMs } from '../../../../packages/devcluster/src/processes.ts';
 
 const SERVERS = 3;
 const START_MS = 90_000;

@@ -1,35 +1,73 @@
-/** The two clusters of `npm run bench -- failover`, both with their default timeouts. */
+/** The two clusters that `bench -- failover` and `chaos -- --etcd` compare, with default timeouts. */
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { startDeployment } from '../../../packages/devcluster/src/deployment.ts';
-import { allServe, clientOf, startLoad } from '../../../packages/devcluster/src/harness.ts';
-import { GrpcClient, Members, PATHS, putRequest, startEtcd } from '../src/index.ts';
-import { CLIENTS, nowMs, PAUSE_MS, type Request, type Subject } from './failover.ts';
+import {
+  allServe,
+  clientOf,
+  startDeployment,
+  startLoad,
+  type SlotSettings,
+} from '@witan/devcluster';
+import { startEtcd } from '../etcd-system.ts';
+import { PATHS } from '../grpc/etcd-wire.ts';
+import { GrpcClient } from '../grpc/grpc-client.ts';
+import { Members } from '../members.ts';
+import { putRequest } from '../scenarios/load.ts';
+import { nowMs, type Request, type Subject } from './series.ts';
 
 const LOAD_MS = 24 * 3_600_000;
-/**
- * etcd drops a write that it has forwarded to a failed leader, and reports that only after seconds.
- * Its clients retry sooner, so that the result shows the servers' failover time.
- */
-const ETCD_ATTEMPT_MS = 200;
-const ETCD_RETRY_MS = 5;
+/** Between two requests of a client. */
+const PAUSE_MS = 50;
+
+/** How a cluster and its clients run. */
+export interface SubjectOptions {
+  readonly clients: number;
+  /** Whether each member has that many clients of its own. By default they know all members. */
+  readonly isPerMember?: boolean;
+  /**
+   * etcd drops a write that it has forwarded to a failed leader, and reports that only after
+   * seconds. Its clients retry sooner, so that the result shows the servers' failover time.
+   */
+  readonly etcdAttemptMs: number;
+  readonly etcdRetryMs: number;
+  readonly etcdLog?: string;
+  /** Default: loopback. */
+  readonly places?: readonly SlotSettings[];
+  readonly signal?: AbortSignal;
+}
+
+/** The endpoints that each group of clients knows. */
+function groupsOf(all: readonly string[], options: SubjectOptions): readonly (readonly string[])[] {
+  return options.isPerMember === true ? all.map((one) => [one]) : [all];
+}
 
 /** Three Coordinators, and attested workloads that request certificates through the SDK. */
-export async function startWitanSubject(directory: string): Promise<Subject> {
-  const deployment = await startDeployment(directory);
+export async function startWitanSubject(
+  directory: string,
+  options: SubjectOptions,
+): Promise<Subject> {
+  const deployment = await startDeployment(directory, options);
   const { cluster } = deployment;
-  const load = await startLoad(cluster, await deployment.initdata('orders'), {
-    workload: 'orders',
-    channel: 'kept',
-    concurrency: CLIENTS,
-    pauseMs: PAUSE_MS,
-    durationMs: LOAD_MS,
-  });
+  const initdata = await deployment.initdata('orders');
+  const loads = await Promise.all(
+    groupsOf(cluster.endpoints, options).map((endpoints) =>
+      startLoad(cluster, initdata, {
+        endpoints,
+        workload: 'orders',
+        channel: 'kept',
+        concurrency: options.clients,
+        pauseMs: PAUSE_MS,
+        durationMs: LOAD_MS,
+      }),
+    ),
+  );
+  const lines = async () => (await Promise.all(loads.map((load) => load.lines()))).flat();
   // A client keeps one connection, so one client per replica avoids a handshake for each poll.
   const watchers = await Promise.all(cluster.endpoints.map((one) => clientOf(cluster, [one])));
   const slotOf = (member: number): string => cluster.slots[member]?.slot ?? '';
   return {
+    system: 'witan',
     healthy: async () => {
       const answers = await Promise.all(watchers.map((client) => client.getStatus()));
       const all = answers.flat().flatMap((answer) => (answer.kind === 'ok' ? [answer.status] : []));
@@ -47,12 +85,12 @@ export async function startWitanSubject(directory: string): Promise<Subject> {
       else await cluster.signalSlot(slotOf(member), 'SIGCONT');
     },
     requests: async () =>
-      (await load.lines()).flatMap((line): readonly Request[] => {
+      (await lines()).flatMap((line): readonly Request[] => {
         if (line.kind !== 'acknowledged' && line.kind !== 'failed') return [];
         const endedMs = line.kind === 'failed' ? line.atMs : line.acknowledgedMs;
         return [{ sentMs: line.sentMs, endedMs, isFailed: line.kind === 'failed' }];
       }),
-    stopClients: async () => void (await load.stop()),
+    stopClients: async () => void (await Promise.all(loads.map((load) => load.stop()))),
     close: async () => {
       for (const client of watchers) client.close();
       await cluster.shutdown();
@@ -61,20 +99,30 @@ export async function startWitanSubject(directory: string): Promise<Subject> {
 }
 
 /** Three etcd servers, and clients that write a key. */
-export async function startEtcdSubject(directory: string): Promise<Subject> {
-  const log = await open(join(directory, 'etcd.log'), 'w');
-  const servers = await startEtcd(directory, { log: log.fd });
+export async function startEtcdSubject(
+  directory: string,
+  options: SubjectOptions,
+): Promise<Subject> {
+  const log = await open(options.etcdLog ?? join(directory, 'etcd.log'), 'w');
+  const placed = options.places?.map(({ address, through = [] }, at) => {
+    const host = address.slice(0, address.lastIndexOf(':'));
+    return { name: `etcd-${at}`, client: `${host}:2379`, peer: `${host}:2380`, through };
+  });
+  const servers = await startEtcd(directory, { log: log.fd, members: placed });
   const members = new Members(servers.endpoints);
   const requests: Request[] = [];
   const stopped = new AbortController();
-  const clients = Array.from({ length: CLIENTS }, (_, at) =>
-    writeToEtcd(servers.endpoints, at, stopped.signal, (request) => requests.push(request)),
+  const clients = groupsOf(servers.endpoints, options).flatMap((endpoints) =>
+    Array.from({ length: options.clients }, (_, at) =>
+      writeToEtcd(endpoints, at, options, stopped.signal, (request) => requests.push(request)),
+    ),
   );
   const stopClients = async (): Promise<void> => {
     stopped.abort();
     await Promise.all(clients);
   };
   return {
+    system: 'etcd',
     healthy: async () => {
       if ((await members.following()) < servers.endpoints.length) return undefined;
       const leader = await members.leader();
@@ -104,6 +152,7 @@ export async function startEtcdSubject(directory: string): Promise<Subject> {
 async function writeToEtcd(
   endpoints: readonly string[],
   first: number,
+  { etcdAttemptMs, etcdRetryMs }: SubjectOptions,
   stopped: AbortSignal,
   onEnded: (request: Request) => void,
 ): Promise<void> {
@@ -113,13 +162,13 @@ async function writeToEtcd(
   let sentMs = nowMs();
   while (!stopped.aborted) {
     try {
-      await client.call(PATHS.put, putRequest(first), ETCD_ATTEMPT_MS);
+      await client.call(PATHS.put, putRequest(first), etcdAttemptMs);
       onEnded({ sentMs, endedMs: nowMs(), isFailed: false });
       await sleep(PAUSE_MS);
       sentMs = nowMs();
     } catch {
       client.close();
-      await sleep(ETCD_RETRY_MS);
+      await sleep(etcdRetryMs);
       at += 1;
       client = connect();
     }

@@ -1,10 +1,6 @@
 /** Fails the leader of a cluster repeatedly, and measures how long its clients' requests take. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** Clients of each cluster. Each knows all members, and pauses between its requests. */
-export const CLIENTS = 6;
-export const PAUSE_MS = 50;
-
 const POLL_MS = 100;
 const WAIT_MS = 60_000;
 /** Pause before and after each failure. */
@@ -20,13 +16,19 @@ export interface Request {
   readonly isFailed: boolean;
 }
 
+interface Leadership {
+  readonly leader: number;
+  readonly term: number;
+}
+
 /** A cluster of three with running clients. */
 export interface Subject {
+  readonly system: 'witan' | 'etcd';
   /** The leader and its term, or undefined unless all three members follow it and vote. */
-  healthy(): Promise<{ readonly leader: number; readonly term: number } | undefined>;
+  healthy(): Promise<Leadership | undefined>;
   fail(member: number, fault: Fault): Promise<void>;
   heal(member: number, fault: Fault): Promise<void>;
-  /** The requests that have ended, in that order. */
+  /** The requests that have ended. */
   requests(): Promise<readonly Request[]>;
   /** Stops the clients after their current requests. */
   stopClients(): Promise<void>;
@@ -62,13 +64,12 @@ export async function measureFailovers(
   { times, fault, untilMs }: Series,
   onRound: (round: number) => void,
 ): Promise<Failovers> {
-  const healthy = () => poll('a healthy cluster', () => subject.healthy());
   const servedAfter = (atMs: number) =>
     poll('a successful request', async () =>
       (await subject.requests()).findLast(({ sentMs, isFailed }) => sentMs > atMs && !isFailed),
     );
   await servedAfter(nowMs());
-  const first = await healthy();
+  const first = await waitUntilHealthy(subject);
   let last = first;
   const failedAtMs: number[] = [];
   for (let round = 1; round <= times; round += 1) {
@@ -84,7 +85,7 @@ export async function measureFailovers(
     // A client that is stuck at the failed member must get away by itself.
     await sleep(fault === 'pause' ? 1_000 : 0);
     await subject.heal(last.leader, fault);
-    last = await healthy();
+    last = await waitUntilHealthy(subject);
     onRound(round);
   }
   await subject.stopClients();
@@ -110,6 +111,11 @@ export function slowestRequests(
     const ended = requests.filter(({ endedMs }) => endedMs >= fromMs && endedMs < untilMs);
     return Math.max(...ended.map(({ sentMs, endedMs }) => endedMs - sentMs));
   });
+}
+
+/** Waits until all members follow one leader. */
+export function waitUntilHealthy(subject: Subject): Promise<Leadership> {
+  return poll('a healthy cluster', () => subject.healthy());
 }
 
 async function poll<Value>(what: string, ask: () => Promise<Value | undefined>): Promise<Value> {

@@ -3,10 +3,9 @@
  * with an authority of its own, and client certificates. Members are processes that can be killed,
  * frozen and started again.
  */
-import { execFile, execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
+import { execFile, execFileSync, spawnSync, type ChildProcess } from 'node:child_process';
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -22,6 +21,7 @@ import {
   spkiOf,
   type CertificateAuthority,
 } from '@witan/keys';
+import { launchEtcd, loopbackMembers, memberFlags, type EtcdMember } from './etcd.ts';
 
 /** Whether `etcd` and `etcdctl` are on the path. */
 export const isEtcdInstalled: boolean =
@@ -42,14 +42,10 @@ export interface EtcdOptions {
   readonly place?: { readonly host: string; readonly port: number };
 }
 
-interface Member {
-  readonly name: string;
-  readonly clientPort: number;
-  readonly peerPort: number;
+interface Member extends EtcdMember {
   process: ChildProcess | undefined;
 }
 
-/** See the head of the file. */
 export class EtcdCluster {
   readonly directory: string;
   readonly #options: EtcdOptions;
@@ -59,16 +55,11 @@ export class EtcdCluster {
   /** Part of the names of data directories: a restored backup has new ones. */
   #life = 0;
 
-  private constructor(options: EtcdOptions, ports: readonly number[]) {
+  private constructor(options: EtcdOptions, members: readonly EtcdMember[]) {
     this.#options = options;
     this.directory = mkdtempSync(join(tmpdir(), 'witan-etcd-'));
     this.#authority = createAuthority();
-    this.#members = Array.from({ length: options.size ?? 1 }, (_, index) => ({
-      name: `etcd-${index}`,
-      clientPort: ports[2 * index] ?? 0,
-      peerPort: ports[2 * index + 1] ?? 0,
-      process: undefined,
-    }));
+    this.#members = members.map((member) => ({ ...member, process: undefined }));
     this.#issue('server');
     this.#issue('admin');
     this.#trusted.push(this.certificateAuthorities);
@@ -76,9 +67,12 @@ export class EtcdCluster {
   }
 
   static async start(options: EtcdOptions = {}): Promise<EtcdCluster> {
-    const ports = await freePorts(2 * (options.size ?? 1));
-    const { place } = options;
-    const cluster = new EtcdCluster(options, place ? [place.port, ...ports.slice(1)] : ports);
+    const members = await loopbackMembers(options.size ?? 1);
+    const fixed = options.place && { client: `127.0.0.1:${options.place.port}` };
+    const cluster = new EtcdCluster(
+      options,
+      members.map((member) => ({ ...member, ...fixed })),
+    );
     await cluster.startAll();
     return cluster;
   }
@@ -89,7 +83,7 @@ export class EtcdCluster {
   }
 
   get endpoints(): readonly string[] {
-    return this.#members.map(({ clientPort }) => `https://127.0.0.1:${clientPort}`);
+    return this.#members.map(({ client }) => `https://${client}`);
   }
 
   /** Settings of this cluster as a floor keeper, to be written as JSON. */
@@ -128,25 +122,18 @@ export class EtcdCluster {
   startMember(index: number): void {
     const member = this.#members[index];
     if (member === undefined || member.process !== undefined) return;
-    const { name, clientPort, peerPort } = member;
-    const [client, peer] = [`https://127.0.0.1:${clientPort}`, `http://127.0.0.1:${peerPort}`];
-    const flags: Readonly<Record<string, string>> = {
-      name,
-      'data-dir': this.#dataOf(name),
-      'listen-client-urls': this.#options.place ? `https://0.0.0.0:${clientPort}` : client,
+    const { place } = this.#options;
+    const client = `https://${member.client}`;
+    const flags = {
+      'listen-client-urls': place ? `https://0.0.0.0:${place.port}` : client,
       'advertise-client-urls': client,
-      'listen-peer-urls': peer,
-      'initial-advertise-peer-urls': peer,
-      'initial-cluster': this.#peers(),
       'cert-file': this.file('server.pem'),
       'key-file': this.file('server.key'),
       'trusted-ca-file': this.file('trusted.pem'),
       'client-cert-auth': 'true',
       'quota-backend-bytes': String(this.#options.quotaBytes ?? 0),
-      'log-level': 'error',
     };
-    const argv = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
-    const started = spawn('etcd', argv, { stdio: 'ignore' });
+    const started = launchEtcd(member, this.#members, this.#data, { flags });
     member.process = started;
     started.once('exit', () => {
       if (member.process === started) member.process = undefined;
@@ -154,7 +141,10 @@ export class EtcdCluster {
   }
 
   /** Signals a member, and waits until it has exited or all its threads have stopped. */
-  async kill(index: number, signal: 'SIGKILL' | 'SIGTERM' | 'SIGSTOP' | 'SIGCONT' = 'SIGKILL') {
+  async kill(
+    index: number,
+    signal: 'SIGKILL' | 'SIGTERM' | 'SIGSTOP' | 'SIGCONT' = 'SIGKILL',
+  ): Promise<void> {
     const found = this.#members[index]?.process;
     if (found === undefined) return;
     const ends = signal === 'SIGKILL' || signal === 'SIGTERM';
@@ -173,7 +163,7 @@ export class EtcdCluster {
         return;
       } catch (error) {
         if (performance.now() > untilMs) throw error;
-        await new Promise((resolve) => setTimeout(resolve, 100));
+        await sleep(100);
       }
     }
   }
@@ -182,7 +172,7 @@ export class EtcdCluster {
   async ctl(...args: readonly string[]): Promise<string> {
     const running = this.#members.filter((member) => member.process !== undefined);
     return await this.#ctlAt(
-      running.map(({ clientPort }) => `https://127.0.0.1:${clientPort}`),
+      running.map(({ client }) => `https://${client}`),
       args,
     );
   }
@@ -211,15 +201,10 @@ export class EtcdCluster {
   async restore(backup: string): Promise<void> {
     for (const index of this.#members.keys()) await this.kill(index);
     this.#life += 1;
-    for (const { name, peerPort } of this.#members) {
-      const copy = this.file(`${name}.db`);
+    for (const member of this.#members) {
+      const copy = this.file(`${member.name}.db`);
       cpSync(backup, copy);
-      const options = [
-        `--name=${name}`,
-        `--data-dir=${this.#dataOf(name)}`,
-        `--initial-cluster=${this.#peers()}`,
-        `--initial-advertise-peer-urls=http://127.0.0.1:${peerPort}`,
-      ];
+      const options = memberFlags(member, this.#members, this.#data);
       const env = { ...process.env, ETCDCTL_API: '3' };
       execFileSync('etcdctl', ['snapshot', 'restore', copy, ...options], { env, stdio: 'ignore' });
     }
@@ -236,12 +221,8 @@ export class EtcdCluster {
     return join(this.directory, name);
   }
 
-  #dataOf(name: string): string {
-    return this.file(`${name}-${this.#life}`);
-  }
-
-  #peers(): string {
-    return this.#members.map(({ name, peerPort }) => `${name}=http://127.0.0.1:${peerPort}`).join();
+  get #data(): string {
+    return this.file(`data-${this.#life}`);
   }
 
   #writeTrusted(): void {
@@ -286,15 +267,6 @@ function newKey(): KeyObject {
 function validity(days: number) {
   const nowMs = Date.now();
   return { notBefore: unixMillis(nowMs - DAY_MS), notAfter: unixMillis(nowMs + days * DAY_MS) };
-}
-
-/** Ports that nobody has now; all are held while the others are chosen. */
-async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(servers.map((server) => new Promise((done) => server.once('listening', done))));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
-  return ports;
 }
 
 /** SIGSTOP is asynchronous: other threads keep serving until one of them has handled it. */
