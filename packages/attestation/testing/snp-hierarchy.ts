@@ -154,12 +154,14 @@ export interface Authorities {
   readonly fingerprint: string;
 }
 
+let defaultKeys: Pick<Authorities, 'arkKey' | 'askKey'> | undefined;
+
+/** RSA keys take seconds to generate, so all calls without `keys` share the same two. */
 export function makeAuthorities(
   product: SnpProduct,
   keys?: Pick<Authorities, 'arkKey' | 'askKey' | 'vekKey'>,
 ): Authorities {
-  const arkKey = keys?.arkKey ?? rsaKey();
-  const askKey = keys?.askKey ?? rsaKey();
+  const { arkKey, askKey } = keys ?? (defaultKeys ??= { arkKey: rsaKey(), askKey: rsaKey() });
   const validity = { notBefore: NOW_MS - YEAR_MS, notAfter: NOW_MS + 25 * YEAR_MS };
   const issuer = `ARK-${product}`;
   const arkPlan: CertificatePlan = {

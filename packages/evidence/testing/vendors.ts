@@ -52,7 +52,7 @@ export interface AmdVendor {
   readonly evidence: (changes?: Partial<SnpReport>) => SnpEvidence;
 }
 
-/** Takes seconds: two RSA keys of 4096 bits, unless they are given. */
+/** `keys` are as for `makeAuthorities`. */
 export function createAmdVendor(
   product: SnpProduct,
   keys?: Pick<Authorities, 'arkKey' | 'askKey' | 'vekKey'>,
