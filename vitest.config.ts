@@ -8,7 +8,8 @@ import { testFiles, type Project } from './scripts/test-suites.ts';
  * Vitest starts with the largest files. These are small but take minutes: started last, they would
  * leave the other workers idle.
  */
-const FIRST = /\/test\/(integration\/(chaos|floor-keeper|released)|mutants\/mutants)\.test\.ts$/;
+const FIRST =
+  /\/test\/(integration|mutants)\/(\w+\/)?(chaos|floor-keeper|released|mutants)\.test\.ts$/;
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

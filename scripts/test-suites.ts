@@ -23,7 +23,7 @@ const INTEGRATION = ['test/{integration,images,package}/**/*.test.ts'];
 const CLIENTS = ['test/clients/*.test.ts'];
 
 /** The integration tests that are part of `npm test`. */
-const SMOKE = ['test/integration/{quickstart,recover}.test.ts'];
+const SMOKE = ['test/integration/{quickstart,recovery/recover}.test.ts'];
 
 /** Tests of packages that start real servers, clusters or simulations, or take over 10 seconds. */
 export const SLOW: readonly string[] = [
@@ -36,7 +36,7 @@ export const SLOW: readonly string[] = [
   'packages/cli/test/gpu/values.test.ts',
   'packages/cli/test/deploy/applications.test.ts',
   'packages/client/test/{approved-builds,not-served,verify-again}.test.ts',
-  'packages/coordinator/test/{ending,large-state,real-vault,seed-rotation}.test.ts',
+  'packages/coordinator/test/{ending,large-state,recovery/real-vault,seed-rotation}.test.ts',
   'packages/devcluster/test/**',
   'packages/floor-keeper/test/etcd.test.ts',
   'packages/initializer/test/{renew,own-cluster,reload,traefik}.test.ts',

@@ -22,9 +22,9 @@ import {
 import { cutQuote, cutReport, flipQuote, flipReport } from './robustness/flips.ts';
 import { hostileInputs, type HostileInput } from './robustness/hostile.ts';
 import { sweepSnp, sweepTdx } from './robustness/sweep.ts';
-import { snpRequestOf } from '../../packages/attestation/testing/snp-vectors.ts';
-import { tdxRequestsOf } from '../../packages/attestation/testing/tdx-vectors.ts';
-import { indexFilesIn } from '../../packages/attestation/testing/vectors.ts';
+import { snpRequestOf } from '../../packages/attestation/testing/vectors/snp.ts';
+import { tdxRequestsOf } from '../../packages/attestation/testing/vectors/tdx.ts';
+import { indexFilesIn } from '../../packages/attestation/testing/vectors/vectors.ts';
 
 const USAGE = `Usage: npm run vectors -- robustness [--all] [--json] [DIR|FILE…]
 

@@ -22,7 +22,7 @@ import {
   serializeTpmAttest,
   testCrypto,
 } from '../testing/index.ts';
-import { readAzureEvidence } from '../testing/azure-vectors.ts';
+import { readAzureEvidence } from '../testing/vectors/azure.ts';
 import { flipped, key, NONCE, outcomeOf, snpEvidence, tdxEvidence } from './support/azure.ts';
 
 const snp = snpEvidence();

@@ -12,7 +12,7 @@ import {
   type ReferenceValues,
 } from '../src/index.ts';
 import { createTdxHierarchy, healthyTdReport, TDX_NOW_MS, testCrypto } from '../testing/index.ts';
-import { referenceJsonFor } from '../testing/tdx-vectors.ts';
+import { referenceJsonFor } from '../testing/vectors/tdx.ts';
 
 const hierarchy = createTdxHierarchy();
 const report = healthyTdReport();

@@ -14,7 +14,7 @@ import {
   TDX_NOW_MS,
   testCrypto,
 } from '../testing/index.ts';
-import { referenceJsonFor } from '../testing/tdx-vectors.ts';
+import { referenceJsonFor } from '../testing/vectors/tdx.ts';
 
 const hierarchy = createTdxHierarchy();
 const without15 = { teeTcbSvn2: undefined, mrServiceTd: undefined } as const;

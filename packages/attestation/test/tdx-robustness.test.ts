@@ -21,8 +21,8 @@ import {
   type TdxEndorsements,
   type TdxVerifyRequest,
 } from '../src/index.ts';
-import { readCollateral } from '../testing/tdx-collateral-file.ts';
-import { referenceJsonFor } from '../testing/tdx-vectors.ts';
+import { readCollateral } from '../testing/vectors/tdx-collateral-file.ts';
+import { referenceJsonFor } from '../testing/vectors/tdx.ts';
 import { codeOf } from './support/code-of.ts';
 import { testCrypto } from '../testing/node-crypto.ts';
 

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { testData } from '@witan/testkit/needs';
-import { runAzureVector } from '../testing/azure-vectors.ts';
-import { runEventLogVector } from '../testing/event-log-vectors.ts';
-import { indexFilesIn, vectorsIn } from '../testing/vectors.ts';
+import { runAzureVector } from '../testing/vectors/azure.ts';
+import { runEventLogVector } from '../testing/vectors/event-log.ts';
+import { indexFilesIn, vectorsIn } from '../testing/vectors/vectors.ts';
 
 const DATA = testData('vectors/attestation');
 const folder = `${DATA.path}/`;

@@ -4,7 +4,7 @@
  *     node packages/attestation/testing/vectors-main.ts DIR|FILE…
  */
 import { describeError } from '@witan/core';
-import { indexFilesIn, vectorsIn, type VectorCase } from './vectors.ts';
+import { indexFilesIn, vectorsIn, type VectorCase } from './vectors/vectors.ts';
 
 function main(paths: readonly string[]): number {
   if (paths.length === 0) {

@@ -29,7 +29,7 @@ describe('private files', () => {
     expect(await modesWith(undefined)).toEqual([0o400, 0o444]);
   });
 
-  // What users of other groups can read is tested with their ids in test/integration/pod-users.
+  // What users of other groups can read is tested with their ids in test/integration.
   it('are also for a group that the process is in, and for nobody else', async () => {
     const group = process.getgid?.() ?? 0;
     expect(await modesWith(group)).toEqual([0o440, 0o444]);

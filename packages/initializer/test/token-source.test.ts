@@ -1,4 +1,4 @@
-/** When the token source replaces its client. test/integration/tokens.test.ts uses a cluster. */
+/** When the token source replaces its client. An integration test uses a cluster. */
 import { ClientError, type Client, type ClientErrorCode } from '@witan/client';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { clientFor, type Pod } from '../src/shared/pod.ts';

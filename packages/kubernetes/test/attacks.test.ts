@@ -1,12 +1,12 @@
 /** A host that sends genuine requests at the wrong time, and changes single fields of them. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { PodPolicy } from '../src/policy/document.ts';
-import { ATTACKED, ATTACKS, withstands } from '../testing/attacks.ts';
+import { ATTACKED, ATTACKS, withstands } from '../testing/attacks/attacks.ts';
 import { openInBoth } from '../testing/both-engines.ts';
-import { idOf } from '../testing/host-ids.ts';
+import { idOf } from '../testing/host/ids.ts';
 import { lifeOf } from '../testing/host.ts';
-import { leftOpen } from '../testing/left-open.ts';
-import { HARMLESS } from '../testing/harmless.ts';
+import { leftOpen } from '../testing/attacks/left-open.ts';
+import { HARMLESS } from '../testing/attacks/harmless.ts';
 import { plainPolicy } from '../testing/plain-policy.ts';
 
 let policy: PodPolicy;

@@ -5,7 +5,7 @@ import { readInitdata, SETTINGS_ENTRY } from '@witan/manifest';
 import type { Fields } from '../src/fields.ts';
 import type { PodSpec } from '../src/objects/api-types.ts';
 import { openInBoth } from '../testing/both-engines.ts';
-import { idOf } from '../testing/host-ids.ts';
+import { idOf } from '../testing/host/ids.ts';
 import { inRuntimeRs } from '../testing/host-rust.ts';
 import { lifeOf, type Asked } from '../testing/host.ts';
 import { advising, BOUND, IMAGE, SETTINGS, transform } from './support/deployments.ts';

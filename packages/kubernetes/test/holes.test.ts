@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { RULES } from '../src/policy/gen/rules.ts';
 import { policyRego } from '../src/policy/rego.ts';
-import { ATTACKED } from '../testing/attacks.ts';
+import { ATTACKED } from '../testing/attacks/attacks.ts';
 import { hasOpa, opa } from '../testing/opa.ts';
 import { plainPolicy } from '../testing/plain-policy.ts';
 

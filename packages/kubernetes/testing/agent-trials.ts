@@ -5,11 +5,11 @@
 import { EMPTY_GUEST_FILE } from '../src/objects/names.ts';
 import type { PodPolicy } from '../src/policy/document.ts';
 import type { PolicyEngine } from '../src/policy/engine.ts';
-import type { HostedPod } from './host-types.ts';
+import type { HostedPod } from './host/types.ts';
 import { lifeOf, type Asked } from './host.ts';
-import { mutantsOf } from './mutations.ts';
+import { mutantsOf } from './attacks/mutations.ts';
 import { plainPolicy } from './plain-policy.ts';
-import { spellingsOf } from './spellings.ts';
+import { spellingsOf } from './attacks/spellings.ts';
 
 /** Requests whose effect is observed together. */
 export interface Stage {

@@ -4,10 +4,10 @@
  * cargo it also fails where OPA and regorus disagree.
  */
 import { readFileSync } from 'node:fs';
-import { ATTACKED, ATTACKS, withstands } from './attacks.ts';
+import { ATTACKED, ATTACKS, withstands } from './attacks/attacks.ts';
 import { openInBoth, otherRules } from './both-engines.ts';
-import { HARMLESS } from './harmless.ts';
-import { openPlaces } from './left-open.ts';
+import { HARMLESS } from './attacks/harmless.ts';
+import { openPlaces } from './attacks/left-open.ts';
 import { plainPolicy } from './plain-policy.ts';
 
 const policy = await plainPolicy(ATTACKED);

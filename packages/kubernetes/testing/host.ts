@@ -5,10 +5,10 @@
  */
 import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
-import { containerRequest, copiesOf } from './host-container.ts';
-import { expanded, hostnameOf } from './host-environment.ts';
-import { idOf } from './host-ids.ts';
-import type { HostContainer, HostedPod } from './host-types.ts';
+import { containerRequest, copiesOf } from './host/container.ts';
+import { expanded, hostnameOf } from './host/environment.ts';
+import { idOf } from './host/ids.ts';
+import type { HostContainer, HostedPod } from './host/types.ts';
 
 /** A request with the name of its message. */
 export interface Asked {

@@ -1,7 +1,7 @@
 /** The policy of a pod as a host runs it, without anything of Witan's. */
 import { stringify } from 'yaml';
 import type { PodPolicy } from '../src/policy/document.ts';
-import type { HostedPod } from './host-types.ts';
+import type { HostedPod } from './host/types.ts';
 import { policiesOf } from './of-deployment.ts';
 
 export async function plainPolicy({ name, spec, images }: HostedPod): Promise<PodPolicy> {

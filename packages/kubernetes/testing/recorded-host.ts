@@ -5,7 +5,7 @@ import { isObject } from '@witan/core';
 import { parseAllDocuments } from 'yaml';
 import type { Fields } from '../src/fields.ts';
 import { SERVICE_VARIABLE, splitEntry } from '../src/policy/container/environment.ts';
-import type { HostedPod, ImageConfigs, PodSpec } from './host-types.ts';
+import type { HostedPod, ImageConfigs, PodSpec } from './host/types.ts';
 import type { Asked } from './host.ts';
 
 type Request = Pick<Asked, 'kind' | 'request'>;

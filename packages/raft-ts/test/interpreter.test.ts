@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { LocalAppendThread, NO_NODE, makeMessage, nodeId } from '../src/index.ts';
-import { runScript } from '../testing/commands.ts';
+import { runScript } from '../testing/interaction/commands.ts';
 import { describeMessage, describeReady } from '../testing/describe.ts';
 import { quote } from '../testing/quote.ts';
 import { runQuorum } from '../testing/quorum-vectors.ts';

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { runScript } from '../testing/commands.ts';
+import { runScript } from '../testing/interaction/commands.ts';
 import { listScripts } from '../testing/list-scripts.ts';
 import { checkFile } from '../testing/run-file.ts';
 import { maskLogLines, parseScript, rewriteScript } from '../testing/script.ts';

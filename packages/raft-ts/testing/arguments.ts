@@ -2,7 +2,7 @@
 import { MESSAGE_TYPES } from '../src/codec.ts';
 import type { MessageType } from '../src/index.ts';
 import { CommandError } from './command-error.ts';
-import type { Recipient } from './environment.ts';
+import type { Recipient } from './interaction/environment.ts';
 import type { Argument } from './script.ts';
 
 const TRUE_WORDS: readonly string[] = ['1', 't', 'T', 'true', 'TRUE', 'True'];

@@ -1,6 +1,6 @@
 /** Tells the kinds of script files apart by the commands in them. */
 import { readFileSync } from 'node:fs';
-import { isInteractionCommand } from './commands.ts';
+import { isInteractionCommand } from './interaction/commands.ts';
 import { ScriptSyntaxError, parseScript, type Directive } from './script.ts';
 
 /** `other`: no script, or one of which no command is known. */

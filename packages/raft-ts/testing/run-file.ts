@@ -1,6 +1,6 @@
 /** Runs one script file and compares strictly, log lines masked. */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { runScript } from './commands.ts';
+import { runScript } from './interaction/commands.ts';
 import { maskLogLines, parseScript, rewriteScript } from './script.ts';
 
 export type Difference = {

@@ -21,8 +21,8 @@ const USAGE = `Usage: npm run bench -- failover [--times N] [--minutes M]
                                  [--fault kill|pause] [--json]
 
 Fails the leader of three Coordinators, and at the same time that of three etcd servers. Each
-cluster has ${OPTIONS.clients} clients. The result of a failure is the slowest request of any client,
-including its retries.
+cluster has ${OPTIONS.clients} clients. The result of a failure is the slowest request of any
+client, including its retries.
 
   --times N      number of failures (default: 100)
   --minutes M    stop after this time, even with fewer failures (default: 7.5)

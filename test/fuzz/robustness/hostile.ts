@@ -40,7 +40,7 @@ import {
   healthyTdReport,
   TDX_NOW_MS,
 } from '../../../packages/attestation/testing/tdx-hierarchy.ts';
-import { referenceJsonFor } from '../../../packages/attestation/testing/tdx-vectors.ts';
+import { referenceJsonFor } from '../../../packages/attestation/testing/vectors/tdx.ts';
 import { parseTdxReferenceValues } from '../../../packages/attestation/src/index.ts';
 
 /** One input with what is done with it. Whatever is thrown must carry a code. */

@@ -4,7 +4,7 @@ import { cpSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { JsonObject } from '@bufbuild/protobuf';
 import { TRIED } from '../../../packages/kubernetes/testing/agent-trials.ts';
-import { idOf } from '../../../packages/kubernetes/testing/host-ids.ts';
+import { idOf } from '../../../packages/kubernetes/testing/host/ids.ts';
 import type { Asked } from '../../../packages/kubernetes/testing/host.ts';
 import { AGENT, callGuest, codecOf } from '../agent.ts';
 import { compile } from '../guest-root.ts';

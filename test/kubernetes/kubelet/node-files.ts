@@ -2,7 +2,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ownConfig } from '../../../packages/kubernetes/test/support/guest.ts';
-import type { ImageConfigs } from '../../../packages/kubernetes/testing/host-types.ts';
+import type { ImageConfigs } from '../../../packages/kubernetes/testing/host/types.ts';
 import { digestOf, layerCache, makeLayer } from '../../../scripts/images/layer.ts';
 import { writeArchive, writeLayout, type Image } from '../../../scripts/images/layout.ts';
 import type { TarEntry } from '../../../scripts/images/tar.ts';

@@ -4,9 +4,9 @@
  * the sources of mounts and their storages, comes from the model that Kata recordings verify.
  */
 import { basename } from 'node:path';
-import { idOf } from '../../../packages/kubernetes/testing/host-ids.ts';
-import { SHARED } from '../../../packages/kubernetes/testing/host-mounts.ts';
-import type { HostedPod, PodSpec } from '../../../packages/kubernetes/testing/host-types.ts';
+import { idOf } from '../../../packages/kubernetes/testing/host/ids.ts';
+import { SHARED } from '../../../packages/kubernetes/testing/host/mounts.ts';
+import type { HostedPod, PodSpec } from '../../../packages/kubernetes/testing/host/types.ts';
 import { lifeOf, type Asked } from '../../../packages/kubernetes/testing/host.ts';
 import { ownConfig } from '../../../packages/kubernetes/test/support/guest.ts';
 import { IMAGES, INITIALIZER_IMAGE } from './node-files.ts';

@@ -23,7 +23,7 @@ import {
   testCrypto,
   type TpmQuotePlan,
 } from '../../testing/index.ts';
-import { referenceJsonFor } from '../../testing/tdx-vectors.ts';
+import { referenceJsonFor } from '../../testing/vectors/tdx.ts';
 import { makeAuthorities, NOW_MS } from './hierarchy.ts';
 import { referenceJson, scene, type Changes } from './scene.ts';
 

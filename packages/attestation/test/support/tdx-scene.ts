@@ -22,7 +22,7 @@ import {
   type TdxKeys,
   type TdxQuotePlan,
 } from '../../testing/index.ts';
-import { referenceJsonFor } from '../../testing/tdx-vectors.ts';
+import { referenceJsonFor } from '../../testing/vectors/tdx.ts';
 
 /** What is not as in a healthy verification. */
 export interface TdxChanges {

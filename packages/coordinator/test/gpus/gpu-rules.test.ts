@@ -1,4 +1,4 @@
-/** Roots and sources of OCSP responses; test/integration/gpus.test.ts has the requests. */
+/** Roots and sources of OCSP responses; an integration test has the requests. */
 import { gpuNonce, parseReferenceValues, type ReferenceValues } from '@witan/attestation';
 import { gpuEvidenceOf, GpuVendor, SIMULATED_GPU_VALUES } from '@witan/attestation/testing';
 import { nodeCrypto, systemClock } from '@witan/keys';

@@ -1,8 +1,8 @@
 /** The cgroups that a host may put containers in. The mesh's firewall relies on their depth. */
 import { describe, expect, it } from 'vitest';
-import { ATTACKED } from '../../testing/attacks.ts';
+import { ATTACKED } from '../../testing/attacks/attacks.ts';
 import { openInBoth } from '../../testing/both-engines.ts';
-import { idOf } from '../../testing/host-ids.ts';
+import { idOf } from '../../testing/host/ids.ts';
 import { lifeOf } from '../../testing/host.ts';
 import { plainPolicy } from '../../testing/plain-policy.ts';
 

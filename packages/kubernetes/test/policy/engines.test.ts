@@ -1,7 +1,7 @@
 /** The tests notice rules that OPA evaluates and the guest's engine does not. */
 import { describe, expect, it } from 'vitest';
 import { RULES } from '../../src/policy/gen/rules.ts';
-import { ATTACKED } from '../../testing/attacks.ts';
+import { ATTACKED } from '../../testing/attacks/attacks.ts';
 import { openInBoth, otherRules } from '../../testing/both-engines.ts';
 import { lifeOf } from '../../testing/host.ts';
 import { hasOpa } from '../../testing/opa.ts';

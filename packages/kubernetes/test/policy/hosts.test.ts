@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { describePolicy } from '../../src/policy/describe.ts';
 import { readPolicyRego } from '../../src/policy/rego.ts';
 import { inRuntimeRs } from '../../testing/host-rust.ts';
-import type { ImageConfig } from '../../testing/host-types.ts';
+import type { ImageConfig } from '../../testing/host/types.ts';
 import { lifeOf, type Asked } from '../../testing/host.ts';
 import { guestsOf, refusalsOf, type Guest } from '../support/guest.ts';
 

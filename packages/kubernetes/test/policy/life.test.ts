@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { openInBoth } from '../../testing/both-engines.ts';
-import type { ImageConfigs } from '../../testing/host-types.ts';
+import type { ImageConfigs } from '../../testing/host/types.ts';
 import { lifeOf } from '../../testing/host.ts';
 import { BOUND } from '../support/deployments.ts';
 import { coordinators, guestsOf, refusalsOf } from '../support/guest.ts';

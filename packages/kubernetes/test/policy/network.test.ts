@@ -1,6 +1,6 @@
 /** No spelling of a name or an address lets the host reach the loopback interface. */
 import { describe, expect, it } from 'vitest';
-import { ATTACKED } from '../../testing/attacks.ts';
+import { ATTACKED } from '../../testing/attacks/attacks.ts';
 import { openInBoth } from '../../testing/both-engines.ts';
 import { plainPolicy } from '../../testing/plain-policy.ts';
 

@@ -15,7 +15,7 @@ import {
 import type { PodPolicy } from '../../src/policy/document.ts';
 import { readPolicyRego } from '../../src/policy/rego.ts';
 import { openInBoth } from '../../testing/both-engines.ts';
-import type { HostedPod, ImageConfigs, PodSpec } from '../../testing/host-types.ts';
+import type { HostedPod, ImageConfigs, PodSpec } from '../../testing/host/types.ts';
 import { lifeOf, type Asked } from '../../testing/host.ts';
 import { SETTINGS } from './deployments.ts';
 

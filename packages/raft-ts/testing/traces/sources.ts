@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { Cluster } from '../../test/support/cluster.ts';
 import type { TraceEvent } from '../../src/index.ts';
-import { runScript } from '../commands.ts';
+import { runScript } from '../interaction/commands.ts';
 import { parseScript } from '../script.ts';
 import { TraceViolation, require } from './servers.ts';
 

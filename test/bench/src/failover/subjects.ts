@@ -1,4 +1,4 @@
-/** The two clusters that `bench -- failover` and `chaos -- --etcd` compare, with default timeouts. */
+/** The two clusters that the benchmark and the chaos suite compare, with default timeouts. */
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

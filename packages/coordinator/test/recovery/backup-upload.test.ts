@@ -1,0 +1,154 @@
+/** Uploads of backups, which anybody can make. */
+import { createHash, generateKeyPairSync, sign } from 'node:crypto';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { clusterId, epoch, generation, incarnationId, slotName, unixMillis } from '@witan/core';
+import { nodeCrypto } from '@witan/keys';
+import { BACKUP_CHUNK_BYTES, backupPrefix, NO_TRANSITION, readBackup } from '@witan/manifest';
+import { ReplicaError, type BackupLog } from '@witan/replica';
+import { backupLog } from '../../src/recovery/backup-log.ts';
+import { backupService } from '../../src/services/owner/backup.ts';
+import type { ServiceContext } from '../../src/services/context.ts';
+
+const STATE_BYTES_MAX = 512 * 1024 * 1024;
+const self = incarnationId('5e'.repeat(32));
+const state = Buffer.from('any bytes, such as the public key of a replica');
+const stateSha256 = createHash('sha256').update(state).digest();
+
+/** A backup of `state` under a new key. */
+function selfSigned(): Buffer {
+  return Buffer.concat([prefixOf(state.length, stateSha256), state]);
+}
+
+function prefixOf(stateBytes: number, digest: Uint8Array): Uint8Array {
+  const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const header = {
+    floor: {
+      clusterId: clusterId('c1'.repeat(32)),
+      epoch: epoch(1),
+      commitIndex: 7,
+      generation: generation(0),
+      transitionHash: NO_TRANSITION,
+    },
+    term: 1,
+    timeMs: unixMillis(0),
+    slots: [slotName('witan-0')],
+    recoveryHeader: new Uint8Array(),
+    historyPublicKey: publicKey.export({ type: 'spki', format: 'der' }),
+    stateBytes,
+    stateSha256: digest,
+  };
+  const signer = (bytes: Uint8Array): Buffer =>
+    sign('sha256', bytes, { key: privateKey, dsaEncoding: 'ieee-p1363' });
+  return backupPrefix(header, signer);
+}
+
+function idOf(file: Uint8Array): string {
+  return backupLog(readBackup(file, nodeCrypto), self).claim.held.incarnation;
+}
+
+describe('an uploaded backup', () => {
+  it('cannot take the ID of a replica, which is the SHA-256 of its public key', () => {
+    expect(idOf(selfSigned())).not.toBe(stateSha256.toString('hex'));
+  });
+
+  it('cannot take the ID of another backup by copying its state', () => {
+    expect(idOf(selfSigned())).not.toBe(idOf(selfSigned()));
+  });
+
+  /** The service of an empty replica. An upload is `start`, followed by zeros. */
+  function emptyReplica() {
+    const restored: BackupLog[] = [];
+    const replica = {
+      checkEmpty: vi.fn<() => void>(),
+      peerStatus: () => ({ self: { incarnation: self } }),
+      recoveryProgress: () => ({ best: restored[0]?.claim.held }),
+      restore: (backup: BackupLog) => restored.push(backup),
+    };
+    const { methods } = backupService({ replica, crypto: nodeCrypto } as unknown as ServiceContext);
+    const method = methods.find((one) => one.method.localName === 'restoreBackup');
+    const handle = method?.handle as (all: unknown) => Promise<unknown>;
+    const upload = async (start: Uint8Array, zeros = 0) => {
+      let chunks = 0;
+      async function* requests(): AsyncGenerator<{ chunk: Uint8Array }> {
+        const chunk = await Promise.resolve(new Uint8Array(BACKUP_CHUNK_BYTES));
+        chunk.set(start);
+        for (let left = start.length + zeros; left > 0; left -= chunk.length) {
+          chunks += 1;
+          yield { chunk: chunk.subarray(0, left) };
+          chunk.fill(0);
+        }
+      }
+      const code = await handle(requests()).then(
+        () => 'ok',
+        (error: { code: string }) => error.code,
+      );
+      return { code, chunks };
+    };
+    return { restored, upload, replica, handle };
+  }
+
+  it('keeps no reference to its messages, which can be padded to any size (I10)', async () => {
+    const { restored, upload } = emptyReplica();
+    await upload(selfSigned());
+    expect(restored).toHaveLength(1);
+  });
+
+  it('is dropped if it stalls until the replica has a state of its own (I10)', async () => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const { upload, replica, handle } = emptyReplica();
+    const { promise: resumed, resolve: resume } = Promise.withResolvers<void>();
+    async function* stalling(): AsyncGenerator<{ chunk: Uint8Array }> {
+      const chunk = new Uint8Array(BACKUP_CHUNK_BYTES);
+      chunk.set(prefixOf(STATE_BYTES_MAX, stateSha256));
+      yield { chunk };
+      await resumed;
+      yield { chunk };
+    }
+    const stalled = handle(stalling());
+    await vi.advanceTimersByTimeAsync(5000);
+    expect(await upload(selfSigned())).toMatchObject({ code: 'BACKUP_BUSY' });
+    replica.checkEmpty.mockImplementation(() => {
+      throw new ReplicaError('REPLICA_NOT_EMPTY');
+    });
+    await vi.advanceTimersByTimeAsync(5000);
+    // Only one transfer holds memory, so another can begin only if this one has none.
+    replica.checkEmpty.mockImplementationOnce(() => undefined);
+    expect(await upload(Buffer.alloc(4))).not.toMatchObject({ code: 'BACKUP_BUSY' });
+    resume();
+    await expect(stalled).rejects.toMatchObject({ code: 'REPLICA_NOT_EMPTY' });
+    expect(vi.getTimerCount()).toBe(0);
+  });
+
+  it.for([
+    ['no header', Buffer.alloc(4), 1],
+    ['an endless header', Buffer.alloc(4, 0xff), 512],
+    ['more state than its header says', prefixOf(100_000, stateSha256), 2],
+    ['a header that announces too much', prefixOf(2 ** 40, stateSha256), 1],
+  ] as const)('is refused early with %s (I10)', async ([, start, chunksMax]) => {
+    const { code, chunks } = await emptyReplica().upload(start, STATE_BYTES_MAX);
+    expect(code).toBe('BACKUP_INVALID');
+    expect(chunks).toBeLessThanOrEqual(chunksMax);
+  });
+
+  it(
+    'is held once, even if it is the largest and is sent again',
+    { timeout: 120_000 },
+    async () => {
+      const hash = createHash('sha256');
+      const zeros = Buffer.alloc(BACKUP_CHUNK_BYTES);
+      for (let at = 0; at < STATE_BYTES_MAX; at += zeros.length) hash.update(zeros);
+      const prefix = prefixOf(STATE_BYTES_MAX, hash.digest());
+      const { restored, upload } = emptyReplica();
+      const before = process.memoryUsage().arrayBuffers;
+      expect(await upload(prefix, STATE_BYTES_MAX)).toMatchObject({ code: 'ok' });
+      expect(await upload(prefix, STATE_BYTES_MAX)).toMatchObject({ code: 'ok' });
+      expect(await upload(prefixOf(STATE_BYTES_MAX, stateSha256), STATE_BYTES_MAX)).toEqual({
+        code: 'REPLICA_NOT_EMPTY',
+        chunks: 1,
+      });
+      expect(restored).toHaveLength(1);
+      expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(1.2 * STATE_BYTES_MAX);
+    },
+  );
+});
