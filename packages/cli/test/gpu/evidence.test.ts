@@ -62,7 +62,12 @@ describe('real samples', DATA.needed, () => {
     expect([fresh.code, fresh.stdout]).toEqual([0, expect.stringMatching(/GH100.*550\.90\.07/)]);
     expect(fresh.stdout).not.toContain('not checked');
     expect((await at('2025-08-23')).stdout).toContain('REFUSED: GPU_OCSP_STALE');
-    expect((await verify(...argv)).stdout).toContain('Revocation was not checked');
+    const unknown = await verify(...argv);
+    expect([unknown.code, unknown.stdout]).toEqual([
+      3,
+      expect.stringContaining('REFUSED: GPU_OCSP_MISSING'),
+    ]);
+    expect(unknown.stdout).toContain('Revocation was not checked');
   });
 
   it('shows eight B200s and a RIM', async () => {
@@ -103,8 +108,11 @@ describe('simulated GPUs', () => {
       return [code, JSON.parse(stdout) as unknown];
     };
     expect(await result(2)).toMatchObject([3, { code: 'GPU_ROOT_UNTRUSTED', genuine: false }]);
-    expect(await result(2, '--trust-root', root)).toMatchObject([0, { simulated: true }]);
-    expect(await result(3, '--trust-root', root)).toMatchObject([3, { code: 'GPU_COUNT' }]);
+    expect(await result(2, '--trust-root', root)).toMatchObject([3, { code: 'GPU_OCSP_MISSING' }]);
+    const allowed = ['--trust-root', root, '--allow-unknown-revocation'];
+    const findings = [{ kind: 'revocation-unknown' }, { kind: 'nonce-unchecked' }];
+    expect(await result(2, ...allowed)).toMatchObject([0, { simulated: true, findings }]);
+    expect(await result(3, ...allowed)).toMatchObject([3, { code: 'GPU_COUNT' }]);
     expect((await verify(file, '--nonce', 'text')).code).toBe(2);
     expect((await verify(file, '--allow-debug')).code).toBe(2);
   });

@@ -38,6 +38,7 @@ export const EVIDENCE_COMMANDS: readonly Definition[] = [
       '--quote-nonce <hex>': 'Azure: nonce of the vTPM quote; replaces --nonce',
       '--event-log <file>': 'TDX: event log (CCEL) that must reproduce the RTMRs of the quote',
       '--allow-debug': 'accept a guest that its host can debug; reference values override this',
+      '--allow-unknown-revocation': 'NVIDIA: accept certificates without an OCSP response',
       '--token <file>': 'if accepted, write the result as a signed EAR token (JWT)',
       '--token-profile <name>':
         'form of the token: veraison-2023 (default), or ietf-05 for readers of current drafts',

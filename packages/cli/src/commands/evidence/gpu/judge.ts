@@ -34,8 +34,8 @@ export interface NvidiaVerdict {
   readonly genuine: readonly Check[];
   /** Against the reference values; none unless the evidence is genuine. */
   readonly compared: readonly Check[];
-  /** Certificates without an OCSP response. That is no failure here, unlike on a Coordinator. */
-  readonly unrated: readonly string[];
+  /** A failed check for each certificate without an OCSP response. */
+  readonly unrated: readonly Check[];
   readonly claims: readonly DeviceClaims[];
 }
 
@@ -86,10 +86,10 @@ function judgeRim(bytes: Uint8Array, request: NvidiaRequest): NvidiaVerdict {
 function revocationOf(
   chains: readonly (readonly Certificate[])[],
   { now, responses = [], values }: NvidiaRequest,
-): { readonly checks: readonly Check[]; readonly unrated: readonly string[] } {
+): { readonly checks: readonly Check[]; readonly unrated: readonly Check[] } {
   const options = { now, crypto: nodeCrypto, maxAgeSeconds: values?.ocspMaxAgeSeconds };
   const all = checkNvidiaRevocation(chains, responses, options);
   const missing = all.filter(({ code }) => code === 'GPU_OCSP_MISSING');
   const checks = all.filter((check) => !missing.includes(check));
-  return { checks, unrated: missing.map(({ expected = '' }) => expected) };
+  return { checks, unrated: missing };
 }

@@ -18,6 +18,9 @@ type Option = keyof VerifyEvidenceOptions;
 
 const FOR_CPUS: readonly Option[] = ['collateral', 'quoteNonce', 'eventLog', 'allowDebug', 'token'];
 const FOR_DEVICES: readonly Option[] = ['referenceValues', 'nonce', 'reportData'];
+const UNKNOWN_REVOCATION =
+  'a certificate may be revoked; pass its OCSP response with --endorsements, or pass ' +
+  '--allow-unknown-revocation';
 
 /** @throws CliError CLI_VERIFICATION_FAILED after the report was printed; CLI_USAGE */
 export async function verifyNvidia(
@@ -35,7 +38,9 @@ export async function verifyNvidia(
   const values = referenceValues === undefined ? undefined : await readGpuValues(referenceValues);
   const addedRoots = roots.map(({ fingerprint }) => fingerprint);
   const responses = material.ocspResponses ?? [];
-  const verdict = judgeNvidia(document, { now, nonce, addedRoots, responses, values });
+  const judged = judgeNvidia(document, { now, nonce, addedRoots, responses, values });
+  const missing = options.allowUnknownRevocation === true ? [] : judged.unrated;
+  const verdict = { ...judged, genuine: [...judged.genuine, ...missing] };
   const { genuine, compared, claims } = verdict;
   const code = [...genuine, ...compared].find(({ passed }) => !passed)?.code;
   const findings = findingsOf(verdict, kind === 'evidence' && nonce === undefined);
@@ -83,8 +88,8 @@ export async function verifyNvidia(
       findings.map(({ detail }) => `${detail}.\n`).join(''),
   );
   if (code === undefined) return;
-  const fields = { code, path };
-  throw new CliError('CLI_VERIFICATION_FAILED', 'the evidence is refused', { fields });
+  const message = code === 'GPU_OCSP_MISSING' ? UNKNOWN_REVOCATION : 'the evidence is refused';
+  throw new CliError('CLI_VERIFICATION_FAILED', message, { fields: { code, path } });
 }
 
 function refuseOptions(
@@ -115,12 +120,11 @@ function findingsOf(
   { unrated }: NvidiaVerdict,
   lacksNonce: boolean,
 ): Output['EvidenceVerify']['findings'] {
-  const revocation = `Revocation was not checked: no OCSP response for ${unrated.join(', ')}`;
+  const names = unrated.map(({ expected }) => expected);
+  const revocation = `Revocation was not checked: no OCSP response for ${names.join(', ')}`;
   const freshness = 'The nonce was not compared: this may be old evidence';
   return [
-    ...(unrated.length > 0
-      ? [{ kind: 'revocation-unchecked', detail: printable(revocation) }]
-      : []),
+    ...(unrated.length > 0 ? [{ kind: 'revocation-unknown', detail: printable(revocation) }] : []),
     ...(lacksNonce ? [{ kind: 'nonce-unchecked', detail: freshness }] : []),
   ];
 }

@@ -36,6 +36,7 @@ export interface VerifyEvidenceOptions {
   readonly quoteNonce?: string;
   readonly eventLog?: string;
   readonly allowDebug?: boolean;
+  readonly allowUnknownRevocation?: boolean;
   readonly token?: string;
   readonly tokenProfile?: string;
   readonly signingKey?: string;
