@@ -38,6 +38,7 @@ it.each([
   ['approve', '--owner-key a', { ownerKey: 'a' }],
   ['set', '--key a --owner-key b --key=c', { ownerKey: ['a', 'b', 'c'] }],
   ['recover', '--key a --owner-key b', { key: ['a'], ownerKey: ['b'] }],
+  ['helm upgrade', '--upgrade-done', { upgradeDone: true }],
   ['dev up', '--slots 5', { replicas: '5' }],
 ])('%s reads %s', (path, flags, expected) => {
   const command = leavesOf(commandTree()).find((one) => pathOf(one) === path);

@@ -187,6 +187,8 @@ const UNSAFE_ERRORS = {
 const WAITING_ERRORS = {
   CLI_APPROVALS_PENDING:
     'other owners must approve the change; they can run the same command, or witan approve --proposal ID',
+  CLI_PREVIOUS_VALUES_ACCEPTED:
+    'the update is applied, but the previous guest image or minimum TCB is still accepted, because these pods were not replaced; restart them on updated nodes, and rerun the command with --upgrade-done',
   CLI_RECOVERY_WAITING: 'the cluster is still sealed',
   CLI_UPGRADE_WAITING:
     'the next step needs other owners or another tool; do what the message says, and rerun the command',

@@ -142,6 +142,20 @@ export function initdataIn(entry: unknown): string {
 }
 
 /**
+ * The workloads that still accept earlier pods: those with other initdata, or with another guest
+ * image or minimum TCB, which takes a second entry for the same kind of processor.
+ */
+export function rollingOutIn({ workloads }: Part): readonly string[] {
+  return [...workloads].flatMap(([name, { referenceValues }]) => {
+    const platforms = (referenceValues as readonly Fields[]).flatMap(({ tee, products }) =>
+      [products].flat().map((product) => JSON.stringify([tee, product])),
+    );
+    const hasOtherPods = new Set(referenceValues.map(initdataIn)).size > 1;
+    return hasOtherPods || new Set(platforms).size < platforms.length ? [name] : [];
+  });
+}
+
+/**
  * Identifies a version of an application: its newest pods, their GPUs, names and rules. It is the
  * same for an application file and for the active manifest, before and after old pods are retired.
  */

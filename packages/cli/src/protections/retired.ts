@@ -10,9 +10,7 @@ const ADVICE =
 
 /** @returns advice for the signer, or nothing */
 export function adviceOn(before: Guests | undefined, after: Guests): readonly string[] {
-  const isKept = (former: unknown): boolean =>
-    after.coordinators.some((values) => covers(values, former, false));
-  const retired = (before?.coordinators ?? []).every(isKept) ? [] : [ADVICE];
+  const retired = acceptsAll(after.coordinators, before?.coordinators ?? []) ? [] : [ADVICE];
   const generation = after.allowQuorumLossAtGeneration;
   return [
     ...(before === undefined ? [] : loosenedBy(before, after).map(describeDowngrade)),
@@ -27,6 +25,11 @@ function quorumWarning(generation: number): string {
     `becomes generation ${generation}, it may exclude a majority of the running Coordinators. ` +
     'The cluster then stops serving, and accepts no other manifest, until owners recover it.'
   );
+}
+
+/** Whether a list of reference values accepts every guest that an earlier one did. */
+export function acceptsAll(now: readonly unknown[], before: readonly unknown[]): boolean {
+  return before.every((former) => now.some((values) => covers(values, former, false)));
 }
 
 /** Whether `now` accepts all that `former` did. In doubt it does not. */

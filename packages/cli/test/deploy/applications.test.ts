@@ -358,30 +358,56 @@ describe('a manifest without an application', () => {
   });
 });
 
-describe('a rollout with a higher minimum TCB', () => {
+describe('a rollout with new reference values', () => {
+  const HIGHER = { minimumTcb: { ...TCB, snp: 9 } };
+  const NEXT = 'ab'.repeat(48);
+  const entries = (): readonly number[] => [podsOf('web').length, podsOf('db').length];
+  const listed = async (): Promise<string> => (await read('application', 'list')).stdout;
+
+  function retire(upgradeDone = false): Promise<unknown> {
+    const { context } = surroundings({ WITAN_CONFIG_HOME: path('config') });
+    const session = {
+      steps: { context, pods: () => [], noteOnce: context.printer.note },
+      workspace: { cluster: { endpoint: test.endpoints().slice(1) }, directory: path('shop-2') },
+      keys: [path('alice.key.pem')],
+    } as unknown as Session;
+    const rollout = {
+      namespaces: ['shop'],
+      manifest: path('shop-2', 'manifest.json'),
+      upgradeDone,
+    };
+    return retireOldPods(session, 'shop', { manifest: active() } as Updated, rollout);
+  }
+
   it.each([
-    ['no pod', 1, 2],
-    ['another pod', 2, 1],
-  ])(
-    'keeps and names the values of an unchanged pod if it replaces %s',
-    async (_, web, entries) => {
-      await deploy('shop', pod('web') + pod('db'));
-      await writeValues({ minimumTcb: { ...TCB, snp: 9 } });
-      expect(await deploy('shop-2', pod('web', web) + pod('db'))).toMatchObject(OK);
+    ['a higher minimum TCB', HIGHER, 1, 'web, db', [2, 2]],
+    ['a higher minimum TCB and another pod', HIGHER, 2, 'db', [1, 2]],
+    ['another guest image', { measurement: [NEXT] }, 1, 'web, db', [2, 2]],
+  ])('waits for --upgrade-done with %s', async (_, values, web, workloads, counts) => {
+    await deploy('shop', pod('web') + pod('db'));
+    await writeValues(values);
+    expect(await deploy('shop-2', pod('web', web) + pod('db'))).toMatchObject(OK);
 
-      const { context, notes } = surroundings({ WITAN_CONFIG_HOME: path('config') });
-      const session = {
-        steps: { context, pods: () => [], noteOnce: (text: string) => context.printer.note(text) },
-        workspace: { cluster: { endpoint: test.endpoints().slice(1) }, directory: path('shop-2') },
-        keys: [path('alice.key.pem')],
-      } as unknown as Session;
-      const where = { namespaces: ['shop'], manifest: path('shop-2', 'manifest.json') };
-      await retireOldPods(session, 'shop', { manifest: active() } as Updated, where);
+    const error = { code: 'CLI_PREVIOUS_VALUES_ACCEPTED', exitCode: 6, fields: { workloads } };
+    await expect(retire()).rejects.toMatchObject(error);
+    expect([entries(), await listed()]).toEqual([counts, saying('accepted')]);
+    expect((await sign('application', 'retire', 'shop')).stderr).toContain(
+      `stay accepted for ${workloads}.`,
+    );
 
-      expect([podsOf('web').length, podsOf('db').length]).toEqual([entries, 2]);
-      expect(notes.join('')).toMatch(/stay accepted for (web, )?db, .* --upgrade-done/);
-    },
-  );
+    await retire(true);
+    expect([entries(), await listed()]).toEqual([[1, 1], saying('retired')]);
+  });
+
+  it('finishes at once if they accept all running pods', async () => {
+    await writeValues({ measurement: [NEXT] });
+    await deploy('shop', pod('web') + pod('db'));
+    await writeValues({ measurement: [NEXT, 'cd'.repeat(48)] });
+    await deploy('shop-2', pod('web') + pod('db'));
+    expect(entries()).toEqual([2, 2]);
+    await retire();
+    expect(entries()).toEqual([1, 1]);
+  });
 });
 
 describe('GPU firmware', () => {

@@ -100,6 +100,22 @@ describe('deploy', () => {
     expect(test.scene.cluster.manifests).toHaveLength(1);
   });
 
+  it('reports no success while the previous guest image is accepted', async () => {
+    const { desk } = test;
+    const argv = ['--application', 'shop', '--json'];
+    expect(await deploy(...argv)).toMatchObject({ code: 0 });
+    const values = JSON.parse(await desk.read('values.json')) as { readonly workload: object };
+    const workload = { ...values.workload, measurement: ['ab'.repeat(48)] };
+    await desk.write('values.json', { ...values, workload });
+
+    const waiting = await deploy(...argv);
+    const error = { code: 'CLI_PREVIOUS_VALUES_ACCEPTED' };
+    expect([waiting.code, JSON.parse(waiting.stdout)]).toMatchObject([6, { ok: false, error }]);
+    const done = await deploy(...argv, '--upgrade-done');
+    expect([done.code, JSON.parse(done.stdout)]).toMatchObject([0, { generation: 3, oldPods: [] }]);
+    expect(await counted()).toMatchObject({ storefront: 1 });
+  }, 180_000);
+
   it('builds on what other owners changed, and forgets old pods when told', async () => {
     const { desk } = test;
     const shop = await readFile(SHOP, 'utf8');

@@ -4,7 +4,7 @@ import { reportUpdate } from '../../approvals/outcomes.ts';
 import { trusted, type TrustOptions } from '../../trust/trust.ts';
 import type { CommandContext } from '../../context.ts';
 import { SIMULATED_WARNING, table } from '../../output/printer.ts';
-import { applicationsOf, initdataIn, partOf } from '../../applications/parts.ts';
+import { applicationsOf, partOf, rollingOutIn } from '../../applications/parts.ts';
 import {
   removeApplication,
   retireApplication,
@@ -19,10 +19,9 @@ export async function list(context: CommandContext, options: TrustOptions): Prom
   if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
   const { clusterId, manifest, mark, simulated } = deployment;
   const applications = applicationsOf(manifest).map((name) => {
-    const { workloads, services } = partOf(manifest, name);
-    const rollingOut = [...workloads]
-      .filter(([, { referenceValues }]) => new Set(referenceValues.map(initdataIn)).size > 1)
-      .map(([workload]) => workload);
+    const part = partOf(manifest, name);
+    const { workloads, services } = part;
+    const rollingOut = rollingOutIn(part);
     return { name, workloads: [...workloads.keys()], services: [...services.keys()], rollingOut };
   });
   const unnamed = [...partOf(manifest, undefined).workloads.keys()];
@@ -61,7 +60,15 @@ export async function retire(
   name: string,
   options: UpdateOptions,
 ): Promise<void> {
-  reportUpdate(context, await retireApplication(context, name, options));
+  const updated = await retireApplication(context, name, options);
+  const left = rollingOutIn(partOf(updated.manifest, name));
+  if (left.length > 0 && options.manifest === undefined) {
+    context.printer.note(
+      `Warning: several guest images or minimum TCBs stay accepted for ${left.join(', ')}. ` +
+        'To keep only the current ones, pass the application file with --manifest.\n',
+    );
+  }
+  reportUpdate(context, updated);
 }
 
 export async function rollback(

@@ -38,7 +38,7 @@ export const DEPLOY_COMMANDS: readonly Definition[] = [
         'namespace for objects without one (default: from the kubectl context)',
       '--upgrade-done':
         'stop accepting the previous pods; fails if any is still running (automatic with ' +
-        '--application)',
+        '--application, unless only the guest image or minimum TCB has changed)',
       '--recreate': 'delete and recreate Pods and Jobs that cannot be updated in place',
       '--client-side': 'use client-side apply, for objects that server-side apply rejects',
       '-y, --yes': 'do not ask before removing running workloads',

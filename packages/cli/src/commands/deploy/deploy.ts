@@ -73,17 +73,17 @@ export async function deploy(context: CommandContext, options: DeployOptions): P
   await apply(session, options, generated, { ...plan, count: objects.length });
   await waitForPods(steps, { objects: plan.apply, digests: namespacesOf(generated) });
   const { manifest } = generated;
-  if (options.application !== undefined) {
-    const namespaces = [...namespacesOf(generated).values()];
-    await retireOldPods(session, options.application, updated, { namespaces, manifest });
-  }
+  const { application, upgradeDone } = options;
+  const rollout = { namespaces: [...namespacesOf(generated).values()], manifest, upgradeDone };
+  const retired =
+    application !== undefined && (await retireOldPods(session, application, updated, rollout));
   const report = await asStep(context, 'verify', verifyCluster(session, manifest));
   printer.note(await scaleHint(session, manifest));
   const [key = ''] = session.keys;
   const keep = `Keep ${key}: it approves changes and decrypts its share.\n`;
   const { protections } = report.value;
   printer.result<'Deploy'>(
-    { ok: true, folder: workspace.directory, manifest, ownerKey: key, protections },
+    { ok: true, folder: workspace.directory, manifest, ownerKey: key, ...retired, protections },
     report.text + (workspace.stored === undefined ? keep : ''),
   );
 }

@@ -16,6 +16,7 @@ import { hasFinished, initdataOf, isActive, titleOf } from '../../kubernetes/obj
 import { resultOf, type Result } from './results.ts';
 import type { Session } from './session.ts';
 import type { GenerateSettings } from '../generate/config-file.ts';
+import { acceptsAll } from '../../protections/retired.ts';
 
 const POLL_INTERVAL_MS = 1_000;
 
@@ -58,68 +59,87 @@ export function requireApproved({ steps }: Session, updated: Updated, initdata?:
   throw new CliError('CLI_APPROVALS_PENDING', { fields: { command } });
 }
 
+/** What was rolled out. */
+interface Rollout {
+  readonly namespaces: readonly string[];
+  /** The application file. */
+  readonly manifest?: string;
+  /** The user confirms that pods which were not replaced meet the new reference values. */
+  readonly upgradeDone?: boolean | undefined;
+}
+
 /**
  * Stops accepting an application's earlier pods, as soon as they are gone. If one stays, as under
  * the update strategy `OnDelete`, the manifest stays as it is.
  *
- * @param where the pods' namespaces, and the application file that was rolled out
  * @returns the generation that is active afterwards, and the pods that remain
- * @throws CliError CLI_APPROVALS_PENDING, CLI_TRANSITION_STALE, CLI_KUBECTL_FAILED
+ * @throws CliError CLI_PREVIOUS_VALUES_ACCEPTED, CLI_APPROVALS_PENDING, CLI_TRANSITION_STALE,
+ *   CLI_KUBECTL_FAILED
  */
 export async function retireOldPods(
   session: Session,
   application: string,
-  { manifest: rolledOut, generation }: Updated,
-  { namespaces, manifest }: { readonly namespaces: readonly string[]; readonly manifest?: string },
+  updated: Updated,
+  { namespaces, manifest, upgradeDone = false }: Rollout,
 ): Promise<{ readonly generation: number | undefined; readonly oldPods: readonly string[] }> {
   const { steps } = session;
-  const old = oldDigests(rolledOut, application);
-  const unreplaced = manifest === undefined ? [] : await unreplacedWorkloads(rolledOut, manifest);
-  if (unreplaced.length > 0) {
+  const old = oldDigests(updated.manifest, application);
+  const unreplaced = manifest === undefined ? [] : await unreplacedIn(updated.manifest, manifest);
+  const kept = unreplaced.filter((one) => one.isStricter && !upgradeDone).map(({ name }) => name);
+  const oldPods = old.size === 0 ? [] : await remainingPods(session, namespaces, old);
+  let { generation } = updated;
+  if (oldPods.length > 0) {
     steps.noteOnce(
-      'Warning: the previous guest image or platform requirements stay accepted for ' +
-        `${unreplaced.join(', ')}, whose pods were not replaced. When they all meet the new ` +
-        'ones, run this command again with --upgrade-done.',
+      'Warning: the previous version stays accepted, because it still runs in ' +
+        `${oldPods.join(', ')}. Replace these pods, and run this command again.`,
     );
+  } else if (old.size > 0 || unreplaced.length > kept.length) {
+    steps.noteOnce('Retiring the old pods.');
+    const options = { ...signingOptions(session), ...(manifest !== undefined && { manifest }) };
+    // The owner has seen these pods being replaced.
+    const { printer } = steps.context;
+    const quiet = printer.isVerbose ? printer : { ...printer, note: () => undefined };
+    const context = { ...steps.context, printer: quiet };
+    const retired = await retireApplication(context, application, options, kept);
+    ({ generation } = requireApproved(session, retired));
   }
-  if (old.size === 0) return { generation, oldPods: [] };
+  if (kept.length === 0) return { generation, oldPods };
+  const fields = { application, workloads: kept.join(', ') };
+  throw new CliError('CLI_PREVIOUS_VALUES_ACCEPTED', { fields });
+}
+
+/** Waits for terminating pods with these initdata digests. @returns those that stay */
+async function remainingPods(
+  { steps }: Session,
+  namespaces: readonly string[],
+  digests: ReadonlySet<string>,
+): Promise<readonly string[]> {
   const deadlineMs = performance.now() + steps.timeoutMs;
   for (;;) {
     const pods = (await steps.pods(namespaces)).filter(
-      (pod) => !hasFinished(pod) && old.has(initdataOf(pod)?.digest ?? ''),
+      (pod) => !hasFinished(pod) && digests.has(initdataOf(pod)?.digest ?? ''),
     );
-    if (pods.length === 0) break;
-    if (pods.some(isActive) || performance.now() >= deadlineMs) {
-      const oldPods = pods.map(titleOf);
-      steps.noteOnce(
-        'Warning: the previous version stays accepted, because it still runs in ' +
-          `${oldPods.join(', ')}. Replace these pods, and run this command again.`,
-      );
-      return { generation, oldPods };
-    }
+    if (pods.length === 0 || pods.some(isActive) || performance.now() >= deadlineMs)
+      return pods.map(titleOf);
     steps.noteOnce('Waiting for the old pods to stop.');
     await pause(POLL_INTERVAL_MS, steps.context.signal);
   }
-  steps.noteOnce('Retiring the old pods.');
-  const options = { ...signingOptions(session), ...(manifest !== undefined && { manifest }) };
-  // The owner has seen these pods being replaced.
-  const { printer } = steps.context;
-  const quiet = printer.isVerbose ? printer : { ...printer, note: () => undefined };
-  const retired = await retireApplication(
-    { ...steps.context, printer: quiet },
-    application,
-    options,
-    unreplaced,
-  );
-  return { generation: requireApproved(session, retired).generation, oldPods: [] };
 }
 
-/** Workloads with new reference values but the same initdata, which Kubernetes does not restart. */
-async function unreplacedWorkloads(rolledOut: ValidatedManifest, path: string): Promise<string[]> {
+/**
+ * Workloads with new reference values but the same initdata, which Kubernetes does not restart. If
+ * the values are stricter, even a restarted pod meets them only on an updated node.
+ */
+async function unreplacedIn(
+  rolledOut: ValidatedManifest,
+  path: string,
+): Promise<readonly { readonly name: string; readonly isStricter: boolean }[]> {
   const { manifest } = await readManifestFile(path);
-  return [...manifest.workloads].flatMap(([name, { referenceValues }]) => {
-    const digests = rolledOut.workloads.get(name)?.referenceValues.map(configurationOf) ?? [];
-    return digests.length > referenceValues.length && new Set(digests).size === 1 ? [name] : [];
+  return [...manifest.workloads].flatMap(([name, { referenceValues: wanted }]) => {
+    const accepted = rolledOut.workloads.get(name)?.referenceValues ?? [];
+    const hasOneInitdata = new Set(accepted.map(configurationOf)).size === 1;
+    if (accepted.length <= wanted.length || !hasOneInitdata) return [];
+    return [{ name, isStricter: !acceptsAll(wanted, accepted) }];
   });
 }
 

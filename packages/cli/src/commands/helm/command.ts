@@ -38,6 +38,7 @@ const CHART: Flags = {
   '--no-mesh': 'take the release out of the mesh (default: as the previous revision)',
   '--no-hold-secrets': 'stop holding all Secrets (default: as the previous revision)',
   '--no-strict': 'stop using --strict (default: as the previous revision)',
+  '--upgrade-done': 'stop accepting the previous guest image or minimum TCB for unchanged pods',
   '--trust-lookup': 'sign what the chart reads from the cluster, which the host chooses',
 };
 

@@ -161,6 +161,7 @@ export async function settle(
   const namespaces = [namespace, ...digests.values()];
   const { generation, oldPods } = await retireOldPods(session, application, updated, {
     ...change,
+    upgradeDone: options.upgradeDone,
     namespaces,
   });
   const report = await verifyCluster(session, manifest);

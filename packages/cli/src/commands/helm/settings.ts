@@ -45,6 +45,7 @@ export async function chooseSettings(
     dryRun: _dryRun,
     timeout: _timeout,
     wait: _wait,
+    upgradeDone: _done,
     trustLookup: _trust,
     ...options
   } = job.options;
