@@ -51,7 +51,7 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
       clusterId: string;
     };
     const signer = await openSigner(
-      { env: {}, heldTo: {} } as CommandContext,
+      { env: {}, pinned: {} } as CommandContext,
       test.current.ownerKeyFile,
     );
     const statement = { purpose: 'installation', clusterId, text: signed ?? text } as const;

@@ -28,7 +28,7 @@ export interface CommandContext {
   /** Resolves `kubernetes:` endpoints to pods. */
   readonly kubernetes: KubernetesPods;
   /** The pinned cluster that the command expects, for use in error messages. */
-  readonly heldTo: { cluster: PinnedDeployment | undefined };
+  readonly pinned: { cluster: PinnedDeployment | undefined };
   /** The command's clients, so that changes sent by any of them wait for the floor keeper. */
   readonly clients?: Client[];
 }

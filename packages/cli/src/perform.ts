@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import type { CommandContext } from './context.ts';
 import { exitCodeOf } from './exit-code-of.ts';
 import { EXIT } from './exit-codes.ts';
-import { describeHeld } from './output/pinned-cluster-hint.ts';
+import { pinnedClusterHint } from './output/pinned-cluster-hint.ts';
 import { requireKept } from './output/kept.ts';
 import { KubernetesPods } from './kubectl/pods.ts';
 import { wrongOption } from './errors.ts';
@@ -37,7 +37,7 @@ export async function perform(
   const kubernetes = new KubernetesPods(env, signal, (text) => {
     printer.note(text);
   });
-  const heldTo: CommandContext['heldTo'] = { cluster: undefined };
+  const pinned: CommandContext['pinned'] = { cluster: undefined };
   const clients: Client[] = [];
   try {
     const format = formatOf(given);
@@ -47,7 +47,7 @@ export async function perform(
     const users = streamUsers(fileParametersOf(parsed));
     streams.inputUser = users.input;
     streams.isOutputTaken = users.output !== undefined;
-    const context = { env, printer, signal, kubernetes, heldTo, clients, ...asked };
+    const context = { env, printer, signal, kubernetes, pinned, clients, ...asked };
     const values = [...(parsed.processedArgs as unknown[]), given] as [never];
     await withStreams(
       streams,
@@ -60,7 +60,7 @@ export async function perform(
     return EXIT.ok;
   } catch (error) {
     printer.failure(error);
-    printer.note(describeHeld(error, heldTo.cluster));
+    printer.note(pinnedClusterHint(error, pinned.cluster));
     return exitCodeOf(error);
   } finally {
     for (const client of clients) client.close();

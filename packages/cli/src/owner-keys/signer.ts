@@ -26,8 +26,8 @@ const opened = new WeakMap<object, Map<string, Signer>>();
  * @throws CliError CLI_FILE_UNREADABLE, CLI_KEY_LOCKED, CLI_TOKEN_FAILED, CLI_USAGE; KeysError
  */
 export async function openSigner(context: CommandContext, source: string): Promise<Signer> {
-  const known = opened.get(context.heldTo) ?? new Map<string, Signer>();
-  opened.set(context.heldTo, known);
+  const known = opened.get(context.pinned) ?? new Map<string, Signer>();
+  opened.set(context.pinned, known);
   const signer = known.get(source) ?? (await open(context, source));
   known.set(source, signer);
   return signer;

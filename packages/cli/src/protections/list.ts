@@ -10,7 +10,7 @@ export interface Protection {
   readonly text: string;
   /** `Coordinators` or workloads; with `@DIGEST` where it holds for only some of their initdata. */
   readonly subjects: readonly string[];
-  /** Whether the manifest in force does not have it. */
+  /** Whether the active manifest does not have it. */
   readonly isNew: boolean;
 }
 

@@ -48,7 +48,7 @@ export function reviewOf(manifest: Guests, documents: Documents): Review {
   return { items, changes: [], calls: callsOf(manifest.mesh), advice: [] };
 }
 
-/** The list for a proposed manifest. @param before the one in force; undefined for the first */
+/** The list for a proposed manifest. @param before the active one; undefined for the first */
 export function reviewOfUpdate(
   before: Guests | undefined,
   after: Guests,

@@ -54,7 +54,7 @@ export async function pinnedDeployment(
     options.cluster === undefined
       ? await pinnedBefore(context, options)
       : await verifiedCluster(storeOf(context, options), options.cluster);
-  context.heldTo.cluster = found;
+  context.pinned.cluster = found;
   return found;
 }
 

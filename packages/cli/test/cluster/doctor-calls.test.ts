@@ -23,7 +23,7 @@ it('lists denied calls by application, and asks for them only with an owner’s 
     Promise.resolve({ calls, sinceMs: 0, missingSlots: [] }),
   );
   const env = { WITAN_CONFIG_HOME: desk.path('config') };
-  const context = { env, heldTo: {} } as unknown as CommandContext;
+  const context = { env, pinned: {} } as unknown as CommandContext;
   const findingsWith = async (options: Parameters<typeof ownerKeyOf>[1]) => {
     const openKey = ownerKeyOf(context, options);
     const cluster = { clusterId: 'c'.repeat(64) as ClusterId, manifest };

@@ -24,7 +24,7 @@ export function surroundings(
     printer: createPrinter({ ...voice, stdout: note, stderr: note }),
     signal,
     kubernetes: new KubernetesPods(env, signal, note),
-    heldTo: { cluster: undefined },
+    pinned: { cluster: undefined },
     ...(askSecret === undefined ? {} : { askSecret }),
   };
   return { context, notes };

@@ -2,7 +2,7 @@
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { exitCodeOf } from '../../exit-code-of.ts';
-import { describeHeld } from '../../output/pinned-cluster-hint.ts';
+import { pinnedClusterHint } from '../../output/pinned-cluster-hint.ts';
 import { failureText, type Output } from '../../output/printer.ts';
 
 /** A result in both forms. */
@@ -40,14 +40,14 @@ export async function resultOf<Kind extends keyof Output>(
  * @throws CliError CLI_STEP_FAILED with the step's exit code
  */
 export async function asStep<Value>(
-  { printer, heldTo }: CommandContext,
+  { printer, pinned }: CommandContext,
   command: string,
   step: Promise<Value>,
 ): Promise<Value> {
   try {
     return await step;
   } catch (error) {
-    printer.note(failureText(error) + describeHeld(error, heldTo.cluster));
+    printer.note(failureText(error) + pinnedClusterHint(error, pinned.cluster));
     const fields = { command: `witan ${command}`, exitCode: exitCodeOf(error) };
     throw new CliError('CLI_STEP_FAILED', { fields });
   }
