@@ -9,7 +9,9 @@ export const QUICKSTART_INTRODUCTION =
 export function describeSummary(summary: QuickstartSummary, witan: string): string {
   const lines = summary.steps.map(({ name, outcome, durationMs }) => {
     const seconds = (durationMs / 1000).toFixed(2).padStart(6);
-    return `  ${outcome === 'done' ? 'ok  ' : 'FAIL'} ${name.padEnd(12)} ${seconds} s`;
+    // JSON keeps the released name of this step.
+    const label = name === 'found' ? 'bootstrap' : name;
+    return `  ${outcome === 'done' ? 'ok  ' : 'FAIL'} ${label.padEnd(12)} ${seconds} s`;
   });
   const total = (summary.durationMs / 1000).toFixed(1);
   const verdict = summary.ok ? 'All steps passed' : 'A step failed';
