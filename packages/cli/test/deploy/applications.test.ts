@@ -360,7 +360,7 @@ describe('a manifest without an application', () => {
 
 describe('a rollout with new reference values', () => {
   const HIGHER = { minimumTcb: { ...TCB, snp: 9 } };
-  const NEXT = 'ab'.repeat(48);
+  const NEXT = 'ef'.repeat(48);
   const entries = (): readonly number[] => [podsOf('web').length, podsOf('db').length];
   const listed = async (): Promise<string> => (await read('application', 'list')).stdout;
 

@@ -2,7 +2,12 @@
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseGpuEvidence, toPem } from '@witan/attestation';
-import { GpuVendor, issueGpuCertificate, SIMULATED_GPU_VALUES } from '@witan/attestation/testing';
+import {
+  GpuVendor,
+  issueGpuCertificate,
+  SIMULATED_GPU_VALUES,
+  gpuEvidenceOf,
+} from '@witan/attestation/testing';
 import { fromUtf8, unixMillis, utf8 } from '@witan/core';
 import { testData } from '@witan/testkit/needs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -108,6 +113,9 @@ describe('simulated GPUs', () => {
       return [code, JSON.parse(stdout) as unknown];
     };
     expect(await result(2)).toMatchObject([3, { code: 'GPU_ROOT_UNTRUSTED', genuine: false }]);
+    expect(await result(2, '--trust-root', root)).toMatchObject([0, { simulated: true }]);
+    const answers = [0, 1].map((number) => vendor.answer(number, new Uint8Array(32)));
+    await writeFile(file, gpuEvidenceOf(answers, []));
     expect(await result(2, '--trust-root', root)).toMatchObject([3, { code: 'GPU_OCSP_MISSING' }]);
     const allowed = ['--trust-root', root, '--allow-unknown-revocation'];
     const findings = [{ kind: 'revocation-unknown' }, { kind: 'nonce-unchecked' }];
