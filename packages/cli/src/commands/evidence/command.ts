@@ -34,7 +34,8 @@ export const EVIDENCE_COMMANDS: readonly Definition[] = [
         'also trust this root certificate, besides those of the vendors (dangerous)',
       '--report-data <hex>': 'the 64 bytes of report data that the evidence must contain',
       '--nonce <text>':
-        'nonce given to witan evidence collect, or for GPUs 32 bytes in hex; replaces --report-data',
+        'nonce given to witan evidence collect, or for GPUs 32 bytes in hex; ' +
+        'replaces --report-data',
       '--quote-nonce <hex>': 'Azure: nonce of the vTPM quote; replaces --nonce',
       '--event-log <file>': 'TDX: event log (CCEL) that must reproduce the RTMRs of the quote',
       '--allow-debug': 'accept a guest that its host can debug; reference values override this',
