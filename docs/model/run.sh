@@ -1,5 +1,5 @@
 #!/bin/sh
-# Checks the models of incarnation replacement, epochs and custody: `docs/model/run.sh [MODEL]`.
+# Checks the models of incarnations, epochs, custody and batching: `docs/model/run.sh [MODEL]`.
 # See README.md beside it.
 # Needs `spin` and a C compiler (Debian: spin, gcc). Installs nothing. With a folder in TRAILS, the
 # steps to each expected violation are written there.
@@ -111,6 +111,16 @@ run survivor-admits-builds 'seed_leaked' -DMEMORY=1
 run unconfirmed-cluster-admits-builds 'seed_leaked' -DJOIN=0
 run replayed-confirmation 'seed_leaked' -DFRESH=0
 run confirmed-without-floor 'seed_leaked' -DNO_FLOOR=1
+
+# One vTPM quote for several handshakes.
+model=batching.pml
+search=
+run batching none
+run shared-quote 'accepted_by' -DREACH=1
+run list-as-received 'ends_at_prover' -DINSERT=0
+run nonce-without-channel 'ends_at_prover' -DCHANNEL=0
+run old-hardware-report 'opened_at' -DREPORT=0
+run strangers-fill-the-batch 'waiting' -DSHARE=0
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]
