@@ -93,6 +93,8 @@ it('leaves the kernel out of PCR 4 from systemd 258 on', () => {
 
 it.each([
   ['a plain kernel', sampleKernel(), 'systemd-stub 252'],
+  ['a file that is no executable', new Uint8Array(4096), ''],
+  ['a damaged kernel', sampleUnifiedImage(256, { '.linux': 'text' }), ''],
   ['an old stub', sampleUnifiedImage(251), 'systemd-stub 252'],
   ['profiles', sampleUnifiedImage(257, { '.profile': 'ID=a' }), 'selected at boot'],
   ['no command line', sampleUnifiedImage(256, { '.cmdline': undefined }), '.cmdline'],

@@ -3,6 +3,7 @@
  * Linux 6.1 or later. The events follow systemd's `src/boot/stub.c` and `cpio.c`.
  */
 import { concatBytes, utf8, type Crypto } from '@witan/core';
+import { AttestationError } from '../../errors.ts';
 import { kernelImageDigest } from '../../tdx/launch/kernel.ts';
 import { utf16 } from '../../tdx/launch/registers.ts';
 import { pcrOf, type PodPcr } from '../pod-rules.ts';
@@ -22,8 +23,19 @@ const EXTRA_FILES = [
   ['.osrel', 'os-release', 257],
 ] as const;
 
-/** @throws AttestationError LAUNCH_IMAGE_UNSUPPORTED, LAUNCH_KERNEL_MALFORMED */
+/** @throws AttestationError LAUNCH_IMAGE_UNSUPPORTED */
 export function measureUnifiedImage(file: Uint8Array, crypto: Crypto): MeasuredImage {
+  try {
+    return measure(file, crypto);
+  } catch (error) {
+    // The hint of that code asks for a plain kernel.
+    if (!(error instanceof AttestationError) || error.code !== 'LAUNCH_KERNEL_MALFORMED')
+      throw error;
+    throw new AttestationError('LAUNCH_IMAGE_UNSUPPORTED', error.fields);
+  }
+}
+
+function measure(file: Uint8Array, crypto: Crypto): MeasuredImage {
   const image = parseUnifiedImage(file);
   const { stubVersion, commandLine, sections } = image;
   const hash = (...parts: readonly Uint8Array[]): Uint8Array => crypto.hash('sha256', ...parts);
