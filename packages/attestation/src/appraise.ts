@@ -1,10 +1,21 @@
 /** Appraises evidence against a list of reference values; one matching entry is enough. */
 import type { Crypto, ErrorFields, UnixMillis } from '@witan/core';
+import { batchExpectation, batchMember } from './azure/batch.ts';
+import type { AzureExpectation } from './azure/policy.ts';
+import {
+  concludeSnpAzure,
+  concludeTdxAzure,
+  establishSnpAzure,
+  establishTdxAzure,
+  type EstablishedAzSnp,
+  type EstablishedAzTdx,
+  type RefusedAzure,
+} from './azure/verify.ts';
 import type { Check, Claims, Finding, RefusedVerdict, Verdict } from './claims.ts';
 import type { AttestationErrorCode } from './errors.ts';
 import type { Evidence } from './evidence.ts';
 import type { AzureReferenceValues } from './azure/reference-values.ts';
-import type { ReferenceValues } from './reference-values.ts';
+import { hardwareOf, type ReferenceValues } from './reference-values.ts';
 import type { RevocationMode } from './snp/options.ts';
 import type { SnpChainCache } from './snp/chain-cache.ts';
 import { AMD_ROOTS } from './snp/roots.ts';
@@ -21,6 +32,8 @@ export interface AppraisalContext {
   readonly crypto: Crypto;
   /** The 64 bytes that the evidence must carry. */
   readonly expectedReportData: Uint8Array;
+  /** Replaces the report data for Azure evidence that was not made for a channel. */
+  readonly azureExpectation?: AzureExpectation;
   readonly revocation: RevocationMode;
   /** Cache of SEV-SNP certificate chains with verified signatures. */
   readonly snpChainCache?: SnpChainCache;
@@ -71,12 +84,16 @@ export function appraise(
   if (referenceValues.length === 0) {
     return { kind: 'refused', code: 'APPRAISAL_NO_REFERENCE_VALUES', refusals: [] };
   }
-  const established = establish(evidence, referenceValues, context);
+  const listed = referenceValues
+    .filter(({ tee }) => tee === evidence.kind)
+    .flatMap((entry) => hardwareOf(entry).developmentRoots ?? []);
+  const roots = context.developmentRoots === 'as-listed' ? listed : [];
+  const established = establishEvidence(evidence, context, roots);
   return anyOf(referenceValues, (entry) => judge(evidence, established, entry, context));
 }
 
 /** Tries each entry of a non-empty list in turn and returns the first match. */
-export function anyOf<Entry>(
+function anyOf<Entry>(
   entries: readonly Entry[],
   appraiseOne: (entry: Entry) => Verdict,
 ): AppraisalResult {
@@ -93,52 +110,61 @@ export function anyOf<Entry>(
   return { kind: 'refused', code: closestOf(refusals), refusals };
 }
 
-/** Verifies the evidence itself, once for all entries. */
-function establish(
+type Established =
+  EstablishedSnp | EstablishedTdx | EstablishedAzSnp | EstablishedAzTdx | RefusedAzure;
+
+/**
+ * Decides whether evidence is genuine, without regard to reference values. Never throws.
+ *
+ * @param development hex SHA-256 of the development roots to accept (I11)
+ */
+export function establishEvidence(
   evidence: Evidence,
-  referenceValues: readonly AnyReferenceValues[],
-  { now, crypto, revocation, developmentRoots, snpChainCache }: AppraisalContext,
-): EstablishedSnp | EstablishedTdx | RefusedVerdict<never> {
-  const listed = referenceValues
-    .filter(({ tee }) => tee === evidence.kind)
-    .flatMap((entry) => ('hardware' in entry ? [] : (entry.developmentRoots ?? [])));
-  const development = developmentRoots === 'as-listed' ? listed : [];
-  const established =
-    evidence.kind === 'snp'
-      ? establishSnp(evidence.report, evidence.endorsements, {
-          now,
-          crypto,
-          revocation,
-          ...(snpChainCache === undefined ? {} : { chainCache: snpChainCache }),
-          roots: { production: AMD_ROOTS, development },
-        })
-      : establishTdx(evidence.quote, evidence.endorsements, {
-          now,
-          crypto,
-          roots: { production: INTEL_ROOTS, development },
-        });
-  return established.kind === 'refused' ? established.verdict : established;
+  context: Pick<AppraisalContext, 'now' | 'crypto' | 'revocation' | 'snpChainCache'>,
+  development: readonly string[],
+): Established {
+  const { now, crypto, revocation, snpChainCache: chainCache } = context;
+  if (evidence.kind === 'snp' || evidence.kind === 'az-snp') {
+    const roots = { production: AMD_ROOTS, development };
+    const options = { now, crypto, revocation, roots, ...(chainCache && { chainCache }) };
+    return evidence.kind === 'snp'
+      ? establishSnp(evidence.report, evidence.endorsements, options)
+      : establishSnpAzure(evidence, options);
+  }
+  const options = { now, crypto, roots: { production: INTEL_ROOTS, development } };
+  return evidence.kind === 'tdx'
+    ? establishTdx(evidence.quote, evidence.endorsements, options)
+    : establishTdxAzure(evidence, options);
 }
 
 function judge(
   evidence: Evidence,
-  established: EstablishedSnp | EstablishedTdx | RefusedVerdict<never>,
+  established: Established,
   entry: AnyReferenceValues,
-  { expectedReportData }: AppraisalContext,
+  { expectedReportData, azureExpectation, crypto }: AppraisalContext,
 ): Verdict {
   if (entry.tee !== evidence.kind) return otherTee(evidence.kind, entry.tee);
-  if (!('kind' in established)) return established;
+  if (established.kind === 'refused') return established.verdict;
   if (established.tee === 'snp' && entry.tee === 'snp') {
     return concludeSnp(established, entry, expectedReportData);
   }
   if (established.tee === 'tdx' && entry.tee === 'tdx') {
     return concludeTdx(established, entry, expectedReportData);
   }
+  const others = 'others' in evidence ? evidence.others : [];
+  const members = [...others, batchMember(expectedReportData, crypto)];
+  const expected = azureExpectation ?? batchExpectation(members, crypto);
+  if (established.tee === 'az-snp' && entry.tee === 'az-snp') {
+    return concludeSnpAzure(established, entry, expected, crypto);
+  }
+  if (established.tee === 'az-tdx' && entry.tee === 'az-tdx') {
+    return concludeTdxAzure(established, entry, expected, crypto);
+  }
   return otherTee(established.tee, entry.tee);
 }
 
 /** The verdict for an entry whose TEE type differs from the evidence's. */
-export function otherTee(found: string, expected: string): RefusedVerdict<never> {
+function otherTee(found: string, expected: string): RefusedVerdict<never> {
   const code = 'APPRAISAL_TEE_MISMATCH';
   const checks: readonly Check[] = [{ code, passed: false, expected, found }];
   return { ok: false, code, detail: { expected, found }, established: [], checks };

@@ -60,6 +60,11 @@ export interface CommonClaims {
 /** Claims of one TEE: the common ones and the TEE's own. */
 export type Claims = SnpClaims | TdxClaims;
 
+/** The register that stands for the guest in logs and records; on Azure, that of the image. */
+export function mainMeasurement({ measurements }: Claims): string {
+  return (measurements.find(({ name }) => name === 'pcr4') ?? measurements[0])?.value ?? '';
+}
+
 /** One check that was made, passed or not. */
 export interface Check {
   /** The code that this check gives when it fails; it also names the check. */

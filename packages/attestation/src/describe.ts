@@ -19,6 +19,8 @@ const NEXT_STEPS: { readonly [Code in AttestationErrorCode]?: string } = {
   APPRAISAL_NO_REFERENCE_VALUES: 'add reference values for this guest to the manifest',
   APPRAISAL_TEE_MISMATCH:
     'add an entry for this TEE to the manifest, or use a machine with a listed TEE',
+  AZURE_PCR: 'run the listed pod VM image, or add this one with witan evidence azure-values',
+  AZURE_INIT_DATA: 'launch the guest with the initdata that was generated for this manifest',
   SNP_TCB_BELOW_MINIMUM: "update the host's firmware, or accept the risk and lower minimumTcb",
   SNP_FIRMWARE_PROVISIONAL:
     "commit the host's firmware, or accept the risk and set provisionalFirmware",

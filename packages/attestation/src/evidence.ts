@@ -3,16 +3,29 @@
  *
  * Decoding enforces size limits and verifies nothing: the result is still untrusted.
  */
-import { CanonicalError, CanonicalReader, CanonicalWriter, concatBytes } from '@witan/core';
+import {
+  CanonicalError,
+  CanonicalReader,
+  CanonicalWriter,
+  concatBytes,
+  fromHex,
+  toHex,
+} from '@witan/core';
+import type { AzureEvidence } from './azure/evidence.ts';
+import { TPM_PCR_COUNT_MAX } from './azure/tpm-quote.ts';
 import { AttestationError } from './errors.ts';
 import {
+  BATCH_MEMBERS_MAX,
   CERTIFICATE_BYTES_MAX,
   CERTIFICATE_TABLE_BYTES_MAX,
   COLLATERAL_DOCUMENT_BYTES_MAX,
   CRL_BYTES_MAX,
   EVIDENCE_BYTES_MAX,
+  HCL_REPORT_BYTES_MAX,
   PEM_BYTES_MAX,
   TDX_QUOTE_BYTES_MAX,
+  TPM_ATTEST_BYTES_MAX,
+  TPM_SIGNATURE_BYTES_MAX,
 } from './limits.ts';
 import { SNP_REPORT_BYTES } from './snp/layout.ts';
 import type { SnpEndorsements } from './snp/options.ts';
@@ -34,15 +47,31 @@ export interface TdxEvidence {
 }
 
 /** Evidence as an attester sends it to a verifier. */
-export type Evidence = SnpEvidence | TdxEvidence;
+export type Evidence = SnpEvidence | TdxEvidence | AzureEvidence;
 
 /** Name of a kind of evidence, as on the wire. */
 export type EvidenceKind = Evidence['kind'];
+
+/** Every kind of evidence that `appraise` takes. */
+export const EVIDENCE_KINDS: readonly EvidenceKind[] = ['snp', 'tdx', 'az-snp', 'az-tdx'];
+
+/** Whether a value names evidence of Azure's vTPM. */
+export function isAzureKind(kind: unknown): kind is AzureEvidence['kind'] {
+  return kind === 'az-snp' || kind === 'az-tdx';
+}
+
+/** The kind that the field `tee` of unchecked reference values names; by default SEV-SNP. */
+export function kindNamed(tee: unknown): EvidenceKind {
+  return EVIDENCE_KINDS.find((kind) => kind === tee) ?? 'snp';
+}
 
 /** Bytes on the wire begin with the version of the encoding, then the kind. */
 const ENCODING_VERSION = 1;
 const KIND_SNP = 1;
 const KIND_TDX = 2;
+const KIND_AZ_SNP = 3;
+const KIND_AZ_TDX = 4;
+const SHA256_BYTES = 32;
 
 /** The endorsements in the order of their encoding, with their limits in bytes. */
 const SNP_PARTS = [
@@ -72,6 +101,7 @@ type Parts<Name extends string> = { readonly [Part in Name]?: Uint8Array };
  *   report has the wrong length
  */
 export function encodeEvidence(evidence: Evidence): Uint8Array<ArrayBuffer> {
+  if ('tpmQuote' in evidence) return encodeAzure(evidence);
   if (evidence.kind === 'tdx') {
     const { quote, endorsements } = evidence;
     const head = encodeBytes('quote', quote, TDX_QUOTE_BYTES_MAX);
@@ -124,10 +154,48 @@ function readEvidence(reader: CanonicalReader): Evidence {
     const quote = reader.bytes(TDX_QUOTE_BYTES_MAX);
     return { kind: 'tdx', quote, endorsements: readParts(reader, TDX_PARTS) };
   }
+  if (version === ENCODING_VERSION && kind === KIND_AZ_SNP) {
+    return { kind: 'az-snp', ...readVtpm(reader), endorsements: readParts(reader, SNP_PARTS) };
+  }
+  if (version === ENCODING_VERSION && kind === KIND_AZ_TDX) {
+    const parts = { ...readVtpm(reader), quote: reader.bytes(TDX_QUOTE_BYTES_MAX) };
+    return { kind: 'az-tdx', ...parts, endorsements: readParts(reader, TDX_PARTS) };
+  }
   throw new AttestationError('EVIDENCE_MALFORMED', {
-    expected: `version ${ENCODING_VERSION}, kind ${KIND_SNP} or ${KIND_TDX}`,
+    expected: `version ${ENCODING_VERSION}, kind ${KIND_SNP} to ${KIND_AZ_TDX}`,
     found: `version ${version}, kind ${kind}`,
   });
+}
+
+function encodeAzure(evidence: AzureEvidence): Uint8Array<ArrayBuffer> {
+  const { kind, hclReport, tpmQuote, others = [] } = evidence;
+  const digests = (list: readonly Uint8Array[]): Uint8Array =>
+    new CanonicalWriter().list(list, (writer, one) => writer.fixed(one)).finish();
+  const vtpm = concatBytes(
+    Uint8Array.of(ENCODING_VERSION, kind === 'az-snp' ? KIND_AZ_SNP : KIND_AZ_TDX),
+    encodeBytes('hclReport', hclReport, HCL_REPORT_BYTES_MAX),
+    encodeBytes('message', tpmQuote.message, TPM_ATTEST_BYTES_MAX),
+    encodeBytes('signature', tpmQuote.signature, TPM_SIGNATURE_BYTES_MAX),
+    digests(tpmQuote.pcrs),
+    digests(others.map(fromHex)),
+  );
+  if (kind === 'az-snp') return concatBytes(vtpm, encodeParts(evidence.endorsements, SNP_PARTS));
+  const quote = encodeBytes('quote', evidence.quote, TDX_QUOTE_BYTES_MAX);
+  return concatBytes(vtpm, quote, encodeParts(evidence.endorsements, TDX_PARTS));
+}
+
+function readVtpm(reader: CanonicalReader): Omit<AzureEvidence, 'kind' | 'endorsements'> {
+  const digests = (countMax: number): readonly Uint8Array[] =>
+    reader.list(countMax, (inner) => inner.fixed(SHA256_BYTES));
+  return {
+    hclReport: reader.bytes(HCL_REPORT_BYTES_MAX),
+    tpmQuote: {
+      message: reader.bytes(TPM_ATTEST_BYTES_MAX),
+      signature: reader.bytes(TPM_SIGNATURE_BYTES_MAX),
+      pcrs: digests(TPM_PCR_COUNT_MAX),
+    },
+    others: digests(BATCH_MEMBERS_MAX - 1).map(toHex),
+  };
 }
 
 function encodeParts<Name extends string>(

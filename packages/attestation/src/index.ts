@@ -4,17 +4,14 @@
  */
 export {
   appraise,
+  establishEvidence,
   type AnyReferenceValues,
   type AppraisalContext,
   type AppraisalResult,
   type Refusal,
 } from './appraise.ts';
 export * from './claims.ts';
-export {
-  configDigestFor,
-  readConfigDigestUnverified,
-  wantedConfigDigest,
-} from './config-digest.ts';
+export * from './config-digest.ts';
 export { describeRefusal, failedCheckCodes, measurementHint, refusalStep } from './describe.ts';
 export * from './errors.ts';
 export * from './evidence.ts';
@@ -85,9 +82,11 @@ export type { VmmKind } from './snp/launch-digest/vmsa.ts';
 export { parseTdvf, tdxMrTd, type TdvfSection } from './tdx/launch/firmware.ts';
 export { kernelImageDigest } from './tdx/launch/kernel.ts';
 export { rtmrOf, tdxRtmr1, tdxRtmr2, utf16 } from './tdx/launch/registers.ts';
-export * from './azure/appraise.ts';
 export type { AzureClaims } from './azure/claims.ts';
-export * from './azure/evidence.ts';
+export * from './azure/batch.ts';
+export { azureEvidenceOf, parseAzureEvidence, tpmQuoteOf } from './azure/evidence.ts';
+export type { AzSnpEvidence, AzTdxEvidence, AzureEvidence } from './azure/evidence.ts';
+export * from './azure/files.ts';
 export { HCL_MAGIC, parseHclReport, type HclReport } from './azure/hcl-report.ts';
 export { HCL_OFFSETS } from './azure/hcl-offsets.ts';
 export {

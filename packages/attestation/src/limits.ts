@@ -31,6 +31,10 @@ export const EVIDENCE_BYTES_MAX: number =
 export const HCL_REPORT_BYTES_MAX: number = 16 * 1024;
 /** TPMS_ATTEST of a quote; the largest possible one has about 300 bytes. */
 export const TPM_ATTEST_BYTES_MAX = 1024;
+/** A vTPM's signature. */
+export const TPM_SIGNATURE_BYTES_MAX = 1024;
+/** Handshakes that share one vTPM quote. */
+export const BATCH_MEMBERS_MAX = 256;
 /** Azure's evidence as JSON, where a byte may take five characters. */
 export const AZURE_EVIDENCE_BYTES_MAX: number = 512 * 1024;
 /** The ACPI table that says where the event log is. */

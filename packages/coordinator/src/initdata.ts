@@ -10,7 +10,9 @@ import { readFile, stat } from 'node:fs/promises';
 import { gunzipSync } from 'node:zlib';
 import {
   AttestationError,
+  CONFIG_FIELDS,
   configDigestFor,
+  kindNamed,
   parseReferenceValues,
   type ReferenceValues,
 } from '@witan/attestation';
@@ -161,15 +163,12 @@ function readSealing(value: unknown): TransitSettings | undefined {
 
 function readPeers(list: JsonField, bytes: Uint8Array): readonly ReferenceValues[] {
   const digest = nodeCrypto.hash('sha256', bytes);
-  const own = {
-    hostData: toHex(configDigestFor('snp', digest)),
-    mrConfigId: toHex(configDigestFor('tdx', digest)),
-  };
   return list.list(0, PEERS_MAX).map((item) => {
     const { value: entry, path } = item.object();
-    const field = entry['tee'] === 'tdx' ? 'mrConfigId' : 'hostData';
+    const kind = kindNamed(entry['tee']);
+    const own = toHex(configDigestFor(kind, digest));
     try {
-      return parseReferenceValues({ [field]: own[field], ...entry }, path);
+      return parseReferenceValues({ [CONFIG_FIELDS[kind]]: own, ...entry }, path);
     } catch (cause) {
       if (!(cause instanceof AttestationError)) throw cause;
       const { path: at, expected, found } = cause.fields;

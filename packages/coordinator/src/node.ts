@@ -316,7 +316,11 @@ class Wiring {
     return new PeerNetwork({
       self: this.#peer,
       addresses: this.#options.config.peers,
-      connect: attestedPeers({ ...channel, verifier: () => this.#rules.replicaVerifier() }),
+      connect: attestedPeers({
+        ...channel,
+        verifier: () => this.#rules.replicaVerifier(),
+        hasVtpm: () => this.#rules.hasVtpm(),
+      }),
       cluster: () => this.#active.cluster,
       members: () => this.#active.cluster?.members() ?? [],
       onLost: (peer, loss) => this.#active.cluster?.reportUnreachable(peer, loss),

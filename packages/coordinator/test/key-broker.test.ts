@@ -1,7 +1,7 @@
 /** The key broker's steps against a scripted state and clock, with real TDX appraisal. */
 import { createHash, generateKeyPairSync } from 'node:crypto';
 import { expect, it } from 'vitest';
-import type { Evidence, ReferenceValues } from '@witan/attestation';
+import { hardwareOf, type Evidence, type ReferenceValues } from '@witan/attestation';
 import { GpuVendor, SIMULATED_GPU_VALUES } from '@witan/attestation/testing';
 import { clusterId, fromUtf8, inKeyOrder, Secret, toBase64, toHex, utf8 } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
@@ -38,8 +38,8 @@ async function brokerWith(names: readonly string[], gpus?: GpuVendor) {
   const values = [{ ...tdxValues(), mrConfigId: toHex(configIdOf(digestOf(initdata))) }];
   const plain = manifestWith(values, Object.fromEntries(names.map((n) => [n, values])));
   const withGpus = (one: ReferenceValues): ReferenceValues => ({
-    ...one,
-    developmentRoots: [...(one.developmentRoots ?? []), gpus?.rootFingerprint ?? ''],
+    ...hardwareOf(one),
+    developmentRoots: [...(hardwareOf(one).developmentRoots ?? []), gpus?.rootFingerprint ?? ''],
     gpus: { count: 1, ...SIMULATED_GPU_VALUES },
   });
   const workloads = new Map(

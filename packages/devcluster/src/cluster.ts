@@ -82,7 +82,9 @@ export async function upCluster(options: UpOptions): Promise<DevCluster> {
         kind: 'Coordinator',
         slots,
         developmentRoots: await developmentRootsOf(client, choice),
-        ...(choice === 'mixed' ? { peers: await coordinatorValuesOf(client, choice) } : {}),
+        ...(choice !== bootstrapTee(choice)
+          ? { peers: await coordinatorValuesOf(client, choice) }
+          : {}),
         sealing: options.sealing,
         floorKeeper: options.floorKeeper,
       },

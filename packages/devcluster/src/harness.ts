@@ -4,7 +4,7 @@
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { parseReferenceValues, type ReferenceValues } from '@witan/attestation';
+import { isAzureKind, parseReferenceValues, type ReferenceValues } from '@witan/attestation';
 import { createClient, type Client, type ReplicaStatus } from '@witan/client';
 import {
   builtFrom,
@@ -71,7 +71,10 @@ export async function clientOf(
   timeoutMs = 15_000,
 ): Promise<Client> {
   const coordinators = await coordinatorValues(cluster);
-  return createClient({ endpoints, coordinators, timeoutMs, connectTimeoutMs: 3_000 });
+  const times = coordinators.some(({ tee }) => isAzureKind(tee))
+    ? { timeoutMs: timeoutMs + 20_000 }
+    : { timeoutMs, connectTimeoutMs: 3_000 };
+  return createClient({ endpoints, coordinators, ...times });
 }
 
 /** Statuses of the replicas that answer, each attested. */

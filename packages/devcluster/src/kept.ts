@@ -15,6 +15,7 @@ import {
   withHardware,
   type StartOptions,
 } from './cluster.ts';
+import { TEE_CHOICES } from './defaults.ts';
 import { DevClusterError } from './errors.ts';
 import type { Layout } from './layout.ts';
 import {
@@ -61,7 +62,7 @@ export async function readKept(layout: Layout): Promise<KeptCluster | undefined>
   return {
     endpoints,
     emptySlots: slots.filter((slot) => !withState.includes(slot)),
-    tee: new Set(tees).size > 1 ? 'mixed' : tees[0] === 'tdx' ? 'tdx' : 'snp',
+    tee: TEE_CHOICES.find((one) => acceptedTees(one).join() === [...new Set(tees)].join()) ?? 'snp',
   };
 }
 

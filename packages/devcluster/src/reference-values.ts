@@ -2,26 +2,36 @@
 import { createHash } from 'node:crypto';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { configIdOf, type ProgramSpec, type TeeSimClient } from '@witan/tee-sim';
+import { CONFIG_FIELDS, configDigestFor, type EvidenceKind } from '@witan/attestation';
+import { toHex } from '@witan/core';
+import { simulatedAzureValues, type ProgramSpec, type TeeSimClient } from '@witan/tee-sim';
 import type { Layout } from './layout.ts';
 
 /** A guest's TEE type. */
-export type Tee = 'snp' | 'tdx';
+export type Tee = EvidenceKind;
 
 /**
  * The TEE choice of a development cluster. `mixed` bootstraps on SEV-SNP, because bootstrap needs a
- * single hardware type, and its manifest accepts both types.
+ * single hardware type, and its manifest accepts TDX too. `hybrid` adds TDX on Azure instead.
  */
-export type TeeChoice = Tee | 'mixed';
+export type TeeChoice = 'snp' | 'tdx' | 'mixed' | 'azure' | 'hybrid';
+
+const ACCEPTED: Readonly<Record<TeeChoice, readonly [Tee, ...Tee[]]>> = {
+  snp: ['snp'],
+  tdx: ['tdx'],
+  mixed: ['snp', 'tdx'],
+  azure: ['az-snp'],
+  hybrid: ['snp', 'az-tdx'],
+};
 
 /** The TEE types that a cluster's manifest accepts. */
 export function acceptedTees(choice: TeeChoice): readonly Tee[] {
-  return choice === 'mixed' ? ['snp', 'tdx'] : [choice];
+  return ACCEPTED[choice];
 }
 
 /** The TEE type that a cluster is bootstrapped on. */
 export function bootstrapTee(choice: TeeChoice): Tee {
-  return choice === 'mixed' ? 'snp' : choice;
+  return ACCEPTED[choice][0];
 }
 
 /** Fingerprints of the development roots that a cluster accepts (I11). */
@@ -30,8 +40,9 @@ export async function developmentRootsOf(
   choice: TeeChoice,
 ): Promise<readonly string[]> {
   const { rootFingerprint, tdxRootFingerprint } = await client.info();
-  const roots: Readonly<Record<Tee, string>> = { snp: rootFingerprint, tdx: tdxRootFingerprint };
-  return acceptedTees(choice).map((tee) => roots[tee]);
+  return acceptedTees(choice).map((tee) =>
+    tee.endsWith('snp') ? rootFingerprint : tdxRootFingerprint,
+  );
 }
 
 type Program = string | ProgramSpec;
@@ -86,17 +97,22 @@ export function configured(
   initdata: string,
 ): readonly object[] {
   const digest = createHash('sha256').update(initdata).digest();
-  const configuration: Readonly<Record<Tee, object>> = {
-    snp: { hostData: digest.toString('hex') },
-    tdx: { mrConfigId: Buffer.from(configIdOf(digest)).toString('hex') },
-  };
-  return tees.map((tee, index) => ({ ...values[index], ...configuration[tee] }));
+  return tees.map((tee, index) => ({
+    ...values[index],
+    [CONFIG_FIELDS[tee]]: toHex(configDigestFor(tee, digest)),
+  }));
 }
 
 /** Reference values of programs, without the configuration. */
 const VALUES: Readonly<
   Record<Tee, (client: TeeSimClient, programs: readonly Program[]) => Promise<object>>
 > = {
+  'az-snp': async (client, programs) => simulatedAzureValues(await VALUES.snp(client, programs)),
+  'az-tdx': async (client, programs) =>
+    simulatedAzureValues(
+      await VALUES.snp(client, programs),
+      await developmentRootsOf(client, 'tdx'),
+    ),
   snp: async (client, programs) => {
     const { product, tcb, rootFingerprint } = await client.info();
     return {

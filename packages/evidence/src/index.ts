@@ -13,6 +13,7 @@ export * from './guest/td-measurements.ts';
 export * from './guest/guest-components/gpus.ts';
 export * from './guest/guest-components/provider.ts';
 export * from './guest/guest-components/snp-json.ts';
+export * from './guest/guest-components/vtpm.ts';
 export * from './guest/azure/provider.ts';
 export * from './guest/azure/tpm-device.ts';
 export { nodeImds, type Imds, type ImdsRequest, type ImdsResponse } from './guest/azure/imds.ts';

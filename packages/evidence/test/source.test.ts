@@ -23,7 +23,7 @@ describe('a store as a source of endorsements', () => {
     const source = endorsementSource(bench.store());
     const quote = bench.intel.hierarchy.quote(healthyTdReport());
     for (const bare of [bench.amd.evidence(), { kind: 'tdx', quote, endorsements: {} } as const]) {
-      const arrived = decodeEvidence(encodeEvidence(await source.complete(bare)));
+      const arrived = decodeEvidence(encodeEvidence(await source.complete(bare))) as typeof bare;
       expect(verdictOn(bench, arrived, arrived.endorsements)).toBe('genuine');
     }
   });

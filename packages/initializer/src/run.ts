@@ -1,6 +1,6 @@
 /** Runs one of the image's three programs: the initializer, the renewer or the volume sidecar. */
 import { CodedError, explainError } from '@witan/core';
-import { hasMissedSigterm, type EvidenceProvider } from '@witan/evidence';
+import { hasMissedSigterm, type AnyEvidenceKind, type EvidenceProvider } from '@witan/evidence';
 import { EXIT_GAVE_UP, EXIT_OK, EXIT_SETTINGS } from './shared/exit-codes.ts';
 import type { ContentDirectories } from './shared/files/contents.ts';
 import { INITIALIZER_USAGE, parseSettings, type Settings } from './settings.ts';
@@ -9,7 +9,7 @@ import { Shutdown } from './shared/shutdown.ts';
 import type { Invocation } from './shared/startup.ts';
 
 /** Kinds of evidence that an initializer may run on. */
-type InitializerTee = 'snp' | 'tdx';
+type InitializerTee = AnyEvidenceKind;
 
 /** The options of `run`. */
 export interface RunOptions {

@@ -5,7 +5,7 @@ import { productOfName, type SnpProduct, type SnpTcb } from '@witan/attestation'
 import { TEE_SIM_ERROR_CODES, TeeSimError } from './errors.ts';
 import { SNP_COLLATERAL, TDX_COLLATERAL } from './hardware/collateral.ts';
 import { encodeFields } from './hardware/field-table.ts';
-import type { HardwarePlan } from './hardware/guest-hardware.ts';
+import { isTdxPlan, type HardwarePlan } from './hardware/guest-hardware.ts';
 import { SNP_OVERRIDES } from './hardware/snp-overrides.ts';
 import { TDX_OVERRIDES } from './hardware/tdx-overrides.ts';
 import type { TsmFaults } from './hardware/tsm-tree.ts';
@@ -158,7 +158,7 @@ async function connected(directory: string): Promise<Socket> {
 }
 
 function hardwareFields(plan: HardwarePlan): Result {
-  if (plan.tee === 'tdx') {
+  if (isTdxPlan(plan)) {
     const { overrides = {}, collateral = {} } = plan;
     return {
       overrides: encodeFields(TDX_OVERRIDES, overrides),

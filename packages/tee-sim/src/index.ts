@@ -9,7 +9,15 @@ export {
   simulatedTsmFileSystem,
 } from './guest/provider.ts';
 export type { SnpCollateralPlan, TdxCollateralPlan } from './hardware/collateral.ts';
-export { configIdOf, tdMeasurements, type HardwarePlan } from './hardware/guest-hardware.ts';
+export {
+  configIdOf,
+  guestHardware,
+  tdMeasurements,
+  type HardwarePlan,
+} from './hardware/guest-hardware.ts';
+export { providerOf } from './hardware/endorsed.ts';
+export { SimulatedHost } from './hardware/host.ts';
+export { simulatedAzureValues } from './hardware/vtpm.ts';
 export { gpuVendorOf } from './hardware/gpus.ts';
 export type { SnpOverrides } from './hardware/snp-overrides.ts';
 export type { TdxOverrides } from './hardware/tdx-overrides.ts';

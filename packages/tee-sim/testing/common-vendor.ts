@@ -5,6 +5,7 @@
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { SnpProduct } from '@witan/attestation';
+import { SimulatedHost } from '../src/hardware/host.ts';
 import { preparePrivateDirectory } from '../src/hierarchy/files.ts';
 import { loadOrCreateHierarchy, type Hierarchy } from '../src/hierarchy/store.ts';
 import { REPOSITORY_ROOT } from '../src/programs.ts';
@@ -37,4 +38,15 @@ export function placeCommonVendor(directory: string, product: SnpProduct = 'Geno
   const hierarchy = join(directoryOf(product), 'hierarchy.json');
   preparePrivateDirectory(directory);
   copyFileSync(hierarchy, join(directory, 'hierarchy.json'));
+}
+
+let host: SimulatedHost | undefined;
+
+/** A host with Genoa and TDX processors. */
+export function commonHost(): SimulatedHost {
+  if (host !== undefined) return host;
+  const directory = mkdtempSync(`${directoryOf('Genoa')}-`);
+  host = new SimulatedHost(directory, commonVendor('Genoa'));
+  rmSync(directory, { recursive: true });
+  return host;
 }

@@ -20,7 +20,6 @@ import {
   waitForStatuses,
   waitUntilServing,
   type DevCluster,
-  type Tee,
 } from '@witan/devcluster';
 import type { HardwarePlan, ProgramSpec } from '@witan/tee-sim';
 import { startSimulatedVendor } from '@witan/tee-sim/testing';
@@ -198,7 +197,7 @@ describe('a replica', () => {
     const { coordinators } = await readReferenceValues(test.current.cluster);
     const lenient = { snp: { minimumTcb: OLD_TCB }, tdx: TOLERANT_TDX };
     const values = coordinators.map((value, index) => {
-      const { tee } = value as { readonly tee: Tee };
+      const { tee } = value as { readonly tee: keyof typeof lenient };
       return parseReferenceValues({ ...(value as object), ...lenient[tee] }, `values[${index}]`);
     });
     const client = createClient({ endpoints: [address], coordinators: values, timeoutMs: 15_000 });

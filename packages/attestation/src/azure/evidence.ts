@@ -1,20 +1,9 @@
 /**
  * Evidence of Azure confidential VMs: the paravisor's report, a vTPM quote, and the endorsements of
- * the hardware report. Two external formats are read: the JSON of Confidential Containers attesters
- * (versions 0 to 2), with byte strings as arrays, hex, base64 or base64url; and a bare quote as
- * bincode (u64 length and signature, u64 length and message, u64 count and PCRs of 32 bytes,
- * little-endian).
+ * the hardware report. It is read from the JSON of Confidential Containers attesters (versions 0 to
+ * 2), with byte strings as arrays, hex, base64 or base64url.
  */
-import {
-  BytesError,
-  fromBase64,
-  isObject,
-  fromHex,
-  fromUtf8,
-  toBase64,
-  toHex,
-  utf8,
-} from '@witan/core';
+import { BytesError, fromBase64, fromHex, fromUtf8, isObject } from '@witan/core';
 import { AttestationError } from '../errors.ts';
 import {
   AZURE_EVIDENCE_BYTES_MAX,
@@ -23,10 +12,11 @@ import {
   PEM_BYTES_MAX,
   TDX_QUOTE_BYTES_MAX,
   TPM_ATTEST_BYTES_MAX,
+  TPM_SIGNATURE_BYTES_MAX,
 } from '../limits.ts';
 import type { SnpEndorsements } from '../snp/options.ts';
 import type { TdxEndorsements } from '../tdx/options.ts';
-import { parsePemCertificates, toPem } from '../x509/pem.ts';
+import { parsePemCertificates } from '../x509/pem.ts';
 import { parseHclReport } from './hcl-report.ts';
 import { TPM_PCR_BYTES, TPM_PCR_COUNT_MAX, type TpmQuote } from './tpm-quote.ts';
 
@@ -35,6 +25,8 @@ export interface AzSnpEvidence {
   readonly kind: 'az-snp';
   readonly hclReport: Uint8Array;
   readonly tpmQuote: TpmQuote;
+  /** The other members of the quote's batch. */
+  readonly others?: readonly string[];
   readonly endorsements: SnpEndorsements;
 }
 
@@ -45,13 +37,14 @@ export interface AzTdxEvidence {
   /** The host's quote over the same report data as the TDREPORT in the HCL report. */
   readonly quote: Uint8Array;
   readonly tpmQuote: TpmQuote;
+  /** The other members of the quote's batch. */
+  readonly others?: readonly string[];
   readonly endorsements: TdxEndorsements;
 }
 
 /** Evidence of either kind. */
 export type AzureEvidence = AzSnpEvidence | AzTdxEvidence;
 
-const SIGNATURE_BYTES_MAX = 1024;
 const HEX = /^(?:[0-9a-fA-F]{2})+$/;
 const BASE64 = /^[A-Za-z0-9+/_-]+={0,2}$/;
 const VERSION_MAX = 2;
@@ -101,7 +94,7 @@ export function tpmQuoteOf(value: unknown): TpmQuote {
   if (!isObject(value)) throw malformed('tpm_quote', 'an object');
   const { pcrs } = value;
   const message = bytesOf(value['message'], TPM_ATTEST_BYTES_MAX);
-  const signature = bytesOf(value['signature'], SIGNATURE_BYTES_MAX);
+  const signature = bytesOf(value['signature'], TPM_SIGNATURE_BYTES_MAX);
   if (message === undefined) throw malformed('tpm_quote.message', 'bytes');
   if (signature === undefined) throw malformed('tpm_quote.signature', 'bytes');
   if (!Array.isArray(pcrs) || pcrs.length > TPM_PCR_COUNT_MAX) {
@@ -113,60 +106,6 @@ export function tpmQuoteOf(value: unknown): TpmQuote {
     throw malformed('tpm_quote.pcrs', `registers of ${TPM_PCR_BYTES} bytes`);
   });
   return { message, signature, pcrs: registers };
-}
-
-/** A quote as bincode writes it. @throws AttestationError AZURE_EVIDENCE_MALFORMED */
-export function parseTpmQuoteBincode(bytes: Uint8Array): TpmQuote {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  let offset = 0;
-  const take = (length: number): Uint8Array => {
-    const left = bytes.byteLength - offset;
-    if (length > left) throw malformed('quote', `${length} bytes at offset ${offset}`);
-    offset += length;
-    return bytes.slice(offset - length, offset);
-  };
-  const count = (what: string, max: number): number => {
-    take(8);
-    const value = view.getBigUint64(offset - 8, true);
-    if (value > BigInt(max)) throw malformed(what, `at most ${max}`);
-    return Number(value);
-  };
-  const signature = take(count('signature', SIGNATURE_BYTES_MAX));
-  const message = take(count('message', TPM_ATTEST_BYTES_MAX));
-  const registers = count('pcrs', TPM_PCR_COUNT_MAX);
-  const pcrs = Array.from({ length: registers }, () => take(TPM_PCR_BYTES));
-  if (offset !== bytes.byteLength) throw malformed('quote', 'no more bytes');
-  return { message, signature, pcrs };
-}
-
-/**
- * Writes evidence as version 1 of the attester JSON. The certificate chain goes into an extra
- * member, `cert_chain` (PEM), which other readers ignore. TDX collateral is not included.
- */
-export function encodeAzureEvidence(evidence: AzureEvidence): Uint8Array<ArrayBuffer> {
-  const { hclReport, tpmQuote } = evidence;
-  const common = {
-    version: 1,
-    hcl_report: base64Url(hclReport),
-    tpm_quote: {
-      message: toHex(tpmQuote.message),
-      signature: toHex(tpmQuote.signature),
-      pcrs: tpmQuote.pcrs.map(toHex),
-    },
-  };
-  if (evidence.kind === 'az-tdx') {
-    return utf8(`${JSON.stringify({ ...common, td_quote: base64Url(evidence.quote) })}\n`);
-  }
-  const { vek, intermediate, root } = evidence.endorsements;
-  const chain = [intermediate, root]
-    .filter((each) => each !== undefined)
-    .map((der) => toPem('CERTIFICATE', der));
-  const own = {
-    ...common,
-    ...(vek === undefined ? {} : { vcek: base64Url(vek) }),
-    ...(chain.length === 0 ? {} : { cert_chain: chain.join('') }),
-  };
-  return utf8(`${JSON.stringify(own)}\n`);
 }
 
 /** Endorsements are only hints, so a certificate in an unexpected format is ignored. */
@@ -221,12 +160,9 @@ function base64Bytes(text: string): Uint8Array | undefined {
   }
 }
 
-function base64Url(bytes: Uint8Array): string {
-  return toBase64(bytes).replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '');
-}
-
 type JsonObject = Readonly<Record<string, unknown>>;
 
-function malformed(what: string, expected: string): AttestationError {
+/** The error for a part of the evidence. */
+export function malformed(what: string, expected: string): AttestationError {
   return new AttestationError('AZURE_EVIDENCE_MALFORMED', { what, expected });
 }

@@ -23,6 +23,8 @@ export const INIT_DATA_PCR = '8';
 export type AzurePodValues = AzureReferenceValues & {
   readonly pcrs: Readonly<Record<PodPcr, readonly string[]>>;
   readonly initData: string;
+  /** They are in `hardware`. */
+  readonly developmentRoots?: never;
 };
 
 const UNEXTENDED: string = '00'.repeat(TPM_PCR_BYTES);
@@ -56,4 +58,18 @@ export function parseAzurePodValues(value: unknown, path: string): AzurePodValue
   if (INIT_DATA_PCR in pcrs) throw invalid('pcrs.8', 'initData instead', 'a list');
   if (initData === undefined) throw invalid('initData', 'SHA-256 of the initdata', 'nothing');
   return values as AzurePodValues;
+}
+
+/**
+ * In a manifest, any other PCR could lock out a restarted pod (I14), and could tell apart two
+ * replicas that count as twins (I12).
+ *
+ * @throws AttestationError REFERENCE_VALUES_INVALID
+ */
+export function refuseOtherPcrs(values: AzurePodValues, path: string): AzurePodValues {
+  const pcrs = Object.keys(values.pcrs);
+  if (pcrs.length === POD_PCRS.length) return values;
+  const expected = `only PCRs ${POD_PCRS.join(', ')}; the others vary between VMs`;
+  const fields = { path: `${path}.pcrs`, expected, found: pcrs.join(', ') };
+  throw new AttestationError('REFERENCE_VALUES_INVALID', fields);
 }

@@ -24,7 +24,7 @@ export function withoutRepeats(changes: readonly ManifestChange[]): readonly Man
   /** Reference values that differ from earlier ones only in the initdata. */
   const shortValues = (values: Value, { kind, path }: Entry): Value => {
     const platform = JSON.stringify([kind, values], (key, value: unknown) =>
-      key === 'hostData' || key === 'mrConfigId' ? undefined : value,
+      key === 'hostData' || key === 'mrConfigId' || key === 'initData' ? undefined : value,
     );
     const first = firstWith.get(platform);
     firstWith.set(platform, first ?? path);

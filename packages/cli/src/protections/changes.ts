@@ -1,6 +1,6 @@
 /** What changes behind the digests of a manifest. Nothing is cut off: signers need it all. */
 import { isDeepStrictEqual } from 'node:util';
-import type { ReferenceValues } from '@witan/attestation';
+import { CONFIG_FIELDS, type ReferenceValues } from '@witan/attestation';
 import { isObject, printable } from '@witan/core';
 import { diffPolicies, SANDBOX } from '@witan/kubernetes';
 import { GUEST_ENTRIES } from '@witan/manifest';
@@ -65,7 +65,7 @@ function nearest(
 }
 
 function platformOf(values: ReferenceValues): object {
-  const { hostData: _hostData, mrConfigId: _mrConfigId, ...referenceValues } = fieldsOf(values);
+  const { [CONFIG_FIELDS[values.tee]]: _digest, ...referenceValues } = fieldsOf(values);
   const gpus = values.gpus && { gpus: summaryOfGpus(values.gpus) };
   return { referenceValues: { ...referenceValues, ...gpus } };
 }

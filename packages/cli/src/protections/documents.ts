@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { ReferenceValues } from '@witan/attestation';
+import { wantedConfigDigest, type ReferenceValues } from '@witan/attestation';
 import { CodedError, fromUtf8, isObject } from '@witan/core';
 import { rulesOf, type Rules } from '@witan/kubernetes';
 import {
@@ -133,7 +133,7 @@ function digestOf(bytes: Uint8Array): string {
 
 /** SHA-256 of the initdata that reference values expect. TDX pads it with zeros. */
 export function configurationOf(values: ReferenceValues): string {
-  const digest = values.tee === 'snp' ? values.hostData : values.mrConfigId;
+  const digest = wantedConfigDigest(values);
   return /^0*$/.test(digest.slice(64)) ? digest.slice(0, 64) : digest;
 }
 

@@ -1,6 +1,8 @@
 /** Finds the parts of an update that undo a restriction of the owners (I13, I15). */
 import { isDeepStrictEqual } from 'node:util';
 import {
+  hardwareOf,
+  isAzureKind,
   minimumTcbOf,
   tcbPartsBelow,
   type ReferenceValues,
@@ -43,6 +45,7 @@ const fewerBits: IsLooser = (before = '0', after = '0') =>
 /** Any change of a field that is not listed counts as looser. */
 const RULES: readonly (readonly [IsLooser, readonly string[]])[] = [
   [never, ['measurement', 'hostData', 'mrTd', 'mrConfigId']],
+  [lowered, ['secureBoot', 'paravisor pinning']],
   [unchecked, ['rtmr0', 'rtmr1', 'rtmr2', 'rtmr3']],
   [lowerTcb, ['minimumTcb', 'minimumLaunchTcb', 'minimumCommittedTcb']],
   [lowered, ['guestSvnMinimum', 'minimumTcbEvaluationDataNumber']],
@@ -97,6 +100,10 @@ function widenedCalls(before: Guests, after: Guests): { subject: string; text: s
 }
 
 function loosenedFrom(formers: readonly ReferenceValues[], entry: ReferenceValues): string[] {
+  const isAzure = ({ tee }: ReferenceValues): boolean => isAzureKind(tee);
+  if (isAzure(entry) && formers.length > 0 && !formers.some(isAzure)) {
+    return ['Azure’s paravisor is trusted in addition to the processor'];
+  }
   let closest: string[] | undefined;
   for (const former of formers.filter(({ tee }) => tee === entry.tee)) {
     const looser = looserFields(former, entry);
@@ -108,7 +115,8 @@ function loosenedFrom(formers: readonly ReferenceValues[], entry: ReferenceValue
 
 function looserFields(before: ReferenceValues, after: ReferenceValues): string[] {
   const [from, to] = [flattened(before), flattened(after)];
-  const products = after.tee === 'snp' ? after.products : [];
+  const hardware = hardwareOf(after);
+  const products = hardware.tee === 'snp' ? hardware.products : [];
   return Object.keys({ ...from, ...to })
     .filter((name) => !isDeepStrictEqual(from[name], to[name]))
     .filter((name) => {
@@ -119,6 +127,11 @@ function looserFields(before: ReferenceValues, after: ReferenceValues): string[]
 }
 
 function flattened(values: ReferenceValues): Readonly<Record<string, unknown>> {
+  if ('hardware' in values) {
+    const { hardware, secureBoot } = values;
+    const isPinned = measurementsOf(hardware).length > 0;
+    return { ...flattened(hardware), secureBoot, 'paravisor pinning': isPinned };
+  }
   const { policy, gpus: _gpus, ...rest } = fieldsOf(values);
   const gpus = values.gpus && {
     'GPU attestation': true,
@@ -169,6 +182,10 @@ export function acceptedIn(manifest: Guests): ReadonlyMap<string, Accepted> {
 
 /** The digests of a guest's firmware, kernel and command line. */
 export function measurementsOf(values: ReferenceValues): readonly string[] {
+  if ('hardware' in values) {
+    const paravisors = values.tee === 'az-snp' ? values.hardware.measurement : values.hardware.mrTd;
+    return [...values.pcrs[4], ...paravisors];
+  }
   if (values.tee === 'snp') return values.measurement;
   return [values.mrTd, values.rtmr1, values.rtmr2].flat().filter((digest) => digest !== 'any');
 }

@@ -2,7 +2,7 @@
  * The items that follow from a guest's kernel command line. A manifest has only measurements, so
  * each is recomputed from a launch record, and nothing is taken on the proposer's word (I13).
  */
-import type { ReferenceValues } from '@witan/attestation';
+import type { HardwareValues, ReferenceValues } from '@witan/attestation';
 import { CodedError } from '@witan/core';
 import { checkGuest, type Closure } from '../kata/closed-guest.ts';
 import { LAUNCH_RECORD, measurementsOf, parseRecord } from '../kata/launch-record.ts';
@@ -67,6 +67,7 @@ function closedBy(record: LaunchRecord): Statement {
 
 /** Finds a record for each measurement that the values accept. */
 export function launchesOf(values: ReferenceValues, documents: Documents): Launches {
+  if ('hardware' in values) return { tee: values.tee, closed: [], isComplete: false };
   const accepted = values.tee === 'snp' ? values.measurement : values.rtmr2;
   const candidates = launchesIn(documents).filter(({ record }) => hasBootFiles(values, record));
   const found = (accepted === 'any' ? [] : accepted).map((digest) =>
@@ -87,7 +88,7 @@ export function recordsFor(manifest: Guests, documents: Documents): readonly Ini
 }
 
 /** On TDX, another firmware or kernel could put any value into RTMR2. */
-function hasBootFiles(values: ReferenceValues, record: LaunchRecord): boolean {
+function hasBootFiles(values: HardwareValues, record: LaunchRecord): boolean {
   if (values.tee === 'snp' || record.tee === 'snp') return values.tee === record.tee;
   return (
     values.mrTd.every((mrTd) => record.mrTd.includes(mrTd)) &&

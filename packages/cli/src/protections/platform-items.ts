@@ -1,5 +1,5 @@
 /** The items of the list of protections that follow from reference values alone. */
-import type { ReferenceValues } from '@witan/attestation';
+import { hardwareOf, type HardwareValues, type ReferenceValues } from '@witan/attestation';
 import { isObject } from '@witan/core';
 import { when, type Items } from './items.ts';
 
@@ -9,8 +9,7 @@ const REGISTERS = [
   ['rtmr2', 'the kernel command line and initrd'],
 ] as const;
 
-/** For every entry of reference values. */
-export const PLATFORM_ITEMS: Items<ReferenceValues> = {
+const HARDWARE_ITEMS: Items<HardwareValues> = {
   simulated: ({ developmentRoots = [] }) =>
     when(developmentRoots.length > 0, 'missing', 'simulated hardware, which protects nothing'),
   debug: ({ debug }) =>
@@ -45,11 +44,44 @@ export const PLATFORM_ITEMS: Items<ReferenceValues> = {
         `${name} is "any": the host chooses ${what}`,
       ),
     ),
+};
+
+/** For every entry of reference values. */
+export const PLATFORM_ITEMS: Items<ReferenceValues> = {
+  ...Object.fromEntries(
+    Object.entries(HARDWARE_ITEMS).map(([id, item]) => [
+      id,
+      (values: ReferenceValues) => item(hardwareOf(values)),
+    ]),
+  ),
+  // A paravisor runs at VMPL 0, and handles #VE exceptions itself.
   isolation: (values) =>
     values.tee === 'snp'
       ? when(values.vmpl > 0, 'missing', `evidence from VMPL ${values.vmpl} is accepted`)
-      : when(values.septVeClear, 'missing', 'the host can inject #VE exceptions (septVeClear)'),
+      : when(
+          values.tee === 'tdx' && values.septVeClear,
+          'missing',
+          'the host can inject #VE exceptions (septVeClear)',
+        ),
+  paravisor: (values) => {
+    if (!('hardware' in values)) return [];
+    const text = 'Azure’s paravisor can read guest memory and vouches for the image and initdata';
+    return [['host', `${text}; ${describeParavisors(values.hardware)}`]];
+  },
+  'boot-additions': (values) =>
+    when(
+      'pcrs' in values && values.pcrs[12].some((value) => /[^0]/.test(value)),
+      'missing',
+      'PCR 12 is not zero: boot parameters or add-ons from outside the image are accepted',
+    ),
 };
+
+function describeParavisors(values: HardwareValues): string {
+  if (values.tee === 'tdx' || values.measurement.length > 0) {
+    return 'only listed versions are accepted, so an update by Azure locks out new pods';
+  }
+  return `every version signed by the ID key ${values.idKeyDigest?.join(' or ')} is accepted`;
+}
 
 /** Whether all parts are zero, for at least one product line. */
 function isZero(minimum: object): boolean {

@@ -2,6 +2,7 @@
 import {
   appraise,
   decodeEvidence,
+  hardwareOf,
   minimumTcbOf,
   tcbText,
   type AppraisalResult,
@@ -78,7 +79,8 @@ function levelOf(claims: Claims): string {
   return `TDX ${tcbStatus}, TEE TCB SVN ${teeTcbSvn.slice(0, 6)}, evaluation data number ${number}`;
 }
 
-function requirementOf(values: ReferenceValues | undefined, claims: Claims): string {
+function requirementOf(entry: ReferenceValues | undefined, claims: Claims): string {
+  const values = entry && hardwareOf(entry);
   if (values?.tee === 'tdx') {
     const number = values.minimumTcbEvaluationDataNumber;
     return `${values.tcbStatuses.join(' or ')}, evaluation data number at least ${number}`;

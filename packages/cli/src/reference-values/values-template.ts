@@ -1,6 +1,8 @@
 /** Reference values before `install` or `generate` adds the digest of a pod's initdata. */
 import {
+  CONFIG_FIELDS,
   configDigestFor,
+  kindNamed,
   parseReferenceValues,
   type EvidenceKind,
   type ReferenceValues,
@@ -20,7 +22,7 @@ export function configurationFields(
   sha256: Uint8Array,
 ): Readonly<Record<string, string>> {
   const digest = toHex(configDigestFor(tee, sha256));
-  return tee === 'snp' ? { hostData: digest } : { mrConfigId: digest };
+  return { [CONFIG_FIELDS[tee]]: digest };
 }
 
 /** Checks them with zeros for the digest. @throws CliError CLI_REFERENCE_VALUES_INVALID */
@@ -28,7 +30,7 @@ export function checkedTemplate(
   fields: Readonly<Record<string, unknown>>,
   path: string,
 ): ReferenceValues {
-  const tee = fields['tee'] === 'tdx' ? 'tdx' : 'snp';
+  const tee = kindNamed(fields['tee']);
   return checked({ ...fields, ...configurationFields(tee, ZERO_DIGEST) }, path);
 }
 

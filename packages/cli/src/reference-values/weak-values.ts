@@ -1,5 +1,10 @@
 /** Warnings about reference values that are valid and leave something important unchecked. */
-import { minimumTcbOf, type ReferenceValues } from '@witan/attestation';
+import {
+  hardwareOf,
+  minimumTcbOf,
+  type HardwareValues,
+  type ReferenceValues,
+} from '@witan/attestation';
 
 /** No reference value prevents this, so it is shown once, when an image is measured. */
 export const SNP_ACPI_WARNING: string =
@@ -7,16 +12,16 @@ export const SNP_ACPI_WARNING: string =
   'and change the memory of a stock Kata kernel';
 
 /** Whether only evidence under the vendor's root is accepted. */
-export function isRealHardware({ developmentRoots = [] }: ReferenceValues): boolean {
-  return developmentRoots.length === 0;
+export function isRealHardware(values: ReferenceValues): boolean {
+  return (hardwareOf(values).developmentRoots ?? []).length === 0;
 }
 
 /** Each warning once, however many entries deserve it. */
 export function weakValueWarnings(entries: readonly ReferenceValues[]): readonly string[] {
-  return [...new Set(entries.filter(isRealHardware).flatMap(warningsOf))];
+  return [...new Set(entries.filter(isRealHardware).map(hardwareOf).flatMap(warningsOf))];
 }
 
-function warningsOf(values: ReferenceValues): readonly string[] {
+function warningsOf(values: HardwareValues): readonly string[] {
   if (values.tee === 'tdx') {
     const warning =
       'rtmr0 is "any": the host chooses the guest’s ACPI tables, whose code can read and change ' +

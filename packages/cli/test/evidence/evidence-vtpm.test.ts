@@ -3,15 +3,24 @@
  * a paravisor is played on top of simulated hardware, and `evidence verify` judges what came out.
  */
 import { createHash } from 'node:crypto';
-import { parseCertificateTable, toPem, type SnpCertificateTable } from '@witan/attestation';
+import {
+  appraise,
+  encodeAzureEvidence,
+  parseCertificateTable,
+  parseReferenceValues,
+  pcrOf,
+  toPem,
+  type AzSnpEvidence,
+  type SnpCertificateTable,
+} from '@witan/attestation';
 import {
   documentReportData,
   runtimeDocument,
   serializeHclReport,
 } from '@witan/attestation/testing';
-import { createAzureProvider, type TpmDevice } from '@witan/evidence';
-import { toHex } from '@witan/core';
-import { systemClock } from '@witan/keys';
+import { createAzureProvider, createVtpmProvider, type TpmDevice } from '@witan/evidence';
+import { fromHex, toHex } from '@witan/core';
+import { nodeCrypto as crypto, systemClock } from '@witan/keys';
 import { inProcessEvidenceProvider } from '@witan/tee-sim';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { skipUnless } from '@witan/testkit/needs';
@@ -34,6 +43,7 @@ describe('a vTPM', needsSwtpm, () => {
   let scene: EvidenceScene;
   let tpm: SoftwareTpm;
   let azure: TpmDevice;
+  let renew: (userData: Uint8Array) => Promise<Omit<AzSnpEvidence, 'tpmQuote'>>;
   let table: SnpCertificateTable = {};
 
   beforeAll(async () => {
@@ -45,7 +55,7 @@ describe('a vTPM', needsSwtpm, () => {
     const guest = { measurement: MEASUREMENT, hostData: HOST_DATA };
     const hardware = inProcessEvidenceProvider(scene.hierarchy, guest);
     /** What the paravisor does when the guest writes its user data. */
-    const renew = async (userData: Uint8Array): Promise<void> => {
+    renew = async (userData) => {
       const keys = { publicKey, privateKey: publicKey };
       // One key alone, so that the report fits into the index.
       const jwk = { kid: 'HCLAkPub', ...publicKey.export({ format: 'jwk' }) };
@@ -55,6 +65,7 @@ describe('a vTPM', needsSwtpm, () => {
       table = parseCertificateTable(endorsements.certificateTable ?? new Uint8Array());
       const hcl = serializeHclReport('snp', report, document);
       await tpm.writeIndex(REPORT_INDEX, hcl.subarray(0, INDEX_BYTES));
+      return { kind: 'az-snp', hclReport: hcl, endorsements };
     };
     azure = {
       transceive: async (command) => {
@@ -119,6 +130,39 @@ describe('a vTPM', needsSwtpm, () => {
     const initData = '00'.repeat(32);
     const other = await scene.desk.write('az-other.json', { ...values, initData });
     expect((await verified(out, ...argv, other)).value['code']).toBe('AZURE_INIT_DATA');
+  });
+
+  it('quotes a batch of handshakes, with the PCRs of a manifest', async () => {
+    for (const pcr of [4, 9, 11]) await tpm.extend(pcr, INIT_DATA);
+    const [once, zero] = [pcrOf([INIT_DATA], crypto), pcrOf([], crypto)];
+    const provider = createVtpmProvider({
+      source: 'swtpm',
+      call: async (nonce) => {
+        const report = await renew(Buffer.concat([nonce], 64));
+        const quote = await tpm.quote(nonce, [4, 8, 9, 11, 12]);
+        const tpmQuote = { ...quote, pcrs: [once, once, once, once, zero].map(fromHex) };
+        return { kind: 'done', result: encodeAzureEvidence({ ...report, tpmQuote }) };
+      },
+    });
+    const hardware = JSON.parse(await scene.desk.read(await hardwareValues())) as unknown;
+    const pcrs = { 4: [once], 9: [once], 11: [once], 12: [zero] };
+    const values = parseReferenceValues(
+      { tee: 'az-snp', hardware, pcrs, initData: toHex(INIT_DATA) },
+      '',
+    );
+    const data = (fill: number): Uint8Array => new Uint8Array(64).fill(fill);
+    const [evidence] = await Promise.all([provider.collect(data(1)), provider.collect(data(2))]);
+    expect(evidence.others).toHaveLength(1);
+    const { endorsements } = await renew(data(0));
+    const verdict = (fill: number) =>
+      appraise({ ...evidence, kind: 'az-snp', endorsements }, [values], {
+        now: systemClock.now(),
+        crypto,
+        expectedReportData: data(fill),
+        revocation: 'required',
+        developmentRoots: 'as-listed',
+      });
+    expect([verdict(1), verdict(3)]).toMatchObject([{ kind: 'accepted' }, { code: 'AZURE_NONCE' }]);
   });
 
   async function hardwareValues(): Promise<string> {

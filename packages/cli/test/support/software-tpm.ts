@@ -121,6 +121,25 @@ export class SoftwareTpm implements TpmDevice {
     await this.#run(0x182, [pcr], u32(1), u16(0x000b), Buffer.from(digest));
   }
 
+  /** Quotes some SHA-256 registers with the attestation key. */
+  async quote(
+    nonce: Uint8Array,
+    pcrs: readonly number[],
+  ): Promise<Record<'message' | 'signature', Uint8Array>> {
+    const selection = Buffer.from('00000001000b03000000', 'hex');
+    selection.writeUIntLE(
+      pcrs.reduce((bits, pcr) => bits | (1 << pcr), 0),
+      7,
+      3,
+    );
+    const answer = await this.#run(0x158, [ATTESTATION_KEY], sized(nonce), u16(0x0010), selection);
+    const end = 6 + answer.readUInt16BE(4);
+    return {
+      message: answer.subarray(6, end),
+      signature: answer.subarray(end, 4 + answer.readUInt32BE(0)),
+    };
+  }
+
   async defineIndex(index: number, byteLength: number): Promise<void> {
     const none = sized(Buffer.alloc(0));
     const area = [u32(index), u16(0x000b), u32(0x00060006), none, u16(byteLength)];

@@ -1,4 +1,5 @@
 /** Connects a pod to a Coordinator whose build it may not know yet (I12). */
+import { EVIDENCE_KINDS } from '@witan/attestation';
 import {
   RemoteError,
   TransportError,
@@ -26,7 +27,7 @@ export type Dial = (
 
 /** Accepts any peer. Use the channel only for data that needs no trust. */
 export const UNVERIFIED: ChannelVerifier<CoordinatorClaims> = {
-  evidenceTypes: ['snp', 'tdx'],
+  evidenceTypes: EVIDENCE_KINDS,
   verify: () =>
     Promise.resolve({ ok: true, claims: undefined, validUntilMs: Number.MAX_SAFE_INTEGER }),
 };

@@ -1,5 +1,5 @@
 /** Fetches and verifies a cluster's description of itself. */
-import { parseReferenceValues, type Claims } from '@witan/attestation';
+import { hardwareOf, parseReferenceValues, type Claims } from '@witan/attestation';
 import type { ClusterId, Epoch, Sha256Hex } from '@witan/core';
 import { isSimulatedCertificate } from '@witan/keys';
 import {
@@ -141,7 +141,7 @@ export function readManifest(bytes: Uint8Array, crypto: Crypto): ValidatedManife
 export function isSimulated(manifest: ValidatedManifest, rootCertificate: Uint8Array): boolean {
   const all = [...manifest.workloads.values()].flatMap(({ referenceValues }) => referenceValues);
   const listed = [...manifest.coordinators, ...all].some(
-    ({ developmentRoots }) => (developmentRoots?.length ?? 0) > 0,
+    (values) => (hardwareOf(values).developmentRoots?.length ?? 0) > 0,
   );
   return listed || isSimulatedCertificate(rootCertificate);
 }

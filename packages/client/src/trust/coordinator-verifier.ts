@@ -1,9 +1,10 @@
 /** Appraises a Coordinator's evidence for the channel, and again against the active manifest. */
 import {
-  AttestationError,
   appraise,
+  AttestationError,
   decodeEvidence,
   describeRefusal,
+  EVIDENCE_KINDS,
   type AppraisalResult,
   type Claims,
   type Evidence,
@@ -46,7 +47,7 @@ export function coordinatorVerifier(
   settings: AppraisalSettings,
 ): ChannelVerifier<CoordinatorClaims> {
   return {
-    evidenceTypes: ['snp', 'tdx'],
+    evidenceTypes: EVIDENCE_KINDS,
     verify: (request) => verdictOn(request, coordinators, settings),
   };
 }

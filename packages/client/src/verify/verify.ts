@@ -2,6 +2,7 @@
  * Verifies a deployment: attests every given replica, reads deployment and history from each, and
  * runs the checks. One file for each check, under checks/.
  */
+import { mainMeasurement } from '@witan/attestation';
 import type { ClusterId } from '@witan/core';
 import type { Anchors } from '../connection/anchors.ts';
 import type { Attempt, Connector } from '../connection/connector.ts';
@@ -207,8 +208,9 @@ function replicaOf(facts: ReplicaFacts): VerifiedReplica {
     kind: 'verified',
     detail: '',
     incarnation,
-    measurement: claims.measurements[0]?.value ?? '',
-    platform: claims.tee === 'snp' ? `snp ${claims.product}` : claims.tee,
+    measurement: mainMeasurement(claims),
+    platform:
+      (claims.azure ? 'az-' : '') + (claims.tee === 'snp' ? `snp ${claims.product}` : claims.tee),
     simulated: claims.simulated,
   };
 }

@@ -4,12 +4,15 @@
  * afterwards the manifest does.
  */
 import {
-  RecentSnpChains,
   appraise,
   decodeEvidence,
   describeRefusal,
+  EVIDENCE_KINDS,
   failedCheckCodes,
+  isAzureKind,
+  measuredConfigDigest,
   readConfigDigestUnverified,
+  RecentSnpChains,
   rememberingSignatures,
   wantedConfigDigest,
   type AppraisalContext,
@@ -19,7 +22,15 @@ import {
   type ReferenceValues,
 } from '@witan/attestation';
 import type { EndorsementSource } from '@witan/evidence';
-import { CodedError, describeError, toHex, utf8, type Clock, type Crypto } from '@witan/core';
+import {
+  CodedError,
+  describeError,
+  fromHex,
+  toHex,
+  utf8,
+  type Clock,
+  type Crypto,
+} from '@witan/core';
 import type { ValidatedManifest, Workload } from '@witan/manifest';
 import type { PeerAppraisal } from '@witan/replica';
 import type { ChannelVerifier, Verification, VerificationRequest } from '@witan/transport';
@@ -27,13 +38,14 @@ import { GpuRules } from '../gpus/gpu-rules.ts';
 import type { GpuClaims } from '../gpus/require-gpus.ts';
 import type { AttestationRefusal, CountedRefusal, RefusedAttestations } from './refused.ts';
 import { appraiseSameBuild, type SelfEvidence } from './self.ts';
+import { isSamePodVm } from './similar.ts';
 import { isTwin } from './twin.ts';
 
 /**
  * The rule that accepted a replica: the active manifest or, before this replica has one:
  *
  * - `similar`: this build and configuration, on firmware that is no older than this replica's or
- *   that the measured configuration lists.
+ *   that the measured configuration lists. On Azure, the paravisor is this replica's or listed.
  * - `listed`: this build and configuration on any other firmware, or another entry of the measured
  *   configuration. Such a peer may admit this replica to its cluster, but receives no secret, and
  *   the two never bootstrap a cluster together (docs/development/decisions.md).
@@ -97,12 +109,15 @@ export interface PresentedEvidence {
 /** Workloads by kind of hardware and digest of the configuration that they accept. */
 type Configurations = ReadonlyMap<string, readonly Workload[]>;
 
-function byConfiguration(manifest: ValidatedManifest): Configurations {
+function configurationOf(values: ReferenceValues, crypto: Crypto): string {
+  const field = fromHex(wantedConfigDigest(values));
+  return `${values.tee} ${toHex(measuredConfigDigest(values.tee, field, crypto))}`;
+}
+
+function byConfiguration(manifest: ValidatedManifest, crypto: Crypto): Configurations {
   const found = new Map<string, Workload[]>();
   for (const workload of manifest.workloads.values()) {
-    const wanted = workload.referenceValues.map(
-      (values) => `${values.tee} ${wantedConfigDigest(values)}`,
-    );
+    const wanted = workload.referenceValues.map((values) => configurationOf(values, crypto));
     for (const key of new Set(wanted)) {
       const others = found.get(key);
       if (others === undefined) found.set(key, [workload]);
@@ -131,7 +146,7 @@ export class Rules implements PeerAppraisal {
   /** Whether this replica meets a manifest's rule for Coordinators. */
   async meetsOwn(manifest: ValidatedManifest): Promise<AppraisalResult> {
     // Collect fresh evidence: the endorsements from startup may have expired.
-    const { evidence, reportData } = await this.#options.self.collect();
+    const { evidence, reportData } = await this.ownEvidence();
     return this.#appraise(evidence, reportData, manifest.coordinators);
   }
 
@@ -144,6 +159,13 @@ export class Rules implements PeerAppraisal {
       const claims: PeerClaims = { kind: 'replica', claims: result.claims, rule };
       return { ok: true, claims, validUntilMs: result.validUntil };
     });
+  }
+
+  /** Whether this replica or a peer that it accepts can run on Azure, where handshakes are slow. */
+  hasVtpm(): boolean {
+    const { self, listed, manifest } = this.#options;
+    const values = [...self.selfSimilar, ...(manifest()?.coordinators ?? listed)];
+    return values.some(({ tee }) => isAzureKind(tee));
   }
 
   isTwin(peer: string): boolean {
@@ -165,8 +187,13 @@ export class Rules implements PeerAppraisal {
   }
 
   /** Fresh evidence of this replica. */
-  ownEvidence(): Promise<PresentedEvidence> {
-    return this.#options.self.collect();
+  async ownEvidence(): Promise<PresentedEvidence> {
+    const { evidence, reportData } = await this.#options.self.collect();
+    // A vTPM's evidence is reused, so its endorsements may have expired.
+    return {
+      evidence: 'tpmQuote' in evidence ? await this.complete(evidence) : evidence,
+      reportData,
+    };
   }
 
   workloadVerifier(): ChannelVerifier<PeerClaims> {
@@ -215,7 +242,12 @@ export class Rules implements PeerAppraisal {
     }
     const [first] = accepted;
     if (first === undefined) {
-      const peer = { workload: fitting?.[0]?.name ?? '', initdataDigest: digest.slice(0, 64) };
+      // Azure's evidence has only a hash of the digest.
+      const entry = fitting?.[0]?.referenceValues.find((values) =>
+        configurationOf(values, this.#crypto).endsWith(digest),
+      );
+      const initdataDigest = (entry ? wantedConfigDigest(entry) : digest).slice(0, 64);
+      const peer = { workload: fitting?.[0]?.name ?? '', initdataDigest };
       return this.#refuse(refused, { role: 'workload', ...peer }, fitting ? '' : UNLISTED);
     }
     const workloads = accepted.map(({ name }) => name);
@@ -272,6 +304,9 @@ export class Rules implements PeerAppraisal {
     if (result.kind === 'accepted' && result.entryIndex < self.selfSimilar.length) {
       return { result, rule: 'similar' };
     }
+    if (result.kind === 'accepted' && isSamePodVm(self.claims, result.claims)) {
+      return { result, rule: 'similar' };
+    }
     // Nodes are updated one at a time, and only the manifest says which firmware is too old (I14).
     const sameBuild = appraiseSameBuild(self, evidence, this.#context(reportData));
     if (sameBuild.kind === 'refused') return { result, rule: 'listed' };
@@ -306,7 +341,7 @@ export class Rules implements PeerAppraisal {
 
   /** Workloads with a matching configuration digest. The others need not be appraised. */
   #fitting(manifest: ValidatedManifest, configuration: string): readonly Workload[] | undefined {
-    const known = this.#byConfiguration.get(manifest) ?? byConfiguration(manifest);
+    const known = this.#byConfiguration.get(manifest) ?? byConfiguration(manifest, this.#crypto);
     this.#byConfiguration.set(manifest, known);
     return known.get(configuration);
   }
@@ -316,7 +351,7 @@ export class Rules implements PeerAppraisal {
     judge: (evidence: Evidence, request: VerificationRequest) => Verification<PeerClaims>,
   ): ChannelVerifier<PeerClaims> {
     return {
-      evidenceTypes: ['snp', 'tdx'],
+      evidenceTypes: EVIDENCE_KINDS,
       verify: (request) => this.#appraiseSafely(role, judge, request),
     };
   }

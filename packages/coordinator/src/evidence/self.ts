@@ -3,21 +3,22 @@
  * manifest, a peer must have exactly the same build and configuration.
  */
 import {
-  AMD_ROOTS,
   appraise,
   configDigestFor,
   describeRefusal,
-  establishSnp,
-  establishTdx,
-  INTEL_ROOTS,
+  establishEvidence,
+  isAzureKind,
+  mainMeasurement,
+  measuredConfigDigest,
   readConfigDigestUnverified,
+  wantedConfigDigest,
   type AppraisalContext,
   type AppraisalResult,
   type Claims,
   type Evidence,
   type ReferenceValues,
 } from '@witan/attestation';
-import { requireLocalConfigId, type EvidenceProvider } from '@witan/evidence';
+import { developmentRootsOf, requireLocalConfigId, type EvidenceProvider } from '@witan/evidence';
 import { bytesEqual, toHex, type Clock, type Crypto, type Sha256Hex } from '@witan/core';
 import { standaloneReportData } from '@witan/transport';
 import type { EventLog } from '@witan/telemetry';
@@ -28,7 +29,7 @@ import { sameBuildValues, similarValues } from './similar.ts';
 const REPORT_DATA = standaloneReportData('witan/v1/coordinator-self', new Uint8Array(32));
 
 /** Kinds of evidence that a Coordinator may run on. */
-export type CoordinatorTee = 'snp' | 'tdx';
+export type CoordinatorTee = Evidence['kind'];
 
 /** This replica's evidence as verified at startup, and a function that collects fresh evidence. */
 export interface SelfEvidence {
@@ -67,13 +68,26 @@ export interface SelfEvidenceOptions {
 export async function collectSelfEvidence(options: SelfEvidenceOptions): Promise<SelfEvidence> {
   const { provider, initdata } = options;
   const { evidence, isConfirmed } = await checkMeasured(initdata.bytes, options);
+  const fresh = (): Promise<Evidence> => provider.collect(REPORT_DATA);
+  const collect = isAzureKind(evidence.kind) ? withoutWaiting(evidence, fresh) : fresh;
   return {
     ...verifySelf(options, evidence, REPORT_DATA),
     configurationConfirmed: isConfirmed,
-    collect: async () => ({
-      evidence: await provider.collect(REPORT_DATA),
-      reportData: REPORT_DATA,
-    }),
+    collect: async () => ({ evidence: await collect(), reportData: REPORT_DATA }),
+  };
+}
+
+/** A vTPM takes longer than a write may, so this returns the last evidence and then renews it. */
+function withoutWaiting(first: Evidence, fresh: () => Promise<Evidence>): () => Promise<Evidence> {
+  let last = first;
+  let renewal: Promise<void> | undefined;
+  const renew = async (): Promise<void> => {
+    last = await fresh().catch(() => last);
+    renewal = undefined;
+  };
+  return () => {
+    renewal ??= renew();
+    return Promise.resolve(last);
   };
 }
 
@@ -93,8 +107,11 @@ export async function checkMeasured(
   const local = await requireLocalConfigId(provider, evidence.kind, allowOldTdxKernel);
   if (local !== undefined) requireMeasured(local, ofFile);
   // Last: the host makes the quote, and could use it to test a guess at the file.
-  requireMeasured(readConfigDigestUnverified(evidence), ofFile);
-  return { evidence, isConfirmed: evidence.kind === 'snp' || local !== undefined };
+  requireMeasured(
+    readConfigDigestUnverified(evidence),
+    measuredConfigDigest(evidence.kind, ofFile, crypto),
+  );
+  return { evidence, isConfirmed: evidence.kind !== 'tdx' || local !== undefined };
 }
 
 /** @param measured the digest that the hardware measured at launch */
@@ -121,13 +138,14 @@ function verifySelf(
     revocation: 'required',
     developmentRoots: profile === 'development' ? 'as-listed' : 'refused',
   };
-  const established = establish(evidence, context, developmentRoots);
+  const established = establishEvidence(evidence, context, developmentRoots);
   if (established.kind !== 'genuine') {
     const { code, detail, checks } = established.verdict;
     const refusals = [{ entryIndex: 0, code, detail, checks }];
     throw unusable(code, describeRefusal({ kind: 'refused', code, refusals }));
   }
-  const selfSimilar = similarValues(established.genuine.claims, developmentRoots);
+  const initData = toHex(crypto.hash('sha256', initdata.bytes));
+  const selfSimilar = similarValues(established.genuine.claims, developmentRoots, initData);
   const result = appraise(evidence, [selfSimilar], context);
   if (result.kind === 'refused') throw unusable(result.code, describeRefusal(result));
   return { claims: result.claims, selfSimilar: [selfSimilar] };
@@ -139,30 +157,12 @@ export function appraiseSameBuild(
   evidence: Evidence,
   context: AppraisalContext,
 ): AppraisalResult {
-  const roots = selfSimilar.flatMap(({ developmentRoots = [] }) => developmentRoots);
-  const peer = establish(evidence, context, roots);
-  const values = peer.kind === 'genuine' && sameBuildValues(claims, peer.genuine.claims, roots);
+  const roots = developmentRootsOf(selfSimilar);
+  const [initData] = selfSimilar.map(wantedConfigDigest);
+  const peer = establishEvidence(evidence, context, roots);
+  const values =
+    peer.kind === 'genuine' && sameBuildValues(claims, peer.genuine.claims, roots, initData);
   return appraise(evidence, values ? [values] : [], context);
-}
-
-/** Verifies that evidence is genuine, without checking it against reference values. */
-function establish(
-  evidence: Evidence,
-  { now, crypto, revocation }: AppraisalContext,
-  development: readonly string[],
-): ReturnType<typeof establishSnp | typeof establishTdx> {
-  return evidence.kind === 'snp'
-    ? establishSnp(evidence.report, evidence.endorsements, {
-        now,
-        crypto,
-        revocation,
-        roots: { production: AMD_ROOTS, development },
-      })
-    : establishTdx(evidence.quote, evidence.endorsements, {
-        now,
-        crypto,
-        roots: { production: INTEL_ROOTS, development },
-      });
 }
 
 function unusable(code: string, detail: string): CoordinatorError {
@@ -176,8 +176,8 @@ export function logSelf(
   log: Pick<EventLog, 'info' | 'warn'>,
   { claims, configurationConfirmed }: SelfEvidence,
 ): void {
-  const { tee, tcbStatus, measurements, simulated } = claims;
-  const measurement = measurements[0]?.value ?? '';
+  const { tee, tcbStatus, simulated } = claims;
+  const measurement = mainMeasurement(claims);
   log.info('own evidence verified', { tee, tcbStatus, measurement, simulated });
   if (configurationConfirmed) return;
   log.warn('configuration not confirmed by the hardware', { expected: 'Linux 6.16 or newer' });

@@ -4,8 +4,11 @@
  * kind of TEE; others join through manifest entries (docs/development/decisions.md).
  */
 import {
+  INIT_DATA_PCR,
+  parseReferenceValues,
   parseSnpReferenceValues,
   parseTdxReferenceValues,
+  POD_PCRS,
   tcbPartsBelow,
   tdAttributesHave,
   type Claims,
@@ -22,11 +25,24 @@ type Roots = readonly string[];
 /**
  * Reference values that only this replica's twins meet. A replica that the host can debug or
  * migrate does not meet them itself, so it cannot bootstrap a cluster.
+ *
+ * @param initData on Azure, the digest of the initdata, which the claims show only as a PCR
  */
-export function similarValues(claims: Claims, developmentRoots: Roots): ReferenceValues {
-  return claims.tee === 'snp'
-    ? similarSnp(claims, developmentRoots)
-    : similarTdx(claims, developmentRoots);
+export function similarValues(
+  claims: Claims,
+  developmentRoots: Roots,
+  initData?: string,
+): ReferenceValues {
+  const hardware =
+    claims.tee === 'snp'
+      ? similarSnp(claims, developmentRoots)
+      : similarTdx(claims, developmentRoots);
+  if (claims.azure === undefined) return hardware;
+  // The paravisor's digest and not its signer: a host can sign any launch with a key of its own.
+  const pcrs = Object.fromEntries(POD_PCRS.map((pcr) => [pcr, [pcrIn(claims, pcr)]]));
+  const secureBoot = claims.azure.vmConfiguration['secure-boot'] === true;
+  const values = { tee: `az-${claims.tee}`, hardware, pcrs, initData, secureBoot };
+  return parseReferenceValues(values, PATH);
 }
 
 /**
@@ -38,15 +54,29 @@ export function sameBuildValues(
   own: Claims,
   peer: Claims,
   developmentRoots: Roots,
+  initData?: string,
 ): ReferenceValues | undefined {
   const { measurements, configDigest } = own;
+  if ((own.azure === undefined) !== (peer.azure === undefined)) return undefined;
   if (own.tee === 'snp' && peer.tee === 'snp') {
-    return similarSnp({ ...peer, measurements, configDigest }, developmentRoots);
+    return similarValues({ ...peer, measurements, configDigest }, developmentRoots, initData);
   }
   if (own.tee !== 'tdx' || peer.tee !== 'tdx') return undefined;
   const { mrSeam, tcbStatus, advisories, tcbEvaluationDataNumber } = peer;
   const firmware = { mrSeam, tcbStatus, advisories, tcbEvaluationDataNumber };
-  return similarTdx({ ...own, ...firmware }, developmentRoots);
+  return similarValues({ ...own, ...firmware }, developmentRoots, initData);
+}
+
+/** Whether both run one pod VM image and initdata. The peer's paravisor must be trusted already. */
+export function isSamePodVm(own: Claims, peer: Claims): boolean {
+  const isSame = (pcr: string): boolean => pcrIn(own, pcr) === pcrIn(peer, pcr);
+  return (
+    own.azure !== undefined && own.tee === peer.tee && [INIT_DATA_PCR, ...POD_PCRS].every(isSame)
+  );
+}
+
+function pcrIn({ measurements }: Claims, pcr: string): string | undefined {
+  return measurements.find(({ name }) => name === `pcr${pcr}`)?.value;
 }
 
 function similarSnp(claims: SnpClaims, developmentRoots: Roots): ReferenceValues {
@@ -58,7 +88,7 @@ function similarSnp(claims: SnpClaims, developmentRoots: Roots): ReferenceValues
   return parseSnpReferenceValues(
     {
       tee: 'snp',
-      measurement: claims.measurements.map(({ value }) => value),
+      measurement: [claims.measurements[0]?.value],
       hostData: claims.configDigest,
       products: [claims.product],
       minimumTcb: claims.reportedTcb,

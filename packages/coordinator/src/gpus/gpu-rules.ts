@@ -5,6 +5,7 @@ import {
   checkGpusGenuine,
   checkNvidiaRevocation,
   gpuOcspChains,
+  hardwareOf,
   parseGpuEvidence,
   parseOcspResponse,
   type Check,
@@ -87,8 +88,10 @@ export class GpuRules {
   async #firstFailure(
     { devices, ocspResponses }: GpuEvidence,
     genuineUnder: GenuineUnder,
-    { gpus, developmentRoots: listed = [] }: ReferenceValues,
+    values: ReferenceValues,
   ): Promise<Check | undefined> {
+    const { gpus } = values;
+    const listed = hardwareOf(values).developmentRoots ?? [];
     if (gpus === undefined) return undefined;
     const { profile, crypto, clock, endorsements } = this.#options;
     const developmentRoots = profile === 'development' ? listed : [];

@@ -9,7 +9,12 @@
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { encodeEvidence, parseReferenceValues } from '@witan/attestation';
+import {
+  encodeEvidence,
+  EVIDENCE_KINDS,
+  isAzureKind,
+  parseReferenceValues,
+} from '@witan/attestation';
 import { ApprovedBuilds, createClient, type Client } from '@witan/client';
 import { describeError, JsonField } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
@@ -86,12 +91,13 @@ function connectTo(offset: number): Client {
     coordinators,
     ...(builds && { approvedBuilds: builds }),
     prover: {
-      evidenceTypes: ['snp', 'tdx'],
+      evidenceTypes: EVIDENCE_KINDS,
       prove: async (reportData, signal) =>
         encodeEvidence(await provider.collect(reportData, { signal })),
     },
-    timeoutMs: 20_000,
-    connectTimeoutMs: 3_000,
+    ...(coordinators.some(({ tee }) => isAzureKind(tee))
+      ? { timeoutMs: 60_000 }
+      : { timeoutMs: 20_000, connectTimeoutMs: 3_000 }),
   });
 }
 

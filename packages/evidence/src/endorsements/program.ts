@@ -3,7 +3,7 @@
  * vendors' services or mirrors. In development the evidence includes them all, because simulated
  * hardware has no such services; a cache or mirror is used only if configured (I11).
  */
-import { AMD_ROOTS, INTEL_ROOTS } from '@witan/attestation';
+import { AMD_ROOTS, hardwareOf, INTEL_ROOTS, type ReferenceValues } from '@witan/attestation';
 import type { Clock } from '@witan/core';
 import type { AnyEvidenceKind, EvidenceProvider } from '../guest/provider.ts';
 import type { OnEndorsementEvent } from './events.ts';
@@ -69,8 +69,6 @@ export function openEndorsements(options: ProgramOptions): ProgramEndorsements {
 }
 
 /** Fingerprints of development roots that any of these reference values list. */
-export function developmentRootsOf(
-  values: readonly { readonly developmentRoots?: readonly string[] }[],
-): readonly string[] {
-  return [...new Set(values.flatMap(({ developmentRoots = [] }) => developmentRoots))];
+export function developmentRootsOf(values: readonly ReferenceValues[]): readonly string[] {
+  return [...new Set(values.flatMap((one) => hardwareOf(one).developmentRoots ?? []))];
 }

@@ -2,10 +2,10 @@
  * The port through which a program collects its own evidence. `@witan/attestation` defines the
  * types and appraises evidence; nothing here checks a signature.
  */
-import type { AzureEvidence, Evidence } from '@witan/attestation';
+import type { Evidence } from '@witan/attestation';
 
 /** Evidence of any kind that a provider gives. */
-export type AnyEvidence = Evidence | AzureEvidence;
+export type AnyEvidence = Evidence;
 
 /** Kind of evidence that a provider returns. */
 export type AnyEvidenceKind = AnyEvidence['kind'];

@@ -22,6 +22,9 @@ export interface Transient {
   readonly error: AttesterError;
 }
 
+/** The result of one attempt. */
+export type Outcome<Result> = { readonly kind: 'done'; readonly result: Result } | Transient;
+
 /** Retry options with defaults applied. */
 export type RetryPolicy = Required<RetryOptions>;
 
@@ -49,7 +52,7 @@ export function throwIfAborted(signal: AbortSignal | undefined): void {
 export async function retrying<Result>(
   policy: RetryPolicy,
   signal: AbortSignal | undefined,
-  attempt: () => Promise<{ readonly kind: 'done'; readonly result: Result } | Transient>,
+  attempt: () => Promise<Outcome<Result>>,
 ): Promise<Result> {
   let delayMs = policy.delayMs;
   for (let attempts = 1; ; attempts += 1) {

@@ -47,8 +47,8 @@ export function allowsOldTdxKernel(env: Readonly<Record<string, string | undefin
  * old kernel looks the same as a host that hides `/sys` (I13).
  *
  * @param kind kind of the guest's own evidence
- * @returns MRCONFIGID; undefined on SEV-SNP, whose report comes from the processor itself, and on
- *   an old kernel that is allowed
+ * @returns MRCONFIGID; undefined on SEV-SNP and Azure, where the digest does not pass the host, and
+ *   on an old kernel that is allowed
  * @throws AttesterError ATTESTER_REGISTER_MISSING, ATTESTER_FORBIDDEN, ATTESTER_IO
  */
 export async function requireLocalConfigId(
@@ -57,7 +57,7 @@ export async function requireLocalConfigId(
   allowOldKernel: boolean,
 ): Promise<Uint8Array | undefined> {
   const register = await provider.localConfigId?.();
-  if (register !== undefined || kind === 'snp' || allowOldKernel) return register;
+  if (register !== undefined || kind !== 'tdx' || allowOldKernel) return register;
   const nextStep =
     'use a guest kernel of Linux 6.16 or newer with /sys mounted, or accept the risk with ' +
     'WITAN_ALLOW_OLD_TDX_KERNEL=true (docs/concepts/attestation.md)';

@@ -1,5 +1,5 @@
 /** The pod that a program runs in, and its clients of the Coordinators. */
-import { encodeEvidence } from '@witan/attestation';
+import { encodeEvidence, isAzureKind, type EvidenceKind } from '@witan/attestation';
 import {
   createPodClient,
   type PodClient,
@@ -11,6 +11,7 @@ import { explainError } from '@witan/core';
 import {
   AttesterError,
   createGpuProvider,
+  isOnAzure,
   type EvidenceProvider,
   type ProgramEndorsements,
 } from '@witan/evidence';
@@ -26,6 +27,8 @@ import { holderProof } from './volumes/gate.ts';
 export const ATTEMPT_MS = 120_000;
 /** Timeout for fetching the CRLs after a refusal. */
 const ANONYMOUS_MS = 10_000;
+/** A handshake waits for up to four vTPM calls, and gets half of an operation's time. */
+const VTPM_MS = 30_000;
 
 /** Collects GPU evidence. Only simulated hardware needs `count`. @throws AttesterError */
 export type PodGpus = (
@@ -40,7 +43,7 @@ export interface Pod {
   readonly initdata: WorkloadInitdata;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cluster: OwnCluster;
-  readonly evidenceProvider: EvidenceProvider<'snp' | 'tdx'>;
+  readonly evidenceProvider: EvidenceProvider<EvidenceKind>;
   readonly gpuProvider?: PodGpus;
   readonly endorsements: ProgramEndorsements;
   readonly profile: 'production' | 'development';
@@ -101,10 +104,18 @@ function gpuEvidenceOf(pod: Pod): ClientOptions['gpuEvidence'] {
 export async function anonymousClientFor(pod: Pod): Promise<PodClient> {
   const { expected, approvedBuilds } = await pod.cluster.clientOptions();
   return createPodClient({
-    ...connectionOptions(pod, ANONYMOUS_MS),
+    ...connectionOptions(pod, await allowingForVtpm(pod, ANONYMOUS_MS)),
     ...(approvedBuilds && { coordinators: approvedBuilds.known.coordinators }),
     ...(expected && { expected }),
   });
+}
+
+/** Extends a short timeout if this pod or a Coordinator runs on Azure. */
+export async function allowingForVtpm(pod: Pod, timeoutMs: number): Promise<number> {
+  const { approvedBuilds } = await pod.cluster.clientOptions();
+  const { coordinators } = approvedBuilds?.known ?? pod.initdata;
+  const hasVtpm = isOnAzure(pod.env) || coordinators.some(({ tee }) => isAzureKind(tee));
+  return timeoutMs + (hasVtpm ? VTPM_MS : 0);
 }
 
 function connectionOptions(pod: Pod, timeoutMs: number): ClientOptions {

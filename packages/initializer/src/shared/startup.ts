@@ -1,8 +1,12 @@
 /** The first steps of every program: verifying the initdata, and preparing for requests. */
 import { createHash } from 'node:crypto';
-import { configDigestFor, readConfigDigestUnverified } from '@witan/attestation';
+import {
+  configDigestFor,
+  measuredConfigDigest,
+  readConfigDigestUnverified,
+} from '@witan/attestation';
 import { bytesEqual, explainError, toHex } from '@witan/core';
-import { systemClock } from '@witan/keys';
+import { nodeCrypto, systemClock } from '@witan/keys';
 import { standaloneReportData } from '@witan/transport';
 import {
   allowsOldTdxKernel,
@@ -77,8 +81,11 @@ async function checkMeasured(
   const local = await requireLocalConfigId(provider, evidence.kind, allowsOldTdxKernel(env));
   if (local !== undefined) requireMeasured(local, ofFile);
   // Last: the host makes the quote, and could use it to test a guess at the file.
-  requireMeasured(readConfigDigestUnverified(evidence), ofFile);
-  if (local !== undefined || evidence.kind === 'snp') return;
+  requireMeasured(
+    readConfigDigestUnverified(evidence),
+    measuredConfigDigest(evidence.kind, ofFile, nodeCrypto),
+  );
+  if (local !== undefined || evidence.kind !== 'tdx') return;
   stderr(
     'witan-initializer: the kernel (before Linux 6.16) does not show MRCONFIGID; ' +
       'only a quote, which the host produces, confirms the initdata; use a newer guest kernel\n',

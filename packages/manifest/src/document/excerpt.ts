@@ -30,6 +30,11 @@ export function hasGpus({ referenceValues }: Pick<Workload, 'referenceValues'>):
   return referenceValues.some(({ gpus }) => gpus !== undefined);
 }
 
+/** Whether any of the reference values is for Azure. */
+export function hasAzure({ referenceValues }: Pick<Workload, 'referenceValues'>): boolean {
+  return referenceValues.some((values) => 'hardware' in values);
+}
+
 /** Only Coordinators read `gpus`, and older pods of the same workload reject it. */
 function withoutGpus(entry: string): string {
   const fields = JSON.parse(entry) as { readonly referenceValues: readonly object[] };

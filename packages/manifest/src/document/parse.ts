@@ -20,7 +20,7 @@ import {
 } from '@witan/core';
 import { ManifestError } from '../errors.ts';
 import { identityOf, ROOT_PATH, type JsonValue } from './json.ts';
-import { hasGpus } from './excerpt.ts';
+import { hasAzure, hasGpus } from './excerpt.ts';
 import { checkUnique, readDocumentSlices } from './field.ts';
 import {
   checkVolumeCount,
@@ -136,7 +136,9 @@ export function* parseManifestSlices(
     (mesh ?? tokenIssuer ?? keyBroker) === undefined
       ? stateVersionOf(copy, [...workloads.values()])
       : 3;
+  const coordinators = parseCoordinators(top.required('coordinators'), parseReferenceValues);
   const needsFourth =
+    [{ referenceValues: coordinators }, ...workloads.values()].some(hasAzure) ||
     (allowQuorumLossAtGeneration ?? renewOnUpdate) !== undefined ||
     (section !== undefined && mesh !== undefined && hasLaterFields(section, mesh)) ||
     [...workloads.values()].some((one) => one.application !== undefined || hasGpus(one));
@@ -145,7 +147,7 @@ export function* parseManifestSlices(
     bytes: copy,
     digest: digestOf(copy, crypto),
     apiVersion: 'witan.dev/v1',
-    coordinators: parseCoordinators(top.required('coordinators'), parseReferenceValues),
+    coordinators,
     workloads,
     mesh,
     tokenIssuer,

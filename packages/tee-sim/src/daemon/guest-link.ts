@@ -8,6 +8,7 @@ import { toBase64 } from '@witan/core';
 import { TeeSimError } from '../errors.ts';
 import type { SimulatedGpus } from '../hardware/gpus.ts';
 import type { TsmResult, TsmTree } from '../hardware/tsm-tree.ts';
+import { VTPM_NONCE_BYTES_MAX, type Vtpm } from '../hardware/vtpm.ts';
 import { FieldReader } from '../wire/fields.ts';
 import { LINK_LINE_BYTES_MAX, LINK_REQUESTS_MAX, type LinkAnswer } from '../wire/guest-link.ts';
 import { LineSplitter, parseObject, toLine } from '../wire/lines.ts';
@@ -22,6 +23,7 @@ export interface LinkedHardware {
   readonly tree: TsmTree;
   readonly endorsements: () => Readonly<Record<string, Uint8Array>>;
   readonly gpus: SimulatedGpus;
+  readonly vtpm?: Vtpm;
 }
 
 /** Serves until either end closes. */
@@ -50,7 +52,7 @@ export function serveGuestLink(link: Duplex, hardware: LinkedHardware): void {
 /** @returns undefined for a malformed request */
 function answerTo(
   line: string,
-  { tree, endorsements, gpus }: LinkedHardware,
+  { tree, endorsements, gpus, vtpm }: LinkedHardware,
 ): LinkAnswer | undefined {
   const object = parseObject(line);
   if (object === undefined) return undefined;
@@ -61,6 +63,11 @@ function answerTo(
       reader.end();
       const parts = Object.entries(endorsements()).map(([name, bytes]) => [name, toBase64(bytes)]);
       return { kind: 'endorsements', parts: Object.fromEntries(parts) as Record<string, string> };
+    }
+    if (op === 'vtpm') {
+      const nonce = reader.bytes('nonce', VTPM_NONCE_BYTES_MAX);
+      reader.end();
+      return vtpm && { kind: 'data', data: toBase64(vtpm(nonce)) };
     }
     if (op === 'gpus') {
       const nonce = reader.bytes('nonce', 32);

@@ -1,6 +1,6 @@
 /** Parses and validates a launch request. */
 import { isAbsolute } from 'node:path';
-import { SNP_PRODUCTS, type SnpProduct } from '@witan/attestation';
+import { isAzureKind, SNP_PRODUCTS, type EvidenceKind, type SnpProduct } from '@witan/attestation';
 import { TeeSimError } from '../errors.ts';
 import { SNP_COLLATERAL, TDX_COLLATERAL } from '../hardware/collateral.ts';
 import { decodeFields, type FieldTable } from '../hardware/field-table.ts';
@@ -62,7 +62,8 @@ export function readLaunchRequest(reader: FieldReader, allowForged: boolean): La
     attached: reader.optional('attached', (r, name) => r.boolean(name)) ?? false,
   };
   reader.end();
-  return request;
+  if (!isAzureKind(request.hardware.tee)) return request;
+  return { ...request, env: { ...request.env, WITAN_PLATFORM: 'azure' } };
 }
 
 function readHardware(reader: FieldReader, allowForged: boolean): HardwarePlan {
@@ -71,9 +72,10 @@ function readHardware(reader: FieldReader, allowForged: boolean): HardwarePlan {
     table: FieldTable<Values>,
   ): Values | undefined =>
     reader.optional(name, (r) => decodeFields(table, r.object(name), allowForged));
-  if (readTee(reader) === 'tdx') {
+  const tee = readTee(reader);
+  if (tee === 'tdx' || tee === 'az-tdx') {
     return {
-      tee: 'tdx',
+      tee,
       overrides: fields('overrides', TDX_OVERRIDES) ?? {},
       collateral: fields('collateral', TDX_COLLATERAL) ?? {},
       withoutLocalMeasurements:
@@ -82,7 +84,7 @@ function readHardware(reader: FieldReader, allowForged: boolean): HardwarePlan {
   }
   const product = readProduct(reader);
   return {
-    tee: 'snp',
+    tee,
     ...(product === undefined ? {} : { product }),
     overrides: fields('overrides', SNP_OVERRIDES) ?? {},
     collateral: fields('collateral', SNP_COLLATERAL) ?? {},
@@ -93,10 +95,10 @@ function readHardware(reader: FieldReader, allowForged: boolean): HardwarePlan {
  * Reads the guest's TEE type. Default: SEV-SNP.
  * @throws TeeSimError TEESIM_REQUEST_MALFORMED
  */
-export function readTee(reader: FieldReader): 'snp' | 'tdx' {
+export function readTee(reader: FieldReader): EvidenceKind {
   const tee = reader.optional('tee', (r, name) => r.text(name, 16)) ?? 'snp';
-  if (tee === 'snp' || tee === 'tdx') return tee;
-  throw malformed('tee', 'snp or tdx');
+  if (tee === 'snp' || tee === 'tdx' || isAzureKind(tee)) return tee;
+  throw malformed('tee', 'snp, tdx, az-snp or az-tdx');
 }
 
 /** @throws TeeSimError TEESIM_REQUEST_MALFORMED */

@@ -2,16 +2,17 @@
  * Evidence in a simulated guest: the unmodified attester provider, on a file system that the
  * simulated hardware serves.
  */
+import type { EvidenceKind } from '@witan/attestation';
 import { fromBase64, toBase64 } from '@witan/core';
-import { createTsmProvider } from '@witan/evidence';
+import { createTsmProvider, createVtpmProvider, isOnAzure } from '@witan/evidence';
 import type { EvidenceProvider, TsmFileSystem, TsmKind, TsmProviderOptions } from '@witan/evidence';
 import { TeeSimError } from '../errors.ts';
+import { limitedVtpm } from '../hardware/vtpm.ts';
 import { KEYS_VARIABLE, podHardware } from '../pod/pod-hardware.ts';
-import { treeFileSystem } from '../hardware/tree-file-system.ts';
 import { errnoError, withinLimit } from '../wire/errno.ts';
 import { TSM_FD_VARIABLE, type LinkAnswer } from '../wire/guest-link.ts';
 import { hardwareLink, type HardwareLink } from './hardware-link.ts';
-import { withEndorsements, type NamedEndorsements } from '../hardware/endorsed.ts';
+import { providerOf, withEndorsements, type NamedEndorsements } from '../hardware/endorsed.ts';
 
 /**
  * The guest's /sys/kernel/config/tsm/report, as `createTsmProvider` expects it.
@@ -64,22 +65,28 @@ export function simulatedEvidenceProvider(
 export function simulatedProgramProvider(
   program: string,
   env: NodeJS.ProcessEnv = process.env,
-): EvidenceProvider<TsmKind> {
-  if (!isInPod(env)) return simulatedEvidenceProvider(env);
+): EvidenceProvider<EvidenceKind> {
+  if (!isInPod(env))
+    return isOnAzure(env) ? linkedVtpmProvider(env) : simulatedEvidenceProvider(env);
   // Created lazily, because that measures the program. Always SEV-SNP.
-  let launched: Promise<EvidenceProvider> | undefined;
+  let launched: Promise<EvidenceProvider<EvidenceKind>> | undefined;
   return {
-    kind: 'snp',
+    kind: isOnAzure(env) ? 'az-snp' : 'snp',
     collect: async (reportData, collectOptions) => {
-      launched ??= podHardware(program, env).then((hardware) =>
-        withEndorsements(
-          createTsmProvider({ fs: treeFileSystem(hardware.tree) }),
-          async () => await Promise.resolve(hardware.endorsements()),
-        ),
-      );
+      launched ??= podHardware(program, env).then(providerOf);
       return await (await launched).collect(reportData, collectOptions);
     },
   };
+}
+
+function linkedVtpmProvider(env: NodeJS.ProcessEnv): EvidenceProvider<EvidenceKind> {
+  const link = hardwareLink(env);
+  const service = limitedVtpm(async (nonce) => {
+    const answer = await link.request({ op: 'vtpm', nonce: toBase64(nonce) });
+    if (answer.kind !== 'data') throw unexpected();
+    return fromBase64(answer.data);
+  });
+  return withEndorsements(createVtpmProvider(service), async () => await fetchEndorsements(link));
 }
 
 /** The GPUs of a measured program, as many as its pod asks for. */

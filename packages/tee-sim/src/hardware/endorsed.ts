@@ -1,10 +1,15 @@
 /** Adds the vendor service's endorsements to a provider's evidence. */
 import {
+  createTsmProvider,
+  createVtpmProvider,
   endorsedProvider,
   type AnyEvidence,
   type AnyEvidenceKind,
   type EvidenceProvider,
 } from '@witan/evidence';
+import { treeFileSystem } from './tree-file-system.ts';
+import type { TsmTree } from './tsm-tree.ts';
+import { limitedVtpm, type Vtpm } from './vtpm.ts';
 
 /** Certificates and collateral by the names that evidence has for them. */
 export type NamedEndorsements = Readonly<Record<string, Uint8Array>>;
@@ -19,4 +24,24 @@ export function withEndorsements<Kind extends AnyEvidenceKind>(
       return { ...evidence, endorsements: { ...evidence.endorsements, ...(await fetch()) } };
     },
   });
+}
+
+/**
+ * The provider of an SEV-SNP or Azure guest whose hardware is in this process.
+ *
+ * @param wait replaces the vTPM's delay
+ */
+export function providerOf(
+  hardware: {
+    readonly tree: TsmTree;
+    readonly vtpm?: Vtpm;
+    readonly endorsements: () => NamedEndorsements;
+  },
+  wait?: (ms: number) => Promise<void>,
+): EvidenceProvider<AnyEvidenceKind> {
+  const { tree, vtpm, endorsements } = hardware;
+  const provider: EvidenceProvider<AnyEvidenceKind> = vtpm
+    ? createVtpmProvider(limitedVtpm(vtpm, wait))
+    : createTsmProvider<'snp'>({ fs: treeFileSystem(tree) });
+  return withEndorsements(provider, () => Promise.resolve(endorsements()));
 }

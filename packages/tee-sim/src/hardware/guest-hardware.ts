@@ -1,29 +1,30 @@
 /** One guest's simulated hardware, for either TEE: its file tree, endorsements and measurements. */
 import { createHash, randomBytes } from 'node:crypto';
 import { concatBytes, utf8 } from '@witan/core';
-import type { SnpProduct } from '@witan/attestation';
+import { isAzureKind, type EvidenceKind, type SnpProduct } from '@witan/attestation';
 import type { NamedEndorsements } from './endorsed.ts';
 import type { SnpCollateralPlan, TdxCollateralPlan } from './collateral.ts';
 import { simulatedGpus, type SimulatedGpus } from './gpus.ts';
 import type { SimulatedHost } from './host.ts';
-import { snpGuest } from './reports.ts';
+import { snpGuest, type ReportMaker } from './reports.ts';
 import type { SnpOverrides } from './snp-overrides.ts';
 import { tdxGuest } from './tdx-guest.ts';
 import type { TdxOverrides } from './tdx-overrides.ts';
 import { TsmTree, type TsmFaults } from './tsm-tree.ts';
+import { PARAVISOR, simulatedVtpm, type Vtpm } from './vtpm.ts';
 
 /** A guest's hardware and its deviations from a healthy platform. */
 export type HardwarePlan =
   | {
       /** Default `snp`. */
-      readonly tee?: 'snp';
+      readonly tee?: 'snp' | 'az-snp';
       /** Default: the product line that the daemon's directory was made for. */
       readonly product?: SnpProduct;
       readonly overrides?: SnpOverrides;
       readonly collateral?: SnpCollateralPlan;
     }
   | {
-      readonly tee: 'tdx';
+      readonly tee: 'tdx' | 'az-tdx';
       readonly overrides?: TdxOverrides;
       readonly collateral?: TdxCollateralPlan;
       /**
@@ -45,7 +46,9 @@ export interface LaunchInputs {
 
 /** The hardware of a launched guest. */
 export interface GuestHardware {
-  readonly tee: 'snp' | 'tdx';
+  readonly tee: EvidenceKind;
+  /** Only guests on Azure have one, and their tree has no provider. */
+  readonly vtpm?: Vtpm;
   readonly tree: TsmTree;
   readonly endorsements: () => NamedEndorsements;
   /** Only SEV-SNP guests have any. */
@@ -97,7 +100,8 @@ export function guestHardware(
   plan: HardwarePlan,
   faults: TsmFaults,
 ): GuestHardware {
-  if (plan.tee === 'tdx') {
+  if (isAzureKind(plan.tee)) return azureHardware(host, { program, configDigest, chip }, plan);
+  if (isTdxPlan(plan)) {
     const { mrTd, rtmrs } = tdMeasurements(program, vcpus);
     return tdxHardware(
       host,
@@ -125,10 +129,52 @@ export function guestHardware(
   };
 }
 
+/** Whether the guest runs on TDX, with or without a paravisor. */
+export function isTdxPlan<Plan extends HardwarePlan>(
+  plan: Plan,
+): plan is Extract<Plan, { readonly tee: 'tdx' | 'az-tdx' }> {
+  return plan.tee === 'tdx' || plan.tee === 'az-tdx';
+}
+
+/** The processor measures only the paravisor, to which the plan's overrides apply. */
+function azureHardware(
+  host: SimulatedHost,
+  inputs: Omit<LaunchInputs, 'vcpus'>,
+  plan: HardwarePlan,
+): GuestHardware {
+  const { chip, configDigest } = inputs;
+  const { measurement, idKeyDigest } = PARAVISOR;
+  const below = (
+    tee: 'snp' | 'tdx',
+    makeReport: ReportMaker,
+    endorsements: () => NamedEndorsements,
+  ): GuestHardware => ({
+    tee: `az-${tee}`,
+    vtpm: simulatedVtpm(tee, inputs, (reportData) => makeReport(reportData, 0)),
+    tree: new TsmTree({ privlevelFloor: 0, makeReport, faults: { noProvider: true } }),
+    endorsements,
+    gpus: () => new Uint8Array(),
+    measurement,
+    rtmrs: [],
+    configId: configDigest,
+  });
+  if (isTdxPlan(plan)) {
+    const zero = new Uint8Array(REGISTER_BYTES);
+    const identity = { mrTd: measurement, rtmrs: [zero, zero, zero, zero], mrConfigId: zero, chip };
+    const guest = tdxGuest(host.tdx, identity, plan.overrides ?? {}, plan.collateral ?? {});
+    return below('tdx', guest.quote, () => ({ ...guest.endorsements() }));
+  }
+  const identity = { measurement, hostData: new Uint8Array(32), reportId: randomBytes(32), chip };
+  const machine = host.snp(plan.product);
+  const guest = snpGuest(machine, identity, { idKeyDigest, ...plan.overrides }, plan.collateral);
+  const intermediate = machine.hierarchy.intermediateCertificate;
+  return below('snp', guest.makeReport, () => ({ ...guest.endorsements(), intermediate }));
+}
+
 function tdxHardware(
   host: Pick<SimulatedHost, 'tdx'>,
   identity: Parameters<typeof tdxGuest>[1],
-  plan: HardwarePlan & { readonly tee: 'tdx' },
+  plan: HardwarePlan & { readonly tee: 'tdx' | 'az-tdx' },
   faults: TsmFaults,
 ): GuestHardware {
   const { overrides = {}, collateral = {}, withoutLocalMeasurements = false } = plan;

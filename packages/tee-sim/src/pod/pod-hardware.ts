@@ -11,6 +11,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
+import { isOnAzure } from '@witan/evidence';
 import { BUNDLE } from '../bundle.ts';
 import { measureProgram } from '../daemon/measure.ts';
 import { TeeSimError } from '../errors.ts';
@@ -50,7 +51,8 @@ export async function podHardware(program: string, env: NodeJS.ProcessEnv): Prom
     chip: hostname(),
   };
   const overrides = firmwareOf(join(directory, `firmware.${inputs.chip}`));
-  return guestHardware(new SimulatedHost(directory, hierarchy), inputs, { overrides }, {});
+  const tee = isOnAzure(env) ? 'az-snp' : 'snp';
+  return guestHardware(new SimulatedHost(directory, hierarchy), inputs, { tee, overrides }, {});
 }
 
 /** The optional key `firmware.POD` of the Secret holds the pod's TCB after an update. */

@@ -4,6 +4,7 @@
  * in any order. Bytes are base64.
  */
 import { join, resolve } from 'node:path';
+import type { EvidenceKind } from '@witan/attestation';
 import { TeeSimError } from '../errors.ts';
 
 /** Limits of the control socket. */
@@ -70,7 +71,7 @@ export interface GuestStatus {
   readonly pid: number;
   readonly program: string;
   readonly chip: string;
-  readonly tee: 'snp' | 'tdx';
+  readonly tee: EvidenceKind;
   /** Launch digest of SEV-SNP, or MRTD; hex. */
   readonly measurement: string;
   /** RTMR 0 to 3 of TDX, hex; empty for SEV-SNP. */

@@ -1,4 +1,5 @@
 /** `witan recover`: submits owners' shares after a cluster has lost its quorum. */
+import { hardwareOf } from '@witan/attestation';
 import {
   ClientError,
   type Client,
@@ -239,9 +240,12 @@ async function submitAll(
 
 /** Whether Coordinators are restricted to certain machines, which a replica cannot know (I12). */
 function listsMachines({ coordinators }: ValidatedManifest): boolean {
-  return coordinators.some(
-    (values) => (values.tee === 'snp' ? values.chipIds : values.platformInstanceIds) !== undefined,
-  );
+  return coordinators
+    .map(hardwareOf)
+    .some(
+      (values) =>
+        (values.tee === 'snp' ? values.chipIds : values.platformInstanceIds) !== undefined,
+    );
 }
 
 /** Abandoning a misspelled slot has no effect, and the intended slot would still be missing. */

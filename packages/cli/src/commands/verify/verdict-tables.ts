@@ -1,5 +1,5 @@
 /** The tables of the HTML report that state what the manifest accepts, and who can change it. */
-import type { ReferenceValues } from '@witan/attestation';
+import { POD_PCRS, type ReferenceValues } from '@witan/attestation';
 import { isObject } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import { containersOf } from '../../protections/changes.ts';
@@ -59,12 +59,17 @@ function thresholdRows(manifest: ValidatedManifest): readonly (readonly string[]
 }
 
 function measurementsOf(values: ReferenceValues): string {
+  if ('hardware' in values) {
+    const pcrs = POD_PCRS.map((pcr) => `PCR ${pcr} ${values.pcrs[pcr].join(' or ')}`);
+    return `${pcrs.join('; ')}; paravisor ${measurementsOf(values.hardware) || 'by its signer'}`;
+  }
   if (values.tee === 'snp') return values.measurement.join(' or ');
   const registers = ['mrTd', 'rtmr0', 'rtmr1', 'rtmr2', 'rtmr3'] as const;
   return registers.map((name) => `${name} ${[values[name]].flat().join(' or ')}`).join('; ');
 }
 
 function firmwareOf(values: ReferenceValues): string {
+  if ('hardware' in values) return firmwareOf(values.hardware);
   if (values.tee === 'snp')
     return `${levelsOf(values.minimumTcb)}; on ${values.products.join(', ')}`;
   const { tcbStatuses, minimumTcbEvaluationDataNumber: number } = values;

@@ -5,7 +5,7 @@
  * appraised again (I3, I5).
  */
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import { decodeEvidence } from '@witan/attestation';
+import { decodeEvidence, mainMeasurement } from '@witan/attestation';
 import { CanonicalWriter, fromHex, generation, sha256Hex, toHex, unixMillis } from '@witan/core';
 import { issueLeafCertificate, workloadSpiffeId } from '@witan/keys';
 import { dnsNamesOf, manifestFor, SINGLE_ORDINAL, type Workload } from '@witan/manifest';
@@ -170,7 +170,7 @@ async function issueCredentials(
       evidenceSha256,
       generation: generation(claims.generation),
       servedBy: context.slot,
-      measurement: claims.claims.measurements[0]?.value ?? '',
+      measurement: mainMeasurement(claims.claims),
       instance,
     };
     const written = await publicly(context.writer.execute(operation, WRITE_MS));

@@ -14,7 +14,7 @@ import { KnownKind } from '../known-kind.ts';
 import type { EvidenceOf, EvidenceProvider } from '../provider.ts';
 import { requireReportDataSize, snpReportOver, tdxQuoteOver } from '../report-data.ts';
 import { retrying, retryPolicy, throwIfAborted } from '../retry.ts';
-import type { RetryOptions, Transient } from '../retry.ts';
+import type { Outcome, RetryOptions, Transient } from '../retry.ts';
 import type { TsmKind } from '../tsm-provider.ts';
 import { bytesInList, snpEvidenceOfJson } from './snp-json.ts';
 
@@ -42,16 +42,46 @@ const ENABLE_NEXT =
   '/sys/kernel/config as a hostPath volume';
 const FAILED_NEXT =
   'check the log of the attestation agent in the guest; guest components from before ' +
-  'May 2026 (Kata before 4.0) take no binary report data';
+  'May 2026 (Kata before 4.0) take no binary report data, and Azure needs WITAN_PLATFORM=azure';
+
+/** The guest components' endpoint for evidence. */
+export interface EvidenceService {
+  /** Its address, for errors. */
+  readonly source: string;
+  /** Makes one request, and returns the body of the response. @throws AttesterError */
+  readonly call: (runtimeData: Uint8Array, signal?: AbortSignal) => Promise<Outcome<Uint8Array>>;
+}
+
+/** The service on this pod's loopback interface. */
+export function evidenceService(
+  options: Pick<GuestComponentsOptions<never>, 'port' | 'timeoutMs'> = {},
+): EvidenceService {
+  const { port = PORT, timeoutMs = TIMEOUT_MS } = options;
+  // Never through a proxy: the service is the guest's own.
+  const http = createHttp({ agent: 'witan', proxy: 'none' });
+  const source = `http://${HOST}:${port}${PATH}`;
+  const limits = { timeoutMs, bytesMax: ANSWER_BYTES_MAX };
+  const call: EvidenceService['call'] = async (runtimeData, signal) => {
+    const url = `${source}?runtime_data=${toBase64Url(runtimeData)}&encoding=base64`;
+    let response: BoundedAnswer;
+    try {
+      response = await ask(http, { url, ...limits, ...(signal && { signal }) });
+    } catch (error) {
+      throwIfAborted(signal);
+      return unreachable(source, error);
+    }
+    if (response.status !== 200) return refused(source, response);
+    return { kind: 'done', result: response.body };
+  };
+  return { source, call };
+}
 
 /** A provider for pods with guest components. It does no I/O before the first `collect`. */
 export function createGuestComponentsProvider<Kind extends TsmKind>(
   options: GuestComponentsOptions<Kind>,
 ): EvidenceProvider<Kind> {
-  const { port = PORT, timeoutMs = TIMEOUT_MS } = options;
-  // Never through a proxy: the service is the guest's own.
-  const http = createHttp({ agent: 'witan', proxy: 'none' });
-  const source = `http://${HOST}:${port}${PATH}`;
+  const service = evidenceService(options);
+  const { source } = service;
   const policy = retryPolicy({ attemptsMax: 3, delayMs: 250, ...options.retry });
   const kind = new KnownKind(options.accept);
   return {
@@ -61,18 +91,10 @@ export function createGuestComponentsProvider<Kind extends TsmKind>(
     collect: async (wanted, { signal } = {}) => {
       requireReportDataSize(wanted);
       const reportData = wanted.slice();
-      const url = `${source}?runtime_data=${toBase64Url(reportData)}&encoding=base64`;
-      const limits = { timeoutMs, bytesMax: ANSWER_BYTES_MAX };
       return await retrying(policy, signal, async () => {
-        let response: BoundedAnswer;
-        try {
-          response = await ask(http, { url, ...limits, ...(signal && { signal }) });
-        } catch (error) {
-          throwIfAborted(signal);
-          return unreachable(source, error);
-        }
-        if (response.status !== 200) return refused(source, response);
-        const evidence = read(source, response.body, kind);
+        const answer = await service.call(reportData, signal);
+        if (answer.kind === 'transient') return answer;
+        const evidence = read(source, answer.result, kind);
         return { kind: 'done', result: bound(source, evidence, reportData) as EvidenceOf<Kind> };
       });
     },

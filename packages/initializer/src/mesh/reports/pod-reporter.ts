@@ -1,6 +1,6 @@
 /** Connects a pod's reporter to the Coordinators. */
 import type { LiveCredentials } from '../../shared/live-credentials.ts';
-import { clientFor, type Pod } from '../../shared/pod.ts';
+import { allowingForVtpm, clientFor, type Pod } from '../../shared/pod.ts';
 import { CallReporter } from './reporter.ts';
 
 const TIMEOUT_MS = 5000;
@@ -13,8 +13,9 @@ export function startReporter(pod: Pod, credentials: LiveCredentials): CallRepor
   const reporter = new CallReporter({
     epoch: () => pod.cluster.floor?.epoch,
     send: async (calls) => {
-      const own = { signal: AbortSignal.timeout(TIMEOUT_MS), stderr: () => undefined };
-      const client = await clientFor({ ...pod, ...own }, TIMEOUT_MS);
+      const timeoutMs = await allowingForVtpm(pod, TIMEOUT_MS);
+      const own = { signal: AbortSignal.timeout(timeoutMs), stderr: () => undefined };
+      const client = await clientFor({ ...pod, ...own }, timeoutMs);
       const report = { workload: pod.initdata.workload, calls };
       await client.reportCalls(report).finally(() => client.close());
     },

@@ -3,7 +3,7 @@
  * wait for a renewal nor disturb one. A pod that uses no tokens never opens it.
  */
 import { ClientError, type PodClient } from '@witan/client';
-import { clientFor, podInstance, type Pod } from '../pod.ts';
+import { allowingForVtpm, clientFor, podInstance, type Pod } from '../pod.ts';
 
 const TIMEOUT_MS = 10_000;
 /** The connection outlasts the interval at which a token in use is replaced. */
@@ -54,7 +54,7 @@ export class TokenSource {
     this.#idle = setTimeout(() => this.close(), IDLE_MS).unref();
     // The renewer may have seen a newer state since this client was created (I6).
     const pod = { ...(await podInstance(this.#pod)), floor: this.#pod.cluster.floor };
-    this.#client ??= await clientFor(this.#pod, TIMEOUT_MS);
+    this.#client ??= await clientFor(this.#pod, await allowingForVtpm(this.#pod, TIMEOUT_MS));
     try {
       return await send(this.#client, pod);
     } catch (error) {

@@ -10,8 +10,9 @@ import {
   productOfName,
   readVekExtensions,
   type AzureEvidence,
-  type Evidence,
+  type SnpEvidence,
   type SnpProduct,
+  type TdxEvidence,
 } from '@witan/attestation';
 import { describeError, isAllZero } from '@witan/core';
 import type { CommandContext } from '../../../context.ts';
@@ -122,7 +123,11 @@ function describeSections(
 }
 
 /** An SEV-SNP report or a TDX quote. */
-function showPlain(printer: Printer, file: EvidenceFile, evidence: Evidence): void {
+function showPlain(
+  printer: Printer,
+  file: EvidenceFile,
+  evidence: SnpEvidence | TdxEvidence,
+): void {
   const { path } = file;
   const fields =
     evidence.kind === 'snp'
@@ -196,7 +201,7 @@ function describeCertificate(shown: ShownCertificate): readonly string[] {
 }
 
 /** The parse error, or undefined if the structure is well-formed. */
-function structureOf(evidence: Evidence): AttestationError | undefined {
+function structureOf(evidence: SnpEvidence | TdxEvidence): AttestationError | undefined {
   try {
     if (evidence.kind === 'snp') parseSnpReport(evidence.report);
     else parseTdxQuote(evidence.quote);
@@ -207,7 +212,7 @@ function structureOf(evidence: Evidence): AttestationError | undefined {
   }
 }
 
-function trailingNote(evidence: Evidence): readonly string[] {
+function trailingNote(evidence: SnpEvidence | TdxEvidence): readonly string[] {
   if (evidence.kind === 'snp' || structureOf(evidence) !== undefined) return [];
   const { trailing } = parseTdxQuote(evidence.quote);
   if (trailing.byteLength === 0) return [];

@@ -3,15 +3,11 @@
  * `@witan/attestation` performs all checks; this file only combines them.
  */
 import {
-  AMD_ROOTS,
   appraise,
-  appraiseAzure,
   azureExpectationOf,
   checkEventLog,
-  establishAzure,
-  establishSnp,
-  establishTdx,
-  INTEL_ROOTS,
+  establishEvidence,
+  hardwareOf,
   type AnyReferenceValues,
   type AppraisalResult,
   type AttestationErrorCode,
@@ -20,7 +16,6 @@ import {
   type Claims,
   type EventLog,
   type Finding,
-  type ReferenceValues,
 } from '@witan/attestation';
 import { bytesEqual, fromHex, toHex, type UnixMillis } from '@witan/core';
 import type { AnyEvidence } from '@witan/evidence';
@@ -91,18 +86,8 @@ type Genuine = Omit<Appraisal, 'accepted' | 'code' | 'entries'>;
 
 function establish({ evidence, now, expected, addedRoots }: JudgeRequest) {
   const development = developmentRoots(evidence, expected ?? [], addedRoots);
-  const common = { now, crypto: nodeCrypto };
-  if (evidence.kind === 'snp') {
-    const roots = { production: AMD_ROOTS, development };
-    const options = { ...common, roots, revocation: 'if-present' } as const;
-    return establishSnp(evidence.report, evidence.endorsements, options);
-  }
-  if (evidence.kind === 'tdx') {
-    const roots = { production: INTEL_ROOTS, development };
-    return establishTdx(evidence.quote, evidence.endorsements, { ...common, roots });
-  }
-  const revocation = 'if-present';
-  return establishAzure(evidence, { ...common, revocation, developmentRoots: development });
+  const context = { now, crypto: nodeCrypto, revocation: 'if-present' } as const;
+  return establishEvidence(evidence, context, development);
 }
 
 function developmentRoots(
@@ -112,10 +97,6 @@ function developmentRoots(
 ): readonly string[] {
   const fitting = expected.map(({ values }) => values).filter(({ tee }) => tee === kind);
   return [...added, ...fitting.flatMap((values) => hardwareOf(values).developmentRoots ?? [])];
-}
-
-function hardwareOf(values: AnyReferenceValues): ReferenceValues {
-  return 'hardware' in values ? values.hardware : values;
 }
 
 /** Without reference values a debug guest is refused: its host can read all of its memory. */
@@ -195,17 +176,10 @@ function appraised(
   const { evidence, now, reportData, addedRoots } = request;
   const common = { now, crypto: nodeCrypto, revocation: 'if-present' } as const;
   const entries = expected.map(({ values }) => withRoots(values, addedRoots));
-  if (evidence.kind === 'az-snp' || evidence.kind === 'az-tdx') {
-    const own = { nonce: fromHex(claims.azure?.nonce ?? '') };
-    return appraiseAzure(evidence, entries, {
-      ...common,
-      expected: expectationOf(request) ?? own,
-      developmentRoots: developmentRoots(evidence, expected, addedRoots),
-    });
-  }
   return appraise(evidence, entries, {
     ...common,
     expectedReportData: reportData ?? fromHex(claims.reportData),
+    azureExpectation: expectationOf(request) ?? { nonce: fromHex(claims.azure?.nonce ?? '') },
     developmentRoots: 'as-listed',
   });
 }

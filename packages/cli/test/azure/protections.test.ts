@@ -1,0 +1,40 @@
+/** What signers are told about entries for Azure (I13). */
+import { parseReferenceValues, type ReferenceValues } from '@witan/attestation';
+import { azureGuest } from '@witan/tee-sim/testing';
+import { expect, it } from 'vitest';
+import { loosenedBy } from '../../src/protections/downgrades.ts';
+import { PLATFORM_ITEMS } from '../../src/protections/platform-items.ts';
+
+const { values } = azureGuest({ tee: 'az-snp' });
+const hardware = values['hardware'] as object;
+const pinned = { ...hardware, measurement: ['ab'.repeat(48)] };
+const entry = (changes: object = {}) => parseReferenceValues({ ...values, ...changes }, '');
+const guests = (one: ReferenceValues) => ({ coordinators: [one], workloads: new Map() });
+
+it.each([
+  ['paravisor is trusted', parseReferenceValues(pinned, ''), entry()],
+  ['paravisor pinning', entry({ hardware: pinned }), entry()],
+  ['secureBoot', entry({ secureBoot: true }), entry()],
+  ['idKeyDigest', entry(), entry({ hardware: { ...hardware, idKeyDigest: ['cd'.repeat(48)] } })],
+])('names the downgrade: %s', (text, before, after) => {
+  expect(loosenedBy(guests(before), guests(after))).toEqual([expect.stringContaining(text)]);
+});
+
+it('takes new initdata and a pinned paravisor as routine', () => {
+  const after = entry({ initData: 'ab'.repeat(32), hardware: pinned });
+  expect(loosenedBy(guests(entry()), guests(after))).toEqual([]);
+});
+
+it('lists the paravisor, and what its values leave open', () => {
+  const pcrs = { ...(values['pcrs'] as object), 12: ['ab'.repeat(32)] };
+  const open = entry({ pcrs, hardware: { ...hardware, debug: true } });
+  const found = Object.entries(PLATFORM_ITEMS).flatMap(([id, item]) =>
+    item(open).map(([level]) => `${level} ${id}`),
+  );
+  expect(found).toEqual([
+    'missing simulated',
+    'missing debug',
+    'host paravisor',
+    'missing boot-additions',
+  ]);
+});
