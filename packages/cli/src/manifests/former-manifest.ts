@@ -18,6 +18,7 @@ export interface FormerManifest {
   readonly text: string;
   readonly mesh: Mesh | undefined;
   readonly tokenIssuer?: string;
+  readonly renewOnUpdate?: string;
   readonly coordinators: readonly unknown[];
   /** Only those of the application that is being generated. */
   readonly workloads: Readonly<Record<string, FormerWorkload>>;

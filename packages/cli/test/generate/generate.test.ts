@@ -312,6 +312,11 @@ describe('--keep', () => {
     await desk.write('values.json', next);
   });
 
+  it('keeps the choice of which pods renew', async () => {
+    await desk.write('former.json', { ...(await update()), renewOnUpdate: 'changed' });
+    expect(await update()).toMatchObject({ renewOnUpdate: 'changed' });
+  });
+
   it('keeps the token issuer until it is removed, and lists transit keys', async () => {
     const metadata = 'metadata:\n  annotations: {witan.dev/transit-keys: unseal}\n';
     await desk.write('web.yaml', pod('web').replace('metadata:\n', metadata));

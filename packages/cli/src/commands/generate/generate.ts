@@ -544,6 +544,7 @@ function manifestText(
     workloads: Object.fromEntries(entries) as Readonly<Record<string, unknown>>,
     ...(mesh && { mesh: meshSection(mesh, former?.mesh, (name) => rollingOut.has(name)) }),
     ...(issuer !== '' && { tokenIssuer: issuer }),
+    renewOnUpdate: former?.renewOnUpdate,
     ...(keyBroker && { keyBroker }),
     owners,
     ...thresholds,
