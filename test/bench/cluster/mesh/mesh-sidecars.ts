@@ -6,7 +6,7 @@ import { sleepMs } from '../../../../packages/devcluster/src/processes.ts';
 import { figure, type Figure } from '../measure.ts';
 import { spanOf, timesOf, type MeshPlan } from './mesh-cost.ts';
 import { startPods, termOf, withBuiltCluster, type Pods } from './mesh-pods.ts';
-import { residentBytesOf } from '../process-figures.ts';
+import { cpuMsOf, residentBytesOf } from '../process-figures.ts';
 
 const MIB = 2 ** 20;
 /** The memory limit that `witan install` sets. */
@@ -47,7 +47,9 @@ async function failover(deployment: Deployment, pods: Pods): Promise<Figure[]> {
   const { cluster } = deployment;
   const [status] = await statusesOf(cluster);
   const leader = cluster.slot(status?.leader ?? '');
-  const fromMs = Date.now();
+  const survivors = cluster.slots.filter(({ slot }) => slot !== leader.slot).map(({ pid }) => pid);
+  const usedMs = async (): Promise<number> => sum(await Promise.all(survivors.map(cpuMsOf)));
+  const [beforeMs, fromMs] = [await usedMs(), Date.now()];
   await cluster.killSlot(leader.slot);
   await sleepMs(NOTICE_MS);
   const lostSince = async () =>
@@ -58,7 +60,7 @@ async function failover(deployment: Deployment, pods: Pods): Promise<Figure[]> {
     lastMs = (await pods.until(moved, (it) => it.kind === 'connected' && it.atMs >= fromMs)).atMs;
   }
   const others = (await lostSince()).filter(({ detail }) => detail !== leader.address);
-  const survivors = cluster.slots.filter(({ slot }) => slot !== leader.slot).map(({ pid }) => pid);
+  const cpuSeconds = ((await usedMs()) - beforeMs) / 1000;
   const peak = Math.max(...(await residentMib(survivors, 'VmHWM')));
   return [
     figure('failover: sidecars of the leader', '', 'higher', [moved - others.length], 1),
@@ -70,6 +72,7 @@ async function failover(deployment: Deployment, pods: Pods): Promise<Figure[]> {
       [(lastMs - fromMs) / 1000],
       RECONNECTED_SECONDS_MAX,
     ),
+    figure('failover: CPU of both survivors', 's', 'lower', [cpuSeconds]),
     figure('failover: peak memory of a survivor', 'MiB', 'lower', [peak], MEMORY_MIB_MAX),
   ];
 }
