@@ -25,7 +25,7 @@ import {
   type WithdrawRequest,
 } from './owner/approvals.ts';
 import { fetchBackup, sendBackup, type SavedBackup } from './owner/backup.ts';
-import { fetchCalls, type ListCallsRequest, type ObservedCalls } from './runner/calls.ts';
+import { fetchCalls, type ListCallsRequest, type ObservedCalls } from './owner/calls.ts';
 import {
   askCanStop,
   askStepDown,
@@ -40,6 +40,7 @@ import {
   type WorkloadCertificates,
 } from './owner/cluster.ts';
 import { Connector, type Attempt } from './connection/connector.ts';
+import { fetchTokenKeys, type TokenKeys } from './owner/token-keys.ts';
 import type { AppraisalSettings } from './trust/coordinator-verifier.ts';
 import type { Deployment } from './responses/deployment.ts';
 import { ClientError } from './errors.ts';
@@ -87,7 +88,6 @@ import {
   type RotationsAnswer,
 } from './owner/rotations.ts';
 import { fetchStatus, type ReplicaStatus } from './owner/status.ts';
-import { fetchTokenKeys, type TokenKeys } from './workload/tokens.ts';
 import { partToKeep } from './verify/kept-part.ts';
 import type { VerifyReport } from './verify/report.ts';
 import { verifyReplicas, type RunAt } from './verify/verify.ts';

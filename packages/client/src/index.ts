@@ -1,5 +1,6 @@
 /** SDK: find a replica, verify it, follow the leader, retry safely, keep the floor. */
-export type { CallReport, ListCallsRequest, ObservedCalls } from './runner/calls.ts';
+export type { CallReport } from './runner/calls.ts';
+export type { ListCallsRequest, ObservedCalls } from './owner/calls.ts';
 export type { FetchedLeaves, LeafRange, NumberedLeaf, ReceiptOf } from './owner/audit-log.ts';
 export type {
   ApprovedAction,
@@ -57,7 +58,8 @@ export type {
   StatusMark,
 } from './owner/status.ts';
 export type { ReplicaPhase } from './connection/why-not-served.ts';
-export { configDirectory, fileFloorStore } from './store/file-store.ts';
+export { fileFloorStore } from './store/file-store.ts';
+export { configDirectory } from './owner/config-directory.ts';
 export { decodeRecord } from './store/record.ts';
 export { memoryFloorStore, type FloorStore, type PinnedDeployment } from './store/store.ts';
 export type { FollowedLog } from './verify/follow-log.ts';

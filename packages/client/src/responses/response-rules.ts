@@ -3,16 +3,7 @@
  * so a new call is checked without an entry here.
  */
 import type { DescMethod, DescMessage } from '@bufbuild/protobuf';
-import {
-  ApprovalService,
-  BackupService,
-  CallReportService,
-  ClusterService,
-  RecoveryService,
-  RotationService,
-  type RootLink,
-  type SignedHighWaterMark,
-} from '@witan/protocol';
+import type { RootLink, SignedHighWaterMark } from '@witan/protocol';
 
 /**
  * `marked`: the response must carry a high-water mark. `unmarked`: if it has none, the same replica
@@ -20,18 +11,19 @@ import {
  */
 export type ResponseRule = 'marked' | 'unmarked' | 'stateless';
 
-const EXCEPTIONS: ReadonlyMap<DescMethod, ResponseRule> = new Map<DescMethod, ResponseRule>([
+/** By name, so that pods do not contain the descriptors of the owners' services. */
+const EXCEPTIONS: ReadonlyMap<string, ResponseRule> = new Map<string, ResponseRule>([
   // These must work without a quorum, and return nothing from the replicated state.
-  [ClusterService.method.canStop, 'stateless'],
-  [ClusterService.method.stepDown, 'stateless'],
-  [RecoveryService.method.getRecovery, 'stateless'],
-  [RecoveryService.method.submitShare, 'stateless'],
-  [BackupService.method.restoreBackup, 'stateless'],
+  ['ClusterService.CanStop', 'stateless'],
+  ['ClusterService.StepDown', 'stateless'],
+  ['RecoveryService.GetRecovery', 'stateless'],
+  ['RecoveryService.SubmitShare', 'stateless'],
+  ['BackupService.RestoreBackup', 'stateless'],
   // The response is empty. The state is checked before the report is sent.
-  [CallReportService.method.reportCalls, 'stateless'],
+  ['CallReportService.ReportCalls', 'stateless'],
   // These have no mark before the first manifest, or from older Coordinators.
-  [ApprovalService.method.getProposals, 'unmarked'],
-  [RotationService.method.getRotations, 'unmarked'],
+  ['ApprovalService.GetProposals', 'unmarked'],
+  ['RotationService.GetRotations', 'unmarked'],
 ]);
 
 /** The fields that identify a cluster and its state. All responses use the same names. */
@@ -50,7 +42,7 @@ export interface StateFields {
 /** The rule for a method's responses. */
 export function ruleOf(method: DescMethod): ResponseRule {
   const isMarked = hasMark(method.output) || holderOf(method) !== undefined;
-  return EXCEPTIONS.get(method) ?? (isMarked ? 'marked' : 'unmarked');
+  return EXCEPTIONS.get(`${method.parent.name}.${method.name}`) ?? (isMarked ? 'marked' : 'unmarked');
 }
 
 /** The part of a response that has the mark; the response itself if that part is absent. */

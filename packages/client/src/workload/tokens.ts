@@ -1,8 +1,7 @@
 /** Requests JWT-SVIDs for a pod, and the public keys that validate them for an owner. */
-import { createPublicKey } from 'node:crypto';
 import { isP256Spki } from '@witan/keys';
 import type { Floor } from '@witan/manifest';
-import { RotationService, TokenService } from '@witan/protocol';
+import { TokenService } from '@witan/protocol';
 import { RemoteError } from '@witan/transport';
 import type { Anchors } from '../connection/anchors.ts';
 import type { Attempt } from '../connection/connector.ts';
@@ -12,7 +11,7 @@ import { gpuField } from './gpus.ts';
 import { checkPeerCluster } from './volumes.ts';
 
 /** The signing key, and one more during a rotation. */
-const KEYS_MAX = 2;
+export const KEYS_MAX = 2;
 
 /** A pod's request for a JWT-SVID. */
 export interface TokenRequest extends Pick<
@@ -32,12 +31,6 @@ export interface TokenPair {
   readonly rsaToken: string;
 }
 
-/** The keys of one state, as DER SubjectPublicKeyInfo, each list with the signing key first. */
-export interface TokenKeys {
-  readonly p256: readonly Uint8Array[];
-  /** Empty unless requested, and from Coordinators before 0.3.0. */
-  readonly rsa: readonly Uint8Array[];
-}
 
 /**
  * @returns a token that the caller has to validate with the keys of its trust bundle
@@ -68,28 +61,7 @@ export async function fetchToken(
   }
 }
 
-/** @throws ClientError; errors of the channel */
-export async function fetchTokenKeys(
-  { connection, timeoutMs }: Attempt,
-  withRsa = false,
-): Promise<TokenKeys> {
-  const method = RotationService.method.getTokenKeys;
-  const { publicKeys, rsaPublicKeys } = await connection.unary(method, { withRsa }, { timeoutMs });
-  if (rsaPublicKeys.length > KEYS_MAX || !rsaPublicKeys.every(isRsaSpki)) {
-    const expected = `at most ${KEYS_MAX} RSA keys`;
-    throw new ClientError('CLIENT_ANSWER_MALFORMED', { part: 'token keys', expected });
-  }
-  return { p256: tokenKeysFromWire(publicKeys), rsa: rsaPublicKeys };
-}
 
-function isRsaSpki(spki: Uint8Array): boolean {
-  try {
-    const key = createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' });
-    return key.asymmetricKeyType === 'rsa';
-  } catch {
-    return false;
-  }
-}
 
 /** @throws ClientError CLIENT_ANSWER_MALFORMED */
 export function tokenKeysFromWire(keys: readonly Uint8Array[]): readonly Uint8Array[] {

@@ -1,12 +1,9 @@
 /** DER encoding of certificate names and extensions, with the criticality of RFC 5280. */
-import { createHash, sign, type KeyObject } from 'node:crypto';
-import { isIPv6 } from 'node:net';
+import { sign, type KeyObject } from 'node:crypto';
 import { DER_TAG, contextTag } from '@witan/attestation';
 import { fromHex, objectIdentifier, tlv, utf8, type Der } from '@witan/core';
-import { COMMENT_OID, ORGANIZATION, SIMULATED_ORGANIZATION } from './marker-names.ts';
+import { COMMENT_OID } from './marker-names.ts';
 
-/** Base of primitive context-specific tags; add the tag number. */
-const PRIMITIVE_CONTEXT = 0x80;
 
 /** A SEQUENCE of already encoded parts. */
 export function sequence(...parts: readonly Uint8Array[]): Der {
@@ -30,16 +27,9 @@ export function integer(value: number | Uint8Array): Der {
 export const ECDSA_WITH_SHA256: Der = sequence(objectIdentifier('1.2.840.10045.4.3.2'));
 
 /** Attribute types, by the last arc of their OID 2.5.4.x (RFC 5280 appendix A.1). */
-const COMMON_NAME = 3;
-const ORGANIZATION_NAME = 10;
-const ORGANIZATIONAL_UNIT = 11;
-/** Extensions, by the last arc of their OID 2.5.29.x (RFC 5280 section 4.2.1). */
-const SUBJECT_KEY_ID = 14;
+export const COMMON_NAME = 3;
 const KEY_USAGE = 15;
-const ALTERNATIVE_NAMES = 17;
 const BASIC_CONSTRAINTS = 19;
-const CRL_NUMBER = 20;
-const AUTHORITY_KEY_ID = 35;
 const EXTENDED_KEY_USAGE = 37;
 
 const TRUE = tlv(DER_TAG.boolean, Uint8Array.of(0xff));
@@ -85,67 +75,17 @@ export function caExtensions(pathLength: number | undefined): readonly Der[] {
   ];
 }
 
-function extension(last: number, value: Der, critical?: 'critical'): Der {
+export function extension(last: number, value: Der, critical?: 'critical'): Der {
   const id = tlv(DER_TAG.oid, Uint8Array.of(0x55, 0x1d, last));
   return sequence(id, ...(critical === undefined ? [] : [TRUE]), tlv(DER_TAG.octetString, value));
 }
 
-/** Key identifiers of subject and issuer. */
-export function keyIdentifiers(subjectKeyId: Uint8Array, issuerKeyId: Uint8Array): readonly Der[] {
-  const subject = tlv(DER_TAG.octetString, subjectKeyId);
-  return [extension(SUBJECT_KEY_ID, subject), authorityKeyId(issuerKeyId)];
-}
 
-/** The authority key identifier extension. */
-export function authorityKeyId(issuerKeyId: Uint8Array): Der {
-  return extension(AUTHORITY_KEY_ID, sequence(tlv(PRIMITIVE_CONTEXT, issuerKeyId)));
-}
 
-/** @param number a whole number from 0 */
-export function crlNumber(number: number): Der {
-  return extension(CRL_NUMBER, integer(number));
-}
 
-/** The subject alternative name (SAN) extension of a workload (RFC 5280 section 4.2.1.6). */
-export function alternativeNames(
-  uri: string | undefined,
-  dnsNames: readonly string[],
-  ipAddresses: readonly string[],
-): Der {
-  const names = [
-    ...(uri === undefined ? [] : [tlv(PRIMITIVE_CONTEXT + 6, utf8(uri))]),
-    ...dnsNames.map((name) => tlv(PRIMITIVE_CONTEXT + 2, utf8(name))),
-    ...ipAddresses.map((address) => tlv(PRIMITIVE_CONTEXT + 7, addressBytes(address))),
-  ];
-  return extension(ALTERNATIVE_NAMES, sequence(...names));
-}
 
-function addressBytes(address: string): Uint8Array {
-  if (!isIPv6(address)) return Uint8Array.from(address.split('.'), Number);
-  // The URL parser rewrites an embedded IPv4 address as hexadecimal groups.
-  const [head = [], tail = []] = new URL(`http://[${address}]`).hostname
-    .slice(1, -1)
-    .split('::')
-    .map((half) => half.split(':').filter(Boolean));
-  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill(''), ...tail];
-  return fromHex(groups.map((group) => group.padStart(4, '0')).join(''));
-}
 
-/** The leftmost 160 bits of SHA-256 of the public key bits (RFC 7093 section 2, method 1). */
-export function keyIdOf(p256Spki: Uint8Array): Uint8Array {
-  const point = p256Spki.subarray(-65);
-  return Uint8Array.from(createHash('sha256').update(point).digest().subarray(0, 20));
-}
 
-/** A subject, with the organization that tells whether the cluster is simulated (I11). */
-export function subjectName(commonName: string, simulated: boolean, unit?: string): Der {
-  const organization = simulated ? SIMULATED_ORGANIZATION : ORGANIZATION;
-  return sequence(
-    attribute(ORGANIZATION_NAME, organization),
-    ...(unit === undefined ? [] : [attribute(ORGANIZATIONAL_UNIT, unit)]),
-    attribute(COMMON_NAME, commonName),
-  );
-}
 
 /** A name without an organization, for certificates that carry no trust. */
 export function plainName(commonName: string): Der {
@@ -155,7 +95,7 @@ export function plainName(commonName: string): Der {
 const PRINTABLE = /^[A-Za-z0-9 '()+,\-./:=?]*$/;
 
 /** Uses the narrowest string type that can hold the text (RFC 5280 section 4.1.2.4). */
-function attribute(last: number, text: string): Der {
+export function attribute(last: number, text: string): Der {
   const type = tlv(DER_TAG.oid, Uint8Array.of(0x55, 0x04, last));
   const form = PRINTABLE.test(text) ? DER_TAG.printableString : DER_TAG.utf8String;
   return tlv(DER_TAG.set, sequence(type, tlv(form, utf8(text))));

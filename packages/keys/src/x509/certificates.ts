@@ -24,18 +24,11 @@ import {
   type Validity,
 } from './certificate-fields.ts';
 import { KeysError } from '../errors.ts';
+import { alternativeNames, keyIdOf, keyIdentifiers, subjectName } from './issuer-parts.ts';
 import { ordinalUnit } from './workload-identity.ts';
 import { isP256Key } from '../node-crypto.ts';
 import { assertP256, spkiOf } from '../p256.ts';
-import {
-  alternativeNames,
-  caExtensions,
-  keyIdOf,
-  keyIdentifiers,
-  subjectName,
-  TLS_EXTENSIONS,
-  TLS_SERVER_EXTENSIONS,
-} from './certificate-parts.ts';
+import { caExtensions, TLS_EXTENSIONS, TLS_SERVER_EXTENSIONS } from './certificate-parts.ts';
 import { readCertificate } from './read-certificate.ts';
 import { sign, type CertificateSigner, type CommonRequest } from './sign-certificate.ts';
 import { marks } from './simulated-marker.ts';

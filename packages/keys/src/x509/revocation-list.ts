@@ -6,17 +6,10 @@
  * and cheap per entry (I10).
  */
 import { derTime, type Der, type UnixMillis } from '@witan/core';
+import { authorityKeyId, crlNumber } from './issuer-parts.ts';
 import type { CertificateSigner } from './sign-certificate.ts';
 import { checkSerial, checkValidity, dateOf } from './certificate-fields.ts';
-import {
-  authorityKeyId,
-  crlNumber,
-  ECDSA_WITH_SHA256,
-  integer,
-  sequence,
-  signedObject,
-  tagged,
-} from './certificate-parts.ts';
+import { ECDSA_WITH_SHA256, integer, sequence, signedObject, tagged } from './certificate-parts.ts';
 
 /** One entry. */
 export interface RevokedCertificate {
