@@ -29,9 +29,9 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: 'a quote is read beyond its end',
     target: 'tdx quote',
-    file: 'tdx/quote.ts',
-    from: '    if (length > left) {',
-    to: '    if (length > left + 1) {',
+    file: '../../core/src/byte-reader.ts',
+    from: 'if (length > this.bytesLeft)',
+    to: 'if (length > this.bytesLeft + 1)',
   },
   {
     name: 'lengths need not be minimal',

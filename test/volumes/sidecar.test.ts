@@ -51,7 +51,7 @@ async function sidecar(lines: number, coordinator = ports.coordinator): Promise<
     workload: 'web',
     volumes: { ordinals: false, claims: [{ name: 'data', ownership: { uid: 0, gid: 0 }, mounts }] },
     ordinal: 0,
-    places: { ...VOLUME_DIRECTORIES, state },
+    directories: { ...VOLUME_DIRECTORIES, state },
     checkMs: 1,
     timeoutMs: 0,
     signal: stop.signal,

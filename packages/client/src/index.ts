@@ -11,7 +11,7 @@ export type {
   WithdrawRequest,
 } from './owner/approvals.ts';
 export type { KeptState } from './owner/floor-wait.ts';
-export { backoffMs, pause, type BackoffLimits } from './connection/backoff.ts';
+export { pause } from './connection/backoff.ts';
 export { createClient, type Client, type EndpointStatus } from './client.ts';
 export { createPodClient, type PodClient } from './pod/pod-client.ts';
 export type {

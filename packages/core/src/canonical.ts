@@ -3,6 +3,7 @@
  * is hashed, signed, sealed or replicated. Integers are big-endian; variable parts carry a 32-bit
  * length, so no two different sequences of parts encode to the same bytes.
  */
+import { ByteReader } from './byte-reader.ts';
 import { BytesError, concatBytes, fromUtf8, utf8 } from './bytes.ts';
 import { CodedError, errorDetails, type PositionalErrorDetails } from './errors.ts';
 import { assert } from './assert.ts';
@@ -145,31 +146,11 @@ export class CanonicalWriter {
 }
 
 /** Reads the output of `CanonicalWriter`. Every method throws CanonicalError on other input. */
-export class CanonicalReader {
-  readonly #bytes: Uint8Array;
-  readonly #view: DataView;
-  #offset = 0;
-
-  constructor(bytes: Uint8Array) {
-    this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  }
-
-  get bytesLeft(): number {
-    return this.#bytes.byteLength - this.#offset;
-  }
-
-  u8(): number {
-    return this.#view.getUint8(this.#take(1));
-  }
-
-  u32(): number {
-    return this.#view.getUint32(this.#take(4));
-  }
-
+export class CanonicalReader extends ByteReader {
   u64(): number {
-    const at = this.#take(8);
-    const value = this.#view.getUint32(at) * 0x1_0000_0000 + this.#view.getUint32(at + 4);
+    if (this.bytesLeft < 8) throw this.truncated(8);
+    const at = this.offset;
+    const value = this.u32() * 0x1_0000_0000 + this.u32();
     if (!Number.isSafeInteger(value)) {
       throw new CanonicalError('CANONICAL_BAD_VALUE', 'number above 2^53-1', { offset: at });
     }
@@ -188,8 +169,7 @@ export class CanonicalReader {
 
   /** A copy of exactly `byteLength` bytes. */
   fixed(byteLength: number): Uint8Array<ArrayBuffer> {
-    const at = this.#take(byteLength);
-    return Uint8Array.from(this.#bytes.subarray(at, at + byteLength));
+    return this.take(byteLength);
   }
 
   /** @param bytesMax refuse a longer value before copying anything */
@@ -237,16 +217,8 @@ export class CanonicalReader {
     }
   }
 
-  #take(byteLength: number): number {
-    if (byteLength > this.bytesLeft) {
-      throw new CanonicalError('CANONICAL_TRUNCATED', {
-        expected: byteLength,
-        found: this.bytesLeft,
-      });
-    }
-    const at = this.#offset;
-    this.#offset += byteLength;
-    return at;
+  protected truncated(expected: number): CanonicalError {
+    return new CanonicalError('CANONICAL_TRUNCATED', { expected, found: this.bytesLeft });
   }
 }
 

@@ -32,6 +32,11 @@ export function isObject(value: unknown): value is Readonly<Record<string, unkno
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
+/** The members of an object; none for any other value. */
+export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
+  return isObject(value) ? value : {};
+}
+
 /** Replacer for `JSON.stringify` that sorts keys, so that equal values give equal strings. */
 export function inKeyOrder(_key: string, value: unknown): unknown {
   if (!isObject(value)) return value;

@@ -114,3 +114,18 @@ export function describe(value: unknown): string {
     ? `${typeof value} ${value}`
     : typeof value;
 }
+
+/** The objects in lists that may have any form. */
+export function objectsIn(...lists: readonly unknown[]): readonly Fields[] {
+  return lists.flat().filter(isObject);
+}
+
+/** All containers of a pod specification. By default, the init containers come first. */
+export function containersOf(
+  spec: Located<Fields>,
+  order: 'init-first' | 'init-last' = 'init-first',
+): readonly Located<Fields>[] {
+  const lists = ['initContainers', 'containers'];
+  if (order === 'init-last') lists.reverse();
+  return lists.flatMap((list) => optionalList(spec, list).map(asFields));
+}

@@ -2,7 +2,7 @@
  * Quotes of a TPM 2.0 (TCG TPM 2.0 Library part 2, TPMS_ATTEST and TPMS_QUOTE_INFO; part 3,
  * TPM2_Quote). All numbers are big-endian. Parsing checks structure only.
  */
-import { concatBytes } from '@witan/core';
+import { concatBytes, ByteReader } from '@witan/core';
 import { AttestationError } from '../errors.ts';
 import { TPM_ATTEST_BYTES_MAX } from '../limits.ts';
 
@@ -76,7 +76,7 @@ export function parseTpmAttest(message: Uint8Array): TpmAttest {
   const qualifiedSigner = reader.sized(NAME_BYTES_MAX);
   const extraData = reader.sized(EXTRA_DATA_BYTES_MAX);
   const clock = readClock(reader);
-  const firmwareVersion = reader.u64();
+  const firmwareVersion = reader.bigU64();
   const pcrSelection = readSelection(reader);
   const pcrDigest = reader.sized(TPM_PCR_BYTES);
   reader.end();
@@ -89,7 +89,7 @@ export function parseTpmAttest(message: Uint8Array): TpmAttest {
 }
 
 function readClock(reader: TpmReader): TpmClock {
-  const clockMs = reader.u64();
+  const clockMs = reader.bigU64();
   const resetCount = reader.u32();
   const restartCount = reader.u32();
   const safe = reader.u8();
@@ -172,38 +172,7 @@ function selectionError(expected: string, found: string): AttestationError {
 }
 
 /** Reads consecutive big-endian fields. Throws AttestationError AZURE_QUOTE_MALFORMED. */
-class TpmReader {
-  readonly #bytes: Uint8Array;
-  readonly #view: DataView;
-  #offset = 0;
-
-  constructor(bytes: Uint8Array) {
-    this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  }
-
-  u8(): number {
-    return this.#view.getUint8(this.#advance(1));
-  }
-
-  u16(): number {
-    return this.#view.getUint16(this.#advance(2));
-  }
-
-  u32(): number {
-    return this.#view.getUint32(this.#advance(4));
-  }
-
-  u64(): bigint {
-    return this.#view.getBigUint64(this.#advance(8));
-  }
-
-  /** A copy of the next bytes. */
-  take(length: number): Uint8Array {
-    const at = this.#advance(length);
-    return this.#bytes.slice(at, at + length);
-  }
-
+class TpmReader extends ByteReader {
   /** TPM2B: a length of 16 bits and as many bytes. */
   sized(bytesMax: number): Uint8Array {
     const length = this.u16();
@@ -212,16 +181,12 @@ class TpmReader {
   }
 
   end(): void {
-    const left = this.#bytes.byteLength - this.#offset;
+    const left = this.bytesLeft;
     if (left !== 0) throw malformed('end', 'no more bytes', left);
   }
 
-  #advance(length: number): number {
-    const at = this.#offset;
-    const left = this.#bytes.byteLength - at;
-    if (length > left) throw malformed('end', `${length} bytes at offset ${at}`, left);
-    this.#offset += length;
-    return at;
+  protected truncated(length: number): Error {
+    return malformed('end', `${length} bytes at offset ${this.offset}`, this.bytesLeft);
   }
 }
 

@@ -102,7 +102,7 @@ function readHeader(reader: EventLogReader): ReadonlyMap<number, number> {
     digestBytes.set(algorithm, length);
   }
   header.take(header.u8('size of vendor data'), 'vendor data');
-  if (header.left !== 0) throw reader.malformed('header', 'no more bytes', header.left);
+  if (header.bytesLeft !== 0) throw reader.malformed('header', 'no more bytes', header.bytesLeft);
   const sha384 = digestBytes.get(ALG_SHA384);
   if (sha384 !== SHA384_BYTES) {
     throw reader.malformed('algorithms', 'SHA-384', [...digestBytes.keys()].join(', '));

@@ -1,5 +1,5 @@
 /** A device's report: an SPDM 1.1 GET_MEASUREMENTS request and its signed response (DSP0274). */
-import { toHex } from '@witan/core';
+import { toHex, ByteReader } from '@witan/core';
 import { AttestationError } from '../errors.ts';
 
 /** Types of NVIDIA's opaque fields. */
@@ -47,24 +47,7 @@ const FIELDS_MAX = 256;
 const OTHER_ENCODING = 'NVDAOD';
 
 /** Reads consecutive parts, with little-endian numbers. */
-class Cursor {
-  readonly #bytes: Uint8Array;
-  offset = 0;
-
-  constructor(bytes: Uint8Array) {
-    this.#bytes = bytes;
-  }
-
-  get left(): number {
-    return this.#bytes.byteLength - this.offset;
-  }
-
-  take(length: number): Uint8Array {
-    if (length > this.left) throw malformed(`${length} more bytes`, this.left);
-    this.offset += length;
-    return this.#bytes.subarray(this.offset - length, this.offset);
-  }
-
+class Cursor extends ByteReader {
   number(length: number): number {
     return littleEndian(this.take(length));
   }
@@ -77,6 +60,10 @@ class Cursor {
   expect(hex: string, what: string): void {
     const found = toHex(this.take(hex.length / 2));
     if (found !== hex) throw malformed(`${what} ${hex}`, found);
+  }
+
+  protected truncated(length: number): Error {
+    return malformed(`${length} more bytes`, this.bytesLeft);
   }
 }
 
@@ -106,7 +93,7 @@ export function parseGpuReport(bytes: Uint8Array): GpuReport {
       littleEndian(field(GPU_FIELD.mode)) === MODE_PROTECTED_PCIE,
     signed,
     signature,
-    trailingBytes: cursor.left,
+    trailingBytes: cursor.bytesLeft,
   };
 }
 
@@ -118,13 +105,13 @@ export function gpuText(bytes: Uint8Array = new Uint8Array()): string {
 
 function readBlocks(blocks: Cursor, count: number): ReadonlyMap<number, Uint8Array> {
   const measurements = new Map<number, Uint8Array>();
-  while (blocks.left > 0) {
+  while (blocks.bytesLeft > 0) {
     const index = blocks.number(1) - 1;
     const format = blocks.number(1);
     const block = new Cursor(blocks.sized(2));
     block.take(1); // Type of the value.
     const value = block.sized(2);
-    if (index < 0 || measurements.has(index) || format !== DMTF_FORMAT || block.left > 0) {
+    if (index < 0 || measurements.has(index) || format !== DMTF_FORMAT || block.bytesLeft > 0) {
       throw malformed('distinct DMTF measurement blocks', `block ${index + 1}`);
     }
     measurements.set(index, value);
@@ -137,7 +124,7 @@ function readFields(bytes: Uint8Array): ReadonlyMap<number, Uint8Array> {
   if (gpuText(bytes).startsWith(OTHER_ENCODING)) throw new AttestationError('GPU_REPORT_ENCODING');
   const cursor = new Cursor(bytes);
   const fields = new Map<number, Uint8Array>();
-  while (cursor.left > 0) {
+  while (cursor.bytesLeft > 0) {
     const type = cursor.number(2);
     if (fields.has(type) || fields.size === FIELDS_MAX) {
       throw malformed(`at most ${FIELDS_MAX} distinct fields`, `field ${type}`);

@@ -19,7 +19,7 @@ import {
   TD_REPORT_15_BYTES,
   TD_REPORT_15_EX_BYTES,
 } from './layout.ts';
-import { toHex } from '@witan/core';
+import { toHex, ByteReader } from '@witan/core';
 
 /** The TDX module's report on a trust domain. */
 export interface TdReport {
@@ -100,7 +100,7 @@ export function parseTdxQuote(bytes: Uint8Array): TdxQuote {
       found: bytes.byteLength,
     });
   }
-  const reader = new LittleEndianReader(bytes);
+  const reader = new QuoteReader(bytes);
   const version = readHeader(reader);
   const bodyBytes = readBodySize(reader, version);
   const body = readTdReport(reader.take(bodyBytes));
@@ -131,8 +131,8 @@ export function parseTdxQuote(bytes: Uint8Array): TdxQuote {
   };
 }
 
-function readHeader(reader: LittleEndianReader): number {
-  const header = new LittleEndianReader(reader.take(QUOTE_HEADER_BYTES));
+function readHeader(reader: QuoteReader): number {
+  const header = new QuoteReader(reader.take(QUOTE_HEADER_BYTES));
   const version = header.u16();
   const keyType = header.u16();
   const teeType = header.u32();
@@ -154,9 +154,9 @@ function readHeader(reader: LittleEndianReader): number {
   return version;
 }
 
-function readBodySize(reader: LittleEndianReader, version: number): number {
+function readBodySize(reader: QuoteReader, version: number): number {
   if (version === 4) return TD_REPORT_10_BYTES;
-  const descriptor = new LittleEndianReader(reader.take(BODY_DESCRIPTOR_BYTES));
+  const descriptor = new QuoteReader(reader.take(BODY_DESCRIPTOR_BYTES));
   const type = descriptor.u16();
   const size = descriptor.u32();
   const expected = BODY_BYTES_OF_TYPE.get(type);
@@ -214,61 +214,26 @@ function expectType(found: number, expected: number): void {
 }
 
 /** Reads consecutive little-endian fields. Throws AttestationError TDX_QUOTE_MALFORMED. */
-class LittleEndianReader {
-  readonly #bytes: Uint8Array;
-  readonly #view: DataView;
-  #offset = 0;
-
-  constructor(bytes: Uint8Array) {
-    this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  }
-
-  get offset(): number {
-    return this.#offset;
-  }
-
-  u16(): number {
-    return this.#view.getUint16(this.#advance(2), true);
-  }
-
-  u32(): number {
-    return this.#view.getUint32(this.#advance(4), true);
-  }
-
-  /** A copy of the next bytes. */
-  take(length: number): Uint8Array {
-    const at = this.#advance(length);
-    return this.#bytes.slice(at, at + length);
-  }
+class QuoteReader extends ByteReader {
+  protected override readonly isLittleEndian: boolean = true;
 
   /** A reader of exactly the next bytes. */
-  part(length: number): LittleEndianReader {
-    return new LittleEndianReader(this.take(length));
+  part(length: number): QuoteReader {
+    return new QuoteReader(this.take(length));
   }
 
   rest(): Uint8Array {
-    return this.take(this.#bytes.byteLength - this.#offset);
+    return this.take(this.bytesLeft);
   }
 
   /** Requires that no input is left. */
   end(): void {
-    const left = this.#bytes.byteLength - this.#offset;
+    const left = this.bytesLeft;
     if (left !== 0) throw new AttestationError('TDX_QUOTE_MALFORMED', { what: 'length', left });
   }
 
-  #advance(length: number): number {
-    const at = this.#offset;
-    const left = this.#bytes.byteLength - at;
-    if (length > left) {
-      throw new AttestationError('TDX_QUOTE_MALFORMED', {
-        what: 'end',
-        offset: at,
-        expected: length,
-        found: left,
-      });
-    }
-    this.#offset += length;
-    return at;
+  protected truncated(length: number): Error {
+    const fields = { what: 'end', offset: this.offset, expected: length, found: this.bytesLeft };
+    return new AttestationError('TDX_QUOTE_MALFORMED', fields);
   }
 }

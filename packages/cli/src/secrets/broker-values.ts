@@ -1,5 +1,5 @@
 /** Checks the values that guests get from the key broker, before a pod fails to pull its image. */
-import { fromBase64, fromUtf8, isObject } from '@witan/core';
+import { fromBase64, fromUtf8, isObject, fieldsOf } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import type { Values } from './values.ts';
 
@@ -36,7 +36,7 @@ function credentialsProblem(value: Uint8Array): string | undefined {
 }
 
 function entryProblem(entry: unknown): string | undefined {
-  const { auth, identitytoken } = isObject(entry) ? entry : {};
+  const { auth, identitytoken } = fieldsOf(entry);
   if (identitytoken) return 'an entry has an identity token, which guests ignore';
   if (typeof auth !== 'string')
     return 'an entry has no "auth", and guests run no credential helper';

@@ -1,24 +1,6 @@
 /** Waiting between rounds of attempts. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Random } from '@witan/core';
-
-/** Bounds of the delay, in milliseconds. */
-export interface BackoffLimits {
-  readonly minMs: number;
-  readonly maxMs: number;
-}
-
-/**
- * The delay before another round: exponential with full jitter, so that many clients that lost the
- * same replica do not come back together.
- *
- * @param round rounds so far, from 1
- */
-export function backoffMs(round: number, limits: BackoffLimits, random: Random): number {
-  const ceiling = Math.min(limits.maxMs, limits.minMs * 2 ** Math.min(round - 1, 20));
-  const [high = 0, low = 0] = random.bytes(2);
-  return Math.ceil(((high * 256 + low + 1) / 65_536) * ceiling);
-}
+import { backoffMs, type Random } from '@witan/core';
 
 /** Lengthens a delay that a replica asked for by up to a half. */
 export function withJitter(delayMs: number, random: Random): number {

@@ -2,7 +2,7 @@
  * Finds a replica that responds: tries the endpoints in turn, attests each before sending a
  * request, and reuses the connection for the next call. One deadline covers all attempts.
  */
-import type { Clock, ClusterId, Random } from '@witan/core';
+import { backoffMs, type Clock, type ClusterId, type Random } from '@witan/core';
 import { createIncarnationIdentity, nodeCrypto, nodeRandom, systemClock } from '@witan/keys';
 import { fromHex } from '@witan/core';
 import { RecentSnpChains, rememberingSignatures } from '@witan/attestation';
@@ -13,7 +13,7 @@ import {
   type ConnectOptions,
 } from '@witan/transport';
 import { connectApproved, UNVERIFIED, type Dial } from './approved-connection.ts';
-import { backoffMs, pause, shuffled, withJitter } from './backoff.ts';
+import { pause, shuffled, withJitter } from './backoff.ts';
 import {
   coordinatorVerifier,
   type AppraisalSettings,

@@ -2,7 +2,8 @@
  * Sends a long poll to two replicas. A frozen replica holds a request just as a healthy one does,
  * and pings that are frequent enough to tell them apart would raise false alarms under load.
  */
-import { backoffMs, pause } from './backoff.ts';
+import { backoffMs } from '@witan/core';
+import { pause } from './backoff.ts';
 import type { Attempt, Connector } from './connector.ts';
 import { ClientError } from '../errors.ts';
 

@@ -1,6 +1,11 @@
 /** Reads the calls that all pods of the mesh have reported. */
 import { fromHex, type ClusterId } from '@witan/core';
-import { readCallsBytes, readReportedCall, type Approval, type ObservedCall } from '@witan/manifest';
+import {
+  readCallsBytes,
+  readReportedCall,
+  type Approval,
+  type ObservedCall,
+} from '@witan/manifest';
 import { CallService, type CallCursor } from '@witan/protocol';
 import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
@@ -17,7 +22,6 @@ export interface ListCallsRequest {
   readonly sign: (content: Uint8Array) => Promise<Approval>;
 }
 
-
 /** What the Coordinators know about the calls in the mesh. */
 export interface ObservedCalls {
   readonly calls: readonly ObservedCall[];
@@ -26,7 +30,6 @@ export interface ObservedCalls {
   /** Replicas that may have received further calls in the last seconds. */
   readonly missingSlots: readonly string[];
 }
-
 
 /** @throws ClientError; errors of the channel */
 export async function fetchCalls(
@@ -61,4 +64,3 @@ export async function fetchCalls(
   }
   throw new ClientError('CLIENT_ANSWER_MALFORMED', { part: 'calls' });
 }
-

@@ -3,7 +3,6 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { ClientError } from '../errors.ts';
 
-
 /**
  * The user's configuration directory: `WITAN_CONFIG_HOME`, else `witan` in `XDG_CONFIG_HOME`, else
  * `~/.config/witan` (XDG Base Directory Specification). It must not depend on the working directory
@@ -28,7 +27,6 @@ export function configDirectory(
   return join(home, '.config', 'witan');
 }
 
-
 /** Containers may run as a user without a passwd entry. */
 function systemHome(homeOf: () => string): string {
   try {
@@ -38,4 +36,3 @@ function systemHome(homeOf: () => string): string {
     throw new ClientError('CLIENT_STORE_FAILED', fields, cause);
   }
 }
-

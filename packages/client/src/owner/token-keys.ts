@@ -5,14 +5,12 @@ import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
 import { KEYS_MAX, tokenKeysFromWire } from '../workload/tokens.ts';
 
-
 /** The keys of one state, as DER SubjectPublicKeyInfo, each list with the signing key first. */
 export interface TokenKeys {
   readonly p256: readonly Uint8Array[];
   /** Empty unless requested, and from Coordinators before 0.3.0. */
   readonly rsa: readonly Uint8Array[];
 }
-
 
 /** @throws ClientError; errors of the channel */
 export async function fetchTokenKeys(
@@ -28,7 +26,6 @@ export async function fetchTokenKeys(
   return { p256: tokenKeysFromWire(publicKeys), rsa: rsaPublicKeys };
 }
 
-
 function isRsaSpki(spki: Uint8Array): boolean {
   try {
     const key = createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' });
@@ -37,4 +34,3 @@ function isRsaSpki(spki: Uint8Array): boolean {
     return false;
   }
 }
-

@@ -42,7 +42,9 @@ export interface StateFields {
 /** The rule for a method's responses. */
 export function ruleOf(method: DescMethod): ResponseRule {
   const isMarked = hasMark(method.output) || holderOf(method) !== undefined;
-  return EXCEPTIONS.get(`${method.parent.name}.${method.name}`) ?? (isMarked ? 'marked' : 'unmarked');
+  return (
+    EXCEPTIONS.get(`${method.parent.name}.${method.name}`) ?? (isMarked ? 'marked' : 'unmarked')
+  );
 }
 
 /** The part of a response that has the mark; the response itself if that part is absent. */

@@ -9,14 +9,11 @@ import { askAsWorkload } from '../connection/history.ts';
 import { EMPTY_PAGE } from '../responses/response-guard.ts';
 import { checkPeerCluster } from '../workload/volumes.ts';
 
-
 /** One batch of a pod. */
 export interface CallReport {
   readonly workload: string;
   readonly calls: readonly ReportedCall[];
 }
-
-
 
 /**
  * The names go only to the pod's own cluster, and not to a copy from old disks, whose owners may
@@ -39,7 +36,6 @@ export async function sendCalls(
     connection.unary(CallReportService.method.reportCalls, request, { timeoutMs }),
   );
 }
-
 
 /** During an upgrade, another replica may have the service. */
 export async function served<Value>(attempt: Attempt, response: Promise<Value>): Promise<Value> {

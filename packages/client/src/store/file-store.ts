@@ -17,8 +17,6 @@ const FILE_NAME = /^([0-9a-f]{64})\.json$/;
 /** Maximum number of files read from one directory. */
 const RECORDS_MAX = 1000;
 
-
-
 /** @param directory created with its parents on the first save */
 export function fileFloorStore(directory: string): FloorStore {
   const home = join(directory, DIRECTORY);

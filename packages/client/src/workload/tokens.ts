@@ -31,7 +31,6 @@ export interface TokenPair {
   readonly rsaToken: string;
 }
 
-
 /**
  * @returns a token that the caller has to validate with the keys of its trust bundle
  * @throws ClientError; errors of the channel
@@ -60,8 +59,6 @@ export async function fetchToken(
     throw new ClientError('CLIENT_NOT_SERVED', fields, error);
   }
 }
-
-
 
 /** @throws ClientError CLIENT_ANSWER_MALFORMED */
 export function tokenKeysFromWire(keys: readonly Uint8Array[]): readonly Uint8Array[] {

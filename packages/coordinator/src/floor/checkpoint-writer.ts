@@ -6,7 +6,7 @@
  *
  * Any applied state may be stored, because it is committed regardless of who leads now.
  */
-import { describeError, type Crypto, type SlotName } from '@witan/core';
+import { describeError, backoffMs, type Crypto, type SlotName } from '@witan/core';
 import {
   FloorKeeperError,
   type FloorKeeper,
@@ -35,9 +35,7 @@ import {
 import type { GaugeValues } from '@witan/telemetry';
 import { keeperAuthorities, type KeeperAccess } from './access.ts';
 
-/** Initial retry delay, in milliseconds. It doubles up to the maximum. */
-const RETRY_MS = 250;
-const RETRY_MS_MAX = 5_000;
+const BACKOFF = { minMs: 250, maxMs: 5_000 };
 /** Timeout of an epoch claim in milliseconds, after which the replica retries. */
 const CLAIM_MS = 5_000;
 /** Consecutive write conflicts with other replicas before backing off. */
@@ -187,7 +185,7 @@ export class CheckpointWriter {
 
   async #run(): Promise<void> {
     const { settings, onEvent, scheduler } = this.#options;
-    let retryMs = RETRY_MS;
+    let failures = 0;
     while (!this.#isOver()) {
       if (!this.#isWanted) await this.#pause(settings.intervalSeconds * 1000);
       const looks = !this.#isWanted;
@@ -198,14 +196,14 @@ export class CheckpointWriter {
         await this.#round(cluster, looks);
         if (this.#failure !== undefined) onEvent('floor keeper reachable again', {});
         this.#failure = undefined;
-        retryMs = RETRY_MS;
+        failures = 0;
       } catch (error) {
         const failure = describeError(error);
         if (failure !== this.#failure) onEvent('checkpoint write failed', { error: failure });
         this.#failure = failure;
         this.#entry = undefined;
-        await sleep(scheduler, retryMs);
-        retryMs = Math.min(retryMs * 2, RETRY_MS_MAX);
+        failures += 1;
+        await sleep(scheduler, backoffMs(failures, BACKOFF));
         this.#isWanted = true;
       }
     }

@@ -27,7 +27,8 @@ export interface PeerLink {
 export interface Slot {
   line: PeerLink | undefined;
   dialling: Promise<PeerLink> | undefined;
-  redialMs: number;
+  /** Failed dials since the last contact with the peer. */
+  redials: number;
   notBeforeMs: number;
   lastError: string;
   /** Number of failed dials. Each retry uses the next address. */

@@ -10,6 +10,7 @@ import {
   describeError,
   fromHex,
   incarnationId,
+  backoffMs,
   type IncarnationId,
   type SlotName,
 } from '@witan/core';
@@ -68,8 +69,7 @@ import {
 
 const GREET_MS = 2_000;
 const CALL_MS = 10_000;
-const REDIAL_MS = 50;
-const REDIAL_MS_MAX = 500;
+const BACKOFF = { minMs: 50, maxMs: 500 };
 
 export interface NetworkOptions {
   readonly self: PeerIdentity;
@@ -89,7 +89,7 @@ export class PeerNetwork implements PeerCalls {
   readonly #slots = new Map<SlotName, Slot>();
   readonly #places: AddressBook;
   readonly #abort = new AbortController();
-  readonly #connecting = setInterval(() => this.#connectMembers(), REDIAL_MS_MAX).unref();
+  readonly #connecting = setInterval(() => this.#connectMembers(), BACKOFF.maxMs).unref();
   /** Number of reverification requests. A verdict from before the latest one may be outdated. */
   #reverifications = 0;
 
@@ -282,7 +282,7 @@ export class PeerNetwork implements PeerCalls {
     const state = this.#slots.get(slot);
     if (state === undefined) return;
     state.notBeforeMs = 0;
-    state.redialMs = REDIAL_MS;
+    state.redials = 0;
   }
 
   /**
@@ -399,7 +399,7 @@ export class PeerNetwork implements PeerCalls {
       const reopenings: PeerLink['reopenings'] = new Map();
       const line: PeerLink = { connection, incarnation, lanes: {}, reopenings, life: undefined };
       state.line = line;
-      state.redialMs = REDIAL_MS;
+      state.redials = 0;
       this.#options.onEvent('peer attested', { peer: slot, incarnation: line.incarnation });
       void connection.closed.then(() => {
         if (state.line === line) state.line = undefined;
@@ -415,8 +415,8 @@ export class PeerNetwork implements PeerCalls {
       state.errors.set(address, text);
       state.lastError = text;
       state.failures += 1;
-      state.notBeforeMs = performance.now() + state.redialMs;
-      state.redialMs = Math.min(state.redialMs * 2, REDIAL_MS_MAX);
+      state.redials += 1;
+      state.notBeforeMs = performance.now() + backoffMs(state.redials, BACKOFF);
       throw error;
     }
   }
@@ -427,7 +427,7 @@ export class PeerNetwork implements PeerCalls {
     const state: Slot = {
       line: undefined,
       dialling: undefined,
-      redialMs: REDIAL_MS,
+      redials: 0,
       notBeforeMs: 0,
       lastError: '',
       failures: 0,

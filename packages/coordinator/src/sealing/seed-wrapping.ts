@@ -3,7 +3,7 @@
  * wrapped form on this replica's disk. After a total loss, it offers the unwrapped seeds to the
  * recovery.
  */
-import { explainError, type ClusterId } from '@witan/core';
+import { explainError, backoffMs, type ClusterId } from '@witan/core';
 import { seedFromBytes, type TransitSettings } from '@witan/keys';
 import { activeSeedOf, type HeldSeed, type Scheduler, type SeedBundle } from '@witan/replica';
 import type { GaugeValues } from '@witan/telemetry';
@@ -19,9 +19,7 @@ import {
 } from './unwrapped-seeds.ts';
 import { vaultTransit } from './vault-transit.ts';
 
-/** Initial retry delay for wrapping, in milliseconds. It doubles up to the maximum. */
-const RETRY_MS = 1_000;
-const RETRY_MS_MAX = 60_000;
+const BACKOFF = { minMs: 1_000, maxMs: 60_000 };
 
 export interface SeedWrappingOptions {
   readonly provider: SealingProvider;
@@ -121,7 +119,7 @@ export class SeedWrapping {
     const held = activeSeedOf(cluster.seed);
     if (held === undefined || held.number === this.#number) return;
     this.#number = held.number;
-    void this.#wrap(clusterId, held, RETRY_MS);
+    void this.#wrap(clusterId, held, 1);
   }
 
   stop(): void {
@@ -142,7 +140,7 @@ export class SeedWrapping {
     this.#claims?.seedWrapped(wrapped);
   }
 
-  async #wrap(clusterId: ClusterId, held: HeldSeed, retryMs: number): Promise<void> {
+  async #wrap(clusterId: ClusterId, held: HeldSeed, attempt: number): Promise<void> {
     const { provider, scheduler, onEvent } = this.#options;
     const isMeant = (): boolean =>
       this.#clusterId === clusterId && this.#number === held.number && !this.#isStopped;
@@ -158,8 +156,8 @@ export class SeedWrapping {
         provider: provider.name,
         error: explainError(error),
       });
-      scheduler.after(retryMs, () => {
-        if (isMeant()) void this.#wrap(clusterId, held, Math.min(retryMs * 2, RETRY_MS_MAX));
+      scheduler.after(backoffMs(attempt, BACKOFF), () => {
+        if (isMeant()) void this.#wrap(clusterId, held, attempt + 1);
       });
     }
   }

@@ -11,7 +11,7 @@
  */
 import type * as http from 'node:http';
 import * as https from 'node:https';
-import { isObject } from '@witan/core';
+import { fieldsOf } from '@witan/core';
 import type { TransitSettings } from '@witan/keys';
 import { CoordinatorError, type CoordinatorErrorCode } from '../errors.ts';
 
@@ -239,7 +239,7 @@ function membersOf(
   if (status !== SUCCESS || body.byteLength === 0) return { data: {}, auth: {} };
   const answer = jsonMembers(Buffer.from(body).toString('utf8'));
   if (answer === undefined) throw unusable({ host, expected: 'a JSON object' });
-  return { data: objectIn(answer['data']), auth: objectIn(answer['auth']) };
+  return { data: fieldsOf(answer['data']), auth: fieldsOf(answer['auth']) };
 }
 
 /** The error for a response that does not follow the published API. */
@@ -251,14 +251,10 @@ export function unusable(fields: Readonly<Record<string, string>>): CoordinatorE
 export function jsonMembers(text: string): Members | undefined {
   try {
     const value: unknown = JSON.parse(text);
-    return typeof value === 'object' && value !== null ? objectIn(value) : undefined;
+    return typeof value === 'object' && value !== null ? fieldsOf(value) : undefined;
   } catch {
     return undefined;
   }
-}
-
-function objectIn(value: unknown): Members {
-  return isObject(value) ? value : {};
 }
 
 /** A code such as ECONNREFUSED or SELF_SIGNED_CERT_IN_CHAIN. A message could leak data. */

@@ -2,7 +2,7 @@
  * Queries that only the leader can answer. They run locally on the leader, and are otherwise
  * forwarded over the attested peer channel (I1). The leader answers after a ReadIndex round (I5).
  */
-import { slotName, type SlotName } from '@witan/core';
+import { slotName, backoffMs, type SlotName } from '@witan/core';
 import { LeadService, type LeadRequest, type LeadRequestSchema } from '@witan/protocol';
 import { ReplicaError, type Cluster, type PeerIdentity } from '@witan/replica';
 import type { MessageInitShape } from '@bufbuild/protobuf';
@@ -25,8 +25,7 @@ export type Question<Name extends Kind> = MessageInitShape<typeof LeadRequestSch
 
 /** Timeout of one attempt in milliseconds, so that a dead leader does not use up all the time. */
 const ATTEMPT_MS = 5_000;
-const RETRY_MS = 50;
-const RETRY_MS_MAX = 400;
+const BACKOFF = { minMs: 50, maxMs: 400 };
 /** Timeout of a query including all attempts, in milliseconds. */
 const QUESTION_MS = 15_000;
 
@@ -61,9 +60,8 @@ export async function askLeader<Name extends Kind>(
   endsAtMs: number = Infinity,
 ): Promise<LeaderAnswers[Name]> {
   const untilMs = Math.min(endsAtMs, performance.now() + QUESTION_MS);
-  let delayMs = RETRY_MS;
   let code = 'REPLICA_NO_LEADER';
-  while (performance.now() < untilMs) {
+  for (let round = 1; performance.now() < untilMs; round += 1) {
     const cluster = clusterOf(context);
     const leader = cluster.leader();
     if (leader !== undefined) {
@@ -73,8 +71,7 @@ export async function askLeader<Name extends Kind>(
       if (code === 'REPLICA_NO_SUCCESSOR') throw noSuccessor(code);
       if (code === 'REPLICA_TERM_UNKNOWN') throw unknownTerm(code, cluster);
     }
-    await delayOrNextLeader(cluster, leader, delayMs, nodeScheduler);
-    delayMs = Math.min(delayMs * 2, RETRY_MS_MAX);
+    await delayOrNextLeader(cluster, leader, backoffMs(round, BACKOFF), nodeScheduler);
   }
   throw new PublicError('UNAVAILABLE', code, 'no leader is available; retry');
 }

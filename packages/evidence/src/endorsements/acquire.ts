@@ -10,7 +10,7 @@
  * If a caller's timeout elapses, the endorsement is reported as missing and the download continues
  * for later callers.
  */
-import type { Clock, Random, UnixMillis } from '@witan/core';
+import { backoffMs, type Clock, type Random, type UnixMillis } from '@witan/core';
 import type { HeldItem } from './cache/memory.ts';
 import { EndorsementsError } from './errors.ts';
 import type { OnEndorsementEvent } from './events.ts';
@@ -249,7 +249,7 @@ export class Acquirer {
   #remember(key: string, error: EndorsementsError): void {
     const { failureDelayMs, failureDelayMsMax } = this.#context.ages;
     const count = (this.#failures.get(key)?.count ?? 0) + 1;
-    const delayMs = Math.min(failureDelayMs * 2 ** Math.min(count - 1, 20), failureDelayMsMax);
+    const delayMs = backoffMs(count, { minMs: failureDelayMs, maxMs: failureDelayMsMax });
     this.#failures.delete(key);
     this.#failures.set(key, { error, count, untilMs: this.#context.timer.nowMs() + delayMs });
     for (const oldest of this.#failures.keys()) {

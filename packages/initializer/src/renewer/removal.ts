@@ -22,7 +22,7 @@ export async function writeRemoval(
   connect: () => Promise<PodClient>,
   cluster: OwnCluster,
   pod: MeshedPod,
-  place: OutputDirectory,
+  output: OutputDirectory,
 ): Promise<boolean> {
   let isRemoved = false;
   try {
@@ -30,10 +30,10 @@ export async function writeRemoval(
     const { revocationLists } = await client.getRevocations().finally(() => client.close());
     await cluster.writeIfNewest(async () => {
       // Under the lock, because another container may have written a new certificate.
-      const certificate = await readFile(join(place.directory, 'cert.pem')).catch(() => undefined);
+      const certificate = await readFile(join(output.directory, 'cert.pem')).catch(() => undefined);
       isRemoved = certificate !== undefined && isListed(certificate, revocationLists);
       if (isRemoved)
-        await writeOutput(place, [...crlFiles(revocationLists), ...meshFiles(pod, undefined)]);
+        await writeOutput(output, [...crlFiles(revocationLists), ...meshFiles(pod, undefined)]);
     });
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;

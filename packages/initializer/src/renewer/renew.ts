@@ -6,19 +6,10 @@
  * update does not change. The private key stays the same.
  */
 import { randomInt, X509Certificate } from 'node:crypto';
-import { backoffMs, ClientError, pause, type Trust, type TrustRequest } from '@witan/client';
-import { bytesEqual, explainError } from '@witan/core';
+import { ClientError, pause, type Trust, type TrustRequest } from '@witan/client';
+import { bytesEqual, explainError, backoffMs } from '@witan/core';
 import { nodeRandom } from '@witan/keys';
-
-/** The pod's certificate and the trust bundle that is written beside it. */
-export interface CurrentCredentials {
-  /** DER. */
-  readonly certificate: Uint8Array;
-  readonly notAfter: number;
-  readonly trust: Trust;
-  /** The certificate's generation. Unknown if another process obtained it. */
-  readonly generation?: number;
-}
+import type { CurrentCredentials } from '../shared/session.ts';
 
 /** Dependencies and settings of the renewal loop. */
 export interface RenewalOptions {
@@ -50,7 +41,7 @@ const CHECK_NOW = { intervalMs: 1_000, timeoutMs: 5_000 };
 /** The renewal loop of one pod. All times are on the monotonic clock. */
 export class Renewal {
   readonly #options: RenewalOptions;
-  #held: CurrentCredentials;
+  #current: CurrentCredentials;
   /** The tag that came with the certificate. */
   #issuedTag: string | undefined;
   /** When to renew at the latest. */
@@ -67,17 +58,17 @@ export class Renewal {
   /** @param first credentials that were just issued */
   constructor(first: CurrentCredentials, options: RenewalOptions) {
     this.#options = options;
-    this.#held = first;
+    this.#current = first;
     this.#issuedTag = first.trust.keeps?.tag;
     this.#dueMs = performance.now() + dueInMs(first);
   }
 
   /** Takes over a certificate that another process obtained, under an unknown bundle version. */
-  static async takeOver(held: CurrentCredentials, options: RenewalOptions): Promise<Renewal> {
-    const renewal = new Renewal(held, options);
-    await options.writeTrust(held.trust);
+  static async takeOver(current: CurrentCredentials, options: RenewalOptions): Promise<Renewal> {
+    const renewal = new Renewal(current, options);
+    await options.writeTrust(current.trust);
     renewal.#dueMs = Math.min(renewal.#dueMs, performance.now() + options.checkMs);
-    if (!isIssuedBy(held.certificate, held.trust.meshCas[0])) renewal.#scheduleRenewal();
+    if (!isIssuedBy(current.certificate, current.trust.meshCas[0])) renewal.#scheduleRenewal();
     return renewal;
   }
 
@@ -93,7 +84,7 @@ export class Renewal {
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
         if (error.code === 'CLIENT_ABORTED') continue;
-        const until = new Date(this.#held.notAfter).toISOString();
+        const until = new Date(this.#current.notAfter).toISOString();
         stderr(`witan-initializer: not renewed, valid until ${until}: ${explainError(error)}\n`);
         failures += 1;
         const delayMs = backoffMs(failures, { minMs: MIN_WAIT_MS, maxMs: checkMs }, nodeRandom);
@@ -129,7 +120,7 @@ export class Renewal {
   /** Waits for one change, poll interval or renewal time, and updates the files. */
   async #step(): Promise<void> {
     const { checkMs, signal } = this.#options;
-    const { isWatched } = this.#held.trust;
+    const { isWatched } = this.#current.trust;
     const early = checkMs * (1 - (JITTER * randomInt(1000)) / 1000);
     const untilDueMs = Math.min(this.#dueMs, this.#settledMs) - performance.now();
     const waitMs = Math.max(0, Math.min(early, untilDueMs));
@@ -155,7 +146,7 @@ export class Renewal {
     const signal = AbortSignal.any([interrupted, due.signal]);
     const timer = untilDueMs < waitMs ? setTimeout(() => due.abort(), untilDueMs) : undefined;
     try {
-      return await this.#options.trust({ changedFrom: this.#held.trust.tag, waitMs, signal });
+      return await this.#options.trust({ changedFrom: this.#current.trust.tag, waitMs, signal });
     } catch (error) {
       const isCancelled = error instanceof ClientError && error.code === 'CLIENT_ABORTED';
       if (isCancelled && due.signal.aborted && !interrupted.aborted) return undefined;
@@ -166,7 +157,7 @@ export class Renewal {
   }
 
   async #accept(trust: Trust): Promise<void> {
-    const before = this.#held.trust;
+    const before = this.#current.trust;
     // After a restore, a cluster can reach the same version again with another CA.
     const isNew =
       trust.version !== before.version ||
@@ -179,12 +170,12 @@ export class Renewal {
     if (isRetired) await pause(SETTLE_MS, this.#options.signal);
     // Even if it is unchanged: the host can rerun the initializer and delay its response.
     await this.#options.writeTrust(trust);
-    this.#held = { ...this.#held, trust };
+    this.#current = { ...this.#current, trust };
     if (isNew && !this.#mayKeep()) this.#scheduleRenewal();
   }
 
   #mayKeep(): boolean {
-    const { certificate, generation, trust } = this.#held;
+    const { certificate, generation, trust } = this.#current;
     const { keeps, revocationLists } = trust;
     if (keeps === undefined || generation === undefined) return false;
     const isCurrent = keeps.tag === this.#issuedTag && generation >= keeps.generation;
@@ -194,15 +185,15 @@ export class Renewal {
   #scheduleRenewal(): void {
     const now = performance.now();
     // Waiting does not help a pod whose certificate is already revoked.
-    const { certificate, trust } = this.#held;
+    const { certificate, trust } = this.#current;
     this.#settledMs = isListed(certificate, trust.revocationLists) ? now : now + SETTLE_MS;
     this.#dueMs = Math.min(this.#dueMs, now + SETTLE_MS_MAX);
   }
 
   async #renew(): Promise<void> {
-    this.#held = await this.#options.renew();
-    this.#issuedTag = this.#held.trust.keeps?.tag;
-    this.#dueMs = performance.now() + Math.max(MIN_WAIT_MS, dueInMs(this.#held));
+    this.#current = await this.#options.renew();
+    this.#issuedTag = this.#current.trust.keeps?.tag;
+    this.#dueMs = performance.now() + Math.max(MIN_WAIT_MS, dueInMs(this.#current));
     this.#settledMs = Number.POSITIVE_INFINITY;
   }
 

@@ -1,6 +1,6 @@
 /** Retries a program's first requests: an owner may add this pod to the manifest at any time. */
-import { backoffMs, ClientError, isTrustFailure, pause } from '@witan/client';
-import { explainError } from '@witan/core';
+import { ClientError, isTrustFailure, pause } from '@witan/client';
+import { explainError, backoffMs } from '@witan/core';
 import { nodeRandom } from '@witan/keys';
 import { EXIT_GAVE_UP, EXIT_REFUSED } from './exit-codes.ts';
 import { ATTEMPT_MS, type Pod } from './pod.ts';

@@ -15,16 +15,16 @@ import { runTool } from './tools.ts';
 
 /** Adds the mounts that are missing, so a restarted sidecar leaves a running pod undisturbed. */
 export async function mountVolume(
-  places: VolumeDirectories,
+  directories: VolumeDirectories,
   claim: Claim,
   volume: AttachedVolume,
   log: (line: string) => void,
 ): Promise<void> {
   const device = new EncryptedDevice(volume.disk);
-  const missing = await missingMounts(places, claim, volume.decrypted);
+  const missing = await missingMounts(directories, claim, volume.decrypted);
   if (missing.length === 0) return;
   // This mount ends with the container, because the state directory does not propagate mounts.
-  const root = join(places.state, `${claim.name}.root`);
+  const root = join(directories.state, `${claim.name}.root`);
   await mkdir(root, { recursive: true, mode: 0o700 });
   await device.mount(root);
   await device.growFileSystem(volume.sizeBytes).catch((error: unknown) => {
@@ -34,13 +34,16 @@ export async function mountVolume(
   await prepareDirectories(root, claim);
   for (const { name, subPath } of missing) {
     const source = join(root, DATA_DIRECTORY, subPath);
-    await runTool('mount', ['-n', '--bind', source, join(places.mounts, name)]);
+    await runTool('mount', ['-n', '--bind', source, join(directories.mounts, name)]);
   }
   await device.detachWhenUnused();
 }
 
 /** Flushes the volume's file system with syncfs(2). */
-export async function flushVolume(places: VolumeDirectories, { mounts }: Claim): Promise<void> {
-  const [directory = ''] = mounts.map(({ name }) => join(places.mounts, name));
+export async function flushVolume(
+  directories: VolumeDirectories,
+  { mounts }: Claim,
+): Promise<void> {
+  const [directory = ''] = mounts.map(({ name }) => join(directories.mounts, name));
   await runTool('sync', ['--file-system', directory]);
 }

@@ -26,7 +26,7 @@ async function keepVolumes(pod: Pod): Promise<number> {
   const outcome = await runSidecar({
     workload,
     volumes,
-    places: VOLUME_DIRECTORIES,
+    directories: VOLUME_DIRECTORIES,
     signal,
     ordinal: volumes.ordinals ? podOrdinal(pod.env) : 0,
     checkMs: settings.checkMs,

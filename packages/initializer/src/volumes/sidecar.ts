@@ -3,8 +3,8 @@
  * for as long as the pod runs. Mounted volumes need neither this process nor the Coordinators (I8).
  */
 import { join } from 'node:path';
-import { backoffMs, ClientError, pause, volumeRefusalOf, volumeRefusalText } from '@witan/client';
-import { CodedError, describeError, explainError } from '@witan/core';
+import { ClientError, pause, volumeRefusalOf, volumeRefusalText } from '@witan/client';
+import { CodedError, describeError, explainError, backoffMs } from '@witan/core';
 import { nodeRandom } from '@witan/keys';
 import { InitializerError } from '../errors.ts';
 import type { Claim, PodVolumes, VolumeDirectories } from '../shared/volumes/claims.ts';
@@ -26,7 +26,7 @@ export interface SidecarOptions {
   readonly workload: string;
   readonly volumes: PodVolumes;
   readonly ordinal: number;
-  readonly places: VolumeDirectories;
+  readonly directories: VolumeDirectories;
   /** Interval between advances, in milliseconds. */
   readonly checkMs: number;
   /** Time allowed for opening the volumes, in milliseconds. No new attempt starts after it. */
@@ -54,14 +54,15 @@ const STOP_MS = 5000;
 
 /** Runs until the signal aborts, a disk is refused, or another pod takes a volume. */
 export async function runSidecar(options: SidecarOptions): Promise<SidecarOutcome> {
-  const { places, ordinal, checkMs, signal, log } = options;
-  const holder = (await readHolder(places.state)) ?? (await createHolder(places.state, ordinal));
+  const { directories, ordinal, checkMs, signal, log } = options;
+  const holder =
+    (await readHolder(directories.state)) ?? (await createHolder(directories.state, ordinal));
   const sidecar = { ...options, holder };
   // A restarted sidecar finds out at once whether it was displaced in the meantime.
   const wasOpen = (await attachedVolumes(sidecar)).length > 0;
   const failure = await mountWithRetries(sidecar);
   if (failure !== undefined) return failure;
-  await writeReady(places.state);
+  await writeReady(directories.state);
   for (let waitMs = wasOpen ? 0 : checkMs; ; waitMs = checkMs) {
     await pause(waitMs, signal).catch(() => undefined);
     const isLast = signal.aborted;
@@ -105,29 +106,29 @@ async function mountOne(
   claim: Claim,
   coordinator: VolumeCoordinator,
 ): Promise<void> {
-  const { places, log } = sidecar;
-  let volume = await readAttached(places.state, claim.name);
+  const { directories, log } = sidecar;
+  let volume = await readAttached(directories.state, claim.name);
   if (volume === undefined) {
-    const disk = await blockDevice(join(places.devices, claim.name));
+    const disk = await blockDevice(join(directories.devices, claim.name));
     const kernel = new EncryptedDevice(disk.number);
     const sizeBytes = await openVolume({ ref: refOf(sidecar, claim), disk, kernel, coordinator });
     volume = { disk: disk.number, decrypted: await deviceNumberOf(kernel.path), sizeBytes };
-    await writeAttached(places.state, claim.name, volume);
+    await writeAttached(directories.state, claim.name, volume);
   }
-  await mountVolume(places, claim, volume, log);
+  await mountVolume(directories, claim, volume, log);
   log(`${claim.name}: mounted, ordinal ${sidecar.holder.ordinal}, ${volume.sizeBytes} bytes`);
 }
 
 /** @returns the refusal, if this pod is no longer the holder of a volume */
 async function advanceAll(sidecar: Sidecar, isLast: boolean): Promise<string | undefined> {
-  const { places, log } = sidecar;
+  const { directories, log } = sidecar;
   let displaced: string | undefined;
   const advance = async (coordinator: VolumeCoordinator): Promise<void> => {
     for (const [claim, { sizeBytes }] of await attachedVolumes(sidecar)) {
       try {
-        const disk = await blockDevice(join(places.devices, claim.name));
+        const disk = await blockDevice(join(directories.devices, claim.name));
         const ports = { ref: refOf(sidecar, claim), disk, coordinator };
-        await advanceVolume(ports, sizeBytes, () => flushVolume(places, claim));
+        await advanceVolume(ports, sizeBytes, () => flushVolume(directories, claim));
       } catch (error) {
         if (!(error instanceof CodedError)) throw error;
         if (volumeRefusalOf(error) === 'VOLUME_NOT_HOLDER') {
@@ -145,12 +146,12 @@ async function advanceAll(sidecar: Sidecar, isLast: boolean): Promise<string | u
 }
 
 async function attachedVolumes({
-  places,
+  directories,
   volumes,
 }: Sidecar): Promise<readonly (readonly [Claim, AttachedVolume])[]> {
   const found: [Claim, AttachedVolume][] = [];
   for (const claim of volumes.claims) {
-    const volume = await readAttached(places.state, claim.name);
+    const volume = await readAttached(directories.state, claim.name);
     if (volume !== undefined) found.push([claim, volume]);
   }
   return found;

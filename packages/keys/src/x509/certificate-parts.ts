@@ -4,7 +4,6 @@ import { DER_TAG, contextTag } from '@witan/attestation';
 import { fromHex, objectIdentifier, tlv, utf8, type Der } from '@witan/core';
 import { COMMENT_OID } from './marker-names.ts';
 
-
 /** A SEQUENCE of already encoded parts. */
 export function sequence(...parts: readonly Uint8Array[]): Der {
   return tlv(DER_TAG.sequence, ...parts);
@@ -79,13 +78,6 @@ export function extension(last: number, value: Der, critical?: 'critical'): Der 
   const id = tlv(DER_TAG.oid, Uint8Array.of(0x55, 0x1d, last));
   return sequence(id, ...(critical === undefined ? [] : [TRUE]), tlv(DER_TAG.octetString, value));
 }
-
-
-
-
-
-
-
 
 /** A name without an organization, for certificates that carry no trust. */
 export function plainName(commonName: string): Der {

@@ -22,18 +22,15 @@ export function keyIdentifiers(subjectKeyId: Uint8Array, issuerKeyId: Uint8Array
   return [extension(SUBJECT_KEY_ID, subject), authorityKeyId(issuerKeyId)];
 }
 
-
 /** The authority key identifier extension. */
 export function authorityKeyId(issuerKeyId: Uint8Array): Der {
   return extension(AUTHORITY_KEY_ID, sequence(tlv(PRIMITIVE_CONTEXT, issuerKeyId)));
 }
 
-
 /** @param number a whole number from 0 */
 export function crlNumber(number: number): Der {
   return extension(CRL_NUMBER, integer(number));
 }
-
 
 /** The subject alternative name (SAN) extension of a workload (RFC 5280 section 4.2.1.6). */
 export function alternativeNames(
@@ -49,7 +46,6 @@ export function alternativeNames(
   return extension(ALTERNATIVE_NAMES, sequence(...names));
 }
 
-
 function addressBytes(address: string): Uint8Array {
   if (!isIPv6(address)) return Uint8Array.from(address.split('.'), Number);
   // The URL parser rewrites an embedded IPv4 address as hexadecimal groups.
@@ -61,13 +57,11 @@ function addressBytes(address: string): Uint8Array {
   return fromHex(groups.map((group) => group.padStart(4, '0')).join(''));
 }
 
-
 /** The leftmost 160 bits of SHA-256 of the public key bits (RFC 7093 section 2, method 1). */
 export function keyIdOf(p256Spki: Uint8Array): Uint8Array {
   const point = p256Spki.subarray(-65);
   return Uint8Array.from(createHash('sha256').update(point).digest().subarray(0, 20));
 }
-
 
 /** A subject, with the organization that tells whether the cluster is simulated (I11). */
 export function subjectName(commonName: string, simulated: boolean, unit?: string): Der {
@@ -78,4 +72,3 @@ export function subjectName(commonName: string, simulated: boolean, unit?: strin
     attribute(COMMON_NAME, commonName),
   );
 }
-

@@ -1,7 +1,7 @@
 /** Finds requests for devices and disks that a guest does not get, such as `nvidia.com/gpu`. */
-import { isObject } from '@witan/core';
+import { isObject, fieldsOf } from '@witan/core';
 import { clip } from '../errors.ts';
-import { asFields, field, keyPath, optionalList } from '../fields.ts';
+import { asFields, field, keyPath, optionalList, containersOf } from '../fields.ts';
 import type { ConfidentialPod } from '../objects/pods.ts';
 import { GPU_RESOURCE } from '../policy/container/gpus.ts';
 import type { Warning } from './warnings.ts';
@@ -18,7 +18,7 @@ export function unsupportedDevices({ spec }: ConfidentialPod): readonly Warning[
       if (!isObject(resources)) return [];
       const { limits, claims } = resources;
       const path = `${keyPath(spec.path, list)}[${index}].resources`;
-      const extended = Object.entries(isObject(limits) ? limits : {})
+      const extended = Object.entries(fieldsOf(limits))
         .filter(([name, count]) => name.includes('/') && count !== 0 && count !== '0')
         .filter(([name]) => name !== GPU_RESOURCE && !COUNTERS.test(name))
         .map(([name]) => warning(keyPath(`${path}.limits`, name), clip(name)));
@@ -30,9 +30,8 @@ export function unsupportedDevices({ spec }: ConfidentialPod): readonly Warning[
 
 /** Claims whose data is not lost, because it is temporary or read-only, but which cost memory. */
 export function copiedClaims({ spec }: ConfidentialPod): readonly Warning[] {
-  const mounts = ['initContainers', 'containers']
-    .flatMap((list) => optionalList(spec, list))
-    .flatMap((container) => optionalList(asFields(container), 'volumeMounts'))
+  const mounts = containersOf(spec)
+    .flatMap((container) => optionalList(container, 'volumeMounts'))
     .map((mount) => asFields(mount).value);
   return optionalList(spec, 'volumes')
     .map(asFields)

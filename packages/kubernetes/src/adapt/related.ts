@@ -1,5 +1,12 @@
 /** Warnings about other objects that would keep a confidential pod from working. */
-import { asFields, field, optionalList, type Fields, type Located } from '../fields.ts';
+import {
+  asFields,
+  field,
+  optionalList,
+  containersOf,
+  type Fields,
+  type Located,
+} from '../fields.ts';
 import type { KubernetesObject } from '../objects/objects.ts';
 import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from '../objects/pods.ts';
 import { attempt } from '../report.ts';
@@ -34,9 +41,9 @@ export function relatedIn(objects: readonly KubernetesObject[], defaultNamespace
 
 /** Kata sizes the VM from the pod's limits, and on SEV-SNP its vCPUs are measured. */
 export function defaultLimits(pod: ConfidentialPod, related: Related): readonly Warning[] {
-  const containers = ['initContainers', 'containers'].flatMap((key) => optionalList(pod.spec, key));
+  const containers = containersOf(pod.spec);
   const isUnlimited = (name: string): boolean =>
-    containers.some((one) => !field(mapIn(mapIn(asFields(one), 'resources'), 'limits'), name));
+    containers.some((one) => !field(mapIn(mapIn(one, 'resources'), 'limits'), name));
   return related('LimitRange', pod.namespace).flatMap((range) => {
     const items = optionalList(mapIn(range, 'spec'), 'limits').map(asFields);
     const defaults = items

@@ -54,11 +54,6 @@ export function mapsAt(root: Located<Fields>, path: string): readonly Located<Fi
   return path.split('.').reduce((maps, key) => maps.flatMap((one) => step(one, key)), [root]);
 }
 
-/** All containers of a pod specification. */
-export function containersOf(spec: Located<Fields>): readonly Located<Fields>[] {
-  return [...mapsAt(spec, 'containers[]'), ...mapsAt(spec, 'initContainers[]')];
-}
-
 /** Indexes the objects, and pairs each pod with its workload. */
 export function checkedDeployment(
   given: readonly KubernetesObject[],

@@ -2,12 +2,12 @@
 import { CHANGING } from '../inject/volumes/pinned-contents.ts';
 import type { Warning } from '../report.ts';
 import { clip } from '../errors.ts';
-import type { Fields, Located } from '../fields.ts';
+import { containersOf, type Fields, type Located } from '../fields.ts';
 import { secretsIn } from '../held/secrets.ts';
 import { HOST_PREFIX, HELD_ANNOTATION } from '../objects/names.ts';
 import { mapIn, textIn } from '../objects/pods.ts';
 import { readContents } from '../policy/contents.ts';
-import { containersOf, fromEach, mapsAt } from './deployment.ts';
+import { fromEach, mapsAt } from './deployment.ts';
 import type { CheckedDeployment, CheckedPod, NamedObject } from './deployment.ts';
 import {
   isFinal,
@@ -86,7 +86,7 @@ function usesOf(user: CheckedPod): readonly Use[] {
       const sources = [key, `projected.sources[].${key}`].flatMap((path) => mapsAt(volume, path));
       return isChanging(user, name) ? [] : sources.map((source) => use(source, name));
     });
-    const variables = containersOf(spec).flatMap((container) =>
+    const variables = containersOf(spec, 'init-last').flatMap((container) =>
       [`env[].valueFrom.${key}KeyRef`, `envFrom[].${key}Ref`].flatMap((path) =>
         mapsAt(container, path).map((source) => use(source)),
       ),

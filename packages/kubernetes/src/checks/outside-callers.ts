@@ -1,8 +1,8 @@
 /** Finds pods in the files that are outside the mesh and name one of its Services. */
 import type { Warning } from '../report.ts';
-import { optionalList, type Fields, type Located } from '../fields.ts';
+import { optionalList, containersOf, type Fields, type Located } from '../fields.ts';
 import { mapIn, templatesOf } from '../objects/pods.ts';
-import { containersOf, fromEach, mapsAt } from './deployment.ts';
+import { fromEach, mapsAt } from './deployment.ts';
 import type { CheckedDeployment, NamedObject } from './deployment.ts';
 import { portsOf, targetsOf } from './ports.ts';
 
@@ -30,7 +30,7 @@ export function outsideCallers(deployment: CheckedDeployment): readonly Warning[
 }
 
 function hostsIn(spec: Located<Fields>): readonly string[] {
-  return containersOf(spec).flatMap((container) => {
+  return containersOf(spec, 'init-last').flatMap((container) => {
     const words = ['command', 'args'].flatMap((key) => optionalList(container, key));
     const variables = mapsAt(container, 'env[]').map(({ value }) => value);
     const text = [...words, ...variables].map(({ value }) => String(value)).join(' ');

@@ -1,9 +1,9 @@
 /** Resolves a reference to a Service or a container port to the ports of pods in the mesh. */
-import type { Fields, Located } from '../fields.ts';
+import { containersOf, type Fields, type Located } from '../fields.ts';
 import { selectorOf } from '../mesh/selection.ts';
 import { readService } from '../mesh/services.ts';
 import { mapIn } from '../objects/pods.ts';
-import { containersOf, mapsAt } from './deployment.ts';
+import { mapsAt } from './deployment.ts';
 import type { CheckedDeployment, CheckedPod, NamedObject } from './deployment.ts';
 
 /** A port of a pod. */
@@ -36,7 +36,7 @@ export function protocolOf({ value }: Located<Fields>): string {
 
 /** The declared ports of a pod's containers. */
 export function containerPorts({ pod }: CheckedPod): readonly Located<Fields>[] {
-  return containersOf(pod.spec).flatMap((container) => mapsAt(container, 'ports[]'));
+  return containersOf(pod.spec, 'init-last').flatMap((container) => mapsAt(container, 'ports[]'));
 }
 
 /** @param port a number, also as text, or the name of a container port */

@@ -1,6 +1,5 @@
 /** What the conditions of all protections have in common. */
 import { posix } from 'node:path';
-import { isObject } from '@witan/core';
 import type { Fields } from '../fields.ts';
 import { isOwnContainer } from '../inject/index.ts';
 import { SANDBOX } from '../policy/document.ts';
@@ -67,9 +66,4 @@ export function isVolume(mount: MountPolicy | undefined, name: string, options: 
 /** Whether the host can choose options without `ro`. */
 export function isWritable({ options }: MountPolicy): boolean {
   return options.some((list) => !list.split(' ').includes('ro'));
-}
-
-/** The objects in lists that may have any form. */
-export function objectsIn(...lists: readonly unknown[]): readonly Fields[] {
-  return lists.flat().filter(isObject);
 }

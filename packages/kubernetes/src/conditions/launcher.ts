@@ -1,5 +1,5 @@
 /** Applications get the values of their placeholders, and the files that are bound for them. */
-import { isObject } from '@witan/core';
+import { isObject, fieldsOf } from '@witan/core';
 import { isFreeForm } from '../host-inputs.ts';
 import { COPY_COMMAND } from '../inject/volumes/directory-copier.ts';
 import { IMPORTED } from '../inject/volumes/pinned-contents.ts';
@@ -83,7 +83,7 @@ export function boundFileProblems({ pod, settings }: Guest): Problems {
     );
   return [
     ...writers,
-    ...Object.keys(isObject(settings['contents']) ? settings['contents'] : {})
+    ...Object.keys(fieldsOf(settings['contents']))
       .filter(
         (name) => name.startsWith(FILE_PREFIX) && !isValue(filesOf(settings, name)[FILE_NAME]),
       )
@@ -100,7 +100,7 @@ export function boundFileProblems({ pod, settings }: Guest): Problems {
 function filesOf(settings: Guest['settings'], volume: string | undefined): Guest['settings'] {
   const { contents } = settings;
   const files = isObject(contents) && volume !== undefined ? contents[volume] : undefined;
-  return isObject(files) ? files : {};
+  return fieldsOf(files);
 }
 
 /** Unlike a link, which leads to a file of the host. */

@@ -1,12 +1,13 @@
 /** No application of a meshed pod has a way around the firewall or the resolver. */
 import { isObject } from '@witan/core';
 import { MESH_GROUP } from '@witan/manifest';
+import { objectsIn } from '../fields.ts';
 import { FORBIDDEN_CAPABILITIES, isAliasAddress } from '../inject/mesh.ts';
 import { boundVolumeOf } from '../launcher/files.ts';
 import { HOSTS_PATH, RESOLVER_PATH, RESOLVER_SOURCE } from '../name-files.ts';
 import { EMPTY_GUEST_FILE, INITIALIZER_NAME, RENEWER_NAME } from '../objects/names.ts';
 import type { ContainerPolicy, MountPolicy } from '../policy/document.ts';
-import { isRequired, isWritable, objectsIn, ofApplications, READ_ONLY } from './condition.ts';
+import { isRequired, isWritable, ofApplications, READ_ONLY } from './condition.ts';
 import { resolvedMounts, unless, type Guest, type Problems } from './condition.ts';
 
 /** The firewall relies on the routing of loopback addresses, on marks, and on conntrack. */

@@ -1,6 +1,7 @@
 /** Applications get the encrypted and the measured volumes that the settings name. */
 import { posix } from 'node:path';
-import { isObject } from '@witan/core';
+import { isObject, fieldsOf } from '@witan/core';
+import { objectsIn } from '../fields.ts';
 import {
   DEVICE_DIRECTORY,
   isEncryptedPart,
@@ -12,7 +13,7 @@ import { CONTENTS_DIRECTORY } from '../inject/initializer.ts';
 import { IMPORTED } from '../inject/volumes/pinned-contents.ts';
 import { boundVolumeOf } from '../launcher/files.ts';
 import { COPIER_NAME, INITIALIZER_NAME, VOLUMES_NAME } from '../objects/names.ts';
-import { applicationsOf, isVolume, isWritable, objectsIn, ofApplications } from './condition.ts';
+import { applicationsOf, isVolume, isWritable, ofApplications } from './condition.ts';
 import { ofContainer, READ_ONLY, READ_WRITE, resolvedMounts, unless } from './condition.ts';
 import type { Guest, Problems } from './condition.ts';
 
@@ -62,7 +63,7 @@ export function encryptedVolumeProblems(guest: Guest): Problems {
 /** See inject/volumes/pinned-contents.ts and inject/volumes/held-mounts.ts. */
 export function contentProblems(guest: Guest): Problems {
   const { pod, settings } = guest;
-  const contents = isObject(settings['contents']) ? settings['contents'] : {};
+  const contents = fieldsOf(settings['contents']);
   const copied = Object.values(pod.containers[COPIER_NAME]?.mounts ?? {});
   return Object.entries(contents).flatMap(([volume, files]) => {
     const copy = pod.containers[INITIALIZER_NAME]?.mounts[`${CONTENTS_DIRECTORY}/${volume}`];

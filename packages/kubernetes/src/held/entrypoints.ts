@@ -1,5 +1,5 @@
 /** Even without a guest policy, the launcher needs the entrypoints of some images. */
-import { asFields, optionalList } from '../fields.ts';
+import { optionalList, containersOf } from '../fields.ts';
 import { parseLaunch } from '../launcher/command.ts';
 import { objectsOf } from '../objects/objects.ts';
 import { findPods, textIn } from '../objects/pods.ts';
@@ -24,8 +24,7 @@ export function imagesForLauncher(
   const images = findPods(objects, namespace, ignore).confidential.flatMap((pod) => {
     const [contents, findHeld] = [contentsIn(pod.namespace), findHeldIn(pod.namespace)];
     const wanted = (): readonly string[] =>
-      ['initContainers', 'containers']
-        .flatMap((list) => optionalList(pod.spec, list).map(asFields))
+      containersOf(pod.spec)
         .filter((container) => {
           const command = optionalList(container, 'command').map(({ value }) => value);
           if (command.length > 0 && parseLaunch(command)?.isFromImage !== true) return false;

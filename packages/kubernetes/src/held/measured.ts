@@ -1,15 +1,16 @@
 /** Finds the Secrets that a pod measures. The host cannot change their values, but has them. */
 import { posix } from 'node:path';
-import { isObject } from '@witan/core';
-import type { Fields } from '../fields.ts';
+import { fieldsOf } from '@witan/core';
+import { objectsIn, type Fields } from '../fields.ts';
 import { HOST_PREFIX } from '../objects/names.ts';
 
 /** Each key as `SECRET/KEY`. The measured digests decide; the specification only gives names. */
 export function measuredSecretKeys(settings: Fields, spec: Fields): readonly string[] {
   const keys = Object.entries(fieldsOf(settings['contents'])).flatMap(([name, files]) => {
-    const volume = listOf(spec['volumes']).find((one) => one['name'] === HOST_PREFIX + name) ?? {};
-    const secrets = [volume, ...listOf(fieldsOf(volume['projected'])['sources'])].flatMap((one) =>
-      listOf(one['secret']),
+    const volume =
+      objectsIn(spec['volumes']).find((one) => one['name'] === HOST_PREFIX + name) ?? {};
+    const secrets = [volume, ...objectsIn(fieldsOf(volume['projected'])['sources'])].flatMap(
+      (one) => objectsIn(one['secret']),
     );
     // Only the files of Secrets have this kind of digest.
     return Object.entries(fieldsOf(files))
@@ -23,18 +24,10 @@ export function measuredSecretKeys(settings: Fields, spec: Fields): readonly str
 function keyAt(path: string, secrets: readonly Fields[]): string | undefined {
   const found = secrets.flatMap(({ name, secretName = name, items }) => {
     const files: readonly Fields[] =
-      listOf(items).length > 0 ? listOf(items) : [{ key: path, path }];
+      objectsIn(items).length > 0 ? objectsIn(items) : [{ key: path, path }];
     return files
       .filter((file) => posix.normalize(String(file['path'])) === path)
       .map(({ key }) => `${String(secretName)}/${String(key)}`);
   });
   return found.length === 1 ? found[0] : undefined;
-}
-
-function fieldsOf(value: unknown): Fields {
-  return isObject(value) ? value : {};
-}
-
-function listOf(value: unknown): readonly Fields[] {
-  return [value].flat().filter(isObject);
 }

@@ -3,7 +3,15 @@ import { createHash } from 'node:crypto';
 import { isLabel, isReservedMeshPort, MESH_LIST_MAX } from '@witan/manifest';
 import type { MeshEndpoint, MeshMember, MeshService, MeshServicePort } from '@witan/manifest';
 import { KubernetesError } from '../errors.ts';
-import { asFields, asText, field, invalid, optionalList, requiredField } from '../fields.ts';
+import {
+  asFields,
+  asText,
+  field,
+  invalid,
+  optionalList,
+  requiredField,
+  containersOf,
+} from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import { TWIN_LABEL } from '../objects/names.ts';
 import type { KubernetesObject } from '../objects/objects.ts';
@@ -155,7 +163,10 @@ function portOf(entry: Located<Fields>, behind: readonly NamedPod[]): MeshServic
   const targets = behind.flatMap(({ name, pod }): readonly MeshEndpoint[] => {
     // Kubernetes takes 0 and the empty string as unset.
     const value = target.value || port;
-    const number = typeof value === 'number' ? value : namedPort(containersOf(pod), asText(target));
+    const number =
+      typeof value === 'number'
+        ? value
+        : namedPort(containersOf(pod.spec, 'init-last'), asText(target));
     return number === undefined ? [] : [{ name, port: checkPort(target, number) }];
   });
   return { name: textIn(entry, 'name') || undefined, port, targets };
@@ -168,7 +179,7 @@ function podPorts(
   called: readonly number[],
 ): readonly MeshServicePort[] {
   const declared = behind.flatMap(({ name, pod }) =>
-    containersOf(pod)
+    containersOf(pod.spec, 'init-last')
       .flatMap((container) => optionalList(container, 'ports').map(asFields).filter(isTcp))
       .map((entry) => ({ name, port: numberIn(entry, 'containerPort') ?? 0 })),
   );
@@ -182,10 +193,6 @@ function podPorts(
     port,
     targets: [...new Map(targets.map((target) => [target.name, target])).values()],
   }));
-}
-
-function containersOf({ spec }: ConfidentialPod): readonly Located<Fields>[] {
-  return ['containers', 'initContainers'].flatMap((key) => optionalList(spec, key).map(asFields));
 }
 
 function membersOf({ name, pod }: NamedPod, service: string): PlannedService['members'] {

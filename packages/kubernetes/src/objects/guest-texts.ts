@@ -1,6 +1,6 @@
 /** Carries `aa.toml` and `cdh.toml` over from the initdata that a pod already has. */
 import { gunzipSync } from 'node:zlib';
-import { fromBase64, isObject } from '@witan/core';
+import { fromBase64, fieldsOf } from '@witan/core';
 import {
   GUEST_ENTRIES,
   INITDATA_ANNOTATION,
@@ -43,7 +43,7 @@ export function earlierSettings(template: Located<Fields>): Fields {
   try {
     const initdata = unpackAnnotation(String(annotations.value[INITDATA_ANNOTATION]));
     const settings: unknown = JSON.parse(readInitdata(initdata).get(SETTINGS_ENTRY) ?? '');
-    return isObject(settings) ? settings : {};
+    return fieldsOf(settings);
   } catch {
     // What the earlier run added then counts as the owner's, and its reserved names are refused.
     return {};

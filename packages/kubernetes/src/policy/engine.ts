@@ -4,7 +4,7 @@
  */
 import { Buffer } from 'node:buffer';
 import { gunzipSync } from 'node:zlib';
-import { isObject } from '@witan/core';
+import { isObject, fieldsOf } from '@witan/core';
 import { type Fields } from '../fields.ts';
 import { loadCompiled } from './compiled.ts';
 import type { PodPolicy } from './document.ts';
@@ -73,7 +73,7 @@ function patched(state: Fields, { op, path, value }: Operation): Fields {
 function changed(state: Fields, keys: readonly string[], value: unknown): Fields {
   const [key = '', ...rest] = keys;
   const inner = state[key];
-  const next = rest.length === 0 ? value : changed(isObject(inner) ? inner : {}, rest, value);
+  const next = rest.length === 0 ? value : changed(fieldsOf(inner), rest, value);
   const others = Object.entries(state).filter(([name]) => name !== key);
   return Object.fromEntries(next === undefined ? others : [...others, [key, next]]);
 }

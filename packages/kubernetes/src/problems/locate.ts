@@ -1,5 +1,5 @@
 /** Finds the file and line of a field from the path in an error. */
-import { isObject } from '@witan/core';
+import { fieldsOf } from '@witan/core';
 import { isMap, isNode, isScalar, isSeq } from 'yaml';
 import { helmTemplateOf } from '../objects/helm.ts';
 import { keyPath, type Located } from '../fields.ts';
@@ -36,7 +36,7 @@ export function keysTo(root: Located, path: string): YamlPath {
   const { value } = root;
   const children: readonly (readonly [string | number, Located])[] = Array.isArray(value)
     ? value.map((item: unknown, index) => [index, { value: item, path: `${root.path}[${index}]` }])
-    : Object.entries(isObject(value) ? value : {}).map(([key, item]) => [
+    : Object.entries(fieldsOf(value)).map(([key, item]) => [
         key,
         { value: item, path: keyPath(root.path, key) },
       ]);

@@ -10,8 +10,8 @@ import { generateKeyPairSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeEvidence, parseReferenceValues } from '@witan/attestation';
-import { backoffMs, ClientError, createClient } from '@witan/client';
-import { describeError } from '@witan/core';
+import { ClientError, createClient } from '@witan/client';
+import { describeError, backoffMs } from '@witan/core';
 import { nodeRandom } from '@witan/keys';
 import { simulatedProgramProvider } from '@witan/tee-sim';
 

@@ -4,7 +4,7 @@
  */
 import { stat } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { isObject } from '@witan/core';
+import { isObject, fieldsOf } from '@witan/core';
 import { CliError } from '../../errors.ts';
 import { readInput } from '../../files.ts';
 import { requireUnusedInput } from '../../stdio/streams.ts';
@@ -89,7 +89,7 @@ function supplied(values: ChartValues, defaults: ChartValues, before: ChartValue
   const entries = Object.entries(values).flatMap(([key, value]) => {
     const [usual, old] = [defaults[key], before[key]];
     if (isObject(value) && isObject(usual)) {
-      const inner = supplied(value, usual, isObject(old) ? old : {});
+      const inner = supplied(value, usual, fieldsOf(old));
       return Object.keys(inner).length > 0 ? [[key, inner] as const] : [];
     }
     return old === undefined && isDeepStrictEqual(value, usual) ? [] : [[key, value] as const];

@@ -3,6 +3,7 @@
  * until the outcome is known or the timeout expires. The state machine remembers request keys, so a
  * retry after a lost response returns the original result.
  */
+import { backoffMs } from '@witan/core';
 import {
   ReplicaError,
   stopped,
@@ -33,8 +34,7 @@ export interface WriterOptions {
   readonly acknowledge?: CheckpointWriter['acknowledge'] | undefined;
 }
 
-const RETRY_MS = 25;
-const RETRY_MS_MAX = 400;
+const BACKOFF = { minMs: 25, maxMs: 400 };
 /** Time for a refusal to reach the replica that forwarded a write. */
 const REFUSAL_MS = 500;
 /** Timeout of one attempt, on both the leader and the forwarding replica. */
@@ -64,9 +64,8 @@ export class Writer {
   async execute(operation: Operation, timeoutMs: number): Promise<Written> {
     const { scheduler } = this.#options;
     const deadlineMs = scheduler.monotonicMs() + timeoutMs;
-    let delayMs = RETRY_MS;
     let notKept: ReplicaError | undefined;
-    for (;;) {
+    for (let round = 1; ; round += 1) {
       const leftMs = deadlineMs - scheduler.monotonicMs();
       if (leftMs <= 0) throw notKept ?? timedOut(timeoutMs);
       const cluster = this.#cluster();
@@ -78,9 +77,8 @@ export class Writer {
         },
       );
       if (written !== undefined) return written;
-      const waitMs = Math.min(delayMs, Math.max(1, leftMs));
+      const waitMs = Math.min(backoffMs(round, BACKOFF), Math.max(1, leftMs));
       await delayOrNextLeader(cluster, asked, waitMs, scheduler);
-      delayMs = Math.min(delayMs * 2, RETRY_MS_MAX);
     }
   }
 

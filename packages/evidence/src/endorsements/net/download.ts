@@ -3,7 +3,15 @@
  * Only the status and headers are checked here; the caller verifies the body.
  */
 import { PEM_BYTES_MAX } from '@witan/attestation';
-import { BytesError, fromHex, fromUtf8, utf8, type Random, type UnixMillis } from '@witan/core';
+import {
+  BytesError,
+  fromHex,
+  fromUtf8,
+  utf8,
+  backoffMs,
+  type Random,
+  type UnixMillis,
+} from '@witan/core';
 import { retryAfterMs } from '@witan/downloads';
 import { EndorsementsError } from '../errors.ts';
 import type { Source } from '../sources.ts';
@@ -82,13 +90,13 @@ export async function download(source: Source, context: DownloadContext): Promis
   for (let attempt = 1; ; attempt += 1) {
     const outcome = await attemptOnce(source, deadlineMs, context);
     if (!('error' in outcome)) return outcome;
-    const backoffMs = Math.min(options.delayMs * 2 ** (attempt - 1), options.delayMsMax);
+    const ceilingMs = backoffMs(attempt, { minMs: options.delayMs, maxMs: options.delayMsMax });
     // Replicas that start together must not retry in step.
     const jitter = (random.bytes(1)[0] ?? 0) / 255;
     const isLimited = outcome.waitMs === 'unknown';
     const waitMs = isLimited
       ? RATE_LIMIT_MS * (1 + jitter)
-      : Math.max(outcome.waitMs ?? 0, backoffMs * (0.5 + jitter * 0.5));
+      : Math.max(outcome.waitMs ?? 0, ceilingMs * (0.5 + jitter * 0.5));
     const again =
       outcome.waitMs !== undefined &&
       attempt < options.attemptsMax &&

@@ -1,7 +1,7 @@
 /**
  * TPM 2.0 structures as bytes (TCG TPM 2.0 Library, part 2). All numbers are big-endian.
  */
-import { concatBytes } from '@witan/core';
+import { concatBytes, ByteReader } from '@witan/core';
 import { AttesterError } from '../errors.ts';
 
 /** Longest command or response; the kernel's buffer has this size (TPM_BUFSIZE). */
@@ -25,39 +25,17 @@ export function sized(bytes: Uint8Array): Uint8Array {
 }
 
 /** Reads consecutive fields. @throws AttesterError ATTESTER_TPM_MALFORMED on truncated input */
-export class TpmReader {
-  readonly #bytes: Uint8Array;
+export class TpmReader extends ByteReader {
   readonly #what: string;
-  #offset = 0;
 
   /** @param what the structure's name, for errors */
   constructor(bytes: Uint8Array, what: string) {
-    this.#bytes = bytes;
+    super(bytes);
     this.#what = what;
-  }
-
-  u8(): number {
-    return this.take(1)[0] ?? 0;
-  }
-
-  u16(): number {
-    return this.u8() * 0x100 + this.u8();
-  }
-
-  u32(): number {
-    return this.u16() * 0x10000 + this.u16();
   }
 
   sized(): Uint8Array {
     return this.take(this.u16());
-  }
-
-  take(byteLength: number): Uint8Array {
-    const end = this.#offset + byteLength;
-    if (end > this.#bytes.byteLength) throw malformed(this.#what, 'more bytes');
-    const taken = this.#bytes.slice(this.#offset, end);
-    this.#offset = end;
-    return taken;
   }
 
   /** Requires a fixed value. */
@@ -66,7 +44,11 @@ export class TpmReader {
   }
 
   end(): void {
-    if (this.#offset !== this.#bytes.byteLength) throw malformed(this.#what, 'nothing more');
+    if (this.bytesLeft > 0) throw malformed(this.#what, 'nothing more');
+  }
+
+  protected truncated(): Error {
+    return malformed(this.#what, 'more bytes');
   }
 }
 

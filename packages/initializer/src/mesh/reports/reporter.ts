@@ -2,6 +2,7 @@
  * Reports each distinct call of the pod to the Coordinators. A pod whose traffic has settled sends
  * nothing. The number of calls is bounded, whatever its programs or the host do (I10).
  */
+import { backoffMs } from '@witan/core';
 import { CALL_KINDS, callKey, CARRIED_CALLS_MAX, DENIED_CALLS_MAX } from '@witan/manifest';
 import { reportableName, type ReportedCall } from '@witan/manifest';
 
@@ -10,7 +11,7 @@ const TICK_MS = 2000;
 const REPEAT_AFTER_MS = 10_000;
 /** After this time, a denial counts as new, so that owners see which ones continue. */
 const DENIAL_LIFETIME_MS = 600_000;
-const BACKOFF_MS_MAX = 300_000;
+const BACKOFF = { minMs: 2 * TICK_MS, maxMs: 300_000 };
 const LIMITS = { carried: CARRIED_CALLS_MAX, denied: DENIED_CALLS_MAX, status: Infinity };
 
 /** The reporter's access to the Coordinators. */
@@ -35,7 +36,7 @@ export class CallReporter {
   readonly #timer = setInterval(() => this.#tick(), TICK_MS).unref();
   #epoch: number | undefined;
   #sending: Promise<void> | undefined;
-  #backoffMs = TICK_MS;
+  #failures = 0;
   #notBeforeMs = 0;
 
   constructor(options: ReporterOptions) {
@@ -83,11 +84,11 @@ export class CallReporter {
       await this.#options.send(entries.map(({ call }) => call));
     } catch {
       // The renewer logs why the Coordinators cannot be reached.
-      this.#backoffMs = Math.min(this.#backoffMs * 2, BACKOFF_MS_MAX);
-      this.#notBeforeMs = performance.now() + this.#backoffMs;
+      this.#failures += 1;
+      this.#notBeforeMs = performance.now() + backoffMs(this.#failures, BACKOFF);
       return;
     }
-    this.#backoffMs = TICK_MS;
+    this.#failures = 0;
     for (const entry of entries) {
       entry.sends += 1;
       const repeatMs = entry.sends === 1 ? REPEAT_AFTER_MS : Infinity;

@@ -38,7 +38,7 @@ export interface ContentDirectories {
 }
 
 /** The directories in a pod that `witan generate` has prepared. */
-export const CONTENT_PLACES: ContentDirectories = {
+export const CONTENT_DIRECTORIES: ContentDirectories = {
   host: '/run/witan-host',
   checked: '/run/witan-contents',
 };
@@ -59,7 +59,7 @@ const OTHER = 'other content';
  */
 export async function copyChecked(
   expected: ExpectedContents,
-  places: ContentDirectories = CONTENT_PLACES,
+  directories: ContentDirectories = CONTENT_DIRECTORIES,
   { modes, group }: ContentAccess = {},
 ): Promise<void> {
   for (const [volume, files] of expected) {
@@ -67,13 +67,16 @@ export async function copyChecked(
       if (importedIn(digest) !== undefined) continue;
       const target = linkIn(digest);
       if (target !== undefined) {
-        await writeLink(join(places.checked, volume, path), target);
+        await writeLink(join(directories.checked, volume, path), target);
         continue;
       }
-      const content = await readContent(join(places.host, volume, path), { volume, key: path });
+      const content = await readContent(join(directories.host, volume, path), {
+        volume,
+        key: path,
+      });
       requireDigest(content, digest, { volume, key: path });
       const mode = modes?.get(volume)?.get(path) ?? FILE_MODE;
-      await writeContent(join(places.checked, volume, path), content, mode, group);
+      await writeContent(join(directories.checked, volume, path), content, mode, group);
     }
   }
 }
@@ -103,26 +106,26 @@ interface VolumeItem {
   readonly key: string;
 }
 
-async function readContent(file: string, place: VolumeItem): Promise<Uint8Array> {
+async function readContent(file: string, location: VolumeItem): Promise<Uint8Array> {
   try {
     const { size } = await stat(file);
     if (size <= FILE_BYTES_MAX) return new Uint8Array(await readFile(file));
   } catch (cause) {
-    throw differs(place, 'a file', 'none that can be read', cause);
+    throw differs(location, 'a file', 'none that can be read', cause);
   }
-  throw differs(place, `at most ${FILE_BYTES_MAX} bytes`, 'more');
+  throw differs(location, `at most ${FILE_BYTES_MAX} bytes`, 'more');
 }
 
-function requireDigest(content: Uint8Array, expected: string, place: VolumeItem): void {
+function requireDigest(content: Uint8Array, expected: string, location: VolumeItem): void {
   const [algorithm] = expected.split(':');
   const bytes =
     algorithm === 'scrypt'
-      ? scryptSync(content, `${place.volume}/${place.key}`, 32)
+      ? scryptSync(content, `${location.volume}/${location.key}`, 32)
       : createHash('sha256').update(content).digest();
   const found = `${algorithm}:${bytes.toString('hex')}`;
   const [left, right] = [Buffer.from(found), Buffer.from(expected)];
   if (left.length === right.length && timingSafeEqual(left, right)) return;
-  throw differs(place, expected, OTHER);
+  throw differs(location, expected, OTHER);
 }
 
 /** Writes atomically, so that a reader never sees a partial file. */
@@ -154,11 +157,11 @@ function unwritable(file: string, cause: unknown): InitializerError {
 }
 
 function differs(
-  place: VolumeItem,
+  location: VolumeItem,
   expected: string,
   found: string,
   cause?: unknown,
 ): InitializerError {
-  const fields = { ...place, expected, found };
+  const fields = { ...location, expected, found };
   return new InitializerError('INITIALIZER_CONTENT_DIFFERS', { fields, cause });
 }

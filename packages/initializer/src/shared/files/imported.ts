@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Credentials } from '@witan/client';
 import { isHeldName } from '@witan/manifest';
-import { CONTENT_PLACES, FILE_MODE, importedIn, writeContent } from './contents.ts';
+import { CONTENT_DIRECTORIES, FILE_MODE, importedIn, writeContent } from './contents.ts';
 import type { ContentAccess, ContentDirectories, ExpectedContents } from './contents.ts';
 import { isWritten, removeFile, writeOutput, type OutputDirectory } from './files.ts';
 
@@ -34,7 +34,7 @@ export async function writeImported(
   { contents, modes }: Volumes,
   output: OutputDirectory,
   isRenewal: boolean,
-  places: ContentDirectories = CONTENT_PLACES,
+  directories: ContentDirectories = CONTENT_DIRECTORIES,
 ): Promise<void> {
   for (const [name, current] of imported) {
     if (isHeldName(name)) continue;
@@ -46,7 +46,7 @@ export async function writeImported(
   for (const { volume, path, name } of heldFiles(contents)) {
     // During a rollout, the manifest may no longer grant what this pod was generated with.
     if (!imported.has(name)) continue;
-    const directory = join(places.checked, volume);
+    const directory = join(directories.checked, volume);
     // Only Witan's own containers mount it; a renewer that the owner runs does not.
     if (isRenewal && !existsSync(directory)) continue;
     const content = imported.get(name)?.secret.expose();

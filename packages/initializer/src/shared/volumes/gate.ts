@@ -20,14 +20,14 @@ export interface HolderProof {
 export async function holderProof(
   { claims }: PodVolumes,
   isRenewer: boolean,
-  places: VolumeDirectories = VOLUME_DIRECTORIES,
+  directories: VolumeDirectories = VOLUME_DIRECTORIES,
 ): Promise<HolderProof> {
-  const holder = await readHolder(places.state);
+  const holder = await readHolder(directories.state);
   if (holder === undefined) throw notMounted('', 'the volume sidecar has not started');
   for (const claim of isRenewer ? [] : claims) {
-    const attached = await readAttached(places.state, claim.name);
+    const attached = await readAttached(directories.state, claim.name);
     if (attached === undefined) throw notMounted(claim.name, 'the sidecar has not opened it');
-    const [missing] = await missingMounts(places, claim, attached.decrypted);
+    const [missing] = await missingMounts(directories, claim, attached.decrypted);
     if (missing !== undefined) {
       throw notMounted(claim.name, `another file system at the mount ${missing.name}`);
     }

@@ -16,13 +16,13 @@ interface MountEntry {
  * @param decrypted number of the decrypted device
  */
 export async function missingMounts(
-  places: VolumeDirectories,
+  directories: VolumeDirectories,
   claim: Claim,
   decrypted: string,
 ): Promise<readonly ClaimMount[]> {
-  const entries = (await readFile(places.mountTable, 'utf8')).split('\n').map(parseEntry);
+  const entries = (await readFile(directories.mountTable, 'utf8')).split('\n').map(parseEntry);
   return claim.mounts.filter(({ name }) => {
-    const stack = entries.filter(({ mountPoint }) => mountPoint === join(places.mounts, name));
+    const stack = entries.filter(({ mountPoint }) => mountPoint === join(directories.mounts, name));
     const [top, ...others] = stack.filter(({ id }) => !stack.some(({ parent }) => parent === id));
     return others.length > 0 || top?.device !== decrypted;
   });

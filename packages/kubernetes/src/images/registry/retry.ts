@@ -3,7 +3,7 @@
  * or with exponential backoff. The final error describes the last failure.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { unixMillis, type Secret } from '@witan/core';
+import { unixMillis, backoffMs, type Secret } from '@witan/core';
 import { DownloadError, retryAfterMs, type HttpResponse } from '@witan/downloads';
 import { ImageError } from '../errors.ts';
 import { readReason } from './reason.ts';
@@ -61,7 +61,7 @@ export async function withRetries<Result>(
     } catch (error) {
       const { refusal, waitMs } = failureOf(error);
       if (waitMs === undefined || waitMs > waitMsMax || attempt >= attemptsMax) throw refusal;
-      await sleep(Math.max(waitMs, delayMs * 2 ** (attempt - 1)));
+      await sleep(Math.max(waitMs, backoffMs(attempt, { minMs: delayMs, maxMs: Infinity })));
     }
   }
 }

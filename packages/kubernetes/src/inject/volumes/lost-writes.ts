@@ -3,7 +3,7 @@
  * its host: Kata copies a directory into the guest's memory once, and nothing back.
  */
 import { isObject } from '@witan/core';
-import type { Fields } from '../../fields.ts';
+import { objectsIn, type Fields } from '../../fields.ts';
 import { GUEST_PATHS } from '../../policy/container/mounts.ts';
 import type { Injector } from '../injector.ts';
 import { ENCRYPTED_VOLUMES } from './volume-claims.ts';
@@ -57,8 +57,4 @@ export function lostWritesOf(spec: Fields): readonly LostWrites[] {
 /** One sentence for warnings and for the list of protections. */
 export function describeLostWrites({ volume, remedy }: LostWrites): string {
   return `writes to volume ${volume} are lost with a confidential pod; ${remedy}`;
-}
-
-function objectsIn(...lists: readonly unknown[]): readonly Fields[] {
-  return lists.flat().filter(isObject);
 }

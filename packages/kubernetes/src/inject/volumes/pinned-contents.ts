@@ -15,6 +15,7 @@ import {
   field,
   optionalList,
   requiredField,
+  containersOf,
   type Fields,
   type Located,
 } from '../../fields.ts';
@@ -198,8 +199,7 @@ function sameItems(before: readonly unknown[], after: readonly unknown[]): boole
 
 /** The application's mounts of a volume, except the single files that the launcher checks. */
 function mountsOf(spec: Located<Fields>, name: string): readonly Fields[] {
-  return ['initContainers', 'containers']
-    .flatMap((list) => optionalList(spec, list).map(asFields))
+  return containersOf(spec)
     .flatMap((container) => {
       const mounts = optionalList(container, 'volumeMounts').map(asFields);
       return mounts.filter((one) => one.value['name'] === name && !hasVerifiedCopy(one, mounts));

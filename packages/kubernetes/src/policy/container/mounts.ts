@@ -7,6 +7,7 @@ import {
   invalid,
   optionalList,
   requiredField,
+  containersOf,
   type Fields,
   type Located,
 } from '../../fields.ts';
@@ -101,10 +102,10 @@ function isPrivileged(container: Located<Fields>): boolean {
 
 /** Mounts of the sandbox. Since 2.1 containerd makes its /sys writable in a privileged pod. */
 export function sandboxMounts(spec: Located<Fields>): Mounts {
-  const all = ['initContainers', 'containers'].flatMap((list) => optionalList(spec, list));
+  const all = containersOf(spec);
   return {
     '/etc/resolv.conf': { copied: 'resolv.conf', options: [RESOLVER_OPTIONS] },
-    ...(all.map(asFields).some(isPrivileged) && {
+    ...(all.some(isPrivileged) && {
       '/sys': { type: 'sysfs', source: 'sysfs', options: SYSFS_OPTIONS },
     }),
   };
