@@ -35,8 +35,10 @@ export const SLOW: readonly string[] = [
   'packages/cli/test/generate/generate.test.ts',
   'packages/cli/test/gpu/values.test.ts',
   'packages/cli/test/deploy/applications.test.ts',
+  'packages/cli/test/{evidence/evidence-vectors,owners/volume-image}.test.ts',
   'packages/client/test/{approved-builds,not-served,verify-again}.test.ts',
   'packages/coordinator/test/{ending,large-state,recovery/real-vault,seed-rotation}.test.ts',
+  'packages/coordinator/test/rotation-leader-dies.test.ts',
   'packages/devcluster/test/**',
   'packages/floor-keeper/test/etcd.test.ts',
   'packages/initializer/test/{renew,own-cluster,reload,traefik}.test.ts',
@@ -59,12 +61,15 @@ const PURE = ['packages/{core,raft-ts,manifest,attestation,state-machine,replica
  * Packages with I/O whose test files share processes too. A package cannot be listed here if its
  * test helpers register hooks when imported, because a helper is imported once for each process.
  */
-const SHARED = ['packages/telemetry/test/**'];
+const SHARED = [
+  'packages/{cli,client,coordinator,evidence,kubernetes,oci,telemetry}/test/**',
+  'chaos/suite/test/**',
+];
 
-/** A file that mocks modules, fakes timers or changes globals gets a process of its own. */
+/** A file that mocks modules, fakes timers, changes globals or measures memory runs alone. */
 const CHANGES_GLOBALS = [
   /\bvi\.(mock|doMock|spyOn|stub|useFakeTimers|setSystemTime|resetModules)/,
-  /process\.chdir|process\.env\S* = |\.prototype\.\w+ = /,
+  /process\.(chdir|memoryUsage)|process\.env\S* = |\.prototype\.\w+ = /,
 ];
 
 /** The project of a test file, given its path relative to the repository and its source. */

@@ -25,6 +25,7 @@ describe('suites', () => {
   it.each([
     ['expect(1).toBe(1);', 'shared'],
     ["vi.mock('node:dns');", 'isolated'],
+    ['process.memoryUsage();', 'isolated'],
     ['vi.useFakeTimers();', 'isolated'],
     ["process.env['HOME'] = '/';", 'isolated'],
   ])('run a file with %s as %s', (source, project) => {

@@ -19,9 +19,14 @@ function closed(part: unknown): unknown {
   return isOpen ? inner : { additionalProperties: false, ...inner };
 }
 
-const validator = new Ajv2020({ allErrors: true, allowUnionTypes: true });
+const validator = new Ajv2020({
+  allErrors: true,
+  allowUnionTypes: true,
+  code: { optimize: false },
+});
 const schema = closed(JSON.parse(readFileSync(FILE, 'utf8'))) as Schema;
-validator.addSchema({ ...schema, additionalProperties: true, $id: ID });
+// Without the root, Ajv compiles only the definitions that a test needs.
+validator.addSchema({ $id: ID, $defs: schema['$defs'] });
 
 interface Printed {
   readonly kind?: string;

@@ -28,11 +28,15 @@ export const COORDINATOR: Launch = { measurement: 'c0'.repeat(48), hostData: '0c
 
 export function makeHardware(): Hardware {
   const hierarchy = commonVendor('Milan');
-  const provider = ({ measurement, hostData }: Launch): Provider =>
-    inProcessEvidenceProvider(hierarchy, {
-      measurement: fromHex(measurement),
-      hostData: fromHex(hostData),
-    });
+  // Each provider signs a chip certificate with a 4096-bit RSA key.
+  const providers = new Map<string, Provider>();
+  const provider = ({ measurement, hostData }: Launch): Provider => {
+    const guest = { measurement: fromHex(measurement), hostData: fromHex(hostData) };
+    const found =
+      providers.get(measurement + hostData) ?? inProcessEvidenceProvider(hierarchy, guest);
+    providers.set(measurement + hostData, found);
+    return found;
+  };
   return {
     provider,
     referenceValues: ({ measurement, hostData }) => ({
