@@ -11,7 +11,7 @@ import {
   incarnationId,
   utf8,
 } from '@witan/core';
-import { NO_TRANSITION } from '@witan/manifest';
+import { APPROVAL_BYTES_MAX, NO_TRANSITION } from '@witan/manifest';
 import { ExecuteRequestSchema, JoinResponseSchema, StandingSchema } from '@witan/protocol';
 import type { JoinAnswer, PeerIdentity, PeerStatus } from '@witan/replica';
 import { encodeCommand, nodeIdOf, requestKey } from '@witan/state-machine';
@@ -155,6 +155,23 @@ describe('the peer protocol', () => {
     expect(forwarded(plainToWire(operation))).toStrictEqual(operation);
     expect(operationToWire(operation).operation.case).toBe('changeSlots');
     expect(operationFromWire(operationToWire(operation))).toStrictEqual(operation);
+  });
+
+  it.each([
+    { kind: 'set-manifest', manifest: Uint8Array.of(1) },
+    { kind: 'change-slots', number: 0, slots: [] },
+    { kind: 'rotate', number: 0, step: { target: 'sealing' } },
+  ] as const)('refuses an oversized signature in $kind', (change) => {
+    const signature = new Uint8Array(APPROVAL_BYTES_MAX + 1);
+    const wire = operationToWire({
+      ...change,
+      requestKey: requestKey(new Uint8Array(16)),
+      previousTransition: NO_TRANSITION,
+      approvals: [{ ownerFingerprint: sha256Hex('11'.repeat(32)), signature }],
+    });
+    expect(() => operationFromWire(wire)).toThrow(
+      expect.objectContaining({ code: 'APPROVAL_MALFORMED' }),
+    );
   });
 
   it.each([

@@ -4,6 +4,8 @@ export * from './bytes.ts';
 export * from './canonical.ts';
 export * from './der.ts';
 export * from './errors.ts';
+export * as field from './fields.ts';
+export { badValue, type Codec } from './fields.ts';
 export * from './ids.ts';
 export * from './json-field.ts';
 export * from './ports.ts';

@@ -31,7 +31,10 @@ export * from './mesh/view.ts';
 export * from './mesh/write.ts';
 
 export * from './approvals/approvals.ts';
+export type { ChangeType } from './approvals/change-type.ts';
+export * from './approvals/changes.ts';
 export * from './approvals/jws.ts';
+export * from './approvals/manifest-change.ts';
 export * from './approvals/rotation.ts';
 export * from './approvals/secret-change.ts';
 export * from './approvals/slot-change.ts';

@@ -89,3 +89,6 @@ export const SEED_LINK_BYTES_MAX: number = 136 * 1024;
 
 /** Maximum number of transit keys of one workload. */
 export const TRANSIT_KEYS_PER_WORKLOAD_MAX = 8;
+
+/** Number of slots in a cluster. */
+export const SLOTS_MAX: number = 64;

@@ -1,9 +1,10 @@
 /** The replicated state machine with its commands, results and members. */
 export * from './state/commands/commands.ts';
-export { contentOf, proposalId, ROLE_OF } from './state/commands/approval-content.ts';
-export { neededFor } from './state/commands/approve.ts';
+export { contentOf, proposalId } from './state/commands/approval-content.ts';
+export { commandTypeFor, neededFor } from './state/commands/approve.ts';
+export type { ApprovedRequest } from './state/commands/approved-command.ts';
 export * from './errors.ts';
-export { requestKey, type RequestKey } from './encoding/fields.ts';
+export { requestKey, type RequestKey } from './encoding/request-key.ts';
 export * from './limits.ts';
 export {
   checkConfiguration,
@@ -21,12 +22,7 @@ export {
   OWNER_CHANGES_SINCE,
   retainedManifest,
 } from './state/tables/owner-changes.ts';
-export {
-  liveApprovals,
-  type Proposal,
-  type ProposedAction,
-  type Withdrawal,
-} from './state/tables/proposals.ts';
+export { liveApprovals, type Proposal, type Withdrawal } from './state/tables/proposals.ts';
 export type { GivenShares } from './state/tables/recovery-shares.ts';
 export type { PreparationCode, RefusalCode, Refused, StateRefusalCode } from './state/refusals.ts';
 export { isAccepted, isResult, type CommandResult, type IssuedIdentity } from './state/results.ts';
@@ -63,3 +59,5 @@ export {
 } from './state/commands/use-volume.ts';
 export type { SecretRecord, SecretsView } from './state/tables/secret-table.ts';
 export { transitKeyOf } from './state/commands/transit-keys.ts';
+
+export { SLOTS_MAX, type ProposedAction } from '@witan/manifest';

@@ -55,8 +55,6 @@ export const WITHDRAWALS_PER_OWNER_MAX: number = 16;
 export const VOLUME_KEY_BYTES: number = 32;
 /** Number of volume names in the lifetime of a cluster, including erased volumes. */
 export const VOLUME_RECORDS_MAX: number = 65_536;
-/** Number of slots in a cluster. */
-export const SLOTS_MAX: number = 64;
 /** Number of slot changes in the lifetime of a cluster. */
 export const SLOT_CHANGES_MAX: number = 1024;
 /** Total number of voters, outgoing voters and learners. */

@@ -31,7 +31,6 @@ import { AuditLog, type AuditLogView } from './state/tables/audit-log.ts';
 import type { MutableState } from './state/commands/command-type.ts';
 import { STATE_VERSION } from './state/commands/commands.ts';
 import { decideCommand, readAhead, type Decision } from './decide.ts';
-import type { RequestKey } from './encoding/fields.ts';
 import { HeldCertificates, type HeldView } from './state/tables/held-certificates.ts';
 import { IssuedTable } from './state/tables/issued-table.ts';
 import { Ledger } from './state/tables/ledger.ts';
@@ -49,6 +48,8 @@ import {
   historyKeysFor,
   membershipOf,
   readSnapshot,
+  SECRETS,
+  VOLUMES,
   writeSnapshot,
   type Parts,
 } from './state/parts.ts';
@@ -59,44 +60,31 @@ import { RequestTable } from './state/tables/request-table.ts';
 import { isRemembered, type CommandResult, type IssuedIdentity } from './state/results.ts';
 import type { Revocation } from './state/tables/revocations.ts';
 import type { RotationsView } from './state/tables/rotations.ts';
-import { SecretTable } from './state/tables/secret-table.ts';
 import { Sections } from './encoding/sections.ts';
 import { refuseUnapproved, type SetManifestCommand } from './state/commands/set-manifest.ts';
 import type { SlotChange } from './state/commands/slot-changes.ts';
 import { Versions, type VersionsView } from './state/commands/versions.ts';
-import { VolumeTable } from './state/tables/volume-table.ts';
 import { floorOf, type ApplyResult, type MembershipResult, type StateView } from './state/view.ts';
+import type { RequestKey } from './encoding/request-key.ts';
 
 /** The state and the methods that change it. Other code gets a read-only `StateView`. */
 export class StateMachine implements StateView {
   readonly clusterId: ClusterId;
   readonly epoch: Epoch;
   readonly #held: HeldCertificates = new HeldCertificates(this);
-  readonly #parts: Parts;
+  readonly #parts: Parts & MutableState;
   readonly #options: StateMachineOptions;
-  readonly #mutable: MutableState;
-  readonly #membership: Membership;
-  readonly #ledger: Ledger;
-  readonly #issued: IssuedTable;
-  readonly #lifecycle: Lifecycle;
-  readonly #proposals: ProposalTable;
-  readonly #versions: Versions;
   #appliedIndex: number;
 
   private constructor(parts: Parts, options: StateMachineOptions) {
-    this.#parts = parts;
     this.clusterId = parts.clusterId;
     this.epoch = parts.epoch;
     this.#appliedIndex = parts.appliedIndex;
-    this.#membership = parts.membership;
-    this.#ledger = parts.ledger;
-    this.#issued = parts.issued;
-    this.#lifecycle = parts.lifecycle;
-    this.#proposals = parts.proposals;
-    this.#versions = parts.versions;
     this.#options = options;
     const { stateVersion = STATE_VERSION } = options;
-    this.#mutable = { ...parts, held: this.#held, stateVersion };
+    const volumes = parts.sections.table(VOLUMES);
+    const secrets = parts.sections.table(SECRETS);
+    this.#parts = { ...parts, volumes, secrets, held: this.#held, stateVersion };
   }
 
   /** Creates the state of a new cluster, without a manifest. Bootstrap distributes its snapshot. */
@@ -118,8 +106,6 @@ export class StateMachine implements StateView {
       log: new AuditLog(options.crypto),
       proposals: new ProposalTable(),
       versions: new Versions(),
-      volumes: new VolumeTable(),
-      secrets: new SecretTable(),
       sections: new Sections(),
     };
     return new StateMachine(parts, options);
@@ -144,11 +130,11 @@ export class StateMachine implements StateView {
     const keys = historyKeysFor(signed.recovery, this);
     verifyRecoveries([...this.recoveries, signed], this.clusterId, keys, crypto);
     const copy = finishSlices(readSnapshot(this.encodeSnapshot(), options));
-    const membership = membershipOf(this.#membership, members);
+    const membership = membershipOf(this.#parts.membership, members);
     copy.ledger.recovered(signed, crypto);
     copy.lifecycle.recovered();
     if (acceptedMissing.length > 0)
-      copy.volumes.markUnknown(this.manifest?.workloads.values() ?? []);
+      copy.sections.table(VOLUMES).markUnknown(this.manifest?.workloads.values() ?? []);
     const appliedIndex = from.index + 1;
     const proposals = copy.proposals.recovered();
     // The state version stays active, but the new members' versions must be recorded again.
@@ -160,11 +146,11 @@ export class StateMachine implements StateView {
   }
 
   get slots(): readonly SlotName[] {
-    return this.#membership.slots;
+    return this.#parts.membership.slots;
   }
 
   get slotChanges(): readonly SlotChange[] {
-    return this.#membership.slotChanges;
+    return this.#parts.membership.slotChanges;
   }
 
   get appliedIndex(): number {
@@ -172,27 +158,27 @@ export class StateMachine implements StateView {
   }
 
   get manifest(): ValidatedManifest | undefined {
-    return this.#ledger.manifest;
+    return this.#parts.ledger.manifest;
   }
 
   get generation(): Generation {
-    return this.#ledger.generation;
+    return this.#parts.ledger.generation;
   }
 
   get head(): Sha256Hex {
-    return this.#ledger.head;
+    return this.#parts.ledger.head;
   }
 
   get transitions(): readonly SignedTransition[] {
-    return this.#ledger.transitions;
+    return this.#parts.ledger.transitions;
   }
 
   get recoveries(): readonly SignedRecovery[] {
-    return this.#ledger.recoveries;
+    return this.#parts.ledger.recoveries;
   }
 
   get recoveryHead(): Sha256Hex {
-    return this.#ledger.recoveryHead;
+    return this.#parts.ledger.recoveryHead;
   }
 
   get historyPublicKey(): Uint8Array | undefined {
@@ -200,30 +186,30 @@ export class StateMachine implements StateView {
   }
 
   get historyKeys(): HistoryKeys | undefined {
-    return this.rotations.seeds.keysFrom(this.#ledger.founding?.historyPublicKey);
+    return this.rotations.seeds.keysFrom(this.#parts.ledger.founding?.historyPublicKey);
   }
 
   get rootCertificate(): Uint8Array | undefined {
-    return this.rotations.root.certificate ?? this.#ledger.founding?.rootCertificate;
+    return this.rotations.root.certificate ?? this.#parts.ledger.founding?.rootCertificate;
   }
 
   get meshCaCertificate(): Uint8Array | undefined {
-    return this.rotations.meshCa.certificate ?? this.#ledger.meshCaCertificate;
+    return this.rotations.meshCa.certificate ?? this.#parts.ledger.meshCaCertificate;
   }
 
   get rotations(): RotationsView {
-    return this.#lifecycle.rotations;
+    return this.#parts.lifecycle.rotations;
   }
 
   get revocationNumber(): number {
-    return this.#lifecycle.revocations.number + this.#parts.volumes.revocations;
+    return this.#parts.lifecycle.revocations.number + this.#parts.volumes.revocations;
   }
 
   revocationOf(record: IssuedIdentity): Revocation | undefined {
     const { serial, workload, index } = record;
     const timeMs = this.volumes.certificateOf(serial)?.revokedAtMs;
     if (timeMs !== undefined) return { workload, beforeIndex: index + 1, timeMs };
-    return this.#lifecycle.revocations.of(record);
+    return this.#parts.lifecycle.revocations.of(record);
   }
 
   get held(): HeldView {
@@ -231,7 +217,7 @@ export class StateMachine implements StateView {
   }
 
   get shares(): GivenShares {
-    return this.#ledger.shares;
+    return this.#parts.ledger.shares;
   }
 
   get log(): AuditLogView {
@@ -239,23 +225,23 @@ export class StateMachine implements StateView {
   }
 
   get members(): readonly MemberRecord[] {
-    return this.#membership.members;
+    return this.#parts.membership.members;
   }
 
   get configuration(): Configuration {
-    return this.#membership.configuration;
+    return this.#parts.membership.configuration;
   }
 
   get proposals(): readonly Proposal[] {
-    return this.#proposals.proposals;
+    return this.#parts.proposals.proposals;
   }
 
   get withdrawals(): readonly Withdrawal[] {
-    return this.#proposals.withdrawals;
+    return this.#parts.proposals.withdrawals;
   }
 
   get versions(): VersionsView {
-    return this.#versions;
+    return this.#parts.versions;
   }
 
   get volumes(): StateView['volumes'] {
@@ -271,23 +257,23 @@ export class StateMachine implements StateView {
   }
 
   get issuedCount(): number {
-    return this.#issued.size;
+    return this.#parts.issued.size;
   }
 
   isIssuedFullFor(workload: string, recordsMax: number, notBeforeMs: number): boolean {
-    return this.#issued.isFullFor(workload, recordsMax, notBeforeMs);
+    return this.#parts.issued.isFullFor(workload, recordsMax, notBeforeMs);
   }
 
   manifestBytes(number: Generation): Uint8Array | undefined {
-    return this.#ledger.manifestBytes(number);
+    return this.#parts.ledger.manifestBytes(number);
   }
 
   issued(): Iterable<IssuedIdentity> {
-    return this.#issued.values();
+    return this.#parts.issued.values();
   }
 
   issuedBySerial(serial: string): IssuedIdentity | undefined {
-    return this.#issued.get(serial);
+    return this.#parts.issued.get(serial);
   }
 
   resultOf(key: RequestKey): CommandResult | undefined {
@@ -299,7 +285,7 @@ export class StateMachine implements StateView {
   }
 
   checkMembership(change: MembershipChange): ConfigurationViolation | undefined {
-    return this.#membership.check(change);
+    return this.#parts.membership.check(change);
   }
 
   /** Dry run of `apply`. Leaders use it to keep refused commands out of the log. */
@@ -313,7 +299,8 @@ export class StateMachine implements StateView {
     approved: Pick<SetManifestCommand, 'approvals' | 'timeMs'>,
     crypto: Crypto,
   ): CommandResult | undefined {
-    return refuseUnapproved(manifest, approved, { view: this, proposals: this.#proposals, crypto });
+    const { proposals } = this.#parts;
+    return refuseUnapproved(manifest, approved, { view: this, proposals, crypto });
   }
 
   /** Parses a large command in slices, so that a later `preview` or `apply` does not block. */
@@ -326,7 +313,7 @@ export class StateMachine implements StateView {
     this.advance(index);
     const decision = this.#decide(index, commandBytes, crypto);
     const { result, request, repeated = false } = decision;
-    decision.apply?.(this.#mutable);
+    decision.apply?.(this.#parts);
     if (request !== undefined && !repeated && isRemembered(result)) {
       this.#parts.requests.add({ key: request.key, index, digest: request.digest, result });
     }
@@ -342,8 +329,8 @@ export class StateMachine implements StateView {
    */
   applyMembership(index: number, change: MembershipChange): MembershipResult {
     this.advance(index);
-    const result = this.#membership.apply(change);
-    this.#versions.keep(this.members.map(({ incarnation }) => incarnation));
+    const result = this.#parts.membership.apply(change);
+    this.#parts.versions.keep(this.members.map(({ incarnation }) => incarnation));
     this.#record(leavesOfMembership(this, index, result));
     return result;
   }

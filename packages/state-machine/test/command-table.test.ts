@@ -1,10 +1,17 @@
 /** The command table: unique tags, released bytes, and snapshot sections. */
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
-import { CanonicalReader, CanonicalWriter, fromHex, toHex } from '@witan/core';
+import {
+  CanonicalReader,
+  CanonicalWriter,
+  field,
+  finishSlices,
+  fromHex,
+  toHex,
+  unixMillis,
+} from '@witan/core';
 import { rememberingParser, type ParseReferenceValues } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
-import * as field from '../src/encoding/fields.ts';
 import {
   COMMAND_TYPES,
   decodeCommand,
@@ -14,8 +21,9 @@ import {
   type ApplyResult,
 } from '../src/index.ts';
 import { RESULT_TYPES } from '../src/state/results.ts';
-import { Sections, type Section } from '../src/encoding/sections.ts';
+import { Sections, type Section, type TableSection } from '../src/encoding/sections.ts';
 import { nodeCrypto as crypto } from '../testing/support.ts';
+import { SecretTable } from '../src/state/tables/secret-table.ts';
 
 /** One command as the state machine of 347d056 applied it. Bytes are hex. Never regenerate. */
 interface Recorded {
@@ -66,10 +74,15 @@ describe('a command recorded from release 347d056', () => {
 describe('snapshot sections', () => {
   const flag: Section<boolean> = { tag: 1, codec: field.bool };
   const name: Section<string> = { tag: 7, codec: field.text(8) };
-  const read = (hex: string) => Sections.read(new CanonicalReader(fromHex(hex)), [name, flag]);
+  const secrets: TableSection<SecretTable> = { tag: 4, table: SecretTable };
+  const read = (hex: string): Sections => {
+    const sections = new Sections();
+    finishSlices(sections.read(new CanonicalReader(fromHex(hex)), [name, secrets, flag]));
+    return sections;
+  };
   const written = (sections: Sections): string => {
     const writer = new CanonicalWriter();
-    sections.write(writer);
+    finishSlices(sections.write(writer));
     return toHex(writer.finish());
   };
 
@@ -84,7 +97,26 @@ describe('snapshot sections', () => {
     expect([copy.get(flag), copy.get(name)]).toEqual([true, 'a']);
   });
 
+  it('omit an empty table, and write a table as it was when the snapshot began', () => {
+    const sections = new Sections();
+    const table = sections.table(secrets);
+    expect(written(sections)).toBe('');
+    const record = { name: 'a', version: 1, value: Uint8Array.of(9), timeMs: unixMillis(5) };
+    table.put(record);
+    sections.set(name, 'a');
+    sections.set(flag, true);
+    const writer = new CanonicalWriter();
+    const slices = sections.write(writer);
+    table.put({ ...record, name: 'later' });
+    sections.set(name, 'later');
+    finishSlices(slices);
+    const copy = read(toHex(writer.finish()));
+    expect([...copy.table(secrets).records()]).toEqual([record]);
+    expect([copy.get(flag), copy.get(name)]).toEqual([true, 'a']);
+  });
+
   it.each([
+    ['an empty table', `04${'00'.repeat(12)}`, 'CANONICAL_BAD_VALUE'],
     ['an unknown tag', '0201', 'CANONICAL_BAD_VALUE'],
     ['a repeated tag', '01010100', 'CANONICAL_BAD_VALUE'],
     ['descending tags', '0700000001610101', 'CANONICAL_BAD_VALUE'],

@@ -13,7 +13,7 @@ import { IssuedTable } from '../src/state/tables/issued-table.ts';
 import { writeMember } from '../src/state/tables/members.ts';
 import { Membership } from '../src/state/membership.ts';
 import { RequestTable } from '../src/state/tables/request-table.ts';
-import { writeIssued, writeResult, type IssuedIdentity } from '../src/state/results.ts';
+import { STORED_RESULT, writeIssued, type IssuedIdentity } from '../src/state/results.ts';
 import {
   applyNext,
   foundedState,
@@ -134,7 +134,7 @@ describe('tables in a snapshot', () => {
         to.fixed(Buffer.from(key(number), 'hex'))
           .u64(index)
           .fixed(new Uint8Array(32));
-        writeResult(to, result);
+        STORED_RESULT.write(to, result);
       });
       return finishSlices(
         RequestTable.read(new CanonicalReader(writer.finish()), 9, new IssuedTable()),

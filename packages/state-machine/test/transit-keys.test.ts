@@ -53,7 +53,7 @@ it('refuses new keys at its limit, and still has the earlier ones (I10)', () => 
     name: 'a',
     key: keyOf(0),
   }));
-  if (section !== undefined && state.sections instanceof Sections)
+  if (section !== undefined && 'codec' in section && state.sections instanceof Sections)
     state.sections.set(section, others);
   expect(create(state, 'web', 'unseal', 1)).toBe('transit-key-stored');
   expect(create(state, 'web', 'other', 2)).toBe('TRANSIT_KEYS_FULL');

@@ -5,44 +5,15 @@
  */
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { fromHex, type Sha256Hex } from '@witan/core';
-import {
-  rotationText,
-  secretChangeText,
-  volumeChangeText,
-  type Approval,
-  type RotationStep,
-  type SecretChange,
-  type SecretContent,
-  type VolumeChange,
-} from '@witan/manifest';
-import type {
-  ApprovalSchema,
-  ApproveRequestSchema,
-  ProposedActionSchema,
-  SecretUpdateSchema,
-  WithdrawRequestSchema,
-} from '@witan/protocol';
-
-/** A change of imported secrets, with the values if it sets them. */
-export interface SecretsToSend {
-  readonly change: SecretChange;
-  readonly content?: SecretContent | undefined;
-}
-
-/** A change that owners approve. */
-export type ActionToSend =
-  | { readonly kind: 'manifest'; readonly manifest: Uint8Array }
-  | { readonly kind: 'slots'; readonly number: number; readonly slots: readonly string[] }
-  | { readonly kind: 'rotation'; readonly number: number; readonly step: RotationStep }
-  | { readonly kind: 'volume'; readonly number: number; readonly change: VolumeChange }
-  | ({ readonly kind: 'secrets' } & SecretsToSend);
+import { changeMessage, type Approval, type ProposedAction } from '@witan/manifest';
+import type { ApprovalSchema, ApproveRequestSchema, WithdrawRequestSchema } from '@witan/protocol';
 
 /** One owner's approval of a change. */
 export interface ApprovalToSend {
   /** Idempotency key: 16 bytes, the same for every retry. */
   readonly requestKey: Uint8Array;
   readonly previousTransition: Sha256Hex;
-  readonly action: ActionToSend;
+  readonly action: ProposedAction;
   readonly approval: Approval;
 }
 
@@ -56,7 +27,7 @@ export function approveMessage({
   return {
     requestKey,
     previousTransition: fromHex(previousTransition),
-    action: { action: actionMessage(action) },
+    action: { action: changeMessage(action) },
     approval: approvalMessage(approval),
   };
 }
@@ -76,38 +47,4 @@ export function approvalMessage({
   signature,
 }: Approval): MessageInitShape<typeof ApprovalSchema> {
   return { ownerFingerprint: fromHex(ownerFingerprint), signature };
-}
-
-/** Encodes a change of imported secrets. */
-export function secretUpdateMessage({
-  change,
-  content,
-}: SecretsToSend): MessageInitShape<typeof SecretUpdateSchema> {
-  const confidential = content && { salt: content.salt, values: [...content.values] };
-  return { change: secretChangeText(change), ...confidential };
-}
-
-type ActionMessage = NonNullable<MessageInitShape<typeof ProposedActionSchema>['action']>;
-
-function actionMessage(action: ActionToSend): ActionMessage {
-  switch (action.kind) {
-    case 'manifest':
-      return { case: 'manifest', value: action.manifest };
-    case 'slots': {
-      const { number, slots } = action;
-      return { case: 'slots', value: { number: BigInt(number), slots: [...slots] } };
-    }
-    case 'rotation': {
-      const { number, step } = action;
-      return { case: 'rotation', value: { number: BigInt(number), step: rotationText(step) } };
-    }
-    case 'volume': {
-      const value = { number: BigInt(action.number), change: volumeChangeText(action.change) };
-      return { case: 'volume', value };
-    }
-    case 'secrets':
-      return { case: 'secrets', value: secretUpdateMessage(action) };
-    default:
-      return action satisfies never;
-  }
 }

@@ -1,11 +1,5 @@
 /** Attested TLS and gRPC over it. See README.md for the exchange. */
-export {
-  approvalMessage,
-  secretUpdateMessage,
-  approveMessage,
-  withdrawMessage,
-  type ActionToSend,
-} from './approval-messages.ts';
+export { approvalMessage, approveMessage, withdrawMessage } from './approval-messages.ts';
 export type {
   AttestedPeer,
   ChannelIdentity,

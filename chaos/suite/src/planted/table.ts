@@ -180,8 +180,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
         file: 'packages/state-machine/src/state/tables/proposals.ts',
         changes: [
           [
-            'writeList(writer, [...this.proposals], writeProposal)',
-            'writeList(writer, [], writeProposal)',
+            'writeList(writer, [...this.proposals], PROPOSAL.write)',
+            'writeList(writer, [], PROPOSAL.write)',
           ],
         ],
       },

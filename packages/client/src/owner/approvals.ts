@@ -5,42 +5,28 @@ import {
   secretChangeOfText,
   VOLUME_CHANGE_CHARS_MAX,
   type Approval,
-  type RotationStep,
+  type ChangeKind,
+  type ProposedAction,
   type SecretChange,
-  type SecretContent,
   type ValidatedManifest,
-  type VolumeChange,
 } from '@witan/manifest';
 import {
   ApprovalService,
   type ApproveResponse,
   type Proposal as WireProposal,
 } from '@witan/protocol';
-import {
-  approveMessage,
-  packManifest,
-  unpackManifest,
-  withdrawMessage,
-  type ActionToSend,
-} from '@witan/transport';
+import { approveMessage, packManifest, unpackManifest, withdrawMessage } from '@witan/transport';
 import type { Anchors } from '../connection/anchors.ts';
 import type { Attempt } from '../connection/connector.ts';
 import { checkListed, type AppraisalSettings } from '../trust/coordinator-verifier.ts';
 import { ClientError } from '../errors.ts';
 import { digestFromWire, plainText, transitionFromWire } from '../wire.ts';
 
-/** The change that an owner approves. */
+/** The change that an owner approves. The SDK takes a parsed manifest, and slots as strings. */
 export type ApprovedAction =
   | { readonly kind: 'manifest'; readonly manifest: ValidatedManifest }
   | { readonly kind: 'slots'; readonly number: number; readonly slots: readonly string[] }
-  | { readonly kind: 'rotation'; readonly number: number; readonly step: RotationStep }
-  | { readonly kind: 'volume'; readonly number: number; readonly change: VolumeChange }
-  /** Every approval of a change that sets secrets carries the values. */
-  | {
-      readonly kind: 'secrets';
-      readonly change: SecretChange;
-      readonly content?: SecretContent | undefined;
-    };
+  | ProposedAction<Exclude<ChangeKind, 'manifest' | 'slots'>>;
 
 /** One owner's approval. */
 export interface ApproveRequest {
@@ -133,8 +119,9 @@ export async function sendApproval(
 }
 
 /** Sends the exact manifest bytes that the owners signed, compressed if large. */
-async function toSend(action: ApprovedAction): Promise<ActionToSend> {
-  if (action.kind !== 'manifest') return action;
+async function toSend(action: ApprovedAction): Promise<ProposedAction> {
+  // The Coordinator validates the names of slots.
+  if (action.kind !== 'manifest') return action as ProposedAction;
   return { kind: 'manifest', manifest: await packManifest(action.manifest.bytes) };
 }
 
@@ -214,28 +201,37 @@ export async function fetchPending(
   return { transitionHash: digestFromWire('transition hash', wire.transitionHash), changes };
 }
 
-function actionFromWire(wire: WireProposal): PendingChange['action'] {
-  const { slots, rotation, volume, manifest } = wire;
-  if (wire.secrets !== '') {
-    const change = secretChangeOfText(wire.secrets);
+/** Each reader returns undefined for a proposal of another kind. */
+const LISTINGS: {
+  readonly [Kind in Exclude<ChangeKind, 'manifest'>]: (
+    wire: WireProposal,
+  ) => Extract<PendingChange['action'], { kind: Kind }> | undefined;
+} = {
+  secrets({ secrets }) {
+    if (secrets === '') return undefined;
+    const change = secretChangeOfText(secrets);
     if (change !== undefined) return { kind: 'secrets', change };
-    const fields = {
-      part: 'proposal',
-      expected: 'a change of secrets',
-      found: plain(wire.secrets),
-    };
+    const fields = { part: 'proposal', expected: 'a change of secrets', found: plain(secrets) };
     throw new ClientError('CLIENT_ANSWER_MALFORMED', fields);
+  },
+  volume: ({ volume }) =>
+    volume && {
+      kind: 'volume',
+      number: Number(volume.number),
+      change: plainText(volume.change, VOLUME_CHANGE_CHARS_MAX),
+    },
+  slots: ({ slots }) =>
+    slots && { kind: 'slots', number: Number(slots.number), slots: slots.slots.map(plain) },
+  rotation: ({ rotation }) =>
+    rotation && { kind: 'rotation', number: Number(rotation.number), step: plain(rotation.step) },
+};
+
+function actionFromWire(wire: WireProposal): PendingChange['action'] {
+  for (const read of Object.values(LISTINGS)) {
+    const action = read(wire);
+    if (action !== undefined) return action;
   }
-  if (volume !== undefined) {
-    const change = plainText(volume.change, VOLUME_CHANGE_CHARS_MAX);
-    return { kind: 'volume', number: Number(volume.number), change };
-  }
-  if (slots !== undefined) {
-    return { kind: 'slots', number: Number(slots.number), slots: slots.slots.map(plain) };
-  }
-  if (rotation !== undefined) {
-    return { kind: 'rotation', number: Number(rotation.number), step: plain(rotation.step) };
-  }
+  const { manifest } = wire;
   return {
     kind: 'manifest',
     digest: digestFromWire('manifest digest', wire.manifestDigest),

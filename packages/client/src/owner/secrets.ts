@@ -6,6 +6,7 @@ import {
   SECRET_SALT_BYTES,
   secretChangeBytes,
   secretCommitment,
+  SECRETS_CHANGE,
   type Approval,
   type Floor,
   type HighWaterMark,
@@ -14,7 +15,7 @@ import {
   type SecretVersion,
 } from '@witan/manifest';
 import { SecretService } from '@witan/protocol';
-import { approvalMessage, secretUpdateMessage } from '@witan/transport';
+import { approvalMessage } from '@witan/transport';
 import type { Anchors } from '../connection/anchors.ts';
 import type { Attempt } from '../connection/connector.ts';
 import type { AppraisalSettings } from '../trust/coordinator-verifier.ts';
@@ -136,7 +137,7 @@ export async function sendSecretChange(
     {
       requestKey,
       previousTransition: fromHex(request.previousTransition),
-      update: secretUpdateMessage(request),
+      update: SECRETS_CHANGE.toMessage(request),
       approvals: request.approvals.map(approvalMessage),
     },
     { timeoutMs },

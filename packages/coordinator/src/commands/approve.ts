@@ -4,12 +4,14 @@
  * leader prepares the command again.
  */
 import type { Clock, Crypto, Sha256Hex } from '@witan/core';
-import type { Approval, SecretContent } from '@witan/manifest';
+import type { Approval } from '@witan/manifest';
 import {
+  commandTypeFor,
   contentOf,
   liveApprovals,
   neededFor,
   proposalId,
+  type ApprovedRequest,
   type ProposedAction,
   type RequestKey,
   type StateMachine,
@@ -22,8 +24,7 @@ export interface ApproveOperation {
   /** Request key of the change, where this approval completes it. */
   readonly requestKey: RequestKey;
   readonly previousTransition: Sha256Hex;
-  /** The values of secrets are not part of the encoded `approve` command. */
-  readonly action: ProposedAction & { readonly content?: SecretContent | undefined };
+  readonly action: ProposedAction;
   readonly approval: Approval;
 }
 
@@ -43,19 +44,10 @@ export function completedBy(
   );
   const approvals = [...others, approval];
   if (needed === 0 || approvals.length < needed) return undefined;
-  const change = { requestKey, previousTransition, approvals };
-  switch (action.kind) {
-    case 'manifest':
-      return { kind: 'set-manifest', manifest: action.manifest, ...change };
-    case 'slots':
-      return { kind: 'change-slots', number: action.number, slots: action.slots, ...change };
-    case 'rotation':
-      return { kind: 'rotate', number: action.number, step: action.step, ...change };
-    case 'volume':
-      return { kind: 'change-volume', number: action.number, change: action.change, ...change };
-    case 'secrets':
-      return { kind: 'change-secrets', change: action.change, content: action.content, ...change };
-    default:
-      return action satisfies never;
-  }
+  return operationFor(action, { requestKey, previousTransition, approvals });
+}
+
+/** The operation that carries out a change. */
+export function operationFor(action: ProposedAction, request: ApprovedRequest): Operation {
+  return { ...action, ...request, kind: commandTypeFor(action).kind } as Operation;
 }

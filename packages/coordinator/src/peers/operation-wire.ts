@@ -3,42 +3,25 @@
  * their protobuf messages, which older leaders expect. Any other travels as a canonical command.
  */
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
-import {
-  byteLengthOf,
-  fromHex,
-  generation,
-  sha256Hex,
-  slotName,
-  toHex,
-  unixMillis,
-} from '@witan/core';
+import { fromHex, generation, sha256Hex, slotName, toHex, unixMillis } from '@witan/core';
 import {
   APPROVAL_BYTES_MAX,
-  IMPORTED_VALUE_BYTES_MAX,
+  APPROVALS_MAX,
+  changeTypeOf,
   ManifestError,
-  rotationOfText,
-  rotationText,
-  SECRET_CHANGE_BYTES_MAX,
-  SECRET_SALT_BYTES,
-  secretChangeOfText,
-  volumeChangeOfText,
+  ROTATION_CHANGE,
+  SLOTS_CHANGE,
   type Approval,
-  type SecretChange,
-  type SecretContent,
-  type VolumeChange,
+  type ChangeMessage,
+  type ProposedAction,
 } from '@witan/manifest';
 import {
   ExecuteRequestSchema,
   type Approval as WireApproval,
   type ApproveRequest,
-  type ChangeSecretsRequest,
-  type ChangeSlotsRequest,
-  type ChangeVolumeRequest,
   type ExecuteRequest,
   type IssueOperation,
-  type ProposedAction as WireAction,
   type RotateRequest,
-  type SecretUpdate,
   type WithdrawRequest,
 } from '@witan/protocol';
 import {
@@ -46,15 +29,15 @@ import {
   encodeCommand,
   isPlain,
   requestKey,
-  SLOTS_MAX,
+  type ApprovedRequest,
   type PodInstance,
-  type SetManifestCommand,
 } from '@witan/state-machine';
 import { approveMessage, withdrawMessage } from '@witan/transport';
-import type { ApproveOperation } from '../commands/approve.ts';
+import { operationFor, type ApproveOperation } from '../commands/approve.ts';
 import type { Operation, PlainOperation } from '../commands/operations.ts';
 import { approvalFromWire, approvalToWire, malformed, toNumber } from './wire.ts';
 
+type ApprovedMessage = Pick<RotateRequest, keyof ApprovedRequest>;
 type WithdrawOperation = Operation & { readonly kind: 'withdraw' };
 
 export function operationToWire(operation: Operation): ExecuteRequest {
@@ -76,11 +59,11 @@ function messageOf(
       return { case: 'setManifest', value: { ...approvedToWire(operation), manifest } };
     }
     case 'rotate': {
-      const own = { number: BigInt(operation.number), step: rotationText(operation.step) };
+      const own = ROTATION_CHANGE.toMessage(operation);
       return { case: 'rotate', value: { ...approvedToWire(operation), ...own } };
     }
     case 'change-slots': {
-      const own = { number: BigInt(operation.number), slots: [...operation.slots] };
+      const own = SLOTS_CHANGE.toMessage(operation);
       return { case: 'changeSlots', value: { ...approvedToWire(operation), ...own } };
     }
     case 'issue':
@@ -105,9 +88,7 @@ function messageOf(
   }
 }
 
-function approvedToWire(
-  operation: Pick<SetManifestCommand, 'requestKey' | 'previousTransition' | 'approvals'>,
-) {
+function approvedToWire(operation: ApprovedRequest) {
   return {
     requestKey: fromHex(operation.requestKey),
     previousTransition: fromHex(operation.previousTransition),
@@ -132,13 +113,7 @@ function plainFromWire(bytes: Uint8Array): PlainOperation {
 export function operationFromWire({ operation }: ExecuteRequest): Operation {
   switch (operation.case) {
     case 'setManifest':
-      return {
-        kind: 'set-manifest',
-        requestKey: requestKey(operation.value.requestKey),
-        manifest: operation.value.manifest,
-        previousTransition: sha256Hex(toHex(operation.value.previousTransition)),
-        approvals: operation.value.approvals.map(approvalFromWire),
-      };
+      return changeFromWire(operation.value, { case: 'manifest', value: operation.value.manifest });
     case 'issue':
       return {
         kind: 'issue',
@@ -152,9 +127,9 @@ export function operationFromWire({ operation }: ExecuteRequest): Operation {
         instance: instanceFromWire(operation.value),
       };
     case 'changeSlots':
-      return changeSlotsFromWire(operation.value);
+      return changeFromWire(operation.value, { case: 'slots', value: operation.value });
     case 'rotate':
-      return rotateFromWire(operation.value);
+      return changeFromWire(operation.value, { case: 'rotation', value: operation.value });
     case 'approve':
       return approveFromWire(operation.value);
     case 'withdraw':
@@ -166,20 +141,17 @@ export function operationFromWire({ operation }: ExecuteRequest): Operation {
   }
 }
 
+/** Reads a request with all its approvals. @throws CodedError of the unacceptable field */
+export function changeFromWire(wire: ApprovedMessage, change: ChangeMessage): Operation {
+  return operationFor(actionFromWire(change), approvedFromWire(wire));
+}
+
 /** @throws CodedError of the field that is not acceptable */
-export function changeSlotsFromWire(
-  wire: Pick<
-    ChangeSlotsRequest,
-    'requestKey' | 'previousTransition' | 'number' | 'slots' | 'approvals'
-  >,
-): Operation & { readonly kind: 'change-slots' } {
+export function approvedFromWire(wire: ApprovedMessage): ApprovedRequest {
   return {
-    kind: 'change-slots',
     requestKey: requestKey(wire.requestKey),
     previousTransition: sha256Hex(toHex(wire.previousTransition)),
-    number: toNumber(wire.number),
-    slots: wire.slots.slice(0, 64).map(slotName),
-    approvals: wire.approvals.slice(0, 64).map(approvalFromWire),
+    approvals: wire.approvals.slice(0, APPROVALS_MAX).map(oneApproval),
   };
 }
 
@@ -190,79 +162,12 @@ function instanceFromWire({ ordinal, volumeTokenSha256 }: IssueOperation): PodIn
 }
 
 /** @throws CodedError of the field that is not acceptable */
-export function changeVolumeFromWire(wire: ChangeVolumeRequest): Operation {
-  return {
-    kind: 'change-volume',
-    requestKey: requestKey(wire.requestKey),
-    previousTransition: sha256Hex(toHex(wire.previousTransition)),
-    ...volumeActionFromWire(wire),
-    approvals: wire.approvals.slice(0, 64).map(oneApproval),
-  };
-}
-
-/** @throws CodedError of the field that is not acceptable */
-export function changeSecretsFromWire(wire: ChangeSecretsRequest): Operation {
-  return {
-    kind: 'change-secrets',
-    requestKey: requestKey(wire.requestKey),
-    previousTransition: sha256Hex(toHex(wire.previousTransition)),
-    ...secretUpdateFromWire(wire.update),
-    approvals: wire.approvals.slice(0, 64).map(oneApproval),
-  };
-}
-
-function secretUpdateFromWire(wire: SecretUpdate | undefined): {
-  readonly change: SecretChange;
-  readonly content: SecretContent | undefined;
-} {
-  const change = wire && secretChangeOfText(wire.change);
-  if (wire === undefined || change === undefined) throw malformed('change');
-  const { salt, values } = wire;
-  const isSet = change.action === 'set';
-  if (salt.byteLength !== (isSet ? SECRET_SALT_BYTES : 0)) throw malformed('salt');
-  if (values.length !== (isSet ? change.secrets.length : 0)) throw malformed('values');
-  const limit = (path: string, expected: number, found: number): void => {
-    if (found > expected) throw new ManifestError('SECRET_TOO_LARGE', { path, expected, found });
-  };
-  for (const [at, { name }] of change.secrets.entries()) {
-    limit(name, IMPORTED_VALUE_BYTES_MAX, values[at]?.byteLength ?? 0);
-  }
-  limit('values', SECRET_CHANGE_BYTES_MAX, byteLengthOf(values));
-  return { change, content: isSet ? { salt, values } : undefined };
-}
-
-function volumeActionFromWire(wire: Pick<ChangeVolumeRequest, 'number' | 'change'>): {
-  readonly number: number;
-  readonly change: VolumeChange;
-} {
-  const change = volumeChangeOfText(wire.change);
-  if (change === undefined) throw malformed('change');
-  return { number: toNumber(wire.number), change };
-}
-
-/** @throws CodedError of the field that is not acceptable */
-export function rotateFromWire(
-  wire: Pick<RotateRequest, 'requestKey' | 'previousTransition' | 'number' | 'step' | 'approvals'>,
-): Operation & { readonly kind: 'rotate' } {
-  const step = rotationOfText(wire.step);
-  if (step === undefined) throw malformed('step');
-  return {
-    kind: 'rotate',
-    requestKey: requestKey(wire.requestKey),
-    previousTransition: sha256Hex(toHex(wire.previousTransition)),
-    number: toNumber(wire.number),
-    step,
-    approvals: wire.approvals.slice(0, 64).map(approvalFromWire),
-  };
-}
-
-/** @throws CodedError of the field that is not acceptable */
 export function approveFromWire(wire: ApproveRequest): ApproveOperation {
   return {
     kind: 'approve',
     requestKey: requestKey(wire.requestKey),
     previousTransition: sha256Hex(toHex(wire.previousTransition)),
-    action: actionFromWire(wire.action),
+    action: actionFromWire(wire.action?.action),
     approval: oneApproval(wire.approval),
   };
 }
@@ -276,28 +181,9 @@ export function withdrawFromWire(wire: WithdrawRequest): WithdrawOperation {
   };
 }
 
-function actionFromWire(wire: WireAction | undefined): ApproveOperation['action'] {
-  switch (wire?.action.case) {
-    case 'manifest':
-      return { kind: 'manifest', manifest: wire.action.value };
-    case 'slots': {
-      const { number, slots } = wire.action.value;
-      const names = slots.slice(0, SLOTS_MAX).map(slotName);
-      return { kind: 'slots', number: toNumber(number), slots: names };
-    }
-    case 'rotation': {
-      const { number, step: text } = wire.action.value;
-      const step = rotationOfText(text);
-      if (step === undefined) throw malformed('step');
-      return { kind: 'rotation', number: toNumber(number), step };
-    }
-    case 'volume':
-      return { kind: 'volume', ...volumeActionFromWire(wire.action.value) };
-    case 'secrets':
-      return { kind: 'secrets', ...secretUpdateFromWire(wire.action.value) };
-    default:
-      throw malformed('action');
-  }
+function actionFromWire(wire: ChangeMessage | { case: undefined } | undefined): ProposedAction {
+  if (wire?.case === undefined) throw malformed('action');
+  return changeTypeOf(wire.case).fromMessage(wire.value, { toNumber, malformed });
 }
 
 function oneApproval(wire: WireApproval | undefined): Approval {

@@ -8,12 +8,13 @@
  * histories may contain them and must replay to the same state and result.
  */
 import {
+  assert,
+  field,
   itemPath,
-  CanonicalWriter,
-  sha256Hex,
-  type CanonicalReader,
   type ClusterId,
+  type Codec,
   type Crypto,
+  type Epoch,
   type Sha256Hex,
   type UnixMillis,
 } from '@witan/core';
@@ -26,10 +27,8 @@ import {
 } from './jws.ts';
 import { ManifestError } from '../errors.ts';
 import { APPROVAL_BYTES_MAX, APPROVAL_LIFETIME_MS_MAX, APPROVALS_MAX } from '../limits.ts';
-import { readDigest, SIGNATURE_BYTES, writeDigest } from '../records.ts';
+import { labelled, SIGNATURE_BYTES } from '../records.ts';
 import type { ManifestContent, Owner, OwnerRole } from '../document/types.ts';
-
-const APPROVAL_LABEL = 'witan/approval/v1';
 
 /** The manifest update that an owner approves. */
 export interface ApprovalSubject {
@@ -50,16 +49,22 @@ export interface Approval {
   readonly signature: Uint8Array;
 }
 
+const SUBJECT = labelled<ApprovalSubject>('witan/approval/v1', {
+  clusterId: field.clusterId,
+  previousTransition: field.digest,
+  manifestDigest: field.digest,
+});
+
 /** The content of an approval of a manifest. */
 export function approvalBytes(subject: ApprovalSubject): Uint8Array {
-  const writer = new CanonicalWriter().text(APPROVAL_LABEL);
-  writeDigest(writer, subject.clusterId);
-  writeDigest(writer, subject.previousTransition);
-  writeDigest(writer, subject.manifestDigest);
-  return writer.finish();
+  return field.encode(SUBJECT, subject);
 }
 
-const REVOCATION_LABEL = 'witan/revocation/v1';
+const REVOCATION = labelled('witan/revocation/v1', {
+  clusterId: field.clusterId,
+  previousTransition: field.digest,
+  proposal: field.digest,
+});
 
 /** The signed content that withdraws an owner's approvals of a change. */
 export function revocationBytes(of: {
@@ -69,11 +74,7 @@ export function revocationBytes(of: {
   /** SHA-256 of the content that was approved. */
   readonly proposal: Sha256Hex;
 }): Uint8Array {
-  const writer = new CanonicalWriter().text(REVOCATION_LABEL);
-  writeDigest(writer, of.clusterId);
-  writeDigest(writer, of.previousTransition);
-  writeDigest(writer, of.proposal);
-  return writer.finish();
+  return field.encode(REVOCATION, of);
 }
 
 /** The owners and thresholds that govern approvals. */
@@ -143,18 +144,15 @@ export function checkApprovalsOf(content: Uint8Array, check: ContentCheck): read
     const fields = { path: 'approvals', expected: APPROVALS_MAX, found: approvals.length };
     throw new ManifestError('APPROVALS_TOO_MANY', fields);
   }
-  const accepted = new Map<Sha256Hex, Approval>();
   for (const [index, approval] of approvals.entries()) {
     checkApproval(approval, content, check, itemPath('approvals', index));
-    if (!accepted.has(approval.ownerFingerprint)) {
-      accepted.set(approval.ownerFingerprint, approval);
-    }
   }
-  if (accepted.size < threshold) {
-    const fields = { path: 'approvals', expected: threshold, found: accepted.size };
+  const accepted = distinctApprovals(approvals);
+  if (accepted.length < threshold) {
+    const fields = { path: 'approvals', expected: threshold, found: accepted.length };
     throw new ManifestError('APPROVALS_TOO_FEW', fields);
   }
-  return [...accepted.values()].toSorted(compareApprovals);
+  return accepted;
 }
 
 /**
@@ -299,16 +297,43 @@ export function distinctApprovals(approvals: readonly Approval[]): readonly Appr
   return [...distinct.values()].toSorted(compareApprovals);
 }
 
-/** Appends an approval to a canonical record. */
-export function writeApproval(writer: CanonicalWriter, approval: Approval): void {
-  writeDigest(writer, approval.ownerFingerprint);
-  writer.bytes(approval.signature);
+/** Whether approvals are in the order that records require. */
+export function areOrdered(approvals: readonly Approval[]): boolean {
+  return approvals.every((approval, index) => {
+    const before = approvals[index - 1];
+    return before === undefined || compareApprovals(before, approval) < 0;
+  });
 }
 
-/** Reads what `writeApproval` wrote. */
-export function readApproval(reader: CanonicalReader): Approval {
-  return {
-    ownerFingerprint: sha256Hex(readDigest(reader)),
-    signature: reader.bytes(APPROVAL_BYTES_MAX),
-  };
+/** The canonical encoding of an approval. */
+export const APPROVAL: Codec<Approval> = field.struct<Approval>({
+  ownerFingerprint: field.digest,
+  signature: field.bytes(APPROVAL_BYTES_MAX),
+});
+
+/** The approvals of a request, in any order. */
+export const APPROVALS: Codec<readonly Approval[]> = field.list(APPROVALS_MAX, APPROVAL);
+
+/** The approvals of a signed record. Its reader must check `areOrdered`. */
+export const ORDERED_APPROVALS: Codec<readonly Approval[]> = {
+  read: APPROVALS.read,
+  write(writer, approvals) {
+    assert(areOrdered(approvals), 'approvals of a record are ordered and distinct');
+    APPROVALS.write(writer, approvals);
+  },
+};
+
+/** The point in a cluster's history at which a change applies. Owners sign it to prevent replay. */
+export interface ChangePosition {
+  readonly clusterId: ClusterId;
+  readonly epoch: Epoch;
+  /** Hash of the active manifest's transition. */
+  readonly previousTransition: Sha256Hex;
 }
+
+/** The first fields of the bytes that owners sign. */
+export const POSITION_FIELDS: field.Fields<ChangePosition> = {
+  clusterId: field.clusterId,
+  epoch: field.epoch,
+  previousTransition: field.digest,
+};

@@ -3,18 +3,11 @@
  * transition and number of earlier steps, so an approval is valid for one step and cannot be
  * replayed.
  */
-import {
-  CanonicalWriter,
-  IdError,
-  sha256Hex,
-  type ClusterId,
-  type Epoch,
-  type Sha256Hex,
-} from '@witan/core';
+import { field, IdError, sha256Hex, type Codec, type Sha256Hex } from '@witan/core';
 import { isLabel } from '../document/names.ts';
-import { writeDigest } from '../records.ts';
-
-const ROTATION_LABEL = 'witan/rotation-approval/v1';
+import { labelled } from '../records.ts';
+import type { ChangeType } from './change-type.ts';
+import { POSITION_FIELDS, type ChangePosition } from './approvals.ts';
 
 /** Steps of the rotation of a CA, in their order. */
 export type CaStep = 'prepare' | 'activate' | 'retire';
@@ -42,23 +35,10 @@ export type RotationStep =
   | { readonly target: 'seed'; readonly step: 'activate'; readonly commitment: Sha256Hex };
 
 /** A rotation step and its position in the history. */
-export interface RotationSubject {
-  readonly clusterId: ClusterId;
-  readonly epoch: Epoch;
-  /** Hash of the active manifest's transition. */
-  readonly previousTransition: Sha256Hex;
+export interface RotationSubject extends ChangePosition {
   /** Number of rotation steps recorded before this one. */
   readonly number: number;
   readonly step: RotationStep;
-}
-
-/** The exact bytes that owners sign with ECDSA P-256 and SHA-256. */
-export function rotationBytes(subject: RotationSubject): Uint8Array {
-  const writer = new CanonicalWriter().text(ROTATION_LABEL);
-  writeDigest(writer, subject.clusterId);
-  writer.u64(subject.epoch);
-  writeDigest(writer, subject.previousTransition);
-  return writer.u64(subject.number).text(rotationText(subject.step)).finish();
 }
 
 /**
@@ -122,3 +102,43 @@ function digestOf(text: string): Sha256Hex | undefined {
     throw error;
   }
 }
+
+/** The canonical encoding of a step. */
+export const ROTATION_STEP: Codec<RotationStep> = field.asText(
+  ROTATION_TEXT_BYTES_MAX,
+  rotationText,
+  rotationOfText,
+  'another step of a rotation',
+);
+
+const SUBJECT = labelled<RotationSubject>('witan/rotation-approval/v1', {
+  ...POSITION_FIELDS,
+  number: field.u64,
+  step: ROTATION_STEP,
+});
+
+/** The exact bytes that owners sign. */
+export function rotationBytes(subject: RotationSubject): Uint8Array {
+  return field.encode(SUBJECT, subject);
+}
+
+/** A proposed rotation step. */
+export interface RotationAction extends Pick<RotationSubject, 'number' | 'step'> {
+  readonly kind: 'rotation';
+}
+
+/** The change that performs one rotation step. */
+export const ROTATION_CHANGE: ChangeType<RotationAction, { number: bigint; step: string }> = {
+  kind: 'rotation',
+  tag: 2,
+  role: 'update',
+  fields: { number: field.u64, step: ROTATION_STEP },
+  signedBytes: ({ number, step }, state) => rotationBytes({ ...state, number, step }),
+  summary: ({ number, step }) => `rotation ${number + 1}: ${rotationText(step)}`,
+  toMessage: ({ number, step }) => ({ number: BigInt(number), step: rotationText(step) }),
+  fromMessage(message, { toNumber, malformed }) {
+    const step = rotationOfText(message.step);
+    if (step === undefined) throw malformed('step');
+    return { kind: 'rotation', number: toNumber(message.number), step };
+  },
+};

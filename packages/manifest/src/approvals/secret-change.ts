@@ -4,19 +4,27 @@
  * so the commitment cannot be used to test guesses.
  */
 import {
+  byteLengthOf,
   CanonicalWriter,
+  field,
   sha256Hex,
   toHex,
-  type ClusterId,
+  type Codec,
   type Crypto,
-  type Epoch,
   type Sha256Hex,
 } from '@witan/core';
 import { isImportedName } from '../document/secrets.ts';
-import { IMPORTED_NAME_CHARS_MAX, SECRETS_PER_CHANGE_MAX } from '../limits.ts';
-import { writeDigest } from '../records.ts';
+import {
+  IMPORTED_NAME_CHARS_MAX,
+  IMPORTED_VALUE_BYTES_MAX,
+  SECRET_CHANGE_BYTES_MAX,
+  SECRETS_PER_CHANGE_MAX,
+} from '../limits.ts';
+import { labelled } from '../records.ts';
+import { ManifestError } from '../errors.ts';
+import type { ChangeType } from './change-type.ts';
+import { POSITION_FIELDS, type ChangePosition } from './approvals.ts';
 
-const APPROVAL_LABEL = 'witan/secret-approval/v1';
 const COMMITMENT_LABEL = 'witan/secret-commitment/v1';
 const ITEM = /^([^@]+)@([1-9][0-9]{0,14})$/;
 const DIGEST = /^[0-9a-f]{64}$/;
@@ -50,11 +58,7 @@ export interface SecretContent {
 }
 
 /** A change of secrets and its position in a cluster's history. */
-export interface SecretChangeSubject {
-  readonly clusterId: ClusterId;
-  readonly epoch: Epoch;
-  /** Hash of the active manifest's transition. */
-  readonly previousTransition: Sha256Hex;
+export interface SecretChangeSubject extends ChangePosition {
   readonly change: SecretChange;
 }
 
@@ -102,11 +106,65 @@ export function secretChangeSummary({ action, secrets: [first, ...rest] }: Secre
   return `${action} ${first?.name} v${first?.version}${more}`;
 }
 
+const SECRET_TEXT: Codec<SecretChange> = field.asText(
+  SECRET_CHANGE_CHARS_MAX,
+  secretChangeText,
+  secretChangeOfText,
+  'a malformed change of secrets',
+);
+
+const SUBJECT = labelled<SecretChangeSubject>('witan/secret-approval/v1', {
+  ...POSITION_FIELDS,
+  change: SECRET_TEXT,
+});
+
 /** The exact bytes that owners sign. */
 export function secretChangeBytes(subject: SecretChangeSubject): Uint8Array {
-  const writer = new CanonicalWriter().text(APPROVAL_LABEL);
-  writeDigest(writer, subject.clusterId);
-  writer.u64(subject.epoch);
-  writeDigest(writer, subject.previousTransition);
-  return writer.text(secretChangeText(subject.change)).finish();
+  return field.encode(SUBJECT, subject);
 }
+
+/** A proposed change of imported secrets. */
+export interface SecretsAction {
+  readonly kind: 'secrets';
+  readonly change: SecretChange;
+  /** Every approval of a `set` carries the values. Only the one that completes it stores them. */
+  readonly content?: SecretContent | undefined;
+}
+
+interface SecretsMessage {
+  change: string;
+  salt: Uint8Array;
+  values: Uint8Array[];
+}
+
+/** The change that sets or deletes imported secrets. */
+export const SECRETS_CHANGE: ChangeType<SecretsAction, SecretsMessage> = {
+  kind: 'secrets',
+  tag: 4,
+  role: 'update',
+  // A proposal stores no values.
+  fields: { change: SECRET_TEXT, content: field.constant(undefined) },
+  signedBytes: ({ change }, state) => secretChangeBytes({ ...state, change }),
+  summary: ({ change }) => `secret ${secretChangeSummary(change)}`,
+  toMessage: ({ change, content }) => ({
+    change: secretChangeText(change),
+    salt: content?.salt ?? new Uint8Array(0),
+    values: [...(content?.values ?? [])],
+  }),
+  fromMessage({ change: text, salt, values }, { malformed }) {
+    const change = secretChangeOfText(text);
+    if (change === undefined) throw malformed('change');
+    const isSet = change.action === 'set';
+    if (salt.byteLength !== (isSet ? SECRET_SALT_BYTES : 0)) throw malformed('salt');
+    if (values.length !== (isSet ? change.secrets.length : 0)) throw malformed('values');
+    const limit = (path: string, expected: number, found: number): void => {
+      if (found > expected) throw new ManifestError('SECRET_TOO_LARGE', { path, expected, found });
+    };
+    for (const [at, { name }] of change.secrets.entries()) {
+      limit(name, IMPORTED_VALUE_BYTES_MAX, values[at]?.byteLength ?? 0);
+    }
+    limit('values', SECRET_CHANGE_BYTES_MAX, byteLengthOf(values));
+    return { kind: 'secrets', change, content: isSet ? { salt, values } : undefined };
+  },
+  toListing: ({ change }) => ({ secrets: secretChangeText(change) }),
+};

@@ -3,12 +3,13 @@
  * the cluster, epoch, active transition and the volume's number of earlier changes, so an approval
  * is valid once.
  */
-import { CanonicalWriter, type ClusterId, type Epoch, type Sha256Hex } from '@witan/core';
+import { field, type Codec } from '@witan/core';
 import { isLabel } from '../document/names.ts';
 import { ORDINAL_MAX } from '../limits.ts';
-import { writeDigest } from '../records.ts';
+import { labelled } from '../records.ts';
+import type { ChangeType } from './change-type.ts';
+import { POSITION_FIELDS, type ChangePosition } from './approvals.ts';
 
-const LABEL = 'witan/volume-approval/v1';
 const DECIMAL = /^(0|[1-9][0-9]{0,14})$/;
 const VOLUME_ID = /^[0-9a-f]{32}$/;
 
@@ -39,11 +40,7 @@ export type VolumeChange = VolumeName &
   );
 
 /** A volume change and its position in a cluster's history. */
-export interface VolumeChangeSubject {
-  readonly clusterId: ClusterId;
-  readonly epoch: Epoch;
-  /** Hash of the active manifest's transition. */
-  readonly previousTransition: Sha256Hex;
+export interface VolumeChangeSubject extends ChangePosition {
   /** Number of earlier changes of this volume. */
   readonly number: number;
   readonly change: VolumeChange;
@@ -82,11 +79,41 @@ export function volumeChangeOfText(text: string): VolumeChange | undefined {
   return change !== undefined && volumeChangeText(change) === text ? change : undefined;
 }
 
+const VOLUME_TEXT: Codec<VolumeChange> = field.asText(
+  VOLUME_CHANGE_CHARS_MAX,
+  volumeChangeText,
+  volumeChangeOfText,
+  'a malformed volume name or change',
+);
+
+const SUBJECT = labelled<VolumeChangeSubject>('witan/volume-approval/v1', {
+  ...POSITION_FIELDS,
+  number: field.u64,
+  change: VOLUME_TEXT,
+});
+
 /** The exact bytes that owners sign. */
 export function volumeChangeBytes(subject: VolumeChangeSubject): Uint8Array {
-  const writer = new CanonicalWriter().text(LABEL);
-  writeDigest(writer, subject.clusterId);
-  writer.u64(subject.epoch);
-  writeDigest(writer, subject.previousTransition);
-  return writer.u64(subject.number).text(volumeChangeText(subject.change)).finish();
+  return field.encode(SUBJECT, subject);
 }
+
+/** A proposed change of a volume. */
+export interface VolumeAction extends Pick<VolumeChangeSubject, 'number' | 'change'> {
+  readonly kind: 'volume';
+}
+
+/** The change that accepts a disk, resets a volume or erases it. */
+export const VOLUME_CHANGE: ChangeType<VolumeAction, { number: bigint; change: string }> = {
+  kind: 'volume',
+  tag: 3,
+  role: 'update',
+  fields: { number: field.u64, change: VOLUME_TEXT },
+  signedBytes: ({ number, change }, state) => volumeChangeBytes({ ...state, number, change }),
+  summary: ({ change }) => `volume ${volumeChangeText(change)}`,
+  toMessage: ({ number, change }) => ({ number: BigInt(number), change: volumeChangeText(change) }),
+  fromMessage(message, { toNumber, malformed }) {
+    const change = volumeChangeOfText(message.change);
+    if (change === undefined) throw malformed('change');
+    return { kind: 'volume', number: toNumber(message.number), change };
+  },
+};

@@ -4,16 +4,7 @@
  */
 import {
   CanonicalWriter,
-  epoch,
-  fromHex,
-  generation,
-  incarnationId,
-  sha256Hex,
-  slotName,
-  toHex,
-  unixMillis,
-  unreachable,
-  type CanonicalReader,
+  field,
   type Epoch,
   type Generation,
   type IncarnationId,
@@ -25,7 +16,7 @@ import type { SecretVersion } from '../approvals/secret-change.ts';
 import { VOLUME_ID_BYTES } from '../approvals/volume-change.ts';
 import { ManifestError } from '../errors.ts';
 import { LOG_LEAF_BYTES_MAX } from '../limits.ts';
-import { decodeRecord, readDigest, writeDigest } from '../records.ts';
+import { decodeRecord } from '../records.ts';
 
 const VERSION = 1;
 const SERIAL_BYTES = 16;
@@ -140,27 +131,67 @@ export type LogLeaf = LeafPosition & LeafEvent;
 /** Event type of a leaf. */
 export type LeafKind = LeafEvent['kind'];
 
+/** The fields that leaves share. */
+const { digest, u64, time, struct } = field;
+const name = field.text(NAME_BYTES_MAX);
+const text = field.text(TEXT_BYTES_MAX);
+const serial = field.hex(SERIAL_BYTES);
+const slots = field.list(ITEMS_MAX, field.slot);
+const secrets = field.list(ITEMS_MAX, struct({ name: text, version: u64 }));
+const members = field.list(ITEMS_MAX, struct({ slot: field.slot, incarnation: field.incarnation }));
+
+/** A kind is encoded as its position here, so new kinds go at the end. */
+const EVENTS: { readonly [One in LeafEvent as One['kind']]: field.Fields<Omit<One, 'kind'>> } = {
+  approval: { owner: digest, action: text },
+  update: { transitionHash: digest, manifestDigest: digest },
+  issuance: {
+    serial,
+    workload: name,
+    spkiSha256: digest,
+    evidenceSha256: digest,
+    measurement: field.hexBytes(MEASUREMENT_BYTES_MAX),
+    notBeforeMs: time,
+    notAfterMs: time,
+    servedBy: field.slot,
+  },
+  release: { serial, workload: name, secrets },
+  membership: { added: members, removed: members, voters: slots },
+  slots: { number: u64, slots },
+  rotation: { number: u64, step: text, version: u64 },
+  recovery: {
+    recoveryHash: digest,
+    key: name,
+    owners: field.list(ITEMS_MAX, digest),
+    participants: members,
+    acceptedMissing: slots,
+  },
+  revocation: { workloads: field.list(ITEMS_MAX, name) },
+  withdrawal: { owner: digest, proposal: digest },
+  volume: { action: name, volume: name, id: field.hexBytes(VOLUME_ID_BYTES), counter: u64 },
+  secret: { action: name, secrets },
+};
+
 /** All kinds, in the order of their numbers on the wire. */
-export const LEAF_KINDS: readonly LeafKind[] = [
-  'approval',
-  'update',
-  'issuance',
-  'release',
-  'membership',
-  'slots',
-  'rotation',
-  'recovery',
-  'revocation',
-  'withdrawal',
-  'volume',
-  'secret',
-];
+export const LEAF_KINDS: readonly LeafKind[] = Object.keys(EVENTS) as LeafKind[];
+
+const POSITION: field.Fields<LeafPosition> = {
+  index: u64,
+  epoch: field.epoch,
+  generation: field.generationNumber,
+  timeMs: time,
+};
+const LEAF = field.union<LogLeaf>(
+  LEAF_KINDS.map((kind, tag) => {
+    const fields = { ...POSITION, kind: field.constant(kind), ...EVENTS[kind] };
+    return { tag, codec: { kind, ...struct<LogLeaf>(fields as field.Fields<LogLeaf>) } };
+  }),
+  () => malformed('kind', LEAF_KINDS.join(', '), 'another'),
+);
 
 /** The canonical encoding, which is hashed. */
 export function leafBytes(leaf: LogLeaf): Uint8Array {
-  const writer = new CanonicalWriter().u8(VERSION).u8(LEAF_KINDS.indexOf(leaf.kind));
-  writer.u64(leaf.index).u64(leaf.epoch).u64(leaf.generation).u64(leaf.timeMs);
-  writeEvent(writer, leaf);
+  const writer = new CanonicalWriter().u8(VERSION);
+  LEAF.write(writer, leaf);
   return writer.finish();
 }
 
@@ -169,163 +200,9 @@ export function decodeLeaf(bytes: Uint8Array): LogLeaf {
   return decodeRecord('log leaf', bytes, LOG_LEAF_BYTES_MAX, (reader) => {
     const version = reader.u8();
     if (version !== VERSION) throw malformed('version', VERSION, version);
-    const kind = LEAF_KINDS[reader.u8()];
-    if (kind === undefined) throw malformed('kind', LEAF_KINDS.join(', '), 'another');
-    const place: LeafPosition = {
-      index: reader.u64(),
-      epoch: epoch(reader.u64()),
-      generation: generation(reader.u64()),
-      timeMs: unixMillis(reader.u64()),
-    };
-    return { ...place, ...readEvent(reader, kind) };
+    return LEAF.read(reader);
   });
 }
-
-function writeEvent(writer: CanonicalWriter, event: LeafEvent): void {
-  switch (event.kind) {
-    case 'approval':
-      writeDigest(writer, event.owner);
-      writer.text(event.action);
-      return;
-    case 'update':
-      writeDigest(writer, event.transitionHash);
-      return writeDigest(writer, event.manifestDigest);
-    case 'issuance':
-      writer.fixed(fromHex(event.serial)).text(event.workload);
-      writeDigest(writer, event.spkiSha256);
-      writeDigest(writer, event.evidenceSha256);
-      writer.bytes(fromHex(event.measurement)).u64(event.notBeforeMs).u64(event.notAfterMs);
-      writer.text(event.servedBy);
-      return;
-    case 'release':
-      writer.fixed(fromHex(event.serial)).text(event.workload);
-      writer.list(event.secrets, writeSecret);
-      return;
-    case 'membership':
-      writer.list(event.added, writeMember).list(event.removed, writeMember);
-      writer.list(event.voters, (to, slot) => to.text(slot));
-      return;
-    case 'slots':
-      writer.u64(event.number).list(event.slots, (to, slot) => to.text(slot));
-      return;
-    case 'rotation':
-      writer.u64(event.number).text(event.step).u64(event.version);
-      return;
-    case 'recovery':
-      writeDigest(writer, event.recoveryHash);
-      writer.text(event.key).list(event.owners, writeDigest);
-      writer.list(event.participants, writeMember);
-      writer.list(event.acceptedMissing, (to, slot) => to.text(slot));
-      return;
-    case 'revocation':
-      writer.list(event.workloads, (to, name) => to.text(name));
-      return;
-    case 'withdrawal':
-      writeDigest(writer, event.owner);
-      return writeDigest(writer, event.proposal);
-    case 'volume':
-      writer.text(event.action).text(event.volume).bytes(fromHex(event.id)).u64(event.counter);
-      return;
-    case 'secret':
-      writer.text(event.action).list(event.secrets, writeSecret);
-      return;
-    default:
-      return unreachable(event);
-  }
-}
-
-/** In one piece: one case for each kind, in the order of `writeEvent`. */
-function readEvent(reader: CanonicalReader, kind: LeafKind): LeafEvent {
-  switch (kind) {
-    case 'approval':
-      return { kind, owner: readHash(reader), action: reader.text(TEXT_BYTES_MAX) };
-    case 'update':
-      return { kind, transitionHash: readHash(reader), manifestDigest: readHash(reader) };
-    case 'issuance':
-      return {
-        kind,
-        serial: toHex(reader.fixed(SERIAL_BYTES)),
-        workload: reader.text(NAME_BYTES_MAX),
-        spkiSha256: readHash(reader),
-        evidenceSha256: readHash(reader),
-        measurement: toHex(reader.bytes(MEASUREMENT_BYTES_MAX)),
-        notBeforeMs: unixMillis(reader.u64()),
-        notAfterMs: unixMillis(reader.u64()),
-        servedBy: readSlot(reader),
-      };
-    case 'release':
-      return {
-        kind,
-        serial: toHex(reader.fixed(SERIAL_BYTES)),
-        workload: reader.text(NAME_BYTES_MAX),
-        secrets: reader.list(ITEMS_MAX, readSecret),
-      };
-    case 'membership':
-      return {
-        kind,
-        added: reader.list(ITEMS_MAX, readMember),
-        removed: reader.list(ITEMS_MAX, readMember),
-        voters: reader.list(ITEMS_MAX, readSlot),
-      };
-    case 'slots':
-      return { kind, number: reader.u64(), slots: reader.list(ITEMS_MAX, readSlot) };
-    case 'rotation':
-      return {
-        kind,
-        number: reader.u64(),
-        step: reader.text(TEXT_BYTES_MAX),
-        version: reader.u64(),
-      };
-    case 'recovery':
-      return {
-        kind,
-        recoveryHash: readHash(reader),
-        key: reader.text(NAME_BYTES_MAX),
-        owners: reader.list(ITEMS_MAX, readHash),
-        participants: reader.list(ITEMS_MAX, readMember),
-        acceptedMissing: reader.list(ITEMS_MAX, readSlot),
-      };
-    case 'revocation':
-      return { kind, workloads: reader.list(ITEMS_MAX, (from) => from.text(NAME_BYTES_MAX)) };
-    case 'withdrawal':
-      return { kind, owner: readHash(reader), proposal: readHash(reader) };
-    case 'volume':
-      return {
-        kind,
-        action: reader.text(NAME_BYTES_MAX),
-        volume: reader.text(NAME_BYTES_MAX),
-        id: toHex(reader.bytes(VOLUME_ID_BYTES)),
-        counter: reader.u64(),
-      };
-    case 'secret':
-      return {
-        kind,
-        action: reader.text(NAME_BYTES_MAX),
-        secrets: reader.list(ITEMS_MAX, readSecret),
-      };
-    default:
-      return unreachable(kind);
-  }
-}
-
-function writeSecret(writer: CanonicalWriter, { name, version }: SecretVersion): void {
-  writer.text(name).u64(version);
-}
-
-function readSecret(reader: CanonicalReader): SecretVersion {
-  return { name: reader.text(TEXT_BYTES_MAX), version: reader.u64() };
-}
-
-function writeMember(writer: CanonicalWriter, { slot, incarnation }: LeafMember): void {
-  writeDigest(writer.text(slot), incarnation);
-}
-
-function readMember(reader: CanonicalReader): LeafMember {
-  return { slot: readSlot(reader), incarnation: incarnationId(readDigest(reader)) };
-}
-
-const readHash = (reader: CanonicalReader): Sha256Hex => sha256Hex(readDigest(reader));
-const readSlot = (reader: CanonicalReader): SlotName => slotName(reader.text(NAME_BYTES_MAX));
 
 function malformed(part: string, expected: string | number, found: string | number) {
   return new ManifestError('RECORD_MALFORMED', { path: `leaf.${part}`, expected, found });

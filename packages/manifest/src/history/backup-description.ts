@@ -2,16 +2,15 @@
  * The public description of a backup's state and of the Coordinator that saved it. It lets owners
  * preview a restore and reinstall the Coordinators without any key, and holds no secret.
  */
-import { CanonicalWriter, sha256Hex, type Sha256Hex } from '@witan/core';
+import { field, type Sha256Hex } from '@witan/core';
 import {
   IMPORTED_NAME_CHARS_MAX,
   IMPORTED_NAMES_MAX,
   INITDATA_BYTES_MAX,
   MANIFEST_BYTES_MAX,
 } from '../limits.ts';
-import { decodeRecord, expectLabel, readDigest, writeDigest } from '../records.ts';
+import { decodeRecord, labelled } from '../records.ts';
 
-const LABEL = 'witan/backup-description/v1';
 const NAME_MAX = 256;
 const ENTRIES_MAX = 64;
 
@@ -36,41 +35,27 @@ export interface BackupDescription {
   readonly initdata: readonly { readonly name: string; readonly text: string | undefined }[];
 }
 
+const SECRET = field.struct({ name: field.text(IMPORTED_NAME_CHARS_MAX), version: field.u64 });
+const ENTRY = field.struct<BackupDescription['initdata'][number]>({
+  name: field.text(NAME_MAX),
+  text: field.optional(field.text(INITDATA_BYTES_MAX)),
+});
+const CODEC = labelled<BackupDescription>('witan/backup-description/v1', {
+  version: field.text(NAME_MAX),
+  manifest: field.bytes(MANIFEST_BYTES_MAX),
+  rootCertificate: field.bytes(INITDATA_BYTES_MAX),
+  importedSecrets: field.list(IMPORTED_NAMES_MAX, SECRET),
+  volumes: field.u64,
+  initdataDigest: field.digest,
+  initdata: field.list(ENTRIES_MAX, ENTRY),
+});
+
 /** The canonical encoding. A backup stores it compressed. */
 export function encodeBackupDescription(description: BackupDescription): Uint8Array {
-  const writer = new CanonicalWriter()
-    .text(LABEL)
-    .text(description.version)
-    .bytes(description.manifest)
-    .bytes(description.rootCertificate)
-    .list(description.importedSecrets, (to, { name, version }) => to.text(name).u64(version))
-    .u64(description.volumes);
-  writeDigest(writer, description.initdataDigest);
-  return writer
-    .list(description.initdata, (to, { name, text }) =>
-      to.text(name).optional(text, (into, value) => into.text(value)),
-    )
-    .finish();
+  return field.encode(CODEC, description);
 }
 
 /** @throws ManifestError as `decodeRecord` */
 export function decodeBackupDescription(bytes: Uint8Array): BackupDescription {
-  return decodeRecord('backup', bytes, BACKUP_DESCRIPTION_BYTES_MAX, (reader) => {
-    expectLabel(reader, LABEL);
-    return {
-      version: reader.text(NAME_MAX),
-      manifest: reader.bytes(MANIFEST_BYTES_MAX),
-      rootCertificate: reader.bytes(INITDATA_BYTES_MAX),
-      importedSecrets: reader.list(IMPORTED_NAMES_MAX, (from) => ({
-        name: from.text(IMPORTED_NAME_CHARS_MAX),
-        version: from.u64(),
-      })),
-      volumes: reader.u64(),
-      initdataDigest: sha256Hex(readDigest(reader)),
-      initdata: reader.list(ENTRIES_MAX, (from) => ({
-        name: from.text(NAME_MAX),
-        text: from.optional((value) => value.text(INITDATA_BYTES_MAX)),
-      })),
-    };
-  });
+  return decodeRecord('backup', bytes, BACKUP_DESCRIPTION_BYTES_MAX, CODEC.read);
 }

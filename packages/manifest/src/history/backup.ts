@@ -6,8 +6,8 @@
 import {
   bytesEqual,
   CanonicalWriter,
+  field,
   slotName,
-  unixMillis,
   type Crypto,
   type SlotName,
   type UnixMillis,
@@ -80,22 +80,28 @@ export interface Backup {
   readonly state: Uint8Array;
 }
 
+const HEADER = field.struct<Omit<BackupHeader, 'description'>>({
+  floor: {
+    write: (writer, floor) => writer.bytes(encodeFloor(floor)),
+    read: (reader) => decodeFloor(reader.bytes(FIELD_BYTES_MAX)),
+  },
+  term: field.u64,
+  timeMs: field.time,
+  slots: field.list(SLOTS_MAX, field.slot),
+  recoveryHeader: field.bytes(FIELD_BYTES_MAX),
+  historyPublicKey: field.bytes(FIELD_BYTES_MAX),
+  stateBytes: field.u64,
+  stateSha256: field.fixed(32),
+});
+
 /** The bytes of the file that precede the state. */
 export function backupPrefix(
   header: BackupHeader,
   sign: (bytes: Uint8Array) => Uint8Array,
 ): Uint8Array {
   const { description } = header;
-  const writer = new CanonicalWriter()
-    .text(description === undefined ? LABEL : LABEL_DESCRIBED)
-    .bytes(encodeFloor(header.floor))
-    .u64(header.term)
-    .u64(header.timeMs)
-    .list(header.slots, (to, slot) => to.text(slot))
-    .bytes(header.recoveryHeader)
-    .bytes(header.historyPublicKey)
-    .u64(header.stateBytes)
-    .fixed(header.stateSha256);
+  const writer = new CanonicalWriter().text(description === undefined ? LABEL : LABEL_DESCRIBED);
+  HEADER.write(writer, header);
   const signed = (description === undefined ? writer : writer.bytes(description)).finish();
   return new CanonicalWriter().bytes(signed).bytes(sign(signed)).finish();
 }
@@ -158,19 +164,9 @@ function readPrefix(file: Uint8Array): {
     const header = decodeRecord('backup', parts.signed, HEADER_BYTES_MAX, (reader) => {
       const label = reader.text(NAME_MAX);
       if (label !== LABEL && label !== LABEL_DESCRIBED) throw invalid('label', LABEL, 'another');
-      return {
-        floor: decodeFloor(reader.bytes(FIELD_BYTES_MAX)),
-        term: reader.u64(),
-        timeMs: unixMillis(reader.u64()),
-        slots: reader.list(SLOTS_MAX, (from) => slotName(from.text(NAME_MAX))),
-        recoveryHeader: reader.bytes(FIELD_BYTES_MAX),
-        historyPublicKey: reader.bytes(FIELD_BYTES_MAX),
-        stateBytes: reader.u64(),
-        stateSha256: reader.fixed(32),
-        ...(label === LABEL_DESCRIBED && {
-          description: reader.bytes(BACKUP_DESCRIPTION_BYTES_MAX),
-        }),
-      };
+      const common = HEADER.read(reader);
+      if (label === LABEL) return common;
+      return { ...common, description: reader.bytes(BACKUP_DESCRIPTION_BYTES_MAX) };
     });
     return { ...parts, header };
   } catch (cause) {

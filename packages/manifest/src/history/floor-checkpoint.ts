@@ -3,27 +3,13 @@
  * began its epoch, and the replica that wrote it. Two partitioned groups of replicas can both
  * recover into the same epoch; the recovery hash identifies which one wrote the checkpoint.
  */
-import {
-  CanonicalWriter,
-  sha256Hex,
-  slotName,
-  type Crypto,
-  type Sha256Hex,
-  type SlotName,
-} from '@witan/core';
+import { field, slotName, type Crypto, type Sha256Hex, type SlotName } from '@witan/core';
 import { ManifestError } from '../errors.ts';
-import {
-  highWaterMarkBytes,
-  readHighWaterMark,
-  type Floor,
-  type HighWaterMark,
-} from './high-water-mark.ts';
+import { MARK, type Floor, type HighWaterMark } from './high-water-mark.ts';
 import type { SignedRecovery } from '../recovery/recovery.ts';
-import { decodeRecord, expectLabel, readDigest, SIGNATURE_BYTES, writeDigest } from '../records.ts';
+import { labelled, signedFormat, type SignedFormat } from '../records.ts';
 
-const LABEL = 'witan/kept-mark/v1';
 const RECORD_BYTES_MAX = 768;
-const SLOT_BYTES_MAX = 63;
 
 /** The floor keeper's checkpoint, without its signature. */
 export interface FloorCheckpoint {
@@ -40,28 +26,23 @@ export interface SignedFloorCheckpoint {
   readonly signature: Uint8Array;
 }
 
+const CODEC = labelled<FloorCheckpoint>('witan/kept-mark/v1', {
+  mark: MARK,
+  recovery: field.digest,
+  writtenBy: field.slot,
+});
+
+type Format = SignedFormat<'kept', FloorCheckpoint>;
+const FORMAT: Format = signedFormat('kept mark', 'kept', RECORD_BYTES_MAX, CODEC);
+
 /** The exact bytes that the history key signs. */
-export function floorCheckpointBytes({ mark, recovery, writtenBy }: FloorCheckpoint): Uint8Array {
-  const writer = new CanonicalWriter().text(LABEL).fixed(highWaterMarkBytes(mark));
-  writeDigest(writer, recovery);
-  return writer.text(writtenBy).finish();
-}
+export const floorCheckpointBytes: Format['bytes'] = FORMAT.bytes;
 
 /** Canonical encoding of a checkpoint and its signature, as stored by the floor keeper. */
-export function encodeFloorCheckpoint({ kept, signature }: SignedFloorCheckpoint): Uint8Array {
-  return new CanonicalWriter().fixed(floorCheckpointBytes(kept)).bytes(signature).finish();
-}
+export const encodeFloorCheckpoint: Format['encode'] = FORMAT.encode;
 
 /** @throws ManifestError RECORD_MALFORMED */
-export function decodeFloorCheckpoint(bytes: Uint8Array): SignedFloorCheckpoint {
-  return decodeRecord('kept mark', bytes, RECORD_BYTES_MAX, (reader) => {
-    expectLabel(reader, LABEL);
-    const mark = readHighWaterMark(reader);
-    const recovery = sha256Hex(readDigest(reader));
-    const writtenBy = slotName(reader.text(SLOT_BYTES_MAX));
-    return { kept: { mark, recovery, writtenBy }, signature: reader.bytes(SIGNATURE_BYTES) };
-  });
-}
+export const decodeFloorCheckpoint: Format['decode'] = FORMAT.decode;
 
 /**
  * @param historyPublicKeys DER SubjectPublicKeyInfo; one for each seed that the cluster has had
@@ -69,15 +50,11 @@ export function decodeFloorCheckpoint(bytes: Uint8Array): SignedFloorCheckpoint 
  * @throws ManifestError MARK_SIGNATURE_INVALID
  */
 export function verifyFloorCheckpoint(
-  { kept, signature }: SignedFloorCheckpoint,
+  signed: SignedFloorCheckpoint,
   historyPublicKeys: readonly Uint8Array[],
   crypto: Crypto,
 ): FloorCheckpoint {
-  const data = floorCheckpointBytes(kept);
-  const isValid = historyPublicKeys.some((publicKey) =>
-    crypto.verify({ algorithm: 'ecdsa-p256-sha256', publicKey, data, signature }),
-  );
-  if (isValid) return kept;
+  if (historyPublicKeys.some((key) => FORMAT.isValid(signed, key, crypto))) return signed.kept;
   throw new ManifestError('MARK_SIGNATURE_INVALID', {
     path: 'kept mark',
     expected: 'a signature by a history key of the cluster',

@@ -3,14 +3,9 @@
  * key. A client stores the highest one it has seen as its floor and rejects anything below it.
  */
 import {
-  CanonicalWriter,
-  clusterId,
-  epoch,
-  generation,
-  sha256Hex,
-  unixMillis,
-  type CanonicalReader,
+  field,
   type ClusterId,
+  type Codec,
   type Crypto,
   type Epoch,
   type Generation,
@@ -19,10 +14,8 @@ import {
 } from '@witan/core';
 import { ManifestError } from '../errors.ts';
 import { MERKLE_HASH_BYTES, type TreeHead } from '../merkle/index.ts';
-import { decodeRecord, expectLabel, readDigest, SIGNATURE_BYTES, writeDigest } from '../records.ts';
+import { decodeRecord, labelled, signedFormat, type SignedFormat } from '../records.ts';
 
-const MARK_LABEL = 'witan/high-water-mark/v2';
-const FLOOR_LABEL = 'witan/floor/v1';
 const RECORD_BYTES_MAX = 512;
 
 /** The highest state that a client has seen. */
@@ -65,13 +58,27 @@ export type FloorVerdict =
       readonly found: number;
     };
 
+const FLOOR_FIELDS: field.Fields<Floor> = {
+  clusterId: field.clusterId,
+  epoch: field.epoch,
+  commitIndex: field.u64,
+  generation: field.generationNumber,
+  transitionHash: field.digest,
+};
+const FLOOR = labelled<Floor>('witan/floor/v1', FLOOR_FIELDS);
+
+/** The canonical encoding of a mark, also inside other records. */
+export const MARK: Codec<HighWaterMark> = labelled<HighWaterMark>('witan/high-water-mark/v2', {
+  ...FLOOR_FIELDS,
+  timeMs: field.time,
+  log: field.struct<TreeHead>({ size: field.u64, root: field.fixed(MERKLE_HASH_BYTES) }),
+});
+
+type Format = SignedFormat<'mark', HighWaterMark>;
+const FORMAT: Format = signedFormat('signed high-water mark', 'mark', RECORD_BYTES_MAX, MARK);
+
 /** The exact bytes that the history key signs. */
-export function highWaterMarkBytes(mark: HighWaterMark): Uint8Array {
-  const { log, timeMs } = mark;
-  const writer = new CanonicalWriter().text(MARK_LABEL);
-  writeFloor(writer, mark);
-  return writer.u64(timeMs).u64(log.size).fixed(log.root).finish();
-}
+export const highWaterMarkBytes: Format['bytes'] = FORMAT.bytes;
 
 /**
  * @returns the mark, now known to come from the holders of the history key
@@ -82,13 +89,7 @@ export function verifyHighWaterMark(
   historyPublicKey: Uint8Array,
   crypto: Crypto,
 ): HighWaterMark {
-  const valid = crypto.verify({
-    algorithm: 'ecdsa-p256-sha256',
-    publicKey: historyPublicKey,
-    data: highWaterMarkBytes(signed.mark),
-    signature: signed.signature,
-  });
-  if (!valid) {
+  if (!FORMAT.isValid(signed, historyPublicKey, crypto)) {
     throw new ManifestError('MARK_SIGNATURE_INVALID', {
       path: 'high-water mark',
       expected: 'a signature by the history key',
@@ -99,37 +100,19 @@ export function verifyHighWaterMark(
 }
 
 /** Canonical encoding of a mark and its signature. */
-export function encodeSignedHighWaterMark(signed: SignedHighWaterMark): Uint8Array {
-  const writer = new CanonicalWriter().fixed(highWaterMarkBytes(signed.mark));
-  return writer.bytes(signed.signature).finish();
-}
+export const encodeSignedHighWaterMark: Format['encode'] = FORMAT.encode;
 
 /** @throws ManifestError RECORD_MALFORMED */
-export function decodeSignedHighWaterMark(bytes: Uint8Array): SignedHighWaterMark {
-  return decodeRecord('signed high-water mark', bytes, RECORD_BYTES_MAX, (reader) => {
-    return { mark: readHighWaterMark(reader), signature: reader.bytes(SIGNATURE_BYTES) };
-  });
-}
-
-/** Reads what `highWaterMarkBytes` wrote, inside of another record. */
-export function readHighWaterMark(reader: CanonicalReader): HighWaterMark {
-  expectLabel(reader, MARK_LABEL);
-  return { ...readFloor(reader), timeMs: unixMillis(reader.u64()), log: readHead(reader) };
-}
+export const decodeSignedHighWaterMark: Format['decode'] = FORMAT.decode;
 
 /** Canonical encoding of a floor, as recovery requests carry it. */
 export function encodeFloor(floor: Floor): Uint8Array {
-  const writer = new CanonicalWriter().text(FLOOR_LABEL);
-  writeFloor(writer, floor);
-  return writer.finish();
+  return field.encode(FLOOR, floor);
 }
 
 /** @throws ManifestError RECORD_MALFORMED */
 export function decodeFloor(bytes: Uint8Array): Floor {
-  return decodeRecord('floor', bytes, RECORD_BYTES_MAX, (reader) => {
-    expectLabel(reader, FLOOR_LABEL);
-    return readFloor(reader);
-  });
+  return decodeRecord('floor', bytes, RECORD_BYTES_MAX, FLOOR.read);
 }
 
 /** The floor that a client keeps after it accepted `mark`. */
@@ -161,24 +144,4 @@ export function compareToFloor(mark: Floor, floor: Floor): FloorVerdict {
     return { kind: 'fork', expected: floor.transitionHash, found: mark.transitionHash };
   }
   return { kind: 'ok' };
-}
-
-function writeFloor(writer: CanonicalWriter, floor: Floor): void {
-  writeDigest(writer, floor.clusterId);
-  writer.u64(floor.epoch).u64(floor.commitIndex).u64(floor.generation);
-  writeDigest(writer, floor.transitionHash);
-}
-
-function readFloor(reader: CanonicalReader): Floor {
-  return {
-    clusterId: clusterId(readDigest(reader)),
-    epoch: epoch(reader.u64()),
-    commitIndex: reader.u64(),
-    generation: generation(reader.u64()),
-    transitionHash: sha256Hex(readDigest(reader)),
-  };
-}
-
-function readHead(reader: CanonicalReader): TreeHead {
-  return { size: reader.u64(), root: reader.fixed(MERKLE_HASH_BYTES) };
 }

@@ -3,41 +3,23 @@
  * signature, so two valid signatures over one transition do not create two histories.
  */
 import {
-  assert,
-  CanonicalWriter,
-  clusterId,
-  epoch,
+  field,
   generation,
-  sha256Hex,
-  toHex,
-  unixMillis,
-  type CanonicalReader,
   type ClusterId,
-  type Crypto,
   type Epoch,
   type Generation,
   type Sha256Hex,
   type UnixMillis,
 } from '@witan/core';
 import {
-  compareApprovals,
+  areOrdered,
   distinctApprovals,
-  readApproval,
-  writeApproval,
+  ORDERED_APPROVALS,
   type Approval,
 } from '../approvals/approvals.ts';
 import { ManifestError } from '../errors.ts';
-import { APPROVALS_MAX, SIGNED_TRANSITION_BYTES_MAX } from '../limits.ts';
-import {
-  decodeRecord,
-  expectLabel,
-  NO_TRANSITION,
-  readDigest,
-  SIGNATURE_BYTES,
-  writeDigest,
-} from '../records.ts';
-
-const TRANSITION_LABEL = 'witan/transition/v1';
+import { SIGNED_TRANSITION_BYTES_MAX } from '../limits.ts';
+import { labelled, NO_TRANSITION, signedFormat, type SignedFormat } from '../records.ts';
 
 /** One entry of the history: the manifest that became active, and who approved it. */
 export interface Transition {
@@ -87,68 +69,41 @@ export function nextTransition(next: NextTransition): Transition {
   };
 }
 
+const FIELDS = labelled<Transition>('witan/transition/v1', {
+  clusterId: field.clusterId,
+  epoch: field.epoch,
+  generation: field.generationNumber,
+  manifestDigest: field.digest,
+  previous: field.digest,
+  approvals: ORDERED_APPROVALS,
+  timeMs: field.time,
+});
+const CODEC = field.checked(FIELDS, checkTransition);
+
+type Format = SignedFormat<'transition', Transition>;
+const FORMAT: Format = signedFormat(
+  'signed transition',
+  'transition',
+  SIGNED_TRANSITION_BYTES_MAX,
+  CODEC,
+);
+
 /** The canonical encoding, which is hashed and signed. */
-export function transitionBytes(transition: Transition): Uint8Array {
-  const writer = new CanonicalWriter();
-  writeTransition(writer, transition);
-  return writer.finish();
-}
+export const transitionBytes: Format['bytes'] = FORMAT.bytes;
 
 /** SHA-256 of `transitionBytes`. */
-export function transitionHash(transition: Transition, crypto: Crypto): Sha256Hex {
-  return sha256Hex(toHex(crypto.hash('sha256', transitionBytes(transition))));
-}
+export const transitionHash: Format['hash'] = FORMAT.hash;
 
 /** Whether the history key made the signature. Links are checked by `verifyHistory`. */
-export function isTransitionSignatureValid(
-  signed: SignedTransition,
-  historyPublicKey: Uint8Array,
-  crypto: Crypto,
-): boolean {
-  return crypto.verify({
-    algorithm: 'ecdsa-p256-sha256',
-    publicKey: historyPublicKey,
-    data: transitionBytes(signed.transition),
-    signature: signed.signature,
-  });
-}
+export const isTransitionSignatureValid: Format['isValid'] = FORMAT.isValid;
 
 /** Canonical encoding of a transition and its signature. */
-export function encodeSignedTransition(signed: SignedTransition): Uint8Array {
-  const writer = new CanonicalWriter();
-  writeTransition(writer, signed.transition);
-  return writer.bytes(signed.signature).finish();
-}
+export const encodeSignedTransition: Format['encode'] = FORMAT.encode;
 
 /** @throws ManifestError RECORD_MALFORMED */
-export function decodeSignedTransition(bytes: Uint8Array): SignedTransition {
-  return decodeRecord('signed transition', bytes, SIGNED_TRANSITION_BYTES_MAX, (reader) => ({
-    transition: readTransition(reader),
-    signature: reader.bytes(SIGNATURE_BYTES),
-  }));
-}
+export const decodeSignedTransition: Format['decode'] = FORMAT.decode;
 
-function writeTransition(writer: CanonicalWriter, transition: Transition): void {
-  assert(areOrdered(transition.approvals), 'approvals of a transition are ordered and distinct');
-  writer.text(TRANSITION_LABEL);
-  writeDigest(writer, transition.clusterId);
-  writer.u64(transition.epoch).u64(transition.generation);
-  writeDigest(writer, transition.manifestDigest);
-  writeDigest(writer, transition.previous);
-  writer.list(transition.approvals, writeApproval).u64(transition.timeMs);
-}
-
-function readTransition(reader: CanonicalReader): Transition {
-  expectLabel(reader, TRANSITION_LABEL);
-  const transition: Transition = {
-    clusterId: clusterId(readDigest(reader)),
-    epoch: epoch(reader.u64()),
-    generation: generation(reader.u64()),
-    manifestDigest: sha256Hex(readDigest(reader)),
-    previous: sha256Hex(readDigest(reader)),
-    approvals: reader.list(APPROVALS_MAX, readApproval),
-    timeMs: unixMillis(reader.u64()),
-  };
+function checkTransition(transition: Transition): Transition {
   const isFirst = transition.previous === NO_TRANSITION;
   if (transition.generation === 0 || isFirst !== (transition.generation === 1)) {
     throw new ManifestError('RECORD_MALFORMED', {
@@ -165,11 +120,4 @@ function readTransition(reader: CanonicalReader): Transition {
     });
   }
   return transition;
-}
-
-function areOrdered(approvals: readonly Approval[]): boolean {
-  return approvals.every((approval, index) => {
-    const before = approvals[index - 1];
-    return before === undefined || compareApprovals(before, approval) < 0;
-  });
 }

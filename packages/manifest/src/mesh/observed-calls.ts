@@ -1,6 +1,5 @@
 /** What the proxies of the mesh report about their traffic, and who may read it. */
-import { CanonicalWriter, type ClusterId } from '@witan/core';
-import { writeDigest } from '../records.ts';
+import { CanonicalWriter, field, type ClusterId } from '@witan/core';
 
 /** The kinds of reports, each with its class. */
 export const CALL_KINDS = {
@@ -75,6 +74,6 @@ export function callKey({ kind, name, port }: ReportedCall): string {
 /** What an owner signs to read the calls. The signature is useless on any other connection. */
 export function readCallsBytes(clusterId: ClusterId, channelBinding: Uint8Array): Uint8Array {
   const writer = new CanonicalWriter().text('witan/read-calls/v1');
-  writeDigest(writer, clusterId);
+  field.clusterId.write(writer, clusterId);
   return writer.bytes(channelBinding).finish();
 }

@@ -3,23 +3,12 @@
  * `recovery`. It is replicated and stored outside the encrypted state on every disk. This file has
  * its canonical encoding and the checks that need no key; `keys` creates and decrypts it.
  */
-import {
-  CanonicalWriter,
-  clusterId,
-  fromHex,
-  sha256Hex,
-  toHex,
-  utf8,
-  type CanonicalReader,
-  type ClusterId,
-  type Sha256Hex,
-} from '@witan/core';
+import { CanonicalWriter, field, type ClusterId, type Sha256Hex } from '@witan/core';
 import { ManifestError } from '../errors.ts';
 import { OWNERS_MAX, RECOVERY_HEADER_BYTES_MAX, SHARE_JWE_CHARS_MAX } from '../limits.ts';
-import { decodeRecord, expectLabel, readDigest } from '../records.ts';
+import { decodeRecord, labelled } from '../records.ts';
 import type { ManifestContent, Owner } from '../document/types.ts';
 
-const LABEL = 'witan/recovery-header/v1';
 /** Nonce, seed and tag. */
 const WRAPPED_SEED_BYTES = 12 + 32 + 16;
 
@@ -76,6 +65,19 @@ export function isDealtTo(header: RecoveryHeader, holders: ShareHolders): boolea
   );
 }
 
+const SHARE = field.struct<DealtShare>({
+  index: field.u8,
+  owner: field.digest,
+  commitment: field.digest,
+  jwe: field.text(SHARE_JWE_CHARS_MAX),
+});
+const OPEN_PART = labelled<Omit<RecoveryHeader, 'wrappedSeed'>>('witan/recovery-header/v1', {
+  clusterId: field.clusterId,
+  resharing: field.u32,
+  threshold: field.u8,
+  shares: field.list(OWNERS_MAX, SHARE),
+});
+
 /** The canonical bytes of a header. */
 export function encodeRecoveryHeader(header: RecoveryHeader): Uint8Array {
   return new CanonicalWriter()
@@ -86,19 +88,7 @@ export function encodeRecoveryHeader(header: RecoveryHeader): Uint8Array {
 
 /** The header without the wrapped seed; authenticated as associated data of the wrapping. */
 export function recoveryHeaderOpenPart(header: Omit<RecoveryHeader, 'wrappedSeed'>): Uint8Array {
-  return new CanonicalWriter()
-    .text(LABEL)
-    .fixed(fromHex(header.clusterId))
-    .u32(header.resharing)
-    .u8(header.threshold)
-    .list(header.shares, (writer, share) =>
-      writer
-        .u8(share.index)
-        .fixed(fromHex(share.owner))
-        .fixed(fromHex(share.commitment))
-        .bytes(utf8(share.jwe)),
-    )
-    .finish();
+  return field.encode(OPEN_PART, header);
 }
 
 /**
@@ -108,26 +98,10 @@ export function recoveryHeaderOpenPart(header: Omit<RecoveryHeader, 'wrappedSeed
  */
 export function decodeRecoveryHeaderUnverified(bytes: Uint8Array): RecoveryHeader {
   return decodeRecord('recovery header', bytes, RECOVERY_HEADER_BYTES_MAX, (reader) => {
-    expectLabel(reader, LABEL);
-    const header: RecoveryHeader = {
-      clusterId: clusterId(readDigest(reader)),
-      resharing: reader.u32(),
-      threshold: reader.u8(),
-      shares: reader.list(OWNERS_MAX, readShare),
-      wrappedSeed: reader.bytes(WRAPPED_SEED_BYTES),
-    };
+    const header = { ...OPEN_PART.read(reader), wrappedSeed: reader.bytes(WRAPPED_SEED_BYTES) };
     checkHeader(header);
     return header;
   });
-}
-
-function readShare(reader: CanonicalReader): DealtShare {
-  return {
-    index: reader.u8(),
-    owner: sha256Hex(readDigest(reader)),
-    commitment: sha256Hex(toHex(reader.fixed(32))),
-    jwe: reader.text(SHARE_JWE_CHARS_MAX),
-  };
 }
 
 function checkHeader({ shares, threshold, resharing, wrappedSeed }: RecoveryHeader): void {

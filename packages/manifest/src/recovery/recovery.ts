@@ -4,17 +4,9 @@
  * state, who authorised the recovery, and which replicas took part.
  */
 import {
+  field,
   itemPath,
-  CanonicalWriter,
-  clusterId,
-  epoch,
-  generation,
-  incarnationId,
-  sha256Hex,
   slotName,
-  toHex,
-  unixMillis,
-  type CanonicalReader,
   type ClusterId,
   type Crypto,
   type Epoch,
@@ -26,18 +18,8 @@ import {
 } from '@witan/core';
 import { ManifestError } from '../errors.ts';
 import { RECOVERIES_MAX, RECOVERY_MEMBERS_MAX, SIGNED_RECOVERY_BYTES_MAX } from '../limits.ts';
-import {
-  decodeRecord,
-  expectLabel,
-  NO_TRANSITION,
-  readDigest,
-  SIGNATURE_BYTES,
-  writeDigest,
-} from '../records.ts';
+import { labelled, NO_TRANSITION, signedFormat, type SignedFormat } from '../records.ts';
 import { HistoryKeys } from '../seeds/seed-link.ts';
-
-const RECOVERY_LABEL = 'witan/recovery/v1';
-const SLOT_BYTES_MAX = 63;
 
 /** Source of the seed. */
 export type RecoveryKey =
@@ -89,43 +71,48 @@ export interface SignedRecovery {
   readonly signature: Uint8Array;
 }
 
+const PARTICIPANT = field.struct({ slot: field.slot, incarnation: field.incarnation });
+const FIELDS = labelled<Recovery>('witan/recovery/v1', {
+  clusterId: field.clusterId,
+  epoch: field.epoch,
+  previous: field.digest,
+  from: field.struct<Recovery['from']>({
+    epoch: field.epoch,
+    term: field.u64,
+    index: field.u64,
+    generation: field.generationNumber,
+    transitionHash: field.digest,
+  }),
+  key: field.oneOf(KEYS, () => malformed('key', KEYS.join(' or '), 'another value')),
+  owners: field.list(RECOVERY_MEMBERS_MAX, field.digest),
+  participants: field.list(RECOVERY_MEMBERS_MAX, PARTICIPANT),
+  acceptedMissing: field.list(RECOVERY_MEMBERS_MAX, field.slot),
+  timeMs: field.time,
+});
+const CODEC = field.checked(FIELDS, checkLists);
+
+type Format = SignedFormat<'recovery', Recovery>;
+const FORMAT: Format = signedFormat(
+  'signed recovery',
+  'recovery',
+  SIGNED_RECOVERY_BYTES_MAX,
+  CODEC,
+);
+
 /** The canonical encoding, which is hashed and signed. */
-export function recoveryBytes(recovery: Recovery): Uint8Array {
-  const writer = new CanonicalWriter();
-  writeRecovery(writer, recovery);
-  return writer.finish();
-}
+export const recoveryBytes: Format['bytes'] = FORMAT.bytes;
 
 /** SHA-256 of `recoveryBytes`. */
-export function recoveryHash(recovery: Recovery, crypto: Crypto): Sha256Hex {
-  return sha256Hex(toHex(crypto.hash('sha256', recoveryBytes(recovery))));
-}
+export const recoveryHash: Format['hash'] = FORMAT.hash;
 
 /** Whether the history key made the signature. Links are checked by `verifyRecoveries`. */
-export function isRecoverySignatureValid(
-  { recovery, signature }: SignedRecovery,
-  historyPublicKey: Uint8Array,
-  crypto: Crypto,
-): boolean {
-  const data = recoveryBytes(recovery);
-  const publicKey = historyPublicKey;
-  return crypto.verify({ algorithm: 'ecdsa-p256-sha256', publicKey, data, signature });
-}
+export const isRecoverySignatureValid: Format['isValid'] = FORMAT.isValid;
 
 /** Canonical encoding of a recovery and its signature. */
-export function encodeSignedRecovery(signed: SignedRecovery): Uint8Array {
-  const writer = new CanonicalWriter();
-  writeRecovery(writer, signed.recovery);
-  return writer.bytes(signed.signature).finish();
-}
+export const encodeSignedRecovery: Format['encode'] = FORMAT.encode;
 
 /** @throws ManifestError RECORD_MALFORMED */
-export function decodeSignedRecovery(bytes: Uint8Array): SignedRecovery {
-  return decodeRecord('signed recovery', bytes, SIGNED_RECOVERY_BYTES_MAX, (reader) => ({
-    recovery: readRecovery(reader),
-    signature: reader.bytes(SIGNATURE_BYTES),
-  }));
-}
+export const decodeSignedRecovery: Format['decode'] = FORMAT.decode;
 
 /**
  * Verifies that recoveries form an unbroken signed chain in which the epoch increases and no
@@ -188,57 +175,9 @@ function checkLink(
   }
 }
 
-function writeRecovery(writer: CanonicalWriter, recovery: Recovery): void {
-  const { from } = recovery;
-  writer.text(RECOVERY_LABEL);
-  writeDigest(writer, recovery.clusterId);
-  writer.u64(recovery.epoch);
-  writeDigest(writer, recovery.previous);
-  writer.u64(from.epoch).u64(from.term).u64(from.index).u64(from.generation);
-  writeDigest(writer, from.transitionHash);
-  writer.u8(KEYS.indexOf(recovery.key));
-  writer.list(recovery.owners, writeDigest);
-  writer.list(recovery.participants, (to, { slot, incarnation }) => {
-    writeDigest(to.text(slot), incarnation);
-  });
-  writer.list(recovery.acceptedMissing, (to, slot) => to.text(slot)).u64(recovery.timeMs);
-}
-
-function readRecovery(reader: CanonicalReader): Recovery {
-  expectLabel(reader, RECOVERY_LABEL);
-  const head = {
-    clusterId: clusterId(readDigest(reader)),
-    epoch: epoch(reader.u64()),
-    previous: sha256Hex(readDigest(reader)),
-    from: {
-      epoch: epoch(reader.u64()),
-      term: reader.u64(),
-      index: reader.u64(),
-      generation: generation(reader.u64()),
-      transitionHash: sha256Hex(readDigest(reader)),
-    },
-  };
-  const key = KEYS[reader.u8()];
-  if (key === undefined) throw malformed('key', KEYS.join(' or '), 'another value');
-  const recovery: Recovery = {
-    ...head,
-    key,
-    owners: reader.list(RECOVERY_MEMBERS_MAX, (from) => sha256Hex(readDigest(from))),
-    participants: reader.list(RECOVERY_MEMBERS_MAX, (from) => ({
-      slot: slotName(from.text(SLOT_BYTES_MAX)),
-      incarnation: incarnationId(readDigest(from)),
-    })),
-    acceptedMissing: reader.list(RECOVERY_MEMBERS_MAX, (from) =>
-      slotName(from.text(SLOT_BYTES_MAX)),
-    ),
-    timeMs: unixMillis(reader.u64()),
-  };
-  checkLists(recovery);
-  return recovery;
-}
-
 /** Each list is a set in ascending order. */
-function checkLists({ owners, participants, acceptedMissing }: Recovery): void {
+function checkLists(recovery: Recovery): Recovery {
+  const { owners, participants, acceptedMissing } = recovery;
   const slots = participants.map(({ slot }) => slot);
   for (const [name, list] of Object.entries({ owners, participants: slots, acceptedMissing })) {
     if (list.some((item, at) => at > 0 && item <= (list[at - 1] ?? ''))) {
@@ -246,6 +185,7 @@ function checkLists({ owners, participants, acceptedMissing }: Recovery): void {
     }
   }
   if (participants.length === 0) throw malformed('participants', 'at least one', 0);
+  return recovery;
 }
 
 function malformed(part: string, expected: string, found: string | number): ManifestError {

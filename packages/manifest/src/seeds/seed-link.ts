@@ -6,16 +6,10 @@
  * previous seed can sign a link, but has no matching approvals.
  */
 import {
+  field,
   itemPath,
-  assert,
-  CanonicalWriter,
-  clusterId,
-  epoch,
-  generation,
   sha256Hex,
   toHex,
-  unixMillis,
-  type CanonicalReader,
   type ClusterId,
   type Crypto,
   type Epoch,
@@ -24,20 +18,17 @@ import {
   type UnixMillis,
 } from '@witan/core';
 import {
+  areOrdered,
   checkApprovalsAt,
-  compareApprovals,
-  readApproval,
-  writeApproval,
+  ORDERED_APPROVALS,
   type Approval,
   type ApprovalRules,
 } from '../approvals/approvals.ts';
 import { ManifestError, type ManifestErrorCode } from '../errors.ts';
-import { APPROVALS_MAX, SEED_LINK_BYTES_MAX, SEEDS_MAX } from '../limits.ts';
-import { decodeRecord, expectLabel, readDigest, SIGNATURE_BYTES, writeDigest } from '../records.ts';
+import { SEED_LINK_BYTES_MAX, SEEDS_MAX } from '../limits.ts';
+import { labelled, signedFormat, type SignedFormat } from '../records.ts';
 import { rotationBytes } from '../approvals/rotation.ts';
 
-const COMMITMENT_LABEL = 'witan/seed-commitment/v1';
-const LINK_LABEL = 'witan/seed-link/v1';
 const PUBLIC_KEY_BYTES_MAX = 1024;
 const FIRST_NUMBER = 2;
 
@@ -74,53 +65,45 @@ export interface SignedSeedLink {
   readonly signature: Uint8Array;
 }
 
+const IDENTITY: field.Fields<SeedIdentity> = {
+  clusterId: field.clusterId,
+  number: field.u32,
+  seedDigest: field.digest,
+  historyPublicKey: field.bytes(PUBLIC_KEY_BYTES_MAX),
+};
+const COMMITTED = labelled<SeedIdentity>('witan/seed-commitment/v1', IDENTITY);
+const FIELDS = labelled<SeedLink>('witan/seed-link/v1', {
+  ...IDENTITY,
+  epoch: field.epoch,
+  generation: field.generationNumber,
+  previousTransition: field.digest,
+  steps: field.u64,
+  approvals: ORDERED_APPROVALS,
+  timeMs: field.time,
+});
+const CODEC = field.checked(FIELDS, checkLink);
+
+type Format = SignedFormat<'link', SeedLink>;
+const FORMAT: Format = signedFormat('seed link', 'link', SEED_LINK_BYTES_MAX, CODEC);
+
 /**
  * The commitment approved by `seed activate`: SHA-256 over cluster, number, seed and history key.
  */
 export function seedCommitment(of: SeedIdentity, crypto: Pick<Crypto, 'hash'>): Sha256Hex {
-  const writer = new CanonicalWriter().text(COMMITMENT_LABEL);
-  writeDigest(writer, of.clusterId);
-  writer.u32(of.number);
-  writeDigest(writer, of.seedDigest);
-  const bytes = writer.bytes(of.historyPublicKey).finish();
-  return sha256Hex(toHex(crypto.hash('sha256', bytes)));
+  return sha256Hex(toHex(crypto.hash('sha256', field.encode(COMMITTED, of))));
 }
 
 /** The canonical encoding, which the previous history key signs. */
-export function seedLinkBytes(link: SeedLink): Uint8Array {
-  const writer = new CanonicalWriter();
-  writeLink(writer, link);
-  return writer.finish();
-}
+export const seedLinkBytes: Format['bytes'] = FORMAT.bytes;
 
 /** Canonical encoding of a link and its signature. */
-export function encodeSeedLink({ link, signature }: SignedSeedLink): Uint8Array {
-  const writer = new CanonicalWriter();
-  writeLink(writer, link);
-  return writer.bytes(signature).finish();
-}
+export const encodeSeedLink: Format['encode'] = FORMAT.encode;
 
 /** @throws ManifestError RECORD_MALFORMED */
-export function decodeSeedLink(bytes: Uint8Array): SignedSeedLink {
-  return decodeRecord('seed link', bytes, SEED_LINK_BYTES_MAX, (reader) => ({
-    link: readLink(reader),
-    signature: reader.bytes(SIGNATURE_BYTES),
-  }));
-}
+export const decodeSeedLink: Format['decode'] = FORMAT.decode;
 
 /** Whether the given key made the signature. Approvals are checked by `checkSeedApprovals`. */
-export function isSeedLinkSignatureValid(
-  { link, signature }: SignedSeedLink,
-  formerPublicKey: Uint8Array,
-  crypto: Crypto,
-): boolean {
-  return crypto.verify({
-    algorithm: 'ecdsa-p256-sha256',
-    publicKey: formerPublicKey,
-    data: seedLinkBytes(link),
-    signature,
-  });
-}
+export const isSeedLinkSignatureValid: Format['isValid'] = FORMAT.isValid;
 
 /**
  * The history keys of a cluster, one per seed. Each key signs the records between its own link and
@@ -268,39 +251,8 @@ function refuse(
   return new ManifestError(code, { path: itemPath('seedLinks', index), expected, found });
 }
 
-function writeLink(writer: CanonicalWriter, link: SeedLink): void {
-  assert(areOrdered(link.approvals), 'approvals of a link are ordered and distinct');
-  writer.text(LINK_LABEL);
-  writeDigest(writer, link.clusterId);
-  writer.u32(link.number);
-  writeDigest(writer, link.seedDigest);
-  writer.bytes(link.historyPublicKey).u64(link.epoch).u64(link.generation);
-  writeDigest(writer, link.previousTransition);
-  writer.u64(link.steps).list(link.approvals, writeApproval).u64(link.timeMs);
-}
-
-function readLink(reader: CanonicalReader): SeedLink {
-  expectLabel(reader, LINK_LABEL);
-  const link: SeedLink = {
-    clusterId: clusterId(readDigest(reader)),
-    number: reader.u32(),
-    seedDigest: sha256Hex(readDigest(reader)),
-    historyPublicKey: reader.bytes(PUBLIC_KEY_BYTES_MAX),
-    epoch: epoch(reader.u64()),
-    generation: generation(reader.u64()),
-    previousTransition: sha256Hex(readDigest(reader)),
-    steps: reader.u64(),
-    approvals: reader.list(APPROVALS_MAX, readApproval),
-    timeMs: unixMillis(reader.u64()),
-  };
+function checkLink(link: SeedLink): SeedLink {
   if (link.generation > 0 && areOrdered(link.approvals)) return link;
   const expected = 'a generation, and ascending fingerprints, each once';
   throw new ManifestError('RECORD_MALFORMED', { path: 'seed link', expected, found: 'others' });
-}
-
-function areOrdered(approvals: readonly Approval[]): boolean {
-  return approvals.every((approval, index) => {
-    const before = approvals[index - 1];
-    return before === undefined || compareApprovals(before, approval) < 0;
-  });
 }

@@ -1,32 +1,14 @@
-/** Shared encoding helpers: hex IDs, and conversion of decoding errors to StateMachineError. */
+/** Decodes whole inputs, and converts decoding errors to StateMachineError. */
 import {
   BytesError,
   CanonicalError,
   CanonicalReader,
   finishSlices,
-  fromHex,
   IdError,
-  toHex,
-  type CanonicalWriter,
   type Slices,
 } from '@witan/core';
 import { ManifestError } from '@witan/manifest';
 import { StateMachineError, type StateMachineErrorCode } from '../errors.ts';
-
-/** Writes a hex string as raw bytes, without a length prefix. */
-export function writeHex(writer: CanonicalWriter, hex: string): void {
-  writer.fixed(fromHex(hex));
-}
-
-/** Reads `byteLength` bytes as lower-case hex. */
-export function readHex(reader: CanonicalReader, byteLength: number): string {
-  return toHex(reader.fixed(byteLength));
-}
-
-/** Creates the error for a value that no encoder produces. */
-export function badValue(what: string): CanonicalError {
-  return new CanonicalError('CANONICAL_BAD_VALUE', 'invalid value', { found: what });
-}
 
 /**
  * Runs `read` and requires it to consume all of `bytes`.

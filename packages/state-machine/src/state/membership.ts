@@ -1,12 +1,12 @@
 /** The current Raft configuration, with exactly one member record for each node ID (I2). */
 import {
   assert,
-  slotName,
+  badValue,
   type CanonicalReader,
   type CanonicalWriter,
   type SlotName,
 } from '@witan/core';
-import { badValue } from '../encoding/codec.ts';
+import { SLOT_LIST, SLOTS_MAX } from '@witan/manifest';
 import * as limits from '../limits.ts';
 import {
   checkConfiguration,
@@ -29,7 +29,7 @@ export class Membership {
 
   /** @param slots the initial slots, without duplicates */
   constructor(slots: readonly SlotName[]) {
-    assert(slots.length > 0 && slots.length <= limits.SLOTS_MAX, 'a cluster has 1 to 64 slots');
+    assert(slots.length > 0 && slots.length <= SLOTS_MAX, 'a cluster has 1 to 64 slots');
     assert(new Set(slots).size === slots.length, 'genesis names each slot once (I2)');
     this.#slots = [...slots];
   }
@@ -145,7 +145,7 @@ export class Membership {
   }
 
   write(writer: CanonicalWriter): void {
-    writer.list(this.slots, (to, slot) => to.text(slot));
+    SLOT_LIST.write(writer, this.slots);
     writer.list(this.#members, writeMember);
     const { voters, votersOutgoing, learners } = this.#configuration;
     for (const ids of [voters, votersOutgoing, learners]) {
@@ -156,7 +156,7 @@ export class Membership {
 
   /** @throws CanonicalError if the membership violates I2 */
   static read(reader: CanonicalReader): Membership {
-    const slots = reader.list(limits.SLOTS_MAX, (from) => slotName(from.text(63)));
+    const slots = SLOT_LIST.read(reader);
     if (slots.length === 0 || new Set(slots).size !== slots.length) {
       throw badValue('an invalid list of slots');
     }

@@ -1,8 +1,7 @@
 /** The components of the state, and the snapshot format. */
 import {
   CanonicalWriter,
-  clusterId,
-  epoch,
+  field,
   inOrder,
   writeBytes,
   type CanonicalReader,
@@ -12,7 +11,7 @@ import {
 } from '@witan/core';
 import type { HistoryKeys, Recovery } from '@witan/manifest';
 import { AuditLog } from './tables/audit-log.ts';
-import { decodeSlices, readHex, writeHex } from '../encoding/codec.ts';
+import { decodeSlices } from '../encoding/codec.ts';
 import { COMMAND_TYPES, STATE_VERSION } from './commands/commands.ts';
 import { StateMachineError } from '../errors.ts';
 import { IssuedTable } from './tables/issued-table.ts';
@@ -25,7 +24,7 @@ import type { SnapshotOptions } from './options.ts';
 import { ProposalTable } from './tables/proposals.ts';
 import { RequestTable } from './tables/request-table.ts';
 import { SecretTable } from './tables/secret-table.ts';
-import { Sections } from '../encoding/sections.ts';
+import { Sections, type TableSection } from '../encoding/sections.ts';
 import { Seeds } from './tables/seeds.ts';
 import { Versions } from './commands/versions.ts';
 import type { StateView } from './view.ts';
@@ -40,6 +39,10 @@ const SNAPSHOT_VERSION = 8;
 /** The format without them. A cluster writes it until it activates a state version. */
 const SNAPSHOT_VERSION_UNANNOUNCED = 7;
 
+/** Formats 9 and 10 give these tables fixed places. A new table takes a tag, and no new format. */
+export const SECRETS: TableSection<SecretTable> = { tag: undefined, table: SecretTable };
+export const VOLUMES: TableSection<VolumeTable> = { tag: undefined, table: VolumeTable };
+
 /** The complete state. */
 export interface Parts {
   readonly clusterId: ClusterId;
@@ -53,8 +56,6 @@ export interface Parts {
   readonly log: AuditLog;
   readonly proposals: ProposalTable;
   readonly versions: Versions;
-  readonly volumes: VolumeTable;
-  readonly secrets: SecretTable;
   readonly sections: Sections;
 }
 
@@ -63,8 +64,8 @@ function* readParts(
   reader: CanonicalReader,
   options: SnapshotOptions & { readonly version: number },
 ): Slices<Parts> {
-  const cluster = clusterId(readHex(reader, 32));
-  const era = epoch(reader.u64());
+  const cluster = field.clusterId.read(reader);
+  const era = field.epoch.read(reader);
   const appliedIndex = reader.u64();
   const membership = Membership.read(reader);
   const ledger = yield* Ledger.read(reader, { clusterId: cluster, epoch: era, ...options });
@@ -83,9 +84,10 @@ function* readParts(
     proposals: yield* ProposalTable.read(reader, ledger.head),
   };
   const hasSecrets = options.version === SNAPSHOT_VERSION_SECRETS;
-  const secrets = hasSecrets ? yield* SecretTable.read(reader) : new SecretTable();
+  const sections = new Sections();
+  if (hasSecrets) yield* sections.readTable(reader, SECRETS);
   const hasVolumes = hasSecrets ? reader.bool() : options.version === SNAPSHOT_VERSION_VOLUMES;
-  const volumes = hasVolumes ? yield* VolumeTable.read(reader) : new VolumeTable();
+  if (hasVolumes) yield* sections.readTable(reader, VOLUMES);
   const isAnnounced = options.version >= SNAPSHOT_VERSION;
   if (isAnnounced) seeds.restore(reader);
   const versions = isAnnounced ? Versions.read(reader) : new Versions();
@@ -99,7 +101,8 @@ function* readParts(
     throw new StateMachineError('STATE_VERSION_UNKNOWN', fields);
   }
   const known = COMMAND_TYPES.flatMap(({ section }) => section ?? []);
-  return { ...parts, versions, volumes, secrets, sections: Sections.read(reader, known) };
+  yield* sections.read(reader, known);
+  return { ...parts, versions, sections };
 }
 
 /**
@@ -164,15 +167,17 @@ export function historyKeysFor(
  */
 export function writeSnapshot(parts: Parts): Slices<readonly Uint8Array[]> {
   const { seeds } = parts.lifecycle.rotations;
-  const hasVolumes = !parts.volumes.isEmpty;
-  const hasSecrets = parts.secrets.size > 0;
+  const volumes = parts.sections.table(VOLUMES);
+  const secrets = parts.sections.table(SECRETS);
+  const hasVolumes = !volumes.isEmpty;
+  const hasSecrets = !secrets.isEmpty;
   const isAnnounced = parts.versions.inUse > 0 || !seeds.isUntouched || hasVolumes || hasSecrets;
   let version = isAnnounced ? SNAPSHOT_VERSION : SNAPSHOT_VERSION_UNANNOUNCED;
   if (hasVolumes) version = SNAPSHOT_VERSION_VOLUMES;
   if (hasSecrets) version = SNAPSHOT_VERSION_SECRETS;
   const writer = new CanonicalWriter().u8(version);
   const volumesFlag = new CanonicalWriter(1).bool(hasVolumes).finish();
-  writeHex(writer, parts.clusterId);
+  field.clusterId.write(writer, parts.clusterId);
   writer.u64(parts.epoch).u64(parts.appliedIndex);
   const { membership, ledger, issued, requests, lifecycle, log, proposals, versions } = parts;
   membership.write(writer);
@@ -183,7 +188,6 @@ export function writeSnapshot(parts: Parts): Slices<readonly Uint8Array[]> {
     seeds.write(tail);
     versions.write(tail);
   }
-  parts.sections.write(tail);
   return inPieces(writer, [
     ledger.write(writer),
     issued.write(writer),
@@ -191,9 +195,10 @@ export function writeSnapshot(parts: Parts): Slices<readonly Uint8Array[]> {
     writeBytes(writer, keys.finish()),
     log.write(writer),
     proposals.write(writer),
-    ...(hasSecrets ? [parts.secrets.write(writer), writeBytes(writer, volumesFlag)] : []),
-    ...(hasVolumes ? [parts.volumes.write(writer)] : []),
+    ...(hasSecrets ? [secrets.write(writer), writeBytes(writer, volumesFlag)] : []),
+    ...(hasVolumes ? [volumes.write(writer)] : []),
     writeBytes(writer, tail.finish()),
+    parts.sections.write(writer),
   ]);
 }
 

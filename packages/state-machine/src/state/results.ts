@@ -3,11 +3,9 @@
  * state: plain data with size limits and a canonical encoding. Each command defines its own success
  * result; this file defines the failures.
  */
-import { assert, type CanonicalReader, type CanonicalWriter, type Generation } from '@witan/core';
-import { badValue } from '../encoding/codec.ts';
+import { badValue, field, type CanonicalWriter, type Codec, type Generation } from '@witan/core';
 import type { ResultType } from './commands/command-type.ts';
 import { COMMAND_TYPES, type Success } from './commands/commands.ts';
-import * as field from '../encoding/fields.ts';
 import { ISSUED_IDENTITY, type IssuedIdentity } from './commands/issue-certificate.ts';
 import * as limits from '../limits.ts';
 import { PREPARATION_CODES, type Conflict, type RefusalCode, type Refused } from './refusals.ts';
@@ -89,20 +87,10 @@ export function isResult(value: unknown): value is CommandResult {
   return RESULT_TYPES.some(({ codec }) => codec.isJson?.(value) === true);
 }
 
-/** Appends a result for which `isRemembered` is true. */
-export function writeResult(writer: CanonicalWriter, result: CommandResult): void {
-  const type = typeOf(result);
-  assert(type?.tag !== undefined, 'stored results have a tag');
-  type.codec.write(writer.u8(type.tag), result);
-}
-
-/** Reads the output of `writeResult`. */
-export function readResult(reader: CanonicalReader): CommandResult {
-  const tag = reader.u8();
-  const type = RESULT_TYPES.find((one) => one.tag === tag);
-  if (type === undefined) throw badValue('an unknown kind of result');
-  return type.codec.read(reader);
-}
+/** The encoding of the results for which `isRemembered` is true. */
+export const STORED_RESULT: Codec<CommandResult> = field.union(RESULT_TYPES, () =>
+  badValue('an unknown kind of result'),
+);
 
 /** Appends the record of an issued certificate. */
 export function writeIssued(writer: CanonicalWriter, record: IssuedIdentity): void {

@@ -8,7 +8,6 @@ import type {
   ValidatedManifest,
 } from '@witan/manifest';
 import type { AuditLogView } from './tables/audit-log.ts';
-import type { RequestKey } from '../encoding/fields.ts';
 import type { HeldView } from './tables/held-certificates.ts';
 import type {
   Configuration,
@@ -26,6 +25,7 @@ import type { SecretsView } from './tables/secret-table.ts';
 import type { Sections } from '../encoding/sections.ts';
 import type { VersionsView } from './commands/versions.ts';
 import type { VolumesView } from './tables/volume-table.ts';
+import type { RequestKey } from '../encoding/request-key.ts';
 
 /** The outcome of applying one log entry. */
 export interface ApplyResult {
@@ -103,7 +103,7 @@ export interface StateView {
   /** The imported secrets, with their values. */
   readonly secrets: SecretsView;
   /** State that belongs to individual commands. */
-  readonly sections: Pick<Sections, 'get'>;
+  readonly sections: Pick<Sections, 'get' | 'table'>;
   /** Number of stored certificate records. */
   readonly issuedCount: number;
   /**

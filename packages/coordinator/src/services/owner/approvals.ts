@@ -1,12 +1,6 @@
 /** The approval service: owners approve one by one, at any replica. */
-import { fromHex, toHex, type Sha256Hex } from '@witan/core';
-import {
-  expiryOf,
-  manifestDigest,
-  rotationText,
-  secretChangeText,
-  volumeChangeText,
-} from '@witan/manifest';
+import { fromHex, toHex } from '@witan/core';
+import { changeTypeOf, expiryOf, type ChangeKind } from '@witan/manifest';
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import {
   ApprovalService,
@@ -14,7 +8,14 @@ import {
   type ApproveResponseSchema,
   type ProposalSchema,
 } from '@witan/protocol';
-import { neededFor, proposalId, contentOf, type Proposal } from '@witan/state-machine';
+import {
+  commandTypeFor,
+  contentOf,
+  isAccepted,
+  neededFor,
+  proposalId,
+  type Proposal,
+} from '@witan/state-machine';
 import { packManifest, serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { ApproveOperation } from '../../commands/approve.ts';
 import type { PeerClaims } from '../../evidence/rules.ts';
@@ -34,6 +35,15 @@ import { acceptable, refusalOf } from '../refusals.ts';
 import { transitionToWire } from '../trust/signing.ts';
 
 type View = Awaited<ReturnType<typeof currentView>>;
+
+/** The metric that counts each kind of change. */
+const COUNTERS = {
+  manifest: 'manifests_set',
+  slots: 'slots_changed',
+  rotation: 'rotation_steps',
+  volume: 'encrypted_volume_changes',
+  secrets: 'imported_secret_changes',
+} as const satisfies Record<ChangeKind, string>;
 
 export function approvalService(context: ServiceContext): ServiceRegistration<PeerClaims> {
   return serviceRegistration<typeof ApprovalService, PeerClaims>(ApprovalService, {
@@ -77,7 +87,9 @@ async function approve(
 ): Promise<MessageInitShape<typeof ApproveResponseSchema>> {
   const operation = await readApprove(context, request);
   const before = await currentView(context);
-  const { proposal, needed } = describe(context, before, operation);
+  const { action } = operation;
+  const proposal = proposalId(contentOf(before, action, context.crypto), context.crypto);
+  const needed = neededFor(before, action);
   const { index, result } = await publicly(context.writer.execute(operation, WRITE_MS));
   const cluster = clusterOf(context);
   await publicly(cluster.engine.waitApplied(index, { timeoutMs: READ_MS }));
@@ -93,15 +105,12 @@ async function approve(
     const { count } = result;
     return { ...common, count, highWaterMark: context.signing.mark(cluster) };
   }
-  const effect = effectOf(context, view, operation);
-  if (effect === undefined) throw refusalOf(result);
-  if (result.kind === 'manifest-set') context.counters.count('manifests_set');
-  if (result.kind === 'slots-changed') context.counters.count('slots_changed');
-  if (result.kind === 'rotated') context.counters.count('rotation_steps');
-  if (result.kind === 'volume-changed') context.counters.count('encrypted_volume_changes');
-  if (result.kind === 'secrets-changed') context.counters.count('imported_secret_changes');
+  const outcome = commandTypeFor(action).outcome(action, view, operation, context.crypto);
+  if (outcome === undefined) throw refusalOf(result);
+  if (isAccepted(result)) context.counters.count(COUNTERS[action.kind]);
+  const transition = outcome.transition && transitionToWire(outcome.transition);
   const highWaterMark = context.signing.mark(cluster);
-  return { ...common, inEffect: true, ...effect, highWaterMark };
+  return { ...common, inEffect: true, ...outcome, transition, highWaterMark };
 }
 
 /** Also rejects approvals of a manifest that this replica itself does not meet. */
@@ -117,57 +126,6 @@ async function readApprove(
   return { ...operation, action: { kind: 'manifest', manifest } };
 }
 
-function describe(
-  { crypto }: ServiceContext,
-  view: View,
-  { action }: ApproveOperation,
-): { readonly proposal: Sha256Hex; readonly needed: number } {
-  const proposal = proposalId(contentOf(view, action, crypto), crypto);
-  return { proposal, needed: neededFor(view, action) };
-}
-
-/** The change's effect, whether this or an earlier approval completed it; undefined if pending. */
-function effectOf(
-  { crypto }: ServiceContext,
-  view: View,
-  { action, previousTransition, requestKey }: ApproveOperation,
-) {
-  if (action.kind === 'secrets') {
-    const result = view.resultOf(requestKey);
-    return result?.kind === 'secrets-changed' ? { count: result.count } : undefined;
-  }
-  if (action.kind === 'volume') {
-    const result = view.resultOf(requestKey);
-    const isIt = result?.kind === 'volume-changed' && result.number === action.number + 1;
-    return isIt ? { count: result.count } : undefined;
-  }
-  if (action.kind === 'slots') {
-    const change = view.slotChanges.find(
-      ({ number, transition, slots }) =>
-        number === action.number + 1 &&
-        transition === previousTransition &&
-        slots.join() === action.slots.join(),
-    );
-    if (change === undefined) return undefined;
-    return { count: change.approvals.length, slotsNumber: BigInt(change.number) };
-  }
-  if (action.kind === 'rotation') {
-    const record = view.rotations.records[action.number];
-    const isIt =
-      record?.transition === previousTransition &&
-      rotationText(record.step) === rotationText(action.step);
-    if (!isIt) return undefined;
-    return { count: record.approvals.length, rotationNumber: BigInt(record.number) };
-  }
-  const digest = manifestDigest(action.manifest, crypto);
-  const signed = view.transitions.findLast(
-    ({ transition }) =>
-      transition.previous === previousTransition && transition.manifestDigest === digest,
-  );
-  if (signed === undefined) return undefined;
-  return { count: signed.transition.approvals.length, transition: transitionToWire(signed) };
-}
-
 function proposalToWire(
   { crypto }: ServiceContext,
   view: View,
@@ -179,23 +137,12 @@ function proposalToWire(
     expiresMs: BigInt(expiryOf(signature) ?? 0),
   }));
   const withdrawn = view.withdrawals.filter((one) => one.proposal === id);
-  const common = {
+  const type = changeTypeOf(action.kind);
+  return {
+    ...(type.toListing?.(action, crypto) ?? { [action.kind]: type.toMessage(action) }),
     id: fromHex(id),
     approvals,
     withdrawnBy: withdrawn.map(({ owner }) => fromHex(owner)),
     needed: neededFor(view, action),
   };
-  if (action.kind === 'slots') {
-    return { ...common, slots: { number: BigInt(action.number), slots: [...action.slots] } };
-  }
-  if (action.kind === 'rotation') {
-    const rotation = { number: BigInt(action.number), step: rotationText(action.step) };
-    return { ...common, rotation };
-  }
-  if (action.kind === 'volume') {
-    const volume = { number: BigInt(action.number), change: volumeChangeText(action.change) };
-    return { ...common, volume };
-  }
-  if (action.kind === 'secrets') return { ...common, secrets: secretChangeText(action.change) };
-  return { ...common, manifestDigest: fromHex(manifestDigest(action.manifest, crypto)) };
 }

@@ -7,7 +7,7 @@ import type { MemberReport } from '@witan/replica';
 import type { SlotChange } from '@witan/state-machine';
 import { serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../../evidence/rules.ts';
-import { changeSlotsFromWire } from '../../peers/operation-wire.ts';
+import { changeFromWire } from '../../peers/operation-wire.ts';
 import { memberToWire } from '../../peers/wire.ts';
 import { commit } from '../write/commit.ts';
 import { clusterIdBytes, clusterOf, currentView, type ServiceContext } from '../context.ts';
@@ -77,7 +77,9 @@ export function clusterService(context: ServiceContext): ServiceRegistration<Pee
     },
 
     changeSlots: async (request) => {
-      const operation = acceptable(() => changeSlotsFromWire(request));
+      const operation = acceptable(() =>
+        changeFromWire(request, { case: 'slots', value: request }),
+      );
       const { cluster, result } = await commit(context, operation, 'slots-changed');
       const change = cluster.state.machine.slotChanges[result.number - 1];
       if (change === undefined) throw new Error('an applied change of the slots is recorded');

@@ -18,7 +18,7 @@ import {
 } from '@witan/state-machine';
 import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../../evidence/rules.ts';
-import { rotateFromWire } from '../../peers/operation-wire.ts';
+import { changeFromWire } from '../../peers/operation-wire.ts';
 import { commit } from '../write/commit.ts';
 import { clusterIdBytes, clusterOf, currentView, type ServiceContext } from '../context.ts';
 import { acceptable } from '../refusals.ts';
@@ -53,7 +53,9 @@ export function rotationService(context: ServiceContext): ServiceRegistration<Pe
     },
 
     rotate: async (request) => {
-      const operation = acceptable(() => rotateFromWire(request));
+      const operation = acceptable(() =>
+        changeFromWire(request, { case: 'rotation', value: request }),
+      );
       const { cluster, result } = await commit(context, operation, 'rotated');
       const record = cluster.state.machine.rotations.records[result.number - 1];
       if (record === undefined) throw new Error('an applied step of a rotation is recorded');

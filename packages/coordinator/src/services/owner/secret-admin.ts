@@ -2,7 +2,8 @@
 import { SecretService } from '@witan/protocol';
 import { serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../../evidence/rules.ts';
-import { changeSecretsFromWire } from '../../peers/operation-wire.ts';
+import { changeFromWire } from '../../peers/operation-wire.ts';
+import { malformed } from '../../peers/wire.ts';
 import { commit } from '../write/commit.ts';
 import { currentView, type ServiceContext } from '../context.ts';
 import { acceptable } from '../refusals.ts';
@@ -28,7 +29,10 @@ export function secretService(context: ServiceContext): ServiceRegistration<Peer
     },
 
     changeSecrets: async (request) => {
-      const operation = acceptable(() => changeSecretsFromWire(request));
+      const operation = acceptable(() => {
+        if (request.update === undefined) throw malformed('change');
+        return changeFromWire(request, { case: 'secrets', value: request.update });
+      });
       await commit(context, operation, 'secrets-changed');
       context.counters.count('imported_secret_changes');
       return anchorsOf(context);

@@ -1,6 +1,6 @@
 /** The user service, for owners and operators. Any replica can serve it. */
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import { fromHex, sha256Hex, toHex } from '@witan/core';
+import { fromHex } from '@witan/core';
 import { encodeRecoveryHeader } from '@witan/manifest';
 import {
   UserService,
@@ -8,7 +8,7 @@ import {
   type SetManifestResponseSchema,
 } from '@witan/protocol';
 import type { Cluster } from '@witan/replica';
-import { requestKey, type CommandResult, type StateView } from '@witan/state-machine';
+import type { StateView } from '@witan/state-machine';
 import {
   packManifest,
   PublicError,
@@ -17,28 +17,24 @@ import {
 } from '@witan/transport';
 import type { PeerClaims } from '../../evidence/rules.ts';
 import { isSimulated } from '../../evidence/simulated.ts';
-import type { Operation } from '../../commands/operations.ts';
-import { approvalFromWire } from '../../peers/wire.ts';
 import { checkManifest } from './check-manifest.ts';
 import {
   bestMark,
   clusterIdBytes,
   clusterOf,
   currentView,
-  publicly,
-  READ_MS,
-  WRITE_MS,
   type ServiceContext,
 } from '../context.ts';
 import { historyOf } from '../trust/whole-history.ts';
 import { byApprovals } from './manifest-senders.ts';
 import { acceptableManifest, inLargeTurn } from './received-manifests.ts';
-import { acceptable, refusalOf } from '../refusals.ts';
+import { acceptable } from '../refusals.ts';
 import { statusOf } from './status.ts';
 import { rootLinksOf } from '../trust/trust.ts';
 import { transitionToWire } from '../trust/signing.ts';
+import { approvedFromWire } from '../../peers/operation-wire.ts';
+import { commit } from '../write/commit.ts';
 
-const APPROVALS_MAX = 64;
 /** Timeout for a quorum to confirm the mark in a status. The status is returned either way. */
 const STATUS_MARK_MS = 500;
 
@@ -91,19 +87,17 @@ async function setManifest(
   request: SetManifestRequest,
 ): Promise<MessageInitShape<typeof SetManifestResponseSchema>> {
   const cluster = clusterOf(context);
-  const received = acceptable(() => readSetManifest(request));
+  const received = acceptable(() => approvedFromWire(request));
   const { bytes } = await acceptableManifest(
     context,
     request.manifest,
     byApprovals(context, received),
   );
-  const operation = { ...received, manifest: bytes };
+  const operation = { kind: 'set-manifest', ...received, manifest: bytes } as const;
   if (request.noForward) refuseToForward(cluster);
-  const { index, result } = await publicly(context.writer.execute(operation, WRITE_MS));
-  const number = acceptedGeneration(result);
-  await publicly(cluster.engine.waitApplied(index, { timeoutMs: READ_MS }));
+  const { result } = await commit(context, operation, 'manifest-set');
   const view = cluster.state.machine;
-  const signed = view.transitions[number - 1];
+  const signed = view.transitions[result.generation - 1];
   if (signed === undefined) throw new Error('an applied transition is in the history');
   context.counters.count('manifests_set');
   return {
@@ -121,24 +115,9 @@ function recoveryHeaderOf({ shares }: Pick<StateView, 'shares'>): Uint8Array {
   return shares.header === undefined ? new Uint8Array(0) : encodeRecoveryHeader(shares.header);
 }
 
-function readSetManifest(request: SetManifestRequest): Operation & { kind: 'set-manifest' } {
-  return {
-    kind: 'set-manifest',
-    requestKey: requestKey(request.requestKey),
-    manifest: request.manifest,
-    previousTransition: sha256Hex(toHex(request.previousTransition)),
-    approvals: request.approvals.slice(0, APPROVALS_MAX).map(approvalFromWire),
-  };
-}
-
 function refuseToForward(cluster: Cluster): void {
   if (cluster.status().role === 'leader') return;
   const leader = cluster.leader();
   const fields = { slot: leader?.slot ?? '', address: leader?.address ?? '' };
   throw new PublicError('UNAVAILABLE', 'NOT_LEADER', 'this replica is not the leader', fields);
-}
-
-function acceptedGeneration(result: CommandResult): number {
-  if (result.kind === 'manifest-set') return result.generation;
-  throw refusalOf(result);
 }

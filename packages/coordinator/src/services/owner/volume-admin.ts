@@ -6,7 +6,7 @@ import { VolumeAdminService, type VolumeSchema } from '@witan/protocol';
 import { isHeldBy, refuseUnlisted, type StateView, type VolumeRecord } from '@witan/state-machine';
 import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../../evidence/rules.ts';
-import { changeVolumeFromWire } from '../../peers/operation-wire.ts';
+import { changeFromWire } from '../../peers/operation-wire.ts';
 import { commit } from '../write/commit.ts';
 import { clusterIdBytes, clusterOf, currentView, type ServiceContext } from '../context.ts';
 import { acceptable } from '../refusals.ts';
@@ -29,7 +29,9 @@ export function volumeAdminService(context: ServiceContext): ServiceRegistration
     },
 
     changeVolume: async (request) => {
-      const operation = acceptable(() => changeVolumeFromWire(request));
+      const operation = acceptable(() =>
+        changeFromWire(request, { case: 'volume', value: request }),
+      );
       await commit(context, operation, 'volume-changed');
       context.counters.count('encrypted_volume_changes');
       return anchorsOf(context);

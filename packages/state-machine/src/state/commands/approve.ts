@@ -4,38 +4,33 @@
  * Instead, the leader proposes the change's own command with all approvals, so that every change
  * takes effect through one code path and exactly once.
  */
-import type { Crypto, Sha256Hex, UnixMillis } from '@witan/core';
+import { field, type Sha256Hex, type UnixMillis } from '@witan/core';
 import {
+  APPROVAL,
   approvalRule,
+  changeTypeOf,
   checkAllowed,
   checkApproval,
   isRaw,
-  manifestDigest,
-  rotationText,
-  secretChangeSummary,
-  volumeChangeText,
+  PROPOSED_ACTION,
   type Approval,
+  type ChangeKind,
+  type ProposedAction,
 } from '@witan/manifest';
-import { contentOf, proposalId, refuseWithdrawn, ROLE_OF } from './approval-content.ts';
-import { CHANGE_SECRETS, refuseSecretChange } from './change-secrets.ts';
+import { contentOf, proposalId, refuseWithdrawn } from './approval-content.ts';
+import { CHANGE_SECRETS } from './change-secrets.ts';
 import type { CommandType, DecideContext, Effect } from './command-type.ts';
-import * as field from '../../encoding/fields.ts';
 import * as limits from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
-import {
-  liveApprovals,
-  manifestSizeOf,
-  readAction,
-  writeAction,
-  type Proposal,
-  type ProposedAction,
-} from '../tables/proposals.ts';
+import { liveApprovals, manifestSizeOf, type Proposal } from '../tables/proposals.ts';
 import { conflictOf, refused, type Refused } from '../refusals.ts';
-import { refuseStep, ROTATE } from './rotate.ts';
+import { ROTATE } from './rotate.ts';
 import { SET_MANIFEST } from './set-manifest.ts';
-import { refuseSlots } from './slot-changes.ts';
+import { CHANGE_SLOTS } from './slot-changes.ts';
 import type { StateView } from '../view.ts';
-import { CHANGE_VOLUME, refuseVolumeChange } from './change-volume.ts';
+import { CHANGE_VOLUME } from './change-volume.ts';
+import type { ApprovedCommandType, ApprovedRequest } from './approved-command.ts';
+import type { Command, Success } from './commands.ts';
 
 export interface ApproveCommand {
   readonly kind: 'approve';
@@ -62,21 +57,33 @@ export type ApproveCode =
   /** The owner has reached the quota of open proposals. */
   | 'PROPOSALS_FULL';
 
+/** A command that carries out an approved change. */
+type ChangeCommand = Extract<Command, ApprovedRequest>;
+type ChangeCommandType<Action> = ApprovedCommandType<ChangeCommand, Success, Action>;
+
+const CHANGE_COMMANDS: { readonly [Kind in ChangeKind]: ChangeCommandType<ProposedAction<Kind>> } =
+  {
+    manifest: SET_MANIFEST,
+    slots: CHANGE_SLOTS,
+    rotation: ROTATE,
+    volume: CHANGE_VOLUME,
+    secrets: CHANGE_SECRETS,
+  };
+
+/** Looks up the command that carries out a change. */
+export function commandTypeFor({ kind }: ProposedAction): ChangeCommandType<ProposedAction> {
+  return CHANGE_COMMANDS[kind];
+}
+
 export const APPROVE: CommandType<ApproveCommand, ApprovalRecorded> = {
   tag: 5,
   // A replica that stores a proposal must also support the proposed change.
-  since: ({ action, ...rest }) => {
-    if (action?.kind === 'volume') return CHANGE_VOLUME.since({});
-    if (action?.kind === 'secrets') return CHANGE_SECRETS.since({});
-    return Math.max(
-      1,
-      action?.kind === 'rotation' ? ROTATE.since(action) : SET_MANIFEST.since(rest),
-    );
-  },
+  since: ({ action, ...rest }) =>
+    Math.max(1, action === undefined ? 0 : commandTypeFor(action).since({ ...rest, ...action })),
   codec: field.variant<ApproveCommand>('approve', {
     previousTransition: field.digest,
-    action: { write: writeAction, read: readAction },
-    approval: field.approval,
+    action: PROPOSED_ACTION,
+    approval: APPROVAL,
     timeMs: field.time,
   }),
   result: {
@@ -90,23 +97,15 @@ export const APPROVE: CommandType<ApproveCommand, ApprovalRecorded> = {
 
   decide(command, context) {
     const { action } = command;
-    const refusal = conflictOf(context.view, command) ?? refuseAction(context.view, action);
-    if (refusal !== undefined) return refusal;
-    if (action.kind === 'manifest') context.parse(action.manifest);
-    return record(command, context);
+    const conflict = conflictOf(context.view, command);
+    if (conflict !== undefined) return conflict;
+    if (context.view.manifest === undefined) {
+      const expected = 'a manifest in force; the first is set with all approvals at once';
+      return refused('PROPOSAL_NEEDS_MANIFEST', 'manifest', expected, 'none');
+    }
+    return commandTypeFor(action).precheck(action, context) ?? record(command, context);
   },
 };
-
-function refuseAction(view: StateView, action: ProposedAction): Refused | undefined {
-  if (view.manifest === undefined) {
-    const expected = 'a manifest in force; the first is set with all approvals at once';
-    return refused('PROPOSAL_NEEDS_MANIFEST', 'manifest', expected, 'none');
-  }
-  if (action.kind === 'rotation') return refuseStep(view, action);
-  if (action.kind === 'volume') return refuseVolumeChange(view, action);
-  if (action.kind === 'secrets') return refuseSecretChange(view, action.change);
-  return action.kind === 'slots' ? refuseSlots(view, action) : undefined;
-}
 
 /** @throws ManifestError if the approval is invalid */
 function record(
@@ -114,7 +113,8 @@ function record(
   { view, proposals: table, crypto }: DecideContext,
 ): Refused | Effect<ApprovalRecorded> {
   const active = view.manifest ?? { owners: [], updateThreshold: 0 };
-  const rules = { active, isFirst: false, action: ROLE_OF[action.kind], timeMs, crypto };
+  const type = changeTypeOf(action.kind);
+  const rules = { active, isFirst: false, action: type.role, timeMs, crypto };
   const { threshold } = checkAllowed(rules);
   const content = contentOf(view, action, crypto);
   if (isRaw(approval.signature)) {
@@ -160,21 +160,14 @@ function record(
     apply: ({ proposals }) => proposals.put(proposal, timeMs),
     audit: () => ({
       timeMs,
-      events: approvedBy([approval], `proposal ${id} ${describe(action, crypto)}`),
+      events: approvedBy([approval], `proposal ${id} ${type.summary(action, crypto)}`),
     }),
   };
-}
-
-function describe(action: ProposedAction, crypto: Crypto): string {
-  if (action.kind === 'manifest') return `manifest ${manifestDigest(action.manifest, crypto)}`;
-  if (action.kind === 'slots') return `slots ${action.number + 1}`;
-  if (action.kind === 'volume') return `volume ${volumeChangeText(action.change)}`;
-  if (action.kind === 'secrets') return `secret ${secretChangeSummary(action.change)}`;
-  return `rotation ${action.number + 1}: ${rotationText(action.step)}`;
 }
 
 /** Returns the number of approvals that an action needs under the active manifest. */
 export function neededFor(view: Pick<StateView, 'manifest'>, action: ProposedAction): number {
   const { manifest } = view;
-  return manifest === undefined ? 0 : approvalRule(manifest, ROLE_OF[action.kind]).threshold;
+  const { role } = changeTypeOf(action.kind);
+  return manifest === undefined ? 0 : approvalRule(manifest, role).threshold;
 }

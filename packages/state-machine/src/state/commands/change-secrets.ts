@@ -2,7 +2,7 @@
  * The `change-secrets` command: owners set or delete imported secrets. No result, refusal or audit
  * entry contains a value or its size, and sizes are checked only after the approvals.
  */
-import type { Crypto, Sha256Hex, UnixMillis } from '@witan/core';
+import { field, type Crypto } from '@witan/core';
 import {
   IMPORTED_BYTES_MAX,
   IMPORTED_BYTES_PER_WORKLOAD_MAX,
@@ -11,33 +11,25 @@ import {
   SECRET_SALT_BYTES,
   secretChangeSummary,
   secretCommitment,
+  SECRETS_CHANGE,
   SECRETS_PER_CHANGE_MAX,
-  type Approval,
   type LeafEvent,
   type SecretChange,
   type SecretContent,
+  type SecretsAction,
   type Workload,
 } from '@witan/manifest';
-import { authorize, contentOf } from './approval-content.ts';
-import type { KeyedCommandType } from './command-type.ts';
-import * as field from '../../encoding/fields.ts';
 import { approvedBy } from '../log-leaves.ts';
-import { conflictOf, refused, type Refused } from '../refusals.ts';
+import { refused, type Refused } from '../refusals.ts';
 import { sizeOf, type SecretRecord, type SecretsView } from '../tables/secret-table.ts';
 import type { StateView } from '../view.ts';
+import {
+  approvedCommand,
+  type ApprovedCommand,
+  type ApprovedCommandType,
+} from './approved-command.ts';
 
-export interface ChangeSecretsCommand {
-  readonly kind: 'change-secrets';
-  readonly requestKey: field.RequestKey;
-  /** The transition that the owners built on. */
-  readonly previousTransition: Sha256Hex;
-  readonly change: SecretChange;
-  /** Undefined for a deletion. */
-  readonly content: SecretContent | undefined;
-  readonly approvals: readonly Approval[];
-  /** The leader's clock. */
-  readonly timeMs: UnixMillis;
-}
+export type ChangeSecretsCommand = ApprovedCommand<'change-secrets', SecretsAction>;
 
 export interface SecretsChanged {
   readonly kind: 'secrets-changed';
@@ -57,38 +49,29 @@ export type ChangeSecretsCode =
   /** A workload's secrets would exceed their size limit. */
   | 'SECRETS_OF_WORKLOAD_TOO_LARGE';
 
-const request = {
-  previousTransition: field.digest,
-  change: field.secretChange,
-  content: field.optional(
-    field.struct<SecretContent>({
-      salt: field.bytes(SECRET_SALT_BYTES),
-      values: field.list(SECRETS_PER_CHANGE_MAX, field.bytes(IMPORTED_VALUE_BYTES_MAX)),
-    }),
-  ),
-  approvals: field.approvals,
-};
+const CONTENT = field.struct<SecretContent>({
+  salt: field.bytes(SECRET_SALT_BYTES),
+  values: field.list(SECRETS_PER_CHANGE_MAX, field.bytes(IMPORTED_VALUE_BYTES_MAX)),
+});
 
-export const CHANGE_SECRETS: KeyedCommandType<ChangeSecretsCommand, SecretsChanged> = {
+type Definition = ApprovedCommandType<ChangeSecretsCommand, SecretsChanged, SecretsAction>;
+
+export const CHANGE_SECRETS: Definition = approvedCommand({
+  kind: 'change-secrets',
+  change: SECRETS_CHANGE,
   tag: 11,
   since: () => 3,
-  codec: field.variant<ChangeSecretsCommand>('change-secrets', {
-    requestKey: field.key,
-    ...request,
-    timeMs: field.time,
-  }),
+  confidentialFields: { content: field.optional(CONTENT) },
   result: { tag: 7, codec: field.variant<SecretsChanged>('secrets-changed', { count: field.u64 }) },
+  precheck: ({ change }, { view }) => refuseSecretChange(view, change),
 
-  writeRequest: (writer, command) => field.struct(request).write(writer, command),
+  outcome(_action, view, { requestKey }) {
+    const result = view.resultOf(requestKey);
+    return result?.kind === 'secrets-changed' ? { count: result.count } : undefined;
+  },
 
-  decide(command, context) {
-    const { view, crypto, index } = context;
-    const { change, content, timeMs } = command;
-    const stale = conflictOf(view, command) ?? refuseSecretChange(view, change);
-    if (stale !== undefined) return stale;
-    const signed = contentOf(view, { kind: 'secrets', change }, crypto);
-    const approvals = authorize(context, command, signed, 'update');
-    if ('kind' in approvals) return approvals;
+  effect(command, { view, crypto, index }) {
+    const { change, content, approvals, timeMs } = command;
     const records = change.secrets.map((one, at) => ({
       ...one,
       value: content?.values[at],
@@ -109,7 +92,9 @@ export const CHANGE_SECRETS: KeyedCommandType<ChangeSecretsCommand, SecretsChang
       apply({ secrets, proposals }) {
         for (const record of records) secrets.put(record);
         if (affected.length > 0) secrets.revision = index;
-        proposals.dropSecrets(names);
+        proposals.drop('secrets', (other) =>
+          other.change.secrets.some(({ name }) => names.has(name)),
+        );
       },
       audit: () => ({
         timeMs,
@@ -117,10 +102,10 @@ export const CHANGE_SECRETS: KeyedCommandType<ChangeSecretsCommand, SecretsChang
       }),
     };
   },
-};
+});
 
 /** Refuses a change that does not fit the current versions, regardless of approvals. */
-export function refuseSecretChange(view: StateView, change: SecretChange): Refused | undefined {
+function refuseSecretChange(view: StateView, change: SecretChange): Refused | undefined {
   for (const { name, version } of change.secrets) {
     const record = view.secrets.get(name);
     if (change.action === 'delete' && record.value === undefined) {

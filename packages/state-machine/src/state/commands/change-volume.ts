@@ -3,42 +3,33 @@
  * displaces the holder. Only `erase` deletes the key, so a mistaken `accept` or `reset` can be
  * undone until a pod has acted on it.
  */
-import type { Sha256Hex, UnixMillis } from '@witan/core';
+import { field } from '@witan/core';
 import {
+  VOLUME_CHANGE,
   volumeChangeText,
   volumeNameText,
-  type Approval,
   type LeafEvent,
+  type VolumeAction,
   type VolumeChange,
 } from '@witan/manifest';
-import { authorize, contentOf } from './approval-content.ts';
-import type { KeyedCommandType } from './command-type.ts';
-import * as field from '../../encoding/fields.ts';
 import { approvedBy } from '../log-leaves.ts';
-import { conflictOf, type Refused } from '../refusals.ts';
+import type { Refused } from '../refusals.ts';
 import type { StateView } from '../view.ts';
 import {
   diskText,
   mayCreate,
   nextCounter,
   refuseVolume,
-  volumeChange,
   type VolumeRecord,
 } from '../tables/volume-record.ts';
 import { putVolume, refuseFull, refuseUnlisted } from './use-volume.ts';
+import {
+  approvedCommand,
+  type ApprovedCommand,
+  type ApprovedCommandType,
+} from './approved-command.ts';
 
-export interface ChangeVolumeCommand {
-  readonly kind: 'change-volume';
-  readonly requestKey: field.RequestKey;
-  /** The transition that the owners built on. */
-  readonly previousTransition: Sha256Hex;
-  /** The number of earlier changes of this volume, as the owners saw it. */
-  readonly number: number;
-  readonly change: VolumeChange;
-  readonly approvals: readonly Approval[];
-  /** The leader's clock. */
-  readonly timeMs: UnixMillis;
-}
+export type ChangeVolumeCommand = ApprovedCommand<'change-volume', VolumeAction>;
 
 export interface VolumeChanged {
   readonly kind: 'volume-changed';
@@ -54,36 +45,26 @@ export type ChangeVolumeCode =
   /** The volume already is in the requested state. */
   | 'VOLUME_UNCHANGED';
 
-const request = {
-  previousTransition: field.digest,
-  number: field.u64,
-  change: volumeChange,
-  approvals: field.approvals,
-};
+type Definition = ApprovedCommandType<ChangeVolumeCommand, VolumeChanged, VolumeAction>;
 
-export const CHANGE_VOLUME: KeyedCommandType<ChangeVolumeCommand, VolumeChanged> = {
+export const CHANGE_VOLUME: Definition = approvedCommand({
+  kind: 'change-volume',
+  change: VOLUME_CHANGE,
   tag: 10,
   since: () => 3,
-  codec: field.variant<ChangeVolumeCommand>('change-volume', {
-    requestKey: field.key,
-    ...request,
-    timeMs: field.time,
-  }),
   result: {
     tag: 6,
     codec: field.variant<VolumeChanged>('volume-changed', { number: field.u64, count: field.u64 }),
   },
+  precheck: (action, { view }) => refuseVolumeChange(view, action),
 
-  writeRequest: (writer, command) => field.struct(request).write(writer, command),
+  outcome({ number }, view, { requestKey }) {
+    const result = view.resultOf(requestKey);
+    const isIt = result?.kind === 'volume-changed' && result.number === number + 1;
+    return isIt ? { count: result.count } : undefined;
+  },
 
-  decide(command, context) {
-    const { view, crypto } = context;
-    const refusal = conflictOf(view, command) ?? refuseVolumeChange(view, command);
-    if (refusal !== undefined) return refusal;
-    const { number, change, timeMs } = command;
-    const content = contentOf(view, { kind: 'volume', number, change }, crypto);
-    const approvals = authorize(context, command, content, 'update');
-    if ('kind' in approvals) return approvals;
+  effect({ change, approvals, timeMs }, { view }) {
     const before = view.volumes.get(change);
     const after = changed(before, change, view.epoch);
     const volume = volumeNameText(change);
@@ -93,7 +74,7 @@ export const CHANGE_VOLUME: KeyedCommandType<ChangeVolumeCommand, VolumeChanged>
       result: { kind: 'volume-changed', number: after.changes, count: approvals.length },
       apply(state) {
         putVolume(state, after, timeMs);
-        state.proposals.dropVolume(volume);
+        state.proposals.drop('volume', (other) => volumeNameText(other.change) === volume);
       },
       audit: () => ({
         timeMs,
@@ -101,12 +82,12 @@ export const CHANGE_VOLUME: KeyedCommandType<ChangeVolumeCommand, VolumeChanged>
       }),
     };
   },
-};
+});
 
 /** Refuses a change that does not fit the volume's record, regardless of approvals. */
-export function refuseVolumeChange(
+function refuseVolumeChange(
   view: StateView,
-  { number, change }: Pick<ChangeVolumeCommand, 'number' | 'change'>,
+  { number, change }: VolumeAction,
 ): Refused | undefined {
   const record = view.volumes.get(change);
   // A record outlives its manifest entry, so that owners can still erase it.

@@ -1,13 +1,13 @@
 /** The interface that each replicated command implements. See docs/development/extending.md. */
-import type { CanonicalWriter, Crypto, UnixMillis } from '@witan/core';
-import type { LeafEvent, ParseManifest, RotationStep } from '@witan/manifest';
-import type { Codec, Variant } from '../../encoding/fields.ts';
+import type { CanonicalWriter, Codec, Crypto, field, UnixMillis } from '@witan/core';
+import type { LeafEvent, ParseManifest, ProposedAction, RotationStep } from '@witan/manifest';
 import type { HeldCertificates } from '../tables/held-certificates.ts';
 import type { Parts } from '../parts.ts';
-import type { ProposedAction } from '../tables/proposals.ts';
 import type { Failure } from '../results.ts';
-import type { Section } from '../../encoding/sections.ts';
+import type { AnySection } from '../../encoding/sections.ts';
 import type { ApplyResult, StateView } from '../view.ts';
+import type { SecretTable } from '../tables/secret-table.ts';
+import type { VolumeTable } from '../tables/volume-table.ts';
 
 /** The definition of one kind of command. Tags and encodings never change after a release. */
 export interface CommandType<Command, Result> {
@@ -18,7 +18,7 @@ export interface CommandType<Command, Result> {
   readonly codec: Codec<Command>;
   readonly result: ResultType<Result>;
   /** The snapshot section that holds this command's own state, if it has any. */
-  readonly section?: Section<unknown>;
+  readonly section?: AnySection;
   /**
    * Validates the command against the state. Must be deterministic and must not change anything,
    * because leaders also call it as a dry run.
@@ -39,7 +39,7 @@ export interface KeyedCommandType<Command, Result> extends CommandType<Command, 
 export interface ResultType<Result> {
   /** Identifies the result in snapshots. Only results with a tag are stored for retries. */
   readonly tag?: number;
-  readonly codec: Variant<Result>;
+  readonly codec: field.Variant<Result>;
 }
 
 /** The fields of a command or operation that affect which state version it needs. */
@@ -61,6 +61,8 @@ export interface DecideContext extends Pick<Parts, 'proposals' | 'issued'> {
 
 /** The state that `Effect.apply` may change. */
 export interface MutableState extends Omit<Parts, 'appliedIndex' | 'log' | 'requests'> {
+  readonly volumes: VolumeTable;
+  readonly secrets: SecretTable;
   readonly held: HeldCertificates;
   /** The highest state version that this replica supports. */
   readonly stateVersion: number;

@@ -3,16 +3,23 @@
  * Anything that needs a clock, random numbers or private keys is computed by the leader and stored
  * in the command. To add a command, see docs/development/extending.md.
  */
-import { CanonicalWriter, sha256Hex, toHex, type Crypto, type Sha256Hex } from '@witan/core';
+import {
+  badValue,
+  CanonicalWriter,
+  field,
+  sha256Hex,
+  toHex,
+  type Crypto,
+  type Sha256Hex,
+} from '@witan/core';
 import {
   APPROVE,
   type ApprovalRecorded,
   type ApproveCode,
   type ApproveCommand,
 } from './approve.ts';
-import { badValue, decodeWith } from '../../encoding/codec.ts';
+import { decodeWith } from '../../encoding/codec.ts';
 import type { CommandType, KeyedCommandType, VersionedFields } from './command-type.ts';
-import * as field from '../../encoding/fields.ts';
 import {
   ISSUE_CERTIFICATE,
   type IssueCertificateCommand,
@@ -65,6 +72,7 @@ import {
   type WithdrawCode,
   type WithdrawCommand,
 } from './withdraw.ts';
+import type { RequestKey } from '../../encoding/request-key.ts';
 
 export type { SeedParts } from './rotate.ts';
 export type {
@@ -173,7 +181,7 @@ const PLAIN_KINDS = [
 export type PlainCommand = Extract<Command, { kind: (typeof PLAIN_KINDS)[number] }>;
 
 /** A command that a client may retry under the same request key. */
-export type KeyedCommand = Extract<Command, { requestKey: field.RequestKey }>;
+export type KeyedCommand = Extract<Command, { requestKey: RequestKey }>;
 
 type TypeOf<One> = One extends KeyedCommand
   ? KeyedCommandType<One, Success>
@@ -183,6 +191,13 @@ type TypeOf<One> = One extends KeyedCommand
 export const COMMAND_TYPES: readonly CommandType<Command, Success>[] = Object.values(COMMANDS);
 
 const COMMAND_LABEL = 'witan/command/v1';
+const COMMAND = field.union<Command>(
+  Object.entries<CommandType<Command, Success>>(COMMANDS).map(([kind, { tag, codec }]) => ({
+    tag,
+    codec: { ...codec, kind },
+  })),
+  () => badValue('another kind of command'),
+);
 
 /** Looks up the definition of a command. */
 export function typeOf({ kind }: Pick<Command, 'kind'>): CommandType<Command, Success> {
@@ -201,9 +216,8 @@ export function versionNeeded(command: Pick<Command, 'kind'> & VersionedFields):
 
 /** Returns the canonical encoding of a command. */
 export function encodeCommand(command: Command): Uint8Array {
-  const { tag, codec } = typeOf(command);
-  const writer = new CanonicalWriter().text(COMMAND_LABEL).u8(tag);
-  codec.write(writer, command);
+  const writer = new CanonicalWriter().text(COMMAND_LABEL);
+  COMMAND.write(writer, command);
   return writer.finish();
 }
 
@@ -211,10 +225,7 @@ export function encodeCommand(command: Command): Uint8Array {
 export function decodeCommand(bytes: Uint8Array): Command {
   return decodeWith('COMMAND_MALFORMED', bytes, COMMAND_BYTES_MAX, (reader) => {
     if (reader.text(64) !== COMMAND_LABEL) throw badValue('another label');
-    const tag = reader.u8();
-    const type = COMMAND_TYPES.find((one) => one.tag === tag);
-    if (type === undefined) throw badValue('another kind of command');
-    return type.codec.read(reader);
+    return COMMAND.read(reader);
   });
 }
 

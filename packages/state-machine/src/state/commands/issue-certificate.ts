@@ -1,13 +1,20 @@
 /** The `issue-certificate` command: records a certificate before the workload receives it. */
-import type { Generation, Sha256Hex, SlotName, UnixMillis } from '@witan/core';
+import {
+  badValue,
+  field,
+  type Codec,
+  type Generation,
+  type Sha256Hex,
+  type SlotName,
+  type UnixMillis,
+} from '@witan/core';
 import { versionsOf, type LeafEvent } from '@witan/manifest';
-import { badValue } from '../../encoding/codec.ts';
 import type { KeyedCommandType } from './command-type.ts';
-import * as field from '../../encoding/fields.ts';
 import * as limits from '../../limits.ts';
 import type { StateView } from '../view.ts';
 import { POD_INSTANCE, type PodInstance } from '../tables/volume-table.ts';
 import { refuseInstance } from './use-volume.ts';
+import { REQUEST_KEY, type RequestKey } from '../../encoding/request-key.ts';
 
 /** A certificate that the cluster agreed to issue. */
 export interface IssuedIdentity {
@@ -28,7 +35,7 @@ export interface IssuedIdentity {
 
 export interface IssueCertificateCommand extends Omit<IssuedIdentity, 'index'> {
   readonly kind: 'issue-certificate';
-  readonly requestKey: field.RequestKey;
+  readonly requestKey: RequestKey;
   /** Used only in the audit log. */
   readonly recorded: {
     /** The leader's clock. */
@@ -48,7 +55,7 @@ export interface Issued {
 const serialNumber = field.hex(limits.SERIAL_BYTES);
 const workloadName = field.text(limits.WORKLOAD_NAME_BYTES_MAX);
 
-export const ISSUED_IDENTITY: field.Codec<IssuedIdentity> = field.struct<IssuedIdentity>({
+export const ISSUED_IDENTITY: Codec<IssuedIdentity> = field.struct<IssuedIdentity>({
   serial: serialNumber,
   workload: workloadName,
   spkiSha256: field.digest,
@@ -65,7 +72,7 @@ export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued
   since: () => 0,
   codec: field.checked(
     field.variant<IssueCertificateCommand>('issue-certificate', {
-      requestKey: field.key,
+      requestKey: REQUEST_KEY,
       workload: workloadName,
       spkiSha256: field.digest,
       evidenceSha256: field.digest,

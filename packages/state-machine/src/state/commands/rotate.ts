@@ -1,41 +1,29 @@
 /** The `rotate` command: performs one owner-approved step of a key, CA or secret rotation. */
-import type { Sha256Hex, UnixMillis } from '@witan/core';
+import { field, type UnixMillis } from '@witan/core';
 import {
   RECOVERY_HEADER_BYTES_MAX,
+  ROTATION_CHANGE,
   rotationText,
   SECRET_VERSION_MAX,
   SIGNATURE_BYTES,
-  type Approval,
+  type RotationAction,
   type RotationStep,
 } from '@witan/manifest';
-import { authorize, contentOf } from './approval-content.ts';
-import type { KeyedCommandType } from './command-type.ts';
-import * as field from '../../encoding/fields.ts';
 import type { IssuedIdentity } from './issue-certificate.ts';
 import * as limits from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
-import { conflictOf, refused, type Refused } from '../refusals.ts';
+import { refused, type Refused } from '../refusals.ts';
 import { activatedSeed, refuseSeedLeft, refuseSeedStep } from './rotate-seed.ts';
-import {
-  certificateCountOf,
-  phaseFor,
-  readStep,
-  type RotationRecord,
-} from '../tables/rotations.ts';
+import { certificateCountOf, phaseFor, type RotationRecord } from '../tables/rotations.ts';
 import { saltFor, SALTS, SALTS_SINCE } from '../tables/salts.ts';
 import type { StateView } from '../view.ts';
+import {
+  approvedCommand,
+  type ApprovedCommand,
+  type ApprovedCommandType,
+} from './approved-command.ts';
 
-export interface RotateCommand {
-  readonly kind: 'rotate';
-  readonly requestKey: field.RequestKey;
-  /** The transition that the owners built on. */
-  readonly previousTransition: Sha256Hex;
-  /** The number of earlier rotation steps, as the owners saw it. */
-  readonly number: number;
-  readonly step: RotationStep;
-  readonly approvals: readonly Approval[];
-  /** The leader's clock. */
-  readonly timeMs: UnixMillis;
+export interface RotateCommand extends ApprovedCommand<'rotate', RotationAction> {
   /** DER certificates that the leader created for this step; see `certificateCountOf`. */
   readonly certificates: readonly Uint8Array[];
   /** Present only for `seed activate`. */
@@ -74,50 +62,42 @@ export type RotateCode =
   /** A CA or secret still derives from the previous seed. */
   | 'ROTATION_SEED_NEEDED';
 
-const request = {
-  previousTransition: field.digest,
-  number: field.u64,
-  step: { write: (writer, step) => writer.text(rotationText(step)), read: readStep },
-  approvals: field.approvals,
-} satisfies Partial<field.Fields<RotateCommand>>;
+type Definition = ApprovedCommandType<RotateCommand, Rotated, RotationAction>;
 
-export const ROTATE: KeyedCommandType<RotateCommand, Rotated> = {
+export const ROTATE: Definition = approvedCommand<RotateCommand, Rotated, RotationAction>({
+  kind: 'rotate',
+  change: ROTATION_CHANGE,
   tag: 4,
   since: ({ step }) => (step?.target === 'confirm' ? 3 : 1),
-  codec: field.variant<RotateCommand>('rotate', {
-    requestKey: field.key,
-    ...request,
-    timeMs: field.time,
+  leaderFields: {
     certificates: field.list(
       limits.ROTATION_CERTIFICATES_MAX,
       field.bytes(limits.CERTIFICATE_BYTES_MAX),
     ),
     seed: field.trailing(
       field.struct<SeedParts>({
-        linkSignature: {
-          write: (writer, signature) => writer.fixed(signature),
-          read: (reader) => reader.fixed(SIGNATURE_BYTES),
-        },
+        linkSignature: field.fixed(SIGNATURE_BYTES),
         recoveryHeader: field.optional(field.bytes(RECOVERY_HEADER_BYTES_MAX)),
       }),
     ),
-  }),
+  },
   result: {
     tag: 5,
     codec: field.variant<Rotated>('rotated', { number: field.u64, version: field.u64 }),
   },
   section: SALTS,
+  precheck: (action, { view }) => refuseStep(view, action),
 
-  writeRequest: (writer, command) => field.struct(request).write(writer, command),
+  outcome({ number, step }, view, { previousTransition }) {
+    const record = view.rotations.records[number];
+    const isIt =
+      record?.transition === previousTransition && rotationText(record.step) === rotationText(step);
+    if (!isIt) return undefined;
+    return { count: record.approvals.length, rotationNumber: BigInt(record.number) };
+  },
 
-  decide(command, context) {
-    const { view, index, crypto } = context;
-    const refusal = conflictOf(view, command) ?? refuseStep(view, command);
-    if (refusal !== undefined) return refusal;
-    const { step, timeMs, certificates } = command;
-    const content = contentOf(view, { kind: 'rotation', number: command.number, step }, crypto);
-    const approvals = authorize(context, command, content, 'update');
-    if ('kind' in approvals) return approvals;
+  effect(command, { view, index, crypto }) {
+    const { step, approvals, timeMs, certificates } = command;
     const seed =
       refuseCertificates(command) ??
       refuseLeftBehind(view, step, timeMs) ??
@@ -148,17 +128,13 @@ export const ROTATE: KeyedCommandType<RotateCommand, Rotated> = {
       keys: { rekeys: step.target === 'sealing' || isSeedNew, isSeedNew },
     };
   },
-};
+});
 
 /**
  * Refuses a step that may not follow the previous one, regardless of approvals. Unrenewed
  * certificates and members without the next seed are checked only when the step is performed.
  */
-export function refuseStep(
-  view: Pick<StateView, 'manifest' | 'recoveryHead' | 'rotations'>,
-  command: Pick<RotateCommand, 'step' | 'number'>,
-): Refused | undefined {
-  const { step, number } = command;
+function refuseStep(view: StateView, { step, number }: RotationAction): Refused | undefined {
   const { rotations, manifest } = view;
   const taken = rotations.records.length;
   if (manifest === undefined) {

@@ -3,11 +3,11 @@
  * needs no approvals, because owners approve the `seed activate` step. The first candidate wins;
  * later commands may update its holders, and may replace it only if no member holds it any more.
  */
+import { field } from '@witan/core';
 import { seedCommitment } from '@witan/manifest';
 import type { CommandType } from './command-type.ts';
-import * as field from '../../encoding/fields.ts';
 import { refused } from '../refusals.ts';
-import { readCandidate, writeCandidate, type SeedCandidate } from '../tables/seeds.ts';
+import { CANDIDATE, type SeedCandidate } from '../tables/seeds.ts';
 
 export interface SeedCandidateCommand {
   readonly kind: 'seed-candidate';
@@ -25,9 +25,7 @@ export type SeedCandidateCode = 'ROTATION_SEED_CANDIDATE_KNOWN';
 export const SEED_CANDIDATE: CommandType<SeedCandidateCommand, CandidateRecorded> = {
   tag: 8,
   since: () => 1,
-  codec: field.variant<SeedCandidateCommand>('seed-candidate', {
-    candidate: { write: writeCandidate, read: readCandidate },
-  }),
+  codec: field.variant<SeedCandidateCommand>('seed-candidate', { candidate: CANDIDATE }),
   result: { codec: field.variant<CandidateRecorded>('seed-candidate', { number: field.u64 }) },
 
   decide({ candidate }, { view: { clusterId, members, rotations }, crypto }) {

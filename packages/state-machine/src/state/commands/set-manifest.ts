@@ -2,11 +2,12 @@
  * The `set-manifest` command: a compare-and-swap on the latest transition. It validates the new
  * manifest, checks the approvals against the active one, and appends a signed transition.
  */
-import type { Generation, Sha256Hex, UnixMillis } from '@witan/core';
+import { field, type Generation, type Sha256Hex, type UnixMillis } from '@witan/core';
 import {
+  APPROVALS,
   checkAllowed,
   checkApproval,
-  checkApprovals,
+  checkApprovalsOf,
   isTransitionSignatureValid,
   MANIFEST_BYTES_MAX,
   manifestDigest,
@@ -18,13 +19,13 @@ import {
   withdrawnWorkloads,
   type Approval,
   type LeafEvent,
+  type ManifestAction,
   type Transition,
   type ValidatedManifest,
 } from '@witan/manifest';
 import { contentOf, refuseWithdrawn } from './approval-content.ts';
 import { refuseLargeWorkload } from './change-secrets.ts';
-import type { DecideContext, KeyedCommandType } from './command-type.ts';
-import * as field from '../../encoding/fields.ts';
+import type { DecideContext } from './command-type.ts';
 import type { BootstrapKeys, NewGeneration } from '../tables/ledger.ts';
 import { CERTIFICATE_BYTES_MAX, PUBLIC_KEY_BYTES_MAX } from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
@@ -32,17 +33,11 @@ import { OWNER_CHANGES, ownerChangesAfter } from '../tables/owner-changes.ts';
 import { nextShares } from '../tables/recovery-shares.ts';
 import { conflictOf, refused, type Refused } from '../refusals.ts';
 import type { StateView } from '../view.ts';
+import { REQUEST_KEY } from '../../encoding/request-key.ts';
+import type { ApprovedCommand, ApprovedCommandType } from './approved-command.ts';
 
-export interface SetManifestCommand {
-  readonly kind: 'set-manifest';
-  readonly requestKey: field.RequestKey;
-  /** The document exactly as the owner sent it. */
-  readonly manifest: Uint8Array;
-  /** The transition that the owner built on; `NO_TRANSITION` for the first manifest. */
-  readonly previousTransition: Sha256Hex;
-  readonly approvals: readonly Approval[];
-  /** The leader's clock. */
-  readonly timeMs: UnixMillis;
+/** The first manifest builds on `NO_TRANSITION`. */
+export interface SetManifestCommand extends ApprovedCommand<'set-manifest', ManifestAction> {
   /** DER. Present only with the first manifest. */
   readonly rootCertificate: Uint8Array | undefined;
   /** DER. The mesh CA of the new generation. */
@@ -70,15 +65,17 @@ export type SetManifestCode =
 /** Workloads per revocation entry. This is the first release's limit for a whole manifest. */
 const REVOKED_MAX = 1000;
 
-export const SET_MANIFEST: KeyedCommandType<SetManifestCommand, ManifestSet> = {
+/** Does not use `approvedCommand`, because the first manifest's own owners approve it. */
+export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, ManifestAction> = {
+  kind: 'set-manifest',
   tag: 1,
   section: OWNER_CHANGES,
   since: ({ manifestVersion = 0 }) => manifestVersion,
   codec: field.variant<SetManifestCommand>('set-manifest', {
-    requestKey: field.key,
+    requestKey: REQUEST_KEY,
     manifest: field.bytes(MANIFEST_BYTES_MAX),
     previousTransition: field.digest,
-    approvals: field.approvals,
+    approvals: APPROVALS,
     timeMs: field.time,
     rootCertificate: field.optional(field.bytes(CERTIFICATE_BYTES_MAX)),
     meshCaCertificate: field.bytes(CERTIFICATE_BYTES_MAX),
@@ -97,7 +94,21 @@ export const SET_MANIFEST: KeyedCommandType<SetManifestCommand, ManifestSet> = {
   writeRequest(writer, command, crypto) {
     field.digest.write(writer, manifestDigest(command.manifest, crypto));
     field.digest.write(writer, command.previousTransition);
-    field.approvals.write(writer, command.approvals);
+    APPROVALS.write(writer, command.approvals);
+  },
+
+  precheck({ manifest }, { parse }) {
+    parse(manifest);
+    return undefined;
+  },
+
+  outcome({ manifest }, view, { previousTransition }, crypto) {
+    const digest = manifestDigest(manifest, crypto);
+    const signed = view.transitions.findLast(
+      ({ transition }) =>
+        transition.previous === previousTransition && transition.manifestDigest === digest,
+    );
+    return signed && { count: signed.transition.approvals.length, transition: signed };
   },
 
   decide(command, context) {
@@ -184,14 +195,9 @@ function nextGeneration(
   const founding = bootstrapKeys(view, command);
   if (founding !== undefined && 'kind' in founding) return founding;
   const manifest = parse(command.manifest);
-  const approvals = checkApprovals({
+  const approvals = checkApprovalsOf(content, {
     active: view.manifest ?? manifest,
     isFirst: view.manifest === undefined,
-    subject: {
-      clusterId: view.clusterId,
-      previousTransition: view.head,
-      manifestDigest: manifest.digest,
-    },
     approvals: command.approvals,
     timeMs: command.timeMs,
     crypto,

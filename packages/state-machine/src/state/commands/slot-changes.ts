@@ -3,30 +3,32 @@
  * exact new list. Membership follows later: new replicas fill the added slots, and the members of
  * removed slots are removed one at a time.
  */
-import type { Sha256Hex, SlotName, UnixMillis } from '@witan/core';
-import type { Approval } from '@witan/manifest';
-import { authorize, contentOf } from './approval-content.ts';
-import { badValue } from '../../encoding/codec.ts';
-import type { KeyedCommandType } from './command-type.ts';
-import * as field from '../../encoding/fields.ts';
+import {
+  badValue,
+  field,
+  type Codec,
+  type Sha256Hex,
+  type SlotName,
+  type UnixMillis,
+} from '@witan/core';
+import {
+  APPROVALS,
+  SLOT_LIST,
+  SLOTS_CHANGE,
+  type Approval,
+  type SlotsAction,
+} from '@witan/manifest';
 import * as limits from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
-import { conflictOf, refused, type Refused } from '../refusals.ts';
+import { refused, type Refused } from '../refusals.ts';
 import type { StateView } from '../view.ts';
+import {
+  approvedCommand,
+  type ApprovedCommand,
+  type ApprovedCommandType,
+} from './approved-command.ts';
 
-export interface ChangeSlotsCommand {
-  readonly kind: 'change-slots';
-  readonly requestKey: field.RequestKey;
-  /** The transition that the owners built on. */
-  readonly previousTransition: Sha256Hex;
-  /** The number of earlier slot changes, as the owners saw it. */
-  readonly number: number;
-  /** The complete new list of slots. */
-  readonly slots: readonly SlotName[];
-  readonly approvals: readonly Approval[];
-  /** The leader's clock. */
-  readonly timeMs: UnixMillis;
-}
+export type ChangeSlotsCommand = ApprovedCommand<'change-slots', SlotsAction>;
 
 export interface SlotsChanged extends Pick<SlotChange, 'number' | 'slots'> {
   readonly kind: 'slots-changed';
@@ -66,46 +68,37 @@ export interface SlotChange {
 /** Allowed cluster sizes. An even size tolerates no more failures than the odd size below it. */
 const SLOT_COUNTS: readonly number[] = [1, 3, 5, 7];
 
-export const SLOT_CHANGE: field.Codec<SlotChange> = field.struct<SlotChange>({
+export const SLOT_CHANGE: Codec<SlotChange> = field.struct<SlotChange>({
   number: field.u64,
-  from: field.slots,
-  slots: field.slots,
+  from: SLOT_LIST,
+  slots: SLOT_LIST,
   transition: field.digest,
-  approvals: field.approvals,
+  approvals: APPROVALS,
   timeMs: field.time,
   index: field.u64,
 });
 
-const request = {
-  previousTransition: field.digest,
-  number: field.u64,
-  slots: field.slots,
-  approvals: field.approvals,
-};
+type Definition = ApprovedCommandType<ChangeSlotsCommand, SlotsChanged, SlotsAction>;
 
-export const CHANGE_SLOTS: KeyedCommandType<ChangeSlotsCommand, SlotsChanged> = {
+export const CHANGE_SLOTS: Definition = approvedCommand({
+  kind: 'change-slots',
+  change: SLOTS_CHANGE,
   tag: 3,
   since: () => 1,
-  codec: field.variant<ChangeSlotsCommand>('change-slots', {
-    requestKey: field.key,
-    ...request,
-    timeMs: field.time,
-  }),
   result: {
     tag: 4,
-    codec: field.variant<SlotsChanged>('slots-changed', { number: field.u64, slots: field.slots }),
+    codec: field.variant<SlotsChanged>('slots-changed', { number: field.u64, slots: SLOT_LIST }),
+  },
+  precheck: (action, { view }) => refuseSlots(view, action),
+
+  outcome({ number, slots }, view, { previousTransition }) {
+    const record = view.slotChanges[number];
+    const isIt = record?.transition === previousTransition && record.slots.join() === slots.join();
+    if (!isIt) return undefined;
+    return { count: record.approvals.length, slotsNumber: BigInt(record.number) };
   },
 
-  writeRequest: (writer, command) => field.struct(request).write(writer, command),
-
-  decide(command, context) {
-    const { view, index, crypto } = context;
-    const refusal = conflictOf(view, command) ?? refuseSlots(view, command);
-    if (refusal !== undefined) return refusal;
-    const { slots, timeMs } = command;
-    const content = contentOf(view, { kind: 'slots', number: command.number, slots }, crypto);
-    const approvals = authorize(context, command, content, 'membership');
-    if ('kind' in approvals) return approvals;
+  effect({ slots, approvals, timeMs }, { view, index }) {
     const number = view.slotChanges.length + 1;
     const { slots: from, head: transition } = view;
     return {
@@ -120,13 +113,10 @@ export const CHANGE_SLOTS: KeyedCommandType<ChangeSlotsCommand, SlotsChanged> = 
       }),
     };
   },
-};
+});
 
 /** Refuses a list that may not follow the current one, regardless of approvals. */
-export function refuseSlots(
-  view: StateView,
-  command: Pick<ChangeSlotsCommand, 'number' | 'slots'>,
-): Refused | undefined {
+function refuseSlots(view: StateView, command: SlotsAction): Refused | undefined {
   const { slots: to } = command;
   const { slots: from, slotChanges, members, manifest } = view;
   if (manifest === undefined) {

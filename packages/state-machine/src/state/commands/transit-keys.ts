@@ -3,9 +3,8 @@
  * first use, and stored here, so that it outlives that seed. It is never changed or deleted: the
  * Vault that it unseals may have been stopped for any length of time.
  */
-import { Secret, type UnixMillis } from '@witan/core';
+import { field, Secret, type UnixMillis } from '@witan/core';
 import type { CommandType } from './command-type.ts';
-import * as field from '../../encoding/fields.ts';
 import { refused } from '../refusals.ts';
 import type { Section } from '../../encoding/sections.ts';
 import type { StateView } from '../view.ts';

@@ -5,11 +5,17 @@
  * Instead, a repeated or late step never invalidates the label that is on the holder's disk. No
  * result, refusal or audit entry contains a key or a token.
  */
-import type { Generation, Secret, Sha256Hex, UnixMillis } from '@witan/core';
+import {
+  badValue,
+  field,
+  type Codec,
+  type Generation,
+  type Secret,
+  type Sha256Hex,
+  type UnixMillis,
+} from '@witan/core';
 import { hasOrdinal, volumeNameText, type LeafEvent, type VolumeName } from '@witan/manifest';
-import { badValue } from '../../encoding/codec.ts';
 import type { CommandType, MutableState } from './command-type.ts';
-import * as field from '../../encoding/fields.ts';
 import { VOLUME_RECORDS_MAX } from '../../limits.ts';
 import { refused, type Refused } from '../refusals.ts';
 import type { StateView } from '../view.ts';
@@ -103,7 +109,7 @@ const STEPS: readonly field.Variant<VolumeStep>[] = [
   variant<Confirm>('confirm', { tokenSha256, counter: u64 }),
 ];
 
-const STEP: field.Codec<VolumeStep> = {
+const STEP: Codec<VolumeStep> = {
   write(writer, step) {
     const tag = STEPS.findIndex(({ kind }) => kind === step.kind);
     STEPS[tag]?.write(writer.u8(tag), step);

@@ -5,14 +5,14 @@
  */
 import {
   assert,
+  badValue,
+  field,
   incarnationId,
   type CanonicalReader,
   type CanonicalWriter,
   type IncarnationId,
 } from '@witan/core';
-import { badValue } from '../../encoding/codec.ts';
 import type { CommandType } from './command-type.ts';
-import * as field from '../../encoding/fields.ts';
 import { MEMBERS_MAX } from '../../limits.ts';
 import { refused } from '../refusals.ts';
 

@@ -2,8 +2,9 @@
  * The `withdraw` command: revokes one owner's approvals of a change, including approvals that the
  * cluster has not seen. It is idempotent, so it has no request key.
  */
-import type { Sha256Hex, UnixMillis } from '@witan/core';
+import { field, type Sha256Hex, type UnixMillis } from '@witan/core';
 import {
+  APPROVAL,
   checkSignature,
   parseDetachedJws,
   revocationBytes,
@@ -11,7 +12,6 @@ import {
   type OwnerRole,
 } from '@witan/manifest';
 import type { CommandType } from './command-type.ts';
-import * as field from '../../encoding/fields.ts';
 import { WITHDRAWALS_PER_OWNER_MAX } from '../../limits.ts';
 import { refused } from '../refusals.ts';
 
@@ -42,7 +42,7 @@ export const WITHDRAW: CommandType<WithdrawCommand, ApprovalWithdrawn> = {
   since: () => 1,
   codec: field.variant<WithdrawCommand>('withdraw', {
     proposal: field.digest,
-    revocation: field.approval,
+    revocation: APPROVAL,
     timeMs: field.time,
   }),
   result: {

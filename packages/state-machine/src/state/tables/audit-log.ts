@@ -4,6 +4,7 @@
  */
 import {
   assert,
+  badValue,
   bytesEqual,
   inOrder,
   unixMillis,
@@ -21,7 +22,6 @@ import {
   type LogLeaf,
   type TreeHead,
 } from '@witan/manifest';
-import { badValue } from '../../encoding/codec.ts';
 import { LeafWindow } from './leaf-window.ts';
 
 /** Read access to the log. Proofs throw ManifestError MERKLE_OUT_OF_RANGE or MERKLE_PRUNED. */

@@ -8,13 +8,13 @@
  */
 import {
   assert,
+  badValue,
   readList,
   writeList,
   type CanonicalReader,
   type CanonicalWriter,
   type Slices,
 } from '@witan/core';
-import { badValue } from '../../encoding/codec.ts';
 import { ExpiryQueue } from './expiry-queue.ts';
 import { ISSUED_IDENTITY } from '../commands/issue-certificate.ts';
 import * as limits from '../../limits.ts';

@@ -4,13 +4,13 @@
  */
 import {
   assert,
+  badValue,
   concatBytes,
   type CanonicalReader,
   type CanonicalWriter,
   type Slices,
 } from '@witan/core';
 import { LOG_LEAF_BYTES_MAX } from '@witan/manifest';
-import { badValue } from '../../encoding/codec.ts';
 import * as limits from '../../limits.ts';
 
 const PAGE = 256;

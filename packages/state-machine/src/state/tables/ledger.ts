@@ -4,9 +4,10 @@
  */
 import {
   assert,
+  badValue,
   byteLengthOf,
-  generation,
   CanonicalWriter,
+  generation,
   inOrder,
   readList,
   writeBytes,
@@ -42,7 +43,6 @@ import {
   type SignedTransition,
   type ValidatedManifest,
 } from '@witan/manifest';
-import { badValue } from '../../encoding/codec.ts';
 import * as limits from '../../limits.ts';
 import type { StateMachineOptions } from '../options.ts';
 import { NO_SHARES, readShares, writeShares, type GivenShares } from './recovery-shares.ts';

@@ -4,14 +4,14 @@
  * same voter set, or one machine could vote twice.
  */
 import {
+  badValue,
   CanonicalWriter,
-  incarnationId,
-  slotName,
+  field,
   type CanonicalReader,
   type IncarnationId,
   type SlotName,
 } from '@witan/core';
-import { badValue, decodeWith, readHex, writeHex } from '../../encoding/codec.ts';
+import { decodeWith } from '../../encoding/codec.ts';
 import * as limits from '../../limits.ts';
 
 const MEMBER_LABEL = 'witan/member/v1';
@@ -149,14 +149,14 @@ export function decodeMember(bytes: Uint8Array): MemberInfo {
 /** Appends a member. The node ID is derived from the incarnation and is not written. */
 export function writeMember(writer: CanonicalWriter, member: MemberInfo): void {
   writer.text(member.slot);
-  writeHex(writer, member.incarnation);
+  field.incarnation.write(writer, member.incarnation);
   writer.text(member.address);
 }
 
 /** Reads the output of `writeMember`. */
 export function readMember(reader: CanonicalReader): MemberInfo {
-  const slot = slotName(reader.text(63));
-  const incarnation = incarnationId(readHex(reader, 32));
+  const slot = field.slot.read(reader);
+  const incarnation = field.incarnation.read(reader);
   const nodeId = nodeIdOf(incarnation);
   if (nodeId === 0) throw badValue('an incarnation without a node id');
   const address = reader.text(limits.ADDRESS_BYTES_MAX);

@@ -2,9 +2,8 @@
  * Retains the manifests that changed who may approve updates, after the ledger has pruned them. A
  * pod needs them to get from the owners in its initdata to those who signed the active manifest.
  */
-import { byteLengthOf, type Generation } from '@witan/core';
+import { byteLengthOf, field, type Generation } from '@witan/core';
 import { MANIFEST_BYTES_MAX, type ValidatedManifest } from '@witan/manifest';
-import * as field from '../../encoding/fields.ts';
 import { OWNER_CHANGES_BYTES_MAX, OWNER_CHANGES_MAX } from '../../limits.ts';
 import type { Section } from '../../encoding/sections.ts';
 import type { StateView } from '../view.ts';

@@ -6,46 +6,27 @@
  * for the others, and the number of owners bounds its size (I10).
  */
 import {
+  badValue,
+  field,
   inOrder,
   readList,
-  sha256Hex,
-  slotName,
   writeList,
   type CanonicalReader,
   type CanonicalWriter,
   type Sha256Hex,
   type Slices,
-  type SlotName,
   type UnixMillis,
 } from '@witan/core';
 import {
-  APPROVALS_MAX,
+  APPROVALS,
   expiryOf,
-  MANIFEST_BYTES_MAX,
   OWNERS_MAX,
-  readApproval,
-  rotationText,
-  writeApproval,
+  PROPOSED_ACTION,
   type Approval,
-  volumeNameText,
-  type RotationStep,
-  type SecretChange,
-  type VolumeChange,
+  type ChangeKind,
+  type ProposedAction,
 } from '@witan/manifest';
-import { badValue, readHex, writeHex } from '../../encoding/codec.ts';
-import { secretChange } from '../../encoding/fields.ts';
 import * as limits from '../../limits.ts';
-import { readStep } from './rotations.ts';
-import { volumeChange } from './volume-record.ts';
-
-/** A change that owners can approve one at a time. */
-export type ProposedAction =
-  | { readonly kind: 'manifest'; readonly manifest: Uint8Array }
-  | { readonly kind: 'slots'; readonly number: number; readonly slots: readonly SlotName[] }
-  | { readonly kind: 'rotation'; readonly number: number; readonly step: RotationStep }
-  | { readonly kind: 'volume'; readonly number: number; readonly change: VolumeChange }
-  /** A proposal stores no values. The approval that completes it supplies them. */
-  | { readonly kind: 'secrets'; readonly change: SecretChange };
 
 /** A change that does not have enough approvals yet. */
 export interface Proposal {
@@ -70,6 +51,19 @@ export interface Withdrawal {
   /** Approvals that expire at or before this time are void. Unix seconds. */
   readonly untilSeconds: number;
 }
+
+const PROPOSAL = field.struct<Proposal>({
+  id: field.digest,
+  previousTransition: field.digest,
+  action: PROPOSED_ACTION,
+  opener: field.digest,
+  approvals: APPROVALS,
+});
+const WITHDRAWAL = field.struct<Withdrawal>({
+  owner: field.digest,
+  proposal: field.digest,
+  untilSeconds: field.u64,
+});
 
 /** A proposal expires with its last approval. */
 function expiresMs({ approvals }: Proposal): number {
@@ -199,36 +193,22 @@ export class ProposalTable {
     this.#withdrawals.clear();
   }
 
-  /** Called when a change of this kind is applied, which makes the other proposals of it stale. */
-  drop(kind: 'slots' | 'rotation'): void {
+  /** Called when a change is applied, to drop the proposals of its kind that it makes stale. */
+  drop<Kind extends ChangeKind>(
+    kind: Kind,
+    isStale: (action: ProposedAction<Kind>) => boolean = () => true,
+  ): void {
     for (const [id, { action }] of this.#proposals) {
-      if (action.kind === kind) this.#proposals.delete(id);
-    }
-  }
-
-  /** Called when a volume is changed, which makes the other proposals for it stale. */
-  dropVolume(name: string): void {
-    for (const [id, { action }] of this.#proposals) {
-      if (action.kind === 'volume' && volumeNameText(action.change) === name) {
+      if (action.kind === kind && isStale(action as ProposedAction<Kind>))
         this.#proposals.delete(id);
-      }
-    }
-  }
-
-  /** Called when secrets are changed, which makes the other proposals for them stale. */
-  dropSecrets(names: ReadonlySet<string>): void {
-    for (const [id, { action }] of this.#proposals) {
-      if (action.kind === 'secrets' && action.change.secrets.some(({ name }) => names.has(name))) {
-        this.#proposals.delete(id);
-      }
     }
   }
 
   /** Writes the table as it is at the time of the call. */
   write(writer: CanonicalWriter): Slices {
     return inOrder([
-      writeList(writer, [...this.proposals], writeProposal),
-      writeList(writer, [...this.withdrawals], writeWithdrawal),
+      writeList(writer, [...this.proposals], PROPOSAL.write),
+      writeList(writer, [...this.withdrawals], WITHDRAWAL.write),
     ]);
   }
 
@@ -236,17 +216,13 @@ export class ProposalTable {
   static *read(reader: CanonicalReader, head: Sha256Hex): Slices<ProposalTable> {
     const table = new ProposalTable();
     const proposalsMax = limits.PROPOSALS_PER_OWNER_MAX * OWNERS_MAX;
-    for (const proposal of yield* readList(reader, proposalsMax, readProposal)) {
+    for (const proposal of yield* readList(reader, proposalsMax, PROPOSAL.read)) {
       const isFresh = !table.#proposals.has(proposal.id) && proposal.approvals.length > 0;
       if (!isFresh || proposal.previousTransition !== head)
         throw badValue('a duplicate, empty or stale proposal');
       table.#proposals.set(proposal.id, proposal);
     }
-    const withdrawals = reader.list(limits.WITHDRAWALS_PER_OWNER_MAX * OWNERS_MAX, (from) => ({
-      owner: sha256Hex(readHex(from, 32)),
-      proposal: sha256Hex(readHex(from, 32)),
-      untilSeconds: from.u64(),
-    }));
+    const withdrawals = reader.list(limits.WITHDRAWALS_PER_OWNER_MAX * OWNERS_MAX, WITHDRAWAL.read);
     for (const withdrawal of withdrawals) {
       const { owner, proposal } = withdrawal;
       if (table.voidUntil(owner, proposal) !== undefined) throw badValue('a duplicate withdrawal');
@@ -254,64 +230,4 @@ export class ProposalTable {
     }
     return table;
   }
-}
-
-const ACTIONS: readonly ProposedAction['kind'][] = [
-  'manifest',
-  'slots',
-  'rotation',
-  'volume',
-  'secrets',
-];
-
-/** Appends an action. */
-export function writeAction(writer: CanonicalWriter, action: ProposedAction): void {
-  writer.u8(ACTIONS.indexOf(action.kind));
-  if (action.kind === 'manifest') writer.bytes(action.manifest);
-  else if (action.kind === 'rotation') writer.u64(action.number).text(rotationText(action.step));
-  else if (action.kind === 'volume') volumeChange.write(writer.u64(action.number), action.change);
-  else if (action.kind === 'secrets') secretChange.write(writer, action.change);
-  else writer.u64(action.number).list(action.slots, (to, slot) => to.text(slot));
-}
-
-/** Reads the output of `writeAction`. */
-export function readAction(reader: CanonicalReader): ProposedAction {
-  const kind = ACTIONS[reader.u8()];
-  if (kind === 'manifest') return { kind, manifest: reader.bytes(MANIFEST_BYTES_MAX) };
-  if (kind === undefined) throw badValue('another kind of action');
-  if (kind === 'rotation') return { kind, number: reader.u64(), step: readStep(reader) };
-  if (kind === 'volume') return { kind, number: reader.u64(), change: volumeChange.read(reader) };
-  if (kind === 'secrets') return { kind, change: secretChange.read(reader) };
-  return {
-    kind,
-    number: reader.u64(),
-    slots: reader.list(limits.SLOTS_MAX, (from) => slotName(from.text(63))),
-  };
-}
-
-function writeWithdrawal(
-  writer: CanonicalWriter,
-  { owner, proposal, untilSeconds }: Withdrawal,
-): void {
-  writeHex(writer, owner);
-  writeHex(writer, proposal);
-  writer.u64(untilSeconds);
-}
-
-function writeProposal(writer: CanonicalWriter, proposal: Proposal): void {
-  writeHex(writer, proposal.id);
-  writeHex(writer, proposal.previousTransition);
-  writeAction(writer, proposal.action);
-  writeHex(writer, proposal.opener);
-  writer.list(proposal.approvals, writeApproval);
-}
-
-function readProposal(reader: CanonicalReader): Proposal {
-  return {
-    id: sha256Hex(readHex(reader, 32)),
-    previousTransition: sha256Hex(readHex(reader, 32)),
-    action: readAction(reader),
-    opener: sha256Hex(readHex(reader, 32)),
-    approvals: reader.list(APPROVALS_MAX, readApproval),
-  };
 }

@@ -4,7 +4,7 @@
  * threshold changed, for those owners, and under the next number. Each share is encrypted to its
  * owner, so only the owners can verify that the shares reconstruct the seed.
  */
-import type { CanonicalReader, CanonicalWriter, ClusterId } from '@witan/core';
+import { badValue, type CanonicalReader, type CanonicalWriter, type ClusterId } from '@witan/core';
 import {
   decodeRecoveryHeaderUnverified,
   encodeRecoveryHeader,
@@ -16,7 +16,6 @@ import {
   type RecoveryHeader,
   type ShareHolders,
 } from '@witan/manifest';
-import { badValue } from '../../encoding/codec.ts';
 import { refused, type Refused } from '../refusals.ts';
 
 /** The replicated record of the recovery shares. */

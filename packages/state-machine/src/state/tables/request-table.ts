@@ -4,19 +4,19 @@
  */
 import {
   assert,
+  badValue,
+  field,
   readList,
-  sha256Hex,
   writeList,
   type CanonicalReader,
   type CanonicalWriter,
   type Sha256Hex,
   type Slices,
 } from '@witan/core';
-import { badValue, readHex, writeHex } from '../../encoding/codec.ts';
-import { requestKey, type RequestKey } from '../../encoding/fields.ts';
 import * as limits from '../../limits.ts';
 import type { IssuedTable } from './issued-table.ts';
-import { readResult, writeResult, type CommandResult, type IssuedIdentity } from '../results.ts';
+import { STORED_RESULT, type CommandResult, type IssuedIdentity } from '../results.ts';
+import { REQUEST_KEY, type RequestKey } from '../../encoding/request-key.ts';
 
 export interface RequestEntry {
   readonly key: RequestKey;
@@ -25,6 +25,13 @@ export interface RequestEntry {
   readonly digest: Sha256Hex;
   readonly result: CommandResult;
 }
+
+const ENTRY = field.struct<RequestEntry>({
+  key: REQUEST_KEY,
+  index: field.u64,
+  digest: field.digest,
+  result: STORED_RESULT,
+});
 
 export class RequestTable {
   /** Sorted by log index, because entries are only appended. */
@@ -56,12 +63,7 @@ export class RequestTable {
 
   /** Writes the results as they are at the time of the call. */
   write(writer: CanonicalWriter): Slices {
-    return writeList(writer, [...this.#entries.values()], (to, entry) => {
-      writeHex(to, entry.key);
-      to.u64(entry.index);
-      writeHex(to, entry.digest);
-      writeResult(to, entry.result);
-    });
+    return writeList(writer, [...this.#entries.values()], ENTRY.write);
   }
 
   /**
@@ -75,15 +77,10 @@ export class RequestTable {
   ): Slices<RequestTable> {
     const table = new RequestTable();
     yield* readList(reader, limits.REQUESTS_MAX, (from) => {
-      const entry = {
-        key: requestKey(from.fixed(limits.REQUEST_KEY_BYTES)),
-        index: from.u64(),
-        digest: sha256Hex(readHex(from, 32)),
-        result: sharing(readResult(from), issued),
-      };
+      const entry = ENTRY.read(from);
       const ascends = entry.index > table.#newestIndex && entry.index <= indexMax;
       if (!ascends || table.#entries.has(entry.key)) throw badValue('request keys out of order');
-      table.add(entry);
+      table.add({ ...entry, result: sharing(entry.result, issued) });
     });
     return table;
   }

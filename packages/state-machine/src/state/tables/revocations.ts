@@ -4,12 +4,12 @@
  * serial numbers are derived from the certificate records.
  */
 import {
-  unixMillis,
+  badValue,
+  field,
   type CanonicalReader,
   type CanonicalWriter,
   type UnixMillis,
 } from '@witan/core';
-import { badValue } from '../../encoding/codec.ts';
 import * as limits from '../../limits.ts';
 import type { IssuedIdentity } from '../results.ts';
 
@@ -21,6 +21,12 @@ export interface Revocation {
   /** The clock of the leader that set the manifest. */
   readonly timeMs: UnixMillis;
 }
+
+const REVOCATION = field.struct<Revocation>({
+  workload: field.text(limits.WORKLOAD_NAME_BYTES_MAX),
+  beforeIndex: field.u64,
+  timeMs: field.time,
+});
 
 export class Revocations {
   readonly #byWorkload = new Map<string, Revocation>();
@@ -65,20 +71,13 @@ export class Revocations {
   }
 
   write(writer: CanonicalWriter): void {
-    writer.u64(this.#number).list([...this.#byWorkload.values()], (to, revocation) => {
-      to.text(revocation.workload).u64(revocation.beforeIndex).u64(revocation.timeMs);
-    });
+    writer.u64(this.#number).list([...this.#byWorkload.values()], REVOCATION.write);
   }
 
   static read(reader: CanonicalReader): Revocations {
     const revocations = new Revocations();
     revocations.#number = reader.u64();
-    const list = reader.list(limits.ISSUED_MAX, (from) => ({
-      workload: from.text(limits.WORKLOAD_NAME_BYTES_MAX),
-      beforeIndex: from.u64(),
-      timeMs: unixMillis(from.u64()),
-    }));
-    for (const revocation of list) {
+    for (const revocation of reader.list(limits.ISSUED_MAX, REVOCATION.read)) {
       const { workload } = revocation;
       if (revocations.#byWorkload.has(workload)) throw badValue('a workload revoked twice');
       revocations.#byWorkload.set(workload, revocation);

@@ -6,27 +6,17 @@
  */
 import {
   assert,
-  sha256Hex,
-  unixMillis,
+  badValue,
+  field,
   type CanonicalReader,
   type CanonicalWriter,
   type Generation,
   type Sha256Hex,
   type UnixMillis,
 } from '@witan/core';
-import {
-  APPROVALS_MAX,
-  readApproval,
-  ROTATION_TEXT_BYTES_MAX,
-  rotationOfText,
-  rotationText,
-  writeApproval,
-  type Approval,
-  type RotationStep,
-} from '@witan/manifest';
-import { badValue, readHex, writeHex } from '../../encoding/codec.ts';
+import { APPROVALS, ROTATION_STEP, type Approval, type RotationStep } from '@witan/manifest';
 import * as limits from '../../limits.ts';
-import { Seeds, type SeedsView } from './seeds.ts';
+import { PHASE, Seeds, type SeedsView } from './seeds.ts';
 
 /** The stored record of one rotation step. */
 export interface RotationRecord {
@@ -77,7 +67,25 @@ const IDLE: CaState = {
   sinceIndex: 0,
 };
 
-const PHASES: readonly CaState['phase'][] = ['idle', 'prepared', 'activated'];
+const RECORD = field.struct<RotationRecord>({
+  number: field.u64,
+  step: ROTATION_STEP,
+  version: field.u64,
+  transition: field.digest,
+  approvals: APPROVALS,
+  timeMs: field.time,
+  index: field.u64,
+});
+const CERTIFICATE = field.bytes(limits.CERTIFICATE_BYTES_MAX);
+const LINK = field.struct<RootLink>({ certificate: CERTIFICATE, cross: CERTIFICATE });
+const CA = field.struct<CaState>({
+  phase: PHASE,
+  newest: field.u64,
+  active: field.u64,
+  certificate: field.optional(CERTIFICATE),
+  beside: field.optional(CERTIFICATE),
+  sinceIndex: field.u64,
+});
 
 /** Read access to the rotation state. */
 export interface RotationsView {
@@ -181,26 +189,22 @@ export class Rotations implements RotationsView {
   }
 
   write(writer: CanonicalWriter): void {
-    writer.list(this.#records, writeRecord);
-    for (const ca of [this.#root, this.#meshCa]) writeCa(writer, ca);
-    writer.list(this.#links, (to, { certificate, cross }) => to.bytes(certificate).bytes(cross));
+    writer.list(this.#records, RECORD.write);
+    for (const ca of [this.#root, this.#meshCa]) CA.write(writer, ca);
+    writer.list(this.#links, LINK.write);
   }
 
   static read(reader: CanonicalReader, seeds: Seeds): Rotations {
     const rotations = new Rotations(seeds);
-    const records = reader.list(limits.ROTATIONS_MAX, readRecord);
+    const records = reader.list(limits.ROTATIONS_MAX, RECORD.read);
     for (const [at, { number, approvals }] of records.entries()) {
       if (number !== at + 1) throw badValue('rotation steps out of order');
       if (approvals.length === 0) throw badValue('a rotation step without approvals');
     }
     rotations.#records.push(...records);
-    rotations.#root = readCa(reader);
-    rotations.#meshCa = readCa(reader);
-    const links = reader.list(limits.ROTATIONS_MAX, (from) => ({
-      certificate: from.bytes(limits.CERTIFICATE_BYTES_MAX),
-      cross: from.bytes(limits.CERTIFICATE_BYTES_MAX),
-    }));
-    rotations.#links.push(...links);
+    rotations.#root = checkCa(CA.read(reader));
+    rotations.#meshCa = checkCa(CA.read(reader));
+    rotations.#links.push(...reader.list(limits.ROTATIONS_MAX, LINK.read));
     return rotations;
   }
 }
@@ -241,53 +245,8 @@ function stepped(
   }
 }
 
-function writeRecord(writer: CanonicalWriter, record: RotationRecord): void {
-  writer.u64(record.number).text(rotationText(record.step)).u64(record.version);
-  writeHex(writer, record.transition);
-  writer.list(record.approvals, writeApproval).u64(record.timeMs).u64(record.index);
-}
-
-function readRecord(reader: CanonicalReader): RotationRecord {
-  return {
-    number: reader.u64(),
-    step: readStep(reader),
-    version: reader.u64(),
-    transition: sha256Hex(readHex(reader, 32)),
-    approvals: reader.list(APPROVALS_MAX, readApproval),
-    timeMs: unixMillis(reader.u64()),
-    index: reader.u64(),
-  };
-}
-
-/** Reads a step in the form of `rotationText`. */
-export function readStep(reader: CanonicalReader): RotationStep {
-  const step = rotationOfText(reader.text(ROTATION_TEXT_BYTES_MAX));
-  if (step === undefined) throw badValue('another step of a rotation');
-  return step;
-}
-
-function writeCa(writer: CanonicalWriter, ca: CaState): void {
-  writer.u8(PHASES.indexOf(ca.phase)).u64(ca.newest).u64(ca.active);
-  for (const bytes of [ca.certificate, ca.beside]) {
-    writer.optional(bytes, (to, der) => to.bytes(der));
-  }
-  writer.u64(ca.sinceIndex);
-}
-
-function readCa(reader: CanonicalReader): CaState {
-  const phase = PHASES[reader.u8()];
-  if (phase === undefined) throw badValue('an unknown rotation phase');
-  const certificate = (from: CanonicalReader) => from.bytes(limits.CERTIFICATE_BYTES_MAX);
-  const [newest, active] = [reader.u64(), reader.u64()];
-  const ca: CaState = {
-    phase,
-    newest,
-    active,
-    certificate: reader.optional(certificate),
-    beside: reader.optional(certificate),
-    sinceIndex: reader.u64(),
-  };
-  const hasBoth = (phase === 'idle') === (ca.beside === undefined);
-  if (active > newest || !hasBoth) throw badValue('an inconsistent CA rotation state');
+function checkCa(ca: CaState): CaState {
+  const hasBoth = (ca.phase === 'idle') === (ca.beside === undefined);
+  if (ca.active > ca.newest || !hasBoth) throw badValue('an inconsistent CA rotation state');
   return ca;
 }

@@ -3,9 +3,8 @@
  * takes that number back, so the next rotation would repeat a value that was already in use, and
  * perhaps retired because it leaked. Such rotations therefore get a salt (I9).
  */
-import type { Sha256Hex } from '@witan/core';
+import { field, type Sha256Hex } from '@witan/core';
 import type { RotationStep } from '@witan/manifest';
-import * as field from '../../encoding/fields.ts';
 import { ROTATIONS_MAX } from '../../limits.ts';
 import type { Section } from '../../encoding/sections.ts';
 import type { StateView } from '../view.ts';

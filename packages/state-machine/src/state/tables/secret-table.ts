@@ -3,6 +3,8 @@
  * that its versions are never reused.
  */
 import {
+  badValue,
+  field,
   readList,
   unixMillis,
   writeList,
@@ -17,8 +19,6 @@ import {
   IMPORTED_NAMES_MAX,
   IMPORTED_VALUE_BYTES_MAX,
 } from '@witan/manifest';
-import { badValue } from '../../encoding/codec.ts';
-import * as field from '../../encoding/fields.ts';
 
 /** An imported secret. */
 export interface SecretRecord {
@@ -57,6 +57,10 @@ export class SecretTable implements SecretsView {
   readonly #records = new Map<string, SecretRecord>();
   #bytes = 0;
 
+  get isEmpty(): boolean {
+    return this.size === 0;
+  }
+
   get size(): number {
     return this.#records.size;
   }
@@ -93,7 +97,6 @@ export class SecretTable implements SecretsView {
       table.put(record);
       if (table.bytes > IMPORTED_BYTES_MAX) throw badValue('secrets that exceed the size limit');
     });
-    if (table.size === 0) throw badValue('an empty secret table');
     return table;
   }
 }

@@ -9,10 +9,11 @@
  */
 import {
   assert,
-  incarnationId,
-  sha256Hex,
+  badValue,
+  field,
   type CanonicalReader,
   type CanonicalWriter,
+  type Codec,
   type Generation,
   type IncarnationId,
   type Sha256Hex,
@@ -25,7 +26,6 @@ import {
   SEEDS_MAX,
   type SignedSeedLink,
 } from '@witan/manifest';
-import { badValue, readHex, writeHex } from '../../encoding/codec.ts';
 import * as limits from '../../limits.ts';
 
 /** The next seed, as recorded by the leader. */
@@ -79,7 +79,10 @@ export interface SeedsView {
 }
 
 const FIRST = 1;
-const PHASES: readonly SeedsView['phase'][] = ['idle', 'prepared', 'activated'];
+
+export const PHASE: Codec<SeedsView['phase']> = field.oneOf(['idle', 'prepared', 'activated'], () =>
+  badValue('an unknown rotation phase'),
+);
 
 /** The records of all seeds and the phase of the current seed rotation. */
 export class Seeds implements SeedsView {
@@ -194,8 +197,9 @@ export class Seeds implements SeedsView {
   }
 
   write(writer: CanonicalWriter): void {
-    writer.u8(PHASES.indexOf(this.#phase)).u32(this.#usableFrom).u64(this.#sinceIndex);
-    writer.optional(this.#candidate, writeCandidate);
+    PHASE.write(writer, this.#phase);
+    writer.u32(this.#usableFrom).u64(this.#sinceIndex);
+    writer.optional(this.#candidate, CANDIDATE.write);
     writer.list(this.#records, (to, { signed, index, firstVersions }) => {
       to.bytes(encodeSeedLink(signed)).u64(index);
       to.list([...firstVersions], (into, [name, version]) => into.text(name).u64(version));
@@ -204,12 +208,11 @@ export class Seeds implements SeedsView {
 
   /** Reads the output of `write`. The links are verified later, with the history. */
   restore(reader: CanonicalReader): void {
-    const phase = PHASES[reader.u8()];
-    if (phase === undefined) throw badValue('an unknown rotation phase');
+    const phase = PHASE.read(reader);
     this.#phase = phase;
     this.#usableFrom = reader.u32();
     this.#sinceIndex = reader.u64();
-    this.#candidate = reader.optional(readCandidate);
+    this.#candidate = reader.optional(CANDIDATE.read);
     this.#records.push(...reader.list(SEEDS_MAX, readRecord));
     const { number, usableFrom, candidate } = this;
     const former = phase === 'activated' ? number - 1 : number;
@@ -222,29 +225,17 @@ export class Seeds implements SeedsView {
   }
 }
 
-/** Writes a candidate. Snapshots and commands use the same encoding. */
-export function writeCandidate(writer: CanonicalWriter, candidate: SeedCandidate): void {
-  writer.u32(candidate.number);
-  writeHex(writer, candidate.digest);
-  writer.bytes(candidate.historyPublicKey);
-  writeHex(writer, candidate.commitment);
-  writer.list(candidate.holders, writeHex);
-}
-
-/** Reads the output of `writeCandidate`. */
-export function readCandidate(reader: CanonicalReader): SeedCandidate {
-  const candidate = {
-    number: reader.u32(),
-    digest: sha256Hex(readHex(reader, 32)),
-    historyPublicKey: reader.bytes(limits.PUBLIC_KEY_BYTES_MAX),
-    commitment: sha256Hex(readHex(reader, 32)),
-    holders: reader.list(limits.MEMBERS_MAX, (from) => incarnationId(readHex(from, 32))),
-  };
-  const { holders } = candidate;
-  const areAscending = holders.every((holder, at) => holder > (holders[at - 1] ?? ''));
-  if (!areAscending) throw badValue('holders in another order');
-  return candidate;
-}
+/** Snapshots and commands use the same encoding. */
+export const CANDIDATE: Codec<SeedCandidate> = field.struct<SeedCandidate>({
+  number: field.u32,
+  digest: field.digest,
+  historyPublicKey: field.bytes(limits.PUBLIC_KEY_BYTES_MAX),
+  commitment: field.digest,
+  holders: field.checked(field.list(limits.MEMBERS_MAX, field.incarnation), (holders) => {
+    if (holders.every((holder, at) => holder > (holders[at - 1] ?? ''))) return holders;
+    throw badValue('holders in another order');
+  }),
+});
 
 function readRecord(reader: CanonicalReader): SeedRecord {
   const signed = decodeSeedLink(reader.bytes(SEED_LINK_BYTES_MAX));

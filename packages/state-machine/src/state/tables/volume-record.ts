@@ -6,19 +6,22 @@
  * late or twice, so the confirmed counter and all counters issued since are valid. Counters are
  * never reused, even by a later volume with the same name.
  */
-import { Secret, type Sha256Hex, type UnixMillis, unixMillis } from '@witan/core';
+import {
+  badValue,
+  field,
+  Secret,
+  unixMillis,
+  type Codec,
+  type Sha256Hex,
+  type UnixMillis,
+} from '@witan/core';
 import {
   VOLUME_CHANGE_CHARS_MAX,
   VOLUME_ID_BYTES,
-  volumeChangeOfText,
-  volumeChangeText,
   volumeNameOfText,
   volumeNameText,
-  type VolumeChange,
   type VolumeName,
 } from '@witan/manifest';
-import { badValue } from '../../encoding/codec.ts';
-import * as field from '../../encoding/fields.ts';
 import { VOLUME_KEY_BYTES } from '../../limits.ts';
 import { refused, type Refused } from '../refusals.ts';
 
@@ -194,41 +197,21 @@ export function diskText({ id, counter }: DiskVersion): string {
   return `id ${id} counter ${counter}`;
 }
 
-/** Encodes a value as its canonical text. */
-function asText<Value>(
-  format: (value: Value) => string,
-  parse: (text: string) => Value | undefined,
-): field.Codec<Value> {
-  return {
-    write: (writer, value) => writer.text(format(value)),
-    read(reader) {
-      const value = parse(reader.text(VOLUME_CHANGE_CHARS_MAX));
-      if (value === undefined) throw badValue('a malformed volume name or change');
-      return value;
-    },
-  };
-}
-
-export const volumeName: field.Codec<VolumeName> = asText(volumeNameText, volumeNameOfText);
-export const volumeChange: field.Codec<VolumeChange> = asText(volumeChangeText, volumeChangeOfText);
-export const volumeId: field.Codec<string> = field.hex(VOLUME_ID_BYTES);
-export const volumeKey: field.Codec<Secret> = {
+export const volumeName: Codec<VolumeName> = field.asText(
+  VOLUME_CHANGE_CHARS_MAX,
+  volumeNameText,
+  volumeNameOfText,
+  'a malformed volume name or change',
+);
+export const volumeId: Codec<string> = field.hex(VOLUME_ID_BYTES);
+export const volumeKey: Codec<Secret> = {
   write: (writer, key) => writer.fixed(key.expose()),
   read: (reader) => new Secret(reader.fixed(VOLUME_KEY_BYTES)),
 };
 
-const state: field.Codec<VolumeState> = {
-  write: (writer, value) => writer.u8(VOLUME_STATES.indexOf(value)),
-  read(reader) {
-    const value = VOLUME_STATES[reader.u8()];
-    if (value === undefined) throw badValue('an unknown volume state');
-    return value;
-  },
-};
-
-export const VOLUME_RECORD: field.Codec<VolumeRecord> = field.struct<VolumeRecord>({
+export const VOLUME_RECORD: Codec<VolumeRecord> = field.struct<VolumeRecord>({
   name: volumeName,
-  state,
+  state: field.oneOf(VOLUME_STATES, () => badValue('an unknown volume state')),
   current: field.optional(field.struct({ id: volumeId, key: volumeKey })),
   sizeBytes: field.u64,
   confirmed: field.u64,

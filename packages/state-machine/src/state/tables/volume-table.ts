@@ -4,18 +4,19 @@
  * its record in the `IssuedTable`, which bounds their number.
  */
 import {
+  badValue,
+  field,
   inOrder,
   readList,
   writeList,
   type CanonicalReader,
   type CanonicalWriter,
+  type Codec,
   type Sha256Hex,
   type Slices,
   type UnixMillis,
 } from '@witan/core';
 import { volumeNameText, type VolumeName, type Workload } from '@witan/manifest';
-import { badValue } from '../../encoding/codec.ts';
-import * as field from '../../encoding/fields.ts';
 import * as limits from '../../limits.ts';
 import { emptyRecord, mayCreate, VOLUME_RECORD, type VolumeRecord } from './volume-record.ts';
 
@@ -55,7 +56,7 @@ export interface VolumesView {
 }
 
 const instance = { ordinal: field.u64, tokenSha256: field.optional(field.digest) };
-export const POD_INSTANCE: field.Codec<PodInstance> = field.struct<PodInstance>(instance);
+export const POD_INSTANCE: Codec<PodInstance> = field.struct<PodInstance>(instance);
 const CERTIFICATE = field.struct<InstanceCertificate>({
   serial: field.hex(limits.SERIAL_BYTES),
   workload: field.text(limits.WORKLOAD_NAME_BYTES_MAX),

@@ -1,36 +1,12 @@
 /**
- * Codecs for the fields of commands and results. A format is declared once, as a `struct`, and its
- * writer, reader and JSON check follow from that declaration.
+ * Codecs for canonical bytes. A format is declared once, as a `struct`, and its writer, reader and
+ * JSON check follow from that declaration.
  */
-import {
-  fromHex,
-  generation,
-  isObject,
-  sha256Hex,
-  slotName,
-  toHex,
-  unixMillis,
-  type Brand,
-  type CanonicalReader,
-  type CanonicalWriter,
-  type Generation,
-  type Sha256Hex,
-  type SlotName,
-  type UnixMillis,
-} from '@witan/core';
-import {
-  APPROVALS_MAX,
-  readApproval,
-  SECRET_CHANGE_CHARS_MAX,
-  secretChangeOfText,
-  secretChangeText,
-  writeApproval,
-  type Approval,
-  type SecretChange,
-} from '@witan/manifest';
-import { badValue, readHex, writeHex } from './codec.ts';
-import { StateMachineError } from '../errors.ts';
-import { REQUEST_KEY_BYTES, SLOTS_MAX } from '../limits.ts';
+import * as ids from './ids.ts';
+import { fromHex, toHex } from './bytes.ts';
+import { CanonicalError, CanonicalWriter, type CanonicalReader } from './canonical.ts';
+import { isObject } from './json-field.ts';
+import { assert } from './assert.ts';
 
 /** The canonical encoding of one type. */
 export interface Codec<Value> {
@@ -40,16 +16,16 @@ export interface Codec<Value> {
   isJson?(value: unknown): boolean;
 }
 
-/** An idempotency key: 16 bytes chosen by the client, as 32 lower-case hex digits. */
-export type RequestKey = Brand<string, 'RequestKey'>;
+/** Returns the bytes of one value. */
+export function encode<Value>(codec: Codec<Value>, value: Value): Uint8Array {
+  const writer = new CanonicalWriter();
+  codec.write(writer, value);
+  return writer.finish();
+}
 
-/** @throws StateMachineError REQUEST_KEY_MALFORMED unless `key` is 16 bytes long */
-export function requestKey(key: Uint8Array): RequestKey {
-  if (key.byteLength !== REQUEST_KEY_BYTES) {
-    const fields = { expected: REQUEST_KEY_BYTES, found: key.byteLength };
-    throw new StateMachineError('REQUEST_KEY_MALFORMED', fields);
-  }
-  return toHex(key) as RequestKey;
+/** Creates the error for a value that no encoder produces. */
+export function badValue(what: string): CanonicalError {
+  return new CanonicalError('CANONICAL_BAD_VALUE', 'invalid value', { found: what });
 }
 
 /** One codec for each field of an object. */
@@ -83,6 +59,26 @@ export function variant<Value extends { readonly kind: string }>(
   fields: Fields<Omit<Value, 'kind'>>,
 ): Variant<Value> {
   return { kind, ...struct({ kind: constant(kind), ...fields } as Fields<Value>) };
+}
+
+/** One of several variants, after its tag. A variant without a tag cannot be encoded. */
+export function union<Value extends { readonly kind: string }>(
+  variants: readonly { readonly tag?: number; readonly codec: Variant<Value> }[],
+  unknown: () => Error,
+): Codec<Value> {
+  return {
+    write(writer, value) {
+      const found = variants.find(({ codec }) => codec.kind === value.kind);
+      assert(found?.tag !== undefined, 'an encoded variant has a tag');
+      found.codec.write(writer.u8(found.tag), value);
+    },
+    read(reader) {
+      const tag = reader.u8();
+      const found = variants.find((one) => one.tag === tag);
+      if (found === undefined) throw unknown();
+      return found.codec.read(reader);
+    },
+  };
 }
 
 /** A constant. It takes no bytes. */
@@ -129,6 +125,43 @@ export function bytes(bytesMax: number): Codec<Uint8Array> {
   };
 }
 
+/** Exactly `byteLength` bytes, without a length. */
+export function fixed(byteLength: number): Codec<Uint8Array> {
+  return {
+    write: (writer, value) => writer.fixed(value),
+    read: (reader) => reader.fixed(byteLength),
+  };
+}
+
+/** One of a few values, encoded as its index in one byte. New values go at the end. */
+export function oneOf<const Value>(values: readonly Value[], unknown: () => Error): Codec<Value> {
+  return {
+    write: (writer, value) => writer.u8(values.indexOf(value)),
+    read(reader) {
+      const value = values[reader.u8()];
+      if (value === undefined) throw unknown();
+      return value;
+    },
+  };
+}
+
+/** A value in its text form. `parse` must return undefined unless `format` wrote the text. */
+export function asText<Value>(
+  bytesMax: number,
+  format: (value: Value) => string,
+  parse: (text: string) => Value | undefined,
+  malformed: string,
+): Codec<Value> {
+  return {
+    write: (writer, value) => writer.text(format(value)),
+    read(reader) {
+      const value = parse(reader.text(bytesMax));
+      if (value === undefined) throw badValue(malformed);
+      return value;
+    },
+  };
+}
+
 const isString = (value: unknown): boolean => typeof value === 'string';
 
 export function text(bytesMax: number): Codec<string> {
@@ -141,7 +174,11 @@ export function text(bytesMax: number): Codec<string> {
 
 /** A hex string, encoded as exactly `byteLength` bytes. */
 export function hex(byteLength: number): Codec<string> {
-  return { write: writeHex, read: (reader) => readHex(reader, byteLength), isJson: isString };
+  return {
+    write: (writer, value) => writer.fixed(fromHex(value)),
+    read: (reader) => toHex(reader.fixed(byteLength)),
+    isJson: isString,
+  };
 }
 
 /** A hex string, encoded as a length and at most `bytesMax` bytes. */
@@ -151,6 +188,16 @@ export function hexBytes(bytesMax: number): Codec<string> {
     read: (reader) => toHex(reader.bytes(bytesMax)),
   };
 }
+
+export const u8: Codec<number> = {
+  write: (writer, value) => writer.u8(value),
+  read: (reader) => reader.u8(),
+};
+
+export const u32: Codec<number> = {
+  write: (writer, value) => writer.u32(value),
+  read: (reader) => reader.u32(),
+};
 
 export const u64: Codec<number> = {
   write: (writer, value) => writer.u64(value),
@@ -164,24 +211,10 @@ export const bool: Codec<boolean> = {
   isJson: (value) => typeof value === 'boolean',
 };
 
-export const key: Codec<RequestKey> = {
-  write: writeHex,
-  read: (reader) => requestKey(reader.fixed(REQUEST_KEY_BYTES)),
-};
-
-export const digest: Codec<Sha256Hex> = checked(hex(32), sha256Hex);
-export const time: Codec<UnixMillis> = checked(u64, unixMillis);
-export const generationNumber: Codec<Generation> = checked(u64, generation);
-export const slot: Codec<SlotName> = checked(text(63), slotName);
-export const slots: Codec<readonly SlotName[]> = list(SLOTS_MAX, slot);
-export const approval: Codec<Approval> = { write: writeApproval, read: readApproval };
-export const approvals: Codec<readonly Approval[]> = list(APPROVALS_MAX, approval);
-
-export const secretChange: Codec<SecretChange> = {
-  write: (writer, change) => writer.text(secretChangeText(change)),
-  read(reader) {
-    const change = secretChangeOfText(reader.text(SECRET_CHANGE_CHARS_MAX));
-    if (change === undefined) throw badValue('a malformed change of secrets');
-    return change;
-  },
-};
+export const digest: Codec<ids.Sha256Hex> = checked(hex(32), ids.sha256Hex);
+export const clusterId: Codec<ids.ClusterId> = checked(hex(32), ids.clusterId);
+export const incarnation: Codec<ids.IncarnationId> = checked(hex(32), ids.incarnationId);
+export const time: Codec<ids.UnixMillis> = checked(u64, ids.unixMillis);
+export const epoch: Codec<ids.Epoch> = checked(u64, ids.epoch);
+export const generationNumber: Codec<ids.Generation> = checked(u64, ids.generation);
+export const slot: Codec<ids.SlotName> = checked(text(63), ids.slotName);
