@@ -7,7 +7,8 @@ export type { JournalFile, JournalFs, JournalLock, Room } from './fs.ts';
 export { RECORD_BYTES_MAX } from './frames.ts';
 export { journalFsAt, mountJournalFs } from './mounts.ts';
 export { nodeJournalFs } from './node-fs.ts';
-export { dangerDiscardJournal, journalExists, openJournal } from './open.ts';
+export { journalExists, openJournal } from './open.ts';
+export { dangerDiscardJournal } from './discard.ts';
 export type {
   DiskJournal,
   Journal,

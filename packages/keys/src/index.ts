@@ -119,7 +119,15 @@ export {
   readShareEnvelopeUnverified,
   type ShareEnvelope,
 } from './recovery/share-file.ts';
-export * from './jwt-svid.ts';
+export {
+  checkAudiences,
+  RSA_TOKEN_LIFETIME_SECONDS,
+  signJwtSvid,
+  SIMULATED_CLAIM,
+  TOKEN_LIFETIME_SECONDS,
+  type TokenRequest,
+} from './jwt-svid.ts';
+export * from './jwt-svid-validation.ts';
 export * from './key-broker.ts';
 export * from './x509/marker-names.ts';
 export { isSimulatedCertificate } from './x509/simulated-marker.ts';
@@ -139,6 +147,7 @@ export {
 export { workloadIdentityOf, type WorkloadIdentity } from './x509/workload-identity.ts';
 export * from './volume-disk.ts';
 export * from './volume-label.ts';
+export * from './owner/volume-escrow.ts';
 export {
   decodeVolumeLabelUnverified,
   VOLUME_LABEL_BYTES_MAX,

@@ -8,24 +8,11 @@
  *
  * The volume key is random, so that it survives the retirement of a seed (I9).
  */
-import {
-  createCipheriv,
-  createDecipheriv,
-  createHmac,
-  timingSafeEqual,
-  type KeyObject,
-} from 'node:crypto';
+import { createCipheriv, createDecipheriv, createHmac, timingSafeEqual } from 'node:crypto';
 import { CanonicalWriter, concatBytes, fromHex, Secret, toHex } from '@witan/core';
 import { VOLUME_ID_BYTES, volumeNameText } from '@witan/manifest';
 import { derive } from './derivations.ts';
-import { KeysError } from './errors.ts';
 import { nodeRandom } from './node-crypto.ts';
-import { decodeRecoveryHeaderUnverified } from './recovery/recovery-header.ts';
-import { ShareCollector } from './recovery/share-collector.ts';
-import { ownerFingerprint } from './recovery/share-envelope.ts';
-import { openShare } from './owner/open-share.ts';
-import { encodeShare, type RecoveryShare } from './recovery/share.ts';
-import { spkiOf } from './p256.ts';
 import { SEED_BYTES, seedFromBytes, type Seed } from './seed.ts';
 import {
   FORMAT,
@@ -106,36 +93,6 @@ export function unwrapVolumeKey(label: VolumeLabel, seed: Seed): Secret | undefi
   return isVolumeLabelAuthentic(label, key) ? key : undefined;
 }
 
-/**
- * Obtains the seed and data key from a label and a threshold of owners' keys or decrypted shares.
- * Anybody can encrypt shares to those owners, so the caller must check whose seed it is.
- *
- * @throws KeysError KEYS_VOLUME_ESCROW_UNUSABLE, KEYS_SHARES_TOO_FEW, and errors of invalid shares
- */
-export async function openVolumeEscrow(
-  label: VolumeLabel,
-  ownerKeys: readonly KeyObject[],
-  shares: readonly RecoveryShare[] = [],
-): Promise<{ readonly seed: Seed; readonly dataKey: Secret }> {
-  if (label.recoveryHeader === undefined) throw unusable('a manifest without recovery owners');
-  const header = decodeRecoveryHeaderUnverified(label.recoveryHeader);
-  const collector = new ShareCollector(header);
-  try {
-    for (const share of shares) collector.add(encodeShare(share));
-    for (const { owner, jwe } of header.shares) {
-      if (collector.progress.owners.includes(owner)) continue;
-      const ownerKey = ownerKeys.find((key) => ownerFingerprint(spkiOf(key)) === owner);
-      if (ownerKey !== undefined) collector.add(encodeShare(await openShare(jwe, ownerKey)));
-    }
-    const seed = collector.open();
-    const key = unwrapVolumeKey(label, seed);
-    if (key === undefined) throw unusable('a modified label');
-    return { seed, dataKey: deriveVolumeDataKey(key, label) };
-  } finally {
-    collector.wipe();
-  }
-}
-
 function wrapKey(key: Secret, seed: Seed, volume: Identity): Uint8Array {
   const wrapping = derive(seed, volume.clusterId, 'volume/escrow', [volume.id]);
   const nonce = nodeRandom.bytes(NONCE_BYTES);
@@ -157,9 +114,4 @@ function fromVolumeKey(key: Secret, row: 'volume/data' | 'volume/label', volume:
   const derived = derive(root, volume.clusterId, row, [volume.id]);
   root.wipe();
   return derived;
-}
-
-function unusable(found: string): KeysError {
-  const fields = { expected: 'an intact label with recovery shares', found };
-  return new KeysError('KEYS_VOLUME_ESCROW_UNUSABLE', { fields });
 }

@@ -20,11 +20,13 @@ export { heldName, isHeldName, isImportedName, versionsOf } from './document/sec
 export * from './document/types.ts';
 export { withdrawnWorkloads } from './document/withdrawn.ts';
 
-export { addressRangeOf, coveredServices, egressCovers } from './document/mesh-names.ts';
-export { egressSynonyms, isEgressName, qualifiedNames } from './document/mesh-names.ts';
+export { addressRangeOf, coveredServices } from './document/mesh-names.ts';
+export { egressCovers, egressSynonyms } from './mesh/egress-names.ts';
+export { isEgressName, qualifiedNames } from './document/mesh-names.ts';
 export * from './document/mesh-types.ts';
 export { DEFAULT_CLUSTER_DOMAIN, endpointText, parseEndpoint, readMesh } from './document/mesh.ts';
 export * from './mesh/application.ts';
+export { MESH_VERSION, meshExcerpt, workloadsBehind } from './mesh/excerpt.ts';
 export * from './mesh/observed-calls.ts';
 export * from './mesh/settings.ts';
 export * from './mesh/view.ts';

@@ -1,6 +1,6 @@
 /** Decodes a log entry, detects retries and calls the command's `decide`. Changes nothing. */
 import { CodedError, type Slices } from '@witan/core';
-import { ManifestError, type ParseManifest } from '@witan/manifest';
+import { ManifestError, type ParseManifest, type ProposedAction } from '@witan/manifest';
 import type { DecideContext, Effect } from './state/commands/command-type.ts';
 import { decodeCommand, requestDigest, typeOf, type Command } from './state/commands/commands.ts';
 import { StateMachineError } from './errors.ts';
@@ -29,10 +29,13 @@ export function* readAhead(bytes: Uint8Array, parse: ParseManifest): Slices {
   }
 }
 
-function manifestIn(command: Command): Uint8Array | undefined {
-  if (command.kind === 'set-manifest') return command.manifest;
-  const isProposed = command.kind === 'approve' && command.action.kind === 'manifest';
-  return isProposed ? command.action.manifest : undefined;
+/** The manifest that a command, or a request for one, sets or proposes. */
+export function manifestIn(command: {
+  readonly kind: string;
+  readonly manifest?: Uint8Array;
+  readonly action?: ProposedAction;
+}): Uint8Array | undefined {
+  return command.action === undefined ? command.manifest : manifestIn(command.action);
 }
 
 export function decideCommand(

@@ -3,7 +3,6 @@ import { CodedError, type ErrorFields } from '@witan/core';
 
 const ERRORS = {
   COMMAND_MALFORMED: 'invalid command encoding',
-  MEMBER_MALFORMED: 'invalid member encoding',
   RECOVERY_MISFIT: 'the recovery record does not match this state or these members; report it',
   REQUEST_KEY_MALFORMED:
     'the request key has the wrong length; send 16 random bytes, and reuse them when you retry',

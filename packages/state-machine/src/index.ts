@@ -3,13 +3,12 @@ export * from './state/commands/commands.ts';
 export { contentOf, proposalId } from './state/commands/approval-content.ts';
 export { commandTypeFor, neededFor } from './state/commands/approve.ts';
 export type { ApprovedRequest } from './state/commands/approved-command.ts';
+export { manifestIn } from './decide.ts';
 export * from './errors.ts';
 export { requestKey, type RequestKey } from './encoding/request-key.ts';
 export * from './limits.ts';
 export {
   checkConfiguration,
-  decodeMember,
-  encodeMember,
   nodeIdOf,
   type Configuration,
   type ConfigurationViolation,

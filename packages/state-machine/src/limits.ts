@@ -70,7 +70,5 @@ export const RESULT_TEXT_CHARACTERS_MAX: number = 160;
  */
 export const COMMAND_BYTES_MAX: number =
   MANIFEST_BYTES_MAX + 256 * 1024 + RECOVERY_HEADER_BYTES_MAX;
-/** Size of an encoded member in a membership change. */
-export const MEMBER_BYTES_MAX: number = 1024;
 /** Size of a snapshot. */
 export const SNAPSHOT_BYTES_MAX: number = 512 * 1024 * 1024;

@@ -1,10 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { epoch, incarnationId, slotName } from '@witan/core';
+import { epoch, field, incarnationId, slotName } from '@witan/core';
 import {
   checkConfiguration,
-  decodeMember,
-  encodeMember,
   MEMBERS_MAX,
   nodeIdOf,
   StateMachine,
@@ -21,6 +19,8 @@ import {
   restored,
   slots,
 } from '../testing/support.ts';
+import { decodeWith } from '../src/encoding/codec.ts';
+import { readMember, writeMember } from '../src/state/tables/members.ts';
 
 const [a, b, c] = [incarnationOf(0), incarnationOf(1), incarnationOf(2)];
 const a2 = incarnationOf(0, 1);
@@ -219,6 +219,11 @@ describe('members', () => {
 });
 
 describe('an encoded member', () => {
+  const encodeMember = (one: MemberInfo): Uint8Array =>
+    field.encode({ write: writeMember, read: readMember }, one);
+  const decodeMember = (bytes: Uint8Array): MemberInfo =>
+    decodeWith('SNAPSHOT_MALFORMED', bytes, bytes.byteLength, readMember);
+
   it('reads back, with the node id that its incarnation gives', () => {
     expect(decodeMember(encodeMember(a))).toEqual(a);
     expect(decodeMember(encodeMember({ ...a, nodeId: 1 })).nodeId).toBe(nodeIdOf(a.incarnation));
@@ -233,7 +238,7 @@ describe('an encoded member', () => {
           expect(encodeMember(decodeMember(hostile))).toEqual(hostile);
         } catch (error) {
           expect(error).toBeInstanceOf(StateMachineError);
-          expect(error).toHaveProperty('code', 'MEMBER_MALFORMED');
+          expect(error).toHaveProperty('code', 'SNAPSHOT_MALFORMED');
         }
       }),
     );

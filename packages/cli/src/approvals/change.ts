@@ -4,6 +4,7 @@ import { toHex, type ClusterId, type Epoch, type Sha256Hex, type SlotName } from
 import { nodeCrypto } from '@witan/keys';
 import {
   approvalBytes,
+  changeTypeOf,
   diffManifests,
   rotationBytes,
   rotationText,
@@ -62,11 +63,11 @@ const ALL = Number.MAX_SAFE_INTEGER;
 
 /** @param active the manifest that this one follows; absent for the first one */
 export function manifestChange(
-  place: HistoryPosition,
+  position: HistoryPosition,
   manifest: Manifest,
   active?: Manifest,
 ): Change {
-  const { clusterId, previousTransition } = place;
+  const { clusterId, previousTransition } = position;
   const content = approvalBytes({
     clusterId,
     previousTransition,
@@ -77,10 +78,11 @@ export function manifestChange(
   const diffOf = (shownMax?: number): string =>
     active === undefined ? first : describeDiff(changes, shownMax);
   const what = `  manifest    ${manifest.digest}\n`;
-  return changeOf(place, 'update', content, {
+  return changeOf(position, content, {
     action: { kind: 'manifest', manifest },
     summary:
-      `Approval of a manifest for a Witan cluster.\n${placeText(place)}` + `${what}${diffOf(ALL)}`,
+      `Approval of a manifest for a Witan cluster.\n${positionText(position)}` +
+      `${what}${diffOf(ALL)}`,
     note: diffOf(),
     json: { manifestDigest: manifest.digest },
     done: 'The manifest is active',
@@ -92,28 +94,28 @@ export function manifestChange(
  * @param to the desired slots
  */
 export function slotChange(
-  place: NumberedPosition,
+  position: NumberedPosition,
   from: readonly SlotName[],
   to: readonly SlotName[],
 ): Change {
-  const { number } = place;
+  const { number } = position;
   const lines = `  slots now   ${from.join(', ')}\n  slots then  ${to.join(', ')}\n`;
-  return changeOf(place, 'membership', slotChangeBytes({ ...place, from, to }), {
+  return changeOf(position, slotChangeBytes({ ...position, from, to }), {
     action: { kind: 'slots', number, slots: to },
-    summary: `Approval of a slot change in a Witan cluster.\n${numberedText(place)}${lines}`,
+    summary: `Approval of a slot change in a Witan cluster.\n${numberedText(position)}${lines}`,
     note: lines,
     json: { slots: to, number },
     done: `The cluster now has ${to.length} slots: ${to.join(', ')}`,
   });
 }
 
-export function rotationChange(place: NumberedPosition, step: RotationStep): Change {
+export function rotationChange(position: NumberedPosition, step: RotationStep): Change {
   const words = rotationText(step);
-  const { number } = place;
+  const { number } = position;
   const lines = `  step        ${number + 1}: ${words}\n`;
-  return changeOf(place, 'update', rotationBytes({ ...place, step }), {
+  return changeOf(position, rotationBytes({ ...position, step }), {
     action: { kind: 'rotation', number, step },
-    summary: `Approval of a rotation step.\n${numberedText(place)}${lines}`,
+    summary: `Approval of a rotation step.\n${numberedText(position)}${lines}`,
     note: lines,
     json: { step: words, number },
     done: `Step ${number + 1} was taken: ${words}`,
@@ -136,16 +138,16 @@ const VOLUME_TEXTS: Readonly<Record<VolumeChange['action'], { effect: string; do
   },
 };
 
-export function volumeChange(place: NumberedPosition, change: VolumeChange): Change {
+export function volumeChange(position: NumberedPosition, change: VolumeChange): Change {
   const text = volumeChangeText(change);
-  const { number } = place;
+  const { number } = position;
   const { effect, done } = VOLUME_TEXTS[change.action];
   const lines =
     `  volume      ${text}\n  effect      ${effect}\n` +
     '              A pod that holds the volume loses it and its certificate.\n';
-  return changeOf(place, 'update', volumeChangeBytes({ ...place, change }), {
+  return changeOf(position, volumeChangeBytes({ ...position, change }), {
     action: { kind: 'volume', number, change },
-    summary: `Approval of a change of an encrypted volume.\n${numberedText(place)}${lines}`,
+    summary: `Approval of a change of an encrypted volume.\n${numberedText(position)}${lines}`,
     note: lines,
     json: { change: text, number },
     done: `Volume ${volumeNameText(change)} ${done}`,
@@ -167,7 +169,7 @@ export function secretsChange(
   change: SecretChange,
   content?: SecretContent,
 ): Change & { readonly action: { readonly kind: 'secrets' } } {
-  const place = { clusterId, epoch, previousTransition };
+  const position = { clusterId, epoch, previousTransition };
   const users = usersOf(manifest);
   const isSet = change.action === 'set';
   // The SDK checks this again when it sends the values, but owners must not even sign (I12).
@@ -180,9 +182,9 @@ export function secretsChange(
     '  effect      Running pods lose the files, and new pods do not start without them.\n';
   const lines = rows.join('') + (isSet ? '' : effect);
   const action = { kind: 'secrets', change, content } as const;
-  const common = changeOf(place, 'update', secretChangeBytes({ ...place, change }), {
+  const common = changeOf(position, secretChangeBytes({ ...position, change }), {
     action,
-    summary: `Approval of a change of imported secrets.\n${numberedText(place)}${lines}`,
+    summary: `Approval of a change of imported secrets.\n${numberedText(position)}${lines}`,
     note: lines,
     json: { change: secretChangeText(change), secrets: change.secrets.map((one) => ({ ...one })) },
     done: `${isSet ? 'Stored' : 'Deleted'} ${describeVersions(change.secrets)}`,
@@ -192,18 +194,18 @@ export function secretsChange(
 
 function changeOf(
   { clusterId, previousTransition }: HistoryPosition,
-  role: Change['role'],
   content: Uint8Array,
   what: Pick<Change, 'action' | 'summary' | 'note' | 'json' | 'done'>,
 ): Change {
   const proposal = toHex(nodeCrypto.hash('sha256', content)) as Sha256Hex;
+  const { role } = changeTypeOf(what.action.kind);
   return { clusterId, previousTransition, role, content, proposal, ...what };
 }
 
-function placeText({ clusterId, previousTransition }: HistoryPosition): string {
+function positionText({ clusterId, previousTransition }: HistoryPosition): string {
   return `  cluster     ${clusterId}\n  builds on   ${previousTransition}\n`;
 }
 
-function numberedText(place: Omit<NumberedPosition, 'number'>): string {
-  return `${placeText(place)}  epoch       ${place.epoch}\n`;
+function numberedText(position: Omit<NumberedPosition, 'number'>): string {
+  return `${positionText(position)}  epoch       ${position.epoch}\n`;
 }

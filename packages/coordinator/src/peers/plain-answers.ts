@@ -6,7 +6,7 @@
 import { BytesError, fromUtf8, isObject, utf8 } from '@witan/core';
 import type { MemberReport, MembersReport, StepDown, StopVerdict } from '@witan/replica';
 import { isResult, type CommandResult } from '@witan/state-machine';
-import { CoordinatorError } from '../errors.ts';
+import { malformed } from './wire.ts';
 
 /** Questions that only a leader can answer, and the answers. */
 export interface LeaderAnswers {
@@ -106,11 +106,4 @@ function parsed(bytes: Uint8Array): unknown {
     if (!(cause instanceof SyntaxError) && !(cause instanceof BytesError)) throw cause;
     throw malformed('JSON', cause);
   }
-}
-
-function malformed(part: string, cause?: unknown): CoordinatorError {
-  return new CoordinatorError('COORDINATOR_WIRE_MALFORMED', {
-    fields: { part },
-    ...(cause === undefined ? {} : { cause }),
-  });
 }

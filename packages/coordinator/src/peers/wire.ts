@@ -279,6 +279,6 @@ export function toNumber(value: bigint): number {
 }
 
 /** The error for a message that no peer of this version would send. */
-export function malformed(part: string): CoordinatorError {
-  return new CoordinatorError('COORDINATOR_WIRE_MALFORMED', { fields: { part } });
+export function malformed(part: string, cause?: unknown): CoordinatorError {
+  return new CoordinatorError('COORDINATOR_WIRE_MALFORMED', { fields: { part }, cause });
 }

@@ -7,10 +7,9 @@
 import {
   CanonicalReader,
   CanonicalWriter,
-  generation,
+  field,
   incarnationId,
   sha256Hex,
-  slotName,
   toHex,
   type Generation,
   type IncarnationId,
@@ -18,7 +17,7 @@ import {
   type SlotName,
 } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
-import { RECOVERY_HEADER_BYTES_MAX } from '@witan/manifest';
+import { RECOVERY_HEADER_BYTES_MAX, SLOT_LIST, SLOTS_MAX } from '@witan/manifest';
 
 const LABEL = 'witan/disk-claims/v1';
 /** Label of the format with trailing wrapped seeds. Used only if there are any. */
@@ -26,8 +25,6 @@ const LABEL_WITH_WRAPPED = 'witan/disk-claims/v2';
 const WRAPPED_MAX = 4;
 /** Largest seed as a sealing provider wraps it; `sealing/envelope.ts` makes none that is larger. */
 const WRAPPED_BYTES_MAX = 8192;
-const SLOTS_MAX = 64;
-const SLOT_BYTES_MAX = 63;
 
 /** The claims of one disk. */
 export interface DiskClaims {
@@ -46,13 +43,27 @@ export interface DiskClaims {
   readonly wrappedSeeds?: readonly Uint8Array[];
 }
 
+/** This format stores digests as text. */
+const hexText = field.text(64);
+const VOTER = field.struct({
+  slot: field.slot,
+  incarnation: field.checked(hexText, incarnationId),
+});
+const CONFIGURATION = { slots: SLOT_LIST, voters: field.list(SLOTS_MAX * 2, VOTER) };
+const CLAIMS = field.struct<Omit<DiskClaims, 'wrappedSeeds'>>({
+  appliedIndex: field.u64,
+  ...CONFIGURATION,
+  generation: field.generationNumber,
+  transition: field.checked(hexText, sha256Hex),
+  recoveryHeader: field.bytes(RECOVERY_HEADER_BYTES_MAX),
+});
+
 /** The canonical bytes of claims. */
 export function encodeClaims(claims: DiskClaims): Uint8Array {
   const wrapped = claims.wrappedSeeds ?? [];
   const label = wrapped.length === 0 ? LABEL : LABEL_WITH_WRAPPED;
-  const writer = new CanonicalWriter().text(label).u64(claims.appliedIndex);
-  writeConfiguration(writer, claims);
-  writer.u64(claims.generation).text(claims.transition).bytes(claims.recoveryHeader);
+  const writer = new CanonicalWriter().text(label);
+  CLAIMS.write(writer, claims);
   if (wrapped.length > 0) writer.list(wrapped, (to, bytes) => to.bytes(bytes));
   return writer.finish();
 }
@@ -62,17 +73,7 @@ export function decodeClaims(bytes: Uint8Array): DiskClaims | undefined {
   const reader = new CanonicalReader(bytes);
   const label = reader.text(64);
   if (label !== LABEL && label !== LABEL_WITH_WRAPPED) return undefined;
-  const claims = {
-    appliedIndex: reader.u64(),
-    slots: reader.list(SLOTS_MAX, (from) => slotName(from.text(SLOT_BYTES_MAX))),
-    voters: reader.list(SLOTS_MAX * 2, (from) => ({
-      slot: slotName(from.text(SLOT_BYTES_MAX)),
-      incarnation: incarnationId(from.text(64)),
-    })),
-    generation: generation(reader.u64()),
-    transition: sha256Hex(reader.text(64)),
-    recoveryHeader: reader.bytes(RECOVERY_HEADER_BYTES_MAX),
-  };
+  const claims = CLAIMS.read(reader);
   const wrappedSeeds =
     label === LABEL ? [] : reader.list(WRAPPED_MAX, (from) => from.bytes(WRAPPED_BYTES_MAX));
   reader.end();
@@ -84,11 +85,6 @@ export function decodeClaims(bytes: Uint8Array): DiskClaims | undefined {
 /** A digest of the configuration, for comparing the claims of several disks. */
 export function configurationDigest(claims: DiskClaims): Sha256Hex {
   const writer = new CanonicalWriter().text('witan/disk-configuration/v1');
-  writeConfiguration(writer, claims);
+  field.struct(CONFIGURATION).write(writer, claims);
   return sha256Hex(toHex(nodeCrypto.hash('sha256', writer.finish())));
-}
-
-function writeConfiguration(writer: CanonicalWriter, claims: DiskClaims): void {
-  writer.list(claims.slots, (to, slot) => to.text(slot));
-  writer.list(claims.voters, (to, { slot, incarnation }) => to.text(slot).text(incarnation));
 }

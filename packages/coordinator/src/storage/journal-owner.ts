@@ -2,11 +2,7 @@
 import {
   CanonicalReader,
   CanonicalWriter,
-  clusterId,
-  epoch,
-  fromHex,
-  incarnationId,
-  toHex,
+  field,
   type ClusterId,
   type Epoch,
   type IncarnationId,
@@ -21,25 +17,22 @@ export interface JournalOwner {
   readonly incarnation: IncarnationId;
 }
 
+const OWNER = field.struct<JournalOwner>({
+  clusterId: field.clusterId,
+  epoch: field.epoch,
+  incarnation: field.incarnation,
+});
+
 /** The canonical bytes of an owner. */
 export function encodeOwner(owner: JournalOwner): Uint8Array {
-  return new CanonicalWriter()
-    .text(LABEL)
-    .fixed(fromHex(owner.clusterId))
-    .u64(owner.epoch)
-    .fixed(fromHex(owner.incarnation))
-    .finish();
+  return new CanonicalWriter().text(LABEL).fixed(field.encode(OWNER, owner)).finish();
 }
 
 /** @throws CanonicalError or IdError for anything that `encodeOwner` did not write */
 export function decodeOwner(bytes: Uint8Array): JournalOwner | undefined {
   const reader = new CanonicalReader(bytes);
   if (reader.text(64) !== LABEL) return undefined;
-  const owner = {
-    clusterId: clusterId(toHex(reader.fixed(32))),
-    epoch: epoch(reader.u64()),
-    incarnation: incarnationId(toHex(reader.fixed(32))),
-  };
+  const owner = OWNER.read(reader);
   reader.end();
   return owner;
 }

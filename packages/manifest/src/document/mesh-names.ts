@@ -1,9 +1,7 @@
 /** The DNS names of the mesh's Services, and the names and addresses of egress entries. */
 import { finishSlices, type Slices } from '@witan/core';
-import type { Mesh, MeshEndpoint, MeshView } from './mesh-types.ts';
+import type { Mesh, MeshEndpoint } from './mesh-types.ts';
 import { ipAddressKey, isDnsName } from './names.ts';
-
-const API_SERVER = 'kubernetes.default';
 
 /** Finds the Service, as `NAME.NAMESPACE`, that an egress entry in a namespace would cover. */
 export type FindCovered = (egress: MeshEndpoint, namespace: string) => string | undefined;
@@ -11,30 +9,6 @@ export type FindCovered = (egress: MeshEndpoint, namespace: string) => string | 
 /** The names of the Service `NAME.NAMESPACE` in all namespaces, the fully qualified one first. */
 export function qualifiedNames(service: string, clusterDomain: string): readonly string[] {
   return [`${service}.svc.${clusterDomain}`, `${service}.svc`, service];
-}
-
-/** Whether the name in an egress entry covers a host name. A wildcard is one or more labels. */
-export function egressCovers(pattern: string, name: string): boolean {
-  return pattern.startsWith('*.') ? name.endsWith(pattern.slice(1)) : name === pattern;
-}
-
-/**
- * The names that the search list of Kubernetes gives to the name in an egress entry, the fully
- * qualified one first. Empty unless it names a Service, or a pod of one.
- */
-export function egressSynonyms(
-  name: string,
-  { namespace, clusterDomain }: Pick<MeshView, 'namespace' | 'clusterDomain'>,
-): readonly string[] {
-  const suffix = ['.svc', `.svc.${clusterDomain}`].find((one) => name.endsWith(one)) ?? '';
-  const labels = name.slice(0, name.length - suffix.length).split('.');
-  if (labels.length === 1 && suffix === '') labels.push(namespace);
-  const service = labels.join('.');
-  const isLocal = labels.at(-1) === namespace;
-  const isService = suffix !== '' || (labels.length === 2 && (isLocal || service === API_SERVER));
-  if (!isService || labels.length < 2 || labels[0] === '*') return [];
-  const short = isLocal ? [labels.slice(0, -1).join('.')] : [];
-  return [...qualifiedNames(service, clusterDomain), ...short];
 }
 
 /** Whether an egress entry may have this name before its port. */

@@ -10,7 +10,6 @@ import {
 } from '@witan/core';
 import { approvalBytes, checkApprovalsAt, type ApprovalRules } from '../approvals/approvals.ts';
 import { ManifestError, type ManifestErrorCode } from '../errors.ts';
-import type { Floor, FloorVerdict } from './high-water-mark.ts';
 import { TRANSITIONS_MAX } from '../limits.ts';
 import { NO_TRANSITION } from '../records.ts';
 import { HistoryKeys } from '../seeds/seed-link.ts';
@@ -121,27 +120,6 @@ function refused(
 ): ManifestError {
   const path = itemPath('transitions', generation - 1);
   return new ManifestError(code, { path, expected, found });
-}
-
-/**
- * Checks that a verified history contains the client's floor. Detects a fork that comparing two
- * marks cannot: a higher generation that does not build on the floor's transition.
- */
-export function compareHistoryToFloor(history: VerifiedHistory, floor: Floor): FloorVerdict {
-  if (floor.generation === 0) return { kind: 'ok' };
-  const first = history.transitions[0];
-  if (first !== undefined && first.clusterId !== floor.clusterId) {
-    return { kind: 'other-cluster', expected: floor.clusterId, found: first.clusterId };
-  }
-  const found = history.hashes[floor.generation - 1];
-  if (found === undefined) {
-    const newest = history.transitions.length;
-    return { kind: 'lower-generation', expected: floor.generation, found: newest };
-  }
-  if (found !== floor.transitionHash) {
-    return { kind: 'fork', expected: floor.transitionHash, found };
-  }
-  return { kind: 'ok' };
 }
 
 /** The parts of a manifest needed to verify approvals of the next one. */

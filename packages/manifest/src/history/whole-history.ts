@@ -102,3 +102,24 @@ export function compareRecoveriesToFloor(
   }
   return { kind: 'ok' };
 }
+
+/**
+ * Checks that a verified history contains the client's floor. Detects a fork that comparing two
+ * marks cannot: a higher generation that does not build on the floor's transition.
+ */
+export function compareHistoryToFloor(history: VerifiedHistory, floor: Floor): FloorVerdict {
+  if (floor.generation === 0) return { kind: 'ok' };
+  const first = history.transitions[0];
+  if (first !== undefined && first.clusterId !== floor.clusterId) {
+    return { kind: 'other-cluster', expected: floor.clusterId, found: first.clusterId };
+  }
+  const found = history.hashes[floor.generation - 1];
+  if (found === undefined) {
+    const newest = history.transitions.length;
+    return { kind: 'lower-generation', expected: floor.generation, found: newest };
+  }
+  if (found !== floor.transitionHash) {
+    return { kind: 'fork', expected: floor.transitionHash, found };
+  }
+  return { kind: 'ok' };
+}

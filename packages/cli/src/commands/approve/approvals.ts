@@ -1,15 +1,15 @@
 /** `witan approvals`: lists pending changes, their approvals, missing owners and expiry times. */
 import type { PendingChange } from '@witan/client';
 import { sha256Hex } from '@witan/core';
-import { approvalRule, secretChangeText, type ValidatedManifest } from '@witan/manifest';
+import { approvalRule, changeTypeOf, type ValidatedManifest } from '@witan/manifest';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { writeOutput } from '../../files.ts';
-import { describeVersions } from '../../output/leaves.ts';
 import type { Output } from '../../output/printer.ts';
 import { unknownName } from '../../unknown-name.ts';
 import { withClient } from '../cluster/cluster.ts';
 import type { TrustOptions } from '../../trust/trust.ts';
+import { pendingTypeOf } from './pending.ts';
 
 export interface ApprovalsOptions extends TrustOptions {
   readonly fetch?: string;
@@ -83,13 +83,13 @@ export function describeChange(
     expired: expiresMs < nowMs,
   }));
   const count = given.filter(({ expired }) => !expired).length;
-  const { role } = approvalRule(manifest, action.kind === 'slots' ? 'membership' : 'update');
+  const { role } = approvalRule(manifest, changeTypeOf(action.kind).role);
   const missing = manifest.owners
     .filter(({ roles }) => roles.includes(role))
     .map(({ name }) => name)
     .filter((name) => !given.some(({ owner, expired }) => owner === name && !expired));
   const withdrawnBy = change.withdrawnBy.map(nameOf);
-  const { what, json } = describeAction(action);
+  const { what, json } = pendingTypeOf(action).describe(action);
   const lines = given.map(
     ({ owner, expires, expired }) =>
       `  approved   ${owner}, ${expired ? 'expired' : 'until'} ${expires}\n`,
@@ -120,33 +120,4 @@ function describeMissing(missing: readonly string[], needed: number): string {
   if (missing.length === 0) return 'none';
   const names = missing.join(', ');
   return needed < missing.length ? `${needed} of ${names}` : names;
-}
-
-function describeAction(action: PendingChange['action']): {
-  readonly what: string;
-  readonly json: Partial<Output['Approvals']['changes'][number]>;
-} {
-  switch (action.kind) {
-    case 'manifest':
-      return { what: `manifest ${action.digest}`, json: { manifestDigest: action.digest } };
-    case 'slots': {
-      const { slots, number } = action;
-      return { what: `slots ${slots.join(', ')}`, json: { slots, number } };
-    }
-    case 'rotation': {
-      const { step, number } = action;
-      return { what: `rotation ${number + 1}: ${step}`, json: { step, number } };
-    }
-    case 'volume': {
-      const { change, number } = action;
-      return { what: `volume ${change}`, json: { change, number } };
-    }
-    case 'secrets': {
-      const { change } = action;
-      const what = `secret ${change.action} ${describeVersions(change.secrets)}`;
-      return { what, json: { change: secretChangeText(change) } };
-    }
-    default:
-      return action satisfies never;
-  }
 }

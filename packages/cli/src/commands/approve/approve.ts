@@ -1,26 +1,12 @@
 /** `witan approve`: gives or withdraws one owner's approval of a change. */
 import type { Client, Deployment, PendingChange, SettledDeployment } from '@witan/client';
-import { sha256Hex, slotName, type Sha256Hex } from '@witan/core';
-import {
-  expiryOf,
-  NO_TRANSITION,
-  revocationBytes,
-  rotationOfText,
-  volumeChangeOfText,
-  type ValidatedManifest,
-} from '@witan/manifest';
-import { readManifestFile, parseStored } from '../../manifests/manifest-file.ts';
+import { sha256Hex, type Sha256Hex } from '@witan/core';
+import { expiryOf, NO_TRANSITION, revocationBytes, type ValidatedManifest } from '@witan/manifest';
+import { readManifestFile } from '../../manifests/manifest-file.ts';
 import { storeManifest } from '../../applications/history.ts';
 import { planFile, proposedPlan, type Plan } from '../../applications/plan.ts';
 import { refuseLockout } from '../../approvals/changes.ts';
-import {
-  manifestChange,
-  rotationChange,
-  secretsChange,
-  slotChange,
-  volumeChange,
-  type Change,
-} from '../../approvals/change.ts';
+import { manifestChange, type Change } from '../../approvals/change.ts';
 import { reportGiven, reportPrepared, sendEach } from '../../approvals/one-by-one.ts';
 import { signAs, type SigningOptions } from '../../approvals/signing.ts';
 import { confirmRemoval, reviewOfPlan } from '../../approvals/submit.ts';
@@ -31,12 +17,12 @@ import { keepDealt } from '../../shares/dealt-shares.ts';
 import { CliError } from '../../errors.ts';
 import { refuseExisting, writeOutput } from '../../files.ts';
 import { describeReview, showReview } from '../../protections/review.ts';
-import { contentOfProposal } from '../../secrets/proposal.ts';
 import type { ValueOptions } from '../../secrets/values.ts';
 import { nearestNames, unknownName } from '../../unknown-name.ts';
 import { withStoredInitdata } from '../../workspace/stored.ts';
 import { withClient } from '../cluster/cluster.ts';
 import { connect, pinnedDeployment } from '../../trust/connect.ts';
+import { pendingTypeOf } from './pending.ts';
 
 export interface ApproveOptions extends ClusterOptions, SigningOptions, ValueOptions {
   readonly manifest?: string;
@@ -136,35 +122,12 @@ async function pendingChange(
   const wanted = sha256Hex(options.proposal ?? '');
   const { clusterId, epoch, transitionHash: previousTransition } = deployment;
   const { changes } = await client.getPending(wanted);
-  const pending = changes.find(({ id }) => id === wanted);
-  const place = { clusterId, previousTransition };
-  const change = await rebuilt();
+  const action = changes.find(({ id }) => id === wanted)?.action;
+  const position = { clusterId, epoch, previousTransition };
+  const signer = { context, options, client, deployment, position };
+  const change = action && (await pendingTypeOf(action).rebuild(action, signer));
   if (change?.proposal === wanted) return change;
   throw unknownProposal(change?.proposal ?? wanted, changes);
-
-  async function rebuilt(): Promise<Change | undefined> {
-    if (pending === undefined) return undefined;
-    const { action } = pending;
-    if (action.kind === 'manifest') {
-      if (action.manifest === undefined) return undefined;
-      return manifestChange(place, parseStored(action.manifest), deployment.manifest);
-    }
-    if (action.kind === 'secrets') {
-      const content = await contentOfProposal(context, options, action.change);
-      return secretsChange(deployment, action.change, content);
-    }
-    const numbered = { ...place, epoch, number: action.number };
-    if (action.kind === 'rotation') {
-      const step = rotationOfText(action.step);
-      return step === undefined ? undefined : rotationChange(numbered, step);
-    }
-    if (action.kind === 'volume') {
-      const asked = volumeChangeOfText(action.change);
-      return asked === undefined ? undefined : volumeChange(numbered, asked);
-    }
-    const { slots } = await client.getMembers();
-    return slotChange(numbered, slots.map(slotName), action.slots.map(slotName));
-  }
 }
 
 function unknownProposal(found: string, changes: readonly PendingChange[]): CliError {

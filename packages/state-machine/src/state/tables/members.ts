@@ -5,16 +5,14 @@
  */
 import {
   badValue,
-  CanonicalWriter,
+  type CanonicalWriter,
   field,
   type CanonicalReader,
   type IncarnationId,
   type SlotName,
 } from '@witan/core';
-import { decodeWith } from '../../encoding/codec.ts';
 import * as limits from '../../limits.ts';
 
-const MEMBER_LABEL = 'witan/member/v1';
 /** Printable ASCII only, because addresses appear in logs and status output. */
 const ADDRESS = /^[\x21-\x7e]+$/;
 
@@ -129,21 +127,6 @@ function checkSet(
 
 function isAddress(text: string): boolean {
   return text.length <= limits.ADDRESS_BYTES_MAX && ADDRESS.test(text);
-}
-
-/** Returns the canonical encoding of a member, as used in membership changes. */
-export function encodeMember(member: MemberInfo): Uint8Array {
-  const writer = new CanonicalWriter().text(MEMBER_LABEL);
-  writeMember(writer, member);
-  return writer.finish();
-}
-
-/** @throws StateMachineError MEMBER_MALFORMED */
-export function decodeMember(bytes: Uint8Array): MemberInfo {
-  return decodeWith('MEMBER_MALFORMED', bytes, limits.MEMBER_BYTES_MAX, (reader) => {
-    if (reader.text(64) !== MEMBER_LABEL) throw badValue('another label');
-    return readMember(reader);
-  });
 }
 
 /** Appends a member. The node ID is derived from the incarnation and is not written. */

@@ -1,0 +1,90 @@
+/** For each kind of pending change: how it is listed, and how an owner rebuilds it to sign it. */
+import type { Client, PendingChange, SettledDeployment } from '@witan/client';
+import { slotName } from '@witan/core';
+import {
+  rotationOfText,
+  secretChangeText,
+  volumeChangeOfText,
+  type ChangeKind,
+  type ChangePosition,
+} from '@witan/manifest';
+import type { CommandContext } from '../../context.ts';
+import type { Output } from '../../output/printer.ts';
+import {
+  manifestChange,
+  rotationChange,
+  secretsChange,
+  slotChange,
+  volumeChange,
+  type Change,
+} from '../../approvals/change.ts';
+import { parseStored } from '../../manifests/manifest-file.ts';
+import { describeVersions } from '../../output/leaves.ts';
+import { contentOfProposal } from '../../secrets/proposal.ts';
+import type { ValueOptions } from '../../secrets/values.ts';
+
+type Pending<Kind = ChangeKind> = Extract<PendingChange['action'], { kind: Kind }>;
+
+interface Signer {
+  readonly context: CommandContext;
+  readonly options: ValueOptions;
+  readonly client: Client;
+  readonly deployment: SettledDeployment;
+  readonly position: ChangePosition;
+}
+
+interface PendingType<Action> {
+  describe(action: Action): {
+    readonly what: string;
+    readonly json: Partial<Output['Approvals']['changes'][number]>;
+  };
+  /** Computes the bytes to sign locally. Returns undefined if the listing is not a valid change. */
+  rebuild(action: Action, signer: Signer): Promise<Change> | Change | undefined;
+}
+
+const PENDING_TYPES: { readonly [Kind in ChangeKind]: PendingType<Pending<Kind>> } = {
+  manifest: {
+    describe: ({ digest }) => ({ what: `manifest ${digest}`, json: { manifestDigest: digest } }),
+    rebuild: ({ manifest }, { position, deployment }) =>
+      manifest && manifestChange(position, parseStored(manifest), deployment.manifest),
+  },
+  slots: {
+    describe: ({ slots, number }) => ({
+      what: `slots ${slots.join(', ')}`,
+      json: { slots, number },
+    }),
+    async rebuild({ slots, number }, { position, client }) {
+      const { slots: from } = await client.getMembers();
+      return slotChange({ ...position, number }, from.map(slotName), slots.map(slotName));
+    },
+  },
+  rotation: {
+    describe: ({ step, number }) => ({
+      what: `rotation ${number + 1}: ${step}`,
+      json: { step, number },
+    }),
+    rebuild({ step: text, number }, { position }) {
+      const step = rotationOfText(text);
+      return step && rotationChange({ ...position, number }, step);
+    },
+  },
+  volume: {
+    describe: ({ change, number }) => ({ what: `volume ${change}`, json: { change, number } }),
+    rebuild({ change: text, number }, { position }) {
+      const change = volumeChangeOfText(text);
+      return change && volumeChange({ ...position, number }, change);
+    },
+  },
+  secrets: {
+    describe: ({ change }) => ({
+      what: `secret ${change.action} ${describeVersions(change.secrets)}`,
+      json: { change: secretChangeText(change) },
+    }),
+    rebuild: async ({ change }, { context, options, deployment }) =>
+      secretsChange(deployment, change, await contentOfProposal(context, options, change)),
+  },
+};
+
+export function pendingTypeOf({ kind }: Pending): PendingType<Pending> {
+  return PENDING_TYPES[kind];
+}
