@@ -5,6 +5,7 @@ import type { FirstOwners, ParseManifest } from '@witan/manifest';
 import { decodeSeeds, type Cluster, type CommandOutcome, type NextManifest } from '@witan/replica';
 import {
   ISSUED_MAX,
+  manifestIn,
   REQUEST_KEY_BYTES,
   requestKey,
   type CommandResult,
@@ -12,7 +13,7 @@ import {
 } from '@witan/state-machine';
 import type { Operation } from './operations.ts';
 import { parseInTurns } from './parse-in-turns.ts';
-import { manifestIn, prepareOperation, type Prepared } from './prepare.ts';
+import { prepareOperation, type Prepared } from './prepare.ts';
 import { seedOf } from './seed-parts.ts';
 
 /** Timeout for a quorum to confirm the state behind a refusal. */

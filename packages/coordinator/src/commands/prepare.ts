@@ -13,9 +13,10 @@ import {
 } from '@witan/manifest';
 import type { Lagging } from '@witan/replica';
 import {
-  encodeCommand,
   changesOwners,
+  encodeCommand,
   isAccepted,
+  manifestIn,
   OWNER_CHANGES_SINCE,
   saltFor,
   SALTS_SINCE,
@@ -247,13 +248,6 @@ function neededFor(operation: Operation, { parseManifest, view }: PreparerOption
   // A malformed manifest is rejected earlier, with its own error.
   const manifestVersion = manifest === undefined ? 0 : parseManifest(manifest).stateVersion;
   return versionNeeded({ ...operation, manifestVersion });
-}
-
-/** The manifest that an operation is about. */
-export function manifestIn(operation: Operation): Uint8Array | undefined {
-  if (operation.kind === 'set-manifest') return operation.manifest;
-  const isProposed = operation.kind === 'approve' && operation.action.kind === 'manifest';
-  return isProposed ? operation.action.manifest : undefined;
 }
 
 /** The rejection of a command that a member's version does not support. */

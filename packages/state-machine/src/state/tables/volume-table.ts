@@ -178,7 +178,6 @@ export class VolumeTable implements VolumesView {
       table.addCertificate(certificate);
     });
     table.#revocations = reader.u64();
-    if (table.isEmpty) throw badValue('an empty volume table');
     return table;
   }
 }
