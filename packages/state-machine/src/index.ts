@@ -28,14 +28,14 @@ export { isAccepted, isResult, type CommandResult, type IssuedIdentity } from '.
 export { transitionFor, type TransitionInput } from './state/commands/set-manifest.ts';
 export type { AuditLogView } from './state/tables/audit-log.ts';
 export * from './state/options.ts';
-export type { HeldView, HoldersLeft } from './state/tables/held-certificates.ts';
+export type { UnrenewedView, HoldersLeft } from './state/tables/unrenewed-certificates.ts';
 export type { Revocation } from './state/tables/revocations.ts';
-export { heldSinceBefore } from './state/commands/rotate.ts';
+export { unrenewedSince } from './state/commands/rotate.ts';
 export type { CaState, RootLink, RotationRecord, RotationsView } from './state/tables/rotations.ts';
 export { lossEpochOf, saltFor, saltOf, SALTS_SINCE } from './state/tables/salts.ts';
 export { seedDependencies, seedHoldersMissing, seedLinkFor } from './state/commands/rotate-seed.ts';
 export type { SeedCandidate, SeedRecord, SeedsView } from './state/tables/seeds.ts';
-export type { SlotChange } from './state/commands/slot-changes.ts';
+export type { SlotChange } from './state/commands/change-slots.ts';
 export * from './state-machine.ts';
 export {
   STATE_VERSION_MAX,

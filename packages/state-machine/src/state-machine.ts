@@ -31,7 +31,10 @@ import { AuditLog, type AuditLogView } from './state/tables/audit-log.ts';
 import type { MutableState } from './state/commands/command-type.ts';
 import { STATE_VERSION } from './state/commands/commands.ts';
 import { decideCommand, readAhead, type Decision } from './decide.ts';
-import { HeldCertificates, type HeldView } from './state/tables/held-certificates.ts';
+import {
+  UnrenewedCertificates,
+  type UnrenewedView,
+} from './state/tables/unrenewed-certificates.ts';
 import { IssuedTable } from './state/tables/issued-table.ts';
 import { Ledger } from './state/tables/ledger.ts';
 import { Lifecycle } from './state/lifecycle.ts';
@@ -62,7 +65,7 @@ import type { Revocation } from './state/tables/revocations.ts';
 import type { RotationsView } from './state/tables/rotations.ts';
 import { Sections } from './encoding/sections.ts';
 import { refuseUnapproved, type SetManifestCommand } from './state/commands/set-manifest.ts';
-import type { SlotChange } from './state/commands/slot-changes.ts';
+import type { SlotChange } from './state/commands/change-slots.ts';
 import { Versions, type VersionsView } from './state/commands/versions.ts';
 import { floorOf, type ApplyResult, type MembershipResult, type StateView } from './state/view.ts';
 import type { RequestKey } from './encoding/request-key.ts';
@@ -71,7 +74,7 @@ import type { RequestKey } from './encoding/request-key.ts';
 export class StateMachine implements StateView {
   readonly clusterId: ClusterId;
   readonly epoch: Epoch;
-  readonly #held: HeldCertificates = new HeldCertificates(this);
+  readonly #unrenewed: UnrenewedCertificates = new UnrenewedCertificates(this);
   readonly #parts: Parts & MutableState;
   readonly #options: StateMachineOptions;
   #appliedIndex: number;
@@ -84,7 +87,7 @@ export class StateMachine implements StateView {
     const { stateVersion = STATE_VERSION } = options;
     const volumes = parts.sections.table(VOLUMES);
     const secrets = parts.sections.table(SECRETS);
-    this.#parts = { ...parts, volumes, secrets, held: this.#held, stateVersion };
+    this.#parts = { ...parts, volumes, secrets, unrenewed: this.#unrenewed, stateVersion };
   }
 
   /** Creates the state of a new cluster, without a manifest. Bootstrap distributes its snapshot. */
@@ -92,7 +95,7 @@ export class StateMachine implements StateView {
     const membership = new Membership(genesis.slots);
     const voters = genesis.members.map((member) => member.nodeId);
     const change = { voters, votersOutgoing: [], learners: [], added: genesis.members };
-    assert(membership.check(change) === undefined, 'a founding obeys I2');
+    assert(membership.check(change) === undefined, 'a bootstrap obeys I2');
     membership.apply(change);
     const parts = {
       clusterId: genesis.clusterId,
@@ -186,11 +189,11 @@ export class StateMachine implements StateView {
   }
 
   get historyKeys(): HistoryKeys | undefined {
-    return this.rotations.seeds.keysFrom(this.#parts.ledger.founding?.historyPublicKey);
+    return this.rotations.seeds.keysFrom(this.#parts.ledger.bootstrap?.historyPublicKey);
   }
 
   get rootCertificate(): Uint8Array | undefined {
-    return this.rotations.root.certificate ?? this.#parts.ledger.founding?.rootCertificate;
+    return this.rotations.root.certificate ?? this.#parts.ledger.bootstrap?.rootCertificate;
   }
 
   get meshCaCertificate(): Uint8Array | undefined {
@@ -212,8 +215,8 @@ export class StateMachine implements StateView {
     return this.#parts.lifecycle.revocations.of(record);
   }
 
-  get held(): HeldView {
-    return this.#held;
+  get unrenewed(): UnrenewedView {
+    return this.#unrenewed;
   }
 
   get shares(): GivenShares {

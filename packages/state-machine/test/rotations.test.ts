@@ -5,7 +5,7 @@ import { rotationOfText, rotationText } from '@witan/manifest';
 import {
   decodeCommand,
   encodeCommand,
-  heldSinceBefore,
+  unrenewedSince,
   type CommandResult,
   type IssuedIdentity,
 } from '../src/index.ts';
@@ -220,7 +220,7 @@ describe('the rotation of a CA', () => {
     expect(activate()).toMatchObject({ code: 'ROTATION_HOLDERS_LEFT', path: 'web', found: '2' });
     certify(state, 'a1');
     expect(activate()).toMatchObject({ code: 'ROTATION_HOLDERS_LEFT', found: '1' });
-    expect(heldSinceBefore(state, state.rotations.meshCa.sinceIndex, 100 * DAY_MS)).toHaveLength(1);
+    expect(unrenewedSince(state, state.rotations.meshCa.sinceIndex, 100 * DAY_MS)).toHaveLength(1);
     const forced = restored(state);
     expect(take(forced, 'mesh-ca activate force')).toMatchObject({ kind: 'rotated' });
     // Expiry ends the wait as well.

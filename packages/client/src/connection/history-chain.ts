@@ -9,7 +9,7 @@ import {
   NO_TRANSITION,
   TRANSITIONS_MAX,
   checkHistoryLink,
-  checkHistoryPlace,
+  checkHistoryPosition,
   checkHistorySignature,
   transitionHash,
   type HighWaterMark,
@@ -64,7 +64,7 @@ export class HistoryChain {
       const fields = { path: 'transitions', expected: TRANSITIONS_MAX, found: next };
       throw new ManifestError('HISTORY_TOO_LONG', fields);
     }
-    checkHistoryPlace(transition, next, { clusterId: this.#cluster, epoch: this.#epoch });
+    checkHistoryPosition(transition, next, { clusterId: this.#cluster, epoch: this.#epoch });
     checkHistorySignature(signed, this.#keys, this.#crypto);
     const { previous: found } = transition;
     // Validly signed, but its predecessor differs from the verified one.

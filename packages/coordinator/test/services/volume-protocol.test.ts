@@ -168,7 +168,7 @@ describe('a displaced pod', () => {
   it('no longer blocks a rotation', async () => {
     const { cluster, pod, open } = await mounted();
     cluster.issue(pod);
-    const left = (): number => cluster.state.held.holdersLeft(1000, 0).count;
+    const left = (): number => cluster.state.unrenewed.holdersLeft(1000, 0).count;
     expect(left()).toBe(1);
     await open(pod.disk);
     expect(left()).toBe(0);

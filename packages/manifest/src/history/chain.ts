@@ -64,7 +64,7 @@ export function* verifyHistorySlices(
   let head = NO_TRANSITION;
   for (const [index, signed] of transitions.entries()) {
     if (index % SLICE === SLICE - 1) yield;
-    checkHistoryPlace(signed.transition, index + 1, transitions[index - 1]?.transition);
+    checkHistoryPosition(signed.transition, index + 1, transitions[index - 1]?.transition);
     checkHistoryLink(signed.transition, head);
     checkHistorySignature(signed, keys, crypto);
     head = transitionHash(signed.transition, crypto);
@@ -78,7 +78,7 @@ export function* verifyHistorySlices(
  *
  * @throws ManifestError HISTORY_CLUSTER_DIFFERS, HISTORY_GENERATION_GAP, HISTORY_EPOCH_DECREASES
  */
-export function checkHistoryPlace(
+export function checkHistoryPosition(
   transition: Transition,
   generation: number,
   before: { readonly clusterId: ClusterId; readonly epoch: number } | undefined,

@@ -69,7 +69,7 @@ export function verifyFloorCheckpoint(
 export const FLOOR_KEEPER_GIVEN_UP: SlotName = slotName('floor-keeper');
 
 /** The parts of a state that are compared with a checkpoint. */
-export interface KeepableState extends Pick<Floor, 'clusterId' | 'epoch' | 'commitIndex'> {
+export interface ComparableState extends Pick<Floor, 'clusterId' | 'epoch' | 'commitIndex'> {
   /** Hash of the newest recovery; `NO_TRANSITION` for none. */
   readonly recoveryHead: Sha256Hex;
   /** All recoveries, oldest first. */
@@ -77,7 +77,7 @@ export interface KeepableState extends Pick<Floor, 'clusterId' | 'epoch' | 'comm
 }
 
 /** Result of comparing a state with a checkpoint. */
-export type RelationToKept =
+export type CheckpointRelation =
   /** The state includes everything up to the checkpoint. */
   | 'covers'
   /** The state is an earlier one of the same recovery. */
@@ -90,9 +90,9 @@ export type RelationToKept =
  * proves nothing, because an epoch recovered from an old copy also keeps counting up.
  */
 export function relationToKept(
-  state: KeepableState,
+  state: ComparableState,
   { mark, recovery }: FloorCheckpoint,
-): RelationToKept {
+): CheckpointRelation {
   if (state.clusterId !== mark.clusterId || state.epoch < mark.epoch) return 'apart';
   if (state.epoch === mark.epoch) {
     if (state.recoveryHead !== recovery) return 'apart';
@@ -112,7 +112,7 @@ export function relationToKept(
  * state's.
  */
 export function isKeeperOverruled(
-  { recoveries }: KeepableState,
+  { recoveries }: ComparableState,
   { mark }: FloorCheckpoint,
 ): boolean {
   return recoveries.some(

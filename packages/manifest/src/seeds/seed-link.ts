@@ -110,11 +110,11 @@ export const isSeedLinkSignatureValid: Format['isValid'] = FORMAT.isValid;
  * the next.
  */
 export class HistoryKeys {
-  readonly #founding: Uint8Array;
+  readonly #first: Uint8Array;
   readonly #links: readonly SeedLink[];
 
-  private constructor(founding: Uint8Array, links: readonly SeedLink[]) {
-    this.#founding = founding;
+  private constructor(first: Uint8Array, links: readonly SeedLink[]) {
+    this.#first = first;
     this.#links = links;
   }
 
@@ -124,25 +124,25 @@ export class HistoryKeys {
   }
 
   /** For links that were already verified. */
-  static trusted(founding: Uint8Array, links: readonly SeedLink[]): HistoryKeys {
-    return new HistoryKeys(founding, links);
+  static trusted(first: Uint8Array, links: readonly SeedLink[]): HistoryKeys {
+    return new HistoryKeys(first, links);
   }
 
   /**
    * Verifies that links form an unbroken chain: numbers, cluster, order, and each signature under
    * the previous key. Approvals need the manifests; see `checkSeedApprovals`.
    *
-   * @param founding DER SubjectPublicKeyInfo of the first history key
+   * @param first DER SubjectPublicKeyInfo of the first history key
    * @throws ManifestError SEED_LINKS_TOO_MANY, SEED_LINK_BROKEN, SEED_LINK_SIGNATURE_INVALID
    */
   static verified(
-    founding: Uint8Array,
+    first: Uint8Array,
     links: readonly SignedSeedLink[],
     cluster: ClusterId,
     crypto: Crypto,
   ): HistoryKeys {
     if (links.length > SEEDS_MAX) throw refuse('SEED_LINKS_TOO_MANY', 0, SEEDS_MAX, links.length);
-    let publicKey = founding;
+    let publicKey = first;
     for (const [index, signed] of links.entries()) {
       const { link } = signed;
       checkOrder(link, links[index - 1]?.link, cluster, index);
@@ -153,18 +153,18 @@ export class HistoryKeys {
       publicKey = link.historyPublicKey;
     }
     return new HistoryKeys(
-      founding,
+      first,
       links.map(({ link }) => link),
     );
   }
 
   /** All keys, oldest first; the last one is active. */
   get all(): readonly Uint8Array[] {
-    return [this.#founding, ...this.#links.map(({ historyPublicKey }) => historyPublicKey)];
+    return [this.#first, ...this.#links.map(({ historyPublicKey }) => historyPublicKey)];
   }
 
   get newest(): Uint8Array {
-    return this.#links.at(-1)?.historyPublicKey ?? this.#founding;
+    return this.#links.at(-1)?.historyPublicKey ?? this.#first;
   }
 
   get links(): readonly SeedLink[] {
@@ -174,13 +174,13 @@ export class HistoryKeys {
   /** The key that signed the transition of a generation. */
   ofGeneration(number: number): Uint8Array {
     const link = this.#links.findLast((candidate) => candidate.generation < number);
-    return link?.historyPublicKey ?? this.#founding;
+    return link?.historyPublicKey ?? this.#first;
   }
 
   /** The key that signed the recovery that began an epoch. */
   ofRecovery(begun: Epoch): Uint8Array {
     const link = this.#links.findLast((candidate) => candidate.epoch < begun);
-    return link?.historyPublicKey ?? this.#founding;
+    return link?.historyPublicKey ?? this.#first;
   }
 }
 

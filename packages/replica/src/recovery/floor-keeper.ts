@@ -3,7 +3,7 @@
  * keeper's checkpoint can, because no host can roll it back. Without a usable answer from the
  * keeper the cluster stays sealed, unless owners decide to proceed without it.
  */
-import type { Floor, KeepableState, FloorCheckpoint } from '@witan/manifest';
+import type { Floor, ComparableState, FloorCheckpoint } from '@witan/manifest';
 import { relationToKept } from '@witan/manifest';
 import type { StateMachine } from '@witan/state-machine';
 import type { SeedBundle } from '../seeds/seed-chain.ts';
@@ -36,7 +36,7 @@ export type KeeperObstacle =
   | { readonly code: 'BELOW_KEPT_MARK'; readonly kept: FloorCheckpoint; readonly found: Floor };
 
 /** The parts of a state that are compared with the stored checkpoint. */
-export function keepableState(machine: StateMachine): KeepableState {
+export function keepableState(machine: StateMachine): ComparableState {
   const { recoveryHead, recoveries } = machine;
   return { ...machine.floor(), recoveryHead, recoveries };
 }

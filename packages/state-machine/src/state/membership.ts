@@ -18,7 +18,7 @@ import {
   type MemberRecord,
   type MembershipChange,
 } from './tables/members.ts';
-import { checkSlotChanges, SLOT_CHANGE, type SlotChange } from './commands/slot-changes.ts';
+import { checkSlotChanges, SLOT_CHANGE, type SlotChange } from './commands/change-slots.ts';
 import type { MembershipResult } from './view.ts';
 
 export class Membership {

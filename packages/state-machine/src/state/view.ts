@@ -8,7 +8,7 @@ import type {
   ValidatedManifest,
 } from '@witan/manifest';
 import type { AuditLogView } from './tables/audit-log.ts';
-import type { HeldView } from './tables/held-certificates.ts';
+import type { UnrenewedView } from './tables/unrenewed-certificates.ts';
 import type {
   Configuration,
   ConfigurationViolation,
@@ -17,7 +17,7 @@ import type {
 } from './tables/members.ts';
 import type { Proposal, Withdrawal } from './tables/proposals.ts';
 import type { GivenShares } from './tables/recovery-shares.ts';
-import type { SlotChange } from './commands/slot-changes.ts';
+import type { SlotChange } from './commands/change-slots.ts';
 import type { Revocation } from './tables/revocations.ts';
 import type { RotationsView } from './tables/rotations.ts';
 import type { CommandResult, IssuedIdentity } from './results.ts';
@@ -119,7 +119,7 @@ export interface StateView {
   /** Returns the revocation of a certificate, or undefined if it is not revoked. */
   revocationOf(record: IssuedIdentity): Revocation | undefined;
   /** Cached queries over the certificate records. */
-  readonly held: HeldView;
+  readonly unrenewed: UnrenewedView;
   /** @param serial 32 lower-case hex digits */
   issuedBySerial(serial: string): IssuedIdentity | undefined;
   /** Returns the stored result for a request key. */

@@ -115,7 +115,7 @@ function caToWire(
   { phase, active, sinceIndex }: CaState,
   now: number,
 ): MessageInitShape<typeof CaStatusSchema> {
-  const left = phase === 'idle' ? undefined : view.held.holdersLeft(sinceIndex, now);
+  const left = phase === 'idle' ? undefined : view.unrenewed.holdersLeft(sinceIndex, now);
   return {
     phase,
     active: BigInt(active),

@@ -26,7 +26,7 @@ import { liveApprovals, manifestSizeOf, type Proposal } from '../tables/proposal
 import { conflictOf, refused, type Refused } from '../refusals.ts';
 import { ROTATE } from './rotate.ts';
 import { SET_MANIFEST } from './set-manifest.ts';
-import { CHANGE_SLOTS } from './slot-changes.ts';
+import { CHANGE_SLOTS } from './change-slots.ts';
 import type { StateView } from '../view.ts';
 import { CHANGE_VOLUME } from './change-volume.ts';
 import type { ApprovedCommandType, ApprovedRequest } from './approved-command.ts';

@@ -1,7 +1,7 @@
 /** The interface that each replicated command implements. See docs/development/extending.md. */
 import type { CanonicalWriter, Codec, Crypto, field, UnixMillis } from '@witan/core';
 import type { LeafEvent, ParseManifest, ProposedAction, RotationStep } from '@witan/manifest';
-import type { HeldCertificates } from '../tables/held-certificates.ts';
+import type { UnrenewedCertificates } from '../tables/unrenewed-certificates.ts';
 import type { Parts } from '../parts.ts';
 import type { Failure } from '../results.ts';
 import type { AnySection } from '../../encoding/sections.ts';
@@ -63,7 +63,7 @@ export interface DecideContext extends Pick<Parts, 'proposals' | 'issued'> {
 export interface MutableState extends Omit<Parts, 'appliedIndex' | 'log' | 'requests'> {
   readonly volumes: VolumeTable;
   readonly secrets: SecretTable;
-  readonly held: HeldCertificates;
+  readonly unrenewed: UnrenewedCertificates;
   /** The highest state version that this replica supports. */
   readonly stateVersion: number;
 }

@@ -44,7 +44,7 @@ import {
   type ChangeSlotsCode,
   type ChangeSlotsCommand,
   type SlotsChanged,
-} from './slot-changes.ts';
+} from './change-slots.ts';
 import {
   CREATE_TRANSIT_KEY,
   type CreateTransitKeyCommand,

@@ -125,8 +125,8 @@ export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued
     };
     return {
       result: { kind: 'issued', record },
-      apply({ held, issued: table, volumes }) {
-        for (const pruned of held.add(record, table)) volumes.pruneCertificate(pruned.serial);
+      apply({ unrenewed, issued: table, volumes }) {
+        for (const pruned of unrenewed.add(record, table)) volumes.pruneCertificate(pruned.serial);
         if (instance === undefined) return;
         volumes.addCertificate({ serial, workload, ...instance, revokedAtMs: undefined });
       },

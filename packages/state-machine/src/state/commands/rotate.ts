@@ -110,11 +110,11 @@ export const ROTATE: Definition = approvedCommand<RotateCommand, Rotated, Rotati
     const salt = view.versions.inUse >= SALTS_SINCE ? saltFor(view, step) : undefined;
     return {
       result: { kind: 'rotated', number, version },
-      apply({ lifecycle, held, ledger, proposals, sections }) {
+      apply({ lifecycle, unrenewed, ledger, proposals, sections }) {
         if (salt !== undefined)
           sections.set(SALTS, [...(sections.get(SALTS) ?? []), { number, salt }]);
         lifecycle.rotated({ record, certificates, seed }, view);
-        held.forget();
+        unrenewed.forget();
         if (seed !== undefined) ledger.reshared(seed.shares);
         proposals.drop('rotation');
       },
@@ -193,7 +193,7 @@ function refuseLeftBehind(
   if (step.target !== 'root' && step.target !== 'mesh-ca') return undefined;
   if (step.step === 'prepare' || step.force) return undefined;
   const ca = step.target === 'root' ? view.rotations.root : view.rotations.meshCa;
-  const left = heldSinceBefore(view, ca.sinceIndex, timeMs);
+  const left = unrenewedSince(view, ca.sinceIndex, timeMs);
   if (left.length === 0) return undefined;
   const names = [...new Set(left.map(({ workload }) => workload))].join(', ');
   const expected = 'no valid certificate from before the last step that was not renewed';
@@ -201,7 +201,7 @@ function refuseLeftBehind(
 }
 
 /** Returns each key's latest certificate, if it is valid and was issued before `index`. */
-export function heldSinceBefore(
+export function unrenewedSince(
   view: Pick<StateView, 'issued' | 'revocationOf'>,
   index: number,
   timeMs: number,

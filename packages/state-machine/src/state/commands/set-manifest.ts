@@ -118,11 +118,11 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
     const ownerChanges = ownerChangesAfter(context.view, generation, next.manifest);
     return {
       result: { kind: 'manifest-set', generation, transitionHash: next.head },
-      apply({ ledger, lifecycle, issued, held, proposals, sections }) {
+      apply({ ledger, lifecycle, issued, unrenewed, proposals, sections }) {
         ledger.append(next);
         if (ownerChanges !== undefined) sections.set(OWNER_CHANGES, ownerChanges);
         lifecycle.manifestSet(next, context.index, issued.values());
-        held.forget();
+        unrenewed.forget();
         proposals.clear();
       },
       audit: () => ({ timeMs, events: eventsOf(next) }),
@@ -192,8 +192,8 @@ function nextGeneration(
   const content = contentOf(view, { kind: 'manifest', manifest: command.manifest }, crypto);
   const withdrawn = refuseWithdrawn(proposals, command.approvals, content, crypto);
   if (withdrawn !== undefined) return withdrawn;
-  const founding = bootstrapKeys(view, command);
-  if (founding !== undefined && 'kind' in founding) return founding;
+  const bootstrap = bootstrapKeys(view, command);
+  if (bootstrap !== undefined && 'kind' in bootstrap) return bootstrap;
   const manifest = parse(command.manifest);
   const approvals = checkApprovalsOf(content, {
     active: view.manifest ?? manifest,
@@ -210,7 +210,7 @@ function nextGeneration(
     timeMs: command.timeMs,
   });
   const signed = { transition, signature: command.transitionSignature };
-  const historyPublicKey = founding?.historyPublicKey ?? view.historyPublicKey;
+  const historyPublicKey = bootstrap?.historyPublicKey ?? view.historyPublicKey;
   if (
     historyPublicKey === undefined ||
     !isTransitionSignatureValid(signed, historyPublicKey, crypto)
@@ -226,7 +226,7 @@ function nextGeneration(
     head: transitionHash(transition, crypto),
     manifest,
     meshCaCertificate: command.meshCaCertificate,
-    founding,
+    bootstrap,
     shares,
     withdrawn: view.manifest === undefined ? [] : withdrawnWorkloads(view.manifest, manifest),
   };

@@ -154,7 +154,7 @@ export const USE_VOLUME: CommandType<UseVolumeCommand, VolumeUsed> = {
 
 /** Stores a record, and revokes the certificates of a holder that it displaces. */
 export function putVolume(state: MutableState, record: VolumeRecord, timeMs: UnixMillis): void {
-  if (state.volumes.put(record, timeMs)) state.held.forget();
+  if (state.volumes.put(record, timeMs)) state.unrenewed.forget();
 }
 
 /** Refuses a volume or ordinal that the active manifest does not list. */

@@ -63,7 +63,7 @@ export interface NewGeneration {
   readonly manifest: ValidatedManifest;
   readonly meshCaCertificate: Uint8Array;
   /** Present only in the first generation. */
-  readonly founding: BootstrapKeys | undefined;
+  readonly bootstrap: BootstrapKeys | undefined;
   /** The recovery shares that are valid in this generation. */
   readonly shares: GivenShares;
   /** Workloads whose earlier certificates are revoked. */
@@ -88,7 +88,7 @@ export class Ledger {
   #recoveryHead: Sha256Hex = NO_TRANSITION;
   #manifest: ValidatedManifest | undefined;
   #meshCaCertificate: Uint8Array | undefined;
-  #founding: BootstrapKeys | undefined;
+  #bootstrap: BootstrapKeys | undefined;
   #shares: GivenShares = NO_SHARES;
 
   get transitions(): readonly SignedTransition[] {
@@ -111,8 +111,8 @@ export class Ledger {
     return this.#meshCaCertificate;
   }
 
-  get founding(): BootstrapKeys | undefined {
-    return this.#founding;
+  get bootstrap(): BootstrapKeys | undefined {
+    return this.#bootstrap;
   }
 
   /** Every full recovery, oldest first (I7). */
@@ -138,12 +138,15 @@ export class Ledger {
     const { transition } = next.signed;
     assert(transition.generation === this.generation + 1, 'generations have no gap (I6)');
     assert(transition.previous === this.#head, 'a transition builds on the newest (I6)');
-    assert((this.#founding === undefined) === (next.founding !== undefined), 'one founding (I8)');
+    assert(
+      (this.#bootstrap === undefined) === (next.bootstrap !== undefined),
+      'one bootstrap (I8)',
+    );
     this.#transitions.push(next.signed);
     this.#head = next.head;
     this.#manifest = next.manifest;
     this.#meshCaCertificate = next.meshCaCertificate;
-    this.#founding ??= next.founding;
+    this.#bootstrap ??= next.bootstrap;
     this.#shares = next.shares;
     this.#manifestBytes.set(transition.generation, next.manifest.bytes);
     let bytes = byteLengthOf([...this.#manifestBytes.values()]);
@@ -174,11 +177,11 @@ export class Ledger {
     const transitions = writeList(writer, [...this.#transitions], (to, signed) => {
       to.bytes(encodeSignedTransition(signed));
     });
-    const [founding, meshCa] = [this.#founding, this.#meshCaCertificate];
-    if (founding === undefined || meshCa === undefined) return transitions;
+    const [bootstrap, meshCa] = [this.#bootstrap, this.#meshCaCertificate];
+    if (bootstrap === undefined || meshCa === undefined) return transitions;
     const keys = new CanonicalWriter()
-      .bytes(founding.rootCertificate)
-      .bytes(founding.historyPublicKey)
+      .bytes(bootstrap.rootCertificate)
+      .bytes(bootstrap.historyPublicKey)
       .bytes(meshCa);
     const rest = new CanonicalWriter().list(this.#recoveries, (to, signed) =>
       to.bytes(encodeSignedRecovery(signed)),
@@ -203,7 +206,7 @@ export class Ledger {
     const { clusterId, epoch } = newest.transition;
     if (clusterId !== context.clusterId) throw badValue('the history of a different cluster');
     if (epoch > context.epoch) throw badValue('a history from a later epoch');
-    ledger.#founding = {
+    ledger.#bootstrap = {
       rootCertificate: reader.bytes(limits.CERTIFICATE_BYTES_MAX),
       historyPublicKey: reader.bytes(limits.PUBLIC_KEY_BYTES_MAX),
     };
@@ -223,12 +226,12 @@ export class Ledger {
    */
   *verify(links: readonly SignedSeedLink[], context: LedgerContext): Slices {
     const { clusterId, epoch, crypto } = context;
-    const founding = this.#founding?.historyPublicKey;
-    if (founding === undefined) {
+    const bootstrap = this.#bootstrap?.historyPublicKey;
+    if (bootstrap === undefined) {
       if (links.length > 0) throw badValue('links between seeds without a history');
       return;
     }
-    const keys = HistoryKeys.verified(founding, links, clusterId, crypto);
+    const keys = HistoryKeys.verified(bootstrap, links, clusterId, crypto);
     const history = yield* verifyHistorySlices(this.#transitions, keys, crypto);
     // Checks only positions: approvals cannot be verified against manifests that were pruned.
     checkSeedApprovals(keys.links, history, () => undefined, crypto);

@@ -87,7 +87,7 @@ export function liveApprovals(proposal: Proposal, timeMs: UnixMillis): readonly 
 }
 
 /** Returns true if the approval of the proposal's `opener` is still valid. */
-function isHeld(proposal: Proposal, timeMs: UnixMillis): boolean {
+function isOpenerValid(proposal: Proposal, timeMs: UnixMillis): boolean {
   const live = liveApprovals(proposal, timeMs);
   return live.some(({ ownerFingerprint }) => ownerFingerprint === proposal.opener);
 }
@@ -122,7 +122,8 @@ export class ProposalTable {
 
   /** Returns the number of proposals that use an owner's quota at `timeMs`. */
   openedBy(owner: Sha256Hex, timeMs: UnixMillis): number {
-    return this.proposals.filter((one) => one.opener === owner && isHeld(one, timeMs)).length;
+    return this.proposals.filter((one) => one.opener === owner && isOpenerValid(one, timeMs))
+      .length;
   }
 
   /**
@@ -130,10 +131,10 @@ export class ProposalTable {
    * within the first release's size limit always fit, so replicas of that release decide the same.
    */
   hasRoomFor(bytes: number, owner: Sha256Hex, ownersCount: number, timeMs: UnixMillis): boolean {
-    const held = this.proposals.filter((one) => isHeld(one, timeMs));
-    const own = held.filter((one) => one.opener === owner);
+    const open = this.proposals.filter((one) => isOpenerValid(one, timeMs));
+    const own = open.filter((one) => one.opener === owner);
     const total = limits.PROPOSALS_BYTES_MAX;
-    return sizeOf(own) + bytes <= total / ownersCount && sizeOf(held) + bytes <= total;
+    return sizeOf(own) + bytes <= total / ownersCount && sizeOf(open) + bytes <= total;
   }
 
   /**
@@ -145,7 +146,7 @@ export class ProposalTable {
     }
     this.#proposals.set(proposal.id, proposal);
     for (const one of this.proposals) {
-      if (!isHeld(one, timeMs)) this.#move(one, liveApprovals(one, timeMs));
+      if (!isOpenerValid(one, timeMs)) this.#move(one, liveApprovals(one, timeMs));
     }
   }
 

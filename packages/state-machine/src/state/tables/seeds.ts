@@ -65,9 +65,9 @@ export interface SeedsView {
   /** Returns a seed's SHA-256, or undefined for the first seed, which the cluster ID identifies. */
   digestOf(number: number): Sha256Hex | undefined;
   /**
-   * Returns the history keys. @param founding the first key; undefined before the first manifest
+   * Returns the history keys. @param first the first key; undefined before the first manifest
    */
-  keysFrom(founding: Uint8Array | undefined): HistoryKeys | undefined;
+  keysFrom(first: Uint8Array | undefined): HistoryKeys | undefined;
   /** Returns the number of the seed that was active at a log index. */
   atIndex(index: number): number;
   /** Returns the seed number of the mesh CA that was created with a generation's manifest. */
@@ -125,10 +125,10 @@ export class Seeds implements SeedsView {
     return this.#records[number - FIRST - 1]?.signed.link.seedDigest;
   }
 
-  keysFrom(founding: Uint8Array | undefined): HistoryKeys | undefined {
-    if (founding === undefined) return undefined;
+  keysFrom(first: Uint8Array | undefined): HistoryKeys | undefined {
+    if (first === undefined) return undefined;
     const links = this.#records.map(({ signed }) => signed.link);
-    return HistoryKeys.trusted(founding, links);
+    return HistoryKeys.trusted(first, links);
   }
 
   atIndex(index: number): number {

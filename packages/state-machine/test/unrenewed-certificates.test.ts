@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { generation, sha256Hex, slotName, unixMillis } from '@witan/core';
 import { rotationText } from '@witan/manifest';
-import { HeldCertificates } from '../src/state/tables/held-certificates.ts';
-import { heldSinceBefore, ISSUED_WITNESSES } from '../src/index.ts';
+import { UnrenewedCertificates } from '../src/state/tables/unrenewed-certificates.ts';
+import { unrenewedSince, ISSUED_WITNESSES } from '../src/index.ts';
 import { IssuedTable } from '../src/state/tables/issued-table.ts';
 import {
   applyNext,
@@ -137,8 +137,8 @@ function recordOf(one: Act & { readonly what: 'issue' }, index: number, nowMs: n
 /** Whether the answer is what a look at all records says. */
 function compare({ state }: Story, nowMs: number): void {
   const { sinceIndex } = state.rotations.meshCa;
-  const left = heldSinceBefore(state, sinceIndex, nowMs);
-  expect(state.held.holdersLeft(sinceIndex, nowMs)).toEqual({
+  const left = unrenewedSince(state, sinceIndex, nowMs);
+  expect(state.unrenewed.holdersLeft(sinceIndex, nowMs)).toEqual({
     count: left.length,
     workloads: [...new Set(left.map(({ workload }) => workload))].toSorted(),
   });
@@ -176,7 +176,7 @@ describe('held certificates', () => {
         // One witness in the place of as many as a cluster has, so that each clock counts.
         const table = new IssuedTable(1_000, 1);
         const view = { issued: () => table.values(), revocationOf: () => undefined };
-        const held = new HeldCertificates(view);
+        const held = new UnrenewedCertificates(view);
         let [nowMs, index, since] = [100 * DAY_MS, 0, 0];
         for (const one of all) {
           if (one.what === 'wait') nowMs += one.hours * HOUR_MS;
@@ -191,7 +191,7 @@ describe('held certificates', () => {
             dropped += before + 1 - table.size;
           }
           const atMs = one.what === 'ask' ? nowMs + one.hours * HOUR_MS : nowMs;
-          const left = heldSinceBefore(view, since, atMs);
+          const left = unrenewedSince(view, since, atMs);
           expect(held.holdersLeft(since, atMs)).toEqual({
             count: left.length,
             workloads: [...new Set(left.map(({ workload }) => workload))].toSorted(),
@@ -212,7 +212,7 @@ describe('held certificates', () => {
     certify(1);
     story.play({ what: 'step' });
     compare(story, story.nowMs);
-    expect(story.state.held.holdersLeft(Infinity, story.nowMs).count).toBe(1);
+    expect(story.state.unrenewed.holdersLeft(Infinity, story.nowMs).count).toBe(1);
     // The short one has expired: its key counts no longer, as long as its record is there.
     story.nowMs += 3 * HOUR_MS;
     compare(story, story.nowMs);
@@ -225,7 +225,7 @@ describe('held certificates', () => {
     expect(story.state.issuedCount).toBe(2 + ISSUED_WITNESSES);
     compare(story, story.nowMs);
     const { sinceIndex } = story.state.rotations.meshCa;
-    expect(story.state.held.holdersLeft(sinceIndex, story.nowMs)).toEqual({
+    expect(story.state.unrenewed.holdersLeft(sinceIndex, story.nowMs)).toEqual({
       count: 1,
       workloads: ['web'],
     });
@@ -246,13 +246,13 @@ describe('held certificates', () => {
     };
     const { sinceIndex } = state.rotations.meshCa;
     for (let at = 0; at < 100; at += 1) {
-      state.held.holdersLeft(sinceIndex, story.nowMs + at);
+      state.unrenewed.holdersLeft(sinceIndex, story.nowMs + at);
       if (at % 20 === 0) {
         story.play({ what: 'issue', holder: at / 20, workload: 0, lifetimeHours: 24 });
       }
     }
     expect(looks).toBe(1);
-    expect(state.held.holdersLeft(sinceIndex, story.nowMs + 100).count).toBe(1);
+    expect(state.unrenewed.holdersLeft(sinceIndex, story.nowMs + 100).count).toBe(1);
   });
 
   it('take no look at all records for each that is dropped', () => {
@@ -262,7 +262,7 @@ describe('held certificates', () => {
       looks += 1;
       return table.values();
     };
-    const held = new HeldCertificates({ issued, revocationOf: () => undefined });
+    const held = new UnrenewedCertificates({ issued, revocationOf: () => undefined });
     let [nowMs, dropped] = [100 * DAY_MS, 0];
     // Holders that renew, as in a mesh: each issue drops a record, and its key has a newer one.
     for (let index = 1; index <= 100; index += 1) {

@@ -1,7 +1,7 @@
 /**
  * A cache of the workloads that still hold a certificate issued before a rotation step. Clients
  * poll for this, so it is updated incrementally. It is derived from the certificate records and is
- * not part of snapshots. Commands never depend on it: they scan all records (`heldSinceBefore`).
+ * not part of snapshots. Commands never depend on it: they scan all records (`unrenewedSince`).
  */
 import type { IssuedTable } from './issued-table.ts';
 import type { IssuedIdentity } from '../results.ts';
@@ -15,7 +15,7 @@ export interface HoldersLeft {
 }
 
 /** Read access to the cache. */
-export interface HeldView {
+export interface UnrenewedView {
   /**
    * Returns the keys whose latest valid, unrevoked certificate was issued before a rotation step.
    *
@@ -27,7 +27,7 @@ export interface HeldView {
 type Source = Pick<StateView, 'issued' | 'revocationOf'>;
 
 /** Tracks the remaining holders for each rotation step as certificates are issued. */
-export class HeldCertificates implements HeldView {
+export class UnrenewedCertificates implements UnrenewedView {
   readonly #source: Source;
   #left: LeftOf | undefined;
 
