@@ -152,8 +152,8 @@ describe('held certificates', () => {
         const story = new Story();
         for (const one of acts) {
           story.play(one);
-          const { rotations, held } = story.state;
-          left += held.holdersLeft(rotations.meshCa.sinceIndex, story.nowMs).count > 0 ? 1 : 0;
+          const { rotations, unrenewed } = story.state;
+          left += unrenewed.holdersLeft(rotations.meshCa.sinceIndex, story.nowMs).count > 0 ? 1 : 0;
           fewer += story.state.revocationNumber;
           compare(story, story.nowMs);
         }
