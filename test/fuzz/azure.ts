@@ -1,13 +1,14 @@
-/** The parser of unified kernel images, for `npm run fuzz`. */
-import { measureUnifiedImage } from '@witan/attestation';
+/** The parsers of unified kernel images and of Azure's evidence, for `npm run fuzz`. */
+import { decodeEvidence, encodeEvidence, measureUnifiedImage } from '@witan/attestation';
 import { sampleUnifiedImage } from '@witan/attestation/testing';
+import { bytesEqual, toHex } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import type { ImageTarget } from './images.ts';
 
 const errors = ['AttestationError'];
 
 export function azureTargets(): readonly ImageTarget[] {
-  return [imageTarget()];
+  return [imageTarget(), evidenceTarget()];
 }
 
 function imageTarget(): ImageTarget {
@@ -21,4 +22,17 @@ function imageTarget(): ImageTarget {
     return isCovered ? undefined : 'a section changed, and PCR 4 did not';
   };
   return { name: 'measureUnifiedImage', seeds, errors, run };
+}
+
+function evidenceTarget(): ImageTarget {
+  const bytes = new Uint8Array(32).fill(1);
+  const tpmQuote = { message: bytes, signature: bytes, pcrs: [bytes, bytes] };
+  const parts = { hclReport: bytes, tpmQuote, others: [toHex(bytes)] };
+  const seeds = [
+    encodeEvidence({ kind: 'az-snp', ...parts, endorsements: { vek: bytes } }),
+    encodeEvidence({ kind: 'az-tdx', ...parts, quote: bytes, endorsements: { pckCrl: bytes } }),
+  ];
+  const run = (given: Uint8Array): string | undefined =>
+    bytesEqual(encodeEvidence(decodeEvidence(given)), given) ? undefined : 'a second encoding';
+  return { name: 'decodeAzureEvidence', seeds, errors, run };
 }
