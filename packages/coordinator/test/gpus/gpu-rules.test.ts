@@ -40,7 +40,7 @@ it('accepts a simulated GPU only in development, under a root of its entry (I11)
   const refused = { code: 'GPU_ROOT_UNTRUSTED' };
   await check({});
   await expect(check({ profile: 'production' })).rejects.toMatchObject(refused);
-  const real = { ...entry, developmentRoots: [] };
+  const real = { ...entry, developmentRoots: [] } as ReferenceValues;
   await expect(check({}, undefined, real)).rejects.toMatchObject(refused);
 });
 
