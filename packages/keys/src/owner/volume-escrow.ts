@@ -1,6 +1,6 @@
 /** Opens an encrypted volume with the owners' keys, without a cluster. */
 import type { KeyObject } from 'node:crypto';
-import { Secret } from '@witan/core';
+import type { Secret } from '@witan/core';
 import { KeysError } from '../errors.ts';
 import { decodeRecoveryHeaderUnverified } from '../recovery/recovery-header.ts';
 import { ShareCollector } from '../recovery/share-collector.ts';

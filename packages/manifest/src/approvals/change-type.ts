@@ -1,5 +1,5 @@
 /** The definition of one kind of owner-approved change. See docs/development/extending.md. */
-import { field, type Crypto, type SlotName } from '@witan/core';
+import type { field, Crypto, SlotName } from '@witan/core';
 import type { ChangePosition } from './approvals.ts';
 
 /** A position with the slots that the cluster has there. */
