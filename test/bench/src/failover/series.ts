@@ -1,4 +1,5 @@
 /** Fails the leader of a cluster repeatedly, and measures how long its clients' requests take. */
+import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const POLL_MS = 100;
@@ -75,7 +76,7 @@ export async function measureFailovers(
   for (let round = 1; round <= times; round += 1) {
     if (round > 1 && nowMs() > untilMs) break;
     // The random part spreads the failures over the heartbeat interval.
-    await sleep(CALM_MS + Math.random() * POLL_MS);
+    await sleep(CALM_MS + randomInt(POLL_MS));
     failedAtMs.push(nowMs());
     await subject.fail(last.leader, fault);
     const downMs = nowMs();
