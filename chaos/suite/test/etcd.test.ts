@@ -2,13 +2,15 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { etcdVersion, startEtcdSubject, waitUntilHealthy } from '@witan/bench';
+import { etcdVersion, startEtcdSubject, startWitanSubject, waitUntilHealthy } from '@witan/bench';
+import { freePorts } from '@witan/devcluster';
 import { expect, it, onTestFinished } from 'vitest';
 import { skipUnless } from '@witan/testkit/needs';
 import { CLIENTS, gapMs, linksOf } from '../src/etcd/target.ts';
 import { playSchedule } from '../src/etcd/play.ts';
 import { SCHEDULES } from '../src/etcd/schedules.ts';
 import { until } from '../src/until.ts';
+import { temporary } from './support/kubectl.ts';
 
 it('measures the longest time without a write that touches a fault', () => {
   const writes = [0, 900, 1_000, 1_010, 1_400, 1_410, 5_000];
@@ -61,3 +63,12 @@ it(
     }
   },
 );
+
+it('starts Witan behind a command prefix, as in network namespaces', async () => {
+  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const places = addresses.map((address) => ({ address, listen: address, through: ['env'] }));
+  const subject = await startWitanSubject(await temporary(), { ...CLIENTS, places });
+  onTestFinished(() => subject.close());
+  const isServed = async () => (await subject.requests()).some(({ isFailed }) => !isFailed);
+  await expect.poll(isServed, { timeout: 60_000 }).toBe(true);
+}, 180_000);

@@ -47,7 +47,9 @@ export async function startWitanSubject(
   directory: string,
   options: SubjectOptions,
 ): Promise<Subject> {
-  const deployment = await startDeployment(directory, options);
+  // The simulated hardware counts the command that enters a namespace as an override.
+  const allowOverrides = options.places !== undefined;
+  const deployment = await startDeployment(directory, { ...options, allowOverrides });
   const { cluster } = deployment;
   const initdata = await deployment.initdata('orders');
   const loads = await Promise.all(
