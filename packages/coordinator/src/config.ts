@@ -2,17 +2,8 @@
  * Settings from the host: names, addresses and a directory. They are untrusted: a wrong slot or
  * address affects only availability. Security settings are in the measured initdata (initdata.ts).
  */
-import { parseArgs } from 'node:util';
-import { IdError, slotName, textList, type SlotName } from '@witan/core';
-import {
-  allowsOldTdxKernel,
-  ENDORSEMENT_OPTIONS,
-  ENDORSEMENT_USAGE,
-  EndorsementsError,
-  endorsementSettings,
-  type EndorsementSettings,
-  type EndorsementValues,
-} from '@witan/evidence';
+import { IdError, slotName, type SlotName, type ErrorFields } from '@witan/core';
+import { allowsOldTdxKernel, ENDORSEMENT_USAGE, parseFlags, type EndorsementSettings } from '@witan/evidence';
 import { CoordinatorError } from './errors.ts';
 
 /** The Coordinator's settings from flags and environment variables. */
@@ -75,17 +66,15 @@ Example:
 `;
 
 const OPTIONS = {
-  slot: { type: 'string' },
-  listen: { type: 'string' },
-  peer: { type: 'string', multiple: true },
-  data: { type: 'string' },
-  initdata: { type: 'string' },
-  'log-level': { type: 'string' },
-  'stop-wait': { type: 'string' },
-  operators: { type: 'string' },
-  'key-broker': { type: 'string' },
-  ...ENDORSEMENT_OPTIONS,
-  help: { type: 'boolean' },
+  slot: { type: 'string', variable: 'WITAN_SLOT' },
+  listen: { type: 'string', variable: 'WITAN_LISTEN' },
+  peer: { type: 'string', multiple: true, variable: 'WITAN_PEERS' },
+  data: { type: 'string', variable: 'WITAN_DATA' },
+  initdata: { type: 'string', variable: 'WITAN_INITDATA' },
+  'log-level': { type: 'string', variable: 'WITAN_LOG_LEVEL' },
+  'stop-wait': { type: 'string', variable: 'WITAN_STOP_WAIT' },
+  operators: { type: 'string', variable: 'WITAN_OPERATORS' },
+  'key-broker': { type: 'string', variable: 'WITAN_KEY_BROKER' },
 } as const;
 
 const STOP_WAIT_SECONDS_MAX = 3600;
@@ -100,34 +89,34 @@ export function parseConfig(
   argv: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
 ): CoordinatorConfig | undefined {
-  const { values } = readArguments(argv);
-  if (values.help === true) return undefined;
-  const given = (name: 'slot' | 'listen' | 'data' | 'initdata', variable: string): string => {
-    const value = values[name] ?? env[variable];
+  const values = parseFlags(OPTIONS, argv, env, refuse);
+  if (values === undefined) return undefined;
+  const given = (name: 'slot' | 'listen' | 'data' | 'initdata'): string => {
+    const value = values[name];
     if (value === undefined || value === '')
-      throw usage(`--${name}`, `a value, or ${variable}`, '');
+      throw usage(`--${name}`, `a value, or ${OPTIONS[name].variable}`, '');
     return value;
   };
-  const slot = readSlot('--slot', given('slot', 'WITAN_SLOT'));
-  const addresses = readPeers(values.peer ?? textList(env['WITAN_PEERS'] ?? ''));
+  const slot = readSlot('--slot', given('slot'));
+  const addresses = readPeers(values.peer ?? []);
   if (addresses.peerPattern === undefined && !addresses.peers.has(slot)) {
     throw usage('--peer', `an address for ${slot} itself`, [...addresses.peers.keys()].join());
   }
-  const logLevel = values['log-level'] ?? env['WITAN_LOG_LEVEL'] ?? 'info';
+  const logLevel = values['log-level'] ?? 'info';
   if (!LOG_LEVELS.includes(logLevel)) throw usage('--log-level', LOG_LEVELS.join(', '), logLevel);
-  const operators = values.operators ?? env['WITAN_OPERATORS'] ?? '';
-  const keyBroker = values['key-broker'] ?? env['WITAN_KEY_BROKER'] ?? '';
+  const operators = values.operators ?? '';
+  const keyBroker = values['key-broker'] ?? '';
   return {
     slot,
-    listen: readAddress('--listen', given('listen', 'WITAN_LISTEN')),
+    listen: readAddress('--listen', given('listen')),
     ...(operators === '' ? {} : { operators: readAddress('--operators', operators) }),
     ...(keyBroker === '' ? {} : { keyBroker: readAddress('--key-broker', keyBroker) }),
     ...addresses,
-    dataDirectory: given('data', 'WITAN_DATA'),
-    initdataFile: given('initdata', 'WITAN_INITDATA'),
+    dataDirectory: given('data'),
+    initdataFile: given('initdata'),
     logLevel,
-    stopWaitMs: readSeconds(values['stop-wait'] ?? env['WITAN_STOP_WAIT'] ?? '0'),
-    endorsements: readEndorsements(values, env),
+    stopWaitMs: readSeconds(values['stop-wait'] ?? '0'),
+    endorsements: values.endorsements,
     ...(allowsOldTdxKernel(env) && { allowOldTdxKernel: true }),
   };
 }
@@ -138,28 +127,7 @@ function readSeconds(text: string): number {
   throw usage('--stop-wait', `0 to ${STOP_WAIT_SECONDS_MAX} seconds`, text);
 }
 
-function readEndorsements(
-  values: EndorsementValues,
-  env: Readonly<Record<string, string | undefined>>,
-): EndorsementSettings {
-  try {
-    return endorsementSettings(values, env);
-  } catch (error) {
-    if (!(error instanceof EndorsementsError)) throw error;
-    const { fields } = error;
-    throw new CoordinatorError('COORDINATOR_USAGE', 'invalid setting', { fields });
-  }
-}
 
-function readArguments(
-  argv: readonly string[],
-): ReturnType<typeof parseArgs<{ options: typeof OPTIONS }>> {
-  try {
-    return parseArgs({ args: [...argv], options: OPTIONS, strict: true });
-  } catch (cause) {
-    throw new CoordinatorError('COORDINATOR_USAGE', 'invalid arguments', { cause });
-  }
-}
 
 const SLOT_PLACE = '{slot}';
 
@@ -221,7 +189,12 @@ function readAddress(option: string, value: string): { host: string; port: numbe
   return { host, port };
 }
 
+
 function usage(option: string, expected: string, found: string): CoordinatorError {
-  const fields = { option, expected, found };
-  return new CoordinatorError('COORDINATOR_USAGE', 'invalid setting', { fields });
+  return refuse({ fields: { option, expected, found } });
+}
+
+function refuse(details: { cause: unknown } | { fields: ErrorFields }): CoordinatorError {
+  const message = 'cause' in details ? 'invalid arguments' : 'invalid setting';
+  return new CoordinatorError('COORDINATOR_USAGE', message, details);
 }

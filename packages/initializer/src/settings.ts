@@ -4,16 +4,8 @@
  */
 import { constants } from 'node:os';
 import { isAbsolute } from 'node:path';
-import { parseArgs } from 'node:util';
-import { textList } from '@witan/core';
-import {
-  ENDORSEMENT_OPTIONS,
-  ENDORSEMENT_USAGE,
-  EndorsementsError,
-  endorsementSettings,
-  type EndorsementSettings,
-  type EndorsementValues,
-} from '@witan/evidence';
+import type { ErrorFields } from '@witan/core';
+import { ENDORSEMENT_USAGE, parseFlags, type EndorsementSettings, type FlagValues } from '@witan/evidence';
 import { InitializerError } from './errors.ts';
 
 const GROUP_MAX = 0xffff_fffd;
@@ -116,27 +108,25 @@ Example:
 `;
 
 const OPTIONS = {
-  output: { type: 'string' },
-  group: { type: 'string' },
-  initdata: { type: 'string' },
-  endpoint: { type: 'string', multiple: true },
-  floor: { type: 'string' },
-  timeout: { type: 'string' },
+  output: { type: 'string', variable: 'WITAN_OUTPUT' },
+  group: { type: 'string', variable: 'WITAN_OUTPUT_GROUP' },
+  initdata: { type: 'string', variable: 'WITAN_INITDATA' },
+  endpoint: { type: 'string', multiple: true, variable: 'WITAN_ENDPOINTS' },
+  floor: { type: 'string', variable: 'WITAN_FLOOR' },
+  timeout: { type: 'string', variable: 'WITAN_TIMEOUT' },
   once: { type: 'boolean' },
-  launcher: { type: 'boolean' },
-  volumes: { type: 'boolean' },
+  launcher: { type: 'boolean', variable: 'WITAN_LAUNCHER' },
+  volumes: { type: 'boolean', variable: 'WITAN_VOLUMES' },
   renew: { type: 'boolean' },
   'renew-only': { type: 'boolean' },
-  check: { type: 'string' },
-  'workload-api': { type: 'string' },
-  'transit-port': { type: 'string' },
-  'ready-file': { type: 'string' },
-  'wait-for': { type: 'string', multiple: true },
-  'reload-pid-file': { type: 'string' },
-  'reload-signal': { type: 'string' },
-  'reload-command': { type: 'string' },
-  ...ENDORSEMENT_OPTIONS,
-  help: { type: 'boolean' },
+  check: { type: 'string', variable: 'WITAN_CHECK' },
+  'workload-api': { type: 'string', variable: 'WITAN_WORKLOAD_API' },
+  'transit-port': { type: 'string', variable: 'WITAN_TRANSIT_PORT' },
+  'ready-file': { type: 'string', variable: 'WITAN_READY_FILE' },
+  'wait-for': { type: 'string', multiple: true, variable: 'WITAN_WAIT_FOR' },
+  'reload-pid-file': { type: 'string', variable: 'WITAN_RELOAD_PID_FILE' },
+  'reload-signal': { type: 'string', variable: 'WITAN_RELOAD_SIGNAL' },
+  'reload-command': { type: 'string', variable: 'WITAN_RELOAD_COMMAND' },
 } as const;
 
 /**
@@ -147,27 +137,27 @@ export function parseSettings(
   argv: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
 ): Settings | undefined {
-  const { values } = parse(argv);
-  if (values.help === true) return undefined;
-  const initdataFile = values.initdata ?? env['WITAN_INITDATA'] ?? '';
+  const values = parseFlags(OPTIONS, argv, env, refuse);
+  if (values === undefined) return undefined;
+  const initdataFile = values.initdata ?? '';
   if (initdataFile === '')
     throw usage('--initdata', 'the path of the initdata, here or in WITAN_INITDATA', '');
   const renew = readRenewal(values, env['WITAN_RENEW'] ?? '');
   return {
-    endpoints: values.endpoint ?? textList(env['WITAN_ENDPOINTS'] ?? ''),
+    endpoints: values.endpoint ?? [],
     initdataFile,
-    outputDirectory: values.output ?? env['WITAN_OUTPUT'] ?? '/witan',
-    outputGroup: readGroup(values.group ?? env['WITAN_OUTPUT_GROUP'] ?? ''),
-    floorDirectory: values.floor ?? env['WITAN_FLOOR'] ?? '',
-    timeoutMs: readTimeout(values.timeout ?? env['WITAN_TIMEOUT']),
+    outputDirectory: values.output ?? '/witan',
+    outputGroup: readGroup(values.group ?? ''),
+    floorDirectory: values.floor ?? '',
+    timeoutMs: readTimeout(values.timeout),
     once: values.once ?? false,
-    launcher: values.launcher ?? env['WITAN_LAUNCHER'] === 'true',
-    volumes: values.volumes ?? env['WITAN_VOLUMES'] === 'true',
-    waitFor: values['wait-for'] ?? textList(env['WITAN_WAIT_FOR'] ?? ''),
+    launcher: values.launcher ?? false,
+    volumes: values.volumes ?? false,
+    waitFor: values['wait-for'] ?? [],
     renew,
-    checkMs: readCheck(values.check ?? env['WITAN_CHECK'] ?? '60'),
-    ...readAnnouncements(values, env, renew),
-    endorsements: readEndorsements(values, env),
+    checkMs: readCheck(values.check ?? '60'),
+    ...readAnnouncements(values, renew),
+    endorsements: values.endorsements,
   };
 }
 
@@ -200,28 +190,27 @@ type Announcements = Pick<Settings, 'workloadApi' | 'transitPort' | 'readyFile' 
 
 /** Reads the notification settings, which need a process that keeps running. */
 function readAnnouncements(
-  values: ReturnType<typeof parseStrictly>['values'],
-  env: Readonly<Record<string, string | undefined>>,
+  values: FlagValues<typeof OPTIONS>,
   renew: Settings['renew'],
 ): Announcements {
-  const read = (option: keyof typeof values, variable: string): string => {
-    const text = String(values[option] ?? env[variable] ?? '');
+  const read = (option: keyof typeof OPTIONS): string => {
+    const text = String(values[option] ?? '');
     if (text === '' || renew !== 'no') return text;
     throw usage(`--${option}`, '--renew or --renew-only beside it', text);
   };
-  const path = (...place: Parameters<typeof read>): string => {
-    const text = read(...place);
+  const path = (option: keyof typeof OPTIONS): string => {
+    const text = read(option);
     if (text === '' || isAbsolute(text)) return text;
-    throw usage(`--${place[0]}`, 'an absolute path', text);
+    throw usage(`--${option}`, 'an absolute path', text);
   };
   return {
-    workloadApi: path('workload-api', 'WITAN_WORKLOAD_API'),
-    transitPort: readPort(read('transit-port', 'WITAN_TRANSIT_PORT')),
-    readyFile: path('ready-file', 'WITAN_READY_FILE'),
+    workloadApi: path('workload-api'),
+    transitPort: readPort(read('transit-port')),
+    readyFile: path('ready-file'),
     reload: {
-      pidFile: path('reload-pid-file', 'WITAN_RELOAD_PID_FILE'),
-      signal: readSignal(read('reload-signal', 'WITAN_RELOAD_SIGNAL')),
-      command: readCommand(read('reload-command', 'WITAN_RELOAD_COMMAND')),
+      pidFile: path('reload-pid-file'),
+      signal: readSignal(read('reload-signal')),
+      command: readCommand(read('reload-command')),
     },
   };
 }
@@ -253,33 +242,8 @@ function readCommand(text: string): readonly string[] {
   throw usage('--reload-command', 'a program and its arguments as a JSON list of texts', text);
 }
 
-function readEndorsements(
-  values: EndorsementValues,
-  env: Readonly<Record<string, string | undefined>>,
-): EndorsementSettings {
-  try {
-    return endorsementSettings(values, env);
-  } catch (error) {
-    if (!(error instanceof EndorsementsError)) throw error;
-    const { fields } = error;
-    throw new InitializerError('INITIALIZER_USAGE', 'a setting has an invalid value; see --help', {
-      fields,
-    });
-  }
-}
 
-function parse(argv: readonly string[]): ReturnType<typeof parseStrictly> {
-  try {
-    return parseStrictly(argv);
-  } catch (cause) {
-    const message = 'an argument is unknown or lacks its value; see --help';
-    throw new InitializerError('INITIALIZER_USAGE', message, { cause });
-  }
-}
 
-function parseStrictly(argv: readonly string[]) {
-  return parseArgs({ args: [...argv], options: OPTIONS, strict: true });
-}
 
 function readTimeout(text: string | undefined): number {
   if (text === undefined || text === '') return Number.POSITIVE_INFINITY;
@@ -288,8 +252,12 @@ function readTimeout(text: string | undefined): number {
   throw usage('--timeout', 'a number of seconds greater than 0', text);
 }
 
+
 function usage(option: string, expected: string, found: string): InitializerError {
-  const message = 'a setting has an invalid value; see --help';
-  const fields = { option, expected, found };
-  return new InitializerError('INITIALIZER_USAGE', message, { fields });
+  return refuse({ fields: { option, expected, found } });
+}
+
+function refuse(details: { cause: unknown } | { fields: ErrorFields }): InitializerError {
+  const message = 'cause' in details ? 'an argument is unknown or lacks its value; see --help' : 'a setting has an invalid value; see --help';
+  return new InitializerError('INITIALIZER_USAGE', message, details);
 }

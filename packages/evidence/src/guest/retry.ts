@@ -1,6 +1,7 @@
 /** Bounded retry with backoff. Which failures deserve another try is the caller's decision. */
 import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { backoffMs } from '@witan/core';
 import { AttesterError } from './errors.ts';
 
 /** Retry settings for transient errors. */
@@ -54,17 +55,16 @@ export async function retrying<Result>(
   signal: AbortSignal | undefined,
   attempt: () => Promise<Outcome<Result>>,
 ): Promise<Result> {
-  let delayMs = policy.delayMs;
+  const limits = { minMs: policy.delayMs, maxMs: policy.delayMsMax };
   for (let attempts = 1; ; attempts += 1) {
     throwIfAborted(signal);
     const outcome = await attempt();
     if (outcome.kind === 'done') return outcome.result;
     if (attempts >= policy.attemptsMax) throw outcome.error;
     // Jitter from the system's generator: several replicas on one chip must not retry in step.
-    const jitteredMs = delayMs * (0.5 + randomInt(1000) / 2000);
+    const jitteredMs = backoffMs(attempts, limits) * (0.5 + randomInt(1000) / 2000);
     await sleep(jitteredMs, undefined, signal === undefined ? {} : { signal }).catch(() => {
       throwIfAborted(signal);
     });
-    delayMs = Math.min(delayMs * 2, policy.delayMsMax);
   }
 }
