@@ -18,6 +18,7 @@ export * from './guest/azure/provider.ts';
 export * from './guest/azure/tpm-device.ts';
 export { nodeImds, type Imds, type ImdsRequest, type ImdsResponse } from './guest/azure/imds.ts';
 export { parseFlags, type FlagValues } from './flags.ts';
+export { NVIDIA_OCSP } from './endorsements/gather/nvidia.ts';
 export { hasMissedSigterm } from './guest/missed-signal.ts';
 export { REPORT_DATA_BYTES } from './guest/report-data.ts';
 export type { RetryOptions } from './guest/retry.ts';

@@ -1,6 +1,6 @@
 /** Adds endorsements to this replica's evidence, and logs the events of the endorsement cache. */
 import { encodeEvidence } from '@witan/attestation';
-import type { EvidenceProvider } from '@witan/evidence';
+import { NVIDIA_OCSP, type EvidenceProvider } from '@witan/evidence';
 import { describeError, type Sha256Hex } from '@witan/core';
 import {
   openEndorsements,
@@ -27,6 +27,7 @@ export function endorsementsOf({ log, ...options }: EndorsementsOptions): Progra
   return openEndorsements({
     ...options,
     clock: systemClock,
+    ocsp: NVIDIA_OCSP,
     onEvent: (event) => {
       logEndorsement(event, log);
     },

@@ -7,6 +7,7 @@ import { AMD_ROOTS, hardwareOf, INTEL_ROOTS, type ReferenceValues } from '@witan
 import type { Clock } from '@witan/core';
 import type { AnyEvidenceKind, EvidenceProvider } from '../guest/provider.ts';
 import type { OnEndorsementEvent } from './events.ts';
+import type { NVIDIA_OCSP } from './gather/nvidia.ts';
 import type { EndorsementSettings } from './settings.ts';
 import { endorsedProvider, endorsementSource, type EndorsementSource } from './source.ts';
 import { openGatherer } from './store.ts';
@@ -21,6 +22,8 @@ export interface ProgramOptions {
   /** Fingerprints of roots listed in measured configuration; ignored in production. */
   readonly developmentRoots: readonly string[];
   readonly clock: Clock;
+  /** For a program that verifies GPUs. */
+  readonly ocsp?: typeof NVIDIA_OCSP;
   readonly onEvent: OnEndorsementEvent;
 }
 
@@ -47,15 +50,9 @@ export function openEndorsements(options: ProgramOptions): ProgramEndorsements {
   }
   const { given: _given, ...chosen } = settings;
   const development = profile === 'development' ? options.developmentRoots : [];
-  const { gatherer: store } = openGatherer({
-    ...chosen,
-    clock,
-    roots: {
-      snp: { production: AMD_ROOTS, development },
-      tdx: { production: INTEL_ROOTS, development },
-    },
-    onEvent,
-  });
+  const roots = {
+snp: { production: AMD_ROOTS, development }, tdx: { production: INTEL_ROOTS, development } };
+  const { gatherer: store } = openGatherer({ ...chosen, clock, roots, onEvent }, options.ocsp);
   const source = endorsementSource(store, { patienceMs: HANDSHAKE_DOWNLOAD_TIMEOUT_MS });
   const patient = endorsementSource(store);
   return {

@@ -21,8 +21,8 @@ import { nodeCrypto, nodeRandom } from '@witan/keys';
 import { Acquirer, type AgeOptions } from './acquire.ts';
 import { EndorsementsError } from './errors.ts';
 import type { OnEndorsementEvent } from './events.ts';
-import type { GatherContext, Gathered } from './gather/choose.ts';
-import { gatherOcsp, type OcspChains } from './gather/nvidia.ts';
+import { gathered, type GatherContext, type Gathered } from './gather/choose.ts';
+import type { OcspChains, NVIDIA_OCSP } from './gather/nvidia.ts';
 import { gatherSnp } from './gather/snp.ts';
 import { gatherTdx } from './gather/tdx.ts';
 import { EndorsementCache } from './endorsement-cache.ts';
@@ -124,9 +124,10 @@ export interface OpenedGatherer {
 /**
  * Creates a gatherer. It does no I/O until first use.
  *
+ * @param ocsp without it, no OCSP responses are gathered
  * @throws EndorsementsError ENDORSEMENTS_OPTION_INVALID
  */
-export function openGatherer(options: EndorsementStoreOptions): OpenedGatherer {
+export function openGatherer(options: EndorsementStoreOptions, ocsp?: typeof NVIDIA_OCSP): OpenedGatherer {
   const { clock, timer = systemTimer } = options;
   const ages = agesOf(options);
   const onEvent = options.onEvent ?? ((): void => undefined);
@@ -134,6 +135,7 @@ export function openGatherer(options: EndorsementStoreOptions): OpenedGatherer {
     crypto: options.crypto ?? nodeCrypto,
     snp: options.roots?.snp ?? VENDOR_ROOTS.snp,
     tdx: options.roots?.tdx ?? VENDOR_ROOTS.tdx,
+...(ocsp && { verifyOcsp: ocsp.verify }),
   };
   const limits = {
     itemsMax: positive('cacheItemsMax', options.cacheItemsMax ?? 1024),
@@ -167,7 +169,7 @@ export function openGatherer(options: EndorsementStoreOptions): OpenedGatherer {
   const gatherer: EndorsementGatherer = {
     endorsementsFor,
     ocspResponsesFor: (chains, { patienceMs = Number.POSITIVE_INFINITY } = {}) =>
-      gatherOcsp(chains, { ...patient, patienceMs }, options.baseUrls?.nvidiaOcsp !== undefined),
+      ocsp?.gather(chains, { ...patient, patienceMs }, options.baseUrls?.nvidiaOcsp !== undefined) ?? Promise.resolve(gathered([], [])),
     idle: () => acquirer.idle(),
     close: () => {
       acquirer.close();

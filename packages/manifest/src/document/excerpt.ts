@@ -1,5 +1,6 @@
 /** The part of the active manifest that is sent to a pod. */
 import { utf8 } from '@witan/core';
+import { hasGpus } from './reference-kinds.ts';
 import { hasLaterSecrets } from './secrets.ts';
 import type { ManifestContent, Workload } from './types.ts';
 
@@ -25,15 +26,7 @@ export function manifestFor(
   return utf8(`${textBeside.slice(0, -1)},"workloads":{${texts}}}`);
 }
 
-/** Whether any of the reference values requires GPUs. */
-export function hasGpus({ referenceValues }: Pick<Workload, 'referenceValues'>): boolean {
-  return referenceValues.some(({ gpus }) => gpus !== undefined);
-}
 
-/** Whether any of the reference values is for Azure. */
-export function hasAzure({ referenceValues }: Pick<Workload, 'referenceValues'>): boolean {
-  return referenceValues.some((values) => 'hardware' in values);
-}
 
 /** Only Coordinators read `gpus`, and older pods of the same workload reject it. */
 function withoutGpus(entry: string): string {

@@ -20,7 +20,6 @@ import {
 } from '@witan/core';
 import { ManifestError } from '../errors.ts';
 import { identityOf, ROOT_PATH, type JsonValue } from './json.ts';
-import { hasAzure, hasGpus } from './excerpt.ts';
 import { checkUnique, readDocumentSlices } from './field.ts';
 import {
   checkVolumeCount,
@@ -41,6 +40,7 @@ import {
   readLabel,
 } from './names.ts';
 import { decodeOwnerKey, unfitKey } from './public-key.ts';
+import { hasAzure, hasGpus } from './reference-kinds.ts';
 import { hasLaterSecrets, parseImportedSecrets, parseSecrets } from './secrets.ts';
 import { parseTokenIssuer } from './tokens.ts';
 import type {

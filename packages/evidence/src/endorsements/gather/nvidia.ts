@@ -1,7 +1,7 @@
 /** Gathers OCSP responses for NVIDIA's certificates. */
 import { certificateFingerprint, ocspId, toPem, type Certificate } from '@witan/attestation';
 import { utf8 } from '@witan/core';
-import { NVIDIA_ROOTS } from '../verify/nvidia.ts';
+import { NVIDIA_ROOTS, verifyNvidiaOcsp } from '../verify/nvidia.ts';
 import { choose, gathered, type GatherContext, type Gathered } from './choose.ts';
 
 /** Chains from a certificate to its root. */
@@ -12,7 +12,7 @@ export type OcspChains = readonly (readonly Certificate[])[];
  *
  * @param hasMirror NVIDIA's own responder is not asked about other roots
  */
-export async function gatherOcsp(
+async function gatherOcsp(
   chains: OcspChains,
   context: GatherContext,
   hasMirror: boolean,
@@ -34,3 +34,6 @@ export async function gatherOcsp(
   const responses = all.flatMap(({ item }) => item?.body ?? []);
   return gathered(responses, all);
 }
+
+/** The code for NVIDIA's endorsements. Pods verify no GPUs, so they do not contain it. */
+export const NVIDIA_OCSP: { readonly gather: typeof gatherOcsp; readonly verify: typeof verifyNvidiaOcsp } = { gather: gatherOcsp, verify: verifyNvidiaOcsp };

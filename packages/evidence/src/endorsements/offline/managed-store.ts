@@ -2,6 +2,7 @@
 import { stateOf, type ItemState } from '../acquire.ts';
 import type { ListedItem } from '../endorsement-cache.ts';
 import type { GatheredPart } from '../gather/choose.ts';
+import { NVIDIA_OCSP } from '../gather/nvidia.ts';
 import { obtain } from './obtain.ts';
 import type { EndorsementRequest } from '../request.ts';
 import { openGatherer, type EndorsementGatherer, type EndorsementStoreOptions } from '../store.ts';
@@ -34,7 +35,7 @@ export interface EndorsementStore extends EndorsementGatherer {
  * @throws EndorsementsError ENDORSEMENTS_OPTION_INVALID
  */
 export function createEndorsementStore(options: EndorsementStoreOptions): EndorsementStore {
-  const { gatherer, context, ages } = openGatherer(options);
+  const { gatherer, context, ages } = openGatherer(options, NVIDIA_OCSP);
   const { keeper, trust, clock } = context;
   return {
     ...gatherer,

@@ -10,7 +10,6 @@ import {
   verifyIntelRootCrl,
   verifyIntelTcbInfo,
 } from './intel.ts';
-import { verifyNvidiaOcsp } from './nvidia.ts';
 import type { Findings, Trust, VerifiedItem, Version } from './trust.ts';
 
 /**
@@ -69,7 +68,8 @@ function findingsOf(request: EndorsementRequest, content: Content, trust: Trust)
     case 'intel-root-crl':
       return verifyIntelRootCrl(content, trust);
     case 'nvidia-ocsp':
-      return verifyNvidiaOcsp(request, content, trust);
+      if (trust.verifyOcsp !== undefined) return trust.verifyOcsp(request, content, trust);
+throw new EndorsementsError('ENDORSEMENTS_UNVERIFIED', { fields: { check: 'vendor' } });
     default:
       return unreachable(request);
   }

@@ -14,13 +14,15 @@ import {
 import { BytesError, bytesEqual, fromUtf8, type Crypto, type UnixMillis } from '@witan/core';
 import { EndorsementsError, type EndorsementsErrorCode } from '../errors.ts';
 import type { Content } from '../content.ts';
-import type { EndorsementRequest } from '../request.ts';
+import type { EndorsementRequest, NvidiaOcspRequest } from '../request.ts';
 
 /** The accepted roots and the crypto port. */
 export interface Trust {
   readonly crypto: Crypto;
   readonly snp: SnpRoots;
   readonly tdx: TdxRoots;
+  /** Without it, no OCSP response is accepted. */
+  readonly verifyOcsp?: (request: NvidiaOcspRequest, content: Content, trust: Trust) => Findings;
 }
 
 /** The roots of AMD and Intel, and no development root. */
