@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { run } from '@witan/cli';
 import { interruptionMs, isRunning, Relay, freePorts, upCluster } from '@witan/devcluster';
-import { DEV_COMMANDS } from '../src/commands.ts';
+import { DEV_COMMANDS } from '../src/dev/commands.ts';
 import { QUICKSTART_COMMANDS } from '../src/quickstart/command.ts';
 import { connect, createServer } from 'node:net';
 

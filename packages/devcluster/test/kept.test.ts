@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { run } from '@witan/cli';
 import { EXAMPLE } from '@witan/devcluster';
-import { DEV_COMMANDS } from '../src/commands.ts';
+import { DEV_COMMANDS } from '../src/dev/commands.ts';
 
 let home = '';
 const at = (...names: readonly string[]): string => join(home, ...names);

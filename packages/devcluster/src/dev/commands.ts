@@ -1,7 +1,7 @@
 /** Defines `witan dev`. */
 import { VERIFY_CODES } from '@witan/cli/exit-codes';
 import { command, group, required, type Definition, type Flags } from '@witan/cli/define';
-import { DIRECTORY } from './defaults.ts';
+import { DIRECTORY } from '../defaults.ts';
 
 const IN_DIRECTORY: Flags = {
   '--directory <dir>': { help: 'data directory of the cluster', default: DIRECTORY },

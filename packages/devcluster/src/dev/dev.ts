@@ -1,11 +1,11 @@
 /** Implements the `witan dev …` commands for a running cluster. */
 import { describeStatuses, type CommandContext } from '@witan/cli';
-import { collectInGuest } from './collect.ts';
-import { attachCluster } from './cluster.ts';
-import { clientOf } from './harness.ts';
-import { isRunning } from './processes.ts';
-import type { Tee } from './reference-values.ts';
-import { resizeCluster } from './resize.ts';
+import { collectInGuest } from '../collect.ts';
+import { attachCluster } from '../cluster.ts';
+import { clientOf } from '../harness.ts';
+import { isRunning } from '../processes.ts';
+import type { Tee } from '../reference-values.ts';
+import { resizeCluster } from '../resize.ts';
 import { oneOf, slotCountOf } from './up.ts';
 
 /** Options of every command. */

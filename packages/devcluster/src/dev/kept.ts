@@ -14,18 +14,18 @@ import {
   startAll,
   withHardware,
   type StartOptions,
-} from './cluster.ts';
-import { TEE_CHOICES } from './defaults.ts';
-import { DevClusterError } from './errors.ts';
-import type { Layout } from './layout.ts';
+} from '../cluster.ts';
+import { TEE_CHOICES } from '../defaults.ts';
+import { DevClusterError } from '../errors.ts';
+import type { Layout } from '../layout.ts';
 import {
   acceptedTees,
   configured,
   coordinatorValuesOf,
   writeReferenceValues,
   type TeeChoice,
-} from './reference-values.ts';
-import { isFree } from './servers/ports.ts';
+} from '../reference-values.ts';
+import { isFree } from '../servers/ports.ts';
 
 /** A stopped cluster with state on its disks. */
 export interface KeptCluster {
