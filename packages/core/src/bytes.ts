@@ -175,6 +175,3 @@ export function fromBase64Url(text: string): Uint8Array<ArrayBuffer> {
   const standard = text.replaceAll('-', '+').replaceAll('_', '/');
   return fromBase64(standard + '='.repeat((4 - (standard.length % 4)) % 4));
 }
-
-export * from './backoff.ts';
-export * from './byte-reader.ts';

@@ -63,13 +63,8 @@ export {
   signingHint,
   signJws,
 } from './owner/approval-keys.ts';
-export {
-  DNS_NAMES_MAX,
-  IP_ADDRESSES_MAX,
-  randomSerial,
-  workloadSpiffeId,
-  type Validity,
-} from './x509/certificate-fields.ts';
+export { randomSerial, type Validity } from './x509/certificate-fields.ts';
+export { DNS_NAMES_MAX, IP_ADDRESSES_MAX, workloadSpiffeId } from './x509/subject-names.ts';
 export {
   createCrossCertificate,
   createFloorKeeperCa,
@@ -119,14 +114,8 @@ export {
   readShareEnvelopeUnverified,
   type ShareEnvelope,
 } from './recovery/share-file.ts';
-export {
-  checkAudiences,
-  RSA_TOKEN_LIFETIME_SECONDS,
-  signJwtSvid,
-  SIMULATED_CLAIM,
-  TOKEN_LIFETIME_SECONDS,
-  type TokenRequest,
-} from './jwt-svid.ts';
+export { checkAudiences } from './jwt-svid.ts';
+export { RSA_TOKEN_LIFETIME_SECONDS, signJwtSvid, SIMULATED_CLAIM, TOKEN_LIFETIME_SECONDS, type TokenRequest } from './sign-jwt-svid.ts';
 export * from './jwt-svid-validation.ts';
 export * from './key-broker.ts';
 export * from './x509/marker-names.ts';

@@ -52,6 +52,7 @@ export * from './merkle/index.ts';
 export * from './history/backup-description.ts';
 export * from './history/backup.ts';
 export * from './history/chain.ts';
+export * from './history/verify-history.ts';
 export * from './history/cluster-binding.ts';
 export * from './history/first-owners.ts';
 export * from './history/high-water-mark.ts';

@@ -61,4 +61,5 @@ export { MemoryBudget, type Account } from './server/memory-budget.ts';
 export { serveWithoutPipelining } from './pipelining.ts';
 export { meterCalls } from './server/call-meter.ts';
 export { ConcurrencyLimiter } from './admission/concurrency-limiter.ts';
-export { RETRY_AFTER_MS_MAX, RetrySchedule } from './admission/retry-schedule.ts';
+export { RetrySchedule } from './admission/retry-schedule.ts';
+export { RETRY_AFTER_MS_MAX } from './admission/admission.ts';

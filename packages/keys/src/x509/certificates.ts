@@ -15,16 +15,10 @@ import {
   type Sha256Hex,
   type Der,
 } from '@witan/core';
-import {
-  checkCommonName,
-  checkDnsNames,
-  checkIpAddresses,
-  checkUri,
-  randomSerial,
-  type Validity,
-} from './certificate-fields.ts';
+import { randomSerial, type Validity } from './certificate-fields.ts';
 import { KeysError } from '../errors.ts';
 import { alternativeNames, keyIdOf, keyIdentifiers, subjectName } from './issuer-parts.ts';
+import { checkCommonName, checkDnsNames, checkIpAddresses, checkUri } from './subject-names.ts';
 import { ordinalUnit } from './workload-identity.ts';
 import { isP256Key } from '../node-crypto.ts';
 import { assertP256, spkiOf } from '../p256.ts';

@@ -8,7 +8,6 @@
  */
 import type { Socket } from 'node:net';
 import { TransportError } from '../errors.ts';
-import { RETRY_AFTER_MS_MAX } from './retry-schedule.ts';
 
 /** No TLS record starts with these bytes, so a released server closes the connection. */
 export const REQUEST: Buffer = Buffer.from('witan/1?');
@@ -43,3 +42,6 @@ export function read(socket: Socket, length: number): Promise<Buffer | undefined
     socket.on('readable', onReadable).on('close', onClose);
   });
 }
+
+/** Longest delay that a server may ask for. */
+export const RETRY_AFTER_MS_MAX = 15_000;

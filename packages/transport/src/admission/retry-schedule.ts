@@ -1,8 +1,7 @@
 /** Gives deferred callers evenly spaced times to retry, so that they do not return together. */
+import { RETRY_AFTER_MS_MAX } from './admission.ts';
 
 const RETRY_AFTER_MS_MIN = 250;
-/** Longest delay that a server may ask for. */
-export const RETRY_AFTER_MS_MAX = 15_000;
 
 export class RetrySchedule {
   readonly #spacingMs: number;

@@ -1,0 +1,53 @@
+/** Verifies a stored history from its first transition. */
+import { finishSlices, type Crypto, type Sha256Hex, type Slices } from '@witan/core';
+import { ManifestError } from '../errors.ts';
+import { TRANSITIONS_MAX } from '../limits.ts';
+import { NO_TRANSITION } from '../records.ts';
+import { HistoryKeys } from '../seeds/seed-link.ts';
+import { checkHistoryPosition, checkHistoryLink, checkHistorySignature, type VerifiedHistory } from './chain.ts';
+import { transitionHash, type SignedTransition } from './transition.ts';
+
+/** Signatures verified between yields; takes a few milliseconds. */
+const SLICE = 16;
+
+/**
+ * Verifies that the transitions form an unbroken chain from generation 1, each signed by the
+ * history key of its time. Approvals are not checked here, because that needs the manifests; the
+ * replicas checked them before signing.
+ *
+ * @param history DER SubjectPublicKeyInfo, obtained over an attested channel; or several keys
+ * @throws ManifestError with one of the HISTORY_ codes
+ */
+export function verifyHistory(
+  transitions: readonly SignedTransition[],
+  history: Uint8Array | HistoryKeys,
+  crypto: Crypto,
+): VerifiedHistory {
+  return finishSlices(verifyHistorySlices(transitions, history, crypto));
+}
+
+
+/** Incremental version of `verifyHistory`: 10,000 signatures take two seconds. */
+export function* verifyHistorySlices(
+  transitions: readonly SignedTransition[],
+  history: Uint8Array | HistoryKeys,
+  crypto: Crypto,
+): Slices<VerifiedHistory> {
+  const keys = history instanceof HistoryKeys ? history : HistoryKeys.single(history);
+  if (transitions.length > TRANSITIONS_MAX) {
+    const fields = { path: 'transitions', expected: TRANSITIONS_MAX, found: transitions.length };
+    throw new ManifestError('HISTORY_TOO_LONG', fields);
+  }
+  const hashes: Sha256Hex[] = [];
+  let head = NO_TRANSITION;
+  for (const [index, signed] of transitions.entries()) {
+    if (index % SLICE === SLICE - 1) yield;
+    checkHistoryPosition(signed.transition, index + 1, transitions[index - 1]?.transition);
+    checkHistoryLink(signed.transition, head);
+    checkHistorySignature(signed, keys, crypto);
+    head = transitionHash(signed.transition, crypto);
+    hashes.push(head);
+  }
+  return { transitions: transitions.map((signed) => signed.transition), hashes, head };
+}
+
