@@ -3,7 +3,12 @@
  * address affects only availability. Security settings are in the measured initdata (initdata.ts).
  */
 import { IdError, slotName, type SlotName, type ErrorFields } from '@witan/core';
-import { allowsOldTdxKernel, ENDORSEMENT_USAGE, parseFlags, type EndorsementSettings } from '@witan/evidence';
+import {
+  allowsOldTdxKernel,
+  ENDORSEMENT_USAGE,
+  parseFlags,
+  type EndorsementSettings,
+} from '@witan/evidence';
 import { CoordinatorError } from './errors.ts';
 
 /** The Coordinator's settings from flags and environment variables. */
@@ -127,8 +132,6 @@ function readSeconds(text: string): number {
   throw usage('--stop-wait', `0 to ${STOP_WAIT_SECONDS_MAX} seconds`, text);
 }
 
-
-
 const SLOT_PLACE = '{slot}';
 
 /**
@@ -188,7 +191,6 @@ function readAddress(option: string, value: string): { host: string; port: numbe
   if (host === undefined || port > 65_535) throw usage(option, 'HOST:PORT', value);
   return { host, port };
 }
-
 
 function usage(option: string, expected: string, found: string): CoordinatorError {
   return refuse({ fields: { option, expected, found } });

@@ -26,7 +26,6 @@ export function* writeList<Item>(
   }
 }
 
-
 /** `CanonicalReader.list` in slices. @throws CanonicalError */
 export function* readList<Item>(
   reader: CanonicalReader,
@@ -46,7 +45,6 @@ export function* readList<Item>(
   }
   return items;
 }
-
 
 /**
  * Rechunks bytes into parts large enough to be worth a call and small enough to process in a
@@ -70,7 +68,6 @@ export function* partsOf(pieces: readonly Uint8Array[]): Generator<Uint8Array, v
   if (smallBytes > 0) yield concatBytes(...small);
 }
 
-
 /** `concatBytes` in slices. */
 export function* joinPieces(pieces: readonly Uint8Array[]): Slices<Uint8Array<ArrayBuffer>> {
   const joined = new Uint8Array(byteLengthOf(pieces));
@@ -83,16 +80,13 @@ export function* joinPieces(pieces: readonly Uint8Array[]): Slices<Uint8Array<Ar
   return joined;
 }
 
-
 /** Writes bytes of known length as one step. */
 export function* writeBytes(writer: CanonicalWriter, bytes: Uint8Array): Slices {
   yield;
   writer.fixed(bytes);
 }
 
-
 /** Runs the computations sequentially. */
 export function* inOrder(all: readonly Slices[]): Slices {
   for (const slices of all) yield* slices;
 }
-

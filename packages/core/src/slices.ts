@@ -6,13 +6,6 @@
 /** A computation that does one slice per step and returns its result at the end. */
 export type Slices<Result = void> = Generator<undefined, Result, undefined>;
 
-
-
-
-
-
-
-
 /** Runs all slices synchronously and returns the result. */
 export function finishSlices<Result>(slices: Slices<Result>): Result {
   for (;;) {

@@ -2,7 +2,11 @@
 import { parseArgs } from 'node:util';
 import { textList, type ErrorFields } from '@witan/core';
 import { EndorsementsError } from './endorsements/errors.ts';
-import { ENDORSEMENT_OPTIONS, endorsementSettings, type EndorsementSettings } from './endorsements/settings.ts';
+import {
+  ENDORSEMENT_OPTIONS,
+  endorsementSettings,
+  type EndorsementSettings,
+} from './endorsements/settings.ts';
 
 interface Flag {
   readonly type: 'string' | 'boolean';
@@ -13,7 +17,11 @@ interface Flag {
 
 /** The settings that were given, by the names of their flags. */
 export type FlagValues<Flags> = {
-  readonly [Name in keyof Flags]?: Flags[Name] extends { multiple: true } ? readonly string[] : Flags[Name] extends { type: 'string' } ? string : boolean;
+  readonly [Name in keyof Flags]?: Flags[Name] extends { multiple: true }
+    ? readonly string[]
+    : Flags[Name] extends { type: 'string' }
+      ? string
+      : boolean;
 } & { readonly endorsements: EndorsementSettings };
 
 /**

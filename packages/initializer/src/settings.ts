@@ -5,7 +5,12 @@
 import { constants } from 'node:os';
 import { isAbsolute } from 'node:path';
 import type { ErrorFields } from '@witan/core';
-import { ENDORSEMENT_USAGE, parseFlags, type EndorsementSettings, type FlagValues } from '@witan/evidence';
+import {
+  ENDORSEMENT_USAGE,
+  parseFlags,
+  type EndorsementSettings,
+  type FlagValues,
+} from '@witan/evidence';
 import { InitializerError } from './errors.ts';
 
 const GROUP_MAX = 0xffff_fffd;
@@ -242,9 +247,6 @@ function readCommand(text: string): readonly string[] {
   throw usage('--reload-command', 'a program and its arguments as a JSON list of texts', text);
 }
 
-
-
-
 function readTimeout(text: string | undefined): number {
   if (text === undefined || text === '') return Number.POSITIVE_INFINITY;
   const seconds = Number(text);
@@ -252,12 +254,14 @@ function readTimeout(text: string | undefined): number {
   throw usage('--timeout', 'a number of seconds greater than 0', text);
 }
 
-
 function usage(option: string, expected: string, found: string): InitializerError {
   return refuse({ fields: { option, expected, found } });
 }
 
 function refuse(details: { cause: unknown } | { fields: ErrorFields }): InitializerError {
-  const message = 'cause' in details ? 'an argument is unknown or lacks its value; see --help' : 'a setting has an invalid value; see --help';
+  const message =
+    'cause' in details
+      ? 'an argument is unknown or lacks its value; see --help'
+      : 'a setting has an invalid value; see --help';
   return new InitializerError('INITIALIZER_USAGE', message, details);
 }

@@ -115,7 +115,13 @@ export {
   type ShareEnvelope,
 } from './recovery/share-file.ts';
 export { checkAudiences } from './jwt-svid.ts';
-export { RSA_TOKEN_LIFETIME_SECONDS, signJwtSvid, SIMULATED_CLAIM, TOKEN_LIFETIME_SECONDS, type TokenRequest } from './sign-jwt-svid.ts';
+export {
+  RSA_TOKEN_LIFETIME_SECONDS,
+  signJwtSvid,
+  SIMULATED_CLAIM,
+  TOKEN_LIFETIME_SECONDS,
+  type TokenRequest,
+} from './sign-jwt-svid.ts';
 export * from './jwt-svid-validation.ts';
 export * from './key-broker.ts';
 export * from './x509/marker-names.ts';

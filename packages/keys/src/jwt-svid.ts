@@ -2,11 +2,9 @@
 import type { KeyObject } from 'node:crypto';
 import { KeysError } from './errors.ts';
 
-
 export const ALGORITHM = 'ES256';
 const AUDIENCES_MAX = 16;
 const AUDIENCE_BYTES_MAX = 512;
-
 
 /** @throws KeysError KEYS_TOKEN_AUDIENCE_INVALID */
 export function checkAudiences(audiences: readonly string[]): void {
@@ -27,4 +25,3 @@ export function checkAudiences(audiences: readonly string[]): void {
 export function algorithmOf(key: KeyObject): string {
   return key.asymmetricKeyType === 'rsa' ? 'RS256' : ALGORITHM;
 }
-

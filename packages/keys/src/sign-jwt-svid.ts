@@ -27,7 +27,6 @@ export interface TokenRequest {
   readonly simulated: boolean;
 }
 
-
 /** @param request its audiences must have passed `checkAudiences` */
 export async function signJwtSvid(key: KeyObject, request: TokenRequest): Promise<string> {
   const { SignJWT } = await import('jose/jwt/sign');
@@ -47,4 +46,3 @@ export async function signJwtSvid(key: KeyObject, request: TokenRequest): Promis
     .setProtectedHeader({ alg: algorithmOf(key), kid: spkiFingerprint(spkiOf(key)), typ: 'JWT' })
     .sign(key);
 }
-

@@ -26,5 +26,7 @@ it('fetches OCSP responses, and keeps the one that verifies', async () => {
   });
   const chains = gpuOcspChains(parseGpuEvidence(vendor.evidence(new Uint8Array(32), 1)).devices);
   // The source answers without a response while its download is slow.
-  await expect.poll(() => endorsements.source?.ocspResponses?.(chains), { timeout: 30_000 }).toHaveLength(1);
+  await expect
+    .poll(() => endorsements.source?.ocspResponses?.(chains), { timeout: 30_000 })
+    .toHaveLength(1);
 });

@@ -51,7 +51,9 @@ export function openEndorsements(options: ProgramOptions): ProgramEndorsements {
   const { given: _given, ...chosen } = settings;
   const development = profile === 'development' ? options.developmentRoots : [];
   const roots = {
-snp: { production: AMD_ROOTS, development }, tdx: { production: INTEL_ROOTS, development } };
+    snp: { production: AMD_ROOTS, development },
+    tdx: { production: INTEL_ROOTS, development },
+  };
   const { gatherer: store } = openGatherer({ ...chosen, clock, roots, onEvent }, options.ocsp);
   const source = endorsementSource(store, { patienceMs: HANDSHAKE_DOWNLOAD_TIMEOUT_MS });
   const patient = endorsementSource(store);

@@ -127,7 +127,10 @@ export interface OpenedGatherer {
  * @param ocsp without it, no OCSP responses are gathered
  * @throws EndorsementsError ENDORSEMENTS_OPTION_INVALID
  */
-export function openGatherer(options: EndorsementStoreOptions, ocsp?: typeof NVIDIA_OCSP): OpenedGatherer {
+export function openGatherer(
+  options: EndorsementStoreOptions,
+  ocsp?: typeof NVIDIA_OCSP,
+): OpenedGatherer {
   const { clock, timer = systemTimer } = options;
   const ages = agesOf(options);
   const onEvent = options.onEvent ?? ((): void => undefined);
@@ -135,7 +138,7 @@ export function openGatherer(options: EndorsementStoreOptions, ocsp?: typeof NVI
     crypto: options.crypto ?? nodeCrypto,
     snp: options.roots?.snp ?? VENDOR_ROOTS.snp,
     tdx: options.roots?.tdx ?? VENDOR_ROOTS.tdx,
-...(ocsp && { verifyOcsp: ocsp.verify }),
+    ...(ocsp && { verifyOcsp: ocsp.verify }),
   };
   const limits = {
     itemsMax: positive('cacheItemsMax', options.cacheItemsMax ?? 1024),
@@ -169,7 +172,11 @@ export function openGatherer(options: EndorsementStoreOptions, ocsp?: typeof NVI
   const gatherer: EndorsementGatherer = {
     endorsementsFor,
     ocspResponsesFor: (chains, { patienceMs = Number.POSITIVE_INFINITY } = {}) =>
-      ocsp?.gather(chains, { ...patient, patienceMs }, options.baseUrls?.nvidiaOcsp !== undefined) ?? Promise.resolve(gathered([], [])),
+      ocsp?.gather(
+        chains,
+        { ...patient, patienceMs },
+        options.baseUrls?.nvidiaOcsp !== undefined,
+      ) ?? Promise.resolve(gathered([], [])),
     idle: () => acquirer.idle(),
     close: () => {
       acquirer.close();

@@ -6,7 +6,6 @@ import type { Random, UnixMillis } from '@witan/core';
 import { KeysError } from '../errors.ts';
 import { nodeRandom } from '../node-crypto.ts';
 
-
 // ub-common-name is 64 (RFC 5280 appendix A.1). Characters with a meaning in DN syntax are
 // excluded.
 // SPIFFE-ID sections 2.1 and 2.2; the path is fixed to one workload name.
@@ -23,7 +22,6 @@ export function randomSerial(random: Random = nodeRandom): Uint8Array {
   return serial;
 }
 
-
 /** @throws KeysError KEYS_CERTIFICATE_FIELD_INVALID */
 export function checkSerial(serial: Uint8Array): void {
   const first = serial[0] ?? 0;
@@ -33,10 +31,6 @@ export function checkSerial(serial: Uint8Array): void {
     throw invalid('serial', '8 to 20 bytes, positive', `${serial.byteLength} bytes`);
   }
 }
-
-
-
-
 
 /** A certificate's validity period, in whole seconds. */
 export interface Validity {

@@ -17,14 +17,12 @@ export function workloadSpiffeId(trustDomain: string, workload: string): string 
   return uri;
 }
 
-
 /** @throws KeysError KEYS_CERTIFICATE_FIELD_INVALID */
 export function checkCommonName(name: string): void {
   if (!COMMON_NAME.test(name)) {
     throw invalid('commonName', 'at most 64 letters, digits, spaces, dots, slashes, dashes', name);
   }
 }
-
 
 /** @throws KeysError KEYS_CERTIFICATE_FIELD_INVALID */
 export function checkDnsNames(names: readonly string[]): void {
@@ -43,7 +41,6 @@ export function checkDnsNames(names: readonly string[]): void {
   }
 }
 
-
 /** @throws KeysError KEYS_CERTIFICATE_FIELD_INVALID */
 export function checkIpAddresses(addresses: readonly string[]): void {
   if (addresses.length > IP_ADDRESSES_MAX) {
@@ -55,11 +52,9 @@ export function checkIpAddresses(addresses: readonly string[]): void {
   }
 }
 
-
 /** @throws KeysError KEYS_CERTIFICATE_FIELD_INVALID */
 export function checkUri(uri: string): void {
   if (!SPIFFE_ID.test(uri)) {
     throw invalid('uri', 'spiffe://<trust domain>/workload/<name>', uri);
   }
 }
-

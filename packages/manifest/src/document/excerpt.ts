@@ -26,8 +26,6 @@ export function manifestFor(
   return utf8(`${textBeside.slice(0, -1)},"workloads":{${texts}}}`);
 }
 
-
-
 /** Only Coordinators read `gpus`, and older pods of the same workload reject it. */
 function withoutGpus(entry: string): string {
   const fields = JSON.parse(entry) as { readonly referenceValues: readonly object[] };

@@ -1,10 +1,19 @@
 /** Verification of a whole history, from the first manifest on (I6). */
-import { itemPath, type ClusterId, type Crypto, type Sha256Hex, type Generation } from '@witan/core';
+import {
+  itemPath,
+  type ClusterId,
+  type Crypto,
+  type Sha256Hex,
+  type Generation,
+} from '@witan/core';
 import { approvalBytes, checkApprovalsAt, type ApprovalRules } from '../approvals/approvals.ts';
 import { ManifestError, type ManifestErrorCode } from '../errors.ts';
 import { HistoryKeys } from '../seeds/seed-link.ts';
-import { isTransitionSignatureValid, type SignedTransition, type Transition } from './transition.ts';
-
+import {
+  isTransitionSignatureValid,
+  type SignedTransition,
+  type Transition,
+} from './transition.ts';
 
 /** A history whose links, numbers and signatures were checked. */
 export interface VerifiedHistory {
@@ -15,8 +24,6 @@ export interface VerifiedHistory {
   /** Hash of the newest; `NO_TRANSITION` for an empty history. */
   readonly head: Sha256Hex;
 }
-
-
 
 /**
  * Checks a transition's cluster and generation, and that its epoch does not decrease.

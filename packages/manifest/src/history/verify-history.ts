@@ -4,7 +4,12 @@ import { ManifestError } from '../errors.ts';
 import { TRANSITIONS_MAX } from '../limits.ts';
 import { NO_TRANSITION } from '../records.ts';
 import { HistoryKeys } from '../seeds/seed-link.ts';
-import { checkHistoryPosition, checkHistoryLink, checkHistorySignature, type VerifiedHistory } from './chain.ts';
+import {
+  checkHistoryPosition,
+  checkHistoryLink,
+  checkHistorySignature,
+  type VerifiedHistory,
+} from './chain.ts';
 import { transitionHash, type SignedTransition } from './transition.ts';
 
 /** Signatures verified between yields; takes a few milliseconds. */
@@ -25,7 +30,6 @@ export function verifyHistory(
 ): VerifiedHistory {
   return finishSlices(verifyHistorySlices(transitions, history, crypto));
 }
-
 
 /** Incremental version of `verifyHistory`: 10,000 signatures take two seconds. */
 export function* verifyHistorySlices(
@@ -50,4 +54,3 @@ export function* verifyHistorySlices(
   }
   return { transitions: transitions.map((signed) => signed.transition), hashes, head };
 }
-

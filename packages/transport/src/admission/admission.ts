@@ -12,6 +12,8 @@ import { TransportError } from '../errors.ts';
 /** No TLS record starts with these bytes, so a released server closes the connection. */
 export const REQUEST: Buffer = Buffer.from('witan/1?');
 export const ANSWER_BYTES = 4;
+/** Longest delay that a server may ask for. */
+export const RETRY_AFTER_MS_MAX = 15_000;
 
 /**
  * The client's side. Resolves when TLS may take over the socket.
@@ -42,6 +44,3 @@ export function read(socket: Socket, length: number): Promise<Buffer | undefined
     socket.on('readable', onReadable).on('close', onClose);
   });
 }
-
-/** Longest delay that a server may ask for. */
-export const RETRY_AFTER_MS_MAX = 15_000;

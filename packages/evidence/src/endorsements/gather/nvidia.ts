@@ -36,4 +36,7 @@ async function gatherOcsp(
 }
 
 /** The code for NVIDIA's endorsements. Pods verify no GPUs, so they do not contain it. */
-export const NVIDIA_OCSP: { readonly gather: typeof gatherOcsp; readonly verify: typeof verifyNvidiaOcsp } = { gather: gatherOcsp, verify: verifyNvidiaOcsp };
+export const NVIDIA_OCSP: {
+  readonly gather: typeof gatherOcsp;
+  readonly verify: typeof verifyNvidiaOcsp;
+} = { gather: gatherOcsp, verify: verifyNvidiaOcsp };

@@ -69,7 +69,7 @@ function findingsOf(request: EndorsementRequest, content: Content, trust: Trust)
       return verifyIntelRootCrl(content, trust);
     case 'nvidia-ocsp':
       if (trust.verifyOcsp !== undefined) return trust.verifyOcsp(request, content, trust);
-throw new EndorsementsError('ENDORSEMENTS_UNVERIFIED', { fields: { check: 'vendor' } });
+      throw new EndorsementsError('ENDORSEMENTS_UNVERIFIED', { fields: { check: 'vendor' } });
     default:
       return unreachable(request);
   }
