@@ -5,7 +5,7 @@
  * reported; whether a manifest accepts them is decided against reference values.
  */
 import type { ErrorFields, UnixMillis } from '@witan/core';
-import type { AzureClaims } from './azure/claims.ts';
+import type { AzureClaims } from './azure-claims.ts';
 import type { AttestationErrorCode } from './errors.ts';
 import type { SnpClaims } from './snp/claims.ts';
 import type { TdxClaims } from './tdx/claims.ts';

@@ -5,7 +5,7 @@
 import { fromHex, toHex, type Crypto } from '@witan/core';
 import type { CheckList } from '../check-list.ts';
 import type { Claims } from '../claims.ts';
-import type { AzureClaims } from './claims.ts';
+import type { AzureClaims } from '../azure-claims.ts';
 import { INIT_DATA_PCR, pcrOf } from './pod-rules.ts';
 import type { AzureDemands } from './reference-values.ts';
 

@@ -20,7 +20,7 @@ import { verifyTdxGenuine, type GenuineTdx } from '../tdx/genuine.ts';
 import type { TdxGenuineOptions } from '../tdx/options.ts';
 import { appraiseTdx } from '../tdx/policy.ts';
 import { refusedBy, verdictOf } from '../verdict.ts';
-import type { AzureClaims } from './claims.ts';
+import type { AzureClaims } from '../azure-claims.ts';
 import type { AzSnpEvidence, AzTdxEvidence, AzureEvidence } from './evidence.ts';
 import { parseHclReport, type HclReport } from './hcl-report.ts';
 import { appraiseAzure, type AzureExpectation } from './policy.ts';
