@@ -2,9 +2,8 @@
  * The import table as a gate: which package may import which, and which npm packages it may use.
  * Reads every import of every source, testing and test file from its syntax tree and judges it by
  * scripts/import-table.json. Layers give the direction, `imports` the exact list, `npm` a reason
- * for every outside package. No folder of a package is in a circle with others (circles.ts), but in
- * the packages that the table lists. Tests may also use development packages, and the `testing`
- * entry of whatever they may import.
+ * for every outside package. No folder of a package is in a circle with others (circles.ts).
+ * Tests may also use development packages, and the `testing` entry of whatever they may import.
  */
 import { posix } from 'node:path';
 import { isBuiltin } from 'node:module';
@@ -32,8 +31,6 @@ interface ImportTable {
   readonly layers: Readonly<Record<string, Layer>>;
   /** Importer, then imported, then the reason: pairs that the layers alone would forbid. */
   readonly exceptions: Readonly<Record<string, Readonly<Record<string, string>>>>;
-  /** Packages whose folders still import each other in a circle. */
-  readonly circles: readonly string[];
   readonly tests: { readonly npm: Readonly<Record<string, string>> };
   readonly packages: Readonly<Record<string, PackageRules>>;
 }
@@ -78,7 +75,7 @@ export function checkImports(root: string): GateReport {
     }
   }
   for (const [name, folder] of packages) {
-    findings.push(...judgeCircles(table, name, folder, inner.get(name) ?? []));
+    findings.push(...circleFindings(`${folder}/src`, inner.get(name) ?? []));
   }
   return { checkedCount: importCount, checkedUnit: 'imports', findings };
 }
@@ -204,20 +201,6 @@ function judgeWorkspace(
   const development = table.packages[imported]?.layer === 'development';
   if (isTest && development) return undefined;
   return `${name} may not import ${bare}`;
-}
-
-/** The list of packages with circles may only shrink. */
-function judgeCircles(
-  table: ImportTable,
-  name: string,
-  folder: string,
-  imports: readonly InnerImport[],
-): readonly Finding[] {
-  const circles = circleFindings(`${folder}/src`, imports);
-  if (!table.circles.includes(name)) return circles;
-  if (circles.length > 0 || imports.length === 0) return [];
-  const message = `${name} has no circle of folders any more: remove it from circles`;
-  return [{ file: 'scripts/import-table.json', message }];
 }
 
 /** Module specifiers of every static, dynamic and type import and of every re-export. */

@@ -112,19 +112,20 @@ describe('the import gate', () => {
     ]);
   });
 
-  it('lets files in a circle that lie side by side, and demands that its exceptions shrink', () => {
+  it('lets files in a circle that lie side by side, and exempts no package', () => {
     const files = {
       'packages/core/package.json': '{}',
       'packages/core/src/a.ts': "import './b.ts';\n",
       'packages/core/src/b.ts': "import './a.ts';\n",
     };
     expect(checkImports(tree(files)).findings).toEqual([]);
-    const mended = {
+    const folders = {
       'packages/attestation/package.json': '{}',
       'packages/attestation/src/run.ts': "import './commands/all.ts';\n",
+      'packages/attestation/src/commands/all.ts': "import '../run.ts';\n",
     };
-    expect(rendered(checkImports(tree(mended))).join()).toContain(
-      'attestation has no circle of folders',
+    expect(rendered(checkImports(tree(folders))).join()).toContain(
+      'commands -> run.ts -> commands',
     );
   });
 });

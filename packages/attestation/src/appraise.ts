@@ -11,7 +11,7 @@ import {
   type EstablishedAzTdx,
   type RefusedAzure,
 } from './azure/verify.ts';
-import type { Check, Claims, Finding, RefusedVerdict, Verdict } from './claims.ts';
+import type { Check, Finding, RefusedVerdict, Verdict } from './claims.ts';
 import type { AttestationErrorCode } from './errors.ts';
 import type { Evidence } from './evidence.ts';
 import type { AzureReferenceValues } from './azure/reference-values.ts';
@@ -22,6 +22,11 @@ import { AMD_ROOTS } from './snp/roots.ts';
 import { concludeSnp, establishSnp, type EstablishedSnp } from './snp/verify.ts';
 import { INTEL_ROOTS } from './tdx/options.ts';
 import { concludeTdx, establishTdx, type EstablishedTdx } from './tdx/verify.ts';
+import type { SnpClaims } from './snp/claims.ts';
+import type { TdxClaims } from './tdx/claims.ts';
+
+/** Claims of one TEE: the common ones and the TEE's own. */
+export type Claims = SnpClaims | TdxClaims;
 
 /** Reference values of every kind, as one list may hold them. */
 export type AnyReferenceValues = ReferenceValues | AzureReferenceValues;
@@ -95,7 +100,7 @@ export function appraise(
 /** Tries each entry of a non-empty list in turn and returns the first match. */
 function anyOf<Entry>(
   entries: readonly Entry[],
-  appraiseOne: (entry: Entry) => Verdict,
+  appraiseOne: (entry: Entry) => Verdict<Claims>,
 ): AppraisalResult {
   const refusals: Refusal[] = [];
   for (const [entryIndex, entry] of entries.entries()) {
@@ -142,7 +147,7 @@ function judge(
   established: Established,
   entry: AnyReferenceValues,
   { expectedReportData, azureExpectation, crypto }: AppraisalContext,
-): Verdict {
+): Verdict<Claims> {
   if (entry.tee !== evidence.kind) return otherTee(evidence.kind, entry.tee);
   if (established.kind === 'refused') return established.verdict;
   if (established.tee === 'snp' && entry.tee === 'snp') {

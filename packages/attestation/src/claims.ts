@@ -7,8 +7,6 @@
 import type { ErrorFields, UnixMillis } from '@witan/core';
 import type { AzureClaims } from './azure-claims.ts';
 import type { AttestationErrorCode } from './errors.ts';
-import type { SnpClaims } from './snp/claims.ts';
-import type { TdxClaims } from './tdx/claims.ts';
 
 /** One register of the measured guest, lower-case hex. */
 export interface Measurement {
@@ -57,11 +55,8 @@ export interface CommonClaims {
   readonly azure?: AzureClaims;
 }
 
-/** Claims of one TEE: the common ones and the TEE's own. */
-export type Claims = SnpClaims | TdxClaims;
-
 /** The register that stands for the guest in logs and records; on Azure, that of the image. */
-export function mainMeasurement({ measurements }: Claims): string {
+export function mainMeasurement({ measurements }: CommonClaims): string {
   return (measurements.find(({ name }) => name === 'pcr4') ?? measurements[0])?.value ?? '';
 }
 
@@ -96,7 +91,7 @@ export interface Finding {
 }
 
 /** Evidence that is genuine and meets the reference values. */
-export interface AcceptedVerdict<OfTee extends Claims = Claims> {
+export interface AcceptedVerdict<OfTee extends CommonClaims> {
   readonly ok: true;
   readonly claims: OfTee;
   readonly checks: readonly Check[];
@@ -106,7 +101,7 @@ export interface AcceptedVerdict<OfTee extends Claims = Claims> {
 }
 
 /** Evidence that is refused. */
-export interface RefusedVerdict<OfTee extends Claims = Claims> {
+export interface RefusedVerdict<OfTee extends CommonClaims> {
   readonly ok: false;
   /** The first check that failed. */
   readonly code: AttestationErrorCode;
@@ -121,4 +116,4 @@ export interface RefusedVerdict<OfTee extends Claims = Claims> {
 }
 
 /** The outcome for one set of reference values. */
-export type Verdict<OfTee extends Claims = Claims> = AcceptedVerdict<OfTee> | RefusedVerdict<OfTee>;
+export type Verdict<OfTee extends CommonClaims> = AcceptedVerdict<OfTee> | RefusedVerdict<OfTee>;

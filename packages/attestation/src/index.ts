@@ -8,6 +8,7 @@ export {
   type AnyReferenceValues,
   type AppraisalContext,
   type AppraisalResult,
+  type Claims,
   type Refusal,
 } from './appraise.ts';
 export * from './claims.ts';

@@ -3,7 +3,7 @@
  */
 import type { UnixMillis } from '@witan/core';
 import { fieldsOf, type CheckList } from './check-list.ts';
-import type { Claims, RefusedVerdict, Verdict } from './claims.ts';
+import type { RefusedVerdict, Verdict, CommonClaims } from './claims.ts';
 import type { AttestationError, AttestationErrorCode } from './errors.ts';
 
 /** The refusal after a check that ended the verification. */
@@ -19,7 +19,7 @@ export function refusedBy(error: AttestationError, checks: CheckList): RefusedVe
 }
 
 /** The verdict on genuine evidence after all checks of the reference values. */
-export function verdictOf<OfTee extends Claims>(
+export function verdictOf<OfTee extends CommonClaims>(
   checks: CheckList,
   claims: OfTee,
   validUntil: UnixMillis,

@@ -4,10 +4,10 @@
  */
 import { fromHex, toHex, type Crypto } from '@witan/core';
 import type { CheckList } from '../check-list.ts';
-import type { Claims } from '../claims.ts';
 import type { AzureClaims } from '../azure-claims.ts';
 import { INIT_DATA_PCR, pcrOf } from './pod-rules.ts';
 import type { AzureDemands } from './reference-values.ts';
+import type { CommonClaims } from '../claims.ts';
 
 /** Values that prove the freshness of evidence. */
 export interface AzureExpectation {
@@ -40,7 +40,7 @@ export function appraiseAzureFreshness(
 
 /** Runs every paravisor and vTPM check of the reference values. */
 export function appraiseAzure(
-  claims: Claims,
+  claims: CommonClaims,
   demands: AzureDemands,
   expected: AzureExpectation,
   crypto: Crypto,

@@ -4,9 +4,10 @@
  */
 import { toHex, type Crypto } from '@witan/core';
 import { CheckList } from '../check-list.ts';
-import type { Check, Claims } from '../claims.ts';
+import type { Check } from '../claims.ts';
 import { AttestationError } from '../errors.ts';
 import { EV_NO_ACTION, type EventLog, type LogEvent } from './log.ts';
+import type { Claims } from '../appraise.ts';
 
 const REGISTER_BYTES = 48;
 const RTMR_COUNT = 4;
