@@ -62,7 +62,7 @@ export async function readFormer(options: FormerOptions): Promise<FormerManifest
     const fields = { option: '--upgrade-done', expected, found: 'nothing' };
     throw missingOption(fields);
   }
-  const { bytes, mesh } = parseStored(utf8(await readText(keep, 'manifest in force')));
+  const { bytes, mesh } = parseStored(utf8(await readText(keep, 'active manifest')));
   const text = fromUtf8(bytes);
   const document = JSON.parse(text) as Omit<FormerManifest, 'text'>;
   // An application's earlier reference values are added when it is merged.

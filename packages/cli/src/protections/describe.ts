@@ -37,7 +37,6 @@ const DECISIONS: ReadonlySet<string> = new Set([
 ]);
 /** Chooses the examples of an exposed kind. Every pod has `/secrets/kubernetes.io`. */
 const SENSITIVE = /key|secret(?!s\/kubernetes)|token|passw|credential|\.pem/i;
-const EXAMPLES_MAX = 2;
 const INDENT = ' '.repeat(11);
 
 /** Everything, as with `--verbose`. */
@@ -81,7 +80,7 @@ function chosenOf({ severity, items }: Kind, review: Review, max: number): reado
   if (severity !== 'exposed') return [];
   const current = items.filter(isCurrent);
   const sensitive = current.filter(({ text }) => SENSITIVE.test(text));
-  return sensitive.length > 0 ? sensitive.slice(0, EXAMPLES_MAX) : current.slice(0, 1);
+  return (sensitive.length > 0 ? sensitive : current).slice(0, 1);
 }
 
 /** Names are the proposer's, and cannot forge a line. */

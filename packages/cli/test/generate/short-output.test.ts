@@ -8,6 +8,7 @@ import { summarizeReview } from '../../src/protections/describe.ts';
 import { kindOf } from '../../src/protections/kinds.ts';
 import type { Protection, Review } from '../../src/protections/list.ts';
 import { deployment, GenerateScene, IMAGE } from '../support/generate-scene.ts';
+import { shortWarnings } from '../../src/commands/generate/report/short-warnings.ts';
 
 const NAMES = ['core', 'jobs', 'portal', 'registry', 'database', 'redis', 'trivy'];
 
@@ -52,9 +53,12 @@ describe('generate for a chart of seven workloads', () => {
 
   it('fits one screen, with the worst first; --verbose and JSON have everything', async () => {
     const short = await generate(chart());
-    expect(short.split('\n').length, short).toBeLessThanOrEqual(40);
+    expect(short.split('\n').length, short).toBeLessThanOrEqual(26);
     expect(short).toMatch(/MISSING.*lost.*EXPOSED.*signing-key.*Fix: .* host .*network probes/s);
     const verbose = await generate(chart(), '--verbose');
+    expect(short.match(/are lost with/g)).toHaveLength(1);
+    expect(short).toContain(`details): ${NAMES.join(', ')}`);
+    expect(verbose).toMatch(/Deployment default\/trivy .* vCPU/);
     const { protections, warnings } = JSON.parse(
       await generate(chart(), '--json').then((text) => text.slice(text.indexOf('{"apiVersion'))),
     ) as {
@@ -77,9 +81,18 @@ describe('generate for a chart of seven workloads', () => {
     const spec = { containers: [{ name: 'app', image: IMAGE, env }] };
     const pod = { annotations: { 'witan.dev/calls-pods': 'core:80' } };
     const short = await generate(NAMES.map((name) => deployment(name, spec, { pod })).join(''));
-    expect(short.split('\n').length, short).toBeLessThanOrEqual(32);
+    expect(short.split('\n').length, short).toBeLessThanOrEqual(24);
     expect(short).toContain(`${NAMES.join(', ')} may call *:80`);
   }, 60_000);
+});
+
+it('keeps a warning that the list of protections does not repeat', () => {
+  const warnings = NAMES.map(
+    (name) => `Deployment a/${name}: writes are lost with a confidential pod`,
+  );
+  expect(shortWarnings(warnings, { items: [], changes: [], calls: [], advice: [] })).toEqual([
+    `${warnings[0]} (6 more of this kind for ${NAMES.slice(1).join(', ')})`,
+  ]);
 });
 
 describe('a long list', () => {

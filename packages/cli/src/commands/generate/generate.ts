@@ -196,7 +196,7 @@ export async function generate(
     await writeBase(written.manifest, base);
     await writeOutput({ path: written.manifest, content: manifest });
   }
-  const printed = context.printer.isVerbose ? warnings : shortWarnings(warnings);
+  const printed = context.printer.isVerbose ? warnings : shortWarnings(warnings, review);
   for (const line of printed) context.printer.note(`${line}\n`);
   if (options.check === true) {
     await checkOutputs(outputs, { path: written.manifest, bytes: utf8(manifest) });
@@ -368,7 +368,8 @@ function report({ printer }: CommandContext, outcome: Outcome): void {
       outside: deployment.outside,
       warnings,
     },
-    `${simulated ? SIMULATED_WARNING : ''}` + describeResult(written, workloads, ownership),
+    `${simulated ? SIMULATED_WARNING : ''}` +
+      describeResult(written, workloads, ownership, printer.isVerbose),
   );
 }
 

@@ -6,6 +6,8 @@ import type { Owner, Ownership } from '../owners.ts';
 
 /** A longer list of secrets is only counted in the table. */
 const SECRETS_CHARS_MAX = 32;
+/** More workloads are only named, so that the output fits one screen. */
+const ROWS_MAX = 4;
 
 /** Files that were written. */
 export interface Written {
@@ -21,6 +23,7 @@ export function describeResult(
   { manifest, deployments, namespace }: Written,
   workloads: readonly SizedWorkload[],
   ownership: Ownership,
+  isVerbose: boolean,
 ): string {
   const rows = workloads.map(({ name, object, dnsNames, ipAddresses, hostData, ...rest }) => [
     `  ${name}`,
@@ -30,11 +33,16 @@ export function describeResult(
     `${hostData.slice(0, 16)}…`,
     describeMachine(rest.machine),
   ]);
+  const names = workloads.map(({ name }) => name).join(', ');
+  const list =
+    isVerbose || rows.length <= ROWS_MAX
+      ? `\n${table(rows)}`
+      : ` (--verbose shows details): ${names}\n`;
   const files = deployments.map((path) => `deployment  ${path}\n`).join('');
   const where = namespace === undefined ? '' : `--namespace ${namespace} `;
   const apply = where + deployments.map((path) => `-f ${path}`).join(' ');
   return (
-    `${workloads.length} confidential workloads\n${table(rows)}` +
+    `${workloads.length} confidential workloads${list}` +
     `manifest    ${manifest}\n${files}${describeOwners(ownership)}` +
     `Next: witan set --manifest ${manifest} --owner-key KEY --endpoint HOST:PORT\n` +
     (deployments.length === 0 ? '' : `Then: kubectl apply ${apply}\n`)

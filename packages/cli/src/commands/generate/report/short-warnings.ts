@@ -1,26 +1,37 @@
 /** Shortens the warnings of a large deployment. JSON and `--verbose` have all of them. */
+import type { Review } from '../../../protections/list.ts';
 
 /** This many warnings are printed as they are. */
 const WARNINGS_MAX = 6;
 
+/** Warnings that the list of protections repeats with their remedy, by the id of its item. */
+const LISTED: Readonly<Record<string, RegExp>> = {
+  variables: /the host sees and can change the environment variables/,
+  secrets: /the host sees the environment variables/,
+  'lost-writes': /are lost with a confidential pod/,
+};
+
 /** Warnings that repeat for many containers with the same remedy. No other is ever left out. */
 const REPEATED: readonly RegExp[] = [
-  /the host sees and can change the environment variables/,
-  /the host sees the environment variables/,
   /are measured; if the chart generates them/,
   /sets runAsUser only/,
   /which may be a hash of a held Secret/,
-  /are lost with a confidential pod/,
+  /names Services that it may not call/,
+  ...Object.values(LISTED),
 ];
 
 /** Keeps the first warning of each repeated kind, and names the objects of the others. */
-export function shortWarnings(warnings: readonly string[]): readonly string[] {
+export function shortWarnings(warnings: readonly string[], { items }: Review): readonly string[] {
   if (warnings.length <= WARNINGS_MAX) return warnings;
-  const kinds = Map.groupBy(warnings, (text) => REPEATED.find((kind) => kind.test(text)) ?? text);
+  const listed = [
+    ...new Set(items.flatMap(({ id, level }) => (level !== 'ok' && LISTED[id]) || [])),
+  ];
+  const rest = warnings.filter((text) => !listed.some((kind) => kind.test(text)));
+  const kinds = Map.groupBy(rest, (text) => REPEATED.find((kind) => kind.test(text)) ?? text);
   return [...kinds.values()].map(([first = '', ...others]) => {
     if (others.length === 0) return first;
     const names = new Set(
-      others.map((text) => /[A-Z]\w+ [\w-]+\/([\w.-]+)/.exec(text)?.[1] ?? 'others'),
+      others.map((text) => /(?:^workload |[A-Z]\w+ [\w-]+\/)([\w.-]+)/.exec(text)?.[1] ?? 'others'),
     );
     return `${first} (${others.length} more of this kind for ${[...names].join(', ')})`;
   });
