@@ -5,7 +5,7 @@ import { ClientError, type PinnedDeployment } from '@witan/client';
 import { clusterId } from '@witan/core';
 import { findTarget } from '../src/contexts/find.ts';
 import { remember } from '../src/contexts/remember.ts';
-import { describeHeld } from '../src/output/pinned-cluster-hint.ts';
+import { pinnedClusterHint } from '../src/output/pinned-cluster-hint.ts';
 import { Desk } from './support/desk.ts';
 import { FakeKubectl } from './support/fake-kubectl.ts';
 import { surroundings, type Surroundings } from './support/surroundings.ts';
@@ -161,14 +161,14 @@ describe('what is remembered', () => {
 it('says which earlier cluster a refused one was held to, and the way out', () => {
   const held = { clusterId: clusterId(ID), endpoints: ['witan-0:7070'] } as unknown;
   const refused = new ClientError('CLIENT_COORDINATOR_REFUSED');
-  const text = describeHeld(refused, held as PinnedDeployment);
+  const text = pinnedClusterHint(refused, held as PinnedDeployment);
   expect(text).toContain('witan-0:7070');
   expect(text).toContain('--cluster new');
   // For an owner who has missed an upgrade.
   expect(text).toContain('witan verify --manifest');
   const mismatch = new ClientError('CLIENT_PIN_MISMATCH');
-  expect(describeHeld(mismatch, held as PinnedDeployment)).not.toContain('upgraded');
+  expect(pinnedClusterHint(mismatch, held as PinnedDeployment)).not.toContain('upgraded');
   const away = new ClientError('CLIENT_UNREACHABLE');
-  expect(describeHeld(away, held as PinnedDeployment)).toBe('');
-  expect(describeHeld(refused, undefined)).toBe('');
+  expect(pinnedClusterHint(away, held as PinnedDeployment)).toBe('');
+  expect(pinnedClusterHint(refused, undefined)).toBe('');
 });
