@@ -17,6 +17,7 @@ import {
   type TransformSettings,
 } from '@witan/kubernetes';
 import type { Mesh, ValidatedManifest } from '@witan/manifest';
+import { hardwareOf } from '@witan/attestation';
 import { CliError, missingOption, wrongOption } from '../../errors.ts';
 import type { CommandContext } from '../../context.ts';
 import { exists, writeOutput } from '../../files.ts';
@@ -423,7 +424,9 @@ async function initializerImageOf(
 function simulatedRoots({
   coordinatorValues,
 }: ReferenceValuesFile): Pick<CoordinatorSettings, 'developmentRoots'> {
-  const roots = new Set(coordinatorValues.flatMap(({ developmentRoots = [] }) => developmentRoots));
+  const roots = new Set(
+    coordinatorValues.map(hardwareOf).flatMap(({ developmentRoots = [] }) => developmentRoots),
+  );
   return roots.size === 0 ? {} : { developmentRoots: [...roots].toSorted() };
 }
 
@@ -498,7 +501,7 @@ function formerPrograms(
 function isSimulated({ coordinatorValues, workloads }: ReferenceValuesFile): boolean {
   const lists = [
     ...workloads.map(({ fields }) => fields['developmentRoots']),
-    ...coordinatorValues.map((values) => values.developmentRoots),
+    ...coordinatorValues.map((values) => hardwareOf(values).developmentRoots),
   ];
   return lists.some((list) => Array.isArray(list) && list.length > 0);
 }
