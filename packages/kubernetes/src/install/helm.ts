@@ -4,6 +4,7 @@
  * which is not measured, can be set through chart values.
  */
 import { assert } from '@witan/core';
+import { backupObjects } from './backups.ts';
 import { toYaml } from './document.ts';
 import { documents, type Files } from './kustomize.ts';
 import { keyBrokerObjects } from './key-broker.ts';
@@ -46,7 +47,11 @@ export function helmChart(settings: InstallSettings, version: string): Files {
     'values.yaml': toYaml({ about: HEADER, object: values }),
     'values.schema.json': `${JSON.stringify(SCHEMA, null, 2)}\n`,
     'templates/coordinators.yaml': escape(
-      documents([...commonObjects(settings), ...keyBrokerObjects(settings)]),
+      documents([
+        ...commonObjects(settings),
+        ...keyBrokerObjects(settings),
+        ...backupObjects(settings, statefulSet(settings).hostData),
+      ]),
     ),
     'templates/stateful-set.yaml': requireNamespace(settings) + statefulSetTemplate(settings),
     ...(settings.tee === 'simulated' && {

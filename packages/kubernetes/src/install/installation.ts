@@ -2,6 +2,7 @@
 import type { Sha256Hex } from '@witan/core';
 import { KubernetesError, clip } from '../errors.ts';
 import { isPinned } from '../policy.ts';
+import { backupObjects } from './backups.ts';
 import { keyBrokerObjects } from './key-broker.ts';
 import { commonObjects, simulatedRuntimeClass, simulatedSecret } from './objects.ts';
 import { documents, ownFiles, sharedFiles, type Files } from './kustomize.ts';
@@ -37,6 +38,7 @@ export function installation(settings: InstallSettings): Installation {
       ...simulated,
       ...commonObjects(settings),
       ...keyBrokerObjects(settings),
+      ...backupObjects(settings, replicas.hostData),
       replicas,
     ]),
     files: { ...sharedFiles(settings), ...ownFiles(settings) },

@@ -5,6 +5,7 @@
  */
 import type { Fields } from '../fields.ts';
 import { ADMISSION_POLICY_MINOR, admissionPolicy } from './admission-policy.ts';
+import { backupObjects } from './backups.ts';
 import { toYaml, type Explained } from './document.ts';
 import { keyBrokerObjects, keyBrokerVariables } from './key-broker.ts';
 import { commonObjects, simulatedRuntimeClass, simulatedSecret } from './objects.ts';
@@ -13,7 +14,7 @@ import {
   annotationsOf,
   CONTAINER,
   credentials,
-  dataClaim,
+  dataClaims,
   riskVariables,
   statefulSet,
   unmeasuredStatefulSet,
@@ -81,13 +82,14 @@ export function sharedFiles(
 /** Files of one installation. @throws KubernetesError KUBERNETES_INITDATA_TOO_LARGE */
 export function ownFiles(settings: InstallSettings): Files {
   const { name, namespace, replicas, image, tee, runtimeClass } = settings;
-  const { annotation } = statefulSet(settings);
+  const { annotation, hostData } = statefulSet(settings);
   const isSimulated = tee === 'simulated';
   const { volumes, volumeMounts } = credentials(settings);
   const isGiven = volumes.length > 0;
   const env = [...riskVariables(settings), ...keyBrokerVariables(settings)];
   const added = {
     ...(isSimulated && { 'secret.yaml': toYaml(simulatedSecret(settings)) }),
+    ...(settings.backups && { 'backups.yaml': documents(backupObjects(settings, hostData)) }),
     ...(settings.keyBroker === true && {
       'key-broker.yaml': documents(keyBrokerObjects(settings)),
     }),
@@ -115,7 +117,7 @@ export function ownFiles(settings: InstallSettings): Files {
           ...(isGiven ? { volumes } : {}),
         },
       },
-      volumeClaimTemplates: [dataClaim(settings)],
+      ...dataClaims(settings),
     },
   };
   const component = {

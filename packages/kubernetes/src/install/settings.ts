@@ -3,9 +3,14 @@ import type { FirstOwnersJson } from '@witan/manifest';
 import type { Fields } from '../fields.ts';
 
 /** The TEE that protects the Coordinators. `simulated` protects nothing (I11). */
-export type InstallTee = 'simulated' | 'snp' | 'tdx';
+export type InstallTee = 'simulated' | 'snp' | 'tdx' | 'az-snp' | 'az-tdx';
 
-/** All TEE types. */
+/** Whether the Coordinators are peer pods on Azure. */
+export function isOnAzure(tee: string | undefined): tee is 'az-snp' | 'az-tdx' {
+  return tee === 'az-snp' || tee === 'az-tdx';
+}
+
+/** The TEE types that have an overlay in the repository's `deploy` directory. */
 export const INSTALL_TEES: readonly InstallTee[] = ['simulated', 'snp', 'tdx'];
 
 /** The Kubernetes minor version that is assumed as a minimum. */
@@ -41,11 +46,13 @@ export interface InstallSettings {
   readonly runtimeClass?: string | undefined;
   /** Image of the Coordinator, `name@sha256:<digest>`. */
   readonly image: string;
-  /** Size of each replica's volume, as a Kubernetes quantity. */
+  /** Size of each replica's volume, or of that for `backups`, as a Kubernetes quantity. */
   readonly storage: string;
   /** Undefined: the cluster's default. */
   readonly storageClass: string | undefined;
   readonly placement?: Placement;
+  /** On Azure: the CLI's image, and the Coordinators' reference values without their digest. */
+  readonly backups?: { readonly image: string; readonly coordinators: readonly Fields[] };
   /** The Kubernetes minor version. */
   readonly kubernetesMinor: number;
   /** SHA-256 of simulated hardware's roots that are accepted before the first manifest. */

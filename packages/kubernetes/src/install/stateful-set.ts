@@ -6,6 +6,12 @@ import { posix } from 'node:path';
 import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from '../initdata.ts';
 import type { Fields } from '../fields.ts';
 import { podDemand, type PodDemand } from '../objects/machine-size.ts';
+import {
+  checkUserDataSize,
+  PEER_POD_CLASS,
+  PEER_POD_TEXTS,
+  PLATFORM_VARIABLE,
+} from '../objects/peer-pods.ts';
 import { policyDocument } from '../policy.ts';
 import { podPolicy } from '../policy/build.ts';
 import { ownImage } from '../policy/own-images.ts';
@@ -15,6 +21,7 @@ import { keyBrokerVariables } from './key-broker.ts';
 import { metadata } from './objects.ts';
 import {
   GRPC_PORT,
+  isOnAzure,
   OPERATORS_PORT,
   SERVICE_ACCOUNT_TOKEN,
   SIMULATED_RUNTIME,
@@ -38,6 +45,9 @@ const TAINTS_POLICY_MINOR = 26;
 /** Name of the Coordinator's container. */
 export const CONTAINER = 'coordinator';
 
+/** Where a Coordinator without a block device keeps its journal. */
+export const DATA_DIRECTORY = '/var/lib/witan';
+
 const INITDATA_VOLUME = 'witan-initdata';
 const INITDATA_DIRECTORY = '/run/witan-initdata';
 const CREDENTIALS_VOLUME = 'witan-credentials';
@@ -52,6 +62,8 @@ export const RUNTIME_CLASSES: Readonly<Record<InstallTee, string>> = {
   simulated: SIMULATED_RUNTIME,
   snp: 'kata-qemu-snp',
   tdx: 'kata-qemu-tdx',
+  'az-snp': PEER_POD_CLASS,
+  'az-tdx': PEER_POD_CLASS,
 };
 
 /** A StatefulSet and the measured configuration of its pods. */
@@ -70,7 +82,9 @@ interface Described extends Omit<InstallSettings, 'image'> {
 /** @throws KubernetesError KUBERNETES_INITDATA_TOO_LARGE */
 export function statefulSet(settings: InstallSettings): MeasuredStatefulSet {
   const initdata = initdataOf(settings, podSpec(settings));
-  const annotation = initdataAnnotation(initdata, `StatefulSet ${settings.name}`);
+  const path = `StatefulSet ${settings.name}`;
+  const annotation = initdataAnnotation(initdata, path);
+  if (isOnAzure(settings.tee)) checkUserDataSize(annotation, path);
   return {
     ...describe(settings, annotation),
     annotation,
@@ -108,7 +122,7 @@ function describe(settings: Described, annotation: string | undefined): Explaine
           },
           spec: { ...settings.placement, ...podSpec(settings) },
         },
-        volumeClaimTemplates: [dataClaim(settings)],
+        ...dataClaims(settings),
       },
     },
     notes: [
@@ -130,8 +144,9 @@ function initdataOf(settings: InstallSettings, spec: Fields): Uint8Array {
   const { name, namespace, tee, developmentRoots, peers, sealing, floorKeeper } = settings;
   const policy = policyDocument({ workload: name, namespace, kind: 'StatefulSet', name }, spec);
   const agentPolicy = tee === 'simulated' ? undefined : coordinatorPolicy(settings, spec);
+  const others = { ...(isOnAzure(tee) && PEER_POD_TEXTS), ...settings.guestTexts };
   return podInitdata(
-    { policy, agentPolicy, others: settings.guestTexts ?? {} },
+    { policy, agentPolicy, others },
     {
       kind: 'Coordinator',
       slots: slotsOf(settings),
@@ -165,7 +180,6 @@ function coordinatorPolicy({ name }: InstallSettings, spec: Fields): string {
 
 function podSpec(settings: Described): Fields {
   const { name, tee } = settings;
-  const isSimulated = tee === 'simulated';
   return {
     runtimeClassName: settings.runtimeClass ?? RUNTIME_CLASSES[tee],
     serviceAccountName: name,
@@ -173,7 +187,7 @@ function podSpec(settings: Described): Fields {
     enableServiceLinks: false,
     terminationGracePeriodSeconds: GRACE_SECONDS,
     securityContext: {
-      ...(isSimulated
+      ...(!isBareMetal(tee)
         ? { runAsNonRoot: true, runAsUser: USER, runAsGroup: USER, fsGroup: USER }
         : { runAsUser: 0, runAsGroup: 0 }),
       seccompProfile: { type: 'RuntimeDefault' },
@@ -193,10 +207,32 @@ function podSpec(settings: Described): Fields {
           ],
         },
       },
-      isSimulated
-        ? { name: SIMULATED_VOLUME, secret: { secretName: SIMULATED_SECRET } }
-        : { name: CONFIGFS_VOLUME, hostPath: { path: CONFIGFS_DIRECTORY } },
+      platformVolume(tee).volume,
     ],
+  };
+}
+
+function isBareMetal(tee: InstallTee): boolean {
+  return tee === 'snp' || tee === 'tdx';
+}
+
+/** The source of evidence. A peer pod has a service for that, and needs a place for its journal. */
+function platformVolume(tee: InstallTee): { readonly volume: Fields; readonly mount: Fields } {
+  if (isOnAzure(tee)) {
+    return {
+      volume: { name: 'data', emptyDir: { medium: 'Memory' } },
+      mount: { name: 'data', mountPath: DATA_DIRECTORY },
+    };
+  }
+  if (tee === 'simulated') {
+    return {
+      volume: { name: SIMULATED_VOLUME, secret: { secretName: SIMULATED_SECRET } },
+      mount: { name: SIMULATED_VOLUME, mountPath: SIMULATED_DIRECTORY, readOnly: true },
+    };
+  }
+  return {
+    volume: { name: CONFIGFS_VOLUME, hostPath: { path: CONFIGFS_DIRECTORY } },
+    mount: { name: CONFIGFS_VOLUME, mountPath: CONFIGFS_DIRECTORY },
   };
 }
 
@@ -260,7 +296,7 @@ function spreads(settings: Described): readonly Fields[] {
 function container(settings: Described): Fields {
   const { name, tee, image } = settings;
   const isSimulated = tee === 'simulated';
-  const data = isSimulated ? '/var/lib/witan' : '/dev/witan-data';
+  const data = isBareMetal(tee) ? '/dev/witan-data' : DATA_DIRECTORY;
   const probe = (path: string): Fields => ({
     httpGet: { path, port: 'operators' },
     timeoutSeconds: 5,
@@ -280,6 +316,7 @@ function container(settings: Described): Fields {
       { name: 'WITAN_DATA', value: data },
       { name: 'WITAN_INITDATA', value: `${INITDATA_DIRECTORY}/initdata` },
       ...(isSimulated ? [{ name: 'WITAN_SIM_KEYS', value: SIMULATED_DIRECTORY }] : []),
+      ...(isOnAzure(tee) ? [PLATFORM_VARIABLE] : []),
     ],
     ports: [
       { name: 'grpc', containerPort: GRPC_PORT },
@@ -288,7 +325,7 @@ function container(settings: Described): Fields {
     startupProbe: { ...probe('/startupz'), periodSeconds: 1, failureThreshold: 300 },
     readinessProbe: { ...probe('/readyz'), periodSeconds: 1, failureThreshold: 2 },
     livenessProbe: { ...probe('/livez'), periodSeconds: 10, failureThreshold: 6 },
-    resources: RESOURCES[isSimulated ? 'simulated' : 'real'],
+    resources: isOnAzure(tee) ? RESOURCES.azure : RESOURCES[isSimulated ? 'simulated' : 'real'],
     securityContext: {
       allowPrivilegeEscalation: false,
       readOnlyRootFilesystem: true,
@@ -298,18 +335,18 @@ function container(settings: Described): Fields {
       ...credentials(settings).volumeMounts,
       ...(isSimulated ? [{ name: 'data', mountPath: data }] : []),
       { name: INITDATA_VOLUME, mountPath: INITDATA_DIRECTORY, readOnly: true },
-      isSimulated
-        ? { name: SIMULATED_VOLUME, mountPath: SIMULATED_DIRECTORY, readOnly: true }
-        : { name: CONFIGFS_VOLUME, mountPath: CONFIGFS_DIRECTORY },
+      platformVolume(tee).mount,
     ],
-    ...(isSimulated ? {} : { volumeDevices: [{ name: 'data', devicePath: data }] }),
+    ...(isBareMetal(tee) && { volumeDevices: [{ name: 'data', devicePath: data }] }),
   };
 }
 
 /** The limits determine the VM's size, and the launch digest covers its vCPU count. */
-const RESOURCES: Readonly<Record<'simulated' | 'real', Fields>> = {
+const RESOURCES: Readonly<Record<'simulated' | 'real' | 'azure', Fields>> = {
   simulated: { requests: { cpu: '100m', memory: '256Mi' }, limits: { memory: '1Gi' } },
   real: { requests: { cpu: '1', memory: '1Gi' }, limits: { cpu: '1', memory: '1Gi' } },
+  // The journal counts as memory.
+  azure: { requests: { cpu: '1', memory: '1Gi' }, limits: { cpu: '1', memory: '4Gi' } },
 };
 
 /** The limits that size a Coordinator's virtual machine on real hardware. */
@@ -322,12 +359,13 @@ export function coordinatorDemand(): PodDemand {
  * The PersistentVolumeClaim template, which a patch must repeat in full. It includes the fields
  * that the API server adds, because server-side apply compares the whole list as one value.
  */
-export function dataClaim({
+export function dataClaims({
   tee,
   storage,
   storageClass,
 }: Pick<InstallSettings, 'tee' | 'storage' | 'storageClass'>): Fields {
-  return {
+  if (isOnAzure(tee)) return {};
+  const claim = {
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
     metadata: { name: 'data' },
@@ -339,6 +377,7 @@ export function dataClaim({
     },
     status: { phase: 'Pending' },
   };
+  return { volumeClaimTemplates: [claim] };
 }
 
 type Note = readonly [path: readonly (string | number)[], text: string];
@@ -356,6 +395,11 @@ function notesOfPod(tee: InstallTee): readonly Note[] {
     ],
   ];
   if (tee === 'simulated') return notes;
+  if (isOnAzure(tee))
+    return [
+      ...notes,
+      [['volumes'], 'A peer pod has no block device, so the journal is in memory.'],
+    ];
   return [
     ...notes,
     [['securityContext'], 'Root owns the block device and configfs. The VM runs only this pod.'],

@@ -11,6 +11,7 @@ import {
   type Located,
 } from '../fields.ts';
 import { entrypointOf } from '../images/configuration.ts';
+import { isPeerPodClass } from '../objects/peer-pods.ts';
 import { mapIn, textIn } from '../objects/pods.ts';
 import { SANDBOX, type ContainerPolicy, type PodPolicy } from './document.ts';
 import { DEFAULT_PATH, environmentOf, type Environment } from './container/environment.ts';
@@ -61,6 +62,7 @@ export function podPolicy(source: PolicySource): PodPolicy {
   return {
     hostname: hostnamePattern(source),
     ...(source.isMeshed === true && { mesh: true }),
+    ...(isPeerPodClass(spec.value['runtimeClassName']) && { peerPod: true }),
     ...(source.domain !== undefined && { domain: source.domain }),
     sharesProcesses: spec.value['shareProcessNamespace'] === true,
     fsGroups: fsGroup === undefined ? [] : [fsGroup],

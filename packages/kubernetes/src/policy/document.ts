@@ -91,6 +91,8 @@ export interface PodPolicy {
   readonly hostname: string;
   /** Set for a pod in the service mesh. */
   readonly mesh?: true;
+  /** Set for a pod whose requests pass through the forwarder of cloud-api-adaptor. */
+  readonly peerPod?: true;
   /** The only domain that the hostname of a pod in the mesh may have. */
   readonly domain?: string;
   readonly sharesProcesses: boolean;

@@ -89,6 +89,7 @@ WaitProcessRequest if data.pstate.names[input.container_id]
 
 # The agent selects the interface by its hardware address, or else by its name. That of lo is all zeros.
 UpdateInterfaceRequest if {
+	not is_peer_pod # its forwarder sets up the network
 	is_external_device(input.interface.name)
 	is_external_device(input.interface.device)
 	is_hardware_address(input.interface.hwAddr)
@@ -101,6 +102,7 @@ UpdateInterfaceRequest if {
 }
 
 UpdateRoutesRequest if {
+	not is_peer_pod
 	every route in input.routes.Routes {
 		is_external_device(route.device)
 		every network in [route.dest, route.source, route.gateway] { is_external_network(network) }
@@ -108,6 +110,7 @@ UpdateRoutesRequest if {
 }
 
 AddARPNeighborsRequest if {
+	not is_peer_pod
 	every neighbor in input.neighbors.ARPNeighbors {
 		is_external_device(neighbor.device)
 		neighbor.state in {2, 128} # reachable, permanent
@@ -174,6 +177,8 @@ CreateSandboxRequest := {"allowed": true, "ops": [
 }
 
 is_meshed if object.get(pod, "mesh", false) == true
+
+is_peer_pod if object.get(pod, "peerPod", false) == true
 
 is_hostname_for_mesh(_) if not is_meshed
 
@@ -258,10 +263,19 @@ creation_conditions := [
 
 annotations := input.OCI.Annotations
 
-# The one that is meant. Names of containers have no capitals, so SANDBOX is none.
-name := annotations["io.kubernetes.cri.container-name"] if annotations["io.kubernetes.cri.container-type"] == "container"
+is_cri_o if {
+	is_peer_pod
+	annotations["io.kubernetes.cri-o.ContainerType"]
+}
 
-name := "SANDBOX" if annotations["io.kubernetes.cri.container-type"] == "sandbox"
+cri_keys := {"type": "io.kubernetes.cri-o.ContainerType", "name": "io.kubernetes.container.name"} if is_cri_o
+
+cri_keys := {"type": "io.kubernetes.cri.container-type", "name": "io.kubernetes.cri.container-name"} if not is_cri_o
+
+# The one that is meant. Names of containers have no capitals, so SANDBOX is none.
+name := annotations[cri_keys.name] if annotations[cri_keys.type] == "container"
+
+name := "SANDBOX" if annotations[cri_keys.type] == "sandbox"
 
 declared := pod.containers[name]
 
@@ -271,9 +285,9 @@ creation["declaration"] := true if declared
 creation["kind of container"] := true if {
 	kind := {"SANDBOX": "sandbox"}
 	type := object.get(kind, name, "container")
-	annotations["io.kubernetes.cri.container-type"] == type
+	annotations[cri_keys.type] == type
 	annotations["io.katacontainers.pkg.oci.container_type"] == concat("_", ["pod", type])
-	pulled.metadata["io.kubernetes.cri.container-type"] == type
+	pulled.metadata[cri_keys.type] == type
 	pulled.metadata["io.katacontainers.pkg.oci.container_type"] == concat("_", ["pod", type])
 	every key, value in pulled.metadata { is_allowed_annotation(key, value) }
 }
@@ -318,7 +332,30 @@ creation["annotations"] := true if {
 	every key, value in annotations { is_allowed_annotation(key, value) }
 }
 
-is_allowed_annotation(key, _) if startswith(key, "io.kubernetes.cri.")
+# The agent reads the type of container from the keys of both runtimes, so a request has only those of one.
+is_allowed_annotation(key, _) if {
+	not is_cri_o
+	startswith(key, "io.kubernetes.cri.")
+}
+
+# CRI-O passes on all labels and annotations of a pod, also those that controllers add. The agent and the forwarder
+# read none but these.
+is_allowed_annotation(key, _) if {
+	is_cri_o
+	not regex.match(`^(cdi\.k8s\.io|io\.(katacontainers|confidentialcontainers|kubernetes\.(cri\.|container\.terminationMessage)))`, key)
+}
+
+is_allowed_annotation(key, _) if {
+	is_cri_o
+	key == "io.katacontainers.config.hypervisor.cc_init_data" # in the image's metadata
+}
+
+# The adaptor's webhook turns a pod's resources into these.
+is_allowed_annotation(key, value) if {
+	is_peer_pod
+	key in {"io.katacontainers.config.hypervisor.default_vcpus", "io.katacontainers.config.hypervisor.default_memory"}
+	regex.match("^[0-9]+$", value)
+}
 
 is_allowed_annotation(key, _) if {
 	key in {"io.katacontainers.pkg.oci.bundle_path", "io.katacontainers.pkg.oci.container_type", "nerdctl/network-namespace"}
@@ -376,11 +413,18 @@ creation["terminal"] := true if process.Terminal == declared.terminal
 
 # Anything else would join a namespace, or stay in the guest's own.
 creation["namespaces"] := true if {
-	every one in input.OCI.Linux.Namespaces { one.Path == "" }
-	types := sort([one.Type | some one in input.OCI.Linux.Namespaces])
+	joined := [[one.Type, one.Path] | some one in input.OCI.Linux.Namespaces; one.Path != ""]
+	joined == joined_namespaces
+	types := sort([one.Type | some one in input.OCI.Linux.Namespaces; one.Path == ""])
+	count(types) + count(joined) == count(input.OCI.Linux.Namespaces)
 	types in {["ipc", "mount", "uts"], ["ipc", "mnt", "uts"], ["cgroup", "ipc", "mnt", "uts"]} # runtime-rs says mnt
 	may_share_processes(input.sandbox_pidns)
 }
+
+# The forwarder adds the namespace that has the pod's network and the mesh's firewall.
+joined_namespaces := [["network", "/run/netns/podns"]] if is_peer_pod
+
+joined_namespaces := [] if not is_peer_pod
 
 creation["kernel settings"] := true if {
 	every key, value in input.OCI.Linux.Sysctl { is_sysctl(key, value) }
@@ -499,10 +543,15 @@ creation["image"] := true if {
 	storage := image_storages[0]
 	is_image(storage.source, declared.image)
 	count(storage.driver_options) == 1
-	regex.match(`^image_guest_pull=\{"metadata":\{[^{}]*\}\}$`, storage.driver_options[0])
+	regex.match(pull_options, storage.driver_options[0])
 	[storage.fstype, storage.options, storage.fs_group, storage.shared] == ["overlay", [], null, false]
 	storage.mount_point == input.OCI.Root.Path
 }
+
+pull_options := `^image_guest_pull=\{"metadata":\{[^{}]*\}\}$` if not is_cri_o
+
+# Some of CRI-O's values are JSON, so strings may have braces.
+pull_options := `^image_guest_pull=\{"metadata":\{("([^"\\]|\\.)*"[:,]?)*\}\}$` if is_cri_o
 
 is_image(source, image) if source == image
 

@@ -116,6 +116,7 @@ const isContainer: Test = objectOf({
 export const isWellFormed: (pod: PodPolicy) => boolean = objectOf({
   hostname: isString,
   mesh: optional((value) => value === true),
+  peerPod: optional((value) => value === true),
   domain: optional(isString),
   sharesProcesses: isBoolean,
   fsGroups: listOf(isCount),

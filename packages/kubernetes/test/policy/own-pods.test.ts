@@ -1,30 +1,10 @@
 /** Replays what Kata's runtimes asked its agent in Witan's own pods; see own-pods/README.md. */
-import { globSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { globSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { readAnnotations } from '../../src/annotations.ts';
-import type { Fields } from '../../src/fields.ts';
-import { readReachable } from '../../src/images/reachable.ts';
-import { CONTAINER } from '../../src/install/stateful-set.ts';
-import { objectsOf } from '../../src/objects/objects.ts';
-import { findPods } from '../../src/objects/pods.ts';
-import { podPolicy } from '../../src/policy/build.ts';
-import type { PodPolicy } from '../../src/policy/document.ts';
-import { knownImages } from '../../src/policy/known-images.ts';
-import { ownImage } from '../../src/policy/own-images.ts';
-import { imagesIn, sourceOf } from '../../src/inject/policy-inputs.ts';
-import { readSources } from '../../src/yaml/source.ts';
 import { openInBoth } from '../../testing/both-engines.ts';
+import { readRecording, RECORDINGS, type Recorded } from '../support/recordings.ts';
 
-const ROOT = join(import.meta.dirname, 'own-pods');
 const RUNTIMES = ['go', 'runtime-rs'];
-const OWN_IMAGE = /^localhost\/witan\/(coordinator|initializer)@/;
-
-interface Recorded {
-  readonly allowed: boolean;
-  readonly kind: string;
-  readonly request: Fields;
-}
 
 interface Mount {
   readonly destination: string;
@@ -35,34 +15,10 @@ interface Spec {
   readonly Mounts: readonly Mount[];
 }
 
-async function read(file: string): Promise<{ policy: PodPolicy; life: readonly Recorded[] }> {
-  const [first = '', ...lines] = readFileSync(join(ROOT, file), 'utf8').trim().split('\n');
-  const { object, images } = JSON.parse(first) as { object: Fields; images: Fields };
-  const objects = objectsOf(readSources([{ name: file, text: JSON.stringify(object) }]));
-  const [pod] = findPods(objects, 'default').confidential;
-  if (pod === undefined) throw new Error(`${file} has no confidential pod`);
-  const wanted = imagesIn(pod.spec).filter(({ reference }) => !OWN_IMAGE.test(reference));
-  const known = await readReachable(wanted, knownImages(JSON.stringify(images), file));
-  const requested = {
-    logs: new Set([CONTAINER, ...readAnnotations(pod).logs]),
-    changing: new Set<string>(),
-  };
-  const source = sourceOf(pod, requested, () => undefined, known.images);
-  const policy = podPolicy({
-    ...source,
-    imageOf: (reference) => {
-      const program = OWN_IMAGE.exec(String(reference.value))?.[1];
-      if (program === undefined) return source.imageOf(reference);
-      return ownImage(program === 'coordinator' ? program : 'initializer');
-    },
-  });
-  return { policy, life: lines.map((line) => JSON.parse(line) as Recorded) };
-}
-
-it.each(globSync('*/*.jsonl', { cwd: ROOT }).toSorted())(
+it.each(globSync('*/*.jsonl', { cwd: RECORDINGS }).toSorted())(
   "the current rules give the agent's answers for %s",
   async (file) => {
-    const { policy, life } = await read(file);
+    const { policy, life } = await readRecording(file);
     const engine = openInBoth(policy);
     const answers = life.map(({ kind, request }) => [kind, engine.allows(kind, request)]);
     expect(answers).toEqual(life.map(({ kind, allowed }) => [kind, allowed]));
@@ -90,7 +46,7 @@ describe.each(RUNTIMES)('a host with the %s runtime that has killed the initiali
   ])(
     'cannot %s',
     async (_what, change) => {
-      const { policy, life } = await read(`${runtime}/killed-initializer.jsonl`);
+      const { policy, life } = await readRecording(`${runtime}/killed-initializer.jsonl`);
       const engine = openInBoth(policy);
       const specOf = ({ request }: Recorded): Spec | undefined =>
         request['OCI'] as Spec | undefined;
