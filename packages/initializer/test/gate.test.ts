@@ -1,6 +1,6 @@
 /** The start gate opens after a successful initialization, and at no other time. */
 import { existsSync } from 'node:fs';
-import { mkdir, rm, stat } from 'node:fs/promises';
+import { mkdir, readlink, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import {
@@ -22,6 +22,19 @@ describe('the start gate', () => {
     expect((await stat(join(directory, 'witan/.started'))).isDirectory()).toBe(true);
     expect(await written()).not.toContain('.discard-output');
     expect(await initialize()).toMatchObject({ code: 0 });
+  });
+
+  it('of a peer pod is a link, which a directory of the forwarder cannot replace', async () => {
+    const firstOwners = { keys: [scene.alice.pair.publicKeyPem], threshold: 1 };
+    await bind({ firstOwners }, { peerPod: true });
+    await setManifest();
+    const gate = join(directory, 'witan/.started');
+    expect([await initialize(), await initialize()]).toMatchObject([{ code: 0 }, { code: 0 }]);
+    expect(await readlink(gate)).toBe('/dev/witan-started');
+    await rm(gate);
+    await mkdir(gate);
+    expect((await initialize(['--renew-only', '--once'])).stderr).toContain('nothing to renew');
+    expect((await initialize()).stderr).toContain('the start gate cannot be opened');
   });
 
   it('stays closed when the Coordinator refuses the pod', async () => {

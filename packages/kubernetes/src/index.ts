@@ -30,6 +30,7 @@ export {
   STORAGE,
   type InstallSettings,
   type InstallTee,
+  isOnAzure,
   type Placement,
   type Toleration,
 } from './install/settings.ts';
@@ -57,6 +58,8 @@ export { objectsOf } from './objects/objects.ts';
 export { readSources, type DeploymentFile, type Source } from './yaml/source.ts';
 export type { ImageConfiguration, ReadImage } from './images/configuration.ts';
 export { isPinned } from './policy.ts';
+export { isPeerPodClass, PEER_POD_CLASS } from './objects/peer-pods.ts';
+export { BACKUPS_KEPT } from './install/backups.ts';
 export { unsoundCloud, unsupportedGuests } from './objects/runtime-classes.ts';
 export { toYaml } from './yaml/to-yaml.ts';
 export { answersOf, readRequests, type Answer, type RecordedRequest } from './policy/explain.ts';

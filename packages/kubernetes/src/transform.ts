@@ -27,6 +27,7 @@ import { planMesh, type Candidate, type MeshPlan } from './mesh/plan.ts';
 import { objectsOf, type KubernetesObject } from './objects/objects.ts';
 import type { HostVolume } from './inject/volumes/pinned-contents.ts';
 import { podMachine, type PodMachine } from './pod-machine.ts';
+import { checkUserDataSize } from './objects/peer-pods.ts';
 import { findPods, type ConfidentialPod } from './objects/pods.ts';
 import { contentsOf } from './policy/contents.ts';
 import { agentPolicyOf, sourceOf, policyAnnotations, type Images } from './inject/policy-inputs.ts';
@@ -235,6 +236,7 @@ function prepare(
     },
   );
   const annotation = annotationFor(pod, initdata);
+  if (injected.measured.peerPod) checkUserDataSize(annotation, pod.object.top.path);
   const isThere = pod.annotations.value[INITDATA_ANNOTATION] === annotation;
   const standIn = isThere ? annotation : standInForAnnotation();
   ((injected.template.value.metadata ??= {}).annotations ??= {})[INITDATA_ANNOTATION] = standIn;

@@ -120,6 +120,7 @@ const CASES: readonly (readonly [string, InstallSettings])[] = [
   ['snp', { ...SETTINGS, ...REAL, tee: 'snp', credentialFile: '/run/witan/token' }],
   ['snp', { ...SETTINGS, ...REAL, tee: 'snp', keyBroker: true }],
   ['tdx', { ...SETTINGS, ...REAL, tee: 'tdx', allowOldTdxKernel: true, placement: PLACEMENT }],
+  ['az-snp', { ...SETTINGS, ...REAL, tee: 'az-snp', backups: { image: IMAGE, coordinators: [] } }],
 ];
 
 describe.each(CASES)('an installation on %s', (tee, settings) => {
@@ -183,7 +184,8 @@ describe.each(CASES)('an installation on %s', (tee, settings) => {
     const made = render(helmChart(settings, '1.2.3'), (directory) =>
       execFileSync('helm', ['template', directory, '--namespace', 'shop'], { encoding: 'utf8' }),
     );
-    expect(byKey(made.replace(/^ +annotations:\n +helm.sh.*\n/m, ''))).toEqual(byKey(yaml));
+    const plain = tee === 'simulated' ? made.replace(/^ +annotations:\n +helm.sh.*\n/m, '') : made;
+    expect(byKey(plain)).toEqual(byKey(yaml));
   });
 
   it('has no field that Kubernetes does not know', needsSchema, () => {

@@ -11,8 +11,8 @@ function sourcesOf(runtimeClassName: string): ReturnType<typeof readSources> {
 }
 
 it.each([
-  ['kata-remote', 'peer pods'],
-  ['kata-remote', 'on AWS'],
+  ['kata-remote-gcp', 'on GCP'],
+  ['kata-remote-aws', 'on AWS'],
   ['kata-qemu-se-runtime-rs', 'IBM Secure Execution'],
   ['kata-cc-isolation', 'AKS'],
   ['kata-qemu', 'not confidential'],
@@ -33,6 +33,7 @@ it.each([
   'kata-qemu-nvidia-gpu-snp',
   'kata-qemu-nvidia-gpu-tdx-runtime-rs',
   'kata-cc',
+  'kata-remote',
 ])('%s passes', (name) => {
   expect(transformDeployment(sourcesOf(name), SETTINGS).workloads[0]?.runtimeClass).toBe(name);
 });

@@ -51,6 +51,7 @@ const MISSING: readonly Row[] = [
     /^no guest policy/,
   ],
   ['policy', 'guest policy', AGAIN],
+  ['peer-pod', 'peer pods', AGAIN],
   ['own-containers', 'Witan’s containers', AGAIN],
   ['images', 'image tags', 'pin the images by digest, or generate with --resolve-tags'],
   ['binding', 'cluster binding', 'generate without --any-cluster'],
@@ -89,6 +90,11 @@ const MISSING: readonly Row[] = [
 ];
 
 const EXPOSED: readonly Row[] = [
+  [
+    'pod-image',
+    'pod VM image',
+    'review the image, and compare PCR 4 with witan evidence azure-values',
+  ],
   ['secrets', 'Secrets that are not held', 'generate with --hold-secrets'],
   [
     'files',

@@ -16,6 +16,7 @@ import { kindOf } from './kinds.ts';
 import { LAUNCH_ITEMS, launchesOf } from './launches.ts';
 import type { Protection, Review } from './list.ts';
 import { callsOf, changedCalls, exceptionsOf, membershipOf } from './mesh.ts';
+import { PEER_POD_ITEMS } from './peer-pod-items.ts';
 import { PLATFORM_ITEMS } from './platform-items.ts';
 import { adviceOn } from './retired.ts';
 import { SECRET_ITEMS, TOKEN_ITEMS } from './secret-items.ts';
@@ -110,7 +111,10 @@ function findingsOf(
   return [
     ...supported([...own, ...apply(GPU_ITEMS, { gpus: values.gpus, document })]),
     ...apply(PLATFORM_ITEMS, values),
-    ...(isRealHardware(values) ? apply(LAUNCH_ITEMS, launchesOf(values, documents)) : []),
+    ...apply(PEER_POD_ITEMS, { values, document }),
+    ...(isRealHardware(values) && !('hardware' in values)
+      ? apply(LAUNCH_ITEMS, launchesOf(values, documents))
+      : []),
   ];
 }
 

@@ -8,6 +8,7 @@ import { CliError, invalidValues } from '../errors.ts';
 import { readText } from '../files.ts';
 import { isKeyBrokerEndpoint } from './key-broker.ts';
 import { parseGuests, valuesOfAnySize, type MeasuredGuest } from './guests.ts';
+import { parsePeerPods } from './peer-pods.ts';
 import { checked, checkedTemplate, configurationFields } from './values-template.ts';
 
 export { configurationFields, invalidValues, isObject };
@@ -21,6 +22,8 @@ export interface ReferenceValuesFile {
   readonly workloads: readonly WorkloadValues[];
   /** Where present, each pod takes the values of its runtime class and size from here. */
   readonly guests?: readonly MeasuredGuest[];
+  /** Those of `workloads` that are for peer pods, and for no others. */
+  readonly peerPods?: readonly WorkloadValues[];
   /** Not in the file: `generate` adds those of `--gpu-values`. */
   readonly gpus?: GpuReferenceValues;
   readonly coordinatorEndpoints: readonly string[];
@@ -57,6 +60,7 @@ const FIELDS = [
   'settings',
   'firstOwners',
   'guests',
+  'peerPods',
   'runtimeClass',
   'installation',
 ];
@@ -75,12 +79,10 @@ export function parseReferenceValuesFile(text: string): ReferenceValuesFile {
   if (unknown !== undefined) throw invalidValues(unknown, `one of ${FIELDS.join(', ')}`, unknown);
   const {
     coordinators,
-    workload,
     coordinatorEndpoints = [],
     simulated,
   } = document as {
     readonly coordinators?: unknown;
-    readonly workload?: unknown;
     readonly coordinatorEndpoints?: unknown;
     readonly simulated?: unknown;
   };
@@ -104,7 +106,7 @@ export function parseReferenceValuesFile(text: string): ReferenceValuesFile {
   return {
     coordinators,
     coordinatorValues,
-    ...workloadValuesIn(workload, document['guests']),
+    ...workloadValuesIn(document),
     coordinatorEndpoints,
     ...(simulated === undefined ? {} : { simulated: simulatedIn(simulated) }),
     ...keyBrokerIn(document['keyBrokerEndpoint']),
@@ -113,7 +115,29 @@ export function parseReferenceValuesFile(text: string): ReferenceValuesFile {
   };
 }
 
-function workloadValuesIn(
+function workloadValuesIn({
+  workload,
+  guests,
+  peerPods: azure,
+}: Readonly<Record<string, unknown>>): Pick<
+  ReferenceValuesFile,
+  'workloads' | 'guests' | 'peerPods'
+> {
+  if (azure === undefined) return bareMetalIn(workload, guests);
+  const peerPods = workloadsIn(parsePeerPods(azure));
+  const others = (workload ?? guests) === undefined ? undefined : bareMetalIn(workload, guests);
+  return { ...others, workloads: [...(others?.workloads ?? []), ...peerPods], peerPods };
+}
+
+/** The entries of `workloads` for pods that are not peer pods. */
+export function bareMetalValues({
+  workloads,
+  peerPods = [],
+}: ReferenceValuesFile): readonly WorkloadValues[] {
+  return workloads.filter((one) => !peerPods.includes(one));
+}
+
+function bareMetalIn(
   workload: unknown,
   measured: unknown,
 ): Pick<ReferenceValuesFile, 'workloads' | 'guests'> {
@@ -150,6 +174,12 @@ function simulatedIn(value: unknown): SimulatedWorkloads {
   return { secretName: nameIn('secretName'), runtimeClassName: nameIn('runtimeClassName') };
 }
 
+/** The roots of simulated hardware that an unchecked entry lists. */
+export function developmentRootsIn(fields: Readonly<Record<string, unknown>>): readonly string[] {
+  const { developmentRoots } = isObject(fields['hardware']) ? fields['hardware'] : fields;
+  return Array.isArray(developmentRoots) ? developmentRoots.map(String) : [];
+}
+
 /** One object, or a list of them. */
 function workloadsIn(value: unknown): readonly WorkloadValues[] {
   const list: readonly unknown[] = Array.isArray(value) ? value : [value];
@@ -172,15 +202,30 @@ export async function readValuesObject(path: string): Promise<Readonly<Record<st
   return objectIn(await readText(path, 'reference values'));
 }
 
+/** As `readValuesObject`, for any JSON value. */
+export async function readValuesJson(path: string): Promise<unknown> {
+  return jsonIn(await readText(path, 'reference values'));
+}
+
+/** Only the Coordinators in a file. @throws CliError as `readReferenceValues` */
+export async function readCoordinatorValues(path: string): Promise<readonly ReferenceValues[]> {
+  const { coordinators } = await readValuesObject(path);
+  return [coordinators].flat().map((value, index) => checked(value, `coordinators[${index}]`));
+}
+
 function objectIn(text: string): Readonly<Record<string, unknown>> {
+  const value = jsonIn(text);
+  if (isObject(value)) return value;
+  throw invalidValues('', 'an object', 'something else');
+}
+
+function jsonIn(text: string): unknown {
   try {
-    const value: unknown = JSON.parse(text);
-    if (isObject(value)) return value;
+    return JSON.parse(text);
   } catch (cause) {
     const message = 'the reference values are not JSON';
     throw new CliError('CLI_REFERENCE_VALUES_INVALID', message, { cause });
   }
-  throw invalidValues('', 'an object', 'something else');
 }
 
 function isText(value: unknown): value is string {

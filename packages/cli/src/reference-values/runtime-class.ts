@@ -1,5 +1,11 @@
 /** The option `--runtime-class`. */
-import { unsupportedGuests, type InstallTee } from '@witan/kubernetes';
+import {
+  isOnAzure,
+  isPeerPodClass,
+  PEER_POD_CLASS,
+  unsupportedGuests,
+  type InstallTee,
+} from '@witan/kubernetes';
 import { wrongOption } from '../errors.ts';
 
 const NAME = /^kata-[a-z0-9.-]{0,247}[a-z0-9]$/;
@@ -17,9 +23,13 @@ export function checkRuntimeClass(name: string, tee?: InstallTee): void {
     throw wrongOption({ option: '--runtime-class', expected, found });
   };
   if (tee === 'simulated') refuse('none with simulated hardware');
-  const isOther = tee !== undefined && name.split('-').includes(tee === 'snp' ? 'tdx' : 'snp');
+  const isOther =
+    tee !== undefined &&
+    (isOnAzure(tee) !== isPeerPodClass(name) ||
+      name.split('-').includes(tee.endsWith('snp') ? 'tdx' : 'snp'));
   if (!NAME.test(name) || guests !== undefined || isOther) {
-    refuse(`a confidential class of Kata, such as kata-qemu-${tee ?? 'snp'}-runtime-rs`);
+    const example = isOnAzure(tee) ? PEER_POD_CLASS : `kata-qemu-${tee ?? 'snp'}-runtime-rs`;
+    refuse(`a confidential class of Kata, such as ${example}`);
   }
 }
 

@@ -28,14 +28,25 @@ export interface Trusted {
   readonly pinned: PinnedDeployment | undefined;
 }
 
-/** @throws CliError CLI_NOTHING_TO_TRUST; errors of the manifest */
-export async function trusted(context: CommandContext, options: TrustOptions): Promise<Trusted> {
+/**
+ * @param listed further Coordinators to accept
+ * @throws CliError CLI_NOTHING_TO_TRUST; errors of the manifest
+ */
+export async function trusted(
+  context: CommandContext,
+  options: TrustOptions,
+  listed: ValidatedManifest['coordinators'] = [],
+): Promise<Trusted> {
   const file =
     options.manifest === undefined ? undefined : await readManifestFile(options.manifest);
   const expected = file?.manifest;
   const pinned = await pinnedDeployment(context, options);
   const known = pinned === undefined ? undefined : parseStored(pinned.manifest);
-  const coordinators = [...(known?.coordinators ?? []), ...(expected?.coordinators ?? [])];
+  const coordinators = [
+    ...(known?.coordinators ?? []),
+    ...(expected?.coordinators ?? []),
+    ...listed,
+  ];
   if (coordinators.length === 0) {
     const message =
       'no trusted manifest is available; pass --manifest FILE, or select a cluster with --cluster';

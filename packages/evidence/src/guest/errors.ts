@@ -42,6 +42,8 @@ const ERRORS = {
     'the kernel has disabled its key to the SEV firmware; restart the pod in a new VM, and check whether the host is delaying guest requests',
   ATTESTER_REGISTER_MISSING:
     'the kernel does not show MRCONFIGID, so the initdata cannot be verified; use a guest kernel of Linux 6.16 or newer with /sys mounted, or accept the risk with WITAN_ALLOW_OLD_TDX_KERNEL=true',
+  ATTESTER_LOOPBACK_EXPOSED:
+    'the network settings of this peer pod expose its loopback interface; check the CNI plugin and cloud-api-adaptor',
   ATTESTER_ABORTED: 'the caller cancelled the request',
   ATTESTER_IO: "the TEE interface failed with the named errno; check the guest's kernel log",
 } as const;

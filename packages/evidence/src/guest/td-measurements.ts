@@ -3,9 +3,11 @@
  * (Linux 6.16, Documentation/ABI/testing/sysfs-devices-virtual-misc-tdx_guest). A quote cannot
  * serve here: it comes from a host service, which could return another guest's genuine quote.
  */
+import { isAzureKind } from '@witan/attestation';
 import { errnoOf } from '@witan/downloads';
 import { AttesterError } from './errors.ts';
 import type { TsmFileSystem } from './file-system.ts';
+import { requirePrivateLoopback } from './loopback.ts';
 import type { AnyEvidenceKind, EvidenceProvider } from './provider.ts';
 import { tsmError } from './tsm-errors.ts';
 
@@ -56,6 +58,8 @@ export async function requireLocalConfigId(
   kind: AnyEvidenceKind,
   allowOldKernel: boolean,
 ): Promise<Uint8Array | undefined> {
+  // The digest comes from a service on the loopback interface.
+  if (isAzureKind(kind)) requirePrivateLoopback();
   const register = await provider.localConfigId?.();
   if (register !== undefined || kind !== 'tdx' || allowOldKernel) return register;
   const nextStep =

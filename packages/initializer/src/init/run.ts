@@ -64,6 +64,6 @@ export async function initialize(
   if (initdata.mesh)
     await writeOutput(outputOf(settings), [{ ...MESH_RESOLVER_FILE, mode: 0o444 }]);
   if (settings.launcher) await writeOutput(outputOf(settings), launcherFiles());
-  await openGate(settings.outputDirectory);
+  await openGate(settings.outputDirectory, initdata.isPeerPod);
   return first;
 }

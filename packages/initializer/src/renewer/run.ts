@@ -28,7 +28,9 @@ export async function run(invocation: Invocation): Promise<number> {
     const tokens = new TokenSource(pod);
     const announcer = await openAnnouncer(settings, tokens, stderr);
     try {
-      const written = isTakeOver ? await waitForGate(settings, pod.signal, stderr) : undefined;
+      const written = isTakeOver
+        ? await waitForGate(settings, pod.initdata.isPeerPod, pod.signal, stderr)
+        : undefined;
       if (isTakeOver && written === undefined) return EXIT_GAVE_UP;
       if (isTakeOver) await announcer.load();
       const renewer = new Renewer(pod, announcer, written?.privateKey);

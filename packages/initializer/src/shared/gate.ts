@@ -2,9 +2,12 @@
  * The start gate. Application containers mount the output volume read-only, and a second time at a
  * directory inside it. The runtime cannot create that mount point on a read-only file system, so
  * it cannot create the container until the initializer has created the directory.
+ *
+ * In a peer pod the host can create directories, through the forwarder. There the second mount is a
+ * file, and its mount point is a link to a place where the runtime can create that file.
  */
 import { existsSync } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
+import { lstat, mkdir, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pause } from '@witan/client';
 import { InitializerError } from '../errors.ts';
@@ -12,7 +15,8 @@ import { writtenOutput, type WrittenOutput } from './output.ts';
 import type { Settings } from '../settings.ts';
 
 /** Name of the mount point in the output directory; `witan generate` uses the same name. */
-const GATE_DIRECTORY = '.started';
+const GATE = '.started';
+const LINK_TARGET = '/dev/witan-started';
 const POLL_INTERVAL_MS = 50;
 
 /**
@@ -20,14 +24,21 @@ const POLL_INTERVAL_MS = 50;
  *
  * @throws InitializerError INITIALIZER_OUTPUT_FAILED
  */
-export async function openGate(directory: string): Promise<void> {
+export async function openGate(directory: string, isPeerPod: boolean): Promise<void> {
+  const gate = join(directory, GATE);
   try {
-    await mkdir(join(directory, GATE_DIRECTORY), { recursive: true, mode: 0o755 });
+    if (!isPeerPod) await mkdir(gate, { recursive: true, mode: 0o755 });
+    else if (!(await isOpen(gate, isPeerPod))) await symlink(LINK_TARGET, gate);
   } catch (cause) {
     const message = 'the start gate cannot be opened; check the output directory';
     const options = { fields: { directory }, cause };
     throw new InitializerError('INITIALIZER_OUTPUT_FAILED', message, options);
   }
+}
+
+async function isOpen(gate: string, isPeerPod: boolean): Promise<boolean> {
+  const found = await lstat(gate).catch(() => undefined);
+  return found?.isSymbolicLink() === isPeerPod;
 }
 
 /**
@@ -38,13 +49,16 @@ export async function openGate(directory: string): Promise<void> {
  */
 export async function waitForGate(
   { outputDirectory, timeoutMs, once }: Settings,
+  isPeerPod: boolean,
   signal: AbortSignal,
   stderr: (text: string) => void,
 ): Promise<WrittenOutput | undefined> {
   const deadlineMs = performance.now() + timeoutMs;
-  const gate = join(outputDirectory, GATE_DIRECTORY);
+  const gate = join(outputDirectory, GATE);
   for (let attempt = 0; !signal.aborted; attempt += 1) {
-    const written = existsSync(gate) ? await writtenOutput(outputDirectory) : undefined;
+    const written = (await isOpen(gate, isPeerPod))
+      ? await writtenOutput(outputDirectory)
+      : undefined;
     if (written !== undefined) return written;
     if (attempt === 0) {
       stderr(

@@ -42,6 +42,7 @@ export interface WorkloadInitdata extends ClusterBinding {
   readonly mesh: MeshSettings | undefined;
   /** Whether the pod is a StatefulSet member whose certificate records its ordinal. */
   readonly hasOrdinal: boolean;
+  readonly isPeerPod: boolean;
   /** Number of attested GPUs; absent for none. */
   readonly gpus?: number;
   /** The expected contents of volumes. */
@@ -96,6 +97,7 @@ export function parseWorkloadInitdata(bytes: Uint8Array): WorkloadInitdata {
     ...(gpus !== undefined && { gpus }),
     mesh: mesh && readMeshSettings(mesh),
     hasOrdinal: settings.field('ordinals', false).boolean(),
+    isPeerPod: settings.field('peerPod', false).boolean(),
     endpoints: endpoints.map(({ value }) => String(value)),
     coordinators,
     developmentRoots: [...developmentRootsOf(coordinators), ...roots.map((root) => root.string())],

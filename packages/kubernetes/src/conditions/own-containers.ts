@@ -13,9 +13,10 @@ import { CONTENTS_DIRECTORY, HOST_DIRECTORY, INITDATA_DIRECTORY } from '../injec
 import { SIMULATED_DIRECTORY } from '../inject/initializer.ts';
 import { READY_FILE, SOCKET } from '../inject/renewer.ts';
 import { CREDENTIALS_DIRECTORY, SERVICE_ACCOUNT_TOKEN } from '../install/settings.ts';
-import { CONTAINER as COORDINATOR_NAME } from '../install/stateful-set.ts';
+import { CONTAINER as COORDINATOR_NAME, DATA_DIRECTORY } from '../install/stateful-set.ts';
 import { COPIER_NAME, INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../objects/names.ts';
 import { OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
+import { PLATFORM_VARIABLE } from '../objects/peer-pods.ts';
 import { SANDBOX } from '../policy/document.ts';
 import type { ContainerPolicy, MountPolicy, PodPolicy } from '../policy/document.ts';
 import { DEFAULT_PATH, JOB_INDEX } from '../policy/container/environment.ts';
@@ -41,6 +42,7 @@ const { entrypoint: INITIALIZER, environment: PATH } = ownImage('initializer');
 const INITDATA = `WITAN_INITDATA=${INITDATA_DIRECTORY}/initdata`;
 const OUTPUT = `WITAN_OUTPUT=${OUTPUT_PATH}`;
 const OLD_TDX_KERNEL = 'WITAN_ALLOW_OLD_TDX_KERNEL=true';
+const ON_AZURE = `${PLATFORM_VARIABLE.name}=${PLATFORM_VARIABLE.value}`;
 const COMMON: readonly (string | RegExp)[] = [
   OLD_TDX_KERNEL,
   `WITAN_SIM_KEYS=${SIMULATED_DIRECTORY}`,
@@ -119,11 +121,12 @@ const COORDINATOR: Role = {
   fromHost: ['WITAN_SLOT'],
   mayMount: (path, mount) =>
     isEvidenceMount(path, mount) ||
+    (path === DATA_DIRECTORY && mount.memory !== undefined) ||
     [CREDENTIALS_DIRECTORY, posix.dirname(SERVICE_ACCOUNT_TOKEN)].includes(path),
 };
 
 /** For a workload's pod. */
-export function ownContainerProblems({ containers }: PodPolicy): Problems {
+export function ownContainerProblems({ containers, peerPod }: PodPolicy): Problems {
   const initializer = containers[INITIALIZER_NAME];
   const present = [...ROLES].flatMap(([name, role]) => {
     const container = containers[name];
@@ -134,7 +137,7 @@ export function ownContainerProblems({ containers }: PodPolicy): Problems {
     return ofContainer(name, [
       ...unless(isSameImage, `has another image than ${INITIALIZER_NAME}`),
       ...unless(hasOutput === writesOutput, `has the wrong access to ${OUTPUT_PATH}`),
-      ...roleProblems(container, role),
+      ...roleProblems(container, role, peerPod),
     ]);
   });
   return [
@@ -145,13 +148,13 @@ export function ownContainerProblems({ containers }: PodPolicy): Problems {
 }
 
 /** For a Coordinator's pod, which has no other container. */
-export function coordinatorProblems({ containers }: PodPolicy): Problems {
+export function coordinatorProblems({ containers, peerPod }: PodPolicy): Problems {
   const { [SANDBOX]: sandbox, [COORDINATOR_NAME]: coordinator, ...others } = containers;
   return [
     ...sandboxProblems(sandbox),
     ...(coordinator === undefined
       ? [`the pod has no container ${COORDINATOR_NAME}`]
-      : ofContainer(COORDINATOR_NAME, roleProblems(coordinator, COORDINATOR))),
+      : ofContainer(COORDINATOR_NAME, roleProblems(coordinator, COORDINATOR, peerPod))),
     ...Object.keys(others).map((name) => `container ${name} runs beside the Coordinator`),
   ];
 }
@@ -162,9 +165,10 @@ function sandboxProblems(sandbox: ContainerPolicy | undefined): Problems {
   return ofContainer(SANDBOX, [...ofImage, ...roleProblems(sandbox, PAUSE)]);
 }
 
-function roleProblems(container: ContainerPolicy, role: Role): Problems {
+function roleProblems(container: ContainerPolicy, role: Role, isPeerPod = false): Problems {
   const { environment, fromHost, commands, mounts } = container;
-  const [required, allowed] = role.variables;
+  const [always, allowed] = role.variables;
+  const required = isPeerPod && always.includes(INITDATA) ? [...always, ON_AZURE] : always;
   const ofHost = role.fromHost ?? [JOB_INDEX];
   const isAllowed = (entry: unknown): boolean =>
     typeof entry === 'string' &&

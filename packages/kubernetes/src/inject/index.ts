@@ -31,6 +31,7 @@ import { launcher } from './launcher.ts';
 import { mesh } from './mesh.ts';
 import { mixedProjections } from './volumes/mixed-projections.ts';
 import { optionalObjects } from './optional-objects.ts';
+import { peerPods } from './peer-pods.ts';
 import { renewer } from './renewer.ts';
 import { protectedVariables } from './credentials/secret-variables.ts';
 import { startGate } from './start-gate.ts';
@@ -41,6 +42,7 @@ import type { Container, PodSpec } from '../objects/api-types.ts';
 
 /** All injectors, in the order in which they run. */
 export const INJECTORS: readonly Injector[] = [
+  peerPods,
   optionalObjects,
   protectedVariables,
   imageSettings,

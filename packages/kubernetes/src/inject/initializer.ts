@@ -6,6 +6,7 @@ import { CONFIGFS_MOUNT, CONFIGFS_VOLUME } from '../guest-configfs.ts';
 import { limitOf } from '../objects/machine-size.ts';
 import { HOST_PREFIX, INITIALIZER_NAME, OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
 import { readAmounts, type Amounts } from '../objects/own-resources.ts';
+import { PLATFORM_VARIABLE } from '../objects/peer-pods.ts';
 import { addContainer, addMounts, addVariables, addVolume } from './injector.ts';
 import type { Injector, PodDraft } from './injector.ts';
 import { usesLauncher } from './launcher.ts';
@@ -69,8 +70,8 @@ function addEvidenceVolume(pod: PodDraft): void {
 }
 
 /**
- * Evidence comes from the guest's configfs. A pod that forbids root has no such volume; its
- * initializer asks the guest components.
+ * Evidence comes from the guest's configfs. A peer pod, or one that forbids root, has no such
+ * volume; its initializer asks the guest components.
  */
 function evidenceAccess(pod: PodDraft): { volume: Volume; mount: VolumeMount } | undefined {
   const { simulated } = pod.settings;
@@ -80,7 +81,7 @@ function evidenceAccess(pod: PodDraft): { volume: Volume; mount: VolumeMount } |
       mount: { name: SIMULATED_VOLUME, mountPath: SIMULATED_DIRECTORY, readOnly: true },
     };
   }
-  if (initializerUser(pod).runAsNonRoot) return undefined;
+  if (pod.measured.peerPod || initializerUser(pod).runAsNonRoot) return undefined;
   return { volume: { ...CONFIGFS_VOLUME }, mount: { ...CONFIGFS_MOUNT } };
 }
 
@@ -98,7 +99,7 @@ export function initializerContainer(
   const container: Container = {
     name,
     image: settings.initializerImage,
-    env: [],
+    env: pod.measured.peerPod ? [{ ...PLATFORM_VARIABLE }] : [],
     ...(resources && { resources }),
     securityContext: {
       runAsUser,

@@ -122,6 +122,7 @@ export interface PodDraft extends PodInput {
     volumes?: VolumeSettings;
     /** Whether the certificate records the ordinal in the hostname. */
     ordinals?: true;
+    peerPod?: true;
   };
   /** Further entries of the initdata, such as `cdh.toml`. */
   readonly guestFiles: Record<string, string>;

@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { asFields, optionalList } from '../fields.ts';
 import { isNameFile } from '../name-files.ts';
-import { OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
+import { EMPTY_GUEST_FILE, OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
 import { addMounts, addVolume, reserved, type Injector, type PodDraft } from './injector.ts';
 import type { VolumeMount } from '../objects/api-types.ts';
 
@@ -33,5 +33,10 @@ function inject(pod: PodDraft): void {
     }
     addMounts(container.value, ...mounts);
   }
-  addVolume(pod, { name: GATE_VOLUME, emptyDir: { medium: 'Memory', sizeLimit: '4Ki' } });
+  // A peer pod's forwarder creates any directory that the host names. A file cannot be mounted on
+  // a directory, so there the gate is a file, and the initializer creates a link as its mount point.
+  const source = pod.measured.peerPod
+    ? { hostPath: { path: EMPTY_GUEST_FILE, type: 'File' } }
+    : { emptyDir: { medium: 'Memory', sizeLimit: '4Ki' } };
+  addVolume(pod, { name: GATE_VOLUME, ...source });
 }

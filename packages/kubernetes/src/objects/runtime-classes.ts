@@ -4,6 +4,7 @@
  */
 import { KubernetesError, clip } from '../errors.ts';
 import { keyPath } from '../fields.ts';
+import { isPeerPodClass } from './peer-pods.ts';
 import type { ConfidentialPod } from './pods.ts';
 
 const AWS = 'on AWS, the hardware report covers neither the pod VM image nor the initdata';
@@ -17,7 +18,6 @@ export function unsoundCloud(name: string): string | undefined {
 
 /** Names without `kata-` and `-runtime-rs`, each with what such a class runs. */
 const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
-  [/^remote(-|$)/, `peer pods: Coordinators do not accept Azure's evidence; ${AWS}; ${GCP}`],
   [/^qemu-se$/, 'IBM Secure Execution guests'],
   [/^qemu-cca$/, 'Arm CCA guests'],
   [/^cc-isolation$/, "AKS's own confidential guests"],
@@ -29,6 +29,8 @@ const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
 
 /** What a runtime class runs, if that is known to be something that Witan cannot attest. */
 export function unsupportedGuests(runtimeClass: string): string | undefined {
+  const reason = isPeerPodClass(runtimeClass) ? unsoundCloud(runtimeClass) : undefined;
+  if (reason !== undefined) return `peer pods that cannot be attested: ${reason}`;
   const name = /^kata-(.*?)(?:-runtime-rs)?$/.exec(runtimeClass)?.[1] ?? '';
   return UNSUPPORTED.find(([pattern]) => pattern.test(name))?.[1];
 }
@@ -39,7 +41,9 @@ export function checkRuntimeClass({ runtimeClass, spec }: ConfidentialPod): void
   if (guests === undefined) return;
   throw new KubernetesError('KUBERNETES_RUNTIME_CLASS_UNSUPPORTED', {
     path: keyPath(spec.path, 'runtimeClassName'),
-    expected: 'kata-qemu-snp or kata-qemu-tdx, or their -runtime-rs or NVIDIA GPU variants',
+    expected:
+      'kata-qemu-snp or kata-qemu-tdx, or their -runtime-rs or NVIDIA GPU variants; ' +
+      'on Azure, kata-remote',
     found: `${clip(runtimeClass)}, which runs ${guests}`,
   });
 }

@@ -18,9 +18,17 @@ import { openOwnShares, readShares, type GivenShares } from '../recovery/given-s
 import { recoverWith, type RecoverOptions } from '../recovery/recover.ts';
 import { describeConsequences, positionOf } from './consequences.ts';
 import { checkRoot, checkSigner, readBackupFile, type BackupFile } from './file.ts';
+import { readCoordinatorValues } from '../../reference-values/reference-values-file.ts';
+import { parseKeep, pruneBackups } from './prune.ts';
 import { checkTarget } from './target.ts';
 import { parseStored, readManifest } from '../../manifests/manifest-file.ts';
 import { connect, storeOf, verifiedCluster } from '../../trust/connect.ts';
+
+/** Options of `witan backup save`. */
+export interface SaveOptions extends TrustOptions {
+  readonly referenceValues?: string;
+  readonly keep?: string;
+}
 
 /** Options of `witan backup verify`. */
 export interface VerifyBackupOptions {
@@ -42,15 +50,21 @@ const PODS =
 export async function saveBackup(
   context: CommandContext,
   path: string,
-  options: TrustOptions,
+  options: SaveOptions,
 ): Promise<void> {
+  const { referenceValues } = options;
+  const keep = options.keep === undefined ? undefined : parseKeep(options.keep);
   await refuseExisting([path]);
-  const { client } = await trusted(context, options);
+  const listed = referenceValues === undefined ? [] : await readCoordinatorValues(referenceValues);
+  const { client } = await trusted(context, options, listed);
   try {
     // Stores the floor, which the backup must not be below.
     await client.getDeployment();
     const { file, header } = await client.saveBackup();
     await writeOutput({ path, content: file, mode: 0o600 });
+    const deleted =
+      keep === undefined ? [] : await pruneBackups(path, header.floor.clusterId, keep);
+    for (const old of deleted) context.printer.note(`Deleted ${old}.\n`);
     const pinned = await storeOf(context, options).load(header.floor.clusterId);
     const { json, text } = summaryOf(path, header, pinned);
     context.printer.result<'BackupSave'>(json, `Saved ${path}.\n${text}`);

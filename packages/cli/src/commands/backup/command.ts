@@ -8,7 +8,12 @@ export const BACKUP_COMMANDS: readonly Definition[] = [
   group('backup', 'save, verify and restore encrypted backups'),
   command('backup save <file>', {
     description: 'save the current state, encrypted for a threshold of recovery owners',
-    flags: { ...MANIFEST, ...CLUSTER },
+    flags: {
+      ...MANIFEST,
+      '--reference-values <file>': 'trust the Coordinators in this file from witan install',
+      '--keep <n>': 'then delete all but this cluster’s newest n *.backup files in that directory',
+      ...CLUSTER,
+    },
     example: 'witan backup save shop.backup --endpoint witan-0:7070',
     exitCodes: VERIFY_CODES,
     run: async (...args) => (await import('./backup.ts')).saveBackup(...args),

@@ -1,7 +1,7 @@
 /** `witan backup extract`: writes the files that reinstall a backup's Coordinators. */
 import { join } from 'node:path';
 import { fromUtf8 } from '@witan/core';
-import { installation, SIMULATED_RUNTIME } from '@witan/kubernetes';
+import { installation, isOnAzure, SIMULATED_RUNTIME } from '@witan/kubernetes';
 import { GUEST_ENTRIES, POLICY_ENTRY, SETTINGS_ENTRY, type FirstOwnersJson } from '@witan/manifest';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
@@ -86,7 +86,8 @@ async function reinstall(
 ): Promise<{ readonly files: readonly string[]; readonly text: string }> {
   const { options, installed, peers } = installationOf(contents);
   const all = { ...options, ...given };
-  const isMeasured = all.simulated === true || all.referenceValuesFrom !== undefined;
+  const isMeasured =
+    all.simulated === true || (all.referenceValuesFrom !== undefined && !isOnAzure(all.tee));
   const images = isMeasured ? undefined : imagesOf(contents, installed);
   const resolved = await resolveInstallation(context, all, simulatedTee, installed, images);
   const settings = { ...resolved.settings, peers };
@@ -158,10 +159,22 @@ function imagesOf({ manifest }: Contents, { newest, runtimeClass }: Installed): 
     (one) => fieldsOf(one)['referenceValues'],
   );
   const texts = (entries.length === 0 ? newest : entries).map((entry) =>
-    JSON.stringify({ ...fieldsOf(entry), hostData: undefined, mrConfigId: undefined }),
+    JSON.stringify({
+      ...fieldsOf(entry),
+      hostData: undefined,
+      mrConfigId: undefined,
+      initData: undefined,
+    }),
   );
-  const workloadValues = [...new Set(texts)].map((text) => JSON.parse(text) as Values);
-  return { coordinatorValues: newest.map(fieldsOf), workloadValues, runtimeClass };
+  const all = [...new Set(texts)].map((text) => JSON.parse(text) as Values);
+  const azure = all.filter(({ tee }) => isOnAzure(String(tee)));
+  const workloadValues = all.filter((one) => !azure.includes(one));
+  return {
+    coordinatorValues: newest.map(fieldsOf),
+    workloadValues,
+    runtimeClass,
+    ...(azure.length > 0 && { peerPods: azure }),
+  };
 }
 
 function entryOf({ initdata }: Contents, entry: string): string | undefined {

@@ -24,7 +24,10 @@ import {
 } from '@witan/kubernetes';
 import type { CommandContext } from '../../context.ts';
 import { exists, readText } from '../../files.ts';
-import type { ReferenceValuesFile } from '../../reference-values/reference-values-file.ts';
+import {
+  developmentRootsIn,
+  type ReferenceValuesFile,
+} from '../../reference-values/reference-values-file.ts';
 import type { OutputFile } from './outputs.ts';
 
 /** Options about images that are not Witan's. */
@@ -91,7 +94,7 @@ export async function pinImages(
   const before = lock.toString();
   const known = options.policy ? await readKnown(file) : undefined;
   // One entry for real hardware is enough to need a policy: all entries share the pod.
-  const isReal = values.workloads.some(({ fields }) => !isNonEmpty(fields['developmentRoots']));
+  const isReal = values.workloads.some(({ fields }) => developmentRootsIn(fields).length === 0);
   const usesRegistries = options.policy && known === undefined && isReal;
   let reader: Promise<ImageReader> | undefined;
   const lookup = { lock, known, report, reader: () => (reader ??= imageReaderFrom({}, env)) };
@@ -234,8 +237,4 @@ async function readConfiguration(
   const image = { ...found, bytes: sizeOf(reference) };
   lock.setConfiguration(wanted, image);
   return image;
-}
-
-function isNonEmpty(list: unknown): boolean {
-  return Array.isArray(list) && list.length > 0;
 }

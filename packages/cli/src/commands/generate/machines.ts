@@ -1,5 +1,5 @@
 /** The virtual machine of each pod: its size, its reference values, and whether the pod fits. */
-import { machineSizes, MIB, stockSizing } from '@witan/kubernetes';
+import { isPeerPodClass, machineSizes, MIB, stockSizing } from '@witan/kubernetes';
 import type { DeployedWorkload, Images, MachineSize, Report } from '@witan/kubernetes';
 import { CliError } from '../../errors.ts';
 import {
@@ -9,9 +9,10 @@ import {
   type MeasuredGuest,
 } from '../../reference-values/guests.ts';
 import type { Output } from '../../output/printer.ts';
-import type {
-  ReferenceValuesFile,
-  WorkloadValues,
+import {
+  bareMetalValues,
+  type ReferenceValuesFile,
+  type WorkloadValues,
 } from '../../reference-values/reference-values-file.ts';
 import { isGpuClass } from '../../reference-values/runtime-class.ts';
 import { gpuFields } from './gpus.ts';
@@ -50,6 +51,9 @@ export function withMachines(
   const machineOf = (workload: DeployedWorkload): Machine => {
     const { object, needs } = workload;
     const name = workload.runtimeClass;
+    if (file.simulated === undefined && isPeerPodClass(name)) return peerPodMachine(workload, file);
+    const listed = bareMetalValues(file);
+    if (listed.length === 0) throw notMeasured(object, 'runtime class kata-remote', name);
     const guest = file.guests && guestOf(file.guests, name, object);
     const [annotation] = needs.kernelAnnotations;
     if (guest !== undefined && annotation !== undefined) {
@@ -63,7 +67,7 @@ export function withMachines(
     const memoryMiB = Math.min(size.memoryMiB, alternative?.memoryMiB ?? Infinity);
     const values: readonly WorkloadValues[] = fields
       ? [{ tee: fields['tee'] === 'tdx' ? 'tdx' : 'snp', fields }]
-      : file.workloads;
+      : listed;
     const gpus = gpuFields(workload, file.gpus, guest);
     return {
       ...size,
@@ -74,7 +78,7 @@ export function withMachines(
         file.simulated === undefined
           ? [
               ...memoryWarnings(workload, memoryMiB, images),
-              ...(guest ? [] : launchWarnings(workload, file.workloads)),
+              ...(guest ? [] : launchWarnings(workload, listed)),
             ]
           : [],
     };
@@ -88,6 +92,23 @@ export function withMachines(
       return [];
     }
   });
+}
+
+/** The size is a minimum: the adaptor chooses among its instance types. */
+function peerPodMachine(
+  { object, runtimeClass, needs }: DeployedWorkload,
+  { peerPods: values }: ReferenceValuesFile,
+): Machine {
+  if (values === undefined) {
+    const expected =
+      'an installation with --azure-values; peer pods on AWS and GCP cannot be attested ' +
+      '(docs/reference/azure-evidence.md)';
+    throw notMeasured(object, expected, runtimeClass);
+  }
+  const sizing = { ...stockSizing(runtimeClass), rule: 'overhead' } as const;
+  const [size] = machineSizes(sizing, needs.demand);
+  const applicationVcpus = machineSizes(sizing, needs.applicationDemand)[0].vcpus;
+  return { ...size, applicationVcpus, alternative: null, values, warnings: [] };
 }
 
 /** NVRC is the init of Kata's GPU images, and the agent that of its initrds, which have no root. */

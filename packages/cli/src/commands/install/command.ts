@@ -22,7 +22,9 @@ export const INSTALL_FILES: Flags = {
 /** Flags that an upgrade can change. */
 export const COORDINATOR_SETTINGS: Flags = {
   '--reference-values-from <file>':
-    'output of witan evidence reference-values; required with --tee',
+    'output of witan evidence reference-values; required with --tee snp or tdx',
+  '--azure-values <file>': 'output of witan evidence azure-values, for peer pods (preview)',
+  '--hardened-image': 'state that this pod VM image has the changes in docs/install/azure.md',
   '--runtime-class <name>':
     'runtime class, such as kata-qemu-snp-runtime-rs (default: the current or measured ' +
     'class, else kata-qemu-snp or kata-qemu-tdx)',
@@ -65,7 +67,7 @@ export const INSTALL_COMMANDS: readonly Definition[] = [
       ),
       '--timeout <seconds>': 'with --apply: timeout of each step (default: 300)',
       '--simulated': 'use a simulated TEE, which provides no protection (development only)',
-      '--tee <kind>': 'TEE of the nodes: snp or tdx',
+      '--tee <kind>': 'TEE of the Coordinators: snp or tdx, or az-snp or az-tdx for peer pods',
       '--name <name>': 'name of the Kubernetes objects (default: witan)',
       '-n, --namespace <name>': 'namespace of the Kubernetes objects (default: default)',
       '--replicas <n>': 'number of Coordinators: 1, 3, 5 or 7 (default: 3)',

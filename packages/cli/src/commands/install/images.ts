@@ -68,6 +68,17 @@ export async function readMeasuredImages(
   return { coordinatorValues, workloadValues: listOf(workload, 'workload'), runtimeClass };
 }
 
+/** As `readMeasuredImages`, where only workloads run on these guests. */
+export async function readWorkloadImages(
+  path: string,
+): Promise<Pick<MeasuredImages, 'workloadValues' | 'guests'>> {
+  const document = await readValuesObject(path);
+  const { guests, workload = 'tee' in document ? document : document['coordinators'] } = document;
+  return guests === undefined
+    ? { workloadValues: listOf(workload, 'workload') }
+    : { workloadValues: [], guests: parseGuests(guests) };
+}
+
 /** Unless a class is requested, Coordinators use the default class, else the file's first. */
 function ofGuests(
   guests: readonly MeasuredGuest[],

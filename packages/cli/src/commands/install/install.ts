@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   helmChart,
   installation,
+  isOnAzure,
   type Installation,
   type InstallSettings,
   type InstallTee,
@@ -20,10 +21,18 @@ import { SIMULATED_WARNING } from '../../output/printer.ts';
 import { launchRecordFiles } from '../../reference-values/guests.ts';
 import { writeCoordinatorInitdata } from '../../protections/documents.ts';
 import { checkRuntimeClass } from '../../reference-values/runtime-class.ts';
+import { developmentRootsIn } from '../../reference-values/reference-values-file.ts';
 import { checkedTemplate } from '../../reference-values/values-template.ts';
 import { VERSION } from '../../version.ts';
 import { weakValueWarnings } from '../../reference-values/weak-values.ts';
-import { coordinatorImage, readMeasuredImages } from './images.ts';
+import {
+  azureCoordinators,
+  backupImage,
+  readPeerPods,
+  totalLossWarning,
+  type AzureOptions,
+} from './azure.ts';
+import { coordinatorImage, readMeasuredImages, readWorkloadImages } from './images.ts';
 import {
   coordinatorsWith,
   forgetReplaced,
@@ -50,7 +59,8 @@ import { readSimulatedKeys, writeSimulatedKeys, type SecretFiles } from './simul
 import type { SimulatedTee } from '../../simulated-tee.ts';
 
 /** Parsed command-line options. */
-export interface InstallOptions extends FirstOwnerOptions, RiskOptions, Partial<RecordedOptions> {
+export interface InstallOptions
+  extends AzureOptions, FirstOwnerOptions, RiskOptions, Partial<RecordedOptions> {
   readonly simulated?: boolean;
   readonly tee?: string;
   readonly runtimeClass?: string;
@@ -158,12 +168,19 @@ export async function resolveInstallation(
     developmentRoots: rootsOf(hardware),
     peers: [],
     simulatedFiles: hardware.files,
+    ...(isOnAzure(tee) && {
+      backups: {
+        image: await backupImage(context, image),
+        coordinators: hardware.coordinatorValues,
+      },
+    }),
   };
   const isSimulated = tee === 'simulated';
   const notes = [
     weakValues(hardware),
     risks,
-    !isSimulated && recorded.imagePullSecret.length > 0 ? GUEST_PULL : '',
+    isOnAzure(tee) ? totalLossWarning(plain.name) : '',
+    !isSimulated && !isOnAzure(tee) && recorded.imagePullSecret.length > 0 ? GUEST_PULL : '',
     isSimulated ? SIMULATED_WARNING : '',
   ];
   return { settings, hardware, recorded, services, notes: notes.join('') };
@@ -276,10 +293,10 @@ export function teeOf(options: InstallOptions, simulatedTee: SimulatedTee | unde
     if (simulatedTee !== undefined) return 'simulated';
     throw usage('--simulated', DEVELOPMENT, NO_SIMULATION);
   }
-  if (simulated !== true && (tee === 'snp' || tee === 'tdx')) return tee;
+  if (simulated !== true && (tee === 'snp' || tee === 'tdx' || isOnAzure(tee))) return tee;
   const reason = unsoundCloud(tee ?? '');
   const found = reason === undefined ? (tee ?? '') : `${tee}, which cannot be attested: ${reason}`;
-  throw usage('--tee', 'snp or tdx, or --simulated instead', found);
+  throw usage('--tee', 'snp, tdx, az-snp or az-tdx, or --simulated instead', found);
 }
 
 /** An upgrade or resize must keep the external services of the running Coordinators. */
@@ -300,13 +317,22 @@ async function hardwareOf(
 ): Promise<Hardware> {
   const runtimeClass = options.runtimeClass ?? inUse?.runtimeClass;
   if (runtimeClass !== undefined) checkRuntimeClass(runtimeClass, tee);
+  const given = await readPeerPods(options);
   if (tee !== 'simulated') {
-    if (kept !== undefined) return { tee, files: {}, ...kept };
+    const peerPods = given ?? kept?.peerPods ?? inUse?.peerPods;
+    const common = { tee, files: {}, peerPods };
     const path = options.referenceValuesFrom;
+    if (isOnAzure(tee)) {
+      const own = kept && !given ? kept : azureCoordinators(tee, peerPods, runtimeClass);
+      const bareMetal = path !== undefined && (await readWorkloadImages(path));
+      return { workloadValues: [], ...kept, ...own, ...bareMetal, ...common };
+    }
+    if (kept !== undefined) return { ...kept, ...common };
     const expected = 'the file that witan evidence reference-values writes';
     if (path === undefined) throw usage('--reference-values-from', expected, '');
-    return { tee, files: {}, ...(await readMeasuredImages(path, tee, runtimeClass)) };
+    return { ...common, ...(await readMeasuredImages(path, tee, runtimeClass)) };
   }
+  if (given !== undefined) throw usage('--azure-values', '--tee', '--simulated');
   const path = keysFile(options);
   const previousSecret = await readSimulatedKeys(path);
   if (previousSecret === undefined && inUse !== undefined) {
@@ -339,10 +365,7 @@ function keysFile({ simulatedKeys, referenceValues }: InstallOptions): string {
 }
 
 function rootsOf({ coordinatorValues }: MeasuredImages): readonly string[] {
-  const roots = coordinatorValues.flatMap(({ developmentRoots }) =>
-    Array.isArray(developmentRoots) ? developmentRoots.map(String) : [],
-  );
-  return [...new Set(roots)];
+  return [...new Set(coordinatorValues.flatMap(developmentRootsIn))];
 }
 
 /** Reports the settings that an upgrade inherited. */

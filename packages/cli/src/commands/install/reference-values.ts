@@ -1,6 +1,6 @@
 /** The reference values of an installation, which manifests and pods verify it against. */
 import { isDeepStrictEqual } from 'node:util';
-import { parseReferenceValues } from '@witan/attestation';
+import { kindNamed, parseReferenceValues } from '@witan/attestation';
 import { fromHex, type Sha256Hex } from '@witan/core';
 import {
   GRPC_PORT,
@@ -30,6 +30,8 @@ export interface MeasuredImages {
   readonly workloadValues: readonly Values[];
   /** Replaces `workloadValues`: values by runtime class and size. */
   readonly guests?: readonly MeasuredGuest[];
+  /** Values of pod VM images for which an owner has passed `--hardened-image`. */
+  readonly peerPods?: readonly Values[] | undefined;
   /** Of the Coordinators; absent for the default. */
   readonly runtimeClass?: string | undefined;
 }
@@ -55,6 +57,7 @@ export interface Installed {
   /** Their runtime class, if the file names it. */
   readonly runtimeClass?: string | undefined;
   readonly firstOwners: FirstOwnersJson | undefined;
+  readonly peerPods?: readonly Values[] | undefined;
   readonly newest: readonly unknown[];
   readonly replaced: readonly unknown[];
 }
@@ -70,6 +73,7 @@ export async function readInstalled(path: string): Promise<Installed> {
     services: installedServices(settings),
     runtimeClass: typeof runtimeClass === 'string' ? runtimeClass : undefined,
     firstOwners,
+    peerPods: values.peerPods?.map(({ fields }) => fields),
     newest: coordinators.filter((_, at) => digests[at] === digests[0]),
     replaced: coordinators.filter((_, at) => digests[at] !== digests[0]),
   };
@@ -82,7 +86,7 @@ export function coordinatorsWith(
 ): readonly Values[] {
   return coordinatorValues.map((values) => ({
     ...values,
-    ...configurationFields(values['tee'] === 'tdx' ? 'tdx' : 'snp', fromHex(hostData)),
+    ...configurationFields(kindNamed(values['tee']), fromHex(hostData)),
   }));
 }
 
@@ -98,7 +102,9 @@ export function peersOf(
   { coordinatorValues }: MeasuredImages,
   replaced: readonly unknown[],
 ): readonly unknown[] {
-  const own = coordinatorValues.map(({ hostData: _snp, mrConfigId: _tdx, ...values }) => values);
+  const own = coordinatorValues.map(
+    ({ hostData: _snp, mrConfigId: _tdx, initData: _azure, ...values }) => values,
+  );
   return [...replaced, ...own.slice(0, Math.max(0, PEERS_MAX - replaced.length))];
 }
 
@@ -106,7 +112,7 @@ export function peersOf(
 export function referenceValuesText(installed: InstalledValues): string {
   const { name, namespace } = installed.options;
   const { hostData, isSimulated, replaced, workloadValues } = installed;
-  const { guests, runtimeClass } = installed;
+  const { guests, peerPods, runtimeClass } = installed;
   const coordinators = coordinatorsWith(installed, hostData);
   const settings = settingsOf(installed.services);
   for (const [index, values] of coordinators.entries()) {
@@ -114,7 +120,7 @@ export function referenceValuesText(installed: InstalledValues): string {
   }
   const document = {
     coordinators: [...coordinators, ...replaced],
-    ...(guests === undefined && { workload: workloadValues }),
+    ...(guests === undefined && workloadValues.length > 0 && { workload: workloadValues }),
     // Before Kubernetes 1.26, the first Service drops terminating pods although they still serve.
     coordinatorEndpoints: [name, `${name}-all`].map(
       (one) => `${one}.${namespace}.svc:${GRPC_PORT}`,
@@ -128,6 +134,7 @@ export function referenceValuesText(installed: InstalledValues): string {
     installation: installed.options,
     ...(runtimeClass !== undefined && { runtimeClass }),
     ...(guests !== undefined && { guests }),
+    ...(peerPods !== undefined && { peerPods: { hardenedImage: true, values: peerPods } }),
   };
   return `${JSON.stringify(document, null, 2)}\n`;
 }

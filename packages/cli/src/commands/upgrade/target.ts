@@ -6,7 +6,7 @@ import { dirname } from 'node:path/posix';
 import { isDeepStrictEqual } from 'node:util';
 import { parseReferenceValues } from '@witan/attestation';
 import { fromUtf8 } from '@witan/core';
-import { installation, type Placement } from '@witan/kubernetes';
+import { installation, isOnAzure, type Placement } from '@witan/kubernetes';
 import type { ValidatedManifest } from '@witan/manifest';
 import type { CommandContext } from '../../context.ts';
 import { initdataOf } from '../../kubernetes/objects.ts';
@@ -28,7 +28,10 @@ import {
   type Documents,
   type Initdata,
 } from '../../protections/documents.ts';
-import type { ReferenceValuesFile } from '../../reference-values/reference-values-file.ts';
+import {
+  bareMetalValues,
+  type ReferenceValuesFile,
+} from '../../reference-values/reference-values-file.ts';
 import { blocked, type Live } from './live.ts';
 import type { SimulatedTee } from '../../simulated-tee.ts';
 
@@ -122,9 +125,12 @@ export async function chooseTarget(
   }
   // An unfinished change keeps its build, which may have come from --image.
   const isResumed = installed.replaced.length > 0 && !unchanged.isNew;
-  const namesBuild = [options.image, options.registry, options.referenceValuesFrom].some(
-    (one) => one !== undefined,
-  );
+  const namesBuild = [
+    options.image,
+    options.registry,
+    options.referenceValuesFrom,
+    options.azureValues,
+  ].some((one) => one !== undefined);
   const replicas = isResumed ? slots.replicas : String(before.slots.length);
   const resolved = await resolve({ replicas, ...options }, isScale || (isResumed && !namesBuild));
   const again = render(before, resolved, peers, installed.replaced);
@@ -175,11 +181,11 @@ function newestEntries({ installed, manifest }: Before): readonly unknown[] {
 }
 
 function keptImages(before: Before): MeasuredImages {
-  const { workloads, guests } = before.values;
+  const { guests } = before.values;
   return {
     // `coordinatorsWith` replaces their digest.
     coordinatorValues: newestEntries(before).map(fieldsOf),
-    workloadValues: workloads.map(({ fields }) => fields),
+    workloadValues: bareMetalValues(before.values).map(({ fields }) => fields),
     ...(guests && { guests }),
     runtimeClass: before.installed.runtimeClass,
   };
@@ -200,8 +206,7 @@ function keptOptions(
     ...(allowsOldKernel && { allowOldTdxKernel: true }),
     ...(installed.options.registry === undefined && { registry: dirname(imageOf(newest)) }),
     // Kubernetes rejects any change to these.
-    storage: live.storage,
-    storageClass: live.storageClass,
+    ...(!isOnAzure(tee) && { storage: live.storage, storageClass: live.storageClass }),
   };
 }
 

@@ -16,6 +16,7 @@ import {
   type KernelParameters,
 } from '../../objects/image-pull.ts';
 import type { KubernetesObject } from '../../objects/objects.ts';
+import { GENERATED_HEADER as HEADER } from '../../objects/peer-pods.ts';
 import { mapIn, textIn } from '../../objects/pods.ts';
 import type { Injector, PodDraft } from '../injector.ts';
 
@@ -38,8 +39,6 @@ interface GuestComponents {
   readonly warnings: readonly string[];
 }
 
-/** Tells the files of an earlier run from those of the pod's owner. */
-const HEADER = '# Written by witan generate.\n';
 const NAME_FORM = 'REPOSITORY/TYPE/TAG';
 const KERNEL_PARAMETERS = 'io.katacontainers.config.hypervisor.kernel_params';
 
@@ -79,7 +78,13 @@ function hasPullSecrets(owner: Located<Fields>): boolean {
 }
 
 /** @throws KubernetesError KUBERNETES_FIELD_INVALID, KUBERNETES_KEY_BROKER_MISSING */
-function guestComponentsOf({ pod, settings, related, requested }: PodDraft): GuestComponents {
+function guestComponentsOf({
+  pod,
+  settings,
+  related,
+  requested,
+  measured,
+}: PodDraft): GuestComponents {
   const { keyBroker, commandLines } = settings;
   const root = settings.coordinator.rootCertificatePem;
   const own = Object.entries(guestTexts(pod)).filter(([, text]) => !text.startsWith(HEADER));
@@ -91,7 +96,11 @@ function guestComponentsOf({ pod, settings, related, requested }: PodDraft): Gue
   const isConfigured = login !== undefined || own.some(([name]) => name === 'cdh.toml');
   const account = `${pod.namespace}/${textIn(pod.spec, 'serviceAccountName') ?? 'default'}`;
   const isPrivate = hasPullSecrets(pod.spec) || related.pullAccounts.has(account);
-  const warnings = isPrivate && !isConfigured ? [PRIVATE_IMAGE] : [];
+  // The adaptor passes pull secrets on. Its VMs pull outside the network that has the key broker.
+  const secret = login ?? keys;
+  if (measured.peerPod && secret)
+    throw invalid(secret, 'no key broker in a peer pod; use imagePullSecrets');
+  const warnings = isPrivate && !isConfigured && !measured.peerPod ? [PRIVATE_IMAGE] : [];
   const first = login ?? keys ?? ca ?? proxy ?? noProxy;
   if (first === undefined) return { texts: Object.fromEntries(own), brokerSecrets: [], warnings };
   if (own.length > 0) {

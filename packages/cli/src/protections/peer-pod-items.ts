@@ -1,0 +1,37 @@
+/** The items that follow from running as a peer pod on Azure. */
+import type { ReferenceValues } from '@witan/attestation';
+import { GUEST_ENTRIES } from '@witan/manifest';
+import { HARDENED_IMAGE } from '../reference-values/peer-pods.ts';
+import { currentPod } from './conditions.ts';
+import type { Initdata } from './documents.ts';
+import { missingFor, when, type Items } from './items.ts';
+
+/** One entry of reference values, and the initdata that it accepts. */
+interface Entry {
+  readonly values: ReferenceValues;
+  readonly document: Initdata | undefined;
+}
+
+export const PEER_POD_ITEMS: Items<Entry> = {
+  'pod-image': ({ values }) => {
+    if (!('hardware' in values)) return [];
+    const text =
+      `owners who sign state that ${HARDENED_IMAGE}; Witan cannot verify this, and otherwise ` +
+      `the host can impersonate any pod; PCR 4 is ${String(values.pcrs['4'])}`;
+    return [['host', text]];
+  },
+  'peer-pod': ({ values, document }) => {
+    const pod = document && currentPod(document);
+    if (document === undefined || pod === undefined) return [];
+    const isPeerPod = pod.peerPod === true;
+    if (!('hardware' in values))
+      return when(isPeerPod, 'missing', 'the policy of a peer pod is accepted on bare metal');
+    const absent = GUEST_ENTRIES.filter((name) => !document.texts.has(name));
+    const hasGate =
+      document.settings['kind'] !== 'Workload' || document.settings['peerPod'] === true;
+    return [
+      ...when(!isPeerPod || !hasGate, 'missing', 'initdata for bare metal is accepted on Azure'),
+      ...missingFor(absent, 'the host configures the guest components'),
+    ];
+  },
+};
