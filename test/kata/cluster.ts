@@ -22,6 +22,8 @@ export interface Cluster {
 
 /** The class whose pods run in native guests. */
 export const NATIVE_CLASS = 'kata-qemu-snp';
+/** The class whose pods also have the forwarder of cloud-api-adaptor. */
+export const PEER_POD_CLASS = 'kata-remote';
 /** Long enough for a busy machine. */
 export const WAIT_MS = 420_000;
 
@@ -106,6 +108,7 @@ async function start(rig: Rig): Promise<Cluster> {
   const hypervisor = new Hypervisor(rig);
   const registry = await startNode(rig, [
     { name: NATIVE_CLASS, shim: rig.release.shim, configuration: hypervisor.configuration },
+    { name: PEER_POD_CLASS, shim: rig.release.shim, configuration: hypervisor.configuration },
     ...vmHandlers(rig),
   ]);
   return { hypervisor, registry };

@@ -1,9 +1,10 @@
-/** Coordinators in native guests, installed as for SEV-SNP hardware. */
+/** Coordinators in native guests, installed as for SEV-SNP hardware or for Azure. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { COORDINATORS, Kubernetes, Owner } from '@witan/suite';
+import { simulatedAzureValues } from '@witan/tee-sim';
 import { clusterOf, WAIT_MS } from './cluster.ts';
 import { DIST, REGISTRY_URL } from './registry.ts';
 import { atMostOnce, step, type Rig } from './rig.ts';
@@ -34,6 +35,7 @@ export async function installCoordinators(
   rig: Rig,
   namespace: string,
   replicas: number,
+  tee: 'snp' | 'az-snp' = 'snp',
 ): Promise<Owner> {
   const { registry } = await clusterOf(rig);
   process.env['WITAN_IMAGE_MIRROR'] = `registry.example.com=${REGISTRY_URL}`;
@@ -48,16 +50,25 @@ export async function installCoordinators(
     const { coordinatorValues: coordinators, workloadValues: workload } = registry.hardware;
     const values = owner.write('guest-image.json', JSON.stringify({ coordinators, workload }));
     await owner.witan(['owner', 'create', '--name', owner.name, '--out', 'witan-deployment/keys']);
+    // On simulated hardware, each program has a measurement of its own.
+    const image = [...coordinators, ...workload]
+      .filter((one) => one['tee'] === 'snp')
+      .map((one) => simulatedAzureValues(one));
+    const azure = [
+      `--azure-values=${owner.write('azure.json', JSON.stringify(image))}`,
+      '--hardened-image',
+    ];
     const yaml = await owner.witan([
       'install',
-      '--tee=snp',
+      `--tee=${tee}`,
+      ...(tee === 'snp' ? [] : azure),
       `--namespace=${namespace}`,
       `--replicas=${replicas}`,
       `--reference-values-from=${values}`,
       `--owner=${owner.keyFile.replace('.key.', '.pub.')}`,
     ]);
     await cluster.create();
-    await cluster.apply(withoutBlockDevice(owner, yaml));
+    await cluster.apply(tee === 'snp' ? withoutBlockDevice(owner, yaml) : yaml);
     await cluster.ready(COORDINATORS, replicas, WAIT_MS);
   });
   return owner;

@@ -10,6 +10,7 @@ import type { JsonObject } from '@bufbuild/protobuf';
 import { AGENT, callGuest, codecOf, systemdCgroup } from './agent.ts';
 import { EphemeralDisks } from './disks.ts';
 import { closedGuest, startGuest, type Guest } from './guest.ts';
+import { startPeerPod } from './peer-pod.ts';
 import { Recording } from './recording.ts';
 import type { Rig } from './rig.ts';
 import { serve, type Call, type Reply } from './ttrpc.ts';
@@ -111,7 +112,9 @@ export class Hypervisor {
     const [pod = id, text = ''] = [annotations[POD_NAME], annotations[INITDATA]];
     const isPacked = text.startsWith('H4sI');
     const initdata = isPacked ? gunzipSync(Buffer.from(text, 'base64')) : Buffer.from(text);
-    const guest = await startGuest(rig, {
+    // The shim does not say which runtime class a pod has.
+    const start = /"peerPod": ?true/.test(initdata.toString()) ? startPeerPod : startGuest;
+    const guest = await start(rig, {
       name: `${pod.slice(0, 24)}-${id.slice(0, 6)}`,
       network,
       initdata: text === '' ? undefined : initdata,

@@ -9,7 +9,8 @@ cd "$directory"
 export HOME=$directory KUBECONFIG=$directory/kubeconfig
 start() { "$@" >"$directory/$1.log" 2>&1 </dev/null & }
 
-ip link add node type bridge
+# Without a fixed address, the bridge would change it as peer pods join.
+ip link add node address 02:00:00:00:00:01 type bridge
 ip address add "$address/24" dev node
 ip link set node up
 ip route add 10.96.0.0/16 dev node

@@ -91,8 +91,12 @@ function receive(socket: Socket, onFrame: (stream: number, fields: Fields) => vo
 }
 
 /** Rejects if nothing listens at the path. */
-export async function dial(path: string): Promise<Connection> {
-  const socket = connect(path);
+export async function dial(
+  target: string | { readonly host: string; readonly port: number },
+): Promise<Connection> {
+  const socket = connect(
+    typeof target === 'string' ? { path: target } : { ...target, noDelay: true },
+  );
   await once(socket, 'connect');
   const waiting = new Map<number, (reply: Reply) => void>();
   let stream = -1;

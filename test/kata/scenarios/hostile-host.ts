@@ -59,14 +59,20 @@ function withJoinedOptions(creation: Creation): Creation {
   return changed;
 }
 
-/** The host kills the initializer, reports its success, and tries to create the application. */
-export async function killedInitializer(rig: Rig): Promise<void> {
-  const owner = await deployShop(rig);
-  let replies: readonly [joined: Reply, honest: Reply] | undefined;
+/**
+ * The host kills the initializer of `receipts`, reports its success, and tries to create the
+ * application: first with a forged request, then with the honest one.
+ */
+export async function createWithoutInitializer(
+  rig: Rig,
+  owner: Owner,
+  forge: (creation: Creation) => Creation,
+): Promise<readonly [forged: Reply, honest: Reply]> {
+  let replies: readonly [Reply, Reply] | undefined;
   await attackReceipts(rig, owner, async (action, request, call, forward) => {
     if (action === 'CreateContainer worker' && replies === undefined) {
-      const joined = await forward(encode(rig, call.method, withJoinedOptions(request)));
-      replies = [joined, await forward(call)];
+      const forged = await forward(encode(rig, call.method, forge(request)));
+      replies = [forged, await forward(call)];
       return replies[1];
     }
     const reply = await forward(call);
@@ -82,10 +88,13 @@ export async function killedInitializer(rig: Rig): Promise<void> {
   const initContainers = [{ name: 'witan-renewer', startupProbe: null }];
   const patch = JSON.stringify({ spec: { template: { spec: { initContainers } } } });
   await owner.cluster.kubectl('patch', 'deployment', 'receipts', '--patch', patch);
+  return await until('the application', WAIT_MS, () => Promise.resolve(replies));
+}
+
+export async function killedInitializer(rig: Rig): Promise<void> {
+  const owner = await deployShop(rig);
   await step('the application was not created', async () => {
-    const [joined, honest] = await until('the application', WAIT_MS, () =>
-      Promise.resolve(replies),
-    );
+    const [joined, honest] = await createWithoutInitializer(rig, owner, withJoinedOptions);
     assert.ok(isRefusal(joined), `joined mount options were not refused: ${joined.message}`);
     assert.match(honest.message, /Read-only file system|EROFS/);
   });

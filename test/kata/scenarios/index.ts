@@ -8,6 +8,7 @@ import { runtimeRsScenario } from '../vm/runtime-rs.ts';
 import { chartsScenario } from './charts.ts';
 import { closedGuestScenario } from './closed-guest.ts';
 import { killedInitializer, redirectedPull } from './hostile-host.ts';
+import { peerPodsScenario } from './peer-pods.ts';
 import { secretUsesScenario } from './secret-uses.ts';
 import { shopScenario } from './shop.ts';
 
@@ -19,6 +20,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'secret-uses': secretUsesScenario,
   'policy-mutants': policyMutants,
   charts: chartsScenario,
+  'peer-pods': peerPodsScenario,
   'vm-kernel-parameters': kernelParametersScenario,
   'vm-runtime-rs': runtimeRsScenario,
   'vm-agent-as-init': agentAsInitScenario,
