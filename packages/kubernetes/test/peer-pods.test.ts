@@ -32,7 +32,7 @@ it('always measures aa.toml and cdh.toml (I13)', () => {
   expect(textsOf(pod()).has('aa.toml')).toBe(false);
 });
 
-it('moves an emptyDir into memory, leaves configfs out, and changes nothing the second time', () => {
+it('moves an emptyDir into memory, leaves configfs out, and is idempotent', () => {
   const { yaml, workloads } = transform(peerPod(SCRATCH), SETTINGS);
   expect(workloads[0]?.warnings.join()).toContain('emptyDir data in memory');
   expect(policyOf(yaml).containers['app']?.mounts['/data']?.memory).toBe('data');

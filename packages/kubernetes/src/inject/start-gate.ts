@@ -34,7 +34,7 @@ function inject(pod: PodDraft): void {
     addMounts(container.value, ...mounts);
   }
   // A peer pod's forwarder creates any directory that the host names. A file cannot be mounted on
-  // a directory, so there the gate is a file, and the initializer creates a link as its mount point.
+  // a directory, so there the gate is a file, mounted on a link that the initializer creates.
   const source = pod.measured.peerPod
     ? { hostPath: { path: EMPTY_GUEST_FILE, type: 'File' } }
     : { emptyDir: { medium: 'Memory', sizeLimit: '4Ki' } };

@@ -5,6 +5,7 @@ import { fromHex, utf8 } from '@witan/core';
 import {
   isPinned,
   locatorOf,
+  isOnAzure,
   readSources,
   secretKeysIn,
   transformDeployment,
@@ -67,6 +68,8 @@ import { formatManifest } from '../../manifests/manifest-text.ts';
 import { readImages } from '../../images-file.ts';
 import {
   configurationFields,
+  bareMetalValues,
+  developmentRootsIn,
   readReferenceValues,
   type ReferenceValuesFile,
 } from '../../reference-values/reference-values-file.ts';
@@ -484,12 +487,14 @@ function formerPrograms(
   // `deploy` and `witan helm` retire an application's earlier pods themselves.
   if (isApplied === true && application !== undefined) return [];
   const own = [...workloads.values()].filter((one) => one.application === application);
-  const current = values.guests === undefined ? values.workloads.length : 1;
+  const onBareMetal = values.guests === undefined ? bareMetalValues(values).length : 1;
+  const current = (tee?: string): number =>
+    isOnAzure(tee) ? (values.peerPods?.length ?? onBareMetal) : onBareMetal;
   const kept = [
     ['Coordinators', application ? 0 : coordinators.length - values.coordinators.length] as const,
     ...own.map(
       ({ name, referenceValues }) =>
-        [`workload ${name}`, referenceValues.length - current] as const,
+        [`workload ${name}`, referenceValues.length - current(referenceValues[0]?.tee)] as const,
     ),
   ].filter(([, count]) => count > 0);
   if (kept.length === 0) return [];
@@ -500,7 +505,7 @@ function formerPrograms(
 /** Whether the manifest will accept a simulated TEE (I11). */
 function isSimulated({ coordinatorValues, workloads }: ReferenceValuesFile): boolean {
   const lists = [
-    ...workloads.map(({ fields }) => fields['developmentRoots']),
+    ...workloads.map(({ fields }) => developmentRootsIn(fields)),
     ...coordinatorValues.map((values) => hardwareOf(values).developmentRoots),
   ];
   return lists.some((list) => Array.isArray(list) && list.length > 0);

@@ -26,7 +26,9 @@ export async function readPeerPods(options: AzureOptions): Promise<readonly Valu
   if (path === undefined && hardenedImage) throw missingOption(NO_VALUES);
   if (path === undefined) return undefined;
   if (hardenedImage) return parseAzureValues(await readValuesJson(path), path);
-  const expected = `your statement that ${HARDENED_IMAGE}; with the stock image, the host can impersonate any pod`;
+  const expected =
+    `your statement that ${HARDENED_IMAGE}; ` +
+    'with the stock image, the host can impersonate any pod';
   throw missingOption({ option: '--hardened-image', expected });
 }
 
