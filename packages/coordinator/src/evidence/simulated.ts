@@ -6,6 +6,9 @@ export interface Accepting {
   readonly hardware?: Accepting;
 }
 
+/** Every certificate and token needs the answer, which on real hardware takes a full scan. */
+const known = new WeakMap<object, boolean>();
+
 /** Whether a manifest accepts simulated hardware anywhere (I11). */
 export function isSimulated(manifest: {
   readonly coordinators: readonly Accepting[];
@@ -13,10 +16,12 @@ export function isSimulated(manifest: {
 }): boolean {
   const accepts = (values: Accepting): boolean =>
     ((values.hardware ?? values).developmentRoots ?? []).length > 0;
-  if (manifest.coordinators.some(accepts)) return true;
-  // Avoid building a combined list: this runs for every certificate.
-  for (const { referenceValues } of manifest.workloads.values()) {
-    if (referenceValues.some(accepts)) return true;
-  }
-  return false;
+  const found =
+    known.get(manifest) ??
+    (manifest.coordinators.some(accepts) ||
+      [...manifest.workloads.values()].some(({ referenceValues }) =>
+        referenceValues.some(accepts),
+      ));
+  known.set(manifest, found);
+  return found;
 }
