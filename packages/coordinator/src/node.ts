@@ -238,7 +238,11 @@ class Wiring {
       log,
     });
     this.#server = this.#createServer(channel);
-    this.#reverification = new Reverification(options, [
+    this.#reverification = this.#createReverification();
+  }
+
+  #createReverification(): Reverification {
+    return new Reverification(this.#options, [
       () => this.#network.reverify(),
       (cause) =>
         this.#server.reverifyConnections(
