@@ -67,9 +67,3 @@ export function readParts(
     return new Set(names);
   throw invalid(found, `names out of ${known.join(', ')}, separated by commas, or *`);
 }
-
-/** The containers with readable output, for replays of recorded pods. */
-export function readAnnotations(pod: ConfidentialPod): { readonly logs: Iterable<string> } {
-  const found = field(pod.annotations, 'witan.dev/logs');
-  return { logs: found ? readParts(found, pod, ['initContainers', 'containers']) : [] };
-}

@@ -114,7 +114,7 @@ export interface PodDraft extends PodInput {
   readonly findHeld: FindHeld;
   /** Whether the pod gets a guest policy. Without one, image configurations are unknown. */
   readonly isEnforced: boolean;
-  /** Additions to the initializer's settings in the initdata. Other injectors read the named ones. */
+  /** Additional initializer settings in the initdata. Other injectors read the named ones. */
   readonly measured: {
     [setting: string]: unknown;
     contents?: PinnedContents;

@@ -1,7 +1,7 @@
 /** Reads the requests in ../policy/own-pods, and builds the current policy of their pod. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readAnnotations } from '../../src/annotations.ts';
+import { LOGS } from '../../src/inject/launcher.ts';
 import type { Fields } from '../../src/fields.ts';
 import { readReachable } from '../../src/images/reachable.ts';
 import { CONTAINER } from '../../src/install/stateful-set.ts';
@@ -34,7 +34,7 @@ export async function readRecording(
   const wanted = imagesIn(pod.spec).filter(({ reference }) => !OWN_IMAGE.test(reference));
   const known = await readReachable(wanted, knownImages(JSON.stringify(images), file));
   const requested = {
-    logs: new Set([CONTAINER, ...readAnnotations(pod).logs]),
+    logs: new Set([CONTAINER, ...(LOGS.read({ pod }) ?? [])]),
     changing: new Set<string>(),
   };
   const source = sourceOf(pod, requested, () => undefined, known.images);
