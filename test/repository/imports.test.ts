@@ -54,7 +54,7 @@ describe('the import gate', () => {
       ]);
       return rendered(checkImports(tree(Object.fromEntries(places) as Record<string, string>)));
     };
-    expect(found('options')).toEqual([]);
+    expect(found('define')).toEqual([]);
     expect(found('printer').join()).toContain('reaches inside another package');
   });
 

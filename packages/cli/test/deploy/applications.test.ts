@@ -367,7 +367,7 @@ describe('a rollout with new reference values', () => {
   function retire(upgradeDone = false): Promise<unknown> {
     const { context } = surroundings({ WITAN_CONFIG_HOME: path('config') });
     const session = {
-      steps: { context, pods: () => [], noteOnce: context.printer.note },
+      steps: { context, pods: () => [], noteOnce: (text: string) => context.printer.note(text) },
       workspace: { cluster: { endpoint: test.endpoints().slice(1) }, directory: path('shop-2') },
       keys: [path('alice.key.pem')],
     } as unknown as Session;

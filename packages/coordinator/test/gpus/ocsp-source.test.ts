@@ -18,7 +18,7 @@ it('fetches OCSP responses, and keeps the one that verifies', async () => {
     settings: { given: true, maximumAgeMs: 3_600_000, proxy: 'none', baseUrls },
     profile: 'development',
     developmentRoots: [sha256Hex(vendor.rootFingerprint)],
-    log: { info: vi.fn<() => void>(), warn: vi.fn<() => void>() } as never,
+    log: { info: vi.fn<() => void>(), warn: vi.fn<() => void>() },
   });
   onTestFinished(() => {
     endorsements.close();

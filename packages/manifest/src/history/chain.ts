@@ -8,7 +8,7 @@ import {
 } from '@witan/core';
 import { approvalBytes, checkApprovalsAt, type ApprovalRules } from '../approvals/approvals.ts';
 import { ManifestError, type ManifestErrorCode } from '../errors.ts';
-import { HistoryKeys } from '../seeds/seed-link.ts';
+import type { HistoryKeys } from '../seeds/seed-link.ts';
 import {
   isTransitionSignatureValid,
   type SignedTransition,
