@@ -32,6 +32,7 @@ interface Printed {
   readonly kind?: string;
   readonly error?: unknown;
   readonly owners?: unknown;
+  readonly structure?: unknown;
 }
 
 /**
@@ -46,7 +47,9 @@ export function demandDescribed(stdout: string): void {
     const value = JSON.parse(line) as Printed;
     // `witan manifest` prints the document as its owner wrote it.
     if (value.kind === undefined && value.owners !== undefined) continue;
-    const name = value.error === undefined ? (value.kind ?? 'a kind') : 'Failure';
+    // For a file that is not evidence, `evidence show` prints the file's format as the kind.
+    const kind = value.structure === undefined ? value.kind : 'EvidenceShow';
+    const name = value.error === undefined ? (kind ?? 'a kind') : 'Failure';
     const validate = validator.getSchema(`${ID}#/$defs/${name}`);
     if (validate === undefined) throw new Error(`packages/cli/schemas/output.json lacks ${name}`);
     if (validate(value) === true) continue;

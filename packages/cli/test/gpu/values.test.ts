@@ -57,7 +57,11 @@ describe('gpu-values', () => {
     );
     expect(await gpuValues(...argv, ...ocsp, ...at)).toEqual(failure(0, '96.00.9F.00.01'));
     const verify = async (file: string) => {
-      const values = ['--reference-values', scene.desk.path('gpu-values.json')];
+      const values = [
+        '--reference-values',
+        scene.desk.path('gpu-values.json'),
+        '--allow-unknown-revocation',
+      ];
       return (await scene.desk.witan(['evidence', 'verify', sample(`evidence/${file}`), ...values]))
         .stdout;
     };
