@@ -77,6 +77,7 @@ const COMPANIONS: readonly (readonly [RegExp, string])[] = [
     `--tee snp --image registry.invalid/a@sha256:${'1'.repeat(64)} --owner bob.pub.pem`,
   ],
   [/^install /, '--reference-values-from guest.json --runtime-class kata-qemu-snp'],
+  [/^install --azure-values/, '--hardened-image true'],
 ];
 
 /** These need more than this cluster has, such as Kubernetes, a mesh or a pending change. */
