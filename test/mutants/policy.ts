@@ -66,7 +66,7 @@ const CHANGES: readonly (readonly [string, string])[] = [
   ['	storage.shared == true', '	storage.driver'],
   ['	has_no_nul(part)\n', ''],
   ['	keeps_group(user, container)\n', ''],
-  ['	annotations[cri_keys.type] == type\n', ''],
+  ['	annotations["io.kubernetes.cri.container-type"] == type\n', ''],
 ];
 
 /** All of them. @throws Error where the rules have no list of conditions any more */

@@ -61,9 +61,6 @@ export function hostnameIn({ OCI, process }: Fields, container?: ContainerPolicy
 /** The declared container that a CreateContainerRequest refers to. */
 function containerIn({ OCI }: Fields): string | undefined {
   const annotations = isObject(OCI) ? OCI['Annotations'] : undefined;
-  if (!isObject(annotations)) return undefined;
-  const isCriO = annotations['io.kubernetes.cri-o.ContainerType'] === 'container';
-  const name =
-    annotations[isCriO ? 'io.kubernetes.container.name' : 'io.kubernetes.cri.container-name'];
+  const name = isObject(annotations) && annotations['io.kubernetes.cri.container-name'];
   return typeof name === 'string' ? name : undefined;
 }

@@ -263,19 +263,10 @@ creation_conditions := [
 
 annotations := input.OCI.Annotations
 
-is_cri_o if {
-	is_peer_pod
-	annotations["io.kubernetes.cri-o.ContainerType"]
-}
-
-cri_keys := {"type": "io.kubernetes.cri-o.ContainerType", "name": "io.kubernetes.container.name"} if is_cri_o
-
-cri_keys := {"type": "io.kubernetes.cri.container-type", "name": "io.kubernetes.cri.container-name"} if not is_cri_o
-
 # The one that is meant. Names of containers have no capitals, so SANDBOX is none.
-name := annotations[cri_keys.name] if annotations[cri_keys.type] == "container"
+name := annotations["io.kubernetes.cri.container-name"] if annotations["io.kubernetes.cri.container-type"] == "container"
 
-name := "SANDBOX" if annotations[cri_keys.type] == "sandbox"
+name := "SANDBOX" if annotations["io.kubernetes.cri.container-type"] == "sandbox"
 
 declared := pod.containers[name]
 
@@ -285,9 +276,9 @@ creation["declaration"] := true if declared
 creation["kind of container"] := true if {
 	kind := {"SANDBOX": "sandbox"}
 	type := object.get(kind, name, "container")
-	annotations[cri_keys.type] == type
+	annotations["io.kubernetes.cri.container-type"] == type
 	annotations["io.katacontainers.pkg.oci.container_type"] == concat("_", ["pod", type])
-	pulled.metadata[cri_keys.type] == type
+	pulled.metadata["io.kubernetes.cri.container-type"] == type
 	pulled.metadata["io.katacontainers.pkg.oci.container_type"] == concat("_", ["pod", type])
 	every key, value in pulled.metadata { is_allowed_annotation(key, value) }
 }
@@ -332,23 +323,7 @@ creation["annotations"] := true if {
 	every key, value in annotations { is_allowed_annotation(key, value) }
 }
 
-# The agent reads the type of container from the keys of both runtimes, so a request has only those of one.
-is_allowed_annotation(key, _) if {
-	not is_cri_o
-	startswith(key, "io.kubernetes.cri.")
-}
-
-# CRI-O passes on all labels and annotations of a pod, also those that controllers add. The agent and the forwarder
-# read none but these.
-is_allowed_annotation(key, _) if {
-	is_cri_o
-	not regex.match(`^(cdi\.k8s\.io|io\.(katacontainers|confidentialcontainers|kubernetes\.(cri\.|container\.terminationMessage)))`, key)
-}
-
-is_allowed_annotation(key, _) if {
-	is_cri_o
-	key == "io.katacontainers.config.hypervisor.cc_init_data" # in the image's metadata
-}
+is_allowed_annotation(key, _) if startswith(key, "io.kubernetes.cri.")
 
 # The adaptor's webhook turns a pod's resources into these.
 is_allowed_annotation(key, value) if {
@@ -543,15 +518,10 @@ creation["image"] := true if {
 	storage := image_storages[0]
 	is_image(storage.source, declared.image)
 	count(storage.driver_options) == 1
-	regex.match(pull_options, storage.driver_options[0])
+	regex.match(`^image_guest_pull=\{"metadata":\{[^{}]*\}\}$`, storage.driver_options[0])
 	[storage.fstype, storage.options, storage.fs_group, storage.shared] == ["overlay", [], null, false]
 	storage.mount_point == input.OCI.Root.Path
 }
-
-pull_options := `^image_guest_pull=\{"metadata":\{[^{}]*\}\}$` if not is_cri_o
-
-# Some of CRI-O's values are JSON, so strings may have braces.
-pull_options := `^image_guest_pull=\{"metadata":\{("([^"\\]|\\.)*"[:,]?)*\}\}$` if is_cri_o
 
 is_image(source, image) if source == image
 

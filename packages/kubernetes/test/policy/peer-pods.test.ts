@@ -34,19 +34,16 @@ const pulledWith =
       one.driver_options = [`image_guest_pull=${options}`];
   };
 
-/** As in CRI-O's `SpecAddAnnotations` and `addVolumeMountsToCreateRequest`. */
-const fromCriO: Change = (request) => {
+/** The agent also reads the type of container from this key of CRI-O. */
+const CRI_O_TYPE = 'io.kubernetes.cri-o.ContainerType';
+const asCriO: Change = (request) => {
   const before = request.OCI.Annotations;
-  const name = before['io.kubernetes.cri.container-name'] ?? 'POD';
   request.OCI.Annotations = {
     ...Object.fromEntries(Object.entries(before).filter(([key]) => !key.includes('.cri.'))),
-    'io.kubernetes.cri-o.ContainerType': before['io.kubernetes.cri.container-type'] ?? '',
-    'io.kubernetes.cri-o.Metadata': JSON.stringify({ name }),
-    'io.kubernetes.container.name': name,
-    'io.container.manager': 'cri-o',
-    'controller-revision-hash': 'witan-5d8f',
+    [CRI_O_TYPE]: 'container',
+    'io.kubernetes.container.name': before['io.kubernetes.cri.container-name'] ?? '',
   };
-  pulledWith({ [`${HYPERVISOR}cc_init_data`]: 'H4sI' })(request);
+  pulledWith({})(request);
 };
 
 /** Why the Coordinator's container is refused, after its sandbox has started. */
@@ -56,7 +53,6 @@ function refusals(isPeerPod: boolean, ...changes: readonly Change[]): readonly s
   const [sandbox, container] = requests.filter(({ kind }) => kind === CREATE);
   if (sandbox === undefined || container === undefined) throw new Error('no two containers');
   if (isPeerPod) forwarded(sandbox.request as Creation);
-  if (isPeerPod && changes.includes(fromCriO)) fromCriO(sandbox.request as Creation);
   for (const { kind, request } of requests.slice(0, requests.indexOf(container)))
     engine.allows(kind, request);
   for (const change of changes) change(container.request as Creation);
@@ -67,7 +63,6 @@ describe('a peer pod', { timeout: 120_000 }, () => {
   it.each<[string, readonly Change[]]>([
     ["the forwarder's namespace", []],
     ["the webhook's annotations", [annotated(`${HYPERVISOR}default_memory`, '4096')]],
-    ["CRI-O's annotations", [fromCriO]],
   ])('accepts %s, and a pod on bare metal does not', (_what, changes) => {
     expect(refusals(true, forwarded, ...changes)).toEqual([]);
     expect(refusals(false)).toEqual([]);
@@ -88,19 +83,21 @@ describe('a peer pod', { timeout: 120_000 }, () => {
     'io.confidentialcontainers.org.cloud_volumes',
     'io.kubernetes.container.terminationMessagePath',
     `${HYPERVISOR}default_vcpus`,
-  ])('refuses a foreign value of %s from both runtimes', (key) => {
+    'example.com/unknown',
+  ])('refuses a foreign value of %s', (key) => {
     expect(refusals(true, forwarded, annotated(key, 'x'))).toEqual(['annotations']);
-    expect(refusals(true, forwarded, fromCriO, annotated(key, 'x'))).toEqual(['annotations']);
+    expect(refusals(true, forwarded, asCriO, annotated(key, 'x'))).toContain('annotations');
   });
 
-  it.each<[string, readonly Change[]]>([
-    ['io.kubernetes.cri.container-type', [forwarded, fromCriO]],
-    ['io.kubernetes.cri-o.ContainerType', [forwarded]],
-  ])('refuses a container that %s turns into the sandbox', (key, changes) => {
-    expect(refusals(true, ...changes, annotated(key, 'sandbox'))).toContain('annotations');
-    expect(refusals(true, ...changes, pulledWith({ [key]: 'sandbox' }))).toEqual([
+  it("refuses a container that CRI-O's annotation turns into the sandbox", () => {
+    expect(refusals(true, forwarded, annotated(CRI_O_TYPE, 'sandbox'))).toEqual(['annotations']);
+    expect(refusals(true, forwarded, pulledWith({ [CRI_O_TYPE]: 'sandbox' }))).toEqual([
       'kind of container',
     ]);
+  });
+
+  it('does not let the host select the rules of another container runtime (I13)', () => {
+    expect(refusals(true, forwarded, asCriO)).toContain('declaration');
   });
 
   it('refuses network requests', () => {
