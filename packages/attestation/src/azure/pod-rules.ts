@@ -23,8 +23,6 @@ export const INIT_DATA_PCR = '8';
 export type AzurePodValues = AzureReferenceValues & {
   readonly pcrs: Readonly<Record<PodPcr, readonly string[]>>;
   readonly initData: string;
-  /** They are in `hardware`. */
-  readonly developmentRoots?: never;
 };
 
 const UNEXTENDED: string = '00'.repeat(TPM_PCR_BYTES);
