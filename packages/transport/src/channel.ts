@@ -78,6 +78,8 @@ export interface AttestedPeer<Claims> {
   readonly validUntilMs?: number;
   /** Cluster ID that the peer claims; unverified. */
   readonly clusterId?: Uint8Array;
+  /** The evidence types that the peer's HELLO accepts. */
+  readonly verifiableTypes?: readonly string[] | undefined;
   /**
    * 32-byte secret shared by the two ends of this connection, used to bind proofs of possession to
    * the channel.

@@ -161,6 +161,13 @@ describe('a server', () => {
     await fixture.connect('initializer', { identity, clusterId });
     expect(seen).toEqual(['initializer', identity.spkiDer, clusterId]);
   });
+
+  it('tells each end which evidence types the other accepts', async () => {
+    const evidenceTypes = [...prover().evidenceTypes, 'zz-later'];
+    const fixture = await serve({ verifiers: { initializer: { ...verifier(), evidenceTypes } } });
+    const { peer } = await fixture.connect('initializer');
+    expect(peer.verifiableTypes).toEqual(evidenceTypes);
+  });
 });
 
 describe('a man in the middle that holds stolen TLS keys', () => {

@@ -1,6 +1,6 @@
 /** The part of the active manifest that is sent to a pod. */
 import { utf8 } from '@witan/core';
-import { hasGpus } from './reference-kinds.ts';
+import { hasAzure, hasGpus } from './reference-kinds.ts';
 import { hasLaterSecrets } from './secrets.ts';
 import type { ManifestContent, Workload } from './types.ts';
 
@@ -11,11 +11,13 @@ import type { ManifestContent, Workload } from './types.ts';
  * fetching the entries of the others.
  *
  * @param hasOrdinal false for a pod that may predate the field `ordinals`
+ * @param verifiable the evidence types in the pod's HELLO; default: all
  */
 export function manifestFor(
-  { bytes, stateVersion, textBeside, workloads }: ManifestContent,
+  { bytes, stateVersion, textBeside, coordinators, workloads }: ManifestContent,
   workload: string,
   hasOrdinal: boolean = true,
+  verifiable?: readonly string[],
 ): Uint8Array {
   if (stateVersion === 0) return bytes;
   const found = workloads.get(workload);
@@ -23,7 +25,17 @@ export function manifestFor(
   const full = entry && hasLaterSecrets(entry) ? withoutLaterSecrets(entry) : entry?.text;
   const own = hasOrdinal || full === undefined ? full : withoutOrdinals(full);
   const texts = own === undefined ? '' : `${JSON.stringify(workload)}:${own}`;
-  return utf8(`${textBeside.slice(0, -1)},"workloads":{${texts}}}`);
+  const text = `${textBeside.slice(0, -1)},"workloads":{${texts}}}`;
+  const referenceValues = [...coordinators, ...(found?.referenceValues ?? [])];
+  const isUnreadable = verifiable?.includes('az-snp') === false && hasAzure({ referenceValues });
+  return utf8(isUnreadable ? JSON.stringify(JSON.parse(text), withoutAzure) : text);
+}
+
+/** Pods of Witan 0.2.0 reject entries for Azure, and accept no more without them (I14). */
+function withoutAzure(key: string, value: unknown): unknown {
+  if ((key !== 'coordinators' && key !== 'referenceValues') || !Array.isArray(value)) return value;
+  const others = (value as readonly object[]).filter((one) => !('hardware' in one));
+  return others.length > 0 ? others : value;
 }
 
 /** Only Coordinators read `gpus`, and older pods of the same workload reject it. */

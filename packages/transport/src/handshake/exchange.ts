@@ -74,6 +74,7 @@ export interface ExchangeResult<Claims> {
   readonly role: Role;
   readonly spkiDer: Uint8Array;
   readonly clusterId: Uint8Array | undefined;
+  readonly verifiableTypes?: readonly string[];
   readonly channelBinding: Uint8Array;
   /** Absent for role client. */
   readonly judged: StoredVerification<Claims> | undefined;
@@ -146,6 +147,7 @@ async function proveAndVerify<Claims>(
     role: session.peer.role,
     spkiDer: session.peerSpkiDer,
     clusterId: session.peer.clusterId,
+    verifiableTypes: session.peer.evidenceTypes,
     channelBinding: session.binding,
     judged,
   };

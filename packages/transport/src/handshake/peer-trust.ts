@@ -41,6 +41,7 @@ export class Trust<Claims> {
       role: result.role,
       spkiDer: result.spkiDer,
       spkiSha256: toHex(sha256(result.spkiDer)),
+      verifiableTypes: result.verifiableTypes,
       channelBinding: result.channelBinding,
       remoteAddress,
     };

@@ -93,7 +93,7 @@ export function volumeService(context: ServiceContext): ServiceRegistration<Peer
         });
         if (step.kind === 'open') context.counters.count('encrypted_volume_opens');
         const { label, dataKey } = grantOf(sourceOf(context), name, step, result);
-        const anchors = anchorsOf(context, name);
+        const anchors = anchorsOf(context, name, peer);
         return {
           anchors,
           label,
@@ -110,7 +110,7 @@ export function volumeService(context: ServiceContext): ServiceRegistration<Peer
             step: stepFromWire(wire, token),
           }),
         );
-        const anchors = anchorsOf(context, name);
+        const anchors = anchorsOf(context, name, peer);
         if (step.kind !== 'advance') return { anchors };
         return { anchors, label: grantOf(sourceOf(context), name, step, result).label };
       }),
@@ -185,6 +185,7 @@ function sourceOf(context: ServiceContext): VolumeSource {
 function anchorsOf(
   context: ServiceContext,
   { workload }: VolumeName,
+  { verifiableTypes }: AttestedPeer<PeerClaims>,
 ): MessageInitShape<typeof VolumeAnchorsSchema> {
   const cluster = clusterOf(context);
   const { manifest, rootCertificate, historyPublicKey } = cluster.state.machine;
@@ -197,7 +198,7 @@ function anchorsOf(
     rootLinks: rootLinksOf(cluster.state.machine),
     historyPublicKey,
     highWaterMark: context.signing.mark(cluster),
-    manifest: manifestFor(manifest, workload),
+    manifest: manifestFor(manifest, workload, true, verifiableTypes),
   };
 }
 

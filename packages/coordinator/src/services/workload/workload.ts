@@ -186,7 +186,10 @@ async function issueCredentials(
     const refusal = refuseInstance(machine, name, instance);
     if (refusal !== undefined) throw volumeRefusal(refusal);
     context.counters.count('certificates_issued');
-    return handOut(context, cluster, workload, record, request);
+    return handOut(context, cluster, workload, record, {
+      ...request,
+      verifiableTypes: peer.verifiableTypes,
+    });
   }
   throw new PublicError('UNAVAILABLE', 'MANIFEST_CHANGING', 'the manifest keeps changing');
 }
@@ -215,6 +218,9 @@ function isUnrotatedSince(
   return index > Math.max(rotations.records.at(-1)?.index ?? 0, secrets.revision);
 }
 
+type Recipient = Pick<IssueCredentialsRequest, 'publicKey' | 'meshVersion'> &
+  Pick<AttestedPeer<PeerClaims>, 'verifiableTypes'>;
+
 /**
  * Builds the response for a committed record. It is synchronous, so that it reads a single state.
  * Otherwise a rotation step or a new manifest could intervene, and secrets would be released
@@ -225,7 +231,7 @@ export function handOut(
   cluster: Cluster,
   workload: Workload,
   record: IssuedIdentity,
-  { publicKey, meshVersion }: Pick<IssueCredentialsRequest, 'publicKey' | 'meshVersion'>,
+  { publicKey, meshVersion, verifiableTypes }: Recipient,
 ): MessageInitShape<typeof IssueCredentialsResponseSchema> {
   const authority = context.signing.meshCa(cluster);
   const { manifest, rootCertificate, historyPublicKey } = cluster.state.machine;
@@ -264,7 +270,7 @@ export function handOut(
     generation: BigInt(record.generation),
     historyPublicKey: historyPublicKey ?? new Uint8Array(0),
     highWaterMark: context.signing.mark(cluster),
-    manifest: manifestFor(manifest, workload.name, ordinal !== undefined),
+    manifest: manifestFor(manifest, workload.name, ordinal !== undefined, verifiableTypes),
     notAfterMs: BigInt(notAfterMs),
     transitKeys: releasedTransitKeys(cluster.state.machine, workload),
     trust: trustOf(context, cluster, workload.name, meshVersion),
