@@ -13,7 +13,14 @@ export async function run(invocation: Invocation): Promise<number> {
   await requireDeviceMapper();
   // The sidecar does not mount the output volume, so it records its cluster with its own state.
   const settings = { ...invocation.settings, outputDirectory: VOLUME_DIRECTORIES.state };
-  return await withPod({ ...invocation, settings }, await loadInitdata(invocation), keepVolumes);
+  return await withPod({ ...invocation, settings }, await loadInitdata(invocation), async (pod) => {
+    if (settings.renew === 'no') return await keepVolumes(pod);
+    // Nothing is renewed, but the renewer's sockets serve the files that are already written.
+    const { openAnnouncer } = await import('../renewer/announcer.ts');
+    const { TokenSource } = await import('../shared/tokens/source.ts');
+    const announcer = await openAnnouncer(invocation.settings, new TokenSource(pod), pod.stderr);
+    return await keepVolumes(pod).finally(announcer.close);
+  });
 }
 
 async function keepVolumes(pod: Pod): Promise<number> {

@@ -1,0 +1,30 @@
+/** The volume sidecar's program, without the kernel's part. */
+import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, it, vi } from 'vitest';
+import { runSidecar } from '../src/volumes/sidecar.ts';
+import { bind, directory, initialize, output, setManifest } from './support/pod.ts';
+
+vi.mock('../src/volumes/device-mapper.ts', () => ({ requireDeviceMapper: vi.fn() }));
+vi.mock('../src/volumes/sidecar.ts', () => ({ runSidecar: vi.fn() }));
+
+it.each(['--renew', '--renew-only'])('serves existing credentials with %s', async (flag) => {
+  await setManifest();
+  await initialize();
+  const claims = [{ name: 'data', uid: 0, gid: 0, mounts: [{ name: 'all', subPath: '' }] }];
+  const rootCertificatePem = String(await output('ca.pem'));
+  await bind({ rootCertificatePem }, { volumes: { ordinals: false, claims } });
+  let files: readonly string[] = [];
+  vi.mocked(runSidecar).mockImplementation(async () => {
+    files = await readdir(directory);
+    return 'stopped';
+  });
+
+  const env = {
+    WITAN_WORKLOAD_API: join(directory, 'api.sock'),
+    WITAN_READY_FILE: join(directory, 'ready'),
+  };
+  expect(await initialize(['--volumes', flag], { env })).toEqual({ code: 0, stderr: '' });
+  expect(files).toEqual(expect.arrayContaining(['api.sock', 'ready']));
+  expect(await readdir(directory)).not.toContain('ready');
+});
