@@ -364,8 +364,9 @@ describe('a rollout with new reference values', () => {
   const entries = (): readonly number[] => [podsOf('web').length, podsOf('db').length];
   const listed = async (): Promise<string> => (await read('application', 'list')).stdout;
 
-  function retire(upgradeDone = false): Promise<unknown> {
-    const { context } = surroundings({ WITAN_CONFIG_HOME: path('config') });
+  /** @returns the notes */
+  async function retire(upgradeDone = false, isRollback = false): Promise<string> {
+    const { context, notes } = surroundings({ WITAN_CONFIG_HOME: path('config') });
     const session = {
       steps: { context, pods: () => [], noteOnce: (text: string) => context.printer.note(text) },
       workspace: { cluster: { endpoint: test.endpoints().slice(1) }, directory: path('shop-2') },
@@ -373,10 +374,11 @@ describe('a rollout with new reference values', () => {
     } as unknown as Session;
     const rollout = {
       namespaces: ['shop'],
-      manifest: path('shop-2', 'manifest.json'),
+      ...(!isRollback && { manifest: path('shop-2', 'manifest.json') }),
       upgradeDone,
     };
-    return retireOldPods(session, 'shop', { manifest: active() } as Updated, rollout);
+    await retireOldPods(session, 'shop', { manifest: active() } as Updated, rollout);
+    return notes.join('');
   }
 
   it.each([
@@ -397,6 +399,15 @@ describe('a rollout with new reference values', () => {
 
     await retire(true);
     expect([entries(), await listed()]).toEqual([[1, 1], saying('retired')]);
+  });
+
+  it('names the guest image that a rollback leaves accepted (I13)', async () => {
+    await deploy('shop', pod('web') + pod('db'));
+    await writeValues({ measurement: [NEXT] });
+    await deploy('shop-2', pod('web', 2) + pod('db'));
+    expect(await sign('rollback', 'shop', '--to', '1')).toMatchObject(OK);
+    expect(await retire(false, true)).toContain('stay accepted for db.');
+    expect(entries()).toEqual([1, 2]);
   });
 
   it('finishes at once if they accept all running pods', async () => {

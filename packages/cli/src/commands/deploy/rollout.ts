@@ -16,6 +16,7 @@ import { hasFinished, initdataOf, isActive, titleOf } from '../../kubernetes/obj
 import { resultOf, type Result } from './results.ts';
 import type { Session } from './session.ts';
 import type { GenerateSettings } from '../generate/config-file.ts';
+import { partOf, rollingOutIn } from '../../applications/parts.ts';
 import { acceptsAll } from '../../protections/retired.ts';
 
 const POLL_INTERVAL_MS = 1_000;
@@ -87,7 +88,7 @@ export async function retireOldPods(
   const unreplaced = manifest === undefined ? [] : await unreplacedIn(updated.manifest, manifest);
   const kept = unreplaced.filter((one) => one.isStricter && !upgradeDone).map(({ name }) => name);
   const oldPods = old.size === 0 ? [] : await remainingPods(session, namespaces, old);
-  let { generation } = updated;
+  let active = updated;
   if (oldPods.length > 0) {
     steps.noteOnce(
       'Warning: the previous version stays accepted, because it still runs in ' +
@@ -101,9 +102,17 @@ export async function retireOldPods(
     const quiet = printer.isVerbose ? printer : { ...printer, note: () => undefined };
     const context = { ...steps.context, printer: quiet };
     const retired = await retireApplication(context, application, options, kept);
-    ({ generation } = requireApproved(session, retired));
+    active = requireApproved(session, retired);
   }
-  if (kept.length === 0) return { generation, oldPods };
+  // A rollback has no application file that says which values to keep.
+  const left = manifest === undefined ? rollingOutIn(partOf(active.manifest, application)) : [];
+  if (left.length > 0 && oldPods.length === 0) {
+    steps.noteOnce(
+      `Warning: several guest images or minimum TCBs stay accepted for ${left.join(', ')}. ` +
+        'To keep only the current ones, run witan helm upgrade with --upgrade-done.',
+    );
+  }
+  if (kept.length === 0) return { generation: active.generation, oldPods };
   const fields = { application, workloads: kept.join(', ') };
   throw new CliError('CLI_PREVIOUS_VALUES_ACCEPTED', { fields });
 }
