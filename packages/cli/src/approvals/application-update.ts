@@ -1,4 +1,5 @@
 /** The changes of one application, as typed functions. They print no result. */
+import { isDeepStrictEqual } from 'node:util';
 import { ClientError, type SettledDeployment } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import { submit, type UpdateOptions, type Updated } from './submit.ts';
@@ -9,6 +10,7 @@ import { adviceOnCalls } from '../applications/calls.ts';
 import { readManifestFile } from '../manifests/manifest-file.ts';
 import {
   bytesAt,
+  bytesBefore,
   generationIn,
   manifestAt,
   openHistory,
@@ -17,10 +19,12 @@ import {
 import { isActive, withApplication } from '../applications/merge.ts';
 import {
   applicationsOf,
+  contentsOf,
   initdataIn,
   NO_PART,
   partOf,
   revisionOf,
+  rollingOutIn,
   type Part,
 } from '../applications/parts.ts';
 import { checkApplication, checkedPlan, planFile } from '../applications/plan.ts';
@@ -104,7 +108,8 @@ export function rollBackApplication(
         ? await previousGeneration(history, deployment, application)
         : generationIn(history, '--to', options.to);
     const source = await manifestAt(history, generation);
-    const part = newestPods(existingPart(source, application, `generation ${generation}`));
+    const pods = newestPods(existingPart(source, application, `generation ${generation}`));
+    const part = await withoutRetired(history, generation, pods);
     const manifest = withApplication(deployment.manifest, application, { part, source }, options);
     context.printer.note(`Application ${application} returns to generation ${generation}.\n`);
     return await checkedPlan(target, { manifest, application }, options);
@@ -139,6 +144,30 @@ async function previousGeneration(
   existingPart(active, application);
   const message = 'the application has not changed since it was installed; see witan history';
   throw new CliError('CLI_USAGE', message, { fields: { application } });
+}
+
+/**
+ * The generation that introduces a guest image or minimum TCB also lists the previous one. If
+ * owners have retired that since, a rollback to the generation leaves it out (I15).
+ */
+async function withoutRetired(
+  history: ManifestHistory,
+  generation: number,
+  part: Part,
+): Promise<Part> {
+  const names = rollingOutIn(part);
+  if (names.length === 0) return part;
+  const workloads = new Map(part.workloads);
+  for await (const later of bytesBefore(history, history.hashes.length + 1)) {
+    if (later.generation <= generation) break;
+    for (const name of names) {
+      const one = workloads.get(name);
+      const kept = contentsOf(later.manifest).workloads.get(name)?.referenceValues;
+      if (one && kept && isDeepStrictEqual(one.referenceValues.slice(0, kept.length), kept))
+        workloads.set(name, { ...one, referenceValues: kept });
+    }
+  }
+  return { ...part, workloads };
 }
 
 /** @throws CliError CLI_APPLICATION_UNKNOWN */

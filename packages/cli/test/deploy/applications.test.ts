@@ -410,6 +410,23 @@ describe('a rollout with new reference values', () => {
     expect(entries()).toEqual([1, 2]);
   });
 
+  it.each([
+    ['minimum TCB', HIGHER],
+    ['guest image', { measurement: [NEXT] }],
+  ])('rolls back to it without the %s that it has retired (I15)', async (_, values) => {
+    await deploy('shop', pod('web') + pod('db'));
+    await writeValues(values);
+    await deploy('shop-2', pod('web') + pod('db'));
+    await retire(true);
+    const settled = [podsOf('web'), podsOf('db')];
+    await deploy('shop-3', pod('web', 2) + pod('db'));
+
+    // A Helm revision records the generation in which it was approved.
+    expect(await sign('rollback', 'shop', '--to', '2')).toMatchObject(OK);
+    await retire(false, true);
+    expect([podsOf('web'), podsOf('db')]).toEqual(settled);
+  });
+
   it('finishes at once if they accept all running pods', async () => {
     await writeValues({ measurement: [NEXT] });
     await deploy('shop', pod('web') + pod('db'));
