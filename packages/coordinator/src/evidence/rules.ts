@@ -168,6 +168,23 @@ export class Rules implements PeerAppraisal {
     return values.some(({ tee }) => isAzureKind(tee));
   }
 
+  /**
+   * An entry by which a manifest would newly span bare metal and Azure, although replicas on one
+   * could not rejoin through a leader on the other (I14). Two initdata cannot list each other.
+   */
+  unjoinableIn({ coordinators }: ValidatedManifest): ReferenceValues | undefined {
+    const { self, listed, manifest } = this.#options;
+    const isOnAzure = self.claims.azure !== undefined;
+    const isRemote = ({ tee }: ReferenceValues): boolean => isAzureKind(tee) !== isOnAzure;
+    if (manifest()?.coordinators.some(isRemote) === true) return undefined;
+    const digestOf = (values: ReferenceValues): string => wantedConfigDigest(values).slice(0, 64);
+    const [own] = self.selfSimilar.map(digestOf);
+    const mutual = listed.filter((one) => digestOf(one) === own).map(({ tee }) => tee);
+    return coordinators
+      .filter(isRemote)
+      .find((one) => digestOf(one) !== own || !mutual.includes(one.tee));
+  }
+
   isTwin(peer: string): boolean {
     const { claims: own, selfSimilar } = this.#options.self;
     const claims = this.#claimsOf(peer, selfSimilar);

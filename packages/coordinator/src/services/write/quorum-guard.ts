@@ -13,10 +13,24 @@ export type QuorumGuard = (
   commit: () => Promise<Written | undefined>,
 ) => Promise<Written | undefined>;
 
+const SPANNING = {
+  kind: 'refused',
+  code: 'QUORUM_WOULD_BE_LOST',
+  path: 'coordinators',
+  expected: 'only bare metal or only Azure, or allowQuorumLossAtGeneration for a migration',
+} as const;
+
 /** Appraises each member's evidence against the proposed manifest. */
-export function quorumGuard(rules: Pick<Rules, 'meetsOwn' | 'isAccepted'>): QuorumGuard {
+export function quorumGuard(
+  rules: Pick<Rules, 'meetsOwn' | 'isAccepted' | 'unjoinableIn'>,
+): QuorumGuard {
   return async (cluster, change, timeoutMs, commit) => {
     const manifest = 'manifest' in change ? change.manifest : undefined;
+    const unjoinable = manifest && rules.unjoinableIn(manifest);
+    if (unjoinable !== undefined) {
+      const found = `an entry for ${unjoinable.tee} whose replicas could lock out restarted ones`;
+      return { index: cluster.state.machine.appliedIndex, result: { ...SPANNING, found } };
+    }
     const own = manifest && (await rules.meetsOwn(manifest));
     const verdicts = new Map<string, boolean>();
     const accepts = ({ nodeId, incarnation }: PeerIdentity): boolean => {
