@@ -180,9 +180,8 @@ export class Rules implements PeerAppraisal {
     const digestOf = (values: ReferenceValues): string => wantedConfigDigest(values).slice(0, 64);
     const [own] = self.selfSimilar.map(digestOf);
     const mutual = listed.filter((one) => digestOf(one) === own).map(({ tee }) => tee);
-    return coordinators
-      .filter(isRemote)
-      .find((one) => digestOf(one) !== own || !mutual.includes(one.tee));
+    const remote = coordinators.filter(isRemote);
+    return remote.find((one) => digestOf(one) !== own || !mutual.includes(one.tee));
   }
 
   isTwin(peer: string): boolean {
@@ -321,11 +320,11 @@ export class Rules implements PeerAppraisal {
     if (result.kind === 'accepted' && result.entryIndex < self.selfSimilar.length) {
       return { result, rule: 'similar' };
     }
-    if (result.kind === 'accepted' && isSamePodVm(self.claims, result.claims)) {
-      return { result, rule: 'similar' };
-    }
+    // On Azure, the peer's paravisor takes the place of this replica's if it is listed.
+    const isSameVm = result.kind === 'accepted' && isSamePodVm(self.claims, result.claims);
+    const build = isSameVm ? { ...self, claims: result.claims } : self;
     // Nodes are updated one at a time, and only the manifest says which firmware is too old (I14).
-    const sameBuild = appraiseSameBuild(self, evidence, this.#context(reportData));
+    const sameBuild = appraiseSameBuild(build, evidence, this.#context(reportData));
     if (sameBuild.kind === 'refused') return { result, rule: 'listed' };
     if (result.kind === 'refused') return { result: sameBuild, rule: 'listed' };
     return { result, rule: 'similar' };

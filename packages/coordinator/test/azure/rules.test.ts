@@ -67,6 +67,15 @@ it('survives a paravisor update on SEV-SNP, in both directions (I14)', async () 
   expect(await standing(updated, snp, snp.values)).toBe('similar');
 });
 
+it.each([
+  ['debug', 0xb0000n, { debug: true }],
+  ['migrate', 0x70000n, { policy: { migrationAgent: true } }],
+])('gives no secret to a listed peer that the host can %s (I12)', async (_, policy, allowed) => {
+  const exposed = azureGuest({ tee: 'az-snp', overrides: { policy } });
+  const hardware = { ...(snp.values['hardware'] as object), ...allowed };
+  expect(await standing(snp, exposed, { ...snp.values, hardware })).toBe('listed');
+});
+
 it('does not trust an ID key because the host launched this replica with it', async () => {
   const own = azureGuest({ tee: 'az-snp', overrides: { idKeyDigest: OTHER } });
   const forged = azureGuest({

@@ -186,10 +186,8 @@ async function issueCredentials(
     const refusal = refuseInstance(machine, name, instance);
     if (refusal !== undefined) throw volumeRefusal(refusal);
     context.counters.count('certificates_issued');
-    return handOut(context, cluster, workload, record, {
-      ...request,
-      verifiableTypes: peer.verifiableTypes,
-    });
+    const recipient = { ...request, verifiableTypes: peer.verifiableTypes };
+    return handOut(context, cluster, workload, record, recipient);
   }
   throw new PublicError('UNAVAILABLE', 'MANIFEST_CHANGING', 'the manifest keeps changing');
 }
