@@ -5,8 +5,8 @@ import { expect, it, vi } from 'vitest';
 import { runSidecar } from '../src/volumes/sidecar.ts';
 import { bind, directory, initialize, output, setManifest } from './support/pod.ts';
 
-vi.mock('../src/volumes/device-mapper.ts', () => ({ requireDeviceMapper: vi.fn() }));
-vi.mock('../src/volumes/sidecar.ts', () => ({ runSidecar: vi.fn() }));
+vi.mock('../src/volumes/device-mapper.ts', () => ({ requireDeviceMapper: async () => {} }));
+vi.mock('../src/volumes/sidecar.ts', () => ({ runSidecar: vi.fn<typeof runSidecar>() }));
 
 it.each(['--renew', '--renew-only'])('serves existing credentials with %s', async (flag) => {
   await setManifest();
