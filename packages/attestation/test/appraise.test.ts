@@ -9,10 +9,10 @@ import {
 } from '../src/index.ts';
 import { makeAuthorities, NOW_MS } from '../testing/snp-hierarchy.ts';
 import { testCrypto } from '../testing/node-crypto.ts';
-import { referenceJson, scene } from './support/scene.ts';
+import { referenceJson, fixture } from './support/fixture.ts';
 
 const milan = makeAuthorities('Milan');
-const { report, endorsements } = scene(milan);
+const { report, endorsements } = fixture(milan);
 const evidence: Evidence = { kind: 'snp', report, endorsements };
 const context: AppraisalContext = {
   now: unixMillis(NOW_MS),

@@ -21,7 +21,7 @@ import {
 } from '../testing/index.ts';
 import { codeOf } from './support/code-of.ts';
 import { key, NONCE, outcomeOf, snpEvidence, tdxEvidence, verdictOf } from './support/azure.ts';
-import { referenceJson } from './support/scene.ts';
+import { referenceJson } from './support/fixture.ts';
 import { makeAuthorities } from './support/hierarchy.ts';
 
 const other = attestationKey();

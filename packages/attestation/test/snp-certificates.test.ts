@@ -8,7 +8,7 @@ import {
   resignBytes,
   YEAR_MS,
 } from '../testing/snp-hierarchy.ts';
-import { judge, outcome, scene } from './support/scene.ts';
+import { judge, outcome, fixture } from './support/fixture.ts';
 
 const milan = makeAuthorities('Milan');
 
@@ -29,7 +29,7 @@ describe('the certificate table', () => {
   const VCEK = '63da758d-e664-4564-adc5-f4b93be8accd';
   const ASK = '4ab7b379-bbac-4fe4-a02f-05aef327c782';
   const ARK = 'c0b406a4-a803-4952-9743-3fb6014cd0ae';
-  const good = scene(milan);
+  const good = fixture(milan);
   const { vek, intermediate, root } = good.endorsements;
   if (vek === undefined || intermediate === undefined || root === undefined) throw new Error();
   const verifyWith = (certificateTable: Uint8Array, extra: object = {}): string =>

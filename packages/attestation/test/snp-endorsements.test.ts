@@ -18,7 +18,7 @@ import {
 import { testCrypto } from '../testing/node-crypto.ts';
 import { makeAuthorities, NOW_MS, tcbOf, YEAR_MS } from './support/hierarchy.ts';
 import { codeOf } from './support/code-of.ts';
-import { goodCrl, judge, outcome, referenceJson, scene } from './support/scene.ts';
+import { goodCrl, judge, outcome, referenceJson, fixture } from './support/fixture.ts';
 
 const milan = makeAuthorities('Milan');
 const genoa = makeAuthorities('Genoa', milan);
@@ -59,7 +59,7 @@ describe("AMD's root certificates", () => {
 
 describe('an extended report', () => {
   it('is a report with a certificate table behind it', () => {
-    const { report } = scene(milan);
+    const { report } = fixture(milan);
     const table = Uint8Array.of(1, 2, 3);
     expect(splitExtendedReport(concatBytes(report, table))).toEqual({
       report,
@@ -121,7 +121,7 @@ describe('a minimum TCB for each product', () => {
   });
 
   it('refuses a product that was left out of values made in code', () => {
-    const { referenceValues } = scene(milan).options;
+    const { referenceValues } = fixture(milan).options;
     const options = { referenceValues: { ...referenceValues, minimumTcb: { Genoa: low } } };
     expect(outcome(judge(milan, { options }))).toBe('SNP_TCB_BELOW_MINIMUM');
   });
@@ -145,7 +145,7 @@ describe('a chain that was verified before', () => {
     crypto: counting,
     chainCache: new RecentSnpChains(chainsMax),
   });
-  const good = scene(milan);
+  const good = fixture(milan);
   const verify = (options: Partial<SnpVerifyOptions>, endorsements = good.endorsements): string =>
     outcome(verifySnp({ ...good, endorsements, options: { ...good.options, ...options } }));
 

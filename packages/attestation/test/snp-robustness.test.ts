@@ -3,10 +3,10 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseSnpReport, RecentSnpChains, verifySnp, type SnpEndorsements } from '../src/index.ts';
 import { makeAuthorities } from './support/hierarchy.ts';
-import { judge, outcome, scene } from './support/scene.ts';
+import { judge, outcome, fixture } from './support/fixture.ts';
 
 const milan = makeAuthorities('Milan');
-const healthy = scene(milan, {
+const healthy = fixture(milan, {
   endorsements: { crl: undefined },
   // Only the report changes, so the chain need not be verified anew for each of the flips.
   options: { revocation: 'if-present', chainCache: new RecentSnpChains(4) },

@@ -13,7 +13,7 @@ import {
   type Authorities,
 } from '../testing/snp-hierarchy.ts';
 import { extension, ia5, octets } from '../testing/der-writer.ts';
-import { judge, outcome, scene, type Changes } from './support/scene.ts';
+import { judge, outcome, fixture, type Changes } from './support/fixture.ts';
 
 const milan = makeAuthorities('Milan');
 const genoa = makeAuthorities('Genoa', milan);
@@ -113,7 +113,7 @@ describe('a healthy report', () => {
 describe('a report is refused with its own code when', () => {
   const ark2048 = makeCertificate({ ...milan.arkPlan, key: strangerKey, signer: strangerKey });
   const fingerprintOf = (pem: Uint8Array): string =>
-    Buffer.from(scene(milan).options.crypto.hash('sha256', pem)).toString('hex');
+    Buffer.from(fixture(milan).options.crypto.hash('sha256', pem)).toString('hex');
   const withRoot = (root: Uint8Array): Changes => ({
     endorsements: { root },
     options: { roots: { production: [], development: [fingerprintOf(root)] } },

@@ -11,7 +11,7 @@ import {
   TDX_NOW_MS,
 } from '../testing/index.ts';
 import { other48, zeros, svn, tcbInfo, rated, chainOf } from './support/tdx-changes.ts';
-import { judgeTdxScene, tdxOutcome, type TdxChanges } from './support/tdx-scene.ts';
+import { judgeTdxFixture, tdxOutcome, type TdxChanges } from './support/tdx-fixture.ts';
 import { CHAIN_REFUSALS } from './support/tdx-refusals-chain.ts';
 import { COLLATERAL_REFUSALS } from './support/tdx-refusals-collateral.ts';
 import { POLICY_REFUSALS } from './support/tdx-refusals-policy.ts';
@@ -21,7 +21,7 @@ const refused = [...CHAIN_REFUSALS, ...COLLATERAL_REFUSALS, ...POLICY_REFUSALS];
 
 describe('a quote is refused with its own code when', () => {
   it.each(refused)('%s: %s (I10)', (code, _, changes) => {
-    const verdict = judgeTdxScene(changes);
+    const verdict = judgeTdxFixture(changes);
     expect(tdxOutcome(verdict)).toBe(code);
     if (verdict.ok) return;
     expect(verdict.established).not.toContain(code);
@@ -104,7 +104,7 @@ describe('a healthy quote is accepted', () => {
   ];
 
   it.each(accepted)('%s', (_, changes) => {
-    const verdict = judgeTdxScene(changes);
+    const verdict = judgeTdxFixture(changes);
     expect(tdxOutcome(verdict)).toBe('accepted');
     expect(verdict.checks.every(({ passed }) => passed)).toBe(true);
   });
@@ -148,12 +148,12 @@ describe('a healthy quote is accepted', () => {
   ];
 
   it.each(permitted)('with a permission: %s', (_, changes) => {
-    expect(tdxOutcome(judgeTdxScene(changes))).toBe('accepted');
-    expect(tdxOutcome(judgeTdxScene({ ...changes, reference: {} }))).not.toBe('accepted');
+    expect(tdxOutcome(judgeTdxFixture(changes))).toBe('accepted');
+    expect(tdxOutcome(judgeTdxFixture({ ...changes, reference: {} }))).not.toBe('accepted');
   });
 
   it('until the first of its parts ends', () => {
-    const verdict = judgeTdxScene();
+    const verdict = judgeTdxFixture();
     expect(verdict.ok && verdict.validUntil).toBe(TDX_NOW_MS + 30 * DAY_MS);
   });
 });

@@ -4,8 +4,8 @@ import { unixMillis } from '@witan/core';
 import { verifySnp, verifyTdx } from '../src/index.ts';
 import { intelTime, TDX_NOW_MS } from '../testing/index.ts';
 import { makeAuthorities, makeCertificate, NOW_MS } from './support/hierarchy.ts';
-import { goodCrl, outcome, scene, vekCertificate } from './support/scene.ts';
-import { tdxOutcome, tdxScene, type TdxChanges } from './support/tdx-scene.ts';
+import { goodCrl, outcome, fixture, vekCertificate } from './support/fixture.ts';
+import { tdxOutcome, tdxFixture, type TdxChanges } from './support/tdx-fixture.ts';
 
 const START = -3_600_000;
 const END = 3_600_000;
@@ -24,7 +24,7 @@ describe('SEV-SNP', () => {
   const milan = makeAuthorities('Milan');
   const period = { notBefore: NOW_MS + START, notAfter: NOW_MS + END };
   const root = makeCertificate({ ...milan.arkPlan, ...period });
-  const parts: readonly (readonly [string, string, Parameters<typeof scene>[1]])[] = [
+  const parts: readonly (readonly [string, string, Parameters<typeof fixture>[1]])[] = [
     ['root', 'SNP_CA_VALIDITY', { endorsements: { root } }],
     [
       'intermediate',
@@ -48,7 +48,7 @@ describe('SEV-SNP', () => {
   ];
 
   it.each(parts)('%s: %s outside, accepted inside', (name, code, changes) => {
-    const made = scene(milan, { crl: { thisUpdate: NOW_MS + 2 * START }, ...changes });
+    const made = fixture(milan, { crl: { thisUpdate: NOW_MS + 2 * START }, ...changes });
     const development = [
       Buffer.from(made.options.crypto.hash('sha256', made.endorsements.root ?? root)).toString(
         'hex',
@@ -85,7 +85,7 @@ describe('TDX', () => {
   ];
 
   it.each(parts)('%s: %s outside, accepted inside', (name, code, hierarchy) => {
-    const made = tdxScene({ hierarchy });
+    const made = tdxFixture({ hierarchy });
     for (const [atMs, inside] of TIMES) {
       const options = { ...made.options, now: unixMillis(TDX_NOW_MS + atMs) };
       const verdict = verifyTdx({ ...made, options });

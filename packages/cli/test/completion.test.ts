@@ -28,7 +28,7 @@ describe('completion', () => {
     const [name = ''] = await offered('context', 'use', '');
     expect(name).not.toBe('');
     expect(await offered('status', '--context', '')).toEqual([name]);
-    expect(await offered('status', '--cluster', '')).toEqual([test.scene.cluster.clusterId]);
+    expect(await offered('status', '--cluster', '')).toEqual([test.fixture.cluster.clusterId]);
     expect(await offered('set', '--manifest', '')).toEqual([]);
   });
 

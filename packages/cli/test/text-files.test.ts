@@ -37,11 +37,11 @@ async function shareIn(path: string, key = test.desk.path('alice.key.pem')): Pro
 
 /** Writes `approval`, `shares/alice.share.jwe` and the decrypted `alice.share`. */
 async function writeShares(): Promise<void> {
-  const { desk, scene } = test;
-  const publicKey = scene.alice.pair.publicKeyPem;
+  const { desk, fixture } = test;
+  const publicKey = fixture.alice.pair.publicKeyPem;
   await desk.write('alice.pub.pem', publicKey);
   const owners = [{ name: 'alice', publicKey, roles: ['update', 'recovery'] }];
-  const json = JSON.stringify(scene.manifestJson({ owners, recoveryThreshold: 1 }), null, 2);
+  const json = JSON.stringify(fixture.manifestJson({ owners, recoveryThreshold: 1 }), null, 2);
   const key = desk.path('alice.key.pem');
   const set = ['--manifest', await desk.write('manifest.json', json), '--owner-key', key];
   const jwe = desk.path('shares/alice.share.jwe');

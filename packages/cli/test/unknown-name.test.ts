@@ -35,7 +35,7 @@ describe('a misspelt name', () => {
 
   it('of a verified cluster names the cluster that is meant', async () => {
     await test.set();
-    const id = test.scene.cluster.clusterId;
+    const id = test.fixture.cluster.clusterId;
     const near = `${id.slice(0, -1)}${id.endsWith('0') ? '1' : '0'}`;
     for (const given of [near, id.slice(0, 12)]) {
       const said = await test.desk.witan(['status', '--cluster', given, ...test.endpoints()]);

@@ -14,9 +14,9 @@ import {
 import { PublicError } from '@witan/transport';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { ApprovedBuilds, type ClientOptions } from '../src/index.ts';
-import { code, IMPOSTER, Stage } from './support/stage.ts';
+import { code, IMPOSTER, Harness } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 const [bob, mallory] = [makeOwner('bob'), makeOwner('mallory')];
 const NEXT: Launch = { ...COORDINATOR, hostData: '02'.repeat(32) };
 const UNAPPROVED = code('CLIENT_HISTORY_UNAPPROVED');
@@ -26,13 +26,13 @@ let alice: Owner;
 let real: TestCluster;
 
 beforeEach(async () => {
-  await stage.settled(1);
-  ({ alice, cluster: real } = stage.scene);
+  await harness.settled(1);
+  ({ alice, cluster: real } = harness.fixture);
 });
 
 function manifestOf(builds: readonly Launch[], owners: readonly Owner[], updateThreshold = 1) {
-  return stage.scene.manifest({
-    coordinators: builds.map((build) => stage.hardware.referenceValues(build)),
+  return harness.fixture.manifest({
+    coordinators: builds.map((build) => harness.hardware.referenceValues(build)),
     owners: owners.map(({ name, pair }) => ({
       name,
       publicKey: pair.publicKeyPem,
@@ -56,7 +56,7 @@ function append(
     previousGeneration: generation(cluster.transitions.length),
     previous,
     manifestDigest: manifest.digest,
-    approvals: signers.map((one) => stage.scene.approve(clusterId, previous, manifest, one)),
+    approvals: signers.map((one) => harness.fixture.approve(clusterId, previous, manifest, one)),
     timeMs: unixMillis(1),
   });
   const transition = { ...next, ...change };
@@ -86,9 +86,9 @@ async function issue(
   at: TestReplica,
   more: Partial<ClientOptions> = {},
 ) {
-  const prover = stage.hardware.prover(WORKLOAD);
+  const prover = harness.hardware.prover(WORKLOAD);
   const own = { endpoints: [at.address], coordinators: [], approvedBuilds, prover, ...more };
-  return (await stage.scene.client(own).issueCredentials({ privateKey })).generation;
+  return (await harness.fixture.client(own).issueCredentials({ privateKey })).generation;
 }
 
 async function expectRefused(pod: ApprovedBuilds, at: TestReplica, error: unknown): Promise<void> {
@@ -99,7 +99,7 @@ async function expectRefused(pod: ApprovedBuilds, at: TestReplica, error: unknow
 
 describe('a pod that follows its owners (I12)', () => {
   it('accepts a build once they have approved it, and then needs no history', async () => {
-    const [pod, next] = [newPod(), await stage.scene.start(NEXT)];
+    const [pod, next] = [newPod(), await harness.fixture.start(NEXT)];
     await expectRefused(pod, next, REFUSED);
     append(real, manifestOf([COORDINATOR, NEXT], [alice]), [alice]);
     expect(await issue(pod, next)).toBe(2);
@@ -109,17 +109,17 @@ describe('a pod that follows its owners (I12)', () => {
   });
 
   it('refuses a build that was retired while it kept its certificate (I15)', async () => {
-    const [pod, replica] = [newPod(), await stage.scene.start(COORDINATOR)];
+    const [pod, replica] = [newPod(), await harness.fixture.start(COORDINATOR)];
     const tagged =
       (credentialsTag: string) =>
       <Answer>(answer: Answer) => ({ ...answer, trust: { credentialsTag } });
     replica.faults.issue = tagged('tag');
     await issue(pod, replica);
     append(real, manifestOf([COORDINATOR, NEXT], [alice]), [alice]);
-    const retired = await stage.scene.start(NEXT, stolen());
+    const retired = await harness.fixture.start(NEXT, stolen());
     append(real, manifestOf([COORDINATOR], [alice]), [alice]);
-    const prover = stage.hardware.prover(WORKLOAD);
-    const client = stage.scene.client({
+    const prover = harness.hardware.prover(WORKLOAD);
+    const client = harness.fixture.client({
       endpoints: [replica.address],
       approvedBuilds: pod,
       prover,
@@ -166,14 +166,17 @@ describe('a pod that follows its owners (I12)', () => {
   ])('refuses a history with %s', async (_what, forge) => {
     const fork = stolen();
     forge(fork);
-    await expectRefused(newPod(), await stage.scene.start(IMPOSTER, fork), UNAPPROVED);
+    await expectRefused(newPod(), await harness.fixture.start(IMPOSTER, fork), UNAPPROVED);
   });
 
   it('needs the threshold, and tries the next endpoint', async () => {
     const fork = stolen();
     append(fork, rogue(), [alice]);
     append(real, manifestOf([NEXT], [alice, bob], 2), [alice, bob]);
-    const [bad, good] = [await stage.scene.start(IMPOSTER, fork), await stage.scene.start(NEXT)];
+    const [bad, good] = [
+      await harness.fixture.start(IMPOSTER, fork),
+      await harness.fixture.start(NEXT),
+    ];
     await expectRefused(newPod({}, [alice, bob]), bad, UNAPPROVED);
     const endpoints = [bad.address, good.address];
     expect(await issue(newPod({}, [alice, bob]), good, { endpoints })).toBe(2);
@@ -182,7 +185,7 @@ describe('a pod that follows its owners (I12)', () => {
   it('takes no build that they approved for another cluster', async () => {
     const staging = new TestCluster();
     append(staging, rogue(), [alice]);
-    const liar = await stage.scene.start(IMPOSTER);
+    const liar = await harness.fixture.start(IMPOSTER);
     liar.faults.history = (answer, { fromGeneration }) => ({
       ...answer,
       records:
@@ -201,19 +204,23 @@ describe('a pod that follows its owners (I12)', () => {
     append(real, manifestOf([COORDINATOR], [bob, mallory], 2), [bob]);
     append(real, manifestOf([NEXT], [bob]), [bob, mallory]);
     const pod = newPod();
-    expect(await issue(pod, await stage.scene.start(NEXT))).toBe(4);
+    expect(await issue(pod, await harness.fixture.start(NEXT))).toBe(4);
     for (let count = 0; count < 4; count += 1) append(fork, rogue(), [alice]);
-    await expectRefused(pod, await stage.scene.start(IMPOSTER, fork), UNAPPROVED);
+    await expectRefused(pod, await harness.fixture.start(IMPOSTER, fork), UNAPPROVED);
     append(real, rogue(), [alice]);
-    await expectRefused(pod, await stage.scene.start(IMPOSTER), UNAPPROVED);
+    await expectRefused(pod, await harness.fixture.start(IMPOSTER), UNAPPROVED);
   });
 
   it('refuses a build whose retirement it has seen, or has a checkpoint for', async () => {
     append(real, manifestOf([COORDINATOR, NEXT], [alice]), [alice]);
-    const [old, pod, next] = [stolen(), newPod(), await stage.scene.start(NEXT)];
-    const retired = await stage.scene.start(COORDINATOR, old);
-    const prover = stage.hardware.prover(WORKLOAD);
-    const open = stage.scene.client({ endpoints: [retired.address], approvedBuilds: pod, prover });
+    const [old, pod, next] = [stolen(), newPod(), await harness.fixture.start(NEXT)];
+    const retired = await harness.fixture.start(COORDINATOR, old);
+    const prover = harness.hardware.prover(WORKLOAD);
+    const open = harness.fixture.client({
+      endpoints: [retired.address],
+      approvedBuilds: pod,
+      prover,
+    });
     await open.getTrust();
     append(real, manifestOf([NEXT], [alice]), [alice]);
     await issue(pod, next);
@@ -225,7 +232,7 @@ describe('a pod that follows its owners (I12)', () => {
     const later = newPod(checkpoint());
     expect(await issue(later, next)).toBe(3);
     // An approved build on old disks does not bring the retired one back.
-    await issue(later, await stage.scene.start(NEXT, old));
+    await issue(later, await harness.fixture.start(NEXT, old));
     await expectRefused(later, retired, UNAPPROVED);
     for (let count = 0; count < 2; count += 1)
       append(old, manifestOf([COORDINATOR], [alice]), [alice]);
@@ -235,9 +242,9 @@ describe('a pod that follows its owners (I12)', () => {
   it('goes back to an older manifest once for each accepted loss', async () => {
     const [backup, pod] = [stolen(), newPod()];
     append(real, manifestOf([COORDINATOR], [alice]), [alice]);
-    const prover = stage.hardware.prover(WORKLOAD);
-    const { address } = await stage.scene.start(COORDINATOR);
-    const client = stage.scene.client({ endpoints: [address], approvedBuilds: pod, prover });
+    const prover = harness.hardware.prover(WORKLOAD);
+    const { address } = await harness.fixture.start(COORDINATOR);
+    const client = harness.fixture.client({ endpoints: [address], approvedBuilds: pod, prover });
     await client.issueCredentials({ privateKey });
     Object.assign(real, backup).recover({ acceptedMissing: [NEWER_STATE_GIVEN_UP] });
     await client.issueCredentials({ privateKey });
@@ -258,13 +265,16 @@ describe('a pod that follows its owners (I12)', () => {
       ...replayed,
       generation: generation(3),
     });
-    await expectRefused(pod, await stage.scene.start(IMPOSTER, fork), REFUSED);
+    await expectRefused(pod, await harness.fixture.start(IMPOSTER, fork), REFUSED);
     append(real, manifestOf([NEXT], [alice]), [alice]);
-    expect(await issue(pod, await stage.scene.start(NEXT))).toBe(3);
+    expect(await issue(pod, await harness.fixture.start(NEXT))).toBe(3);
   });
 
   it('takes no refusal from an unapproved build, which could fence its volumes', async () => {
-    const [bad, good] = [await stage.scene.start(IMPOSTER), await stage.scene.start(COORDINATOR)];
+    const [bad, good] = [
+      await harness.fixture.start(IMPOSTER),
+      await harness.fixture.start(COORDINATOR),
+    ];
     bad.faults.before = () => {
       throw new PublicError('FAILED_PRECONDITION', 'VOLUME_NOT_HOLDER', 'forged');
     };
@@ -277,8 +287,8 @@ describe('a pod that follows its owners (I12)', () => {
     for (let count = 0; count < 2; count += 1) append(fork, rogue(), [alice]);
     append(real, manifestOf([COORDINATOR], [bob]), [alice]);
     const [bad, good] = [
-      await stage.scene.start(IMPOSTER, fork),
-      await stage.scene.start(COORDINATOR),
+      await harness.fixture.start(IMPOSTER, fork),
+      await harness.fixture.start(COORDINATOR),
     ];
     let seen: Promise<unknown> | undefined;
     bad.faults.before = async () => void (await (seen ??= issue(pod, good)));
@@ -287,9 +297,9 @@ describe('a pod that follows its owners (I12)', () => {
   });
 
   it('starts from no state before its checkpoint, even at a build that it knows', async () => {
-    const old = await stage.scene.start(COORDINATOR, stolen());
+    const old = await harness.fixture.start(COORDINATOR, stolen());
     append(real, manifestOf([COORDINATOR], [bob]), [alice]);
-    const [pod, current] = [newPod(checkpoint()), await stage.scene.start(COORDINATOR)];
+    const [pod, current] = [newPod(checkpoint()), await harness.fixture.start(COORDINATOR)];
     current.faults.before = (method) => {
       if (method === 'issueCredentials') throw new PublicError('ABORTED', 'CUT', 'by the host');
     };
@@ -301,7 +311,7 @@ describe('a pod that follows its owners (I12)', () => {
     const [first, manifest] = [checkpoint(), manifestOf([NEXT], [alice])];
     for (let count = 0; count < 1_000; count += 1) append(real, manifest, []);
     append(real, manifest, [alice]);
-    const next = await stage.scene.start(NEXT);
+    const next = await harness.fixture.start(NEXT);
     for (const [binding, requests] of [
       [{}, 1],
       [first, 2],
@@ -325,7 +335,7 @@ describe('a pod that follows its owners (I12)', () => {
     ['a release', 'unsupported', 4],
   ] as const)('learns the builds and the first owners from %s', async (_name, excerpt, calls) => {
     append(real, manifestOf([COORDINATOR], [alice]), [alice]);
-    const replica = await stage.scene.start(COORDINATOR);
+    const replica = await harness.fixture.start(COORDINATOR);
     if (excerpt !== undefined) replica.faults.excerpt = excerpt;
     const firstOwners = { owners: manifestOf([COORDINATOR], [alice]).owners, threshold: 1 };
     const pod = newPod(excerpt === undefined ? {} : checkpoint());

@@ -7,9 +7,9 @@ import { epoch, generation, sha256Hex, slotName, unixMillis, type UnixMillis } f
 import { TestLog, type Faults } from '@witan/client/testing';
 import { LOG_LIMITS, type LeafEvent, type LogLeaf } from '@witan/manifest';
 import { memoryFloorStore, type Client, type LeafRange } from '../src/index.ts';
-import { code, Stage } from './support/stage.ts';
+import { code, Harness } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 const hash = sha256Hex('ab'.repeat(32));
 
 function leaf(number: number, event: LeafEvent): LogLeaf {
@@ -35,15 +35,15 @@ const issuance = (number: number): LogLeaf =>
 
 /** A cluster whose log has so many leaves, every third an approval. */
 async function logged(count: number, log = new TestLog()): Promise<Client> {
-  const client = await stage.settled(1);
+  const client = await harness.settled(1);
   log.pageMax = 7;
   for (let at = 0; at < count; at += 1) log.append(at % 3 === 0 ? approval(at) : issuance(at));
-  stage.scene.cluster.log = log;
+  harness.fixture.cluster.log = log;
   return client;
 }
 
 function faults(): Faults {
-  return stage.scene.replicas[0]?.faults ?? expect.fail();
+  return harness.fixture.replicas[0]?.faults ?? expect.fail();
 }
 
 const numbersOf = ({ leaves }: { readonly leaves: readonly { readonly number: number }[] }) =>
@@ -70,7 +70,7 @@ describe('a part of the log', () => {
       const log = new TestLog();
       log.pageMax = 7;
       log.append(...range(0, 50).map(issuance));
-      stage.scene.cluster.log = log;
+      harness.fixture.cluster.log = log;
       const fetched = await client.getLeaves(asked);
       expect(fetched).toMatchObject({ from, to, isPruned: false, head: { size: 50 } });
       expect(numbersOf(fetched)).toEqual(range(from, to));
@@ -107,7 +107,7 @@ describe('a part of the log', () => {
     [
       'a later page',
       (answer) => {
-        const page = stage.scene.cluster.log.page({ from: 15n, size: 30n });
+        const page = harness.fixture.cluster.log.page({ from: 15n, size: 30n });
         return { ...answer, leaves: page?.leaves ?? [] };
       },
     ],
@@ -143,7 +143,7 @@ describe('a part of the log', () => {
 
   it('says where older leaves are no longer kept', async () => {
     const client = await logged(50);
-    stage.scene.cluster.log.keptFrom = 20;
+    harness.fixture.cluster.log.keptFrom = 20;
     expect(await client.getLeaves()).toMatchObject({ from: 20, to: 50, isPruned: true });
     expect(await client.getLeaves({ from: 25 })).toMatchObject({ from: 25, isPruned: false });
     expect(await client.getLeaves({ to: 15 })).toMatchObject({ from: 15, to: 15, isPruned: true });
@@ -154,33 +154,33 @@ describe('a log since it was verified', () => {
   it('is what came after the head that was kept, and goes on from there (I6)', async () => {
     await logged(50);
     const store = memoryFloorStore();
-    const { scene } = stage;
-    expect(await scene.client({ store }).verify()).toMatchObject({ ok: true });
-    expect(await scene.client({ store }).getLeaves({ sinceSeen: true })).toMatchObject({
+    const { fixture } = harness;
+    expect(await fixture.client({ store }).verify()).toMatchObject({ ok: true });
+    expect(await fixture.client({ store }).getLeaves({ sinceSeen: true })).toMatchObject({
       from: 50,
       to: 50,
     });
-    scene.cluster.log.append(...range(50, 70).map(approval));
-    const since = await scene.client({ store }).getLeaves({ sinceSeen: true });
+    fixture.cluster.log.append(...range(50, 70).map(approval));
+    const since = await fixture.client({ store }).getLeaves({ sinceSeen: true });
     expect(numbersOf(since)).toEqual(range(50, 70));
-    const newest = await scene.client({ store }).getLeaves({ sinceSeen: true, limit: 5 });
+    const newest = await fixture.client({ store }).getLeaves({ sinceSeen: true, limit: 5 });
     expect(numbersOf(newest)).toEqual(range(65, 70));
     // Nothing was verified by that, so the head is not kept.
-    const again = await scene.client({ store }).getLeaves({ sinceSeen: true });
+    const again = await fixture.client({ store }).getLeaves({ sinceSeen: true });
     expect(again.from).toBe(50);
 
     // A fork: the same number of leaves and more, but others.
     const fork = new TestLog();
     fork.append(...range(100, 180).map(approval));
-    scene.cluster.log = fork;
+    fixture.cluster.log = fork;
     for (const limit of [80, 5]) {
-      const forked = scene.client({ store }).getLeaves({ sinceSeen: true, limit });
+      const forked = fixture.client({ store }).getLeaves({ sinceSeen: true, limit });
       await expect(forked).rejects.toEqual(code('CLIENT_LOG_INCONSISTENT'));
     }
     const shorter = new TestLog();
     shorter.append(...range(0, 40).map(approval));
-    scene.cluster.log = shorter;
-    const shrunk = scene.client({ store }).getLeaves({ sinceSeen: true });
+    fixture.cluster.log = shorter;
+    const shrunk = fixture.client({ store }).getLeaves({ sinceSeen: true });
     await expect(shrunk).rejects.toEqual(code('CLIENT_LOG_INCONSISTENT'));
   });
 
@@ -189,16 +189,16 @@ describe('a log since it was verified', () => {
     const limits = { ...LOG_LIMITS, tileLevel: 2, blockLevel: 4, leafHashesMax: 16 };
     await logged(5, new TestLog({ ...limits, tiledLeavesMax: 32 }));
     const store = memoryFloorStore();
-    const { scene } = stage;
+    const { fixture } = harness;
     const logOf = async () => {
-      const report = await scene.client({ store }).verify();
+      const report = await fixture.client({ store }).verify();
       return { report, check: report.checks.find(({ name }) => name === 'log') };
     };
     expect((await logOf()).check?.kind).toBe('passed');
-    const { log } = scene.cluster;
+    const { log } = fixture.cluster;
     log?.append(...range(5, 150).map(approval));
     if (log !== undefined) log.keptFrom = 136;
-    const client = scene.client({ store });
+    const client = fixture.client({ store });
     await expect(client.getLeaves({ sinceSeen: true })).rejects.toMatchObject({
       code: 'CLIENT_REQUEST_REFUSED',
       fields: { remoteCode: 'MERKLE_PRUNED' },

@@ -8,9 +8,9 @@ import { signP256 } from '@witan/keys';
 import { rotationBytes, rotationOfText, slotChangeBytes, type LogLeaf } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
 import { memoryFloorStore, type VerifyCheck } from '../src/index.ts';
-import { Stage } from './support/stage.ts';
+import { Harness } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 const THREE = ['witan-0', 'witan-1', 'witan-2'].map(slotName);
 const FIVE = [...THREE, slotName('witan-3'), slotName('witan-4')];
 
@@ -22,8 +22,8 @@ interface How {
 
 /** Signs at the place that the cluster is at, and has the cluster record it. */
 function rotated(words: string, how: How = {}): ApprovedChange {
-  const { cluster } = stage.scene;
-  const { by = stage.scene.alice, at = cluster.head, inEpoch = cluster.epoch } = how;
+  const { cluster } = harness.fixture;
+  const { by = harness.fixture.alice, at = cluster.head, inEpoch = cluster.epoch } = how;
   const number = cluster.rotations.length;
   const step = rotationOfText(words) ?? expect.fail(words);
   const place = { clusterId: cluster.clusterId, epoch: epoch(inEpoch), previousTransition: at };
@@ -32,7 +32,7 @@ function rotated(words: string, how: How = {}): ApprovedChange {
 }
 
 function scaled(from = THREE, to = FIVE): ApprovedChange {
-  const { cluster, alice } = stage.scene;
+  const { cluster, alice } = harness.fixture;
   const { clusterId, head: at, epoch: era } = cluster;
   const number = cluster.slotChanges.length;
   const place = { clusterId, epoch: epoch(era), previousTransition: at, number };
@@ -47,7 +47,7 @@ function record(
   at: Sha256Hex,
   what: ApprovedChange,
 ): ApprovedChange {
-  const { cluster } = stage.scene;
+  const { cluster } = harness.fixture;
   cluster.index += 1;
   const signature = signP256(by.privateKey, content);
   const approval = { ownerFingerprint: fromHex(by.pair.fingerprint), signature };
@@ -64,19 +64,19 @@ function record(
 }
 
 async function checked(): Promise<VerifyCheck> {
-  const { checks } = await stage.scene.client().verify();
+  const { checks } = await harness.fixture.client().verify();
   return checks.find(({ name }) => name === 'changes') ?? expect.fail('no check');
 }
 
 async function nextManifest(): Promise<void> {
-  const client = stage.scene.client();
-  await stage.scene.set(client, stage.scene.manifest({ workloads: {} }));
+  const client = harness.fixture.client();
+  await harness.fixture.set(client, harness.fixture.manifest({ workloads: {} }));
 }
 
 describe('verify of rotations and slot changes', () => {
   it('checks each at its own manifest and epoch, over as many answers as it takes', async () => {
-    await stage.settled(1);
-    const { cluster } = stage.scene;
+    await harness.settled(1);
+    const { cluster } = harness.fixture;
     cluster.changesPageMax = 1;
     rotated('sealing');
     scaled();
@@ -118,7 +118,7 @@ describe('verify of rotations and slot changes', () => {
       'CHANGE_OFF_HISTORY',
     ],
   ])('refuses %s by a code', async (_what, tamper, code) => {
-    await stage.settled(1);
+    await harness.settled(1);
     rotated('sealing');
     tamper(rotated('root prepare'));
     const check = await checked();
@@ -128,16 +128,16 @@ describe('verify of rotations and slot changes', () => {
   });
 
   it('refuses what a stranger approved, and what was approved for another epoch', async () => {
-    await stage.settled(1);
+    await harness.settled(1);
     rotated('sealing', { by: makeOwner('eve') });
     expect(await checked()).toMatchObject({ kind: 'failed', code: 'APPROVAL_UNKNOWN_OWNER' });
-    stage.scene.cluster.rotations.length = 0;
+    harness.fixture.cluster.rotations.length = 0;
     rotated('sealing', { inEpoch: 2 });
     expect(await checked()).toMatchObject({ kind: 'failed', code: 'APPROVAL_SIGNATURE_INVALID' });
   });
 
   it('refuses other slots than owners signed, and lists that do not go on', async () => {
-    await stage.settled(1);
+    await harness.settled(1);
     const change = scaled();
     change.toSlots = [...THREE, 'evil-3', 'evil-4'];
     expect(await checked()).toMatchObject({ kind: 'failed', code: 'APPROVAL_SIGNATURE_INVALID' });
@@ -147,10 +147,10 @@ describe('verify of rotations and slot changes', () => {
   });
 
   it('judges those from before what a client has verified as strictly as later ones', async () => {
-    await stage.settled(1);
+    await harness.settled(1);
     const store = memoryFloorStore();
     const again = async () => {
-      const { checks } = await stage.scene.client({ store }).verify();
+      const { checks } = await harness.fixture.client({ store }).verify();
       return checks.find(({ name }) => name === 'changes') ?? expect.fail('no check');
     };
     rotated('sealing');
@@ -169,8 +169,8 @@ describe('verify of rotations and slot changes', () => {
   });
 
   it('misses a record that the audit log tells of', async () => {
-    await stage.settled(1);
-    const { cluster } = stage.scene;
+    await harness.settled(1);
+    const { cluster } = harness.fixture;
     rotated('sealing');
     const place = { epoch: 1, generation: 1, timeMs: Date.now(), index: cluster.index };
     const leaf = { ...place, kind: 'rotation', number: 1, step: 'sealing', version: 0 };
@@ -183,15 +183,15 @@ describe('verify of rotations and slot changes', () => {
   });
 
   it('refuses a step that this build does not know', async () => {
-    await stage.settled(1);
+    await harness.settled(1);
     rotated('sealing');
-    const [replica] = stage.scene.replicas;
+    const [replica] = harness.fixture.replicas;
     if (replica === undefined) throw new Error('one replica');
     replica.faults.changes = (answer) => ({
       ...answer,
       rotations: [{ number: 1n, step: 'moon shine' }],
     });
-    const report = await stage.scene.client().verify();
+    const report = await harness.fixture.client().verify();
     expect(report.ok).toBe(false);
     expect(report.replicas[0]?.code).toBe('CLIENT_ANSWER_MALFORMED');
   });

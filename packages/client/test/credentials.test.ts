@@ -1,19 +1,20 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { toHex, type Crypto } from '@witan/core';
 import { nodeCrypto, spkiOf } from '@witan/keys';
-import { Scene, WORKLOAD } from '@witan/client/testing';
+import { Fixture, WORKLOAD } from '@witan/client/testing';
 import { describe, expect, it } from 'vitest';
 import { type Client } from '../src/index.ts';
-import { Stage, code } from './support/stage.ts';
+import { Harness, code } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 
 describe('credentials', () => {
   const key = (): KeyObject => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
-  const initializer = (): Client => stage.scene.client({ prover: stage.hardware.prover(WORKLOAD) });
+  const initializer = (): Client =>
+    harness.fixture.client({ prover: harness.hardware.prover(WORKLOAD) });
 
   it('come with certificate, secrets and the manifest, all verified', async () => {
-    await stage.settled(1);
+    await harness.settled(1);
     const credentials = await initializer().issueCredentials({ privateKey: key() });
     expect(credentials.workload).toBe('web');
     expect([...credentials.secrets.keys()]).toEqual(['database', 'session']);
@@ -22,14 +23,14 @@ describe('credentials', () => {
   });
 
   it('take one check of P-384 and four of RSA of a client that knows nothing (I1)', async () => {
-    await stage.settled(1);
-    const prover = stage.hardware.prover(WORKLOAD);
+    await harness.settled(1);
+    const prover = harness.hardware.prover(WORKLOAD);
     const counted: Record<string, number> = {};
     const verify: Crypto['verify'] = (check) => {
       counted[check.algorithm] = (counted[check.algorithm] ?? 0) + 1;
       return nodeCrypto.verify(check);
     };
-    const client = stage.scene.client({ prover, crypto: { ...nodeCrypto, verify } });
+    const client = harness.fixture.client({ prover, crypto: { ...nodeCrypto, verify } });
     await client.issueCredentials({ privateKey: key() });
     // Report; root, intermediate, key and list; mark.
     const first = { 'ecdsa-p384-sha384': 1, 'rsa-pss-sha384': 4, 'ecdsa-p256-sha256': 1 };
@@ -40,9 +41,9 @@ describe('credentials', () => {
   });
 
   it('are refused to evidence that the manifest does not list', async () => {
-    await stage.settled(1);
-    const client = stage.scene.client({
-      prover: stage.hardware.prover({ ...WORKLOAD, hostData: '00'.repeat(32) }),
+    await harness.settled(1);
+    const client = harness.fixture.client({
+      prover: harness.hardware.prover({ ...WORKLOAD, hostData: '00'.repeat(32) }),
     });
     await expect(client.issueCredentials({ privateKey: key() })).rejects.toThrow(
       code('CLIENT_EVIDENCE_REFUSED'),
@@ -59,9 +60,9 @@ describe('credentials', () => {
     ['another root', 'root', 'CLIENT_CERTIFICATE_INVALID'],
     ['a later generation', 'generation', 'CLIENT_ANSWER_INCONSISTENT'],
   ] as const)('are refused with %s', async (_what, fault, expected) => {
-    await stage.settled(1);
+    await harness.settled(1);
     const stolen = await initializer().issueCredentials({ privateKey: key() });
-    const other = new Scene(stage.hardware);
+    const other = new Fixture(harness.hardware);
     await other.start();
     await other.set(other.client(), other.manifest());
     const secrets = [{ name: 'database', value: new Uint8Array(32) }];
@@ -72,10 +73,10 @@ describe('credentials', () => {
       few: { secrets },
       workload: { workload: 'db' },
       manifest: {
-        manifest: stage.scene.manifest({
+        manifest: harness.fixture.manifest({
           workloads: {
             web: {
-              referenceValues: [stage.hardware.referenceValues(WORKLOAD)],
+              referenceValues: [harness.hardware.referenceValues(WORKLOAD)],
               dnsNames: ['bank'],
             },
           },
@@ -84,15 +85,15 @@ describe('credentials', () => {
       root: { rootCertificate: other.cluster.root?.certificateDer ?? new Uint8Array() },
       generation: { generation: 2n },
     }[fault];
-    for (const { faults } of stage.scene.replicas)
+    for (const { faults } of harness.fixture.replicas)
       faults.issue = (answer) => ({ ...answer, ...changes });
-    const client = stage.scene.client({ prover: stage.hardware.prover(WORKLOAD) });
+    const client = harness.fixture.client({ prover: harness.hardware.prover(WORKLOAD) });
     await expect(client.issueCredentials({ privateKey: key() })).rejects.toThrow(code(expected));
     await other.close();
   });
 
   it('are for the key that was offered', async () => {
-    await stage.settled(1);
+    await harness.settled(1);
     const privateKey = key();
     const { certificate } = await initializer().issueCredentials({ privateKey });
     expect(toHex(certificate)).toContain(toHex(spkiOf(privateKey)));

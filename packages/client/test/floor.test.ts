@@ -1,10 +1,10 @@
 import { clusterId, fromHex, generation, unixMillis, type Epoch } from '@witan/core';
-import { COORDINATOR, Scene, TestCluster } from '@witan/client/testing';
+import { COORDINATOR, Fixture, TestCluster } from '@witan/client/testing';
 import { describe, expect, it } from 'vitest';
 import { memoryFloorStore } from '../src/index.ts';
-import { Stage, code } from './support/stage.ts';
+import { Harness, code } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 
 describe('the floor (I6)', () => {
   const epochs = (number: number): Epoch => number as Epoch;
@@ -15,37 +15,37 @@ describe('the floor (I6)', () => {
     ['another transition', { transitionHash: 'a'.repeat(64) as never }, 'CLIENT_HISTORY_FORKED'],
     ['another cluster', { clusterId: clusterId('b'.repeat(64)) }, 'CLIENT_OTHER_CLUSTER'],
   ] as const)('refuses a mark with %s', async (_what, changes, expected) => {
-    const client = await stage.settled();
-    for (const { faults } of stage.scene.replicas) {
+    const client = await harness.settled();
+    for (const { faults } of harness.fixture.replicas) {
       faults.deployment = (answer) => ({
         ...answer,
-        highWaterMark: stage.scene.cluster.mark(changes),
+        highWaterMark: harness.fixture.cluster.mark(changes),
       });
     }
     await expect(client.getDeployment()).rejects.toThrow(code(expected));
   });
 
   it('refuses a recovered cluster that waits for its first manifest (I12)', async () => {
-    await stage.withReplicas(1);
-    stage.scene.cluster.epoch = 2;
-    const asked = stage.scene.client().getDeployment();
+    await harness.withReplicas(1);
+    harness.fixture.cluster.epoch = 2;
+    const asked = harness.fixture.client().getDeployment();
     await expect(asked).rejects.toThrow(code('CLIENT_ANSWER_INCONSISTENT'));
   });
 
   it('refuses a lower epoch', async () => {
-    const client = await stage.settled();
-    stage.scene.cluster.recover();
-    stage.scene.cluster.recover();
+    const client = await harness.settled();
+    harness.fixture.cluster.recover();
+    harness.fixture.cluster.recover();
     await client.getDeployment();
-    stage.scene.cluster.recoveries.pop();
-    stage.scene.cluster.epoch = 2;
+    harness.fixture.cluster.recoveries.pop();
+    harness.fixture.cluster.epoch = 2;
     await expect(client.getDeployment()).rejects.toThrow(code('CLIENT_BELOW_FLOOR'));
     expect(client.known.floor?.epoch).toBe(epochs(3));
   });
 
   it('refuses a cluster that recovered from below it and grew past it (I7, I15)', async () => {
-    const client = await stage.settled();
-    const { cluster } = stage.scene;
+    const client = await harness.settled();
+    const { cluster } = harness.fixture;
     const transitionHash = cluster.head;
     const from = { epoch: epochs(1), term: 1, generation: generation(1), transitionHash };
     cluster.recover({ from: { ...from, index: cluster.index - 1 } });
@@ -57,18 +57,18 @@ describe('the floor (I6)', () => {
   });
 
   it('refuses another recovery of an epoch that it has seen, also from a store (I7)', async () => {
-    await stage.withReplicas(1);
+    await harness.withReplicas(1);
     const store = memoryFloorStore();
-    const client = stage.scene.client({ store });
-    await stage.scene.set(client, stage.scene.manifest());
-    const { cluster } = stage.scene;
+    const client = harness.fixture.client({ store });
+    await harness.fixture.set(client, harness.fixture.manifest());
+    const { cluster } = harness.fixture;
     cluster.recover();
     await client.getDeployment();
     const [seen] = cluster.recoveries;
     if (seen === undefined) throw new Error('there is a recovery');
     cluster.recoveries.splice(0, 1, { ...seen, timeMs: unixMillis(5) });
     cluster.index += 100;
-    for (const one of [client, stage.scene.client({ store })]) {
+    for (const one of [client, harness.fixture.client({ store })]) {
       await expect(one.getDeployment()).rejects.toMatchObject({
         code: 'CLIENT_HISTORY_FORKED',
         fields: { check: 'recoveries' },
@@ -76,7 +76,7 @@ describe('the floor (I6)', () => {
     }
     // Nor does one more recovery hide the fork.
     cluster.recover();
-    await expect(stage.scene.client({ store }).getDeployment()).rejects.toMatchObject({
+    await expect(harness.fixture.client({ store }).getDeployment()).rejects.toMatchObject({
       code: 'CLIENT_HISTORY_FORKED',
     });
   });
@@ -91,13 +91,13 @@ describe('the floor (I6)', () => {
       }),
     ],
   ] as const)('refuses a later epoch with %s for its recovery', async (_name, pick) => {
-    const client = await stage.settled();
-    const { cluster } = stage.scene;
+    const client = await harness.settled();
+    const { cluster } = harness.fixture;
     cluster.recover();
     cluster.recover();
     const [first, last] = cluster.wireRecoveries();
     if (first === undefined || last === undefined) throw new Error('there are two');
-    for (const { faults } of stage.scene.replicas) {
+    for (const { faults } of harness.fixture.replicas) {
       faults.deployment = ({ recovery: _dropped, ...answer }) => ({
         ...answer,
         ...pick(first, last.recovery),
@@ -107,50 +107,50 @@ describe('the floor (I6)', () => {
   });
 
   it('survives in a store, for another client', async () => {
-    await stage.withReplicas(1);
+    await harness.withReplicas(1);
     const store = memoryFloorStore();
-    await stage.scene.set(stage.scene.client({ store }), stage.scene.manifest());
-    stage.scene.cluster.index -= 1;
+    await harness.fixture.set(harness.fixture.client({ store }), harness.fixture.manifest());
+    harness.fixture.cluster.index -= 1;
     const [expected] = await store.list();
     if (expected === undefined) throw new Error('nothing was pinned');
-    const later = stage.scene.client({ expected });
+    const later = harness.fixture.client({ expected });
     await expect(later.getDeployment()).rejects.toThrow(code('CLIENT_BELOW_FLOOR'));
   });
 
   it('is raised in a store by a history that was shown', async () => {
-    await stage.withReplicas(1);
+    await harness.withReplicas(1);
     const store = memoryFloorStore();
-    await stage.scene.set(stage.scene.client({ store }), stage.scene.manifest());
-    stage.scene.cluster.index += 5;
-    await stage.scene.client({ store }).getHistory();
+    await harness.fixture.set(harness.fixture.client({ store }), harness.fixture.manifest());
+    harness.fixture.cluster.index += 5;
+    await harness.fixture.client({ store }).getHistory();
     const [shown] = await store.list();
-    expect(shown?.floor.commitIndex).toBe(stage.scene.cluster.index);
+    expect(shown?.floor.commitIndex).toBe(harness.fixture.cluster.index);
   });
 
   it('in a store holds for a client that was told nothing else', async () => {
-    await stage.withReplicas(1);
+    await harness.withReplicas(1);
     const store = memoryFloorStore();
-    await stage.scene.set(stage.scene.client({ store }), stage.scene.manifest());
-    stage.scene.cluster.index -= 1;
+    await harness.fixture.set(harness.fixture.client({ store }), harness.fixture.manifest());
+    harness.fixture.cluster.index -= 1;
     const refused = code('CLIENT_BELOW_FLOOR');
-    await expect(stage.scene.client({ store }).getDeployment()).rejects.toThrow(refused);
-    await expect(stage.scene.client({ store }).getHistory()).rejects.toThrow(refused);
-    const report = await stage.scene.client({ store }).verify();
+    await expect(harness.fixture.client({ store }).getDeployment()).rejects.toThrow(refused);
+    await expect(harness.fixture.client({ store }).getHistory()).rejects.toThrow(refused);
+    const report = await harness.fixture.client({ store }).verify();
     expect(report.replicas[0]?.code).toBe('CLIENT_BELOW_FLOOR');
-    stage.scene.cluster.index += 1;
-    stage.scene.cluster.manifests.pop();
-    stage.scene.cluster.transitions.pop();
-    await expect(stage.scene.client({ store }).getDeployment()).rejects.toThrow(refused);
+    harness.fixture.cluster.index += 1;
+    harness.fixture.cluster.manifests.pop();
+    harness.fixture.cluster.transitions.pop();
+    await expect(harness.fixture.client({ store }).getDeployment()).rejects.toThrow(refused);
   });
 
   it('refuses a mark under another key', async () => {
-    const client = await stage.settled();
+    const client = await harness.settled();
     const forger = new TestCluster();
-    for (const { faults } of stage.scene.replicas) {
+    for (const { faults } of harness.fixture.replicas) {
       faults.deployment = (answer) => ({
         ...answer,
         highWaterMark: {
-          mark: stage.scene.cluster.mark().mark,
+          mark: harness.fixture.cluster.mark().mark,
           signature: forger.mark().signature,
         },
       });
@@ -159,21 +159,21 @@ describe('the floor (I6)', () => {
   });
 
   it('refuses a cluster that forgot its manifest', async () => {
-    const client = await stage.settled();
-    stage.scene.cluster.manifests.pop();
-    stage.scene.cluster.transitions.pop();
+    const client = await harness.settled();
+    harness.fixture.cluster.manifests.pop();
+    harness.fixture.cluster.transitions.pop();
     await expect(client.getDeployment()).rejects.toThrow(code('CLIENT_BELOW_FLOOR'));
   });
 
   it('refuses genuine Coordinators of another cluster (diversion)', async () => {
-    const client = await stage.settled();
+    const client = await harness.settled();
     const { known } = client;
-    const other = new Scene(stage.hardware);
+    const other = new Fixture(harness.hardware);
     await other.start();
     await other.set(other.client(), other.manifest());
     const endpoints = other.replicas.map(({ address }) => address);
     await expect(
-      stage.scene.client({ endpoints, expected: known }).getDeployment(),
+      harness.fixture.client({ endpoints, expected: known }).getDeployment(),
     ).rejects.toThrow(code('CLIENT_OTHER_CLUSTER'));
     await other.close();
   });
@@ -189,18 +189,20 @@ describe('an answer is refused that', () => {
     ['has no mesh CA', { meshCaCertificate: fromHex('30') }, 'CLIENT_CERTIFICATE_INVALID'],
     ['has another history key', { historyPublicKey: fromHex('00') }, 'CLIENT_PIN_MISMATCH'],
   ] as const)('%s', async (_what, changes, expected) => {
-    const client = await stage.settled();
-    for (const { faults } of stage.scene.replicas) {
+    const client = await harness.settled();
+    for (const { faults } of harness.fixture.replicas) {
       faults.deployment = (answer) => ({ ...answer, ...changes });
     }
     await expect(client.getDeployment()).rejects.toThrow(code(expected));
   });
 
   it('serves a manifest that does not list the Coordinator', async () => {
-    const client = await stage.settled();
+    const client = await harness.settled();
     const other = { ...COORDINATOR, measurement: 'dd'.repeat(48) };
-    const foreign = stage.scene.manifest({ coordinators: [stage.hardware.referenceValues(other)] });
-    for (const { faults } of stage.scene.replicas) {
+    const foreign = harness.fixture.manifest({
+      coordinators: [harness.hardware.referenceValues(other)],
+    });
+    for (const { faults } of harness.fixture.replicas) {
       faults.deployment = (answer) => ({ ...answer, manifest: foreign.bytes });
     }
     await expect(client.getDeployment()).rejects.toThrow(code('CLIENT_COORDINATOR_UNLISTED'));

@@ -1,26 +1,26 @@
-import type { Scene } from '@witan/client/testing';
+import type { Fixture } from '@witan/client/testing';
 import { describe, expect, it } from 'vitest';
-import { Stage, code } from './support/stage.ts';
+import { Harness, code } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 
 describe('the history', () => {
   it('is verified from the first transition on', async () => {
-    const client = await stage.settled();
-    await stage.scene.set(client, stage.scene.manifest({ workloads: {} }));
+    const client = await harness.settled();
+    await harness.fixture.set(client, harness.fixture.manifest({ workloads: {} }));
     const { history } = await client.getHistory();
     expect(history.transitions.map(({ generation: number }) => number)).toEqual([1, 2]);
-    expect(history.head).toBe(stage.scene.cluster.head);
+    expect(history.head).toBe(harness.fixture.cluster.head);
   });
 
   it('is put together from parts, and refused where one of them is missing', async () => {
-    const client = await stage.settled();
+    const client = await harness.settled();
     for (const change of [{ workloads: {} }, {}, { workloads: {} }]) {
-      await stage.scene.set(client, stage.scene.manifest(change));
+      await harness.fixture.set(client, harness.fixture.manifest(change));
     }
     let asked = 0;
     const limitTo = (last: number): void => {
-      for (const { faults } of stage.scene.replicas) {
+      for (const { faults } of harness.fixture.replicas) {
         faults.history = (answer) => {
           asked += 1;
           return { ...answer, records: asked > last ? [] : (answer.records ?? []).slice(0, 1) };
@@ -30,7 +30,7 @@ describe('the history', () => {
     limitTo(4);
     const { history } = await client.getHistory();
     expect(history.transitions).toHaveLength(4);
-    expect(history.head).toBe(stage.scene.cluster.head);
+    expect(history.head).toBe(harness.fixture.cluster.head);
     expect(asked).toBe(4);
     asked = 0;
     limitTo(3);
@@ -38,8 +38,8 @@ describe('the history', () => {
   });
 
   it('is an error before the first manifest', async () => {
-    await stage.withReplicas(1);
-    await expect(stage.scene.client().getHistory()).rejects.toThrow(code('CLIENT_NO_MANIFEST'));
+    await harness.withReplicas(1);
+    await expect(harness.fixture.client().getHistory()).rejects.toThrow(code('CLIENT_NO_MANIFEST'));
   });
 
   it.each([
@@ -49,9 +49,9 @@ describe('the history', () => {
     ['changes the order', () => [1, 0]],
     ['is empty', () => []],
   ])('is refused when it %s', async (_what, pick: (length: number) => readonly number[]) => {
-    const client = await stage.settled();
-    await stage.scene.set(client, stage.scene.manifest({ workloads: {} }));
-    for (const { faults } of stage.scene.replicas) {
+    const client = await harness.settled();
+    await harness.fixture.set(client, harness.fixture.manifest({ workloads: {} }));
+    for (const { faults } of harness.fixture.replicas) {
       faults.history = (answer) => {
         const records = answer.records ?? [];
         return {
@@ -64,20 +64,20 @@ describe('the history', () => {
   });
 
   it('is refused when it is long, consistent and not the one seen before', async () => {
-    stage.empty();
-    const fork = stage.scene;
+    harness.empty();
+    const fork = harness.fixture;
     await fork.start();
     const forkClient = fork.client();
     await fork.set(forkClient, fork.manifest({ workloads: {} }));
     await fork.set(forkClient, fork.manifest());
-    const divided = stage.scene.client({
+    const divided = harness.fixture.client({
       // Another first transition under the same key: what a rolled-back majority could show.
       expected: { ...forkClient.known, ...withFloor(fork) },
     });
     await expect(divided.getHistory()).rejects.toThrow(code('CLIENT_HISTORY_FORKED'));
   });
 
-  function withFloor(fork: Scene): object {
+  function withFloor(fork: Fixture): object {
     return {
       floor: {
         clusterId: fork.cluster.clusterId,

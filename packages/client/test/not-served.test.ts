@@ -5,14 +5,14 @@ import { TestCluster, WORKLOAD } from '@witan/client/testing';
 import { expect, it } from 'vitest';
 import { TransportError } from '@witan/transport';
 import { ClientError, type Client, type ClientEvent } from '../src/index.ts';
-import { Stage } from './support/stage.ts';
+import { Harness } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 const key = (): KeyObject => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
 
 function initializer(events: ClientEvent[] = [], timeoutMs = 10_000): Client {
-  const prover = stage.hardware.prover(WORKLOAD);
-  return stage.scene.client({
+  const prover = harness.hardware.prover(WORKLOAD);
+  return harness.fixture.client({
     prover,
     timeoutMs,
     onEvent: (event) => void events.push(event),
@@ -20,13 +20,13 @@ function initializer(events: ClientEvent[] = [], timeoutMs = 10_000): Client {
 }
 
 it('hears that no manifest is set', async () => {
-  await stage.withReplicas(2);
+  await harness.withReplicas(2);
   const asked = initializer().issueCredentials({ privateKey: key() });
   await expect(asked).rejects.toMatchObject({ code: 'CLIENT_NO_MANIFEST' });
 });
 
 it('hears what the cluster waits for in the end, and asks ever more seldom', async () => {
-  const { replicas } = await stage.withReplicas(2);
+  const { replicas } = await harness.withReplicas(2);
   const explanation = 'Sealed state is on disk and no cluster is running: owners must recover it.';
   const phase = GetStatusResponse_Phase.SEALED;
   let asked = 0;
@@ -47,10 +47,10 @@ it('hears what the cluster waits for in the end, and asks ever more seldom', asy
 });
 
 it('hears no error of the channel where the way there has ended meanwhile', async () => {
-  await stage.withReplicas(1);
+  await harness.withReplicas(1);
   let isOpen = true;
-  const client = stage.scene.client({
-    prover: stage.hardware.prover(WORKLOAD),
+  const client = harness.fixture.client({
+    prover: harness.hardware.prover(WORKLOAD),
     timeoutMs: 1_000,
     locate: async (endpoint) => {
       await Promise.resolve();
@@ -64,8 +64,8 @@ it('hears no error of the channel where the way there has ended meanwhile', asyn
 });
 
 it('goes on to another replica when one has not caught up', async () => {
-  await stage.settled(1);
-  await stage.scene.start(undefined, new TestCluster());
+  await harness.settled(1);
+  await harness.fixture.start(undefined, new TestCluster());
   for (let round = 0; round < 4; round += 1) {
     const credentials = await initializer([], 60_000).issueCredentials({ privateKey: key() });
     expect(credentials.workload).toBe('web');
@@ -74,10 +74,10 @@ it('goes on to another replica when one has not caught up', async () => {
 
 it('goes on to another replica when one is too old to issue tokens', async () => {
   // These replicas have no token service.
-  await stage.settled(2);
+  await harness.settled(2);
   const [tried, stop] = [new Set<string>(), new AbortController()];
-  const client = stage.scene.client({
-    prover: stage.hardware.prover(WORKLOAD),
+  const client = harness.fixture.client({
+    prover: harness.hardware.prover(WORKLOAD),
     signal: stop.signal,
     onEvent: (event) => {
       if (event.kind === 'attempt-failed' && tried.add(event.endpoint).size === 2) stop.abort();

@@ -6,24 +6,24 @@ import { PublicError } from '@witan/transport';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { withJitter } from '../src/connection/backoff.ts';
 import type { ClientEvent } from '../src/index.ts';
-import { Stage } from './support/stage.ts';
+import { Harness } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 
 /** A client of three replicas, of which the first that it asks defers it once. */
 async function deferredOnce(retryAfterMs: number, timeoutMs: number) {
-  await stage.settled(3);
+  await harness.settled(3);
   let calls = 0;
-  for (const { faults } of stage.scene.replicas) {
+  for (const { faults } of harness.fixture.replicas) {
     faults.before = (method) => {
       if (method !== 'issueCredentials' || (calls += 1) > 1) return;
       throw new PublicError('RESOURCE_EXHAUSTED', 'OVERLOADED', 'busy', { retryAfterMs });
     };
   }
   const events: ClientEvent[] = [];
-  const prover = stage.hardware.prover(WORKLOAD);
-  const client = stage.scene.client({ prover, timeoutMs, onEvent: (one) => events.push(one) });
+  const prover = harness.hardware.prover(WORKLOAD);
+  const client = harness.fixture.client({ prover, timeoutMs, onEvent: (one) => events.push(one) });
   return { events, answer: client.issueCredentials({ privateKey }) };
 }
 
@@ -53,8 +53,8 @@ async function neverAdmitted(
   timeoutMs: number,
   script: (count: number) => { readonly retryAfterMs: number; readonly skippedMs: number },
 ) {
-  await stage.settled(1);
-  const [host = '', port] = stage.scene.replicas[0]?.address.split(':') ?? [];
+  await harness.settled(1);
+  const [host = '', port] = harness.fixture.replicas[0]?.address.split(':') ?? [];
   const now = performance.now.bind(performance);
   let [deferrals, skippedMs] = [0, 0];
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + skippedMs);
@@ -77,8 +77,8 @@ async function neverAdmitted(
   onTestFinished(() => void front.close());
   await once(front, 'listening');
   const endpoints = [`127.0.0.1:${(front.address() as AddressInfo).port}`];
-  const prover = stage.hardware.prover(WORKLOAD);
-  const client = stage.scene.client({ endpoints, prover, timeoutMs });
+  const prover = harness.hardware.prover(WORKLOAD);
+  const client = harness.fixture.client({ endpoints, prover, timeoutMs });
   return { client, deferrals: () => deferrals };
 }
 

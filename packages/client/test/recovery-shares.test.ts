@@ -3,13 +3,13 @@ import { describe, expect, it } from 'vitest';
 import { decodeRecoveryHeaderUnverified, encodeRecoveryHeader } from '@witan/manifest';
 import { clusterId, concatBytes } from '@witan/core';
 import { makeOwner } from '@witan/client/testing';
-import { Stage, code } from './support/stage.ts';
+import { Harness, code } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 const bob = makeOwner('bob');
 
 function holders(...names: readonly string[]): Readonly<Record<string, unknown>> {
-  const { alice } = stage.scene;
+  const { alice } = harness.fixture;
   const entry = (owner: typeof alice, roles: readonly string[]) => ({
     name: owner.name,
     publicKey: owner.pair.publicKeyPem,
@@ -22,31 +22,37 @@ function holders(...names: readonly string[]): Readonly<Record<string, unknown>>
 
 describe('recovery shares', () => {
   it('come with the manifest that deals them, and from any replica afterwards', async () => {
-    await stage.withReplicas(3);
-    const client = stage.scene.client();
-    const result = await stage.scene.set(client, stage.scene.manifest(holders('alice', 'bob')));
+    await harness.withReplicas(3);
+    const client = harness.fixture.client();
+    const result = await harness.fixture.set(
+      client,
+      harness.fixture.manifest(holders('alice', 'bob')),
+    );
     expect(result.recoveryHeader).toMatchObject({ resharing: 1, threshold: 1 });
-    for (const { address } of stage.scene.replicas) {
-      const deployment = await stage.scene.client({ endpoints: [address] }).getDeployment();
+    for (const { address } of harness.fixture.replicas) {
+      const deployment = await harness.fixture.client({ endpoints: [address] }).getDeployment();
       expect(deployment).toMatchObject({ recoveryHeader: result.recoveryHeader });
     }
   });
 
   it('are absent where no owner holds one', async () => {
-    const client = await stage.settled();
+    const client = await harness.settled();
     expect(await client.getDeployment()).not.toHaveProperty('recoveryHeader');
   });
 
   it('stay with the same owners, and are new with others', async () => {
-    await stage.withReplicas(1);
-    const { scene } = stage;
-    const client = scene.client();
-    const first = await scene.set(client, scene.manifest(holders('alice')));
-    const same = await scene.set(client, scene.manifest({ ...holders('alice'), workloads: {} }));
+    await harness.withReplicas(1);
+    const { fixture } = harness;
+    const client = fixture.client();
+    const first = await fixture.set(client, fixture.manifest(holders('alice')));
+    const same = await fixture.set(
+      client,
+      fixture.manifest({ ...holders('alice'), workloads: {} }),
+    );
     expect(same.recoveryHeader).toEqual(first.recoveryHeader);
-    const other = await scene.set(client, scene.manifest(holders('bob')));
+    const other = await fixture.set(client, fixture.manifest(holders('bob')));
     expect(other.recoveryHeader?.resharing).toBe(2);
-    const none = await scene.set(client, scene.manifest());
+    const none = await fixture.set(client, fixture.manifest());
     expect(none.recoveryHeader).toBeUndefined();
   });
 
@@ -56,7 +62,7 @@ describe('recovery shares', () => {
       'are for other owners',
       (bytes) => {
         const header = decodeRecoveryHeaderUnverified(bytes);
-        const { cluster } = stage.scene;
+        const { cluster } = harness.fixture;
         const shares = header.shares.map((share) => ({ ...share, owner: cluster.head }));
         return encodeRecoveryHeader({ ...header, shares });
       },
@@ -73,32 +79,32 @@ describe('recovery shares', () => {
     ['are damaged', (bytes) => bytes.subarray(1), 'CLIENT_ANSWER_MALFORMED'],
     ['are followed by more', (bytes) => concatBytes(bytes, bytes), 'CLIENT_ANSWER_MALFORMED'],
   ])('that %s are refused, with the whole answer', async (_name, change, expected) => {
-    await stage.withReplicas(1);
-    const { scene } = stage;
-    await scene.set(scene.client(), scene.manifest(holders('alice')));
-    const [replica] = scene.replicas;
+    await harness.withReplicas(1);
+    const { fixture } = harness;
+    await fixture.set(fixture.client(), fixture.manifest(holders('alice')));
+    const [replica] = fixture.replicas;
     if (replica === undefined) return expect.fail();
     replica.faults.deployment = (answer) => ({
       ...answer,
-      recoveryHeader: change(scene.cluster.wireRecoveryHeader()),
+      recoveryHeader: change(fixture.cluster.wireRecoveryHeader()),
     });
-    await expect(scene.client().getDeployment()).rejects.toThrow(code(expected as never));
+    await expect(fixture.client().getDeployment()).rejects.toThrow(code(expected as never));
     return undefined;
   });
 
   it('that nobody should hold are refused', async () => {
-    const client = await stage.settled();
-    const [replica] = stage.scene.replicas;
+    const client = await harness.settled();
+    const [replica] = harness.fixture.replicas;
     if (replica === undefined) return expect.fail();
     const header = {
-      clusterId: stage.scene.cluster.clusterId,
+      clusterId: harness.fixture.cluster.clusterId,
       resharing: 1,
       threshold: 1,
       shares: [
         {
           index: 1,
-          owner: stage.scene.alice.pair.fingerprint,
-          commitment: stage.scene.cluster.head,
+          owner: harness.fixture.alice.pair.fingerprint,
+          commitment: harness.fixture.cluster.head,
           jwe: 'a.b.c.d.e',
         },
       ],

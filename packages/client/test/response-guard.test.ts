@@ -12,9 +12,9 @@ import type { Attempt } from '../src/connection/connector.ts';
 import { askAsOwner } from '../src/connection/history.ts';
 import { memoryFloorStore, type Client, type FloorStore } from '../src/index.ts';
 import { ResponseGuard } from '../src/responses/response-guard.ts';
-import { code, Stage } from './support/stage.ts';
+import { code, Harness } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 
 const SERVICES = (Object.values(protocol) as Partial<DescService>[]).filter(
   (one): one is DescService =>
@@ -35,7 +35,7 @@ const METHODS = SERVICES.flatMap(({ methods }) => methods)
 
 /** A response with the cluster's current state in every field that can hold it. */
 function responseOf(schema: DescMessage, isMarked: boolean = true): object {
-  const { cluster } = stage.scene;
+  const { cluster } = harness.fixture;
   const values: Readonly<Record<string, unknown>> = {
     clusterId: cluster.idBytes(),
     generation: 1n,
@@ -82,7 +82,7 @@ async function call(
 
 /** Recovers from disks that lack the last entries, and then grows past them. */
 function rollBack(entries: number, changes: Partial<Recovery> = {}): void {
-  const { cluster } = stage.scene;
+  const { cluster } = harness.fixture;
   const [index, transitionHash] = [cluster.index - entries, cluster.head];
   const from = { epoch: epoch(cluster.epoch), term: 1, generation: generation(1), transitionHash };
   cluster.recover({ from: { ...from, index }, ...changes });
@@ -91,7 +91,7 @@ function rollBack(entries: number, changes: Partial<Recovery> = {}): void {
 
 describe('the response guard', () => {
   it('is tested with every service that the proto files define for clients', async () => {
-    stage.empty();
+    harness.empty();
     const defined = ['user', 'workload'].flatMap((name) => {
       const directory = new URL(`../../../proto/witan/${name}/v1/`, import.meta.url);
       const texts = readdirSync(directory).map((file) => readFileSync(new URL(file, directory)));
@@ -101,8 +101,8 @@ describe('the response guard', () => {
   });
 
   it('takes a mark from every call, and refuses rollbacks that owners did not accept', async () => {
-    const client = await stage.settled();
-    const { cluster } = stage.scene;
+    const client = await harness.settled();
+    const { cluster } = harness.fixture;
     const outcomes = async (): Promise<object> =>
       Object.fromEntries(
         await Promise.all(
@@ -131,23 +131,23 @@ describe('the response guard', () => {
   });
 
   it('reads a mark where an older Coordinator sends none, and requires it elsewhere', async () => {
-    const client = await stage.settled();
+    const client = await harness.settled();
     const { getRotations, getRevocations } = protocol.RotationService.method;
     const respond = ({ output, name }: DescMethod): object =>
       responseOf(output, name === 'GetHistory');
-    stage.scene.cluster.index += 1;
+    harness.fixture.cluster.index += 1;
     const mark = await call(client, getRotations, respond);
-    expect(mark?.commitIndex).toBe(stage.scene.cluster.index);
+    expect(mark?.commitIndex).toBe(harness.fixture.cluster.index);
     await expect(call(client, getRevocations, respond)).rejects.toThrow(
       code('CLIENT_MARK_INVALID'),
     );
   });
 
   it('repeats a change without a mark if a recovery may have undone it', async () => {
-    const client = await stage.settled();
+    const client = await harness.settled();
     const sent: number[] = [];
     await call(client, protocol.RotationService.method.rotate, ({ output, name }) => {
-      if (name === 'Rotate' && sent.push(stage.scene.cluster.epoch) === 1) rollBack(0);
+      if (name === 'Rotate' && sent.push(harness.fixture.cluster.epoch) === 1) rollBack(0);
       return responseOf(output);
     });
     expect(sent).toEqual([1, 2]);
@@ -156,10 +156,10 @@ describe('the response guard', () => {
 
 describe('a client (I15)', () => {
   const pod = (store: FloorStore): Client =>
-    stage.scene.client({ prover: stage.hardware.prover(WORKLOAD), store });
+    harness.fixture.client({ prover: harness.hardware.prover(WORKLOAD), store });
 
   it('in a running pod follows a rollback only after owners accepted the loss', async () => {
-    await stage.settled();
+    await harness.settled();
     const client = pod(memoryFloorStore());
     await client.getTrust();
     rollBack(1);
@@ -171,8 +171,8 @@ describe('a client (I15)', () => {
   });
 
   it('in a pod reports its calls to no state below its floor, and raises none', async () => {
-    await stage.settled();
-    const { cluster, replicas } = stage.scene;
+    await harness.settled();
+    const { cluster, replicas } = harness.fixture;
     const client = pod(memoryFloorStore());
     await client.getTrust();
     const { floor } = client.known;
@@ -186,8 +186,8 @@ describe('a client (I15)', () => {
   });
 
   it('in a pod refuses a second recovery into the epoch that it has seen', async () => {
-    await stage.settled();
-    const { cluster } = stage.scene;
+    await harness.settled();
+    const { cluster } = harness.fixture;
     cluster.recover();
     const client = pod(memoryFloorStore());
     await client.getTrust();
@@ -198,26 +198,26 @@ describe('a client (I15)', () => {
   });
 
   it('stores the mark of a status, and refuses a rollback in one', async () => {
-    await stage.settled();
+    await harness.settled();
     const store = memoryFloorStore();
-    await stage.scene.client({ store }).getDeployment();
-    stage.scene.cluster.index += 5;
-    await stage.scene.client({ store }).getStatus();
+    await harness.fixture.client({ store }).getDeployment();
+    harness.fixture.cluster.index += 5;
+    await harness.fixture.client({ store }).getStatus();
     expect(await store.list()).toMatchObject([
-      { floor: { commitIndex: stage.scene.cluster.index } },
+      { floor: { commitIndex: harness.fixture.cluster.index } },
     ]);
     rollBack(1);
     const refused = [{ error: { code: 'CLIENT_BELOW_FLOOR' } }];
-    expect(await stage.scene.client({ store }).getStatus()).toMatchObject(refused);
+    expect(await harness.fixture.client({ store }).getStatus()).toMatchObject(refused);
   });
 
   it('keeps the floor of another process against a recovery from below it', async () => {
-    await stage.settled();
+    await harness.settled();
     const store = memoryFloorStore();
-    const slow = stage.scene.client({ store });
+    const slow = harness.fixture.client({ store });
     await slow.getDeployment();
-    stage.scene.cluster.index += 5;
-    await stage.scene.client({ store }).getDeployment();
+    harness.fixture.cluster.index += 5;
+    await harness.fixture.client({ store }).getDeployment();
     rollBack(1);
     await expect(slow.getDeployment()).rejects.toThrow(code('CLIENT_BELOW_FLOOR'));
     expect(await store.list()).toMatchObject([{ floor: { epoch: 1 } }]);

@@ -6,13 +6,13 @@ import { expect, it } from 'vitest';
 import { Anchors } from '../src/connection/anchors.ts';
 import type { Attempt } from '../src/connection/connector.ts';
 import { fetchRootCertificates } from '../src/owner/rotations.ts';
-import { code, Stage } from './support/stage.ts';
+import { code, Harness } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 
 it('refuses roots without the pinned one', async () => {
-  const client = await stage.settled();
-  const { cluster } = stage.scene;
+  const client = await harness.settled();
+  const { cluster } = harness.fixture;
   const anchors = new Anchors(client.known, nodeCrypto);
   const fetch = (rootCertificates: Uint8Array[]) => {
     const response = { clusterId: cluster.idBytes(), rootCertificates };

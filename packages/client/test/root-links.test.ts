@@ -11,7 +11,7 @@ import {
   type CertificateAuthority,
 } from '@witan/keys';
 import { leadsTo, type RootLink } from '../src/trust/root-links.ts';
-import { Stage, code } from './support/stage.ts';
+import { Harness, code } from './support/harness.ts';
 
 const times = {
   notBefore: unixMillis(Date.now() - 60_000),
@@ -76,12 +76,12 @@ describe('links between roots', () => {
 });
 
 describe('a client that pinned the former root', () => {
-  const stage = new Stage();
+  const harness = new Harness();
 
   it('follows a signed link, keeps the later root, and follows none without it', async () => {
-    const client = await stage.settled(1);
+    const client = await harness.settled(1);
     await client.getDeployment();
-    const { cluster, replicas } = stage.scene;
+    const { cluster, replicas } = harness.fixture;
     const before = cluster.root;
     if (before === undefined) return expect.fail();
     const rootKey = deriveRootCaKey(cluster.seed, cluster.clusterId, 1);

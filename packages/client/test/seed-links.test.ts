@@ -4,9 +4,9 @@ import { toHex } from '@witan/core';
 import { signP256, spkiOf } from '@witan/keys';
 import { makeOwner, type Owner } from '@witan/client/testing';
 import { memoryFloorStore } from '../src/index.ts';
-import { Stage, code } from './support/stage.ts';
+import { Harness, code } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 
 const hex = (bytes: Uint8Array | undefined): string => toHex(bytes ?? new Uint8Array());
 
@@ -18,15 +18,15 @@ function by(owner: Owner) {
 
 describe('a client that pinned the former history key', () => {
   it('follows a link that the former key signed and owners approved (I6)', async () => {
-    const client = await stage.settled();
-    const { cluster, alice } = stage.scene;
+    const client = await harness.settled();
+    const { cluster, alice } = harness.fixture;
     const before = client.known.historyPublicKey;
     cluster.rotateSeed(by(alice));
     await client.getDeployment();
     expect(hex(client.known.historyPublicKey)).toBe(hex(spkiOf(cluster.historyKey)));
     expect(client.known.formerHistoryKeys?.map(hex)).toEqual([hex(before)]);
     // And goes on under it, also for what carries a mark alone.
-    await stage.scene.set(client, stage.scene.manifest({ workloads: {} }));
+    await harness.fixture.set(client, harness.fixture.manifest({ workloads: {} }));
     cluster.rotateSeed(by(alice));
     await client.getIdentities([]);
     const { history, keys } = await client.getHistory();
@@ -36,8 +36,8 @@ describe('a client that pinned the former history key', () => {
   });
 
   it('refuses one that a thief of that key signed, whose approvals fit another seed', async () => {
-    const client = await stage.settled();
-    const { cluster, alice } = stage.scene;
+    const client = await harness.settled();
+    const { cluster, alice } = harness.fixture;
     // The owners’ word for the true next seed, in the place of their word for this one.
     const theirs = by(alice)(new TextEncoder().encode('seed activate 0123'));
     cluster.rotateSeed(() => theirs);
@@ -56,24 +56,24 @@ describe('a client that pinned the former history key', () => {
     ['that nobody approved', () => [], 'APPROVALS_TOO_FEW'],
     ['that somebody else approved', by(makeOwner('mallory')), 'APPROVAL_UNKNOWN_OWNER'],
   ])('refuses one %s', async (_what, approve, check) => {
-    const client = await stage.settled();
-    stage.scene.cluster.rotateSeed(approve);
+    const client = await harness.settled();
+    harness.fixture.cluster.rotateSeed(approve);
     await expect(client.getDeployment()).rejects.toThrow(
       expect.objectContaining({ fields: expect.objectContaining({ check }) as object }),
     );
   });
 
   it('refuses another key without any link', async () => {
-    const client = await stage.settled();
-    const { cluster, alice } = stage.scene;
+    const client = await harness.settled();
+    const { cluster, alice } = harness.fixture;
     cluster.rotateSeed(by(alice));
     cluster.seedLinks.splice(0);
     await expect(client.getDeployment()).rejects.toThrow(code('CLIENT_PIN_MISMATCH'));
   });
 
   it('refuses a link that the former key did not sign', async () => {
-    const client = await stage.settled();
-    const { cluster, alice } = stage.scene;
+    const client = await harness.settled();
+    const { cluster, alice } = harness.fixture;
     cluster.rotateSeed(by(alice));
     const [signed] = cluster.seedLinks.splice(0);
     if (signed === undefined) throw new Error('no link');
@@ -86,8 +86,8 @@ describe('a client that pinned the former history key', () => {
   });
 
   it('refuses a link whose approvals nobody can check any more', async () => {
-    const client = await stage.settled();
-    const { cluster, alice, replicas } = stage.scene;
+    const client = await harness.settled();
+    const { cluster, alice, replicas } = harness.fixture;
     cluster.rotateSeed(by(alice));
     for (const { faults } of replicas) {
       faults.history = (answer) => ({
@@ -103,10 +103,10 @@ describe('a client that pinned the former history key', () => {
 
   it('keeps both keys in its store, and neither goes back', async () => {
     const store = memoryFloorStore();
-    await stage.withReplicas(1);
-    const client = stage.scene.client({ store });
-    await stage.scene.set(client, stage.scene.manifest());
-    const { cluster, alice } = stage.scene;
+    await harness.withReplicas(1);
+    const client = harness.fixture.client({ store });
+    await harness.fixture.set(client, harness.fixture.manifest());
+    const { cluster, alice } = harness.fixture;
     const [old] = await store.list();
     cluster.rotateSeed(by(alice));
     await client.getDeployment();
@@ -118,7 +118,7 @@ describe('a client that pinned the former history key', () => {
     cluster.historyKey = former ?? expect.fail();
     cluster.seedLinks.splice(0);
     cluster.index += 1;
-    await expect(stage.scene.client({ store }).getDeployment()).rejects.toThrow(
+    await expect(harness.fixture.client({ store }).getDeployment()).rejects.toThrow(
       code('CLIENT_PIN_MISMATCH'),
     );
   });

@@ -4,9 +4,9 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { WORKLOAD } from '@witan/client/testing';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { whileResponsive } from '../src/connection/stalls.ts';
-import { Stage } from './support/stage.ts';
+import { Harness } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 
 afterEach(() => {
@@ -15,8 +15,8 @@ afterEach(() => {
 
 /** A workload that reaches one replica through a proxy, like a Service. */
 async function throughProxy() {
-  await stage.settled(1);
-  const [replica] = stage.scene.replicas;
+  await harness.settled(1);
+  const [replica] = harness.fixture.replicas;
   if (replica === undefined) throw new Error('no replica');
   const sockets: Socket[] = [];
   let accepted = 0;
@@ -34,9 +34,9 @@ async function throughProxy() {
     proxy.close();
   });
   const failures: unknown[] = [];
-  const client = stage.scene.client({
+  const client = harness.fixture.client({
     endpoints: [`127.0.0.1:${(proxy.address() as AddressInfo).port}`],
-    prover: stage.hardware.prover(WORKLOAD),
+    prover: harness.hardware.prover(WORKLOAD),
     timeoutMs: 120_000,
     connectTimeoutMs: 120_000,
     onEvent: (event) => event.kind === 'attempt-failed' && failures.push(event.error.cause),
@@ -85,7 +85,7 @@ it.each([
   ['leaves a replica that ignores a ping', true, false, 1],
   ['waits for that replica on a later attempt', false, false, 0],
 ])('%s', async (_, isImpatient, responds, closes) => {
-  stage.empty();
+  harness.empty();
   vi.useFakeTimers();
   const after = (delayMs: number) => new Promise<void>((done) => setTimeout(done, delayMs));
   const connection = { close: vi.fn<() => void>(), ping: () => after(responds ? 400 : 60_000) };
@@ -100,7 +100,7 @@ it.each([
   [100, 1],
   [1_000, 0],
 ])('after %i ms of connecting, closes %i times for pings of 800 ms', async (connectMs, closes) => {
-  stage.empty();
+  harness.empty();
   vi.useFakeTimers();
   const after = (delayMs: number) => new Promise<void>((done) => setTimeout(done, delayMs));
   const connection = { close: vi.fn<() => void>(), ping: () => after(800) };

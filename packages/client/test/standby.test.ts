@@ -3,21 +3,21 @@ import { generateKeyPairSync } from 'node:crypto';
 import { WORKLOAD } from '@witan/client/testing';
 import { expect, it, vi } from 'vitest';
 import type { Client } from '../src/index.ts';
-import { Stage, code } from './support/stage.ts';
+import { Harness, code } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 const HEDGED = { isHedged: true };
 const PATIENT = { timeout: 20_000 };
 
 /** A client, and replicas that hold every request for the bundle until they are released. */
 async function holding(count: number) {
-  await stage.settled(count);
+  await harness.settled(count);
   const releases = new Map<number, () => void>();
-  for (const [at, { faults }] of stage.scene.replicas.entries()) {
+  for (const [at, { faults }] of harness.fixture.replicas.entries()) {
     faults.before = (method) =>
       method === 'getTrust' ? new Promise((done) => releases.set(at, done)) : Promise.resolve();
   }
-  const client: Client = stage.scene.client({ prover: stage.hardware.prover(WORKLOAD) });
+  const client: Client = harness.fixture.client({ prover: harness.hardware.prover(WORKLOAD) });
   return { client, releases };
 }
 
@@ -29,7 +29,7 @@ it.each([0, 1])('takes the response of replica %i, and then keeps to it', async 
   await trust;
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   await client.issueCredentials({ privateKey });
-  expect(stage.scene.replicas[at]?.calls).toContain('issueCredentials');
+  expect(harness.fixture.replicas[at]?.calls).toContain('issueCredentials');
 });
 
 it('asks a single replica once, and can be cancelled', async () => {
@@ -44,5 +44,5 @@ it('asks a single replica once, and can be cancelled', async () => {
   await vi.waitFor(() => expect(releases.size).toBe(1), PATIENT);
   releases.get(0)?.();
   await trust;
-  expect(stage.scene.replicas[0]?.calls.filter((one) => one === 'getTrust')).toHaveLength(2);
+  expect(harness.fixture.replicas[0]?.calls.filter((one) => one === 'getTrust')).toHaveLength(2);
 });

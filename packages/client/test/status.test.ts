@@ -2,9 +2,9 @@ import { generation } from '@witan/core';
 import { TestCluster } from '@witan/client/testing';
 import { describe, expect, it } from 'vitest';
 import type { Client, EndpointStatus } from '../src/index.ts';
-import { Stage } from './support/stage.ts';
+import { Harness } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 
 async function only(client: Client): Promise<EndpointStatus> {
   const [answer] = await client.getStatus();
@@ -14,27 +14,27 @@ async function only(client: Client): Promise<EndpointStatus> {
 
 describe('a status', () => {
   it('carries the signed high-water mark (I6)', async () => {
-    const client = await stage.settled();
+    const client = await harness.settled();
     await client.getDeployment();
     const mark = { confirmed: true, verified: true, belowFloor: false, commitIndex: 8 };
     expect(await only(client)).toMatchObject({ kind: 'ok', status: { mark } });
     // Somebody who knows no history key sees the mark, and that nobody verified it.
-    expect(await only(stage.scene.client())).toMatchObject({
+    expect(await only(harness.fixture.client())).toMatchObject({
       status: { mark: { ...mark, verified: false } },
     });
   });
 
   it('has none before the first manifest', async () => {
-    await stage.withReplicas(1);
-    const answer = await only(stage.scene.client());
+    await harness.withReplicas(1);
+    const answer = await only(harness.fixture.client());
     expect(answer.kind === 'ok' && answer.status.mark).toBeUndefined();
   });
 
   it('says that a mark is an earlier one, which may be below the floor', async () => {
-    const client = await stage.settled();
+    const client = await harness.settled();
     await client.getDeployment();
-    const highWaterMark = stage.scene.cluster.mark({ commitIndex: 3 });
-    for (const { faults } of stage.scene.replicas) {
+    const highWaterMark = harness.fixture.cluster.mark({ commitIndex: 3 });
+    for (const { faults } of harness.fixture.replicas) {
       faults.status = (answer) => ({
         ...answer,
         highWaterMark,
@@ -51,24 +51,24 @@ describe('a status', () => {
     ['of another history once', { transitionHash: 'a'.repeat(64) }, false, 'CLIENT_HISTORY_FORKED'],
     ['of another cluster', { clusterId: 'b'.repeat(64) }, false, 'CLIENT_OTHER_CLUSTER'],
   ])('is refused with a mark %s', async (_name, changes, highWaterMarkConfirmed, code) => {
-    const client = await stage.settled();
+    const client = await harness.settled();
     await client.getDeployment();
-    const highWaterMark = stage.scene.cluster.mark({
+    const highWaterMark = harness.fixture.cluster.mark({
       generation: generation(1),
       ...changes,
     } as object);
-    for (const { faults } of stage.scene.replicas) {
+    for (const { faults } of harness.fixture.replicas) {
       faults.status = (answer) => ({ ...answer, highWaterMark, highWaterMarkConfirmed });
     }
     expect(await only(client)).toMatchObject({ kind: 'failed', error: { code } });
   });
 
   it('is refused with a mark under another key, confirmed or not', async () => {
-    const client = await stage.settled();
+    const client = await harness.settled();
     await client.getDeployment();
-    const { mark } = stage.scene.cluster.mark();
+    const { mark } = harness.fixture.cluster.mark();
     const highWaterMark = { mark, signature: new TestCluster().mark().signature };
-    for (const { faults } of stage.scene.replicas) {
+    for (const { faults } of harness.fixture.replicas) {
       faults.status = (answer) => ({ ...answer, highWaterMark, highWaterMarkConfirmed: false });
     }
     const error = { code: 'CLIENT_MARK_INVALID' };

@@ -16,26 +16,26 @@ import {
 import { beforeEach, describe, expect, it } from 'vitest';
 import { HistoryChain } from '../src/connection/history-chain.ts';
 import { memoryFloorStore, type FloorStore, type VerifyReport } from '../src/index.ts';
-import { Stage } from './support/stage.ts';
+import { Harness } from './support/harness.ts';
 
-const stage = new Stage();
+const harness = new Harness();
 let store: FloorStore;
 
 type History = Parameters<NonNullable<Faults['history']>>[0];
 type Records = NonNullable<History['records']>;
 
 async function setManifests(count: number): Promise<void> {
-  const client = stage.scene.client();
+  const client = harness.fixture.client();
   for (let at = 0; at < count; at += 1) {
-    const workloads = at % 2 === 0 ? {} : stage.scene.manifestJson()['workloads'];
-    await stage.scene.set(client, stage.scene.manifest({ workloads }));
+    const workloads = at % 2 === 0 ? {} : harness.fixture.manifestJson()['workloads'];
+    await harness.fixture.set(client, harness.fixture.manifest({ workloads }));
   }
 }
 
-const verify = (): Promise<VerifyReport> => stage.scene.client({ store }).verify();
+const verify = (): Promise<VerifyReport> => harness.fixture.client({ store }).verify();
 
 /** Changes the answers with the history, behind which nothing more comes; manifests stay. */
-function lie(change: (records: Records) => Records, replicas = stage.scene.replicas): void {
+function lie(change: (records: Records) => Records, replicas = harness.fixture.replicas): void {
   for (const { faults } of replicas) {
     faults.history = (answer, { withManifests, toGeneration }) => {
       if (withManifests) return answer;
@@ -46,8 +46,8 @@ function lie(change: (records: Records) => Records, replicas = stage.scene.repli
 
 /** How many transitions each replica sends for its history during a run. */
 async function sentDuring(run: () => Promise<unknown>): Promise<readonly number[]> {
-  const sent = stage.scene.replicas.map(() => 0);
-  for (const [at, replica] of stage.scene.replicas.entries()) {
+  const sent = harness.fixture.replicas.map(() => 0);
+  for (const [at, replica] of harness.fixture.replicas.entries()) {
     const count = (records: Records): Records => {
       sent[at] = (sent[at] ?? 0) + records.length;
       return records;
@@ -55,13 +55,13 @@ async function sentDuring(run: () => Promise<unknown>): Promise<readonly number[
     lie(count, [replica]);
   }
   await run();
-  for (const { faults } of stage.scene.replicas) delete faults.history;
+  for (const { faults } of harness.fixture.replicas) delete faults.history;
   return sent;
 }
 
 /** The same cluster with another history from a generation on, under the true key. */
 function forkFrom(first: number): TestCluster {
-  const { cluster } = stage.scene;
+  const { cluster } = harness.fixture;
   const transitions: SignedTransition[] = [];
   for (const signed of cluster.transitions) {
     const before = transitions.at(-1)?.transition;
@@ -78,7 +78,7 @@ function forkFrom(first: number): TestCluster {
 
 describe('a client that has verified a cluster', () => {
   beforeEach(async () => {
-    await stage.settled(3);
+    await harness.settled(3);
     await setManifests(4);
     store = memoryFloorStore();
   });
@@ -103,7 +103,7 @@ describe('a client that has verified a cluster', () => {
   });
 
   it('reports the same as one that verifies everything', async () => {
-    const { cluster } = stage.scene;
+    const { cluster } = harness.fixture;
     cluster.recover();
     await verify();
     await setManifests(2);
@@ -124,7 +124,7 @@ describe('a client that has verified a cluster', () => {
 
   it('verifies all again, once, where the history key came from another seed', async () => {
     await verify();
-    const { cluster, alice } = stage.scene;
+    const { cluster, alice } = harness.fixture;
     cluster.rotateSeed((data) => [
       { ownerFingerprint: alice.pair.fingerprint, signature: signP256(alice.privateKey, data) },
     ]);
@@ -140,7 +140,7 @@ describe('a client that has verified a cluster', () => {
   });
 
   it('remembers which approvals it could not judge', async () => {
-    stage.scene.cluster.manifestsKept = 3;
+    harness.fixture.cluster.manifestsKept = 3;
     const approvals = async () =>
       (await verify()).checks.find(({ name }) => name === 'approvals')?.detail;
     const first = 'all 5, the newest by alice; up to generation 3 as recorded by the replicas';
@@ -202,7 +202,7 @@ describe('a client that has verified a cluster', () => {
     await setManifests(3);
     await startOn(forkFrom(3));
     // Two marks do not show it, so this raises the floor onto the other branch.
-    await stage.scene.client({ store }).getDeployment();
+    await harness.fixture.client({ store }).getDeployment();
     expect((await verify()).replicas[0]?.code).toBe('CLIENT_HISTORY_FORKED');
   });
 
@@ -211,7 +211,7 @@ describe('a client that has verified a cluster', () => {
     ['behind another one', { previous: sha256Hex('a'.repeat(64)) }, 'HISTORY_LINK_BROKEN'],
     ['under another key', {}, 'HISTORY_SIGNATURE_INVALID'],
   ])('refuses a transition %s', async (_what, changes, check) => {
-    const { cluster } = stage.scene;
+    const { cluster } = harness.fixture;
     cluster.recover();
     await setManifests(1);
     await verify();
@@ -230,7 +230,7 @@ describe('a client that has verified a cluster', () => {
   });
 
   it('refuses a history longer than any can be, when it comes to that', () => {
-    const { cluster } = stage.scene;
+    const { cluster } = harness.fixture;
     const [first = expect.fail('none')] = cluster.transitions;
     const head = sha256Hex('a'.repeat(64));
     const hashes = Array.from({ length: 65_536 }, () => head);
@@ -243,7 +243,7 @@ describe('a client that has verified a cluster', () => {
   });
 
   it('verifies all again for a caller whose floor is older than what is kept', async () => {
-    const { cluster } = stage.scene;
+    const { cluster } = harness.fixture;
     const { transition } = cluster.transitions[1] ?? expect.fail('there are more');
     await verify();
     const floor = {
@@ -255,7 +255,7 @@ describe('a client that has verified a cluster', () => {
     };
     const expected = { clusterId: cluster.clusterId, floor };
     const older = async () => {
-      const report = await stage.scene.client({ store, expected }).verify();
+      const report = await harness.fixture.client({ store, expected }).verify();
       expect(report.checks.filter(({ kind }) => kind === 'failed')).toEqual([]);
     };
     expect(await sentDuring(older)).toEqual([6, 0, 0]);
@@ -263,9 +263,9 @@ describe('a client that has verified a cluster', () => {
 
   it('refuses a replica that calls the floor the newest state and shows a later one', async () => {
     await verify();
-    const highWaterMark = stage.scene.cluster.mark();
+    const highWaterMark = harness.fixture.cluster.mark();
     await setManifests(2);
-    for (const { faults } of stage.scene.replicas) {
+    for (const { faults } of harness.fixture.replicas) {
       faults.history = (answer) => {
         return { ...answer, highWaterMark, records: (answer.records ?? []).slice(0, 1) };
       };
@@ -282,24 +282,24 @@ describe('a client that has verified a cluster', () => {
     await verify();
     const before = await store.list();
     await setManifests(2);
-    lie((all) => all.slice(0, -1), stage.scene.replicas.slice(0, 1));
+    lie((all) => all.slice(0, -1), harness.fixture.replicas.slice(0, 1));
     expect((await verify()).ok).toBe(false);
     expect(await store.list()).toEqual(before);
   });
 
   /** Has all replicas, at new addresses, serve another cluster. */
   async function startOn(cluster: TestCluster): Promise<void> {
-    const former: readonly TestReplica[] = stage.scene.replicas.splice(0);
+    const former: readonly TestReplica[] = harness.fixture.replicas.splice(0);
     await Promise.all(former.map((replica) => replica.close()));
-    for (const _ of former) await stage.scene.start(COORDINATOR, cluster);
+    for (const _ of former) await harness.fixture.start(COORDINATOR, cluster);
   }
 });
 
 describe('replicas at first contact', () => {
   it('are compared where one shows another history', async () => {
-    await stage.settled(2);
+    await harness.settled(2);
     await setManifests(3);
-    await stage.scene.start(COORDINATOR, forkFrom(2));
+    await harness.fixture.start(COORDINATOR, forkFrom(2));
     store = memoryFloorStore();
     const report = await verify();
     expect(report.replicas.map(({ kind }) => kind)).toEqual(['verified', 'verified', 'verified']);
@@ -309,14 +309,14 @@ describe('replicas at first contact', () => {
   });
 
   it('may be a manifest apart', async () => {
-    await stage.settled(2);
+    await harness.settled(2);
     await setManifests(3);
-    const { cluster } = stage.scene;
+    const { cluster } = harness.fixture;
     const behind = Object.assign(new TestCluster(), cluster, {
       transitions: cluster.transitions.slice(0, -1),
       manifests: cluster.manifests.slice(0, -1),
     });
-    await stage.scene.start(COORDINATOR, behind);
+    await harness.fixture.start(COORDINATOR, behind);
     store = memoryFloorStore();
     const sent = await sentDuring(async () => {
       const { ok, checks } = await verify();

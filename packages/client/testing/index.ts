@@ -5,4 +5,4 @@ export { COORDINATOR, makeHardware, type Hardware, type Launch } from './hardwar
 export { LongHistory } from './long-history.ts';
 export { Loss } from './loss.ts';
 export type { Faults, TestReplica } from './replica.ts';
-export { Scene, WORKLOAD, makeOwner, type Owner } from './scene.ts';
+export { Fixture, WORKLOAD, makeOwner, type Owner } from './fixture.ts';

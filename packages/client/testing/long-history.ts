@@ -2,33 +2,33 @@
 import { epoch, generation, unixMillis } from '@witan/core';
 import { signP256 } from '@witan/keys';
 import { nextTransition, transitionBytes } from '@witan/manifest';
-import { makeOwner, type Owner, type Scene } from './scene.ts';
+import { makeOwner, type Owner, type Fixture } from './fixture.ts';
 
 export class LongHistory {
-  readonly #scene: Scene;
+  readonly #fixture: Fixture;
   readonly #owners: readonly Owner[];
   /** More than half of the owners approve. */
   readonly #needed: number;
 
-  constructor(scene: Scene, owners: number) {
-    this.#scene = scene;
+  constructor(fixture: Fixture, owners: number) {
+    this.#fixture = fixture;
     this.#owners = Array.from({ length: owners }, (_, at) => makeOwner(`owner-${at}`));
     this.#needed = Math.floor(owners / 2) + 1;
   }
 
   /** Sets the first manifest as an owner's client does, which makes the certificates as well. */
   async begin(): Promise<void> {
-    const scene = this.#scene;
+    const fixture = this.#fixture;
     const owners = this.#owners.map(({ name, pair }) => ({
       name,
       publicKey: pair.publicKeyPem,
       roles: ['update'],
     }));
-    const manifest = scene.manifest({ owners, updateThreshold: this.#needed });
-    const client = scene.client();
+    const manifest = fixture.manifest({ owners, updateThreshold: this.#needed });
+    const client = fixture.client();
     const { clusterId, transitionHash: previousTransition } = await client.getDeployment();
     const approvals = this.#owners.map((one) =>
-      scene.approve(clusterId, previousTransition, manifest, one),
+      fixture.approve(clusterId, previousTransition, manifest, one),
     );
     await client.setManifest({ clusterId, previousTransition, manifest, approvals });
     client.close();
@@ -36,7 +36,7 @@ export class LongHistory {
 
   /** Sets the manifest in force again and again, with as many approvals as it takes. */
   grow(count: number): void {
-    const { cluster } = this.#scene;
+    const { cluster } = this.#fixture;
     const { manifest, clusterId, historyKey } = cluster;
     if (manifest === undefined) throw new Error('the first manifest is set');
     const owners = this.#owners.slice(0, this.#needed);
@@ -48,7 +48,7 @@ export class LongHistory {
         previousGeneration: generation(cluster.transitions.length),
         previous,
         manifestDigest: manifest.digest,
-        approvals: owners.map((one) => this.#scene.approve(clusterId, previous, manifest, one)),
+        approvals: owners.map((one) => this.#fixture.approve(clusterId, previous, manifest, one)),
         timeMs: unixMillis(Date.now()),
       });
       const signature = signP256(historyKey, transitionBytes(transition));

@@ -135,9 +135,9 @@ describe('a thief of the former seed (I12)', () => {
     ['the provider', 'SHARES_MISSING'],
     ['a survivor with a keeper', 'BELOW_KEPT_MARK'],
   ])('gets no forged history opened with the current seed of %s', async (source, code) => {
-    const scene = await rotated();
-    const { world, clusterId, first, second, newest } = scene;
-    world.disks.set('witan-1', forgedDisk(scene));
+    const fixture = await rotated();
+    const { world, clusterId, first, second, newest } = fixture;
+    world.disks.set('witan-1', forgedDisk(fixture));
     if (source.endsWith('keeper')) {
       const mark = { ...newest.floor(), timeMs: unixMillis(1), log: newest.log.head() };
       const kept = { mark, recovery: NO_TRANSITION, writtenBy: slotName('witan-0') };
@@ -154,12 +154,12 @@ describe('a thief of the former seed (I12)', () => {
   });
 
   it('replaces the state of no member with a snapshot under that seed', async () => {
-    const scene = await rotated();
-    const { world, newest } = scene;
+    const fixture = await rotated();
+    const { world, newest } = fixture;
     const member = world.live().find((node) => node !== world.leader());
     const cluster = member?.replica.cluster;
     if (member === undefined || cluster === undefined) throw new Error('no follower');
-    const { data, metadata } = forgedDisk(scene).state.snapshot;
+    const { data, metadata } = forgedDisk(fixture).state.snapshot;
     const from = thiefAt('witan-1');
     const to = nodeId(member.self.nodeId);
     const confState = { ...metadata.confState, learners: [to] };

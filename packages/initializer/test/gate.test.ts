@@ -10,7 +10,7 @@ import {
   initialize,
   launch,
   output,
-  scene,
+  fixture,
   setManifest,
   written,
 } from './support/pod.ts';
@@ -25,7 +25,7 @@ describe('the start gate', () => {
   });
 
   it('of a peer pod is a link, which a directory of the forwarder cannot replace', async () => {
-    const firstOwners = { keys: [scene.alice.pair.publicKeyPem], threshold: 1 };
+    const firstOwners = { keys: [fixture.alice.pair.publicKeyPem], threshold: 1 };
     await bind({ firstOwners }, { peerPod: true });
     await setManifest();
     const gate = join(directory, 'witan/.started');
@@ -38,14 +38,14 @@ describe('the start gate', () => {
   });
 
   it('stays closed when the Coordinator refuses the pod', async () => {
-    await setManifest(scene, { ...launch(), hostData: '00'.repeat(32) });
+    await setManifest(fixture, { ...launch(), hostData: '00'.repeat(32) });
     expect(await initialize()).toMatchObject({ code: 3 });
     expect(await written()).not.toContain('.started');
   });
 
   it('stays closed, and nothing is requested, while an encrypted volume is missing', async () => {
     const claim = { name: 'data', uid: 0, gid: 0, mounts: [{ name: 'data', subPath: '' }] };
-    const firstOwners = { keys: [scene.alice.pair.publicKeyPem], threshold: 1 };
+    const firstOwners = { keys: [fixture.alice.pair.publicKeyPem], threshold: 1 };
     await bind({ firstOwners }, { volumes: { ordinals: false, claims: [claim] } });
     await setManifest();
     const { code, stderr } = await initialize();

@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { fileFloorStore } from '@witan/client';
-import { makeOwner, Scene, type Owner, type TestReplica } from '@witan/client/testing';
+import { makeOwner, Fixture, type Owner, type TestReplica } from '@witan/client/testing';
 import { NEWER_STATE_GIVEN_UP } from '@witan/manifest';
 import { PublicError } from '@witan/transport';
 import {
@@ -14,7 +14,7 @@ import {
   initialize,
   launch,
   output,
-  scene,
+  fixture,
   setManifest,
   written,
   type Result,
@@ -22,11 +22,11 @@ import {
 
 const DEFAULT_FLOOR = { env: { WITAN_FLOOR: '' } };
 const bob = makeOwner('bob');
-let other: Scene;
+let other: Fixture;
 let elsewhere: TestReplica;
 
 beforeEach(async () => {
-  other = new Scene(hardware);
+  other = new Fixture(hardware);
   elsewhere = await other.start();
 });
 
@@ -39,7 +39,11 @@ function firstOwners(threshold: number, ...owners: readonly Owner[]): object {
 }
 
 /** Sets a manifest that lists the pod and `owners`, any one of whom may update. */
-async function set(of: Scene, owners: readonly Owner[], signers: readonly Owner[]): Promise<void> {
+async function set(
+  of: Fixture,
+  owners: readonly Owner[],
+  signers: readonly Owner[],
+): Promise<void> {
   const manifest = of.manifest({
     workloads: { web: { referenceValues: [hardware.referenceValues(launch())] } },
     owners: owners.map(({ name, pair }, at) => ({
@@ -67,27 +71,27 @@ async function expectRefused(code: string): Promise<void> {
 
 describe('a pod with first owners (I12)', () => {
   beforeEach(async () => {
-    await bind(firstOwners(1, scene.alice));
+    await bind(firstOwners(1, fixture.alice));
   });
 
   it('starts on their cluster after they have left, with one request for the history', async () => {
-    await set(scene, [scene.alice], [scene.alice]);
-    await set(scene, [bob], [scene.alice]);
-    await set(scene, [bob, other.alice], [bob]);
+    await set(fixture, [fixture.alice], [fixture.alice]);
+    await set(fixture, [bob], [fixture.alice]);
+    await set(fixture, [bob, other.alice], [bob]);
     expect(await initialize()).toMatchObject({ code: 0 });
-    expect(scene.replicas[0]?.calls.filter((name) => name === 'followHistory')).toHaveLength(1);
+    expect(fixture.replicas[0]?.calls.filter((name) => name === 'followHistory')).toHaveLength(1);
   });
 
   it('asks nothing else of a cluster whose manifest merely lists them', async () => {
-    await set(other, [other.alice, scene.alice], [other.alice]);
+    await set(other, [other.alice, fixture.alice], [other.alice]);
     await expectRefused('CLIENT_FIRST_OWNERS_DIFFER');
     expect(elsewhere.calls).not.toContain('issueCredentials');
   });
 
   it('refuses a cluster that was handed over to them, even once they have signed', async () => {
     await set(other, [other.alice], [other.alice]);
-    await set(other, [scene.alice], [other.alice]);
-    await set(other, [scene.alice, bob], [scene.alice]);
+    await set(other, [fixture.alice], [other.alice]);
+    await set(other, [fixture.alice, bob], [fixture.alice]);
     await expectRefused('CLIENT_FIRST_OWNERS_DIFFER');
   });
 
@@ -99,8 +103,8 @@ describe('a pod with first owners (I12)', () => {
     await setManifest(other);
     elsewhere.faults.history = (answer) => ({
       ...answer,
-      records: [{ transition: scene.cluster.wireTransition(1) }],
-      ...(withMark && { highWaterMark: scene.cluster.mark() }),
+      records: [{ transition: fixture.cluster.wireTransition(1) }],
+      ...(withMark && { highWaterMark: fixture.cluster.mark() }),
     });
     await expectRefused(code);
   });
@@ -114,16 +118,16 @@ describe('a pod with first owners (I12)', () => {
 
 describe('the measured settings', () => {
   it('demand the threshold, whatever the manifest itself demands (I12)', async () => {
-    await bind(firstOwners(2, scene.alice, bob));
-    await set(other, [scene.alice, bob], [bob]);
+    await bind(firstOwners(2, fixture.alice, bob));
+    await set(other, [fixture.alice, bob], [bob]);
     await expectRefused('expected=2, found=1');
-    await set(scene, [scene.alice, bob], [scene.alice, bob]);
+    await set(fixture, [fixture.alice, bob], [fixture.alice, bob]);
     expect(await initialize()).toMatchObject({ code: 0 });
   });
 
   it('tell two clusters of the same owners apart by the cluster id (I12)', async () => {
-    await bind({ ...firstOwners(1, bob), clusterId: scene.cluster.clusterId });
-    for (const of of [scene, other]) await set(of, [bob], [bob]);
+    await bind({ ...firstOwners(1, bob), clusterId: fixture.cluster.clusterId });
+    for (const of of [fixture, other]) await set(of, [bob], [bob]);
     await expectRefused('CLIENT_OTHER_CLUSTER');
     expect(await initialize()).toMatchObject({ code: 0 });
   });
@@ -131,7 +135,7 @@ describe('the measured settings', () => {
 
 describe('a pod that has credentials (I6, I12)', () => {
   beforeEach(async () => {
-    for (const of of [scene, other]) await setManifest(of);
+    for (const of of [fixture, other]) await setManifest(of);
   });
 
   /** Runs a renewer until the condition holds. */
@@ -176,7 +180,7 @@ describe('a pod that has credentials (I6, I12)', () => {
     const { stderr } = await renewUntil(
       () => polls(swapped) >= 3,
       async () => {
-        const [own] = scene.replicas;
+        const [own] = fixture.replicas;
         await vi.waitUntil(() => polls(own) >= 1, { timeout: 20_000 });
         // The renewer writes nothing while it waits for an answer.
         await new Promise<void>((resolve) => {
@@ -198,16 +202,16 @@ describe('a pod that has credentials (I6, I12)', () => {
 
   it('writes no delayed response over the newer files of another container', async () => {
     expect(await initialize(['--once'], DEFAULT_FLOOR)).toMatchObject({ code: 0 });
-    const [own] = scene.replicas;
+    const [own] = fixture.replicas;
     if (own === undefined) throw new Error('no replica');
     let newer: Buffer | undefined;
     own.faults.before = async (method) => {
       if (method !== 'issueCredentials') return;
       delete own.faults.before;
-      scene.cluster.index += 100;
+      fixture.cluster.index += 100;
       await initialize(['--once'], DEFAULT_FLOOR);
       newer = await output('cert.pem');
-      scene.cluster.index -= 100;
+      fixture.cluster.index -= 100;
     };
     expect((await initialize(['--once'], DEFAULT_FLOOR)).stderr).toContain('CLIENT_BELOW_FLOOR');
     expect(await output('cert.pem')).toEqual(newer);
@@ -215,7 +219,7 @@ describe('a pod that has credentials (I6, I12)', () => {
 
   it('follows the loss of a state that only another container has seen', async () => {
     expect(await initialize(['--once'], DEFAULT_FLOOR)).toMatchObject({ code: 0 });
-    const [own] = scene.replicas;
+    const [own] = fixture.replicas;
     if (own === undefined) throw new Error('no replica');
     const store = fileFloorStore(join(directory, 'witan', '.cluster'));
     await renewUntil(
@@ -224,14 +228,14 @@ describe('a pod that has credentials (I6, I12)', () => {
         own.faults.before = async (method) => {
           if (method !== 'getTrust') return;
           delete own.faults.before;
-          scene.cluster.index += 200;
+          fixture.cluster.index += 200;
           await initialize(['--once'], DEFAULT_FLOOR);
-          scene.cluster.index -= 100;
-          scene.cluster.recover({ acceptedMissing: [NEWER_STATE_GIVEN_UP] });
+          fixture.cluster.index -= 100;
+          fixture.cluster.recover({ acceptedMissing: [NEWER_STATE_GIVEN_UP] });
         };
       },
     );
-    expect(await store.list()).toMatchObject([{ floor: { commitIndex: scene.cluster.index } }]);
+    expect(await store.list()).toMatchObject([{ floor: { commitIndex: fixture.cluster.index } }]);
   });
 
   it('warns that --floor disables the check for delayed responses', async () => {
@@ -242,16 +246,16 @@ describe('a pod that has credentials (I6, I12)', () => {
 
   it('refuses after a restart what is older than its last poll', async () => {
     expect(await initialize(['--once'], DEFAULT_FLOOR)).toMatchObject({ code: 0 });
-    const [own] = scene.replicas;
+    const [own] = fixture.replicas;
     let before = 0;
     await renewUntil(
       () => polls(own) >= before + 2,
       () => {
         before = polls(own);
-        scene.cluster.index += 100;
+        fixture.cluster.index += 100;
       },
     );
-    scene.cluster.index -= 50;
+    fixture.cluster.index -= 50;
     expect((await initialize(['--once'], DEFAULT_FLOOR)).stderr).toContain('CLIENT_BELOW_FLOOR');
   }, 60_000);
 });

@@ -4,7 +4,14 @@ import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { directory, initialize, scene, setManifest, written, type Result } from './support/pod.ts';
+import {
+  directory,
+  initialize,
+  fixture,
+  setManifest,
+  written,
+  type Result,
+} from './support/pod.ts';
 
 const ends: (() => unknown)[] = [];
 
@@ -32,7 +39,7 @@ function renewing(...argv: readonly string[]): () => Promise<Result> {
 }
 
 function shortLives(): void {
-  for (const { faults } of scene.replicas) faults.lifetimeMs = 3_000;
+  for (const { faults } of fixture.replicas) faults.lifetimeMs = 3_000;
 }
 
 describe('the readiness file', () => {
@@ -42,14 +49,14 @@ describe('the readiness file', () => {
     const end = renewing('--ready-file', path('ready'));
     await until(async () => (await textOf('ready')) !== '');
     expect(await written()).toContain('cert.pem');
-    for (const { faults } of scene.replicas) {
+    for (const { faults } of fixture.replicas) {
       faults.before = () => Promise.reject(new Error('no Coordinator answers'));
     }
     const isThere = async (): Promise<boolean> => (await textOf('ready')) !== '';
     const notAfter = Date.parse((await textOf('ready')).trim());
     await until(async () => !(await isThere()));
     expect(Date.now()).toBeGreaterThanOrEqual(notAfter);
-    for (const { faults } of scene.replicas) delete faults.before;
+    for (const { faults } of fixture.replicas) delete faults.before;
     await until(isThere);
     await end();
     expect(await isThere()).toBe(false);

@@ -8,7 +8,7 @@ import { spkiOf } from '@witan/keys';
 import { PublicError } from '@witan/transport';
 import {
   hardware,
-  scene,
+  fixture,
   directory,
   launch,
   setManifest,
@@ -36,7 +36,7 @@ describe('an initializer that renews', () => {
 
   it('gets another certificate for the same key before the first one expires', async () => {
     await setManifest();
-    for (const { faults } of scene.replicas) faults.lifetimeMs = 3_000;
+    for (const { faults } of fixture.replicas) faults.lifetimeMs = 3_000;
     const first = { cert: '', key: '' };
     const read = async (name: string): Promise<string> => (await output(name)).toString();
     const { code } = await renewing(
@@ -87,7 +87,7 @@ describe('an initializer that renews', () => {
     const { code } = await renewing(
       () => Promise.resolve(callCount() >= 2),
       () => {
-        for (const { faults } of scene.replicas) {
+        for (const { faults } of fixture.replicas) {
           const trust = { version: 2n };
           faults.trust = (answer) => ({ ...answer, trust });
           faults.issue = (answer) => ({ ...answer, trust });
@@ -103,7 +103,7 @@ describe('an initializer that renews', () => {
     const { code, stderr } = await renewing(
       () => Promise.resolve(refusals >= 2),
       () => {
-        for (const { faults } of scene.replicas) {
+        for (const { faults } of fixture.replicas) {
           faults.before = () => {
             refusals += 1;
             throw new PublicError('PERMISSION_DENIED', 'EVIDENCE_REFUSED', 'no longer listed');
@@ -127,7 +127,7 @@ it("drops a retired root's token key, even if an older Coordinator reports it", 
   await setManifest();
   const key = spkiOf(generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey);
   const hasKeysAfter = async (tokenKeys: Uint8Array[], isRotating: boolean): Promise<boolean> => {
-    for (const { faults } of scene.replicas) {
+    for (const { faults } of fixture.replicas) {
       faults.issue = (answer) => {
         const otherRoots = isRotating ? [answer.rootCertificate ?? new Uint8Array()] : [];
         return { ...answer, trust: { version: 1n, otherRoots, tokenKeys } };
@@ -147,9 +147,9 @@ describe('versions of a secret', () => {
       referenceValues: [hardware.referenceValues(launch())],
       secrets: [{ name: 'database', kind: 'shared', keep: 2 }],
     };
-    await scene.set(scene.client(), scene.manifest({ workloads: { web: entry } }));
+    await fixture.set(fixture.client(), fixture.manifest({ workloads: { web: entry } }));
     const give = (...versions: readonly number[]): void => {
-      for (const { faults } of scene.replicas) {
+      for (const { faults } of fixture.replicas) {
         const value = (version: number) => new Uint8Array(32).fill(version);
         const secrets = versions.map((version) => ({
           name: 'database',

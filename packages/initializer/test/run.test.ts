@@ -4,7 +4,7 @@ import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { COORDINATOR, Scene } from '@witan/client/testing';
+import { COORDINATOR, Fixture } from '@witan/client/testing';
 import { amdAnswersOf, startMirror } from '@witan/evidence/testing';
 import {
   configIdOf,
@@ -15,7 +15,7 @@ import {
 import { PublicError } from '@witan/transport';
 import {
   hardware,
-  scene,
+  fixture,
   directory,
   initdata,
   generate,
@@ -126,15 +126,15 @@ describe('a pod that the manifest lists', () => {
 
   it('goes to other endpoints when its environment names them', async () => {
     await setManifest();
-    const second = await scene.start();
-    await scene.replicas[0]?.close();
+    const second = await fixture.start();
+    await fixture.replicas[0]?.close();
     expect(await initialize(['--once', '--endpoint', second.address])).toMatchObject({ code: 0 });
   });
 
   it('notices a rollback across restarts by its floor (I6)', async () => {
     await setManifest();
     await initialize();
-    scene.cluster.index -= 1;
+    fixture.cluster.index -= 1;
     const { code, stderr } = await initialize();
     expect(code).toBe(3);
     expect(stderr).toContain('CLIENT_BELOW_FLOOR');
@@ -143,7 +143,7 @@ describe('a pod that the manifest lists', () => {
   it('refuses a genuine cluster beside the one that its floor names (I6)', async () => {
     await setManifest();
     expect(await initialize()).toMatchObject({ code: 0 });
-    const other = new Scene(hardware);
+    const other = new Fixture(hardware);
     const { address } = await other.start();
     await setManifest(other);
     const { code, stderr } = await initialize(['--once', '--endpoint', address]);
@@ -168,8 +168,8 @@ describe('a pod gets nothing, and nothing is written,', () => {
     if (fault === 'imposter') await generate([hardware.referenceValues(foreign)]);
     if (fault === 'pin') await generate(undefined, await rootOfAnotherCluster());
     const other = fault === 'unlisted' ? { hostData: 'ee'.repeat(32) } : {};
-    if (fault !== 'none') await setManifest(scene, { ...launch(), ...other });
-    for (const { faults } of scene.replicas) {
+    if (fault !== 'none') await setManifest(fixture, { ...launch(), ...other });
+    for (const { faults } of fixture.replicas) {
       if (fault === 'answer') faults.issue = (answer) => ({ ...answer, secrets: [] });
       if (fault === 'quorum') {
         faults.before = () => {
@@ -264,7 +264,7 @@ describe('a pod gets nothing, and nothing is written,', () => {
 });
 
 async function rootOfAnotherCluster(): Promise<string> {
-  const other = new Scene(hardware);
+  const other = new Fixture(hardware);
   await other.start();
   await other.set(other.client(), other.manifest());
   await other.close();

@@ -74,7 +74,7 @@ it('replaces the files, keeps them in an outage, and removes them after a refusa
 });
 
 it('starts no application without its token files', async () => {
-  // The replicas of this scene have no token service.
+  // The replicas of this fixture have no token service.
   await bind({ unused: 0 }, { tokenFiles: FILES });
   await setManifest();
   expect((await initialize(['--once', '--timeout', '1'])).code).toBe(1);

@@ -14,7 +14,7 @@ import {
   directory,
   initialize,
   output,
-  scene,
+  fixture,
   setManifest,
   written,
   type Result,
@@ -107,7 +107,7 @@ describe('the SPIFFE Workload API', () => {
 
   it('gives certificate, key and roots, and the next certificate when it is renewed', async () => {
     await setManifest();
-    for (const { faults } of scene.replicas) faults.lifetimeMs = 3_000;
+    for (const { faults } of fixture.replicas) faults.lifetimeMs = 3_000;
     serving('--renew');
     await served();
     const { messages } = listen('FetchX509SVID', X509SVIDResponseSchema);
@@ -134,7 +134,7 @@ describe('the SPIFFE Workload API', () => {
     expect(await initialize()).toMatchObject({ code: 0 });
     const before = await output('cert.pem');
     const answering = Promise.withResolvers<void>();
-    for (const { faults } of scene.replicas) faults.before = () => answering.promise;
+    for (const { faults } of fixture.replicas) faults.before = () => answering.promise;
     serving('--renew-only');
     const { messages } = listen('FetchX509Bundles', X509BundlesResponseSchema);
     await until(() => messages.length > 0);
@@ -144,7 +144,7 @@ describe('the SPIFFE Workload API', () => {
     expect(trustDomain).toMatch(/^spiffe:\/\/[a-z0-9-]+$/);
     expect(Buffer.from(bundle ?? '')).toEqual(new X509Certificate(await output('ca.pem')).raw);
     const listed = Uint8Array.of(48, 1, 0);
-    for (const { faults } of scene.replicas) {
+    for (const { faults } of fixture.replicas) {
       const trust = { version: 1n, revocationLists: [listed] };
       faults.trust = (answer) => ({ ...answer, trust });
       faults.issue = (answer) => ({ ...answer, trust });
@@ -156,7 +156,7 @@ describe('the SPIFFE Workload API', () => {
 
   it('sends the bundle once while only the certificate changes', async () => {
     await setManifest();
-    for (const { faults } of scene.replicas) faults.lifetimeMs = 3_000;
+    for (const { faults } of fixture.replicas) faults.lifetimeMs = 3_000;
     serving('--renew');
     await served();
     const bundles = listen('FetchX509Bundles', X509BundlesResponseSchema);

@@ -33,13 +33,13 @@ const REFUSED = [
   'WITAN_SIM_TSM_FD',
 ];
 
-interface Scene {
+interface Fixture {
   readonly directory: string;
   readonly daemon: Started;
   readonly sim: TeeSimClient;
 }
 
-async function scene(...options: readonly string[]): Promise<Scene> {
+async function fixture(...options: readonly string[]): Promise<Fixture> {
   const directory = simDirectory();
   const daemon = await startDaemon(directory, ...options);
   return { directory, daemon, sim: await connectTeeSim(directory) };
@@ -66,7 +66,7 @@ async function hold(
 
 describe('guests end with their host', () => {
   it('on shutdown: SIGTERM, then SIGKILL to one that ignores it', async () => {
-    const { daemon, sim, directory } = await scene('--grace-ms', '400');
+    const { daemon, sim, directory } = await fixture('--grace-ms', '400');
     const [meek, stubborn] = [await hold(sim), await hold(sim, 'stubborn')];
     const exits = Promise.all([sim.wait(meek.guestId), sim.wait(stubborn.guestId)]);
     await sim.shutdown();
@@ -78,7 +78,7 @@ describe('guests end with their host', () => {
   });
 
   it.each(['SIGTERM', 'SIGINT'] as const)('on %s to the daemon', async (signal) => {
-    const { daemon, sim, directory } = await scene();
+    const { daemon, sim, directory } = await fixture();
     const { pid } = await hold(sim);
     daemon.process.kill(signal);
     expect(await daemon.ended).toEqual({ code: 0, signal: null });
@@ -87,7 +87,7 @@ describe('guests end with their host', () => {
   });
 
   it('on SIGKILL to the daemon, even a guest that ignores SIGTERM', async () => {
-    const { daemon, sim } = await scene();
+    const { daemon, sim } = await fixture();
     const { pid } = await hold(sim, 'stubborn');
     daemon.process.kill('SIGKILL');
     await daemon.ended;
@@ -108,7 +108,7 @@ describe('guests end with their host', () => {
   });
 
   it('when the client goes that launched them attached, and only those', async () => {
-    const { directory, sim } = await scene();
+    const { directory, sim } = await fixture();
     const other = await connectTeeSim(directory);
     const [bound, free] = [await hold(other, '', { attached: true }), await hold(other)];
     other.close();
@@ -118,7 +118,7 @@ describe('guests end with their host', () => {
   });
 
   it('by themselves, which the list then shows', async () => {
-    const { sim } = await scene();
+    const { sim } = await fixture();
     const { guestId } = await hold(sim);
     await sim.signal(guestId, 'SIGTERM');
     expect(await sim.wait(guestId)).toEqual({ guestId, exitCode: null, signal: 'SIGTERM' });
@@ -132,7 +132,7 @@ describe('guests end with their host', () => {
 
 describe('one daemon for a directory', () => {
   it('refuses a second one with one line that says what to do', async () => {
-    const { directory, sim } = await scene();
+    const { directory, sim } = await fixture();
     const second = await startDaemon(directory);
     expect(second.ready).toBeUndefined();
     expect((await second.ended).code).toBe(1);
@@ -142,7 +142,7 @@ describe('one daemon for a directory', () => {
   });
 
   it('takes over from a dead one and keeps its hierarchy', async () => {
-    const { directory, daemon, sim } = await scene();
+    const { directory, daemon, sim } = await fixture();
     const before = await sim.info();
     daemon.process.kill('SIGKILL');
     await daemon.ended;
@@ -163,7 +163,7 @@ describe('one daemon for a directory', () => {
   });
 
   it('keeps everything private', async () => {
-    const { directory, sim } = await scene();
+    const { directory, sim } = await fixture();
     const { guestId } = await hold(sim);
     const mode = (name: string): string =>
       (statSync(join(directory, name)).mode & 0o777).toString(8);
@@ -230,7 +230,7 @@ describe('the control socket', () => {
   }
 
   it('answers malformed requests with typed errors and goes on', async () => {
-    const { directory, sim } = await scene();
+    const { directory, sim } = await fixture();
     const bad = [
       'no json',
       '[]',
@@ -270,7 +270,7 @@ describe('the control socket', () => {
   });
 
   it('drops a client whose request is too long, and only that one', async () => {
-    const { directory, sim } = await scene();
+    const { directory, sim } = await fixture();
     const answers = await exchange(directory, 'x'.repeat(5 * 1024 * 1024), 1);
     expect(answers).toMatchObject([{ error: { code: 'TEESIM_REQUEST_TOO_LARGE' } }]);
     expect(await sim.list()).toEqual([]);
@@ -278,7 +278,7 @@ describe('the control socket', () => {
   });
 
   it('refuses more clients than it serves', async () => {
-    const { directory, sim } = await scene();
+    const { directory, sim } = await fixture();
     const clients = await Promise.all(
       Array.from({ length: 63 }, async () => await connectTeeSim(directory)),
     );
@@ -289,7 +289,7 @@ describe('the control socket', () => {
   });
 
   it('refuses what would escape the measurement', async () => {
-    const { sim } = await scene();
+    const { sim } = await fixture();
     const launch = async (more: Partial<LaunchOptions>): Promise<unknown> =>
       await hold(sim, '', more).catch((error: unknown) => error);
     const code = (name: string): unknown => expect.objectContaining({ code: name });
@@ -309,7 +309,7 @@ describe('the control socket', () => {
   });
 
   it('launches nothing more once it is stopping', async () => {
-    const { sim } = await scene('--grace-ms', '1000');
+    const { sim } = await fixture('--grace-ms', '1000');
     await hold(sim, 'stubborn');
     const stopped = sim.shutdown();
     await expect(hold(sim)).rejects.toMatchObject({ code: 'TEESIM_STOPPING' });
@@ -334,7 +334,7 @@ describe('the control socket', () => {
     await expect(connectTeeSim(freshDirectory())).rejects.toMatchObject({
       code: 'TEESIM_NOT_RUNNING',
     });
-    const { daemon, sim } = await scene();
+    const { daemon, sim } = await fixture();
     const { guestId } = await hold(sim);
     const waiting = sim.wait(guestId);
     daemon.process.kill('SIGKILL');

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { run } from '@witan/cli';
-import { LongHistory, Scene } from '@witan/client/testing';
+import { LongHistory, Fixture } from '@witan/client/testing';
 import { freePorts } from '@witan/devcluster/servers';
 import { Relay } from '../../../packages/devcluster/src/relay.ts';
 import { describeFigures, figure, type Figure } from './measure.ts';
@@ -82,21 +82,21 @@ interface Settings {
 type Kind = 'first contact' | 'once more' | `after ${typeof ADDED} more manifests`;
 
 async function measure(settings: Settings, directory: string): Promise<readonly Figure[]> {
-  const scene = new Scene();
-  scene.cluster.manifestsKept = MANIFESTS_KEPT;
-  const history = new LongHistory(scene, settings.owners);
-  for (let at = 0; at < REPLICAS; at += 1) await scene.start();
+  const fixture = new Fixture();
+  fixture.cluster.manifestsKept = MANIFESTS_KEPT;
+  const history = new LongHistory(fixture, settings.owners);
+  for (let at = 0; at < REPLICAS; at += 1) await fixture.start();
   const ports = await freePorts(REPLICAS);
   const relays: Relay[] = [];
   const runs = new Map<string, { readonly unit: string; readonly values: readonly number[] }>();
   try {
-    for (const [at, { address }] of scene.replicas.entries()) {
+    for (const [at, { address }] of fixture.replicas.entries()) {
       relays.push(await Relay.listen(ports[at] ?? 0, Number(address.split(':')[1])));
     }
     await history.begin();
     history.grow(settings.manifests - 1);
     const manifest = join(directory, 'manifest.json');
-    await writeFile(manifest, scene.cluster.manifest?.bytes ?? '');
+    await writeFile(manifest, fixture.cluster.manifest?.bytes ?? '');
     const verify = async (kind: Kind, config: string): Promise<void> => {
       const before = transferred(relays);
       const endpoints = ports.map((port) => `127.0.0.1:${port}`).join(',');
@@ -130,7 +130,7 @@ async function measure(settings: Settings, directory: string): Promise<readonly 
     }
   } finally {
     for (const relay of relays) relay.close();
-    await scene.close();
+    await fixture.close();
   }
   return [...runs].map(([name, { unit, values }]) => figure(name, unit, 'lower', values));
 }

@@ -4,7 +4,7 @@ import { toHex } from '@witan/core';
 import { parseAzurePodValues, parseReferenceValues, pcrOf } from '../../src/index.ts';
 import { QUOTED_PCRS, testCrypto } from '../../testing/index.ts';
 import { milan, outcomeOf, snpEvidence } from '../support/azure.ts';
-import { referenceJson } from '../support/scene.ts';
+import { referenceJson } from '../support/fixture.ts';
 
 const digest = new Uint8Array(32).fill(8);
 const quoted = QUOTED_PCRS.with(8, Buffer.from(pcrOf([digest], testCrypto), 'hex'));

@@ -36,14 +36,14 @@ const NONCE = new Uint8Array(32).fill(7);
 const vendor = new GpuVendor();
 const healthy = vendor.answer(0, NONCE);
 
-interface Scene {
+interface Fixture {
   readonly answers?: readonly GpuAnswer[];
   readonly responses?: readonly Uint8Array[];
   readonly values?: Partial<GpuReferenceValues>;
   readonly roots?: readonly string[];
 }
 
-function failures({ answers = [healthy], responses, values, roots }: Scene): readonly string[] {
+function failures({ answers = [healthy], responses, values, roots }: Fixture): readonly string[] {
   const { devices } = parseGpuEvidence(gpuEvidenceOf(answers));
   const common = { now: unixMillis(Date.now()), crypto };
   const developmentRoots = roots ?? [vendor.rootFingerprint];
@@ -57,20 +57,22 @@ function failures({ answers = [healthy], responses, values, roots }: Scene): rea
   return [...new Set(checks.filter(({ passed }) => !passed).map(({ code }) => code))];
 }
 
-const reporting = (plan: GpuReportPlan): Scene => ({ answers: [vendor.answer(0, NONCE, plan)] });
-const under = (device: GpuIssuer): Scene => ({ answers: [gpuAnswer(issueGpuLeaf(device), NONCE)] });
-const rated = (plan: OcspPlan): Scene => ({ responses: vendor.ocspResponses([0], plan) });
+const reporting = (plan: GpuReportPlan): Fixture => ({ answers: [vendor.answer(0, NONCE, plan)] });
+const under = (device: GpuIssuer): Fixture => ({
+  answers: [gpuAnswer(issueGpuLeaf(device), NONCE)],
+});
+const rated = (plan: OcspPlan): Fixture => ({ responses: vendor.ocspResponses([0], plan) });
 const deviceOf = (issuer: GpuIssuer, extensions = GPU_CA, notAfterMs?: number): GpuIssuer =>
   issueGpuCertificate(issuer, 'SIM100 A01 GSP BROM', extensions, notAfterMs);
 const hoursAgo = (hours: number): OcspPlan => ({ thisUpdateMs: Date.now() - hours * HOUR_MS });
-const responder = (issuer: GpuIssuer, extensions = OCSP_RESPONDER, end?: number): Scene =>
+const responder = (issuer: GpuIssuer, extensions = OCSP_RESPONDER, end?: number): Fixture =>
   rated({ signer: issueGpuCertificate(issuer, 'Responder', extensions, end) });
 const OTHER = 'ab'.repeat(48);
 const pathLimit = extension('2.5.29.19', fromHex('30060101ff020100'), true);
 const noCertSign = extension('2.5.29.15', fromHex('03020780'), true);
 
 describe('GPU evidence', () => {
-  it.each<[string, Scene]>([
+  it.each<[string, Fixture]>([
     ['a healthy GPU', rated({})],
     ['two GPUs', { answers: [healthy, vendor.answer(1, NONCE)], values: { count: 2 } }],
     ['a report without FWID', reporting({ fields: { [GPU_FIELD.fwid]: undefined } })],
@@ -84,11 +86,11 @@ describe('GPU evidence', () => {
       'an expired response within the maximum age',
       { ...rated(hoursAgo(47)), values: { ocspMaxAgeSeconds: 48 * 3600 } },
     ],
-  ])('accepts %s', (_, scene) => {
-    expect(failures(scene)).toEqual([]);
+  ])('accepts %s', (_, fixture) => {
+    expect(failures(fixture)).toEqual([]);
   });
 
-  it.each<[string, string, Scene]>([
+  it.each<[string, string, Fixture]>([
     ['no device', 'GPU_COUNT', { answers: [] }],
     ['a missing GPU', 'GPU_COUNT', { values: { count: 2 } }],
     [
@@ -175,8 +177,8 @@ describe('GPU evidence', () => {
     ['a device that rates itself', 'GPU_OCSP_SIGNATURE', rated({ signer: vendor.device(0) })],
     ['a responder of the device', 'GPU_OCSP_SIGNATURE', responder(vendor.device(0))],
     ['a responder without the purpose', 'GPU_OCSP_SIGNATURE', responder(vendor.provisioner, [])],
-  ])('refuses %s with %s', (_, code, scene) => {
-    expect(failures(scene)).toEqual([code]);
+  ])('refuses %s with %s', (_, code, fixture) => {
+    expect(failures(fixture)).toEqual([code]);
   });
 });
 

@@ -25,7 +25,7 @@ import {
 } from '../../testing/index.ts';
 import { referenceJsonFor } from '../../testing/vectors/tdx.ts';
 import { makeAuthorities, NOW_MS } from './hierarchy.ts';
-import { referenceJson, scene, type Changes } from './scene.ts';
+import { referenceJson, fixture, type Changes } from './fixture.ts';
 
 export const key = attestationKey();
 export const NONCE: Uint8Array = new Uint8Array(Buffer.from('a nonce of the verifier'));
@@ -57,7 +57,7 @@ export interface AzureChanges {
 
 export function snpEvidence({ document, report, quote }: AzureChanges = {}): AzSnpEvidence {
   const runtime = runtimeDocument(key, document);
-  const healthy = scene(milan, {
+  const healthy = fixture(milan, {
     report: { reportData: documentReportData(runtime), ...report },
     endorsements: { crl: undefined },
   });

@@ -10,7 +10,7 @@ import {
   type P256Key,
   type TdxHierarchy,
 } from '../../testing/index.ts';
-import { type TdxChanges } from './tdx-scene.ts';
+import { type TdxChanges } from './tdx-fixture.ts';
 
 export const stranger = p256Key();
 export const p384: P256Key = generateKeyPairSync('ec', { namedCurve: 'P-384' });

@@ -17,7 +17,7 @@ import {
   sgxExtension,
   chainOf,
 } from './tdx-changes.ts';
-import { type TdxChanges } from './tdx-scene.ts';
+import { type TdxChanges } from './tdx-fixture.ts';
 
 /** Structure, chain and revocation lists. */
 export const CHAIN_REFUSALS: readonly (readonly [

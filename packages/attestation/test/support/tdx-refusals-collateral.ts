@@ -2,7 +2,7 @@
 import { concatBytes, fromHex } from '@witan/core';
 import { pemOf, signP256, TDX_NOW_MS } from '../../testing/index.ts';
 import { stranger, other48, svn, at, tcbInfo, qeIdentity, level, rated } from './tdx-changes.ts';
-import { TDX_KEYS, type TdxChanges } from './tdx-scene.ts';
+import { TDX_KEYS, type TdxChanges } from './tdx-fixture.ts';
 
 /** Intel's documents, the module, the quoting enclave, the quote and the rating. */
 export const COLLATERAL_REFUSALS: readonly (readonly [

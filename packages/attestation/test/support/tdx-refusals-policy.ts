@@ -1,6 +1,6 @@
 /** What reference values refuse of a genuine quote: one cause each. */
 import { other48, svn, rated } from './tdx-changes.ts';
-import { type TdxChanges } from './tdx-scene.ts';
+import { type TdxChanges } from './tdx-fixture.ts';
 
 /** Reference values. */
 export const POLICY_REFUSALS: readonly (readonly [

@@ -5,38 +5,38 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { sampleUnifiedImage } from '@witan/attestation/testing';
 import { testData } from '@witan/testkit/needs';
 import { runAzurePodVectors } from '../../testing/azure/vectors.ts';
-import { EvidenceScene, type Json } from '../support/evidence-scene.ts';
+import { EvidenceFixture, type Json } from '../support/evidence-fixture.ts';
 
 const DATA = testData('vectors/azure-pods');
-let scene: EvidenceScene;
+let fixture: EvidenceFixture;
 let image: string;
 
 beforeAll(async () => {
-  scene = await EvidenceScene.open();
-  image = await scene.put('BOOTX64.EFI', sampleUnifiedImage());
+  fixture = await EvidenceFixture.open();
+  image = await fixture.put('BOOTX64.EFI', sampleUnifiedImage());
 }, 60_000);
 
 afterAll(async () => {
-  await scene.close();
+  await fixture.close();
 });
 
 it('prints the PCRs of an image, and says what they do not show', async () => {
-  const open = await scene.put('open.efi', sampleUnifiedImage(260, { '.cmdline': 'quiet' }));
-  const said = await scene.witan('azure-values', open);
+  const open = await fixture.put('open.efi', sampleUnifiedImage(260, { '.cmdline': 'quiet' }));
+  const said = await fixture.witan('azure-values', open);
   expect(said.stdout).toMatch(/PCR 4 +[0-9a-f]{64}/);
   expect(said.stderr).toMatch(/no evidence confirms[^]*after 259[^]*no roothash/);
-  expect((await scene.witan('azure-values', image)).stderr).not.toContain('roothash');
+  expect((await fixture.witan('azure-values', image)).stderr).not.toContain('roothash');
 });
 
 it('refuses a file without a paravisor, evidence of bare metal, and other initdata', async () => {
   const bare = [
     '--evidence',
-    await scene.encoded('snp.bin'),
+    await fixture.encoded('snp.bin'),
     '--trust-root',
-    await scene.rootFile(),
+    await fixture.rootFile(),
   ];
-  for (const argv of [['--out', scene.desk.path('a.json')], bare, ['--initdata', image]]) {
-    expect((await scene.witan('azure-values', image, ...argv)).stderr).toContain('CLI_USAGE');
+  for (const argv of [['--out', fixture.desk.path('a.json')], bare, ['--initdata', image]]) {
+    expect((await fixture.witan('azure-values', image, ...argv)).stderr).toContain('CLI_USAGE');
   }
 });
 
@@ -44,7 +44,7 @@ it.each([
   ['aws-snp', 'covers neither'],
   ['gcp', "Google's vTPM"],
 ])('install refuses --tee %s with the reason', async (tee, reason) => {
-  const said = await scene.desk.witan(['install', '--tee', tee]);
+  const said = await fixture.desk.witan(['install', '--tee', tee]);
   expect(said.stderr).toContain(reason);
 });
 
@@ -53,12 +53,12 @@ describe('with real evidence', DATA.needed, () => {
     ['snp-live.json', '2026-06-01'],
     ['tdx-live.json', '2026-03-20'],
   ])('writes values that %s meets in all but image and initdata', async (name, at) => {
-    const [evidence, out] = [join(DATA.path, name), scene.desk.path(`values-${name}`)];
+    const [evidence, out] = [join(DATA.path, name), fixture.desk.path(`values-${name}`)];
     const common = ['--at', at, '--endorsements', join(DATA.path, 'collateral')];
-    const initdata = await scene.put('initdata.toml', 'algorithm = "sha384"\n');
+    const initdata = await fixture.put('initdata.toml', 'algorithm = "sha384"\n');
     const argv = ['--evidence', evidence, '--initdata', initdata, '--out', out, ...common];
-    expect((await scene.json('azure-values', image, ...argv)).value['confirmed']).toBe(false);
-    const { value } = await scene.json('verify', evidence, '--reference-values', out, ...common);
+    expect((await fixture.json('azure-values', image, ...argv)).value['confirmed']).toBe(false);
+    const { value } = await fixture.json('verify', evidence, '--reference-values', out, ...common);
     const failed = value.entries?.[0]?.checks.filter(({ passed }) => !passed);
     expect(new Set(failed?.map(({ code }) => code))).toEqual(
       new Set(['AZURE_PCR', 'AZURE_INIT_DATA']),
@@ -72,10 +72,10 @@ describe('with real evidence', DATA.needed, () => {
   });
 
   it('fails each vector whose index is wrong', async () => {
-    cpSync(DATA.path, scene.desk.path('vectors'), { recursive: true });
+    cpSync(DATA.path, fixture.desk.path('vectors'), { recursive: true });
     const text = readFileSync(join(DATA.path, 'index.json'), 'utf8');
     const index = JSON.parse(text) as { evidence: readonly Json[]; podVm: Json };
-    await scene.put('vectors/cut.json', '{"version": 1');
+    await fixture.put('vectors/cut.json', '{"version": 1');
     const changes = [
       { expected: 'rejected' },
       { quoteNonce: '00' },
@@ -89,8 +89,8 @@ describe('with real evidence', DATA.needed, () => {
     ];
     const evidence = changes.map((one) => ({ ...index.evidence[0], ...one }));
     const podVm = { ...index.podVm, initdata: 'algorithm = "sha256"' };
-    await scene.desk.write('vectors/index.json', { evidence, podVm });
-    const outcomes = await runAzurePodVectors(scene.desk.path('vectors'));
+    await fixture.desk.write('vectors/index.json', { evidence, podVm });
+    const outcomes = await runAzurePodVectors(fixture.desk.path('vectors'));
     expect(outcomes.map(({ problems }) => problems.length).join('')).toBe('1111111001');
   });
 });

@@ -50,7 +50,7 @@ const approved = (number: number): LeafEvent => ({
 describe('audit measurements', () => {
   it('counts revoked certificates apart: nobody who loads lists accepts them', async () => {
     await test.set();
-    test.scene.cluster.log = logOf(
+    test.fixture.cluster.log = logOf(
       issued('web', '1a'),
       issued('db', '2a'),
       issued('web', '1b', -1),
@@ -74,7 +74,7 @@ describe('audit measurements', () => {
   it('says that nobody holds any where all are revoked', async () => {
     await test.set();
     const log = logOf(issued('web', '1a'), { kind: 'revocation', workloads: ['db', 'web'] });
-    test.scene.cluster.log = log;
+    test.fixture.cluster.log = log;
     expect((await audit('measurements')).json).toMatchObject({
       measurements: [],
       revoked: [{ workload: 'web' }],
@@ -85,7 +85,7 @@ describe('audit measurements', () => {
 describe('a part of the log', () => {
   it('is what the answer is about, and the answer says so', async () => {
     await test.set();
-    test.scene.cluster.log = logOf(...[1, 2, 3, 4, 5, 6].map(approved));
+    test.fixture.cluster.log = logOf(...[1, 2, 3, 4, 5, 6].map(approved));
     const actions = async (...argv: readonly string[]) => {
       const { json } = await audit('approvals', ...argv);
       const all = json['approvals'] as readonly { readonly action: string }[];
@@ -121,14 +121,14 @@ describe('a part of the log', () => {
     expect(text.stdout).toContain('none is missing');
     expect(text.stdout).toContain('Entries before 2 were not read.');
     expect(text.stdout).toContain('Entries from 4 on were not read.');
-    test.scene.cluster.log.keptFrom = 3;
+    test.fixture.cluster.log.keptFrom = 3;
     const kept = await test.desk.witan(['audit', 'approvals', ...test.endpoints()]);
     expect(kept.stdout).toContain('Entries before 3 have been pruned.');
   });
 
   it('that is none is refused', async () => {
     await test.set();
-    test.scene.cluster.log = logOf(approved(1), approved(2));
+    test.fixture.cluster.log = logOf(approved(1), approved(2));
     for (const part of [
       ['--from', '3'],
       ['--to', '3'],

@@ -1,12 +1,12 @@
 /** `--endorsements` of the commands that talk to Coordinators whose evidence comes without. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { encodeEvidence } from '@witan/attestation';
-import { COORDINATOR, Scene, makeHardware } from '@witan/client/testing';
+import { COORDINATOR, Fixture, makeHardware } from '@witan/client/testing';
 import { amdAnswersOf, startMirror, type Mirror } from '@witan/evidence/testing';
 import { Desk, type Said } from '../support/desk.ts';
 
 const hardware = makeHardware();
-let scene: Scene;
+let fixture: Fixture;
 let desk: Desk;
 let mirror: Mirror;
 
@@ -14,7 +14,7 @@ beforeEach(async () => {
   desk = await Desk.open();
   // Coordinators as they are where the host has no certificates to hand out.
   const bare = hardware.provider(COORDINATOR);
-  scene = new Scene({
+  fixture = new Fixture({
     ...hardware,
     prover: () => ({
       evidenceTypes: ['snp'],
@@ -23,15 +23,15 @@ beforeEach(async () => {
     }),
   });
   mirror = await startMirror(amdAnswersOf('Milan', [await bare.collect(new Uint8Array(64))]));
-  await scene.start();
-  const pem = Buffer.from(scene.alice.pair.privateKeyPem.expose()).toString('utf8');
+  await fixture.start();
+  const pem = Buffer.from(fixture.alice.pair.privateKeyPem.expose()).toString('utf8');
   await desk.write('alice.key.pem', pem);
-  await desk.write('manifest.json', scene.manifestJson());
+  await desk.write('manifest.json', fixture.manifestJson());
 });
 
 afterEach(async () => {
   await mirror.close();
-  await scene.close();
+  await fixture.close();
   await desk.close();
 });
 
@@ -41,7 +41,7 @@ const online = (): Readonly<Record<string, string>> => ({
 const OFFLINE = { WITAN_ENDORSEMENTS_OFFLINE: 'true' };
 
 it('set fetches into the directory; verify and status then need no network', async () => {
-  const endpoint = ['--endpoint', scene.replicas[0]?.address ?? ''];
+  const endpoint = ['--endpoint', fixture.replicas[0]?.address ?? ''];
   const manifest = ['--manifest', desk.path('manifest.json')];
   const witan = async (
     argv: readonly string[],
@@ -55,7 +55,7 @@ it('set fetches into the directory; verify and status then need no network', asy
   const refused = await witan(set, {});
   expect(refused.code).toBe(3);
   expect(refused.stderr).toContain('SNP_');
-  expect(scene.cluster.manifests).toHaveLength(0);
+  expect(fixture.cluster.manifests).toHaveLength(0);
 
   expect((await witan(set, online(), 'cache')).code).toBe(0);
   expect(mirror.requests.length).toBeGreaterThanOrEqual(3);

@@ -51,7 +51,7 @@ describe('history', () => {
 
   it('shows every full recovery, and verify does as well (I7)', async () => {
     await test.set();
-    test.scene.cluster.recover();
+    test.fixture.cluster.recover();
     for (const command of ['history', 'verify']) {
       const said = await test.desk.witan([command, ...test.endpoints()]);
       expect(said.code).toBe(0);
@@ -71,7 +71,7 @@ describe('history', () => {
 
   it('ends with 3 when the chain is cut', async () => {
     await test.set();
-    for (const { faults } of test.scene.replicas)
+    for (const { faults } of test.fixture.replicas)
       faults.history = (answer) => ({ ...answer, records: [] });
     expect(await test.desk.witan(['history', ...test.endpoints()])).toMatchObject({ code: 3 });
   });

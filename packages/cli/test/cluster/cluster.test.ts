@@ -1,7 +1,7 @@
 /** Commands that talk to a cluster: real attested servers with simulated test.hardware. */
 import { readdir } from 'node:fs/promises';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { COORDINATOR, Scene, makeOwner } from '@witan/client/testing';
+import { COORDINATOR, Fixture, makeOwner } from '@witan/client/testing';
 import { DEAD, useClusterDesk } from '../support/cluster-desk.ts';
 
 const SIMULATED = /^SIMULATED TEE/m;
@@ -25,25 +25,25 @@ describe('set', () => {
       /^First manifest of this cluster\.\nNo owner has the recovery role/,
     );
     expect(await readdir(test.desk.path('config', 'clusters'))).toEqual([
-      `${test.scene.cluster.clusterId}.json`,
+      `${test.fixture.cluster.clusterId}.json`,
     ]);
   });
 
   it('shows the changes of an update', async () => {
     await test.set();
     const workloads = { other: { referenceValues: [test.hardware.referenceValues(COORDINATOR)] } };
-    await test.desk.write('next.json', test.scene.manifestJson({ workloads }));
+    await test.desk.write('next.json', test.fixture.manifestJson({ workloads }));
     const said = await test.set('next.json');
     expect(said.code).toBe(0);
     expect(said.stderr).toContain('removed workloads.web');
     expect(said.stderr).toContain('added workloads.other');
-    expect(test.scene.cluster.manifests).toHaveLength(2);
+    expect(test.fixture.cluster.manifests).toHaveLength(2);
   });
 
   it('sends nothing with --dry-run, and needs no key for it', async () => {
     await test.set();
     const workloads = { other: { referenceValues: [test.hardware.referenceValues(COORDINATOR)] } };
-    const next = await test.desk.write('next.json', test.scene.manifestJson({ workloads }));
+    const next = await test.desk.write('next.json', test.fixture.manifestJson({ workloads }));
     const argv = ['set', '--dry-run', '--manifest', next, ...test.endpoints()];
     const said = await test.desk.witan(argv);
     expect(said.code).toBe(0);
@@ -64,14 +64,14 @@ describe('set', () => {
   it('ends with 4 and both hashes when it builds on a stale transition', async () => {
     await test.set();
     const stale = 'a'.repeat(64);
-    await test.desk.write('next.json', test.scene.manifestJson({ workloads: {} }));
+    await test.desk.write('next.json', test.fixture.manifestJson({ workloads: {} }));
     const said = await test.set('next.json', '--previous', stale, '--json');
     expect(said.code).toBe(4);
     expect(JSON.parse(said.stdout)).toMatchObject({
       ok: false,
       error: {
         code: 'CLI_TRANSITION_STALE',
-        fields: { expected: test.scene.cluster.head, found: stale },
+        fields: { expected: test.fixture.cluster.head, found: stale },
       },
     });
     expect(test.callsOf('setManifest')).toBe(1);
@@ -79,21 +79,21 @@ describe('set', () => {
 
   it('ends with 4 and both hashes when another update wins the race', async () => {
     await test.set();
-    await test.desk.write('next.json', test.scene.manifestJson({ workloads: {} }));
-    const loser = test.scene.cluster.head;
+    await test.desk.write('next.json', test.fixture.manifestJson({ workloads: {} }));
+    const loser = test.fixture.cluster.head;
     let raced = false;
-    for (const { faults } of test.scene.replicas) {
+    for (const { faults } of test.fixture.replicas) {
       faults.before = async (method) => {
         if (method !== 'setManifest' || raced) return;
         raced = true;
-        const winner = test.scene.client();
-        await test.scene.set(
+        const winner = test.fixture.client();
+        await test.fixture.set(
           winner,
-          test.scene.manifest({
+          test.fixture.manifest({
             updateThreshold: 1,
             workloads: {},
             owners: [
-              { name: 'alice', publicKey: test.scene.alice.pair.publicKeyPem, roles: ['update'] },
+              { name: 'alice', publicKey: test.fixture.alice.pair.publicKeyPem, roles: ['update'] },
               { name: 'bob', publicKey: makeOwner('bob').pair.publicKeyPem, roles: ['update'] },
             ],
           }),
@@ -105,7 +105,7 @@ describe('set', () => {
     expect(JSON.parse(said.stdout)).toMatchObject({
       error: {
         code: 'CLIENT_CONFLICT',
-        fields: { expected: test.scene.cluster.head, found: loser },
+        fields: { expected: test.fixture.cluster.head, found: loser },
       },
     });
   });
@@ -113,7 +113,7 @@ describe('set', () => {
   it('sends nothing to a Coordinator that the manifest does not list (exit 3)', async () => {
     const other = { ...COORDINATOR, measurement: 'dd'.repeat(48) };
     const coordinators = [test.hardware.referenceValues(other)];
-    await test.desk.write('manifest.json', test.scene.manifestJson({ coordinators }));
+    await test.desk.write('manifest.json', test.fixture.manifestJson({ coordinators }));
     const said = await test.set();
     expect(said.code).toBe(3);
     expect(said.stderr).toContain('SNP_MEASUREMENT');
@@ -134,9 +134,9 @@ describe('set', () => {
 
   it('refuses too few keys before anybody is called (exit 2)', async () => {
     const bob = { name: 'bob', publicKey: makeOwner('bob').pair.publicKeyPem, roles: ['update'] };
-    const alice = { ...bob, name: 'alice', publicKey: test.scene.alice.pair.publicKeyPem };
+    const alice = { ...bob, name: 'alice', publicKey: test.fixture.alice.pair.publicKeyPem };
     const changes = { owners: [alice, bob], updateThreshold: 2 };
-    await test.desk.write('manifest.json', test.scene.manifestJson(changes));
+    await test.desk.write('manifest.json', test.fixture.manifestJson(changes));
     const said = await test.set();
     expect(said.code).toBe(2);
     expect(said.stderr).toContain('CLI_THRESHOLD_NOT_MET');
@@ -145,10 +145,10 @@ describe('set', () => {
 
   it('refuses another cluster at a known address, unless it is meant', async () => {
     await test.set();
-    const address = test.scene.replicas[0]?.address ?? '';
+    const address = test.fixture.replicas[0]?.address ?? '';
     const port = Number(address.split(':')[1]);
-    await test.scene.close();
-    const other = new Scene(test.hardware);
+    await test.fixture.close();
+    const other = new Fixture(test.hardware);
     const replica = await other.start(COORDINATOR, other.cluster, port);
     expect(replica.address).toBe(address);
     await test.desk.write('manifest.json', other.manifestJson());
@@ -186,7 +186,7 @@ describe('set', () => {
 });
 
 describe('set refuses bad input by place and sends nothing (exit 2):', () => {
-  const manifest = (): Record<string, unknown> => ({ ...test.scene.manifestJson() });
+  const manifest = (): Record<string, unknown> => ({ ...test.fixture.manifestJson() });
   const CASES: readonly (readonly [string, () => unknown, string, string])[] = [
     ['text that is no JSON', () => '{', 'MANIFEST_NOT_JSON', ''],
     ['an unknown field', () => ({ ...manifest(), extra: 1 }), 'MANIFEST_UNKNOWN_FIELD', 'extra'],
@@ -295,11 +295,11 @@ describe('verify', () => {
   });
 
   it('pins on first contact, so that a rollback is noticed later (I6)', async () => {
-    await test.scene.set(test.scene.client(), test.scene.manifest());
+    await test.fixture.set(test.fixture.client(), test.fixture.manifest());
     const argv = ['verify', '--manifest', test.desk.path('manifest.json'), ...test.endpoints()];
     const first = await test.desk.witan(argv);
     expect(first.stdout).toContain('First contact');
-    test.scene.cluster.index -= 1;
+    test.fixture.cluster.index -= 1;
     const second = await test.desk.witan(argv);
     expect(second.code).toBe(3);
     expect(second.stdout).toContain('CLIENT_BELOW_FLOOR');
@@ -308,7 +308,7 @@ describe('verify', () => {
 
   it('ends with 3 and one JSON object when another manifest is in force', async () => {
     await test.set();
-    const other = await test.desk.write('other.json', test.scene.manifestJson({ workloads: {} }));
+    const other = await test.desk.write('other.json', test.fixture.manifestJson({ workloads: {} }));
     const said = await test.desk.witan([
       'verify',
       '--manifest',
@@ -322,7 +322,7 @@ describe('verify', () => {
 
   it('ends with 3 when one replica is an imposter', async () => {
     await test.set();
-    await test.scene.start({ ...COORDINATOR, measurement: 'ee'.repeat(48) });
+    await test.fixture.start({ ...COORDINATOR, measurement: 'ee'.repeat(48) });
     const said = await test.desk.witan(['verify', ...test.endpoints()]);
     expect(said.code).toBe(3);
     expect(said.stdout).toContain('refused');
@@ -376,13 +376,13 @@ describe('generate --pin-cluster', () => {
       workload,
       coordinatorEndpoints,
     });
-    await test.desk.write('alice.pub.pem', test.scene.alice.pair.publicKeyPem);
+    await test.desk.write('alice.pub.pem', test.fixture.alice.pair.publicKeyPem);
   });
 
   it('puts the root of a known cluster into the pods’ measured configuration (I6)', async () => {
     await test.set();
-    expect(await test.desk.witan(argv(test.scene.cluster.clusterId))).toMatchObject({ code: 0 });
-    const der = Buffer.from(test.scene.cluster.root?.certificateDer ?? []).toString('base64');
+    expect(await test.desk.witan(argv(test.fixture.cluster.clusterId))).toMatchObject({ code: 0 });
+    const der = Buffer.from(test.fixture.cluster.root?.certificateDer ?? []).toString('base64');
     const initdata = await test.desk.read('made', 'initdata', 'orders.toml');
     const pem = /"rootCertificatePem": ?"([^"]*)"/.exec(initdata)?.[1] ?? '';
     expect(pem.replaceAll(/-----[^-]+-----|\\n/g, '')).toBe(der);

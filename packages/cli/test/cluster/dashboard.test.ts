@@ -44,9 +44,9 @@ async function ask(port: number, path: string, host = '', method = 'GET'): Promi
 describe('the dashboard', () => {
   it('shows the state that a quorum confirms, and every replica', async () => {
     await test.set();
-    const state = await stateOf(test.scene.client());
+    const state = await stateOf(test.fixture.client());
     expect(state.replicas).toHaveLength(3);
-    expect(state.clusterId).toBe(test.scene.cluster.clusterId);
+    expect(state.clusterId).toBe(test.fixture.cluster.clusterId);
     expect(state.facts).toMatchObject({ generation: '1', workloads: '1' });
     expect(state.history).toMatchObject([{ generation: '1', 'approved by': 'alice' }]);
     expect(state.problem).toBe('');
@@ -55,7 +55,7 @@ describe('the dashboard', () => {
   it('says what is wrong where nothing is confirmed', async () => {
     await test.set();
     const endpoints = [DEAD];
-    const state = await stateOf(test.scene.client({ endpoints, timeoutMs: 1_000 }));
+    const state = await stateOf(test.fixture.client({ endpoints, timeoutMs: 1_000 }));
     expect(state).toMatchObject({
       isHealthy: false,
       verdict: 'Replicas serving: 0 of 1',
@@ -118,7 +118,7 @@ describe('the page of a verdict', () => {
     expect(said.code).toBe(0);
     const page = await test.desk.read('verdict.html');
     expect(page).toMatch(/<h1 class="bad">Verified, with \d protections missing</);
-    expect(page).toContain(test.scene.cluster.clusterId);
+    expect(page).toContain(test.fixture.cluster.clusterId);
     expect(page).toContain('SIMULATED TEE');
   });
 

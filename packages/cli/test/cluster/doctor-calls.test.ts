@@ -6,14 +6,14 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import type { CommandContext } from '../../src/context.ts';
 import { overviewOf } from '../../src/commands/dashboard/overview.ts';
 import { callFindings, ownerKeyOf } from '../../src/commands/doctor/calls.ts';
-import { deployment, GenerateScene } from '../support/generate-scene.ts';
+import { deployment, GenerateFixture } from '../support/generate-fixture.ts';
 import { readManifest } from '../../src/manifests/manifest-file.ts';
 
 it('lists denied calls by application, and asks for them only with an owner’s key', async () => {
-  const scene = await GenerateScene.open();
-  const { desk } = scene;
+  const fixture = await GenerateFixture.open();
+  const { desk } = fixture;
   onTestFinished(() => desk.close());
-  await scene.generate(deployment('web'), '--mesh', '--application', 'shop');
+  await fixture.generate(deployment('web'), '--mesh', '--application', 'shop');
   const manifest = await readManifest(desk.path('made/manifest.json'));
   const calls = Array.from({ length: 22 }, (_, at): ObservedCall => {
     const name = `api${at}.example.com`;

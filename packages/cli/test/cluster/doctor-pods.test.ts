@@ -6,7 +6,7 @@ import { originOf } from '../../src/commands/doctor/origins.ts';
 import { activePods, podFindings } from '../../src/commands/doctor/pods.ts';
 import type { KubeObject } from '../../src/kubernetes/objects.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
-import { accept, clusterWith, kubectlWith, version } from '../support/pod-scene.ts';
+import { accept, clusterWith, kubectlWith, version } from '../support/pod-fixture.ts';
 import { parseStored } from '../../src/manifests/manifest-file.ts';
 
 type Report = Readonly<Record<'findings', readonly Finding[]>>;
@@ -162,7 +162,7 @@ it('explains recent refusals without Kubernetes, unless the pod is accepted by n
     refusal(three.hostData, { lastMs: BigInt(Date.now() - 3_600_000) }),
     refusal(two.hostData, { workload: 'nats', checks: ['SNP_TCB_BELOW_MINIMUM'] }),
   ];
-  const [first] = test.scene.replicas;
+  const [first] = test.fixture.replicas;
   if (first) first.faults.status = (answer) => ({ ...answer, refusedAttestations });
   const found = await problems(clusterWith());
   expect(found.toSorted((a, b) => a.next.localeCompare(b.next))).toMatchObject([

@@ -104,7 +104,7 @@ describe('findings', () => {
 describe('witan doctor', () => {
   it('finds a replica that does not answer, and ends with 1', async () => {
     await test.set();
-    const endpoints = [...test.scene.replicas.map(({ address }) => address), DEAD].join(',');
+    const endpoints = [...test.fixture.replicas.map(({ address }) => address), DEAD].join(',');
     const said = await test.desk.witan(['doctor', '--endpoint', endpoints, '--json']);
     expect(said.code).toBe(1);
     expect(said.stderr).toContain('CLI_UNHEALTHY');
@@ -118,7 +118,7 @@ describe('witan doctor', () => {
   });
 
   it('looks at names and ports where nobody says whom to trust', async () => {
-    const [first] = test.scene.replicas;
+    const [first] = test.fixture.replicas;
     const endpoint = `${first?.address},${DEAD}`;
     const { code, stdout } = await test.desk.witan(['doctor', '--endpoint', endpoint]);
     expect(code).toBe(1);

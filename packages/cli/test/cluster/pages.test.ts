@@ -11,7 +11,7 @@ import { stateOf } from '../../src/commands/dashboard/state.ts';
 import type { KubeObject } from '../../src/kubernetes/objects.ts';
 import { Browser, needsChromium } from '../support/browser.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
-import { accept, clusterWith, kubectlWith, version } from '../support/pod-scene.ts';
+import { accept, clusterWith, kubectlWith, version } from '../support/pod-fixture.ts';
 
 const HOSTILE = '<img src=x>\u202e';
 
@@ -91,7 +91,7 @@ describe('in Chromium at 1,400 and 400 pixels', needsChromium, () => {
   it('the dashboard leads with the problems, and cuts nothing off', async () => {
     const pods = (await setUp()) as readonly KubeObject[];
     const readPods = () => Promise.resolve({ pods, findings: [] });
-    const state = await stateOf(test.scene.client(), {
+    const state = await stateOf(test.fixture.client(), {
       documents: new Map(),
       endpoints: [],
       readPods,

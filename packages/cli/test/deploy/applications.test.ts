@@ -15,7 +15,7 @@ import { retireOldPods } from '../../src/commands/deploy/rollout.ts';
 import type { Session } from '../../src/commands/deploy/session.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import type { Said } from '../support/desk.ts';
-import { deployment, IMAGE } from '../support/generate-scene.ts';
+import { deployment, IMAGE } from '../support/generate-fixture.ts';
 import { surroundings } from '../support/surroundings.ts';
 import { parseStored } from '../../src/manifests/manifest-file.ts';
 
@@ -33,7 +33,7 @@ const MESH = ['--mesh', '--kubernetes', '1.34'];
 
 const test = useClusterDesk();
 const path = (...parts: readonly string[]): string => test.desk.path(...parts);
-const active = (): ValidatedManifest => test.scene.cluster.manifests.at(-1) as ValidatedManifest;
+const active = (): ValidatedManifest => test.fixture.cluster.manifests.at(-1) as ValidatedManifest;
 const names = (): readonly string[] => [...active().workloads.keys()];
 const podsOf = (name: string): readonly string[] =>
   active().workloads.get(name)?.referenceTexts ?? [];
@@ -103,7 +103,7 @@ async function edit(change: (document: Document) => void): Promise<Said> {
 /** Runs `other` while the next update is on its way to the cluster. */
 function beforeNextUpdate(other: () => Promise<unknown>): void {
   let isFirst = true;
-  for (const { faults } of test.scene.replicas) {
+  for (const { faults } of test.fixture.replicas) {
     faults.before = async (method) => {
       if (method !== 'setManifest' || !isFirst) return;
       isFirst = false;
@@ -113,7 +113,7 @@ function beforeNextUpdate(other: () => Promise<unknown>): void {
 }
 
 beforeEach(async () => {
-  await test.desk.write('alice.pub.pem', test.scene.alice.pair.publicKeyPem);
+  await test.desk.write('alice.pub.pem', test.fixture.alice.pair.publicKeyPem);
   await test.desk.write('images.json', { [IMAGE]: { Entrypoint: ['/app'] } });
   await writeValues();
 });
@@ -461,7 +461,7 @@ describe('GPU firmware', () => {
     const argv = ['--manifest', path('shop/manifest.json'), '--report', path('report.html')];
     expect((await read('verify', '--verbose', ...argv)).stdout).toContain(text);
     expect(await test.desk.read('report.html')).toContain(text);
-    const { protections } = await stateOf(test.scene.client());
+    const { protections } = await stateOf(test.fixture.client());
     expect(protections).toContainEqual(expect.objectContaining({ finding: text }));
   });
 
@@ -539,10 +539,10 @@ describe('rollback', () => {
 
   it('prints any earlier manifest, from the cluster or a copy with the right digest', async () => {
     for (const name of ['shop', 'blog', 'wiki']) await deploy(name, pod(name));
-    const texts = test.scene.cluster.manifests.map(({ bytes }) => fromUtf8(bytes));
+    const texts = test.fixture.cluster.manifests.map(({ bytes }) => fromUtf8(bytes));
     const print = (generation: string): Promise<Said> =>
       read('manifest', '--generation', generation);
-    test.scene.cluster.manifestsKept = 2;
+    test.fixture.cluster.manifestsKept = 2;
     expect(await print('1')).toMatchObject({ code: 0, stdout: texts[0] });
     for (const name of await readdir(path('config', 'manifests')))
       await writeFile(path('config', 'manifests', name), gzipSync(texts[2] ?? ''));

@@ -14,7 +14,7 @@ import { loosenedBy } from '../../src/protections/downgrades.ts';
 import { summarizeReview } from '../../src/protections/describe.ts';
 import { callsOf, describeCalls } from '../../src/protections/mesh.ts';
 import type { Review } from '../../src/protections/review.ts';
-import { deployment, GenerateScene } from '../support/generate-scene.ts';
+import { deployment, GenerateFixture } from '../support/generate-fixture.ts';
 import { parseStored, readManifest } from '../../src/manifests/manifest-file.ts';
 
 const service = (name: string, more: string): string =>
@@ -36,18 +36,18 @@ const OBSERVED = [
   call('pod', 'web', 7946),
 ];
 
-let scene: GenerateScene;
+let fixture: GenerateFixture;
 let open: ValidatedManifest;
 beforeAll(async () => {
-  scene = await GenerateScene.open();
+  fixture = await GenerateFixture.open();
   open = await generate();
-  return () => scene.desk.close();
+  return () => fixture.desk.close();
 });
 
 async function generate(...more: readonly string[]): Promise<ValidatedManifest> {
-  const outcome = await scene.generate(SHOP, ...OPTIONS, ...more);
+  const outcome = await fixture.generate(SHOP, ...OPTIONS, ...more);
   expect(outcome.code, outcome.stdout).toBe(0);
-  return await readManifest(scene.desk.path('made/manifest.json'));
+  return await readManifest(fixture.desk.path('made/manifest.json'));
 }
 
 const textOf = ({ mesh }: ValidatedManifest): string => describeCalls(callsOf(mesh));
@@ -85,7 +85,7 @@ it('makes no rule from a report that the application could not have caused', () 
 
 it('keeps the rules in an update, and counts dropping them as a downgrade (I15)', async () => {
   const tight = tightened(open, 'shop', OBSERVED);
-  const kept = await scene.write('made/kept.json', fromUtf8(tight.bytes));
+  const kept = await fixture.write('made/kept.json', fromUtf8(tight.bytes));
   expect(textOf(await generate('--keep', kept))).toBe(textOf(tight));
   expect(tightened(tight, 'shop', [])).toBe(tight);
   expect(loosenedBy(tight, open)).toEqual([expect.stringContaining('witan calls tighten')]);

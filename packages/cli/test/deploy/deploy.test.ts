@@ -1,11 +1,11 @@
 /** `witan deploy`: all steps against real attested servers, with a kubectl of the test's own. */
 import { readdir, readFile, stat } from 'node:fs/promises';
-import { COORDINATOR, Scene } from '@witan/client/testing';
+import { COORDINATOR, Fixture } from '@witan/client/testing';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import type { Said } from '../support/desk.ts';
 import { FakeKubectl } from '../support/fake-kubectl.ts';
-import { deployment } from '../support/generate-scene.ts';
+import { deployment } from '../support/generate-fixture.ts';
 
 const SHOP = new URL('../../../../deploy/examples/shop.yaml', import.meta.url).pathname;
 const APPLY = 'apply --server-side --force-conflicts';
@@ -13,9 +13,9 @@ const test = useClusterDesk();
 let kubectl: FakeKubectl;
 
 beforeEach(async () => {
-  const { desk, hardware, scene } = test;
+  const { desk, hardware, fixture } = test;
   kubectl = await FakeKubectl.install(desk.path('bin'));
-  await isRunBy(scene);
+  await isRunBy(fixture);
   const { hostData: _hostData, ...workload } = hardware.referenceValues(COORDINATOR) as {
     readonly hostData: string;
   };
@@ -33,7 +33,7 @@ beforeEach(async () => {
 
 /** The pods of the Coordinators are those of this cluster. */
 async function isRunBy(
-  { replicas }: Scene,
+  { replicas }: Fixture,
   more?: Parameters<FakeKubectl['has']>[2],
 ): Promise<void> {
   const ports = replicas.map(({ address }, index) => [
@@ -97,7 +97,7 @@ describe('deploy', () => {
     const before = await readFile(key, 'utf8');
     expect(await deploy()).toMatchObject({ code: 0 });
     expect(await readFile(key, 'utf8')).toBe(before);
-    expect(test.scene.cluster.manifests).toHaveLength(1);
+    expect(test.fixture.cluster.manifests).toHaveLength(1);
   });
 
   it('reports no success while the previous guest image is accepted', async () => {
@@ -158,7 +158,7 @@ describe('deploy', () => {
     await deployAs('shop', shop);
     await deployAs('blog', deployment('blog'));
     await deployAs('shop', shop.replace('args: [', 'args: [--new, '));
-    const versions = test.scene.cluster.manifests.map(({ workloads }) =>
+    const versions = test.fixture.cluster.manifests.map(({ workloads }) =>
       ['storefront', 'blog'].map((name) => workloads.get(name)?.referenceValues.length).join(),
     );
     expect(versions).toEqual(['1,', '1,1', '2,1', '1,1']);
@@ -209,16 +209,16 @@ describe('deploy', () => {
     await expect(stat(test.desk.path('out'))).rejects.toMatchObject({ code: 'ENOENT' });
     expect(said.stderr).toContain('Namespace shop does not exist yet');
     expect(said.stderr).not.toMatch(/^\$ kubectl (?!.*--dry-run=server)/m);
-    await isRunBy(test.scene, { refuses: { 'apply .*--dry-run': 'The Service "a" is invalid' } });
+    await isRunBy(test.fixture, { refuses: { 'apply .*--dry-run': 'The Service "a" is invalid' } });
     expect((await deploy('--dry-run')).stderr).toContain('CLI_DEPLOYMENT_REJECTED');
-    expect(test.scene.cluster.manifests).toHaveLength(0);
+    expect(test.fixture.cluster.manifests).toHaveLength(0);
   });
 
   it('goes to a cluster that was founded since only when told', async () => {
     expect(await deploy()).toMatchObject({ code: 0 });
-    const next = new Scene(test.hardware);
+    const next = new Fixture(test.hardware);
     try {
-      for (const _replica of test.scene.replicas) await next.start();
+      for (const _replica of test.fixture.replicas) await next.start();
       await isRunBy(next);
       const refused = await deploy();
       expect(refused.code).not.toBe(0);
@@ -249,14 +249,14 @@ describe('deploy', () => {
       'apply .*--dry-run': `${invalid}\n${patch}\nThe Service "orders" is invalid`,
       'create --dry-run': `${podSecurity}\n${quota}`,
     };
-    await isRunBy(test.scene, { refuses });
+    await isRunBy(test.fixture, { refuses });
     const said = await deploy();
     expect(said.code).toBe(1);
     expect(said.stderr).toMatch(
       /immutable\nThe Service.*\n.*PodSecurity.*\n.*CLI_DEPLOYMENT_REJECTED/,
     );
     expect(said.stderr).not.toContain('c2VjcmV0');
-    expect(test.scene.cluster.manifests).toHaveLength(0);
+    expect(test.fixture.cluster.manifests).toHaveLength(0);
   });
 
   it('shows the event that explains a stuck pod, even an ordinary one', async () => {
@@ -274,7 +274,7 @@ describe('deploy', () => {
       event(owner.name, 'exceeded quota'),
       event('catalogue-next-77aa', 'unrelated'),
     ];
-    await isRunBy(test.scene, { live });
+    await isRunBy(test.fixture, { live });
     const said = await deploy('--timeout', '3');
     expect(said.code).toBe(1);
     expect(said.stderr).toContain('witan: CLI_STEP_FAILED');

@@ -23,7 +23,7 @@ beforeEach(async () => {
 });
 
 function pods(): Readonly<Record<string, number>> {
-  const ports = test.scene.replicas.map(({ address }, index) => [
+  const ports = test.fixture.replicas.map(({ address }, index) => [
     `witan-${index}`,
     Number(address.split(':').at(-1)),
   ]);

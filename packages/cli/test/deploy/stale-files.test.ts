@@ -5,7 +5,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { loosenedBy } from '../../src/protections/downgrades.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import type { Said } from '../support/desk.ts';
-import { deployment } from '../support/generate-scene.ts';
+import { deployment } from '../support/generate-fixture.ts';
 import { readManifest } from '../../src/manifests/manifest-file.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -40,7 +40,7 @@ describe('generate --keep, and then set or approve', () => {
   const refused = { code: 2, stderr: saying('CLI_DOWNGRADE_REFUSED') };
 
   beforeEach(async () => {
-    await test.desk.write('alice.pub.pem', test.scene.alice.pair.publicKeyPem);
+    await test.desk.write('alice.pub.pem', test.fixture.alice.pair.publicKeyPem);
     await writeValues([build()]);
     await generate('first', 'web', '--owner', path('alice.pub.pem'), '--no-shares');
     const { code, stderr } = await set('first');
@@ -74,7 +74,10 @@ describe('generate --keep, and then set or approve', () => {
     await generate('removed', 'api', ...keep('added'), ...alice);
     const removed = JSON.parse(await test.desk.read('removed', 'manifest.json')) as Fields;
     await test.desk.write('removed/manifest.json', { ...removed, coordinators: [build()] });
-    await test.scene.set(test.scene.client(), await readManifest(path('removed', 'manifest.json')));
+    await test.fixture.set(
+      test.fixture.client(),
+      await readManifest(path('removed', 'manifest.json')),
+    );
     await writeValues(builds);
     await generate('back', 'api', ...keep('removed'), ...both);
     const said = await set('back');
@@ -97,13 +100,13 @@ describe('generate --keep, and then set or approve', () => {
     const manifest = ['--manifest', path('mine', 'manifest.json'), ...test.endpoints()];
     const key = ['--key', path('alice.key.pem')];
     expect(await test.desk.witan(['approve', ...manifest, ...key])).toMatchObject(conflict);
-    expect(test.scene.cluster.manifests).toHaveLength(2);
+    expect(test.fixture.cluster.manifests).toHaveLength(2);
     // After a rollback, the manifest that was rolled back is no base either.
     await generate('later', 'later', ...keep('theirs'));
     expect(await set('first')).toMatchObject({ code: 0 });
     expect(await set('later')).toMatchObject(conflict);
     expect(await set('mine', '--dry-run')).toMatchObject({ code: 0 });
-    expect(await set('later', '--previous', test.scene.cluster.head)).toMatchObject({ code: 0 });
+    expect(await set('later', '--previous', test.fixture.cluster.head)).toMatchObject({ code: 0 });
   });
 });
 

@@ -12,7 +12,7 @@ import { reviewOf } from '../../src/protections/review.ts';
 import { configurationFields } from '../../src/reference-values/values-template.ts';
 import { stockConfiguration } from '../../testing/kata-release.ts';
 import { Desk, type Said } from '../support/desk.ts';
-import { digestOf, IMAGE, KataScene, SNP_RS, TCB } from '../support/kata-scene.ts';
+import { digestOf, IMAGE, KataFixture, SNP_RS, TCB } from '../support/kata-fixture.ts';
 import { readManifest } from '../../src/manifests/manifest-file.ts';
 
 const SNP_PATH = '/sys/devices/platform/sev-guest/../../../..';
@@ -85,7 +85,7 @@ describe('a command line', () => {
 });
 
 let desk: Desk;
-let kata: KataScene;
+let kata: KataFixture;
 
 async function generate(spec: object, annotations: object = {}, ...more: string[]): Promise<Said> {
   const containers = [{ name: 'app', image: IMAGE }];
@@ -131,7 +131,7 @@ async function levels(
 describe('with a release', () => {
   beforeEach(async () => {
     desk = await Desk.open();
-    kata = await KataScene.on(desk);
+    kata = await KataFixture.on(desk);
     await desk.witan(['owner', 'create', '--name', 'alice', '--out', desk.path('keys')]);
   });
 

@@ -3,24 +3,24 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { testData } from '@witan/testkit/needs';
-import { EvidenceScene, type Json } from '../support/evidence-scene.ts';
+import { EvidenceFixture, type Json } from '../support/evidence-fixture.ts';
 
 const DATA = testData('vectors/attestation');
 const FOLDER = `${DATA.path}/`;
 const trustee = join(FOLDER, 'trustee');
 const ccel = join(FOLDER, 'go-tdx-guest/testdata/ccel');
-let scene: EvidenceScene;
+let fixture: EvidenceFixture;
 
 beforeAll(async () => {
-  scene = await EvidenceScene.open();
+  fixture = await EvidenceFixture.open();
 }, 60_000);
 
 afterAll(async () => {
-  await scene.close();
+  await fixture.close();
 });
 
 async function judged(...argv: readonly string[]): Promise<{ code: number; value: Json }> {
-  return await scene.json('verify', ...argv);
+  return await fixture.json('verify', ...argv);
 }
 
 describe('Azure evidence', DATA.needed, () => {
@@ -44,7 +44,7 @@ describe('Azure evidence', DATA.needed, () => {
     expect(other.value['code']).toBe('AZURE_NONCE');
     const reportData = await judged(...argv, '--report-data', '00'.repeat(64));
     expect(reportData.value['code']).toBe('AZURE_NONCE');
-    const said = await scene.witan('verify', ...argv);
+    const said = await fixture.witan('verify', ...argv);
     expect(said.stdout).toContain('The nonce was not compared');
     expect(said.stdout).toContain('Its vTPM is software of the launch digest above');
   });
@@ -64,12 +64,12 @@ describe('Azure evidence', DATA.needed, () => {
       minimumTcb: { bootloader: 0, tee: 0, snp: 0, microcode: 0 },
     };
     const values = { tee: 'az-snp', hardware, pcrs: { 4: [register('pcr4')] } };
-    const fitting = await scene.desk.write('az.json', values);
+    const fitting = await fixture.desk.write('az.json', values);
     expect((await judged(...argv, '--reference-values', fitting)).code).toBe(0);
     const pcrs = { 4: ['00'.repeat(32)] };
-    const other = await scene.desk.write('az-other.json', { ...values, pcrs });
+    const other = await fixture.desk.write('az-other.json', { ...values, pcrs });
     expect((await judged(...argv, '--reference-values', other)).value['code']).toBe('AZURE_PCR');
-    const bare = await scene.desk.write('bare.json', hardware);
+    const bare = await fixture.desk.write('bare.json', hardware);
     expect((await judged(...argv, '--reference-values', bare)).value['code']).toBe(
       'APPRAISAL_TEE_MISMATCH',
     );
@@ -77,8 +77,8 @@ describe('Azure evidence', DATA.needed, () => {
 
   it('that is malformed is unusable (exit 2), and says where', async () => {
     const json = JSON.parse(readFileSync(evidence, 'utf8')) as Record<string, unknown>;
-    const path = await scene.desk.write('cut.json', { ...json, hcl_report: 'SENMQQ' });
-    const said = await scene.witan('verify', path);
+    const path = await fixture.desk.write('cut.json', { ...json, hcl_report: 'SENMQQ' });
+    const said = await fixture.witan('verify', path);
     expect(said.code).toBe(2);
     expect(said.stderr).toContain('AZURE_HCL_MALFORMED');
   });
@@ -97,7 +97,7 @@ describe('Azure evidence', DATA.needed, () => {
   });
 
   it('is shown part by part', async () => {
-    const { value } = await scene.json('show', evidence);
+    const { value } = await fixture.json('show', evidence);
     const sections = value['sections'] as readonly { readonly title: string }[];
     expect(sections.map(({ title }) => title)).toEqual([
       'HCL report',
@@ -137,7 +137,7 @@ describe('an event log', DATA.needed, () => {
   });
 
   it('is shown event by event, and tells which texts are proven', async () => {
-    const said = await scene.witan('show', log);
+    const said = await fixture.witan('show', log);
     expect(said.code).toBe(0);
     expect(said.stdout).toContain('Event log: 43 events');
     expect(said.stdout).toContain('variable "SecureBoot"');
@@ -147,7 +147,7 @@ describe('an event log', DATA.needed, () => {
 
   it('that is no log is unusable (exit 2)', async () => {
     const quote = join(ccel, 'cos-113-tdx-quote.dat');
-    const said = await scene.witan('verify', quote, '--event-log', join(ccel, 'ccel_table.dat'));
+    const said = await fixture.witan('verify', quote, '--event-log', join(ccel, 'ccel_table.dat'));
     expect(said.code).toBe(2);
     expect(said.stderr).toContain('a TCG2 event log');
   });
@@ -161,7 +161,7 @@ describe('measure', DATA.needed, () => {
     const { vectors } = JSON.parse(readFileSync(join(folder, 'index.json'), 'utf8')) as {
       readonly vectors: readonly Readonly<Record<string, unknown>>[];
     };
-    const empty = await scene.put('empty', '');
+    const empty = await fixture.put('empty', '');
     expect(vectors.length).toBeGreaterThanOrEqual(13);
     for (const vector of vectors) {
       const text = (name: string): string => String(vector[name]);
@@ -170,7 +170,7 @@ describe('measure', DATA.needed, () => {
       const signature = vector['vcpu_signature'] ?? vector['vcpu_sig'];
       const type = vector['vcpu_type'] ?? signature;
       const hex = typeof type === 'number' ? `0x${type.toString(16)}` : type;
-      const { code, value } = await scene.json(
+      const { code, value } = await fixture.json(
         'measure',
         '--firmware',
         join(folder, text('ovmf')),
@@ -194,23 +194,23 @@ describe('measure', DATA.needed, () => {
   });
 
   it('puts all combinations into reference values that verify takes', async () => {
-    const into = await scene.values('measured.json');
-    const out = scene.desk.path('measured-out.json');
+    const into = await fixture.values('measured.json');
+    const out = fixture.desk.path('measured-out.json');
     const argv = ['--firmware', firmware, '--vcpus', '1,2', '--vcpu-type', 'EPYC-v4,25/17/0'];
-    const { code } = await scene.json('measure', ...argv, '--into', into, '--out', out);
+    const { code } = await fixture.json('measure', ...argv, '--into', into, '--out', out);
     expect(code).toBe(0);
-    const values = JSON.parse(await scene.desk.read('measured-out.json')) as {
+    const values = JSON.parse(await fixture.desk.read('measured-out.json')) as {
       readonly measurement: readonly string[];
     };
     expect(values.measurement).toHaveLength(4);
-    const file = await scene.encoded('measured.bin');
-    const root = await scene.rootFile();
+    const file = await fixture.encoded('measured.bin');
+    const root = await fixture.rootFile();
     const verdict = await judged(file, '--trust-root', root, '--reference-values', out);
     expect(verdict.value['code']).toBe('SNP_MEASUREMENT');
   });
 
   it('says what no published digest confirms', async () => {
-    const { value } = await scene.json(
+    const { value } = await fixture.json(
       'measure',
       '--firmware',
       firmware,
@@ -231,14 +231,14 @@ describe('measure', DATA.needed, () => {
     [['--vcpus', '1', '--append', 'quiet'], 'CLI_USAGE'],
     [['--vcpus', '1', '--firmware-digest', 'ab'], 'CLI_USAGE'],
   ])('refuses %j (exit 2)', async (options, error) => {
-    const said = await scene.witan('measure', '--firmware', firmware, ...options);
+    const said = await fixture.witan('measure', '--firmware', firmware, ...options);
     expect(said.code).toBe(2);
     expect(said.stderr).toContain(error);
   });
 
   it('refuses a firmware without SEV metadata (exit 2)', async () => {
-    const path = await scene.put('firmware', new Uint8Array(8192));
-    const said = await scene.witan('measure', '--firmware', path, '--vcpus', '1');
+    const path = await fixture.put('firmware', new Uint8Array(8192));
+    const said = await fixture.witan('measure', '--firmware', path, '--vcpus', '1');
     expect(said.code).toBe(2);
     expect(said.stderr).toContain('LAUNCH_FIRMWARE_MALFORMED');
   });

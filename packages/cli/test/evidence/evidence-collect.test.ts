@@ -7,16 +7,16 @@ import { toHex, utf8 } from '@witan/core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { skipUnless } from '@witan/testkit/needs';
 import type { Said } from '../support/desk.ts';
-import { EvidenceScene, HOST_DATA, MEASUREMENT } from '../support/evidence-scene.ts';
+import { EvidenceFixture, HOST_DATA, MEASUREMENT } from '../support/evidence-fixture.ts';
 
-let scene: EvidenceScene;
+let fixture: EvidenceFixture;
 
 beforeAll(async () => {
-  scene = await EvidenceScene.open();
+  fixture = await EvidenceFixture.open();
 }, 60_000);
 
 afterAll(async () => {
-  await scene.close();
+  await fixture.close();
 });
 
 /** Runs `collect` in a simulated guest. */
@@ -24,9 +24,9 @@ async function collect(...argv: readonly string[]): Promise<Said> {
   const guest = { measurement: MEASUREMENT, hostData: HOST_DATA };
   const ports = {
     clock: systemClock,
-    evidenceProvider: () => inProcessEvidenceProvider(scene.hierarchy, guest),
+    evidenceProvider: () => inProcessEvidenceProvider(fixture.hierarchy, guest),
   };
-  return await scene.desk.witan(['evidence', 'collect', ...argv], ports);
+  return await fixture.desk.witan(['evidence', 'collect', ...argv], ports);
 }
 
 const needsNoTee = skipUnless(
@@ -36,14 +36,14 @@ const needsNoTee = skipUnless(
 
 describe('collect', () => {
   it('writes evidence that verify accepts with the same nonce, and with no other', async () => {
-    const out = scene.desk.path('collected.bin');
+    const out = fixture.desk.path('collected.bin');
     const said = await collect('--nonce', 'today 17', '--out', out);
     expect(said.code).toBe(0);
     expect(said.stdout).toContain(`--nonce 'today 17'`);
-    const root = await scene.rootFile();
+    const root = await fixture.rootFile();
     const argv = ['verify', out, '--trust-root', root, '--nonce'];
-    expect((await scene.json(...argv, 'today 17')).code).toBe(0);
-    expect((await scene.json(...argv, 'today 18')).value).toMatchObject({
+    expect((await fixture.json(...argv, 'today 17')).code).toBe(0);
+    expect((await fixture.json(...argv, 'today 18')).value).toMatchObject({
       code: 'SNP_REPORT_DATA',
     });
   });
@@ -61,27 +61,27 @@ describe('collect', () => {
     expect(first.code).toBe(0);
     expect(first.stderr).toMatch(/^Verify it with --nonce [0-9a-f]{64}\n$/);
     expect(second.stderr).not.toBe(first.stderr);
-    const { value } = await scene.json('show', await scene.put('base64.txt', first.stdout));
+    const { value } = await fixture.json('show', await fixture.put('base64.txt', first.stdout));
     expect(value).toMatchObject({ tee: 'snp', encoding: 'base64 text' });
   });
 
   it('carries given bytes as they are, and reads its own JSON', async () => {
     const reportData = 'ab'.repeat(64);
     const said = await collect('--report-data', reportData, '--json');
-    const file = await scene.put('collected.json', said.stdout);
-    const root = await scene.rootFile();
+    const file = await fixture.put('collected.json', said.stdout);
+    const root = await fixture.rootFile();
     const argv = ['verify', file, '--trust-root', root, '--report-data', reportData];
-    expect((await scene.json(...argv)).code).toBe(0);
+    expect((await fixture.json(...argv)).code).toBe(0);
   });
 
   it('overwrites nothing (exit 2)', async () => {
-    const out = await scene.put('present.bin', 'something');
+    const out = await fixture.put('present.bin', 'something');
     expect((await collect('--out', out)).code).toBe(2);
-    expect(await scene.desk.read('present.bin')).toBe('something');
+    expect(await fixture.desk.read('present.bin')).toBe('something');
   });
 
   it('says on one line what to do where there is no TEE (exit 1)', needsNoTee, async () => {
-    const said = await scene.witan('collect');
+    const said = await fixture.witan('collect');
     expect(said.code).toBe(1);
     expect(said.stderr).toMatch(/^witan: ATTESTER_NO_(TSM|TEE): .*nextStep=.*\n$/);
   });

@@ -4,21 +4,21 @@ import { toBase64, toHex } from '@witan/core';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { shownCertificate } from '../../src/commands/evidence/show/show-certificates.ts';
-import { EvidenceScene, type Json } from '../support/evidence-scene.ts';
+import { EvidenceFixture, type Json } from '../support/evidence-fixture.ts';
 
-let scene: EvidenceScene;
+let fixture: EvidenceFixture;
 let report: Uint8Array;
 let table: Uint8Array;
 
 beforeAll(async () => {
-  scene = await EvidenceScene.open();
-  const evidence = await scene.collect({ policy: 0xb001fn, platformInfo: 0x65n });
+  fixture = await EvidenceFixture.open();
+  const evidence = await fixture.collect({ policy: 0xb001fn, platformInfo: 0x65n });
   report = evidence.report;
   table = evidence.endorsements.certificateTable ?? new Uint8Array();
 }, 60_000);
 
 afterAll(async () => {
-  await scene.close();
+  await fixture.close();
 });
 
 function meaningOf(value: Json, name: string): string {
@@ -27,8 +27,8 @@ function meaningOf(value: Json, name: string): string {
 
 describe('show', () => {
   it('names every field with its offset and decodes bits and parts', async () => {
-    const file = await scene.put('report.bin', report);
-    const said = await scene.witan('show', file);
+    const file = await fixture.put('report.bin', report);
+    const said = await fixture.witan('show', file);
     expect(said.code).toBe(0);
     expect(said.stdout).toContain('SEV-SNP report, version 5 (binary, 1184 bytes)');
     expect(said.stdout).toMatch(/0x008 +8 +POLICY +0x00000000000b001f/);
@@ -41,8 +41,8 @@ describe('show', () => {
   });
 
   it('shows the same as JSON', async () => {
-    const file = await scene.put('report.bin', report);
-    const { value } = await scene.json('show', file);
+    const file = await fixture.put('report.bin', report);
+    const { value } = await fixture.json('show', file);
     expect(value).toMatchObject({ ok: true, tee: 'snp', verified: false, structure: 'sound' });
     expect(meaningOf(value, 'CPUID')).toContain('Genoa');
     expect(meaningOf(value, 'REPORTED_TCB')).toMatch(/^bootloader \d+, tee \d+, snp \d+/);
@@ -50,11 +50,11 @@ describe('show', () => {
   });
 
   it('shows the certificates that come with evidence, with their dates', async () => {
-    const file = await scene.encoded('evidence.bin');
-    const said = await scene.witan('show', file);
+    const file = await fixture.encoded('evidence.bin');
+    const said = await fixture.witan('show', file);
     expect(said.stdout).toContain('certificate table: VCEK: SEV-VCEK, issued by SEV-Genoa');
     expect(said.stdout).toMatch(/valid {4}\d{4}-\d\d-\d\dT.+ to \d{4}-\d\d-\d\d/);
-    expect(said.stdout).toContain(scene.hierarchy.rootFingerprint);
+    expect(said.stdout).toContain(fixture.hierarchy.rootFingerprint);
   });
 
   it('shows a certificate that the verifier rejects, together with the reason', () => {
@@ -71,7 +71,7 @@ describe('show', () => {
   it('shows a report that a parser refuses, and says what is wrong', async () => {
     const changed = report.slice();
     changed[0] = 1;
-    const said = await scene.witan('show', await scene.put('version-1.bin', changed));
+    const said = await fixture.witan('show', await fixture.put('version-1.bin', changed));
     expect(said.code).toBe(0);
     expect(said.stdout).toContain('NOT SOUND: SNP_REPORT_VERSION');
     expect(said.stdout).toContain('MEASUREMENT');
@@ -104,20 +104,20 @@ describe('evidence is recognised', () => {
       'JSON',
     ],
   ])('%s', async (_, write, encoding) => {
-    const file = await scene.put('written', write(report));
-    const { code, value } = await scene.json('show', file);
+    const file = await fixture.put('written', write(report));
+    const { code, value } = await fixture.json('show', file);
     expect(code).toBe(0);
     expect(value).toMatchObject({ tee: 'snp', encoding });
   });
 
   it('with a certificate table behind the report, or zero bytes', async () => {
     const joined = new Uint8Array([...report, ...table]);
-    const first = await scene.json('show', await scene.put('extended.bin', joined));
+    const first = await fixture.json('show', await fixture.put('extended.bin', joined));
     expect(first.value['format']).toContain('with certificate table');
     expect(first.value['certificates']).not.toEqual([]);
     const padded = new Uint8Array(4000);
     padded.set(report);
-    const second = await scene.json('show', await scene.put('padded.bin', padded));
+    const second = await fixture.json('show', await fixture.put('padded.bin', padded));
     expect(second.value['notes']).toEqual(['2816 zero bytes follow']);
   });
 
@@ -125,7 +125,7 @@ describe('evidence is recognised', () => {
     const answer = new Uint8Array(4000);
     answer.set([0, 0, 0, 0, 0xa0, 0x04]);
     answer.set(report, 32);
-    const { value } = await scene.json('show', await scene.put('answer.bin', answer));
+    const { value } = await fixture.json('show', await fixture.put('answer.bin', answer));
     expect(value['format']).toContain('firmware response');
   });
 });
@@ -139,7 +139,7 @@ describe('other files are refused (exit 2), by what they are', () => {
     ['a JSON list', '[1,2,3]', 'JSON that is not an object'],
     ['noise', new Uint8Array(2000).fill(0xee), '2000 unknown bytes'],
   ])('%s', async (_, content, found) => {
-    const said = await scene.witan('show', await scene.put('other', content));
+    const said = await fixture.witan('show', await fixture.put('other', content));
     expect(said.code).toBe(2);
     expect(said.stderr).toContain('CLI_FILE_UNREADABLE');
     expect(said.stderr).toContain(found);
@@ -147,29 +147,32 @@ describe('other files are refused (exit 2), by what they are', () => {
   });
 
   it('a report that is cut off', async () => {
-    const said = await scene.witan('show', await scene.put('cut.bin', report.subarray(0, 1000)));
+    const said = await fixture.witan(
+      'show',
+      await fixture.put('cut.bin', report.subarray(0, 1000)),
+    );
     expect(said.code).toBe(2);
     expect(said.stderr).toContain('expected=1184 bytes');
   });
 
   it('encoded evidence that is cut off, or has bytes behind it', async () => {
-    const encoded = encodeEvidence(await scene.collect());
+    const encoded = encodeEvidence(await fixture.collect());
     for (const bytes of [encoded.subarray(0, -1), new Uint8Array([...encoded, 0])]) {
-      const said = await scene.witan('show', await scene.put('encoded.bin', bytes));
+      const said = await fixture.witan('show', await fixture.put('encoded.bin', bytes));
       expect(said.code).toBe(2);
       expect(said.stderr).toContain('EVIDENCE_MALFORMED');
     }
   });
 
   it('a file without an end', async () => {
-    const said = await scene.witan('show', '/dev/zero');
+    const said = await fixture.witan('show', '/dev/zero');
     expect(said.code).toBe(2);
     expect(said.stderr).toContain('found=more');
   });
 
   it('a file that is not there, and a directory', async () => {
-    for (const path of [scene.desk.path('absent'), scene.desk.directory]) {
-      const said = await scene.witan('show', path);
+    for (const path of [fixture.desk.path('absent'), fixture.desk.directory]) {
+      const said = await fixture.witan('show', path);
       expect(said.code).toBe(2);
       expect(said.stderr).toContain('CLI_FILE_UNREADABLE');
     }
@@ -178,9 +181,9 @@ describe('other files are refused (exit 2), by what they are', () => {
   it('any bytes at all: an exit code, never a stack', async () => {
     await fc.assert(
       fc.asyncProperty(mutations(), async (bytes) => {
-        const file = await scene.put('any.bin', bytes);
-        const shown = await scene.witan('show', file);
-        const judged = await scene.witan('verify', file);
+        const file = await fixture.put('any.bin', bytes);
+        const shown = await fixture.witan('show', file);
+        const judged = await fixture.witan('verify', file);
         expect([0, 2]).toContain(shown.code);
         expect([2, 3]).toContain(judged.code);
         expect(`${shown.stderr}${judged.stderr}`).not.toMatch(/\n\s+at /);

@@ -11,18 +11,18 @@ import {
 import { toHex } from '@witan/core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { earStatus } from '../../src/commands/evidence/verify/ear.ts';
-import { EvidenceScene, REPORT_DATA } from '../support/evidence-scene.ts';
+import { EvidenceFixture, REPORT_DATA } from '../support/evidence-fixture.ts';
 
-let scene: EvidenceScene;
+let fixture: EvidenceFixture;
 let root: string;
 
 beforeAll(async () => {
-  scene = await EvidenceScene.open();
-  root = await scene.rootFile();
+  fixture = await EvidenceFixture.open();
+  root = await fixture.rootFile();
 }, 60_000);
 
 afterAll(async () => {
-  await scene.close();
+  await fixture.close();
 });
 
 const KEYS: readonly (readonly [string, () => KeyObject])[] = [
@@ -35,11 +35,11 @@ const pemOf = (key: KeyObject): string => key.export({ format: 'pem', type: 'pkc
 
 describe('a token', () => {
   it.each(KEYS)('of algorithm %s is verified with the JWKS beside it', async (algorithm, make) => {
-    const evidence = await scene.encoded(`${algorithm}.bin`);
-    const key = await scene.put(`${algorithm}.pem`, pemOf(make()));
-    const values = await scene.values(`${algorithm}.json`);
+    const evidence = await fixture.encoded(`${algorithm}.bin`);
+    const key = await fixture.put(`${algorithm}.pem`, pemOf(make()));
+    const values = await fixture.values(`${algorithm}.json`);
     const [token, jwks] = [`${algorithm}.jwt`, `${algorithm}.jwks`];
-    const { code, value } = await scene.json(
+    const { code, value } = await fixture.json(
       'verify',
       evidence,
       '--trust-root',
@@ -51,14 +51,14 @@ describe('a token', () => {
       '--signing-key',
       key,
       '--token',
-      scene.desk.path(token),
+      fixture.desk.path(token),
       '--jwks',
-      scene.desk.path(jwks),
+      fixture.desk.path(jwks),
     );
     expect(code).toBe(0);
-    const set = JSON.parse(await scene.desk.read(jwks)) as JSONWebKeySet;
+    const set = JSON.parse(await fixture.desk.read(jwks)) as JSONWebKeySet;
     expect(JSON.stringify(set)).not.toContain('"d"');
-    const jwt = (await scene.desk.read(token)).trim();
+    const jwt = (await fixture.desk.read(token)).trim();
     const options = { issuer: 'witan evidence verify', algorithms: [algorithm] };
     const { payload } = await jwtVerify(jwt, createLocalJWKSet(set), options);
     expect(decodeProtectedHeader(jwt).kid).toBe(set.keys[0]?.kid);
@@ -86,14 +86,14 @@ describe('a token', () => {
   });
 
   it('has the names of the current draft where it is asked for them', async () => {
-    const evidence = await scene.encoded('draft.bin');
-    const key = await scene.put('draft.pem', pemOf(generateKeyPairSync('ed25519').privateKey));
-    const values = await scene.values('draft.json');
-    const token = scene.desk.path('draft.jwt');
+    const evidence = await fixture.encoded('draft.bin');
+    const key = await fixture.put('draft.pem', pemOf(generateKeyPairSync('ed25519').privateKey));
+    const values = await fixture.values('draft.json');
+    const token = fixture.desk.path('draft.jwt');
     const argv = ['verify', evidence, '--trust-root', root, '--reference-values', values];
     argv.push('--report-data', toHex(REPORT_DATA), '--signing-key', key, '--token', token);
-    expect((await scene.witan(...argv, '--token-profile', 'ietf-05')).code).toBe(0);
-    const payload = decodeJwt((await scene.desk.read('draft.jwt')).trim());
+    expect((await fixture.witan(...argv, '--token-profile', 'ietf-05')).code).toBe(0);
+    const payload = decodeJwt((await fixture.desk.read('draft.jwt')).trim());
     expect(payload).toEqual({
       iss: 'witan evidence verify',
       iat: expect.any(Number) as number,
@@ -115,26 +115,26 @@ describe('a token', () => {
   });
 
   it('is refused in a form that does not exist, or without a file (exit 2)', async () => {
-    const evidence = await scene.encoded('form.bin');
-    const key = await scene.put('form.pem', pemOf(generateKeyPairSync('ed25519').privateKey));
-    const argv = ['verify', evidence, '--signing-key', key, '--token', scene.desk.path('no.jwt')];
-    const said = await scene.witan(...argv, '--token-profile', 'ietf-99');
+    const evidence = await fixture.encoded('form.bin');
+    const key = await fixture.put('form.pem', pemOf(generateKeyPairSync('ed25519').privateKey));
+    const argv = ['verify', evidence, '--signing-key', key, '--token', fixture.desk.path('no.jwt')];
+    const said = await fixture.witan(...argv, '--token-profile', 'ietf-99');
     expect(said).toMatchObject({
       code: 2,
       stderr: expect.stringContaining('veraison-2023 or ietf-05') as string,
     });
-    const alone = await scene.witan('verify', evidence, '--token-profile', 'ietf-05');
+    const alone = await fixture.witan('verify', evidence, '--token-profile', 'ietf-05');
     expect(alone).toMatchObject({ code: 2, stderr: expect.stringContaining('--token') as string });
   });
 
   it('of evidence that nobody compared affirms neither executables nor freshness', async () => {
-    const evidence = await scene.encoded('bare.bin');
-    const key = await scene.desk.write('bare.jwk.json', {
+    const evidence = await fixture.encoded('bare.bin');
+    const key = await fixture.desk.write('bare.jwk.json', {
       ...generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ format: 'jwk' }),
     });
     const argv = ['verify', evidence, '--trust-root', root, '--signing-key', key, '--token'];
-    expect((await scene.witan(...argv, scene.desk.path('bare.jwt'))).code).toBe(0);
-    const [, body = ''] = (await scene.desk.read('bare.jwt')).split('.');
+    expect((await fixture.witan(...argv, fixture.desk.path('bare.jwt'))).code).toBe(0);
+    const [, body = ''] = (await fixture.desk.read('bare.jwt')).split('.');
     const payload = JSON.parse(Buffer.from(body, 'base64url').toString()) as {
       readonly [name: string]: unknown;
     };
@@ -145,10 +145,10 @@ describe('a token', () => {
   });
 
   it('is not written for refused evidence', async () => {
-    const evidence = await scene.encoded('refused.bin');
-    const key = await scene.put('refused.pem', pemOf(generateKeyPairSync('ed25519').privateKey));
-    const token = scene.desk.path('refused.jwt');
-    const said = await scene.witan('verify', evidence, '--token', token, '--signing-key', key);
+    const evidence = await fixture.encoded('refused.bin');
+    const key = await fixture.put('refused.pem', pemOf(generateKeyPairSync('ed25519').privateKey));
+    const token = fixture.desk.path('refused.jwt');
+    const said = await fixture.witan('verify', evidence, '--token', token, '--signing-key', key);
     expect(said.code).toBe(3);
     expect(existsSync(token)).toBe(false);
   });
@@ -158,10 +158,10 @@ describe('a token', () => {
     ['no key', () => 'a secret that no message may repeat'],
     ['a public key', () => '{"kty":"OKP","crv":"Ed25519","x":"AA"}'],
   ])('is refused with %s in the place of its key (exit 2)', async (name, make) => {
-    const evidence = await scene.encoded('key.bin');
-    const key = await scene.put(`${name}.pem`, make());
-    const token = scene.desk.path('never.jwt');
-    const said = await scene.witan('verify', evidence, '--token', token, '--signing-key', key);
+    const evidence = await fixture.encoded('key.bin');
+    const key = await fixture.put(`${name}.pem`, make());
+    const token = fixture.desk.path('never.jwt');
+    const said = await fixture.witan('verify', evidence, '--token', token, '--signing-key', key);
     expect(said.code).toBe(2);
     expect(said.stderr).toContain('P-256, P-384 or Ed25519');
     expect(said.stderr).not.toContain('secret');

@@ -5,7 +5,7 @@ import { withBodyType4 } from '@witan/attestation/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { testData } from '@witan/testkit/needs';
 import { Desk } from '../support/desk.ts';
-import type { Json } from '../support/evidence-scene.ts';
+import type { Json } from '../support/evidence-fixture.ts';
 
 const DATA = testData('vectors/attestation');
 const FOLDER = `${DATA.path}/`;

@@ -25,7 +25,7 @@ import { inProcessEvidenceProvider } from '@witan/tee-sim';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { skipUnless } from '@witan/testkit/needs';
 import type { Said } from '../support/desk.ts';
-import { EvidenceScene, HOST_DATA, MEASUREMENT } from '../support/evidence-scene.ts';
+import { EvidenceFixture, HOST_DATA, MEASUREMENT } from '../support/evidence-fixture.ts';
 import { hasSwtpm, SoftwareTpm } from '../support/software-tpm.ts';
 
 const REPORT_INDEX = 0x01400001;
@@ -40,20 +40,20 @@ if (!hasSwtpm) console.warn('skipped: no swtpm on this machine (apt-get install 
 const needsSwtpm = skipUnless(hasSwtpm, 'swtpm is not installed');
 
 describe('a vTPM', needsSwtpm, () => {
-  let scene: EvidenceScene;
+  let fixture: EvidenceFixture;
   let tpm: SoftwareTpm;
   let azure: TpmDevice;
   let renew: (userData: Uint8Array) => Promise<Omit<AzSnpEvidence, 'tpmQuote'>>;
   let table: SnpCertificateTable = {};
 
   beforeAll(async () => {
-    scene = await EvidenceScene.open();
+    fixture = await EvidenceFixture.open();
     tpm = await SoftwareTpm.start();
     const publicKey = await tpm.makeAttestationKey();
     await tpm.extend(8, INIT_DATA);
     await tpm.defineIndex(REPORT_INDEX, INDEX_BYTES);
     const guest = { measurement: MEASUREMENT, hostData: HOST_DATA };
-    const hardware = inProcessEvidenceProvider(scene.hierarchy, guest);
+    const hardware = inProcessEvidenceProvider(fixture.hierarchy, guest);
     /** What the paravisor does when the guest writes its user data. */
     renew = async (userData) => {
       const keys = { publicKey, privateKey: publicKey };
@@ -81,7 +81,7 @@ describe('a vTPM', needsSwtpm, () => {
 
   afterAll(async () => {
     await tpm.stop();
-    await scene.close();
+    await fixture.close();
   });
 
   async function collect(...argv: readonly string[]): Promise<Said> {
@@ -90,7 +90,7 @@ describe('a vTPM', needsSwtpm, () => {
       JSON.stringify({
         vcekCert: pem(table.vcek ?? new Uint8Array()),
         certificateChain:
-          pem(table.intermediate ?? new Uint8Array()) + pem(scene.hierarchy.rootCertificate),
+          pem(table.intermediate ?? new Uint8Array()) + pem(fixture.hierarchy.rootCertificate),
       });
     const imds = {
       exchange: async () => await Promise.resolve({ status: 200, body: Buffer.from(answer()) }),
@@ -100,16 +100,16 @@ describe('a vTPM', needsSwtpm, () => {
     const provider = (): ReturnType<typeof createAzureProvider> =>
       createAzureProvider({ tpm: azure, imds, accept, renewalPollMs: 1, retry });
     const ports = { clock: systemClock, evidenceProvider: provider };
-    return await scene.desk.witan(['evidence', 'collect', ...argv], ports);
+    return await fixture.desk.witan(['evidence', 'collect', ...argv], ports);
   }
 
   async function verified(file: string, ...more: readonly string[]) {
-    const argv = ['--trust-root', await scene.rootFile()];
-    return await scene.json('verify', file, ...argv, ...more);
+    const argv = ['--trust-root', await fixture.rootFile()];
+    return await fixture.json('verify', file, ...argv, ...more);
   }
 
   it('gives evidence that is accepted with its nonce and with no other', async () => {
-    const out = scene.desk.path('vtpm.json');
+    const out = fixture.desk.path('vtpm.json');
     const said = await collect('--nonce', 'today 17', '--out', out);
     expect(said.stderr).toBe('');
     expect(said.code).toBe(0);
@@ -120,15 +120,15 @@ describe('a vTPM', needsSwtpm, () => {
   });
 
   it('proves the init data in register 8 to reference values', async () => {
-    const out = scene.desk.path('init-data.json');
+    const out = fixture.desk.path('init-data.json');
     expect((await collect('--nonce', 'again', '--out', out)).code).toBe(0);
-    const hardware = JSON.parse(await scene.desk.read(await hardwareValues())) as unknown;
+    const hardware = JSON.parse(await fixture.desk.read(await hardwareValues())) as unknown;
     const values = { tee: 'az-snp', hardware, pcrs: 'any', initData: toHex(INIT_DATA) };
-    const fitting = await scene.desk.write('az.json', values);
+    const fitting = await fixture.desk.write('az.json', values);
     const argv = ['--nonce', 'again', '--reference-values'];
     expect((await verified(out, ...argv, fitting)).value['code']).toBe(null);
     const initData = '00'.repeat(32);
-    const other = await scene.desk.write('az-other.json', { ...values, initData });
+    const other = await fixture.desk.write('az-other.json', { ...values, initData });
     expect((await verified(out, ...argv, other)).value['code']).toBe('AZURE_INIT_DATA');
   });
 
@@ -144,7 +144,7 @@ describe('a vTPM', needsSwtpm, () => {
         return { kind: 'done', result: encodeAzureEvidence({ ...report, tpmQuote }) };
       },
     });
-    const hardware = JSON.parse(await scene.desk.read(await hardwareValues())) as unknown;
+    const hardware = JSON.parse(await fixture.desk.read(await hardwareValues())) as unknown;
     const pcrs = { 4: [once], 9: [once], 11: [once], 12: [zero] };
     const values = parseReferenceValues(
       { tee: 'az-snp', hardware, pcrs, initData: toHex(INIT_DATA) },
@@ -166,8 +166,8 @@ describe('a vTPM', needsSwtpm, () => {
   });
 
   async function hardwareValues(): Promise<string> {
-    const developmentRoots = [scene.hierarchy.rootFingerprint];
-    await scene.values('hardware.json', { developmentRoots });
+    const developmentRoots = [fixture.hierarchy.rootFingerprint];
+    await fixture.values('hardware.json', { developmentRoots });
     return 'hardware.json';
   }
 });

@@ -9,21 +9,21 @@ import { inProcessEvidenceProvider } from '@witan/tee-sim';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { verityOf } from '../../testing/kata-release.ts';
 import type { Desk } from '../support/desk.ts';
-import { EvidenceScene, HOST_DATA, REPORT_DATA } from '../support/evidence-scene.ts';
-import { digestOf, KataScene, SNP_RS, TCB } from '../support/kata-scene.ts';
+import { EvidenceFixture, HOST_DATA, REPORT_DATA } from '../support/evidence-fixture.ts';
+import { digestOf, KataFixture, SNP_RS, TCB } from '../support/kata-fixture.ts';
 
 const DEFAULTS = 'kata/opt/kata/share/defaults/kata-containers';
 const ZERO = '00'.repeat(48);
 const QEMU = '[hypervisor.qemu]\n';
 
-let evidence: EvidenceScene;
+let evidence: EvidenceFixture;
 let desk: Desk;
-let kata: KataScene;
+let kata: KataFixture;
 
 beforeEach(async () => {
-  evidence = await EvidenceScene.open();
+  evidence = await EvidenceFixture.open();
   ({ desk } = evidence);
-  kata = await KataScene.on(desk);
+  kata = await KataFixture.on(desk);
 });
 
 afterEach(async () => {

@@ -12,12 +12,12 @@ const pod = (digit: string): string =>
   `  containers:\n  - name: app\n    image: registry.example.com/app@sha256:${digit.repeat(64)}\n`;
 
 beforeEach(async () => {
-  const { desk, hardware, scene } = test;
+  const { desk, hardware, fixture } = test;
   const coordinator = hardware.referenceValues(COORDINATOR);
   const { hostData: _own, ...workload } = coordinator;
   await desk.write('values.json', { coordinators: [coordinator], workload });
   await desk.write('pod.yaml', pod('1'));
-  await desk.write('alice.pub.pem', scene.alice.pair.publicKeyPem);
+  await desk.write('alice.pub.pem', fixture.alice.pair.publicKeyPem);
   await desk.witan(['owner', 'create', '--name', 'bob', '--out', desk.directory]);
 });
 
@@ -49,7 +49,9 @@ describe('a first manifest', () => {
     expect(two.initdata).toBe(one.initdata);
     const holder = ['--recovery-owner', test.desk.path('bob.pub.pem')];
     const { firstOwners } = await generate('three', ...owners('alice'), ...holder);
-    expect(firstOwners?.owners).toMatchObject([{ fingerprint: test.scene.alice.pair.fingerprint }]);
+    expect(firstOwners?.owners).toMatchObject([
+      { fingerprint: test.fixture.alice.pair.fingerprint },
+    ]);
   });
 
   it('binds them to a new cluster as well, and set warns at any other', async () => {
@@ -64,7 +66,7 @@ describe('a first manifest', () => {
     const unbound = { kind: 'none', stderr: expect.stringContaining('any genuine') as unknown };
     expect(await generate('any', ...owners('alice'), '--any-cluster')).toMatchObject(unbound);
     const frozen = { owners: [], updateThreshold: undefined, allowNoUpdates: true };
-    const file = await test.desk.write('frozen.json', test.scene.manifestJson(frozen));
+    const file = await test.desk.write('frozen.json', test.fixture.manifestJson(frozen));
     expect(await generate('frozen', '--keep', file)).toMatchObject(unbound);
   });
 });
@@ -101,7 +103,7 @@ describe('an update', () => {
     expect(offline.stderr).toMatch(/MISSING +web: \(new\) former owners/);
     await setFirst();
     const pinned = await generate('next', ...change);
-    expect(pinned.clusterId).toBe(test.scene.cluster.clusterId);
+    expect(pinned.clusterId).toBe(test.fixture.cluster.clusterId);
     expect(pinned.stderr).toMatch(/MISSING +web@\w+: \(new\) former owners/);
     expect(pinned.firstOwners).toEqual(offline.firstOwners);
     const later = await generate('later', '--keep', test.desk.path('next', 'manifest.json'));
@@ -124,7 +126,7 @@ describe('an update', () => {
     expect(await run('early', ...owners('bob'), '--refuse-retired')).toMatchObject({ code: 2 });
     await test.set('next/manifest.json');
     const strict = await generate('strict', ...again);
-    const transitionHash = test.scene.cluster.head;
+    const transitionHash = test.fixture.cluster.head;
     expect(strict.checkpoint).toEqual({ generation: 2, transitionHash });
     expect(strict.approvers).not.toEqual(strict.firstOwners);
     const later = await generate('later', '--keep', test.desk.path('strict', 'manifest.json'));

@@ -3,25 +3,27 @@ import { existsSync } from 'node:fs';
 import { annotationKeys } from '@witan/kubernetes';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { VALUES } from '../../testing/reference-values.ts';
-import { deployment, GenerateScene, IMAGE, type Outcome } from '../support/generate-scene.ts';
+import { deployment, GenerateFixture, IMAGE, type Outcome } from '../support/generate-fixture.ts';
 
 const ORDINARY = { runtimeClassName: undefined };
 const SNP = ['--runtime-class', 'kata-qemu-snp'];
 const HELM = { labels: { 'app.kubernetes.io/managed-by': 'Helm' } };
 
-let scene: GenerateScene;
+let fixture: GenerateFixture;
 
 beforeEach(async () => {
-  scene = await GenerateScene.open();
+  fixture = await GenerateFixture.open();
 });
 
 afterEach(async () => {
-  await scene.desk.close();
+  await fixture.desk.close();
 });
 
 const names = ({ workloads }: Outcome): readonly string[] => workloads.map(({ name }) => name);
 const places = ({ error }: Outcome): readonly string[] | undefined =>
-  error?.problems.map(({ code, file, line }) => `${scene.desk.plain(file ?? '')}:${line} ${code}`);
+  error?.problems.map(
+    ({ code, file, line }) => `${fixture.desk.plain(file ?? '')}:${line} ${code}`,
+  );
 
 describe('a selection', () => {
   const hook = { object: { annotations: { 'helm.sh/hook': 'test' } } };
@@ -38,11 +40,11 @@ describe('a selection', () => {
     ['!tier', ['db']],
     ['app in (web, db),tier notin (front)', ['db']],
   ])('by %s makes these pods confidential: %j', async (selector, wanted) => {
-    expect(names(await scene.generate(chart, ...SNP, '-l', selector))).toEqual(wanted);
+    expect(names(await fixture.generate(chart, ...SNP, '-l', selector))).toEqual(wanted);
   });
 
   it("of all pods leaves out a chart's tests, and names them", async () => {
-    const made = await scene.generate(chart, ...SNP, '--all');
+    const made = await fixture.generate(chart, ...SNP, '--all');
     expect(names(made)).toEqual(['web', 'db']);
     expect(made.outside).toEqual(['Deployment default/check']);
     expect(made.stderr).toContain('--skip-tests');
@@ -55,7 +57,7 @@ describe('a selection', () => {
     [[...SNP, '-l', 'app in web'], 'a label selector'],
     [[...SNP, '-l', ''], 'a label selector'],
   ])('%j is refused with: %s', async (options, text) => {
-    const { code, stderr } = await scene.generate(chart, ...options);
+    const { code, stderr } = await fixture.generate(chart, ...options);
     expect(code).toBe(2);
     expect(stderr).toContain(text);
   });
@@ -63,15 +65,15 @@ describe('a selection', () => {
   it('refuses an object whose pods it cannot change', async () => {
     const custom = { apiVersion: 'a.example/v1', kind: 'Db', metadata: { name: 'db' } };
     const text = JSON.stringify({ ...custom, spec: { size: 1, containers: [{ image: IMAGE }] } });
-    const { error } = await scene.generate(text, ...SNP, '--all');
+    const { error } = await fixture.generate(text, ...SNP, '--all');
     expect(error?.code).toBe('KUBERNETES_KIND_UNSUPPORTED');
   });
 
   it.each([[[]], [SNP]])('takes the simulated runtime class: %j', async (options) => {
     const simulated = { secretName: 'keys', runtimeClassName: 'kata-simulated' };
-    await scene.write('values.json', { ...VALUES, simulated });
-    await scene.generate(deployment('web', ORDINARY), '--all', ...options);
-    expect(await scene.desk.read('made/in.yaml')).toMatch(/runtimeClassName: "?kata-simulated/);
+    await fixture.write('values.json', { ...VALUES, simulated });
+    await fixture.generate(deployment('web', ORDINARY), '--all', ...options);
+    expect(await fixture.desk.read('made/in.yaml')).toMatch(/runtimeClassName: "?kata-simulated/);
   });
 });
 
@@ -80,7 +82,7 @@ describe('a configuration file', () => {
     .map((one) => deployment(one, ORDINARY))
     .join('');
   const withConfig = async (text: string, ...more: readonly string[]): Promise<Outcome> =>
-    await scene.generate(chart, '--config', await scene.write('in/config.yaml', text), ...more);
+    await fixture.generate(chart, '--config', await fixture.write('in/config.yaml', text), ...more);
 
   it('sets options, and the settings of the workloads that it matches', async () => {
     const config = `
@@ -92,12 +94,12 @@ workloads:
     annotations: { witan.dev/secrets: [disk, backup] }
   - { match: { selector: app=db-metrics }, confidential: false }
 `;
-    await scene.generate(deployment('web'));
+    await fixture.generate(deployment('web'));
     expect((await withConfig(config)).workloads).toMatchObject([
       { object: 'Deployment shop/web', secrets: ['common'] },
       { object: 'Deployment shop/db-primary', secrets: ['disk', 'backup'] },
     ]);
-    const yaml = await scene.desk.read('made/in.yaml');
+    const yaml = await fixture.desk.read('made/in.yaml');
     expect(yaml.match(/kata-qemu-snp[\w-]*/g)).toEqual([
       'kata-qemu-snp',
       'kata-qemu-snp-runtime-rs',
@@ -111,7 +113,7 @@ workloads:
     const annotations = Object.fromEntries(annotationKeys().map((key) => [key, '']));
     const text = JSON.stringify({ workloads: [{ runtimeClass: 'kata-qemu-snp', annotations }] });
     expect(await withConfig(text)).toMatchObject({ code: 0 });
-    const yaml = await scene.desk.read('made/in.yaml');
+    const yaml = await fixture.desk.read('made/in.yaml');
     for (const key of Object.keys(annotations)) expect(yaml).toContain(key);
   });
 
@@ -177,8 +179,8 @@ a: [
 `;
 
   it('are all reported in one run, with file and line', async () => {
-    const other = await scene.write('other.yaml', deployment('db') + deployment('db'));
-    const made = await scene.generate(text, '-f', other);
+    const other = await fixture.write('other.yaml', deployment('db') + deployment('db'));
+    const made = await fixture.generate(text, '-f', other);
     expect(places(made)).toEqual([
       'DESK/in.yaml:7 KUBERNETES_FIELD_INVALID',
       'DESK/in.yaml:8 KUBERNETES_FIELD_INVALID',
@@ -196,7 +198,7 @@ a: [
     expect(made).toMatchObject({ code: 2, error: { code: 'KUBERNETES_YAML_INVALID' } });
     expect(made.stderr).toContain('in.yaml:20 (shop/templates/web.yaml)\n');
     expect(made.stderr).toContain('Found 12 problems.');
-    expect(existsSync(scene.desk.path('made'))).toBe(false);
+    expect(existsSync(fixture.desk.path('made'))).toBe(false);
   });
 });
 
@@ -204,7 +206,7 @@ it.each([
   ['model-3.1-small', /^model-3-1-small$/],
   [`${'a'.repeat(70)}.b`, /^a{54}-[0-9a-f]{8}$/],
 ])('the workload of the object %s gets a valid name', async (name, wanted) => {
-  expect(names(await scene.generate(deployment(name)))[0]).toMatch(wanted);
+  expect(names(await fixture.generate(deployment(name)))[0]).toMatch(wanted);
 });
 
 describe('an annotation without effect is named with its line', () => {
@@ -236,13 +238,13 @@ describe('an annotation without effect is named with its line', () => {
       'dns-names',
     ].map((key) => [key, onPod(key)]),
   ])('%s', async (_what, text) => {
-    const { warnings } = await scene.generate(text);
+    const { warnings } = await fixture.generate(text);
     expect(warnings).toContainEqual(expect.stringMatching(/in\.yaml:\d+: \S+ has no effect/));
   });
 
   it('but not a copy of one that counts, or one of another project', async () => {
     const pod = { annotations: { ...secrets, 'vault.io/secrets': 'a', 'checksum/secrets': 'a' } };
-    const made = await scene.generate(
+    const made = await fixture.generate(
       deployment('web', {}, { object: { annotations: secrets }, pod }),
     );
     expect(made.stderr).not.toContain('has no effect');
@@ -264,9 +266,9 @@ describe('a rendered chart', () => {
     ) + `---\n${JSON.stringify({ ...secret, stringData: { password } })}\n`;
 
   it('has its measured Secrets named, and --check names the value that changed', async () => {
-    const first = await scene.generate(withSecret('first-value'));
+    const first = await fixture.generate(withSecret('first-value'));
     expect(first.stderr).toContain('Secret default/auth are measured');
-    const { code, stderr } = await scene.generate(withSecret('other-value'), '--check');
+    const { code, stderr } = await fixture.generate(withSecret('other-value'), '--check');
     expect(code).toBe(1);
     expect(stderr).toContain('auth/password');
     expect(stderr).not.toMatch(/first-value|other-value/);
@@ -274,22 +276,22 @@ describe('a rendered chart', () => {
 
   it('keeps its identity when only a checksum and an unmeasured Secret change', async () => {
     const changing = { 'witan.dev/changing': 'auth' };
-    const first = await scene.generate(withSecret('a', changing));
+    const first = await fixture.generate(withSecret('a', changing));
     expect(first.stderr).not.toContain('are measured');
-    expect((await scene.generate(withSecret('b', changing))).workloads).toEqual(first.workloads);
+    expect((await fixture.generate(withSecret('b', changing))).workloads).toEqual(first.workloads);
   });
 
   it('without a namespace gets a warning, until --namespace names one', async () => {
     const text = deployment('web', {}, { object: { ...HELM, namespace: '' } });
-    expect((await scene.generate(text)).stderr).toContain('names no namespace');
-    const made = await scene.generate(text, '--namespace', 'shop');
+    expect((await fixture.generate(text)).stderr).toContain('names no namespace');
+    const made = await fixture.generate(text, '--namespace', 'shop');
     expect(made.stderr).not.toContain('names no namespace');
     expect(made.workloads).toMatchObject([{ object: 'Deployment shop/web' }]);
   });
 
   it('has a confidential hook named, which Helm 3 would not post-render', async () => {
     const object = { annotations: { 'helm.sh/hook': 'pre-install' } };
-    expect((await scene.generate(deployment('web', {}, { object }))).stderr).toContain('Helm 3');
+    expect((await fixture.generate(deployment('web', {}, { object }))).stderr).toContain('Helm 3');
   });
 });
 
@@ -301,7 +303,7 @@ it.each([
     false,
   ],
 ])('a device that the policy does not allow is named: %j', async (resources, isNamed) => {
-  const made = await scene.generate(
+  const made = await fixture.generate(
     deployment('web', { containers: [{ name: 'app', image: IMAGE, resources }] }),
   );
   expect([made.code, made.stderr.includes('allows no device')]).toEqual([0, isNamed]);
@@ -311,9 +313,19 @@ it.each([
   [undefined, 'kubectl apply --namespace shop -f'],
   ['other', 'kubectl apply -f'],
 ])('the hint for a pod in the namespace %s is: %s', async (namespace, hint) => {
-  const file = await scene.write('in.yaml', deployment('web', {}, { object: { namespace } }));
-  const more = ['-f', file, '--no-policy', '--namespace', 'shop', '--out', scene.desk.path('made')];
-  expect((await scene.desk.witan(['generate', ...scene.options, ...more])).stdout).toContain(hint);
+  const file = await fixture.write('in.yaml', deployment('web', {}, { object: { namespace } }));
+  const more = [
+    '-f',
+    file,
+    '--no-policy',
+    '--namespace',
+    'shop',
+    '--out',
+    fixture.desk.path('made'),
+  ];
+  expect((await fixture.desk.witan(['generate', ...fixture.options, ...more])).stdout).toContain(
+    hint,
+  );
 });
 
 it.each([
@@ -331,5 +343,5 @@ it.each([
     `Pulled: registry.invalid/web:1\nDigest: sha256:0\n${deployment('web')}`,
   ],
 ])('says: %s', async (text, input) => {
-  expect((await scene.generate(input)).stderr).toContain(text);
+  expect((await fixture.generate(input)).stderr).toContain(text);
 });

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { makeImage, makeIndex, makeLayer } from '@witan/kubernetes/testing';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { VALUES } from '../../testing/reference-values.ts';
-import { deployment, GenerateScene, IMAGE, tagRegistry } from '../support/generate-scene.ts';
+import { deployment, GenerateFixture, IMAGE, tagRegistry } from '../support/generate-fixture.ts';
 
 const layer = makeLayer({
   'etc/passwd': 'web:x:330:331::/:/bin/sh\n',
@@ -13,48 +13,48 @@ const WEB = makeImage({ config: { User: 'web', Entrypoint: ['/web'] }, layers: [
 const INDEX = makeIndex({ 'linux/amd64': WEB });
 const NEXT = makeImage({ config: { Entrypoint: ['/next'] } });
 
-let scene: GenerateScene;
+let fixture: GenerateFixture;
 
 beforeEach(async () => {
-  scene = await GenerateScene.open();
+  fixture = await GenerateFixture.open();
 });
 
 afterEach(async () => {
-  await scene.desk.close();
+  await fixture.desk.close();
 });
 
 async function input(image: string, more: object = {}): Promise<readonly string[]> {
   const text = deployment('web', { containers: [{ name: 'app', image }], ...more });
-  return ['-f', await scene.write('in.yaml', text)];
+  return ['-f', await fixture.write('in.yaml', text)];
 }
 
 const outputs = (): Promise<readonly string[]> =>
   Promise.all(
-    ['made/in.yaml', 'made/manifest.json', 'witan.lock'].map((one) => scene.desk.read(one)),
+    ['made/in.yaml', 'made/manifest.json', 'witan.lock'].map((one) => fixture.desk.read(one)),
   );
 
 describe('a tag', () => {
   it('is pinned once, and later runs are offline and give the same bytes', async () => {
     using registry = await tagRegistry({ 'app:1.4': INDEX });
     const files = await input(`${registry.host}/app:1.4`);
-    scene.env['WITAN_IMAGE_OFFLINE'] = 'false';
-    expect(await scene.run(...files)).toMatchObject({ code: 0 });
+    fixture.env['WITAN_IMAGE_OFFLINE'] = 'false';
+    expect(await fixture.run(...files)).toMatchObject({ code: 0 });
     const first = await outputs();
     expect(first[0]).toContain(`${registry.host}/app:1.4@${INDEX.digest}`);
     expect(first[0]).toContain('runAsGroup: 331');
 
     registry.tags.set('app:1.4', NEXT);
     registry.requests.length = 0;
-    expect(await scene.run(...files)).toMatchObject({ code: 0 });
+    expect(await fixture.run(...files)).toMatchObject({ code: 0 });
     expect(await outputs()).toEqual(first);
-    expect(await scene.run('-f', await scene.write('in.yaml', first[0]))).toMatchObject({
+    expect(await fixture.run('-f', await fixture.write('in.yaml', first[0]))).toMatchObject({
       code: 0,
     });
     expect(await outputs()).toEqual(first);
     expect(registry.requests).toEqual([]);
 
     await input(`${registry.host}/app:1.4`);
-    expect(await scene.run(...files, '--resolve-tags')).toMatchObject({ code: 0 });
+    expect(await fixture.run(...files, '--resolve-tags')).toMatchObject({ code: 0 });
     const [yaml, , lock] = await outputs();
     expect(yaml).toContain(NEXT.digest);
     expect(lock).not.toContain(INDEX.digest);
@@ -62,30 +62,36 @@ describe('a tag', () => {
 
   it('of the initializer is pinned too', async () => {
     using registry = await tagRegistry({ 'app:1': NEXT, 'initializer:2': WEB });
-    scene.env['WITAN_IMAGE_OFFLINE'] = 'false';
+    fixture.env['WITAN_IMAGE_OFFLINE'] = 'false';
     const initializer = `${registry.host}/initializer:2`;
-    await scene.run(...(await input(`${registry.host}/app:1`)), '--initializer-image', initializer);
-    expect(await scene.desk.read('made/in.yaml')).toContain(`${initializer}@${WEB.digest}`);
+    await fixture.run(
+      ...(await input(`${registry.host}/app:1`)),
+      '--initializer-image',
+      initializer,
+    );
+    expect(await fixture.desk.read('made/in.yaml')).toContain(`${initializer}@${WEB.digest}`);
   });
 
   it("reads the image's user once a pod needs it", async () => {
     using registry = await tagRegistry({ 'app:latest': WEB });
-    scene.env['WITAN_IMAGE_OFFLINE'] = 'false';
+    fixture.env['WITAN_IMAGE_OFFLINE'] = 'false';
     const image = `${registry.host}/app`;
-    await scene.run(...(await input(image, { securityContext: { runAsUser: 5, runAsGroup: 5 } })));
-    expect(await scene.desk.read('witan.lock')).not.toContain('"uid"');
-    await scene.run(...(await input(image)));
-    expect(await scene.desk.read('made/in.yaml')).toContain('runAsUser: 330');
+    await fixture.run(
+      ...(await input(image, { securityContext: { runAsUser: 5, runAsGroup: 5 } })),
+    );
+    expect(await fixture.desk.read('witan.lock')).not.toContain('"uid"');
+    await fixture.run(...(await input(image)));
+    expect(await fixture.desk.read('made/in.yaml')).toContain('runAsUser: 330');
   });
 
   it('that cannot be looked up is refused with the reason, and nothing is written', async () => {
     using registry = await tagRegistry({ 'app:1': WEB });
-    scene.env['WITAN_IMAGE_OFFLINE'] = 'false';
+    fixture.env['WITAN_IMAGE_OFFLINE'] = 'false';
     const initContainers = ['1', '2', '3'].map((tag) => ({
       name: `c${tag}`,
       image: `${registry.host}/app:${tag}`,
     }));
-    const { code, error } = await scene.run(
+    const { code, error } = await fixture.run(
       ...(await input(`${registry.host}/app:1`, { initContainers })),
     );
     expect(code).toBe(2);
@@ -93,26 +99,26 @@ describe('a tag', () => {
       expect.stringMatching(/NOT_PINNED.*app:2.*HTTP 404/),
       expect.stringMatching(/NOT_PINNED.*app:3.*HTTP 404/),
     ]);
-    expect(existsSync(scene.desk.path('witan.lock'))).toBe(false);
+    expect(existsSync(fixture.desk.path('witan.lock'))).toBe(false);
   });
 
   it('is looked up without a policy only on request, and never written by a dry run', async () => {
     using registry = await tagRegistry({ 'app:1': WEB });
-    scene.env['WITAN_IMAGE_OFFLINE'] = 'false';
+    fixture.env['WITAN_IMAGE_OFFLINE'] = 'false';
     const files = [...(await input(`${registry.host}/app:1`)), '--no-policy'];
-    expect((await scene.run(...files)).stderr).toContain('--resolve-tags');
+    expect((await fixture.run(...files)).stderr).toContain('--resolve-tags');
     expect(registry.requests).toEqual([]);
-    expect(await scene.run(...files, '--resolve-tags', '--dry-run')).toMatchObject({ code: 0 });
-    expect(existsSync(scene.desk.path('witan.lock'))).toBe(false);
+    expect(await fixture.run(...files, '--resolve-tags', '--dry-run')).toMatchObject({ code: 0 });
+    expect(existsSync(fixture.desk.path('witan.lock'))).toBe(false);
   });
 
   it('stays on simulated hardware, unless a lock file is named', async () => {
     const simulated = { secretName: 'keys', runtimeClassName: 'kata-simulated' };
-    await scene.write('values.json', { ...VALUES, simulated });
+    await fixture.write('values.json', { ...VALUES, simulated });
     const files = [...(await input('localhost/app:1')), '--no-policy'];
-    expect((await scene.run(...files)).error?.code).toBe('KUBERNETES_IMAGE_NOT_PINNED');
-    const argv = ['generate', ...scene.options.slice(0, -2), ...files, '--dry-run'];
-    expect(await scene.desk.witan(argv)).toMatchObject({ code: 0 });
+    expect((await fixture.run(...files)).error?.code).toBe('KUBERNETES_IMAGE_NOT_PINNED');
+    const argv = ['generate', ...fixture.options.slice(0, -2), ...files, '--dry-run'];
+    expect(await fixture.desk.witan(argv)).toMatchObject({ code: 0 });
   });
 });
 
@@ -121,8 +127,8 @@ it.each([
   '{}',
   '{"apiVersion":"witan.dev/v1","kind":"ImageLock","tags":{"a":"sha256:1"},"images":{}}',
 ])('a damaged lock file is refused by name: %s', async (text) => {
-  await scene.write('witan.lock', text);
-  const { code, stderr } = await scene.generate(deployment('web'));
+  await fixture.write('witan.lock', text);
+  const { code, stderr } = await fixture.generate(deployment('web'));
   expect(code).toBe(2);
   expect(stderr).toContain('witan.lock');
 });
@@ -149,10 +155,10 @@ describe('an entry of --image-configurations', () => {
       [docker],
     ].map((file) => [file]),
   )('is read as the tools print it: %#', async (file) => {
-    await scene.write('images.json', file);
-    expect(await scene.generate(deployment('web'))).toMatchObject({ code: 0 });
-    expect(await scene.desk.read('made/initdata/web.toml')).toContain('FLAVOUR=plain');
-    expect(await scene.desk.read('made/in.yaml')).toContain('runAsGroup: 8');
+    await fixture.write('images.json', file);
+    expect(await fixture.generate(deployment('web'))).toMatchObject({ code: 0 });
+    expect(await fixture.desk.read('made/initdata/web.toml')).toContain('FLAVOUR=plain');
+    expect(await fixture.desk.read('made/in.yaml')).toContain('runAsGroup: 8');
   });
 
   it.each([
@@ -164,32 +170,32 @@ describe('an entry of --image-configurations', () => {
     ['two images', [docker, docker]],
     ['null', null],
   ])('is refused by the name of the file: %s', async (_what, entry) => {
-    await scene.write('images.json', { [IMAGE]: entry });
+    await fixture.write('images.json', { [IMAGE]: entry });
     const spec = { containers: [{ name: 'app', image: IMAGE, args: ['serve'] }] };
-    const { code, stderr } = await scene.generate(deployment('web', spec));
+    const { code, stderr } = await fixture.generate(deployment('web', spec));
     expect(code).toBe(2);
     expect(stderr).toContain('images.json');
   });
 
   it('pins a tag that it lists with a digest', async () => {
-    await scene.write('images.json', [docker]);
+    await fixture.write('images.json', [docker]);
     const spec = { containers: [{ name: 'app', image: 'registry.invalid/app:1' }] };
-    expect(await scene.generate(deployment('web', spec))).toMatchObject({ code: 0 });
-    expect(await scene.desk.read('made/in.yaml')).toContain(`app:1@${IMAGE.split('@')[1]}`);
+    expect(await fixture.generate(deployment('web', spec))).toMatchObject({ code: 0 });
+    expect(await fixture.desk.read('made/in.yaml')).toContain(`app:1@${IMAGE.split('@')[1]}`);
   });
 });
 
 describe("the further groups of an image's user", () => {
   const generate = async (more: (host: string) => object): Promise<string> => {
     using registry = await tagRegistry({ 'app:1': WEB, 'other:1': NEXT });
-    scene.env['WITAN_IMAGE_OFFLINE'] = 'false';
-    const { warnings } = await scene.run(
+    fixture.env['WITAN_IMAGE_OFFLINE'] = 'false';
+    const { warnings } = await fixture.run(
       ...(await input(`${registry.host}/app:1`, more(registry.host))),
     );
     return warnings.join();
   };
   const hasGroup = async (): Promise<boolean> =>
-    /- 4711\n/.test(await scene.desk.read('made/in.yaml'));
+    /- 4711\n/.test(await fixture.desk.read('made/in.yaml'));
 
   it('are written into the pod, unless it asks for none', async () => {
     await generate(() => ({}));

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { readKubernetesValues } from '../../src/secrets/kubernetes-values.ts';
-import { deployment, GenerateScene, IMAGE } from '../support/generate-scene.ts';
+import { deployment, GenerateFixture, IMAGE } from '../support/generate-fixture.ts';
 
 const secret = (name: string): string =>
   `---\napiVersion: v1\nkind: Secret\nmetadata: { name: ${name} }\n` +
@@ -13,19 +13,20 @@ const spec = {
   volumes: [{ name: 'db', secret: { secretName: 'db' } }],
 };
 const TEXT = deployment('web', spec, { pod: { annotations } }) + secret('db') + secret('other');
-let scene: GenerateScene;
+let fixture: GenerateFixture;
 let config: string;
 
 beforeAll(async () => {
-  scene = await GenerateScene.open();
-  config = await scene.write('c.yaml', 'options: { namespace: shop }\nsecrets: [{ name: d* }]\n');
+  fixture = await GenerateFixture.open();
+  config = await fixture.write('c.yaml', 'options: { namespace: shop }\nsecrets: [{ name: d* }]\n');
 });
-afterAll(() => scene.desk.close());
+afterAll(() => fixture.desk.close());
 
 it('holds the Secrets of the configuration file, under the names that are imported', async () => {
-  const { warnings, stderr } = await scene.generate(TEXT, '--config', config);
+  const { warnings, stderr } = await fixture.generate(TEXT, '--config', config);
   expect(warnings.join(), stderr).toContain('witan secret set: api, shop/db/key');
-  const made = (name: string): Promise<string> => readFile(scene.desk.path(`made/${name}`), 'utf8');
+  const made = (name: string): Promise<string> =>
+    readFile(fixture.desk.path(`made/${name}`), 'utf8');
   expect(await made('in.yaml')).not.toContain('db-value');
   expect(JSON.parse(await made('manifest.json'))).toMatchObject({
     workloads: {
@@ -35,7 +36,7 @@ it('holds the Secrets of the configuration file, under the names that are import
       },
     },
   });
-  const [input, output] = [[scene.desk.path('in.yaml')], [scene.desk.path('made/in.yaml')]];
+  const [input, output] = [[fixture.desk.path('in.yaml')], [fixture.desk.path('made/in.yaml')]];
   const values = await readKubernetesValues(input, { config }, undefined);
   expect([...values].map(([name, value]) => `${name}=${Buffer.from(value).toString()}`)).toEqual([
     'shop/db/key=db-value',
@@ -56,7 +57,7 @@ it('lists each Secret that is measured but not held among the protections (I13)'
   const secrets = ['db', 'file', 'variable'].map(secret).join('');
   const listed = async (...more: readonly string[]): Promise<string | undefined> => {
     const text = deployment('web', { containers, volumes }) + secrets;
-    const { stdout } = await scene.generate(text, ...more);
+    const { stdout } = await fixture.generate(text, ...more);
     return /which are not held: ([^"]*)/.exec(stdout)?.[1];
   };
   expect(await listed()).toBe('db/key, file/key, variable/key');
@@ -65,28 +66,30 @@ it('lists each Secret that is measured but not held among the protections (I13)'
 });
 
 it('refuses a rule without a Secret, and an output that replaces the only copy', async () => {
-  const wrong = await scene.write('wrong.yaml', 'secrets: [{ name: bd }]\n');
-  expect((await scene.generate(TEXT, '--config', wrong)).error?.description).toContain('no match');
-  const inPlace = await scene.generate(TEXT, '--config', config, '--out', scene.desk.directory);
+  const wrong = await fixture.write('wrong.yaml', 'secrets: [{ name: bd }]\n');
+  expect((await fixture.generate(TEXT, '--config', wrong)).error?.description).toContain(
+    'no match',
+  );
+  const inPlace = await fixture.generate(TEXT, '--config', config, '--out', fixture.desk.directory);
   expect(inPlace.error?.code).toBe('CLI_FILE_EXISTS');
-  expect(await readFile(scene.desk.path('in.yaml'), 'utf8')).toBe(TEXT);
+  expect(await readFile(fixture.desk.path('in.yaml'), 'utf8')).toBe(TEXT);
 });
 
 it('does not give a held value to the host because its mark is missing', async () => {
-  await scene.generate(TEXT, '--config', config);
-  const manifest = await readFile(scene.desk.path('made/manifest.json'), 'utf8');
-  const again = ['--namespace', 'shop', '--keep', await scene.write('former.json', manifest)];
-  expect((await scene.generate(TEXT, ...again)).error?.code).toBe('KUBERNETES_SECRET_NOT_HELD');
+  await fixture.generate(TEXT, '--config', config);
+  const manifest = await readFile(fixture.desk.path('made/manifest.json'), 'utf8');
+  const again = ['--namespace', 'shop', '--keep', await fixture.write('former.json', manifest)];
+  expect((await fixture.generate(TEXT, ...again)).error?.code).toBe('KUBERNETES_SECRET_NOT_HELD');
   const released = TEXT.replace(
     '{ name: db }',
     '{ name: db, annotations: { witan.dev/held: "false" } }',
   );
-  expect((await scene.generate(released, ...again)).error).toBeUndefined();
+  expect((await fixture.generate(released, ...again)).error).toBeUndefined();
 });
 
 it('imports neither invalid base64 nor the emptied Secret of another namespace', async () => {
   const read = async (text: string): Promise<unknown> =>
-    await readKubernetesValues([await scene.write('s.yaml', text)], {}, 'db');
+    await readKubernetesValues([await fixture.write('s.yaml', text)], {}, 'db');
   await expect(read(secret('db').replace('stringData', 'data'))).rejects.toThrow('base64');
   const emptied = secret('db')
     .replace('name: db', 'name: db, namespace: b')
@@ -100,14 +103,14 @@ it('holds all Secrets with one option, also in variables, and imports the same k
   const containers = [{ ...spec.containers[0], env }];
   const text = deployment('web', { ...spec, containers }) + secret('db') + secret('other') + unset;
   for (const more of [[], ['--no-policy']]) {
-    const { warnings, stderr } = await scene.generate(text, '--hold-secrets', ...more);
+    const { warnings, stderr } = await fixture.generate(text, '--hold-secrets', ...more);
     expect(warnings.join(), stderr).toContain('secret set: default/db/key, default/other/key');
-    const made = await readFile(scene.desk.path('made/in.yaml'), 'utf8');
+    const made = await readFile(fixture.desk.path('made/in.yaml'), 'utf8');
     expect(made).not.toContain('-value');
     expect(made).toMatch(/--variable=KEY\W+--from-image/);
   }
   const read = (name: string) =>
-    readKubernetesValues([scene.desk.path(name)], { holdSecrets: true }, undefined);
+    readKubernetesValues([fixture.desk.path(name)], { holdSecrets: true }, undefined);
   const names = ['db', 'other', 'unset'].map((name) => `default/${name}/key`);
   expect([...(await read('in.yaml')).keys()]).toEqual(names);
   await expect(read('made/in.yaml')).rejects.toThrow('only empty values');
@@ -117,7 +120,7 @@ it('reports a tag once, and does not ask for the entrypoint of its placeholder',
   const env = [{ name: 'KEY', valueFrom: { secretKeyRef: { name: 'db', key: 'key' } } }];
   const containers = [{ name: 'app', image: 'registry.example.com/unlisted:1', env }];
   const text = deployment('web', { containers }) + secret('db');
-  const { error, stdout, stderr } = await scene.generate(text, '--hold-secrets', '--no-policy');
+  const { error, stdout, stderr } = await fixture.generate(text, '--hold-secrets', '--no-policy');
   expect(error?.code).toBe('KUBERNETES_IMAGE_NOT_PINNED');
   expect(stdout + stderr).not.toContain('placeholder.invalid');
 });

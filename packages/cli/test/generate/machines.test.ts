@@ -1,17 +1,17 @@
 /** `witan generate`: the size of each pod's machine, and the digests for that size. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Desk, type Said } from '../support/desk.ts';
-import { digestOf, IMAGE, KataScene, SNP_RS, TCB } from '../support/kata-scene.ts';
+import { digestOf, IMAGE, KataFixture, SNP_RS, TCB } from '../support/kata-fixture.ts';
 
 const GO = 'kata-qemu-snp';
 const APP = `registry.example.com/app@sha256:${'22'.repeat(32)}`;
 
 let desk: Desk;
-let kata: KataScene;
+let kata: KataFixture;
 
 beforeEach(async () => {
   desk = await Desk.open();
-  kata = await KataScene.on(desk);
+  kata = await KataFixture.on(desk);
   await kata.measure(SNP_RS, ...TCB, '--max-vcpus', '8');
   await kata.measure(GO, ...TCB, '--max-vcpus', '8', '--into', desk.path('guest.json'));
   await kata.install('snp');

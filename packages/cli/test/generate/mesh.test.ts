@@ -6,7 +6,7 @@ import { verdictPage } from '../../src/commands/verify/verdict-page.ts';
 import type { Output } from '../../src/output/printer.ts';
 import { readDocuments } from '../../src/protections/documents.ts';
 import { describeReview, reviewOf } from '../../src/protections/review.ts';
-import { deployment, GenerateScene } from '../support/generate-scene.ts';
+import { deployment, GenerateFixture } from '../support/generate-fixture.ts';
 import { readManifest } from '../../src/manifests/manifest-file.ts';
 
 const SERVICE = `---
@@ -28,15 +28,15 @@ const OPEN = {
 const shop = (annotations: object = {}): string =>
   deployment('web', {}, { pod: { annotations } }) + deployment('db') + SERVICE;
 
-let scene: GenerateScene;
+let fixture: GenerateFixture;
 beforeAll(async () => {
-  scene = await GenerateScene.open();
-  return () => scene.desk.close();
+  fixture = await GenerateFixture.open();
+  return () => fixture.desk.close();
 });
-const manifestFile = (): string => scene.desk.path('made/manifest.json');
+const manifestFile = (): string => fixture.desk.path('made/manifest.json');
 
 async function generate(text: string, ...more: readonly string[]) {
-  const outcome = await scene.generate(text, ...more);
+  const outcome = await fixture.generate(text, ...more);
   expect(outcome.code, outcome.stdout).toBe(0);
   const { protections } = JSON.parse(outcome.stdout) as { protections: Output['Protections'] };
   const withId = (id: string) => protections.items.filter((item) => item.id === id);
@@ -44,7 +44,7 @@ async function generate(text: string, ...more: readonly string[]) {
 }
 
 async function update(text: string, ...more: readonly string[]) {
-  const kept = await scene.write('made/kept.json', await readFile(manifestFile(), 'utf8'));
+  const kept = await fixture.write('made/kept.json', await readFile(manifestFile(), 'utf8'));
   return await generate(text, '--keep', kept, ...more);
 }
 
@@ -89,9 +89,9 @@ it('reports a missing protection while pods from before the mesh are accepted', 
 });
 
 it('reports a missing protection for a mesh without guest policies', async () => {
-  const { stdout } = await scene.run(
+  const { stdout } = await fixture.run(
     '-f',
-    await scene.write('in.yaml', shop()),
+    await fixture.write('in.yaml', shop()),
     '--mesh',
     '--no-policy',
   );

@@ -7,7 +7,7 @@ import { withoutRepeats } from '../../src/approvals/short-diff.ts';
 import { summarizeReview } from '../../src/protections/describe.ts';
 import { kindOf } from '../../src/protections/kinds.ts';
 import type { Protection, Review } from '../../src/protections/list.ts';
-import { deployment, GenerateScene, IMAGE } from '../support/generate-scene.ts';
+import { deployment, GenerateFixture, IMAGE } from '../support/generate-fixture.ts';
 import { shortWarnings } from '../../src/commands/generate/report/short-warnings.ts';
 
 const NAMES = ['core', 'jobs', 'portal', 'registry', 'database', 'redis', 'trivy'];
@@ -36,17 +36,17 @@ function chart(argument = 'v1'): string {
 }
 
 describe('generate for a chart of seven workloads', () => {
-  let scene: GenerateScene;
-  beforeAll(async () => void (scene = await GenerateScene.open()));
-  afterAll(() => scene.desk.close());
+  let fixture: GenerateFixture;
+  beforeAll(async () => void (fixture = await GenerateFixture.open()));
+  afterAll(() => fixture.desk.close());
 
   async function generate(text: string, ...more: readonly string[]): Promise<string> {
-    const { desk } = scene;
-    const files = ['-f', await scene.write('in.yaml', text), '--out', desk.path('made')];
+    const { desk } = fixture;
+    const files = ['-f', await fixture.write('in.yaml', text), '--out', desk.path('made')];
     const images = ['--image-configurations', desk.path('images.json')];
     const mesh = ['--mesh', '--kubernetes', '1.34'];
-    const argv = ['generate', ...scene.options, ...files, ...images, ...mesh, ...more];
-    const { code, stdout, stderr } = await desk.witan(argv, undefined, scene.env);
+    const argv = ['generate', ...fixture.options, ...files, ...images, ...mesh, ...more];
+    const { code, stdout, stderr } = await desk.witan(argv, undefined, fixture.env);
     expect(code, stderr).toBe(0);
     return stderr + stdout;
   }
@@ -69,7 +69,10 @@ describe('generate for a chart of seven workloads', () => {
     for (const text of [...protections.items.map((one) => one.text), ...warnings]) {
       expect(verbose).toContain(text);
     }
-    const kept = await scene.write('made/kept.json', await scene.desk.read('made/manifest.json'));
+    const kept = await fixture.write(
+      'made/kept.json',
+      await fixture.desk.read('made/manifest.json'),
+    );
     const update = await generate(chart('v2'), '--keep', kept);
     expect(update).toMatch(/portal \+ containers\.portal\.arguments.*v2/);
     expect(update).toMatch(/MISSING.*lost.*EXPOSED {2}unchanged: files from the host/s);

@@ -16,23 +16,30 @@ import { testData } from '@witan/testkit/needs';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { gpuFields } from '../../src/commands/generate/gpus.ts';
 import { signedRim } from '../../testing/gpu/signed-rim.ts';
-import { deployment, GenerateScene, IMAGE } from '../support/generate-scene.ts';
+import { deployment, GenerateFixture, IMAGE } from '../support/generate-fixture.ts';
 import { parseStored } from '../../src/manifests/manifest-file.ts';
 
 const DATA = testData('vectors/nvidia');
 const EXAMPLES = join(import.meta.dirname, '../../../../deploy/examples/gpu');
-let scene: GenerateScene;
+let fixture: GenerateFixture;
 
 beforeEach(async () => {
-  scene = await GenerateScene.open();
+  fixture = await GenerateFixture.open();
 });
-afterEach(() => scene.desk.close());
+afterEach(() => fixture.desk.close());
 
 /** Returns the exit code and the output. Tests never reach NVIDIA's services. */
 async function gpuValues(...argv: readonly string[]): Promise<readonly [number, string]> {
-  const out = scene.desk.path('gpu-values.json');
+  const out = fixture.desk.path('gpu-values.json');
   await rm(out, { force: true });
-  const said = await scene.desk.witan(['evidence', 'gpu-values', '--out', out, '--json', ...argv]);
+  const said = await fixture.desk.witan([
+    'evidence',
+    'gpu-values',
+    '--out',
+    out,
+    '--json',
+    ...argv,
+  ]);
   return [said.code, said.stdout];
 }
 
@@ -59,11 +66,12 @@ describe('gpu-values', () => {
     const verify = async (file: string) => {
       const values = [
         '--reference-values',
-        scene.desk.path('gpu-values.json'),
+        fixture.desk.path('gpu-values.json'),
         '--allow-unknown-revocation',
       ];
-      return (await scene.desk.witan(['evidence', 'verify', sample(`evidence/${file}`), ...values]))
-        .stdout;
+      return (
+        await fixture.desk.witan(['evidence', 'verify', sample(`evidence/${file}`), ...values])
+      ).stdout;
     };
     expect(await verify('h100-550.json')).toContain('ACCEPTED');
     expect(await verify('h100-570.json')).toContain('REFUSED: GPU_DRIVER');
@@ -92,13 +100,13 @@ describe('gpu-values', () => {
     const argv = [
       [
         '--evidence',
-        await scene.write('gpus.json', fromUtf8(vendor.evidence(new Uint8Array(32), 2))),
+        await fixture.write('gpus.json', fromUtf8(vendor.evidence(new Uint8Array(32), 2))),
       ],
       ['--rim-url', url, '--mirror', `ocsp=${url}`, '--proxy', 'none', '--ocsp-max-age', '72'],
-      ['--trust-root', await scene.write('root.pem', root)],
+      ['--trust-root', await fixture.write('root.pem', root)],
     ].flat();
     expect((await gpuValues(...argv))[0]).toBe(0);
-    const written: unknown = JSON.parse(await scene.desk.read('gpu-values.json'));
+    const written: unknown = JSON.parse(await fixture.desk.read('gpu-values.json'));
     expect(written).toEqual({ ...SIMULATED_GPU_VALUES, ocspMaxAgeSeconds: 72 * 3600 });
     served.driver = { version: '535.86.09' };
     expect(await gpuValues(...argv)).toEqual(failure(2, 'the version in its ID'));
@@ -107,7 +115,7 @@ describe('gpu-values', () => {
     served.driver = { measurements: { 9: ['ab'.repeat(48)] } };
     expect(await gpuValues(...argv)).toEqual(failure(2, 'distinct indexes'));
     Object.assign(served, { driver: {}, ocsp: { status: 'revoked' } });
-    const fresh = ['--endorsements', scene.desk.path('other-cache')];
+    const fresh = ['--endorsements', fixture.desk.path('other-cache')];
     expect(await gpuValues(...argv, ...fresh)).toEqual(failure(3, 'GPU_REVOKED'));
   });
 });
@@ -124,21 +132,21 @@ describe('generate --gpu-values', () => {
     containers: [container('a', 2), container('b', 1)],
   });
   const VALUES = ['--gpu-values', join(EXAMPLES, 'simulated-gpu-values.json')];
-  const manifest = async () => parseStored(await readFile(scene.desk.path('made/manifest.json')));
+  const manifest = async () => parseStored(await readFile(fixture.desk.path('made/manifest.json')));
   const gpusOf = async (name: string) =>
     (await manifest()).workloads.get(name)?.referenceValues.map(({ gpus }) => gpus);
   const keep = async () => [
     '--keep',
-    await scene.write('active.json', await scene.desk.read('made/manifest.json')),
+    await fixture.write('active.json', await fixture.desk.read('made/manifest.json')),
   ];
 
   it('takes the count from the limits, and tells the pod and the signers', async () => {
-    const { stdout } = await scene.generate(LLM + deployment('web'), ...VALUES);
+    const { stdout } = await fixture.generate(LLM + deployment('web'), ...VALUES);
     expect(stdout).toContain('3 attested GPUs: driver SIM100 595.58.03');
     expect(await gpusOf('llm')).toEqual([{ count: 3, ...SIMULATED_GPU_VALUES }]);
     expect(await gpusOf('web')).toEqual([undefined]);
     expect((await manifest()).stateVersion).toBe(4);
-    expect(await scene.desk.read('made/initdata/llm.toml')).toMatch(/"gpus": ?3,\s*"kind"/);
+    expect(await fixture.desk.read('made/initdata/llm.toml')).toMatch(/"gpus": ?3,\s*"kind"/);
   });
 
   it('prepares the vLLM example with its GPU and the mesh', async () => {
@@ -147,7 +155,7 @@ describe('generate --gpu-values', () => {
     const text = example
       .replace(/(?<=image: )registry.*/, IMAGE)
       .replace(/witan.dev\/image-keys/, 'a');
-    const { error, stdout } = await scene.generate(text, ...VALUES, '--mesh');
+    const { error, stdout } = await fixture.generate(text, ...VALUES, '--mesh');
     expect([error, stdout]).toEqual([undefined, expect.stringContaining('1 attested GPU:')]);
     expect((await manifest()).mesh?.workloads.has('vllm')).toBe(true);
   });
@@ -158,41 +166,41 @@ describe('generate --gpu-values', () => {
       initContainers: [container('a', 1)],
       containers: [container('b', 1)],
     };
-    const { stdout } = await scene.generate(deployment('llm', spec), ...VALUES);
+    const { stdout } = await fixture.generate(deployment('llm', spec), ...VALUES);
     expect(stdout).toContain('get 2 GPUs in all, and only 1 are attested');
   });
 
   it('does not count attestation as a protection without a guest policy (I13)', async () => {
-    const { stdout } = await scene.generate(LLM, ...VALUES, '--no-policy');
+    const { stdout } = await fixture.generate(LLM, ...VALUES, '--no-policy');
     expect(stdout).toContain('no current guest policy keeps the host from relaying');
   });
 
   it('tells signers if the pod’s programs can get its evidence (I13)', async () => {
     const text = 'its programs can get the guest’s evidence';
-    expect((await scene.generate(LLM, ...VALUES)).stdout).toContain(text);
-    expect((await scene.generate(LLM, ...VALUES, '--mesh')).stdout).not.toContain(text);
+    expect((await fixture.generate(LLM, ...VALUES)).stdout).toContain(text);
+    expect((await fixture.generate(LLM, ...VALUES, '--mesh')).stdout).not.toContain(text);
   });
 
   it('keeps unattested pods during the rollout, as a missing protection', async () => {
-    expect((await scene.generate(LLM)).stdout).toContain('GPUs are not attested');
-    expect((await scene.generate(LLM, ...VALUES, ...(await keep()))).stdout).toContain(
+    expect((await fixture.generate(LLM)).stdout).toContain('GPUs are not attested');
+    expect((await fixture.generate(LLM, ...VALUES, ...(await keep()))).stdout).toContain(
       'GPUs are not attested',
     );
     expect(await gpusOf('llm')).toMatchObject([{ count: 3 }, undefined]);
   });
 
   it('does not drop the attestation when the option is forgotten (I13)', async () => {
-    await scene.generate(LLM, ...VALUES);
+    await fixture.generate(LLM, ...VALUES);
     const active = await keep();
-    expect((await scene.generate(LLM, ...active)).error?.code).toBe('CLI_DOWNGRADE_REFUSED');
-    const longer = await scene.write('longer.json', {
+    expect((await fixture.generate(LLM, ...active)).error?.code).toBe('CLI_DOWNGRADE_REFUSED');
+    const longer = await fixture.write('longer.json', {
       ...SIMULATED_GPU_VALUES,
       ocspMaxAgeSeconds: 1e5,
     });
-    expect((await scene.generate(LLM, '--gpu-values', longer, ...active)).error?.code).toBe(
+    expect((await fixture.generate(LLM, '--gpu-values', longer, ...active)).error?.code).toBe(
       'CLI_DOWNGRADE_REFUSED',
     );
-    expect((await scene.generate(LLM + deployment('web'), ...VALUES, ...active)).code).toBe(0);
+    expect((await fixture.generate(LLM + deployment('web'), ...VALUES, ...active)).code).toBe(0);
   });
 
   it('needs a guest that serves evidence', () => {
@@ -208,8 +216,8 @@ describe('generate --gpu-values', () => {
   });
 
   it('refuses a manifest with GPUs for Coordinators, or without their number', async () => {
-    await scene.generate(LLM, ...VALUES);
-    const text = await scene.desk.read('made/manifest.json');
+    await fixture.generate(LLM, ...VALUES);
+    const text = await fixture.desk.read('made/manifest.json');
     const document = JSON.parse(text) as { workloads: { llm: { referenceValues: unknown } } };
     const coordinators = document.workloads.llm.referenceValues;
     for (const changed of [

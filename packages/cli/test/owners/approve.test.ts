@@ -2,11 +2,11 @@
 import { createPrivateKey, sign } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { makeHardware, Scene, makeOwner, type Hardware } from '@witan/client/testing';
+import { makeHardware, Fixture, makeOwner, type Hardware } from '@witan/client/testing';
 import { Desk, type Said } from '../support/desk.ts';
 
 let hardware: Hardware;
-let scene: Scene;
+let fixture: Fixture;
 let desk: Desk;
 let bobPem = '';
 const HOUR_MS = 3_600_000;
@@ -17,24 +17,24 @@ beforeAll(() => {
 
 beforeEach(async () => {
   desk = await Desk.open();
-  scene = new Scene(hardware);
-  await scene.start();
+  fixture = new Fixture(hardware);
+  await fixture.start();
   const bob = makeOwner('bob');
   bobPem = pemOf(bob);
-  await desk.write('alice.key.pem', pemOf(scene.alice));
+  await desk.write('alice.key.pem', pemOf(fixture.alice));
   await desk.write('bob.key.pem', bobPem);
-  const owners = [scene.alice, bob].map(({ name, pair }) => ({
+  const owners = [fixture.alice, bob].map(({ name, pair }) => ({
     name,
     publicKey: pair.publicKeyPem,
     roles: ['update'],
   }));
-  await desk.write('first.json', scene.manifestJson({ owners, updateThreshold: 2 }));
+  await desk.write('first.json', fixture.manifestJson({ owners, updateThreshold: 2 }));
   const next = { owners, updateThreshold: 2, workloads: {} };
-  await desk.write('next.json', scene.manifestJson(next));
+  await desk.write('next.json', fixture.manifestJson(next));
 });
 
 afterEach(async () => {
-  await scene.close();
+  await fixture.close();
   await desk.close();
 });
 
@@ -43,7 +43,7 @@ function pemOf({ pair }: ReturnType<typeof makeOwner>): string {
 }
 
 function witan(...argv: readonly string[]): Promise<Said> {
-  const endpoints = scene.replicas.map(({ address }) => address).join(',');
+  const endpoints = fixture.replicas.map(({ address }) => address).join(',');
   return desk.witan([...argv, '--endpoint', endpoints, '--json']);
 }
 
@@ -80,7 +80,7 @@ describe('the first manifest of a cluster with several owners', () => {
   it('is set with approvals that were made apart and elsewhere', async () => {
     const approvals = await signApart('first.json');
     const summary = await desk.read('to-sign.txt');
-    expect(summary).toContain(`cluster     ${scene.cluster.clusterId}`);
+    expect(summary).toContain(`cluster     ${fixture.cluster.clusterId}`);
     expect(summary).toContain('The first manifest of this cluster.');
     const said = await set('first.json', ...approvals);
     expect(said, said.stderr).toMatchObject({ code: 0 });
@@ -104,16 +104,16 @@ describe('the first manifest of a cluster with several owners', () => {
 
   it('refuses approvals of another manifest, of another cluster, and other files', async () => {
     const approvals = await signApart('first.json');
-    const before = scene.cluster.manifests.length;
+    const before = fixture.cluster.manifests.length;
     expect(codeOf(await set('next.json', ...approvals))).toBe('APPROVAL_SIGNATURE_INVALID');
     // A host that founds the cluster again has another one, for which nobody signed.
-    await scene.close();
-    scene = new Scene(hardware);
-    await scene.start();
+    await fixture.close();
+    fixture = new Fixture(hardware);
+    await fixture.start();
     expect(codeOf(await set('first.json', ...approvals))).toBe('APPROVAL_SIGNATURE_INVALID');
     await desk.write('alice.jws', 'no approval');
     expect(codeOf(await set('first.json', ...approvals))).toBe('CLI_APPROVAL_UNREADABLE');
-    expect(scene.cluster.manifests).toHaveLength(before);
+    expect(fixture.cluster.manifests).toHaveLength(before);
   });
 
   it('is never sent to wait in the cluster, and no file is overwritten', async () => {
@@ -144,7 +144,7 @@ describe('clocks that are far apart', () => {
     [-31 * 24 * HOUR_MS, 'ahead of', 'APPROVAL_EXPIRY_TOO_FAR'],
   ])('are told before, and named in the refusal: ahead by %d ms', async (ahead, side, code) => {
     expect((await set('first.json', ...keys())).code).toBe(0);
-    scene.cluster.clockAheadMs = ahead;
+    fixture.cluster.clockAheadMs = ahead;
     const minutes = Math.round(Math.abs(ahead) / 60_000);
     const alice = ['--key', desk.path('alice.key.pem'), '--out', desk.path('alice.jws')];
     const told = await approve('next.json', ...alice);
@@ -155,11 +155,11 @@ describe('clocks that are far apart', () => {
     const { error } = JSON.parse(refused.stdout) as { error: { code: string; fields: object } };
     expect(JSON.stringify(error)).toContain(code);
     expect(JSON.stringify(error.fields)).toContain('by the leader');
-    expect(scene.cluster.manifests).toHaveLength(1);
+    expect(fixture.cluster.manifests).toHaveLength(1);
   });
 
   it('are no matter within a few minutes', async () => {
-    scene.cluster.clockAheadMs = 60_000;
+    fixture.cluster.clockAheadMs = 60_000;
     expect((await set('first.json', ...keys())).code).toBe(0);
     const said = await set('next.json', ...keys());
     expect(said).toMatchObject({ code: 0 });

@@ -1,13 +1,13 @@
 /** `witan recover` at owners' desks: real attested servers, real shares, files and floors. */
 import { rm } from 'node:fs/promises';
 import { afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { COORDINATOR, Loss, Scene, makeHardware, type Hardware } from '@witan/client/testing';
+import { COORDINATOR, Loss, Fixture, makeHardware, type Hardware } from '@witan/client/testing';
 import { generateOwnerKeyPair } from '@witan/keys';
 import { describeObstacle } from '../../src/commands/recovery/progress-text.ts';
 import { Desk, type Said } from '../support/desk.ts';
 
 let hardware: Hardware;
-let scene: Scene;
+let fixture: Fixture;
 let desk: Desk;
 
 const pairs = { bob: generateOwnerKeyPair('p384'), carol: generateOwnerKeyPair() };
@@ -18,35 +18,35 @@ beforeAll(() => {
 
 beforeEach(async () => {
   desk = await Desk.open();
-  scene = new Scene(hardware);
-  for (let i = 0; i < 2; i += 1) await scene.start();
-  for (const { faults } of scene.replicas) {
+  fixture = new Fixture(hardware);
+  for (let i = 0; i < 2; i += 1) await fixture.start();
+  for (const { faults } of fixture.replicas) {
     const member = { slot: 'witan-0', nodeId: 1n };
     const leader = { member, voter: true, leader: true, reachable: true };
     faults.status = (answer) => ({ ...answer, members: [leader] });
   }
   const owners = [];
-  for (const [name, pair] of Object.entries({ alice: scene.alice.pair, ...pairs })) {
+  for (const [name, pair] of Object.entries({ alice: fixture.alice.pair, ...pairs })) {
     const pem = Buffer.from(pair.privateKeyPem.expose()).toString('utf8');
     await desk.write(`${name}.key.pem`, pem);
     const roles = name === 'alice' ? ['update', 'recovery'] : ['recovery'];
     owners.push({ name, publicKey: pair.publicKeyPem, roles });
   }
-  await desk.write('manifest.json', scene.manifestJson({ owners, recoveryThreshold: 2 }));
+  await desk.write('manifest.json', fixture.manifestJson({ owners, recoveryThreshold: 2 }));
   const files = ['--manifest', desk.path('manifest.json'), '--owner-key', key('alice')];
   const said = await desk.witan(['set', ...files, '--shares', desk.path(), ...endpoints()]);
   if (said.code !== 0) throw new Error(said.stderr);
 });
 
 afterEach(async () => {
-  await scene.close();
+  await fixture.close();
   await desk.close();
 });
 
 const key = (name: string): string => desk.path(`${name}.key.pem`);
 
 function endpoints(): readonly string[] {
-  return ['--endpoint', scene.replicas.map(({ address }) => address).join(',')];
+  return ['--endpoint', fixture.replicas.map(({ address }) => address).join(',')];
 }
 
 /** An owner with the encrypted share and the key. */
@@ -61,25 +61,25 @@ const recover = (...argv: readonly string[]): Promise<Said> =>
   desk.witan(['recover', ...argv, ...endpoints()]);
 
 const calls = (name: string): number =>
-  scene.replicas.flatMap((replica) => replica.calls).filter((call) => call === name).length;
+  fixture.replicas.flatMap((replica) => replica.calls).filter((call) => call === name).length;
 
 describe('owners with shares', () => {
   it('submit a share again while a replica lacks it, and only then', async () => {
-    scene.cluster.loss = new Loss(scene.cluster);
+    fixture.cluster.loss = new Loss(fixture.cluster);
     await recover(...shareOf('bob'), '--wait', '2');
     expect(calls('submitShare')).toBe(2);
 
     const running = recover(...shareOf('bob'), '--wait', '4');
-    await vi.waitUntil(() => (scene.cluster.loss?.floors.length ?? 0) >= 4, { timeout: 15_000 });
+    await vi.waitUntil(() => (fixture.cluster.loss?.floors.length ?? 0) >= 4, { timeout: 15_000 });
     // The replicas restart, and have lost it.
-    const restarted = new Loss(scene.cluster);
-    scene.cluster.loss = restarted;
+    const restarted = new Loss(fixture.cluster);
+    fixture.cluster.loss = restarted;
     await running;
     expect(restarted.progress()).toMatchObject({ sharesReceived: 1 });
   });
 
   it('see the protections of a manifest that they approve (I13)', async () => {
-    scene.cluster.loss = new Loss(scene.cluster);
+    fixture.cluster.loss = new Loss(fixture.cluster);
     const active = JSON.parse(await desk.read('manifest.json')) as { coordinators: object[] };
     const coordinators = active.coordinators.map((values) => ({ ...values, debug: true }));
     const next = await desk.write('next.json', { ...active, coordinators });
@@ -97,7 +97,7 @@ describe('owners with shares', () => {
     const alice = ['--owner-key', key('alice')];
     const said = await desk.witan(['set', '--manifest', blog, ...alice, ...endpoints()]);
     expect(said.code, said.stderr).toBe(0);
-    scene.cluster.loss = new Loss(scene.cluster);
+    fixture.cluster.loss = new Loss(fixture.cluster);
     const approve = (file: string) =>
       recover(...shareOf('bob'), '--manifest', file, ...alice, '--wait', '0');
     expect((await approve(blog)).stderr).toContain('expected=a whole manifest');
@@ -106,9 +106,9 @@ describe('owners with shares', () => {
   });
 
   it('hand them in one after the other, with their floors, until the cluster serves', async () => {
-    const loss = new Loss(scene.cluster);
-    scene.cluster.loss = loss;
-    const floor = { index: scene.cluster.index, transition: scene.cluster.head };
+    const loss = new Loss(fixture.cluster);
+    fixture.cluster.loss = loss;
+    const floor = { index: fixture.cluster.index, transition: fixture.cluster.head };
     const first = await recover(...shareOf('bob'), '--wait', '0');
     expect(first.code).toBe(6);
     expect(desk.plain(first.stderr)).toContain('Share of bob accepted by HOST:PORT.\n');
@@ -128,7 +128,7 @@ describe('owners with shares', () => {
     expect(JSON.parse(second.stdout)).toMatchObject({
       ok: true,
       open: true,
-      clusterId: scene.cluster.clusterId,
+      clusterId: fixture.cluster.clusterId,
       epoch: 2,
       generation: 1,
       shares: [{ name: 'carol' }],
@@ -141,7 +141,7 @@ describe('owners with shares', () => {
       { epoch: 1, commitIndex: floor.index },
     ]);
     // The floor has risen: the epoch before is refused from now on (I6, I7).
-    const kept = await desk.read('config', 'clusters', `${scene.cluster.clusterId}.json`);
+    const kept = await desk.read('config', 'clusters', `${fixture.cluster.clusterId}.json`);
     expect(JSON.parse(kept)).toMatchObject({ floor: { epoch: 2 } });
     const late = await recover(...shareOf('alice'));
     expect(late.code).toBe(0);
@@ -150,7 +150,7 @@ describe('owners with shares', () => {
   });
 
   it('hand in several at once, opened ones too, and give a slot up by name', async () => {
-    scene.cluster.loss = new Loss(scene.cluster, ['witan-2']);
+    fixture.cluster.loss = new Loss(fixture.cluster, ['witan-2']);
     const opened = ['--share', desk.path('bob.share.jwe'), '--key', key('bob')];
     await desk.witan(['share', 'open', ...opened, '--out', desk.path('bob.share')]);
     const shares = ['--share', desk.path('bob.share'), ...shareOf('alice')];
@@ -174,7 +174,7 @@ describe('owners with shares', () => {
 
 describe('nothing leaves the desk', () => {
   beforeEach(() => {
-    scene.cluster.loss = new Loss(scene.cluster);
+    fixture.cluster.loss = new Loss(fixture.cluster);
   });
 
   it('without a floor, unless told to go without', async () => {
@@ -188,13 +188,13 @@ describe('nothing leaves the desk', () => {
     const without = await recover(...shareOf('bob'), ...manifest, '--no-floor', '--wait', '0');
     expect(without.code).toBe(6);
     expect(without.stderr).toContain('CLI_RECOVERY_WAITING');
-    expect(scene.cluster.loss?.floors).toEqual([undefined, undefined]);
+    expect(fixture.cluster.loss?.floors).toEqual([undefined, undefined]);
   });
 
   it('to a Coordinator that the manifest does not list (I1)', async () => {
     const other = { ...COORDINATOR, measurement: 'dd'.repeat(48) };
     const coordinators = [hardware.referenceValues(other)];
-    await desk.write('other.json', scene.manifestJson({ coordinators }));
+    await desk.write('other.json', fixture.manifestJson({ coordinators }));
     const refused = await recover(...shareOf('bob'), '--manifest', desk.path('other.json'));
     expect(refused.code).toBe(3);
     expect(refused.stderr).toContain('SNP_MEASUREMENT');
@@ -226,7 +226,7 @@ describe('nothing leaves the desk', () => {
   it.each(['has the disk of', 'is a running member of'])(
     'where a replica %s another cluster',
     async (how) => {
-      const other = new Scene(hardware);
+      const other = new Fixture(hardware);
       const replica = await other.start();
       const owner = { name: 'alice', publicKey: other.alice.pair.publicKeyPem };
       const owners = [{ ...owner, roles: ['update', 'recovery'] }];

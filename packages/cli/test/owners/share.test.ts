@@ -1,7 +1,7 @@
 /** Recovery shares at an owner's desk: real attested servers, real keys, real files. */
 import { readFile, readdir, stat } from 'node:fs/promises';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { Scene, makeHardware, type Hardware } from '@witan/client/testing';
+import { Fixture, makeHardware, type Hardware } from '@witan/client/testing';
 import { Secret } from '@witan/core';
 import {
   ShareCollector,
@@ -13,7 +13,7 @@ import {
 import { Desk, type Said } from '../support/desk.ts';
 
 let hardware: Hardware;
-let scene: Scene;
+let fixture: Fixture;
 let desk: Desk;
 
 /** Made once, because RSA keys take a while. */
@@ -28,9 +28,9 @@ beforeAll(() => {
 
 beforeEach(async () => {
   desk = await Desk.open();
-  scene = new Scene(hardware);
-  for (let i = 0; i < 2; i += 1) await scene.start();
-  for (const [name, pair] of Object.entries({ alice: scene.alice.pair, ...pairs })) {
+  fixture = new Fixture(hardware);
+  for (let i = 0; i < 2; i += 1) await fixture.start();
+  for (const [name, pair] of Object.entries({ alice: fixture.alice.pair, ...pairs })) {
     const pem = Buffer.from(pair.privateKeyPem.expose()).toString('utf8');
     await desk.write(`${name}.key.pem`, pem);
     await desk.write(`${name}.pub.pem`, pair.publicKeyPem);
@@ -39,7 +39,7 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
-  await scene.close();
+  await fixture.close();
   await desk.close();
 });
 
@@ -52,12 +52,12 @@ async function manifest(
     publicKey: await desk.read(`${name}.pub.pem`),
     roles: name === 'alice' ? ['update', 'recovery'] : ['recovery'],
   }));
-  return scene.manifestJson({ owners: await Promise.all(owners), recoveryThreshold, ...changes });
+  return fixture.manifestJson({ owners: await Promise.all(owners), recoveryThreshold, ...changes });
 }
 
 const endpoints = (): readonly string[] => [
   '--endpoint',
-  scene.replicas.map(({ address }) => address).join(','),
+  fixture.replicas.map(({ address }) => address).join(','),
 ];
 
 async function set(file = 'manifest.json', ...more: readonly string[]): Promise<Said> {
@@ -106,7 +106,7 @@ describe('set', () => {
       recovery: { shares: readonly { file: string }[]; threshold: number };
     };
     expect(recovery.threshold).toBe(2);
-    const directory = desk.path('config', 'shares', scene.cluster.clusterId);
+    const directory = desk.path('config', 'shares', fixture.cluster.clusterId);
     expect(recovery.shares.map(({ file }) => file.startsWith(directory))).toEqual([
       true,
       true,
@@ -128,7 +128,7 @@ describe('set', () => {
   });
 
   it('warns where nobody could recover the cluster', async () => {
-    await desk.write('none.json', scene.manifestJson());
+    await desk.write('none.json', fixture.manifestJson());
     const said = await set('none.json');
     expect(said.stderr).toContain('No owner has the recovery role');
     const listed = await share('list', ...endpoints());
@@ -163,7 +163,7 @@ describe('share', () => {
   });
 
   it('get gives the same share again, from any replica', async () => {
-    for (const { address } of scene.replicas) {
+    for (const { address } of fixture.replicas) {
       const said = await share('get', '--owner', 'bob', '--endpoint', address);
       expect(said.code).toBe(0);
       expect(said.stdout).toBe(await desk.read('shares', 'bob.share.jwe'));
@@ -202,7 +202,7 @@ describe('share', () => {
       const file = new Secret(await readFile(desk.path(`${name}.share`)));
       collector.add(encodeShare(decodeShareFile(file)));
     }
-    expect(collector.open().equals(scene.cluster.seed)).toBe(true);
+    expect(collector.open().equals(fixture.cluster.seed)).toBe(true);
   });
 
   it('open prints the share where it is asked to, and overwrites nothing', async () => {

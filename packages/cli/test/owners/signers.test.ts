@@ -11,7 +11,7 @@ import { readDocuments } from '../../src/protections/documents.ts';
 import { missingIn, reviewOf } from '../../src/protections/review.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import type { Said } from '../support/desk.ts';
-import { KataScene, TCB } from '../support/kata-scene.ts';
+import { KataFixture, TCB } from '../support/kata-fixture.ts';
 import { readManifest } from '../../src/manifests/manifest-file.ts';
 
 const OPEN = fromUtf8(writeInitdata({ 'witan.json': '{"kind":"Workload","coordinator":{}}' }));
@@ -38,7 +38,7 @@ beforeEach(async () => {
   const workloads = { open: { referenceValues: [values], dnsNames: ['open'] } };
   await mkdir(test.desk.path('next', 'initdata'), { recursive: true });
   await test.desk.write('next/initdata/open.toml', OPEN);
-  await test.desk.write('next/manifest.json', test.scene.manifestJson({ workloads }));
+  await test.desk.write('next/manifest.json', test.fixture.manifestJson({ workloads }));
 });
 
 it('is the same in approve, set, verify and the report', async () => {
@@ -85,13 +85,13 @@ it('is that of the active manifest, which another owner may have set', async () 
 });
 
 it('names the replicas that verify did not attest', async () => {
-  const [first] = test.scene.replicas;
+  const [first] = test.fixture.replicas;
   const said = await test.desk.witan(['verify', '--endpoint', first?.address ?? '']);
   expect(said.stdout).toMatch(/MISSING .*attested 1 of 3 replicas, not witan-1, witan-2/);
 });
 
 it('names a recovery that owners have not confirmed', async () => {
-  for (const { faults } of test.scene.replicas) {
+  for (const { faults } of test.fixture.replicas) {
     faults.deployment = (answer) => ({ ...answer, unconfirmed: true });
   }
   expect((await witan('verify')).stdout).toMatch(/MISSING .*witan cluster confirm/);
@@ -106,7 +106,7 @@ it('lacks nothing after install and generate for real hardware, in any directory
   await desk.witan(['owner', 'create', '--name', 'bob', '--out', desk.directory]);
   const owner = ['--owner', desk.path('bob.pub.pem')];
   const values = ['--reference-values', desk.path('values.json')];
-  await (await KataScene.on(desk)).measure('kata-qemu-snp', ...TCB, '--max-vcpus', '2');
+  await (await KataFixture.on(desk)).measure('kata-qemu-snp', ...TCB, '--max-vcpus', '2');
   const from = [
     '--tee',
     'snp',

@@ -1,6 +1,6 @@
 /** A user's desk before a cluster of three replicas, made anew for each test of a file. */
 import { afterEach, beforeAll, beforeEach } from 'vitest';
-import { Scene, makeHardware, type Hardware } from '@witan/client/testing';
+import { Fixture, makeHardware, type Hardware } from '@witan/client/testing';
 import { Desk, type Said } from './desk.ts';
 
 /** An address where nobody listens. */
@@ -11,11 +11,11 @@ const REPLICAS = 3;
 /** What is there in tests; the hooks are registered by `useClusterDesk`. */
 export class ClusterDesk {
   hardware: Hardware = undefined as never;
-  scene: Scene = undefined as never;
+  fixture: Fixture = undefined as never;
   desk: Desk = undefined as never;
 
   endpoints(): readonly string[] {
-    return ['--endpoint', this.scene.replicas.map(({ address }) => address).join(',')];
+    return ['--endpoint', this.fixture.replicas.map(({ address }) => address).join(',')];
   }
 
   /** Sets a manifest of the desk as its owner does. */
@@ -27,20 +27,21 @@ export class ClusterDesk {
   }
 
   callsOf(name: string): number {
-    return this.scene.replicas.flatMap(({ calls }) => calls).filter((call) => call === name).length;
+    return this.fixture.replicas.flatMap(({ calls }) => calls).filter((call) => call === name)
+      .length;
   }
 
   async open(): Promise<void> {
     this.desk = await Desk.open();
-    this.scene = new Scene(this.hardware);
-    for (let i = 0; i < REPLICAS; i += 1) await this.scene.start();
-    const pem = Buffer.from(this.scene.alice.pair.privateKeyPem.expose()).toString('utf8');
+    this.fixture = new Fixture(this.hardware);
+    for (let i = 0; i < REPLICAS; i += 1) await this.fixture.start();
+    const pem = Buffer.from(this.fixture.alice.pair.privateKeyPem.expose()).toString('utf8');
     await this.desk.write('alice.key.pem', pem);
-    await this.desk.write('manifest.json', this.scene.manifestJson());
+    await this.desk.write('manifest.json', this.fixture.manifestJson());
   }
 
   async close(): Promise<void> {
-    await this.scene.close();
+    await this.fixture.close();
     await this.desk.close();
   }
 }

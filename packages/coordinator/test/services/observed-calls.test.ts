@@ -111,7 +111,7 @@ describe('the services', () => {
   const manifest = parse(bytesOf(draftManifest([owner])));
   const binding = new Uint8Array(32).fill(1);
 
-  function scene() {
+  function fixture() {
     const cluster = {
       generation: 1,
       clusterId: CLUSTER,
@@ -147,7 +147,7 @@ describe('the services', () => {
   }
 
   it('take a report only for the workload of the evidence, and only harmless names', async () => {
-    const { report, list, signed } = scene();
+    const { report, list, signed } = fixture();
     const lookup = { kind: 'lookup', name: 'a.example', workload: 'db' };
     await expect(report('db', lookup)).rejects.toMatchObject({ code: 'WORKLOAD_NOT_YOURS' });
     const bad = [
@@ -167,7 +167,7 @@ describe('the services', () => {
   });
 
   it("answer only an owner's signature for this cluster and connection", async () => {
-    const { list, signed } = scene();
+    const { list, signed } = fixture();
     for (const [request, code] of [
       [{}, 'OWNER_SIGNATURE_MISSING'],
       [signed(testKey()), 'APPROVAL_UNKNOWN_OWNER'],
@@ -179,7 +179,7 @@ describe('the services', () => {
   });
 
   it('let only members copy (I12)', async () => {
-    const { copy } = scene();
+    const { copy } = fixture();
     await expect(copy('stranger')).rejects.toMatchObject({ code: 'NOT_A_MEMBER' });
     await expect(copy('member')).resolves.toMatchObject({ page: { hasMore: false } });
   });

@@ -16,21 +16,21 @@ const HOUR_MS = 3_600_000;
 const vendor = new GpuVendor();
 const chains = gpuOcspChains(parseGpuEvidence(vendor.evidence(new Uint8Array(32), 1)).devices);
 
-async function openScene() {
+async function openFixture() {
   const directory = await mkdtemp(join(tmpdir(), 'witan-ocsp-'));
-  const scene = { nowMs: Date.now(), plan: {} as OcspPlan, requests: 0, isDown: false };
+  const fixture = { nowMs: Date.now(), plan: {} as OcspPlan, requests: 0, isDown: false };
   // Answers with the response that contains the request's certificate ID.
   const server = createServer((request, response) => {
     void buffer(request).then((body) => {
-      scene.requests += 1;
-      const thisUpdateMs = scene.nowMs;
+      fixture.requests += 1;
+      const thisUpdateMs = fixture.nowMs;
       const found = [
         vendor.ocsp(vendor.family, vendor.root, { thisUpdateMs }),
         vendor.ocsp(vendor.provisioner, vendor.family, { thisUpdateMs }),
-        vendor.ocsp(vendor.device(0), vendor.provisioner, { thisUpdateMs, ...scene.plan }),
+        vendor.ocsp(vendor.device(0), vendor.provisioner, { thisUpdateMs, ...fixture.plan }),
       ].find((one) => Buffer.from(one).includes(body.subarray(-120)));
       const isOcsp = request.headers['content-type'] === 'application/ocsp-request';
-      response.writeHead(found && isOcsp && !scene.isDown ? 200 : 404).end(found);
+      response.writeHead(found && isOcsp && !fixture.isDown ? 200 : 404).end(found);
     });
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -41,7 +41,7 @@ async function openScene() {
   const open = (name: string, options: Partial<EndorsementStoreOptions> = {}) => {
     const store = createEndorsementStore({
       directory: join(directory, name),
-      clock: { now: () => unixMillis(scene.nowMs) },
+      clock: { now: () => unixMillis(fixture.nowMs) },
       maximumAgeMs: 720 * HOUR_MS,
       failureDelayMs: 0,
       proxy: 'none',
@@ -56,25 +56,25 @@ async function openScene() {
     };
     return { store, statuses };
   };
-  return { scene, open, bundle: join(directory, 'bundle.json') };
+  return { fixture, open, bundle: join(directory, 'bundle.json') };
 }
 
 it('fetches each response once, and keeps it through a restart and an outage', async () => {
-  const { scene, open } = await openScene();
+  const { fixture, open } = await openFixture();
   expect(await open('cache').statuses()).toEqual(['good', 'good', 'good']);
   expect(await open('cache').statuses()).toHaveLength(3);
-  expect(scene.requests).toBe(3);
-  Object.assign(scene, { isDown: true, nowMs: scene.nowMs + 48 * HOUR_MS });
+  expect(fixture.requests).toBe(3);
+  Object.assign(fixture, { isDown: true, nowMs: fixture.nowMs + 48 * HOUR_MS });
   expect(await open('cache').statuses()).toHaveLength(3);
 });
 
 it('learns of a revocation, and takes no older response afterwards', async () => {
-  const { scene, open } = await openScene();
+  const { fixture, open } = await openFixture();
   const { store, statuses } = open('cache');
-  const thisUpdateMs = scene.nowMs;
+  const thisUpdateMs = fixture.nowMs;
   await statuses();
   for (const plan of [{ status: 'revoked' } as const, { thisUpdateMs }]) {
-    Object.assign(scene, { plan, nowMs: scene.nowMs + 2 * HOUR_MS });
+    Object.assign(fixture, { plan, nowMs: fixture.nowMs + 2 * HOUR_MS });
     await statuses();
     await store.idle();
     expect(await statuses()).toEqual(['revoked', 'good', 'good']);
@@ -82,24 +82,24 @@ it('learns of a revocation, and takes no older response afterwards', async () =>
 });
 
 it('keeps no response that the issuer does not vouch for, nor one under another root', async () => {
-  const { scene, open } = await openScene();
+  const { fixture, open } = await openFixture();
   expect(await open('stranger', { roots: {} }).statuses()).toEqual([]);
-  scene.plan = { signer: vendor.device(0) };
+  fixture.plan = { signer: vendor.device(0) };
   expect(await open('cache').statuses()).toHaveLength(2);
 });
 
 it('does not ask NVIDIA about simulated GPUs (I11)', async () => {
-  const { open } = await openScene();
+  const { open } = await openFixture();
   const fetch = () => Promise.reject(new Error('a request was sent'));
   expect(await open('cache', { baseUrls: {}, fetch }).statuses()).toEqual([]);
 });
 
 it('carries responses to an air-gapped site, also after they have expired', async () => {
-  const { scene, open, bundle } = await openScene();
+  const { fixture, open, bundle } = await openFixture();
   const connected = open('connected');
   await connected.statuses();
   await connected.store.exportBundle(bundle);
-  scene.nowMs += 48 * HOUR_MS;
+  fixture.nowMs += 48 * HOUR_MS;
   const isolated = open('isolated', { offline: true });
   expect((await isolated.store.importBundle(bundle)).imported).toHaveLength(3);
   expect(await isolated.statuses()).toEqual(['good', 'good', 'good']);

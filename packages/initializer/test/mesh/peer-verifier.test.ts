@@ -31,9 +31,9 @@ test('refuses every chain but workload, mesh CA, own root', () => {
 });
 
 test.for(['serial', 'caSerial'] as const)('refuses a revoked %s', (which) => {
-  const scene = setUp();
-  scene.authority.revoked.push(scene[which]);
-  expect(scene.verify().kind).toBe('revoked');
+  const fixture = setUp();
+  fixture.authority.revoked.push(fixture[which]);
+  expect(fixture.verify().kind).toBe('revoked');
 });
 
 test('refuses a certificate outside its validity, or without the CRL of either CA', () => {

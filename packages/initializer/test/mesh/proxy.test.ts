@@ -15,7 +15,7 @@ interface Variation {
 }
 
 /** `web` calls `db`, whose member 0 echoes. The host sends every tunnel to `server`. */
-async function scene({ workload = 'db', isForeign = false, limits }: Variation = {}) {
+async function fixture({ workload = 'db', isForeign = false, limits }: Variation = {}) {
   const authority = new Authority();
   const raw: Socket[] = [];
   const port: number = await listen((socket) => {
@@ -72,7 +72,7 @@ async function scene({ workload = 'db', isForeign = false, limits }: Variation =
 
 describe('the mesh proxy', NEEDS_FFI, () => {
   test('relays a server that speaks first, and a half-close, over one tunnel', async () => {
-    const { call, raw, client } = await scene();
+    const { call, raw, client } = await fixture();
     expect([await call(), await call(MEMBER_0)]).toEqual(['hello ping<end>', 'hello ping<end>']);
     expect(raw).toHaveLength(1);
     const edge = '{direction="outbound",caller="web",target="db.shop:80"}';
@@ -89,14 +89,14 @@ describe('the mesh proxy', NEEDS_FFI, () => {
     ['another member', {}, MEMBER_1, 'expected db (ordinal 1) at 127.0.0.1, found db (ordinal 0)'],
     ['another cluster', { isForeign: true }, SERVICE, 'was not issued by this cluster'],
   ] as const)('sends nothing to %s', async ([, variation, address, reason]) => {
-    const { call, client, accepted } = await scene(variation);
+    const { call, client, accepted } = await fixture(variation);
     expect(await call(address)).toBe('<reset>');
     expect(client.log).toContain(reason);
     expect(accepted).toEqual([]);
   });
 
   test.for(['client', 'server'] as const)('the %s alone enforces a removed edge', async (side) => {
-    const { open, call, section, ...pods } = await scene();
+    const { open, call, section, ...pods } = await fixture();
     const { text } = await open();
     pods[side].change({ mesh: viewOf(section([]), pods[side].current.workload) });
     expect([await text, await call()]).toEqual(['<reset>', '<reset>']);
@@ -119,14 +119,14 @@ describe('the mesh proxy', NEEDS_FFI, () => {
   });
 
   test('a server asks for the newest manifest before it denies a call', async () => {
-    const { call, section, server } = await scene();
+    const { call, section, server } = await fixture();
     server.change({ mesh: viewOf(section([]), 'db') });
     server.renewNow = async () => server.change({ mesh: viewOf(section(), 'db') });
     expect(await call()).toBe('hello ping<end>');
   });
 
   test('a handshake waits for the CRL of a new mesh CA', async () => {
-    const { authority, call, client, server, raw } = await scene();
+    const { authority, call, client, server, raw } = await fixture();
     authority.addMeshCa();
     client.renew(authority);
     server.renewNow = async () => server.change(authority.trust());
@@ -134,7 +134,7 @@ describe('the mesh proxy', NEEDS_FFI, () => {
   });
 
   test('a pod asks for the CRL of a CA that its peer presents in a tunnel', PATIENT, async () => {
-    const { authority, client, server, open } = await scene();
+    const { authority, client, server, open } = await fixture();
     await open();
     const renewNow = vi.spyOn(server, 'renewNow');
     authority.addMeshCa();
@@ -144,7 +144,7 @@ describe('the mesh proxy', NEEDS_FFI, () => {
 
   test('a revoked peer keeps its tunnel only by renewing its own key', PATIENT, async () => {
     const outcomes = (['renews', 'does not renew', 'has another key'] as const).map(async (how) => {
-      const { authority, client, server, open } = await scene();
+      const { authority, client, server, open } = await fixture();
       const { socket, text } = await open();
       authority.revoked.push(client.serial);
       server.change(authority.trust());
@@ -161,7 +161,7 @@ describe('the mesh proxy', NEEDS_FFI, () => {
   });
 
   test('a client cuts the tunnel to a revoked server', PATIENT, async () => {
-    const { authority, client, server, open } = await scene();
+    const { authority, client, server, open } = await fixture();
     const { text } = await open();
     authority.revoked.push(server.serial);
     client.change(authority.trust());
@@ -172,7 +172,7 @@ describe('the mesh proxy', NEEDS_FFI, () => {
   test.for(['the tunnel closes', 'HTTP/2 closes with NO_ERROR', 'the application resets'] as const)(
     'a stream ends with a reset when %s',
     async (how) => {
-      const { open, raw, accepted, server } = await scene();
+      const { open, raw, accepted, server } = await fixture();
       const { text } = await open();
       if (how === 'the tunnel closes') raw[0]?.destroy();
       else if (how === 'the application resets')
@@ -183,7 +183,7 @@ describe('the mesh proxy', NEEDS_FFI, () => {
   );
 
   test('a reset of the client reaches the server as a reset', async () => {
-    const { open, accepted } = await scene();
+    const { open, accepted } = await fixture();
     const { socket } = await open();
     const text = transcript(accepted[0] as Socket);
     socket.resetAndDestroy();
@@ -191,7 +191,7 @@ describe('the mesh proxy', NEEDS_FFI, () => {
   });
 
   test('connections and buffered bytes are bounded (I10)', PATIENT, async () => {
-    const { open, call, client, accepted } = await scene({
+    const { open, call, client, accepted } = await fixture({
       limits: { connections: 2, bufferedBytes: 100_000 },
     });
     const [stalled, idle] = [await open(), await open()];
@@ -204,7 +204,7 @@ describe('the mesh proxy', NEEDS_FFI, () => {
   });
 
   test('a draining pod finishes its connections and refuses new ones', async () => {
-    const { open, call, server } = await scene();
+    const { open, call, server } = await fixture();
     const { socket, text } = await open();
     const drained = server.proxy.drain();
     expect(await call()).toBe('<reset>');

@@ -8,7 +8,7 @@ const HOUR_MS = 3_600_000;
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-function scene() {
+function fixture() {
   const cluster = { epoch: 1, isDown: false, batches: [] as (readonly ReportedCall[])[] };
   const reporter = new CallReporter({
     epoch: () => cluster.epoch,
@@ -22,7 +22,7 @@ function scene() {
 }
 
 it('sends a call twice, after an outage too, and again after a full recovery', async () => {
-  const { cluster, reporter } = scene();
+  const { cluster, reporter } = fixture();
   cluster.isDown = true;
   reporter.record(CALL);
   await vi.advanceTimersByTimeAsync(60_000);
@@ -36,7 +36,7 @@ it('sends a call twice, after an outage too, and again after a full recovery', a
 });
 
 it('sends a denial again only if it recurs, without control characters', async () => {
-  const { cluster, reporter } = scene();
+  const { cluster, reporter } = fixture();
   for (let round = 0; round < 2; round += 1) {
     reporter.record({ kind: 'lookup', name: 'A\n<b>', port: 0 });
     await vi.advanceTimersByTimeAsync(HOUR_MS);
@@ -45,7 +45,7 @@ it('sends a denial again only if it recurs, without control characters', async (
 });
 
 it('fits any number of calls into one batch, which it sends when the pod ends (I10)', async () => {
-  const { cluster, reporter } = scene();
+  const { cluster, reporter } = fixture();
   for (const kind of ['service', 'pod', 'connection', 'lookup', 'ingress'] as const) {
     for (let port = 1; port <= 2000; port += 1) reporter.record({ ...CALL, kind, port });
   }

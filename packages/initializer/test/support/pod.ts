@@ -7,12 +7,12 @@ import { mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach } from 'vitest';
-import { COORDINATOR, Scene, makeHardware, type Hardware } from '@witan/client/testing';
+import { COORDINATOR, Fixture, makeHardware, type Hardware } from '@witan/client/testing';
 import { run } from '../../src/index.ts';
 
 const MEASUREMENT = 'ab'.repeat(48);
 export let hardware: Hardware;
-export let scene: Scene;
+export let fixture: Fixture;
 export let directory: string;
 export let initdata: string;
 
@@ -22,13 +22,13 @@ beforeAll(() => {
 
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'witan-initializer-'));
-  scene = new Scene(hardware);
-  await scene.start();
+  fixture = new Fixture(hardware);
+  await fixture.start();
   await generate();
 });
 
 afterEach(async () => {
-  await scene.close();
+  await fixture.close();
   await rm(directory, { recursive: true });
 });
 
@@ -37,7 +37,7 @@ export async function generate(
   referenceValues: readonly unknown[] = [hardware.referenceValues(COORDINATOR)],
   rootCertificatePem?: string,
 ): Promise<void> {
-  const endpoints = scene.replicas.map(({ address }) => address);
+  const endpoints = fixture.replicas.map(({ address }) => address);
   const settings = {
     apiVersion: 'witan.dev/v1',
     coordinator: { endpoints, referenceValues, rootCertificatePem },
@@ -58,7 +58,7 @@ export function launch(): { measurement: string; hostData: string } {
   };
 }
 
-export async function setManifest(of: Scene = scene, measured = launch()): Promise<void> {
+export async function setManifest(of: Fixture = fixture, measured = launch()): Promise<void> {
   const referenceValues = [hardware.referenceValues(measured)];
   const entry = { referenceValues, dnsNames: ['web'], secrets: ['database'] };
   await of.set(of.client(), of.manifest({ workloads: { web: entry } }));
@@ -109,7 +109,7 @@ export async function written(): Promise<readonly string[]> {
 }
 
 export function callCount(): number {
-  const calls = scene.replicas.flatMap((replica) => replica.calls);
+  const calls = fixture.replicas.flatMap((replica) => replica.calls);
   return calls.filter((name) => name === 'issueCredentials').length;
 }
 

@@ -7,14 +7,14 @@ import { World } from '../../testing/world.ts';
 
 const FIVE = ['witan-0', 'witan-1', 'witan-2', 'witan-3', 'witan-4'];
 
-interface Scene {
+interface Fixture {
   readonly world: World;
   readonly cluster: Cluster;
   /** The leader's slot, then the others. */
   readonly slots: readonly string[];
 }
 
-async function founded(count: number): Promise<Scene> {
+async function founded(count: number): Promise<Fixture> {
   const world = new World(FIVE.slice(0, count), 3);
   for (const slot of world.slotNames) world.start(slot);
   await world.scheduler.run(10_000, () => world.leader() !== undefined);
@@ -27,7 +27,7 @@ async function founded(count: number): Promise<Scene> {
 }
 
 function propose(
-  { cluster, slots }: Scene,
+  { cluster, slots }: Fixture,
   change: { readonly excluded?: readonly string[]; readonly slots?: readonly string[] },
   commit: () => Promise<string> = () => Promise.resolve('done'),
 ): Promise<unknown> {
@@ -40,52 +40,54 @@ function propose(
     .catch((error: unknown) => error);
 }
 
-async function outcome({ world }: Scene, pending: Promise<unknown>): Promise<unknown> {
+async function outcome({ world }: Fixture, pending: Promise<unknown>): Promise<unknown> {
   await world.scheduler.run(3_000);
   return await pending;
 }
 
 it('lets a manifest exclude a minority, but not a majority (I14)', async () => {
-  const scene = await founded(3);
-  const [leader = '', ...others] = scene.slots;
-  const one = await outcome(scene, propose(scene, { excluded: [leader] }));
+  const fixture = await founded(3);
+  const [leader = '', ...others] = fixture.slots;
+  const one = await outcome(fixture, propose(fixture, { excluded: [leader] }));
   expect(one).toEqual({ committed: 'done' });
-  const two = await outcome(scene, propose(scene, { excluded: others }));
+  const two = await outcome(fixture, propose(fixture, { excluded: others }));
   expect(two).toEqual({ loss: { needed: 2, ready: [leader], excluded: others, down: [] } });
 });
 
 it('does not count on a member that has just died (I14)', async () => {
-  const scene = await founded(3);
-  const [, dead = '', old = ''] = scene.slots;
-  scene.world.kill(scene.world.at(dead));
-  const refused = await outcome(scene, propose(scene, { excluded: [old] }));
+  const fixture = await founded(3);
+  const [, dead = '', old = ''] = fixture.slots;
+  fixture.world.kill(fixture.world.at(dead));
+  const refused = await outcome(fixture, propose(fixture, { excluded: [old] }));
   expect(refused).toMatchObject({ loss: { excluded: [old], down: [dead] } });
-  expect(await outcome(scene, propose(scene, { excluded: [dead] }))).toEqual({ committed: 'done' });
+  expect(await outcome(fixture, propose(fixture, { excluded: [dead] }))).toEqual({
+    committed: 'done',
+  });
 });
 
 it('does not count on a member that is given permission to stop meanwhile (I14)', async () => {
-  const scene = await founded(3);
-  const [, stopping = '', old = ''] = scene.slots;
-  const stop = scene.cluster.leaderQueries.canStop(slotName(stopping), 2_000);
-  const refused = await outcome(scene, propose(scene, { excluded: [old] }));
+  const fixture = await founded(3);
+  const [, stopping = '', old = ''] = fixture.slots;
+  const stop = fixture.cluster.leaderQueries.canStop(slotName(stopping), 2_000);
+  const refused = await outcome(fixture, propose(fixture, { excluded: [old] }));
   expect(await stop).toMatchObject({ safe: true });
   expect(refused).toMatchObject({ loss: { down: [stopping] } });
 });
 
 it('refuses to shrink to slots whose majority is down (I14)', async () => {
-  const scene = await founded(5);
-  const dead = scene.slots.slice(1, 3);
-  for (const slot of dead) scene.world.kill(scene.world.at(slot));
-  const refused = await outcome(scene, propose(scene, { slots: scene.slots.slice(0, 3) }));
+  const fixture = await founded(5);
+  const dead = fixture.slots.slice(1, 3);
+  for (const slot of dead) fixture.world.kill(fixture.world.at(slot));
+  const refused = await outcome(fixture, propose(fixture, { slots: fixture.slots.slice(0, 3) }));
   expect(refused).toMatchObject({ loss: { needed: 2, down: dead } });
-  const slots = scene.slots.filter((slot) => !dead.includes(slot));
-  expect(await outcome(scene, propose(scene, { slots }))).toEqual({ committed: 'done' });
+  const slots = fixture.slots.filter((slot) => !dead.includes(slot));
+  expect(await outcome(fixture, propose(fixture, { slots }))).toEqual({ committed: 'done' });
 });
 
 it('checks no change while another is being committed (I14)', async () => {
-  const scene = await founded(3);
-  void propose(scene, {}, () => new Promise(() => undefined));
-  const second = await outcome(scene, propose(scene, { excluded: scene.slots.slice(2) }));
+  const fixture = await founded(3);
+  void propose(fixture, {}, () => new Promise(() => undefined));
+  const second = await outcome(fixture, propose(fixture, { excluded: fixture.slots.slice(2) }));
   expect(second).toMatchObject({ code: 'REPLICA_BUSY' });
 });
 

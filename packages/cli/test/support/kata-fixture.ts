@@ -30,16 +30,16 @@ export function digestOf(commandLine: string, vcpus: number, features = 1n): str
   return snpLaunchDigests(plan, nodeCrypto)[0]?.digest ?? '';
 }
 
-export class KataScene {
+export class KataFixture {
   readonly desk: Desk;
 
   private constructor(desk: Desk) {
     this.desk = desk;
   }
 
-  static async on(desk: Desk): Promise<KataScene> {
+  static async on(desk: Desk): Promise<KataFixture> {
     await writeKataRelease(desk.path('kata'));
-    return new KataScene(desk);
+    return new KataFixture(desk);
   }
 
   async measure(runtimeClass: string, ...more: readonly string[]): Promise<Said> {

@@ -50,7 +50,7 @@ export function deployment(
   return `---\n${toYaml(JSON.parse(JSON.stringify(whole)))}`;
 }
 
-export class GenerateScene {
+export class GenerateFixture {
   readonly desk: Desk;
   /** No registry is contacted unless a test starts its own. */
   readonly env: Record<string, string> = { WITAN_IMAGE_CACHE: 'none', WITAN_IMAGE_OFFLINE: 'true' };
@@ -59,12 +59,12 @@ export class GenerateScene {
     this.desk = desk;
   }
 
-  static async open(): Promise<GenerateScene> {
+  static async open(): Promise<GenerateFixture> {
     const desk = await Desk.open();
     await desk.write('values.json', VALUES);
     await desk.write('images.json', { [IMAGE]: { Entrypoint: ['/app'] } });
     await desk.witan(['owner', 'create', '--name', 'alice', '--out', desk.directory]);
-    return new GenerateScene(desk);
+    return new GenerateFixture(desk);
   }
 
   /** The options of every run. */

@@ -33,7 +33,7 @@ export function makeOwner(name: string): Owner {
   return { name, pair, privateKey: loadOwnerPrivateKey(pair.privateKeyPem) };
 }
 
-export class Scene {
+export class Fixture {
   readonly hardware: Hardware;
   readonly cluster: TestCluster = new TestCluster();
   readonly alice: Owner = makeOwner('alice');

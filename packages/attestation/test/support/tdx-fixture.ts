@@ -36,7 +36,7 @@ export interface TdxChanges {
   readonly reference?: Readonly<Record<string, unknown>>;
 }
 
-/** Keys that all scenes share, so that a scene costs no keys. */
+/** Keys that all fixtures share, so that a fixture costs no keys. */
 export const TDX_KEYS: TdxKeys = {
   root: p256Key(),
   authority: p256Key(),
@@ -45,7 +45,7 @@ export const TDX_KEYS: TdxKeys = {
 };
 export const ATTESTATION_KEY = p256Key();
 
-export function tdxScene(changes: TdxChanges = {}): TdxVerifyRequest {
+export function tdxFixture(changes: TdxChanges = {}): TdxVerifyRequest {
   const hierarchy = createTdxHierarchy({ keys: TDX_KEYS, ...changes.hierarchy });
   const report = healthyTdReport(changes.report);
   const made = hierarchy.quote(report, {
@@ -74,8 +74,8 @@ export function tdxScene(changes: TdxChanges = {}): TdxVerifyRequest {
   };
 }
 
-export function judgeTdxScene(changes: TdxChanges = {}): TdxVerdict {
-  return verifyTdx(tdxScene(changes));
+export function judgeTdxFixture(changes: TdxChanges = {}): TdxVerdict {
+  return verifyTdx(tdxFixture(changes));
 }
 
 /** The code of a verdict, or `accepted`. */

@@ -13,7 +13,7 @@ export const MEASUREMENT: Uint8Array = new Uint8Array(48).fill(0x11);
 export const HOST_DATA: Uint8Array = new Uint8Array(32).fill(0x22);
 export const REPORT_DATA: Uint8Array = new Uint8Array(64).fill(0x33);
 
-export class EvidenceScene {
+export class EvidenceFixture {
   readonly desk: Desk;
   readonly hierarchy: Hierarchy = commonVendor('Genoa');
 
@@ -21,8 +21,8 @@ export class EvidenceScene {
     this.desk = desk;
   }
 
-  static async open(): Promise<EvidenceScene> {
-    return new EvidenceScene(await Desk.open());
+  static async open(): Promise<EvidenceFixture> {
+    return new EvidenceFixture(await Desk.open());
   }
 
   async close(): Promise<void> {

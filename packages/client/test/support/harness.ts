@@ -1,6 +1,6 @@
-/** What the tests of the client share: one scene at a time, put away behind each test. */
+/** Shared setup of the client tests: one fixture at a time, closed after each test. */
 import { createServer, type Server } from 'node:net';
-import { COORDINATOR, Scene, makeHardware, type Hardware } from '@witan/client/testing';
+import { COORDINATOR, Fixture, makeHardware, type Hardware } from '@witan/client/testing';
 import { afterEach, beforeAll, expect } from 'vitest';
 import type { Client, ClientErrorCode } from '../../src/index.ts';
 
@@ -9,10 +9,10 @@ export const IMPOSTER = { ...COORDINATOR, measurement: 'ee'.repeat(48) };
 /** Nobody listens there. */
 export const DEAD = '127.0.0.1:1';
 
-/** The stage of one test file. */
-export class Stage {
+/** The harness of one test file. */
+export class Harness {
   hardware: Hardware = undefined as never;
-  scene: Scene = undefined as never;
+  fixture: Fixture = undefined as never;
   readonly #servers: Server[] = [];
 
   constructor() {
@@ -20,27 +20,27 @@ export class Stage {
       this.hardware = makeHardware();
     }, 60_000);
     afterEach(async () => {
-      await this.scene.close();
+      await this.fixture.close();
       for (const server of this.#servers.splice(0)) server.close();
     });
   }
 
-  empty(): Scene {
-    this.scene = new Scene(this.hardware);
-    return this.scene;
+  empty(): Fixture {
+    this.fixture = new Fixture(this.hardware);
+    return this.fixture;
   }
 
-  async withReplicas(count: number): Promise<Scene> {
-    const scene = this.empty();
-    for (let i = 0; i < count; i += 1) await scene.start();
-    return scene;
+  async withReplicas(count: number): Promise<Fixture> {
+    const fixture = this.empty();
+    for (let i = 0; i < count; i += 1) await fixture.start();
+    return fixture;
   }
 
   /** A client of a cluster with a manifest. */
   async settled(count = 1): Promise<Client> {
-    const scene = await this.withReplicas(count);
-    const client = scene.client();
-    await scene.set(client, scene.manifest());
+    const fixture = await this.withReplicas(count);
+    const client = fixture.client();
+    await fixture.set(client, fixture.manifest());
     return client;
   }
 

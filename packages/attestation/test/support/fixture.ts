@@ -95,13 +95,13 @@ export function goodCrl(authorities: Authorities, changes: Partial<CrlPlan> = {}
   });
 }
 
-export interface Scene {
+export interface Fixture {
   readonly report: Uint8Array;
   readonly endorsements: SnpEndorsements;
   readonly options: SnpVerifyOptions;
 }
 
-export function scene(authorities: Authorities, changes: Changes = {}): Scene {
+export function fixture(authorities: Authorities, changes: Changes = {}): Fixture {
   const vlek = changes.report?.signingKey === 1;
   const report = { ...plainReport(authorities.product), ...changes.report };
   const signed = signReport(report, authorities.vekKey);
@@ -133,7 +133,7 @@ export function scene(authorities: Authorities, changes: Changes = {}): Scene {
 }
 
 export function judge(authorities: Authorities, changes: Changes = {}): SnpVerdict {
-  return verifySnp(scene(authorities, changes));
+  return verifySnp(fixture(authorities, changes));
 }
 
 /** The code of a verdict, or `accepted`. */

@@ -4,7 +4,7 @@ import { COORDINATOR } from '@witan/client/testing';
 import { admissionPolicy, readSources, transformDeployment } from '@witan/kubernetes';
 import { objectsIn, podOf } from '../../src/kubernetes/objects.ts';
 import type { ClusterDesk } from './cluster-desk.ts';
-import { deployment, IMAGE, INITIALIZER } from './generate-scene.ts';
+import { deployment, IMAGE, INITIALIZER } from './generate-fixture.ts';
 
 /** One version of a workload whose application has the name of its namespace. */
 export interface Version {
@@ -57,9 +57,9 @@ export async function accept(test: ClusterDesk, ...versions: readonly Version[])
     }));
     return [name, { application, referenceValues, dnsNames: [`${name}.${application}.svc`] }];
   });
-  const manifest = test.scene.manifest({ workloads: Object.fromEntries(workloads) as object });
+  const manifest = test.fixture.manifest({ workloads: Object.fromEntries(workloads) as object });
   await test.desk.write('manifest.json', Buffer.from(manifest.bytes).toString());
-  await test.scene.set(test.scene.client(), manifest);
+  await test.fixture.set(test.fixture.client(), manifest);
 }
 
 /**
