@@ -1,0 +1,106 @@
+import { generateKeyPairSync } from 'node:crypto';
+import { once } from 'node:events';
+import { connect, createServer, type AddressInfo } from 'node:net';
+import { WORKLOAD } from '@witan/client/testing';
+import { PublicError } from '@witan/transport';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { withJitter } from '../../src/connection/backoff.ts';
+import type { ClientEvent } from '../../src/index.ts';
+import { Harness } from '../support/harness.ts';
+
+const harness = new Harness();
+const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+
+/** A client of three replicas, of which the first that it asks defers it once. */
+async function deferredOnce(retryAfterMs: number, timeoutMs: number) {
+  await harness.settled(3);
+  let calls = 0;
+  for (const { faults } of harness.fixture.replicas) {
+    faults.before = (method) => {
+      if (method !== 'issueCredentials' || (calls += 1) > 1) return;
+      throw new PublicError('RESOURCE_EXHAUSTED', 'OVERLOADED', 'busy', { retryAfterMs });
+    };
+  }
+  const events: ClientEvent[] = [];
+  const prover = harness.hardware.prover(WORKLOAD);
+  const client = harness.fixture.client({ prover, timeoutMs, onEvent: (one) => events.push(one) });
+  return { events, answer: client.issueCredentials({ privateKey }) };
+}
+
+it('waits as long as an overloaded replica asks, and retries on the same connection', async () => {
+  const { events, answer } = await deferredOnce(200, 60_000);
+  await answer;
+  const [delayMs] = events.flatMap((event) => (event.kind === 'waiting' ? [event.delayMs] : []));
+  expect(delayMs).toBeGreaterThan(200);
+  const later = events.slice(events.findIndex(({ kind }) => kind === 'waiting'));
+  expect(later.filter(({ kind }) => kind === 'connected')).toEqual([]);
+});
+
+it('fails at once, with the retry time, if that is after its deadline', async () => {
+  const { answer } = await deferredOnce(1e9, 15_000);
+  await expect(answer).rejects.toMatchObject({
+    code: 'CLIENT_UNREACHABLE',
+    fields: { reason: 'OVERLOADED', retryAfterMs: 15_000 },
+  });
+});
+
+/**
+ * A client whose requests for admission are all deferred, as when strangers hold the slots.
+ *
+ * @param script gives the retry time of the nth deferral, and the total time to skip with it
+ */
+async function neverAdmitted(
+  timeoutMs: number,
+  script: (count: number) => { readonly retryAfterMs: number; readonly skippedMs: number },
+) {
+  await harness.settled(1);
+  const [host = '', port] = harness.fixture.replicas[0]?.address.split(':') ?? [];
+  const now = performance.now.bind(performance);
+  let [deferrals, skippedMs] = [0, 0];
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + skippedMs);
+  onTestFinished(() => clock.mockRestore());
+  const front = createServer((socket) => {
+    socket.on('error', () => undefined);
+    socket.once('data', (first: Buffer) => {
+      if (first.toString() === 'witan/1?') {
+        const next = script((deferrals += 1));
+        ({ skippedMs } = next);
+        const answer = Buffer.alloc(4);
+        answer.writeUInt32BE(next.retryAfterMs);
+        return void socket.end(answer);
+      }
+      const server = connect(Number(port), host).on('error', () => undefined);
+      server.write(first);
+      socket.pipe(server).pipe(socket);
+    });
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void front.close());
+  await once(front, 'listening');
+  const endpoints = [`127.0.0.1:${(front.address() as AddressInfo).port}`];
+  const prover = harness.hardware.prover(WORKLOAD);
+  const client = harness.fixture.client({ endpoints, prover, timeoutMs });
+  return { client, deferrals: () => deferrals };
+}
+
+it('stops asking for admission after a minute, so that strangers cannot shut it out', async () => {
+  const script = (count: number) => ({ retryAfterMs: 1, skippedMs: count * 25_000 });
+  const { client, deferrals } = await neverAdmitted(240_000, script);
+  await client.issueCredentials({ privateKey });
+  expect(deferrals()).toBe(4);
+  client.close();
+  await client.issueCredentials({ privateKey });
+  expect(deferrals()).toBe(8);
+});
+
+it('stops asking after half of a short timeout, however long it is told to wait', async () => {
+  const { client, deferrals } = await neverAdmitted(24_000, (count) =>
+    count === 1 ? { retryAfterMs: 1, skippedMs: 0 } : { retryAfterMs: 15_000, skippedMs: 11_500 },
+  );
+  expect((await client.issueCredentials({ privateKey })).workload).toBe('web');
+  expect(deferrals()).toBe(2);
+});
+
+it('adds up to a half to the delay', () => {
+  const all = (byte: number) => ({ bytes: (length: number) => new Uint8Array(length).fill(byte) });
+  expect([withJitter(1_000, all(0)), withJitter(1_000, all(255))]).toEqual([1_001, 1_500]);
+});

@@ -1,0 +1,162 @@
+/** The order in which the renewal loop updates files, with a scripted Coordinator. */
+import { generateKeyPairSync } from 'node:crypto';
+import { ClientError, type Trust, type TrustRequest } from '@witan/client';
+import { clusterId, unixMillis } from '@witan/core';
+import { createRootCertificate, randomSerial } from '@witan/keys';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { Renewal } from '../../src/renewer/renew.ts';
+
+const DAY_MS = 86_400_000;
+const serial = randomSerial();
+const certificate = createRootCertificate({
+  rootKey: generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey,
+  clusterId: clusterId('c1'.repeat(32)),
+  serial,
+  notBefore: unixMillis(Date.now() - DAY_MS),
+  notAfter: unixMillis(Date.now() + DAY_MS),
+  simulated: true,
+});
+
+function trustOf(version: number, revocationLists: readonly Uint8Array[] = []): Trust {
+  const none = { roots: [], meshCas: [], chain: [], mesh: undefined };
+  return {
+    ...none,
+    tokenKeys: [],
+    revocationLists,
+    version,
+    tag: String(version),
+    isWatched: true,
+  };
+}
+
+function start(first: Trust = trustOf(1)) {
+  const events: string[] = [];
+  let [current, answer] = [first, (): void => undefined];
+  let responses = 0;
+  const held = () => ({
+    certificate,
+    notAfter: Date.now() + DAY_MS,
+    trust: current,
+    generation: current.version,
+  });
+  const trust = ({ changedFrom, waitMs = 0, signal }: TrustRequest): Promise<Trust> =>
+    new Promise((resolve, reject) => {
+      if (changedFrom === undefined) events.push('check');
+      answer = () => resolve(current);
+      signal?.addEventListener('abort', () => reject(new ClientError('CLIENT_ABORTED')));
+      setTimeout(answer, changedFrom === current.tag ? waitMs : 0);
+    });
+  const renewal = new Renewal(held(), {
+    checkMs: 60_000,
+    signal: stop.signal,
+    stderr: (text) => events.push(text),
+    trust: (request) => trust(request).then((found) => ((responses += 1), found)),
+    renew: () => Promise.resolve(events.push(`certificate ${current.version}`)).then(held),
+    writeTrust: ({ version }) => Promise.resolve(void events.push(`lists ${version}`)),
+    disconnect: () => events.push('disconnect'),
+  });
+  void renewal.run();
+  const change = (next: Trust): void => {
+    current = next;
+    answer();
+  };
+  return { renewal, events, change, responses: () => responses };
+}
+
+let stop: AbortController;
+beforeEach(() => {
+  stop = new AbortController();
+  vi.useFakeTimers();
+});
+afterEach(() => {
+  stop.abort();
+  vi.useRealTimers();
+});
+
+it('gets a certificate from a new CA only after peers had time to get the CRL', async () => {
+  const { events, change } = start();
+  change(trustOf(2));
+  await vi.advanceTimersByTimeAsync(900);
+  change(trustOf(3));
+  await vi.advanceTimersByTimeAsync(900);
+  expect(events).toEqual(['lists 2', 'lists 3']);
+  await vi.advanceTimersByTimeAsync(200);
+  expect(events).toEqual(['lists 2', 'lists 3', 'certificate 3']);
+});
+
+it('renews although changes never stop', async () => {
+  const { events, change } = start();
+  for (let version = 2; version < 30; version += 1) {
+    change(trustOf(version));
+    await vi.advanceTimersByTimeAsync(500);
+  }
+  expect(events.filter((event) => event.startsWith('certificate'))).toHaveLength(1);
+});
+
+it('renews if a restored cluster reaches the same version with another mesh CA', async () => {
+  const { events, change } = start();
+  change({ ...trustOf(1), tag: 'restored', meshCas: [Uint8Array.of(1)] });
+  await vi.advanceTimersByTimeAsync(1_100);
+  expect(events).toEqual(['lists 1', 'certificate 1']);
+});
+
+it.each(['roots', 'meshCas'])(
+  'removes one of the %s only after peers could reload',
+  async (cas) => {
+    const { events, change } = start();
+    change({ ...trustOf(2), [cas]: [Uint8Array.of(1), Uint8Array.of(2)] });
+    await vi.advanceTimersByTimeAsync(1_100);
+    change({ ...trustOf(3), [cas]: [Uint8Array.of(1)] });
+    await vi.advanceTimersByTimeAsync(100);
+    expect(events).toEqual(['lists 2', 'certificate 2']);
+    await vi.waitFor(() => expect(events).toContain('lists 3'), { timeout: 10_000 });
+  },
+);
+
+const keeps = { tag: 'a', generation: 1 };
+it.for<[string, Trust]>([
+  ['its tag changes', { ...trustOf(3), keeps: { ...keeps, tag: 'b' } }],
+  ['its generation is too old', { ...trustOf(3), keeps: { ...keeps, generation: 2 } }],
+  ['it is revoked', { ...trustOf(3, [serial]), keeps }],
+  ['the tag is withdrawn', { ...trustOf(2), tag: 'other', meshCas: [Uint8Array.of(1)] }],
+])('keeps a certificate across updates until %s', async ([, next]) => {
+  const { events, change } = start({ ...trustOf(1), keeps });
+  const meshCas = [Uint8Array.of(1)];
+  change({ ...trustOf(2), meshCas, keeps });
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect(events).toEqual(['lists 2']);
+  change({ ...next, meshCas });
+  await vi.advanceTimersByTimeAsync(1_100);
+  expect(events.at(-1)).toBe(`certificate ${next.version}`);
+});
+
+it('renews a revoked certificate at once', async () => {
+  const { events, change } = start();
+  change(trustOf(2, [Uint8Array.of(2, 16, ...serial)]));
+  await vi.advanceTimersByTimeAsync(0);
+  expect(events).toEqual(['lists 2', 'certificate 2']);
+});
+
+it('checks on request at most once per second, on the same connection (I10)', async () => {
+  const { renewal, events } = start();
+  for (let elapsedMs = 0; elapsedMs < 2_500; elapsedMs += 10) {
+    void renewal.checkNow();
+    await vi.advanceTimersByTimeAsync(10);
+  }
+  expect(events).toEqual(['check', 'lists 1', 'check', 'lists 1', 'check', 'lists 1']);
+});
+
+it('cancels its wait to renew, without a response or a new connection', async () => {
+  const { events, change, responses } = start();
+  change(trustOf(2));
+  await vi.advanceTimersByTimeAsync(5_000);
+  expect(events).toEqual(['lists 2', 'certificate 2']);
+  expect(responses()).toBe(1);
+});
+
+it('writes the token keys that upgraded Coordinators send under the same version', async () => {
+  const { events, change } = start();
+  change({ ...trustOf(1), tokenKeys: [Uint8Array.of(1)] });
+  await vi.advanceTimersByTimeAsync(2_000);
+  expect(events).toEqual(['lists 1']);
+});
