@@ -44,7 +44,7 @@ export const SLOW: readonly string[] = [
   'packages/initializer/test/{renewer/renew,renewer/reload,own-cluster,traefik}.test.ts',
   'packages/journal/test/{crash,damage,device-crash}.test.ts',
   'packages/kubernetes/test/{admission-policy,alerts,attacks,holes}.test.ts',
-  'packages/kubernetes/test/images/real-registry.test.ts',
+  'packages/oci/test/real-registry.test.ts',
   'packages/kubernetes/test/policy/{agent-outcomes,hosts}.test.ts',
   'packages/raft-ts/test/pack.test.ts',
   'packages/tee-sim/test/{daemon,derived-keys,guests,pod,tdx-guests}.test.ts',

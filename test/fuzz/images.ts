@@ -1,23 +1,14 @@
 /** Parsers of images for `npm run fuzz`, each with good inputs and what must hold of it. */
 import { Readable } from 'node:stream';
-import { parseChallenges } from '../../packages/kubernetes/src/images/registry/challenge.ts';
-import { fromFile } from '../../packages/kubernetes/src/images/registry/credentials.ts';
-import { readUserFiles } from '../../packages/kubernetes/src/images/layers/image-files.ts';
-import { parseJson } from '../../packages/kubernetes/src/images/json.ts';
-import { readLayer } from '../../packages/kubernetes/src/images/layers/layer.ts';
-import {
-  chooseEntry,
-  parseConfiguration,
-  parseManifest,
-} from '../../packages/kubernetes/src/images/manifest.ts';
-import { DIGEST, parseReference } from '../../packages/kubernetes/src/images/reference.ts';
-import { lookUpUser } from '../../packages/kubernetes/src/images/users.ts';
-import {
-  digestOf,
-  makeImage,
-  makeIndex,
-  makeLayer,
-} from '../../packages/kubernetes/testing/images.ts';
+import { parseChallenges } from '../../packages/oci/src/registry/challenge.ts';
+import { fromFile } from '../../packages/oci/src/registry/credentials.ts';
+import { readUserFiles } from '../../packages/oci/src/layers/image-files.ts';
+import { parseJson } from '../../packages/oci/src/json.ts';
+import { readLayer } from '../../packages/oci/src/layers/layer.ts';
+import { chooseEntry, parseConfiguration, parseManifest } from '../../packages/oci/src/manifest.ts';
+import { DIGEST, parseReference } from '../../packages/oci/src/reference.ts';
+import { lookUpUser } from '../../packages/oci/src/users.ts';
+import { digestOf, makeImage, makeIndex, makeLayer } from '../../packages/oci/testing/index.ts';
 
 /** One parser, in the form that the fuzzer takes. */
 export interface ImageTarget {

@@ -1,6 +1,6 @@
 import { readFile, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { imageReaderFrom } from '@witan/kubernetes';
+import { imageReaderFrom } from '@witan/oci';
 import { expect, test } from 'vitest';
 import { ownImage } from '../../packages/kubernetes/src/policy/own-images.ts';
 import { PROGRAM_ENTRIES } from '../../scripts/build/entries.ts';

@@ -1,4 +1,4 @@
-import { ImageError, type ImageErrorCode } from '@witan/kubernetes';
+import { ImageError, type ImageErrorCode } from '@witan/oci';
 import { describe, expect, it } from 'vitest';
 import { exitCodeOf } from '../src/exit-code-of.ts';
 

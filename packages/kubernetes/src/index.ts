@@ -56,7 +56,6 @@ export {
 } from './install/stateful-set.ts';
 export { objectsOf } from './objects/objects.ts';
 export { readSources, type DeploymentFile, type Source } from './yaml/source.ts';
-export type { ImageConfiguration, ReadImage } from './images/configuration.ts';
 export { isPinned } from './policy.ts';
 export { isPeerPodClass, PEER_POD_CLASS } from './objects/peer-pods.ts';
 export { BACKUPS_KEPT } from './install/backups.ts';
@@ -77,7 +76,7 @@ export {
   type TransformSettings,
   type TransformedDeployment,
 } from './transform.ts';
-export * from './images/index.ts';
+export { ImageLock } from './image-lock.ts';
 export { readConfig, type WorkloadRule } from './adapt/config.ts';
 export { holdAll } from './held/hold-all.ts';
 export { imagesForLauncher } from './held/entrypoints.ts';

@@ -2,6 +2,7 @@
  * Policies for the pods of a deployment as its files have them, with nothing of Witan's in them.
  */
 import { isObject } from '@witan/core';
+import { readReachable } from '@witan/oci';
 import { objectsOf } from '../src/objects/objects.ts';
 import { findPods } from '../src/objects/pods.ts';
 import { readSources, type DeploymentFile } from '../src/yaml/source.ts';
@@ -9,7 +10,6 @@ import { podPolicy } from '../src/policy/build.ts';
 import { contentsOf } from '../src/policy/contents.ts';
 import type { PodPolicy } from '../src/policy/document.ts';
 import { knownImages } from '../src/policy/known-images.ts';
-import { readReachable } from '../src/images/reachable.ts';
 import { imagesIn, sourceOf } from '../src/inject/policy-inputs.ts';
 
 const NO_ANNOTATIONS = { logs: new Set<string>(), changing: new Set<string>() };

@@ -6,6 +6,7 @@ import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { describeError } from '@witan/core';
 import * as kubernetes from '@witan/kubernetes';
+import { readReachable } from '@witan/oci';
 import { readInitdata } from '@witan/manifest';
 import { Kubernetes } from '@witan/suite';
 import { readPolicyRego } from '../../../packages/kubernetes/src/policy/rego.ts';
@@ -45,7 +46,7 @@ async function generated(seed: number): Promise<kubernetes.TransformedDeployment
     { name: 'shared', text: SHARED_OBJECTS.map((one) => kubernetes.toYaml(one)).join('---\n') },
   ]);
   const read = kubernetes.knownImages(JSON.stringify(IMAGES), 'images');
-  const { images } = await kubernetes.readReachable(kubernetes.imagesOfDeployment(sources), read);
+  const { images } = await readReachable(kubernetes.imagesOfDeployment(sources), read);
   return kubernetes.transformDeployment(sources, {
     ...SETTINGS,
     images,

@@ -1,6 +1,6 @@
 /** How `witan generate` pins tags, keeps its lock file and reads image configurations. */
 import { existsSync } from 'node:fs';
-import { makeImage, makeIndex, makeLayer } from '@witan/kubernetes/testing';
+import { makeImage, makeIndex, makeLayer } from '@witan/oci/testing';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { VALUES } from '../../testing/reference-values.ts';
 import { deployment, GenerateFixture, IMAGE, tagRegistry } from '../support/generate-fixture.ts';

@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname } from 'node:path';
 import { toYaml } from '@witan/kubernetes';
-import type { TestImage } from '@witan/kubernetes/testing';
+import type { TestImage } from '@witan/oci/testing';
 import { VALUES } from '../../testing/reference-values.ts';
 import { Desk, type Said } from './desk.ts';
 

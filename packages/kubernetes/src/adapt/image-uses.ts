@@ -1,7 +1,7 @@
 /** The places where confidential pods name images, so that tags can be replaced by digests. */
 import { isObject } from '@witan/core';
+import type { WantedImage } from '@witan/oci';
 import { keyPath, type Fields } from '../fields.ts';
-import type { WantedImage } from '../images/reachable.ts';
 import { isOwnContainer } from '../inject/index.ts';
 import { objectsOf } from '../objects/objects.ts';
 import { findPods, type ConfidentialPod } from '../objects/pods.ts';

@@ -11,11 +11,11 @@
  * An exec probe or hook inherits nothing from the main process, so it needs the launcher too.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { entrypointOf } from '@witan/oci';
 import { annotation, readParts, type Annotation } from '../annotations.ts';
 import { asText, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import { variablesToFill } from './credentials/secret-uses.ts';
-import { entrypointOf } from '../images/configuration.ts';
 import { launcherWords, parseLaunch, withoutLauncher } from '../launcher/command.ts';
 import { hasPlaceholder } from '../launcher/placeholders.ts';
 import { mapIn } from '../objects/pods.ts';

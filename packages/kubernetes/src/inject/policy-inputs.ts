@@ -3,10 +3,9 @@
  * contents and the guest policy.
  */
 import { DEFAULT_CLUSTER_DOMAIN } from '@witan/manifest';
+import type { ImageConfiguration, WantedImage } from '@witan/oci';
 import { KubernetesError, clip } from '../errors.ts';
 import { asFields, asText, optionalList, type Fields, type Located } from '../fields.ts';
-import type { ImageConfiguration } from '../images/configuration.ts';
-import type { WantedImage } from '../images/reachable.ts';
 import { isOwnContainer, ownContainers } from './index.ts';
 import type { PodDraft, Requested } from './injector.ts';
 import { mapIn, type ConfidentialPod } from '../objects/pods.ts';

@@ -1,5 +1,6 @@
 /** Builds the pod-specific part of a policy: the host requests that the guest agent allows. */
 import { INITDATA_ANNOTATION } from '@witan/manifest';
+import { entrypointOf } from '@witan/oci';
 import {
   asFields,
   asText,
@@ -10,7 +11,6 @@ import {
   type Fields,
   type Located,
 } from '../fields.ts';
-import { entrypointOf } from '../images/configuration.ts';
 import { isPeerPodClass } from '../objects/peer-pods.ts';
 import { mapIn, textIn } from '../objects/pods.ts';
 import { SANDBOX, type ContainerPolicy, type PodPolicy } from './document.ts';

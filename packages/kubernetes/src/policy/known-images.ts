@@ -5,12 +5,16 @@
  * an empty image gives a policy under which the container cannot start.
  */
 import { isObject } from '@witan/core';
+import {
+  PLATFORM,
+  isSameTag,
+  type ImageConfiguration,
+  type ImageUser,
+  type ReadImage,
+} from '@witan/oci';
 import { KubernetesError, clip } from '../errors.ts';
 import { asFields, asList, asText, field, invalid, keyPath } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
-import type { ImageConfiguration, ImageUser, ReadImage } from '../images/configuration.ts';
-import { PLATFORM } from '../images/manifest.ts';
-import { isSameTag } from '../images/reference.ts';
 
 /** The images of a file. */
 export interface KnownImages extends ReadImage {

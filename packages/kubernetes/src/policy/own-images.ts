@@ -2,7 +2,7 @@
  * The configurations of this build's images, for use without a registry. A test checks them against
  * the image build.
  */
-import type { ImageConfiguration } from '../images/configuration.ts';
+import type { ImageConfiguration } from '@witan/oci';
 
 const USER = 65_532;
 

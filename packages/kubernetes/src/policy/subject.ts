@@ -1,5 +1,5 @@
+import type { ImageConfiguration } from '@witan/oci';
 import type { Fields, Located } from '../fields.ts';
-import type { ImageConfiguration } from '../images/configuration.ts';
 import type { FindContents } from './contents.ts';
 
 /** Everything about a pod that its policy depends on. */

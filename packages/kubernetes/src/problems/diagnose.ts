@@ -4,10 +4,10 @@
  * compiler recovers from an error. The copies are never written.
  */
 import { isObject, type CodedError } from '@witan/core';
+import type { ImageConfiguration } from '@witan/oci';
 import { draftOf } from '../objects/drafts.ts';
 import { KubernetesError } from '../errors.ts';
 import type { Fields } from '../fields.ts';
-import type { ImageConfiguration } from '../images/configuration.ts';
 import type { PodDraft } from '../inject/injector.ts';
 import { mapIn, type ConfidentialPod } from '../objects/pods.ts';
 import type { YamlPath } from '../yaml/edit.ts';

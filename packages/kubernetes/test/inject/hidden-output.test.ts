@@ -1,7 +1,7 @@
 /** Containers with hidden output run through the launcher, with the command they had before. */
+import type { ImageConfiguration } from '@witan/oci';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import type { ImageConfiguration } from '../../src/images/configuration.ts';
 import { IMAGE, pod, transform } from '../support/deployments.ts';
 import { guestsOf } from '../support/guest.ts';
 

@@ -1,7 +1,8 @@
 /** Environment variables as a real kubelet sets them; `npm run test:kubelet` found these cases. */
 import { describe, expect, it } from 'vitest';
 import { stringify } from 'yaml';
-import { imagesOfDeployment, knownImages, readReachable, readSources } from '../../src/index.ts';
+import { imagesOfDeployment, knownImages, readSources } from '../../src/index.ts';
+import { readReachable } from '@witan/oci';
 import { IMAGE, transform } from '../support/deployments.ts';
 import { guestsOf } from '../support/guest.ts';
 

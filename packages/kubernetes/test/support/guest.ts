@@ -6,12 +6,12 @@ import {
   imagesOfDeployment,
   installation,
   knownImages,
-  readReachable,
   readSources,
   transformDeployment,
   type InstallSettings,
   type TransformSettings,
 } from '../../src/index.ts';
+import { readReachable } from '@witan/oci';
 import type { PodPolicy } from '../../src/policy/document.ts';
 import { readPolicyRego } from '../../src/policy/rego.ts';
 import { openInBoth } from '../../testing/both-engines.ts';

@@ -1,9 +1,9 @@
 /** Reads the requests in ../policy/own-pods, and builds the current policy of their pod. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { readReachable } from '@witan/oci';
 import { LOGS } from '../../src/inject/launcher.ts';
 import type { Fields } from '../../src/fields.ts';
-import { readReachable } from '../../src/images/reachable.ts';
 import { CONTAINER } from '../../src/install/stateful-set.ts';
 import { objectsOf } from '../../src/objects/objects.ts';
 import { findPods } from '../../src/objects/pods.ts';

@@ -1,10 +1,7 @@
 /** Pins the images of confidential pods, and loads the configurations that guest policies need. */
 import { utf8, CodedError } from '@witan/core';
 import {
-  askRegistries,
-  ImageError,
   ImageLock,
-  imageReaderFrom,
   imagesForLauncher,
   imagesOfDeployment,
   imageUses,
@@ -14,14 +11,19 @@ import {
   PLACEHOLDER_IMAGE,
   withImages,
   withPlaceholder,
-  type ImageConfiguration,
-  type ImageReader,
   type Images,
   type KnownImages,
   type Report,
   type Source,
-  type WantedImage,
 } from '@witan/kubernetes';
+import {
+  askRegistries,
+  ImageError,
+  imageReaderFrom,
+  type ImageConfiguration,
+  type ImageReader,
+  type WantedImage,
+} from '@witan/oci';
 import type { CommandContext } from '../../context.ts';
 import { exists, readText } from '../../files.ts';
 import {

@@ -3,6 +3,7 @@
  * `envFrom`, then `env`. Later entries override earlier ones with the same name.
  */
 import { isDeepStrictEqual } from 'node:util';
+import type { ImageConfiguration } from '@witan/oci';
 import {
   asFields,
   asText,
@@ -13,7 +14,6 @@ import {
   type Fields,
   type Located,
 } from '../../fields.ts';
-import type { ImageConfiguration } from '../../images/configuration.ts';
 import { textIn } from '../../objects/pods.ts';
 import type { ContentKind } from '../contents.ts';
 import type { HostVariable, PolicyText } from '../document.ts';

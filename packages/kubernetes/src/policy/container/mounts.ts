@@ -1,5 +1,6 @@
 /** A container's mounts, and which of them the host copies into the guest. */
 import { posix } from 'node:path';
+import type { ImageConfiguration } from '@witan/oci';
 import {
   asFields,
   asText,
@@ -11,7 +12,6 @@ import {
   type Fields,
   type Located,
 } from '../../fields.ts';
-import type { ImageConfiguration } from '../../images/configuration.ts';
 import { FILE_NAME, FILE_PREFIX, guestPathOf } from '../../launcher/files.ts';
 import { isNameFile, RESOLVER_SOURCE } from '../../name-files.ts';
 import { mapIn, textIn } from '../../objects/pods.ts';

@@ -1,4 +1,5 @@
 /** A container's user, groups and capabilities, from its security context and the pod's. */
+import type { ImageUser } from '@witan/oci';
 import {
   asFields,
   asText,
@@ -8,7 +9,6 @@ import {
   type Fields,
   type Located,
 } from '../../fields.ts';
-import type { ImageUser } from '../../images/configuration.ts';
 import { mapIn } from '../../objects/pods.ts';
 import type { ContainerPolicy } from '../document.ts';
 

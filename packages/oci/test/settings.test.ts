@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { describeError } from '@witan/core';
 import { describe, expect, it } from 'vitest';
-import { imageReaderFrom } from '../../src/index.ts';
-import { makeImage, makeLayer, writeTestLayout } from '../../testing/index.ts';
+import { imageReaderFrom } from '../src/index.ts';
+import { makeImage, makeLayer, writeTestLayout } from '../testing/index.ts';
 import { mockRegistry, reader, temporary } from './support.ts';
 
 const image = makeImage({ config: { Cmd: ['one'] } });

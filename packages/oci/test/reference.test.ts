@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseReference } from '../../src/images/reference.ts';
+import { parseReference } from '../src/reference.ts';
 
 const DIGEST = `sha256:${'ab'.repeat(32)}`;
 

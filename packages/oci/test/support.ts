@@ -3,9 +3,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ImageReader } from '../../src/index.ts';
-import { createImageReader, type ImageReaderOptions } from '../../src/images/reader.ts';
-import type { TestImage } from '../../testing/index.ts';
+import type { ImageReader } from '../src/index.ts';
+import { createImageReader, type ImageReaderOptions } from '../src/reader.ts';
+import type { TestImage } from '../testing/index.ts';
 
 interface Temporary extends AsyncDisposable {
   readonly path: string;

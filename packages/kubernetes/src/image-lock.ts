@@ -2,13 +2,11 @@
  * The lock file: the digest of each tag and the configuration of each image, as an earlier run read
  * them. Like the deployment's own files, it belongs to the owners and is trusted.
  */
-import { canonicalJson } from '../canonical-json.ts';
-import { KubernetesError } from '../errors.ts';
-import { asFields, asList, asText, field, invalid, membersOf, requiredField } from '../fields.ts';
-import type { Fields, Located } from '../fields.ts';
-import type { ImageConfiguration, ImageUser } from './configuration.ts';
-import type { WantedImage } from './reachable.ts';
-import { DIGEST } from './reference.ts';
+import { DIGEST, type ImageConfiguration, type ImageUser, type WantedImage } from '@witan/oci';
+import { canonicalJson } from './canonical-json.ts';
+import { KubernetesError } from './errors.ts';
+import { asFields, asList, asText, field, invalid, membersOf, requiredField } from './fields.ts';
+import type { Fields, Located } from './fields.ts';
 
 const API_VERSION = 'witan.dev/v1';
 const KIND = 'ImageLock';

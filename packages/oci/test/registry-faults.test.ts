@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { makeImage, makeIndex, makeLayer } from '../../testing/index.ts';
+import { makeImage, makeIndex, makeLayer } from '../testing/index.ts';
 import { mockRegistry, reader, temporary, type Misbehaviour } from './support.ts';
 
 const PASSWD = 'app:x:1000:1001::/:\n';

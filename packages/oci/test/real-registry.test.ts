@@ -16,7 +16,7 @@ import { describeError } from '@witan/core';
 import { freePorts } from '@witan/devcluster/servers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { skipUnless } from '@witan/testkit/needs';
-import { makeImage, makeIndex, makeLayer, type TestImage } from '../../testing/index.ts';
+import { makeImage, makeIndex, makeLayer, type TestImage } from '../testing/index.ts';
 import { reader } from './support.ts';
 
 const isInstalled = spawnSync('docker-registry', ['--version']).error === undefined;

@@ -1,10 +1,10 @@
 import { Readable } from 'node:stream';
 import { zstdCompressSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { readUserFiles, type UserFiles } from '../../src/images/layers/image-files.ts';
-import { readLayer } from '../../src/images/layers/layer.ts';
-import { lookUpUser } from '../../src/images/users.ts';
-import { digestOf, makeLayer, type LayerForm, type TestFiles } from '../../testing/index.ts';
+import { readUserFiles, type UserFiles } from '../src/layers/image-files.ts';
+import { readLayer } from '../src/layers/layer.ts';
+import { lookUpUser } from '../src/users.ts';
+import { digestOf, makeLayer, type LayerForm, type TestFiles } from '../testing/index.ts';
 
 const TYPE = 'application/vnd.oci.image.layer.v1.tar+gzip';
 const PASSWD = `root:x:0:0:root:/root:/bin/sh

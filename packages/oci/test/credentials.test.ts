@@ -2,9 +2,9 @@ import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { inspect } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { parseChallenges } from '../../src/images/registry/challenge.ts';
-import { findCredential, type Env } from '../../src/images/registry/credentials.ts';
-import { logIn } from '../../src/images/registry/login.ts';
+import { parseChallenges } from '../src/registry/challenge.ts';
+import { findCredential, type Env } from '../src/registry/credentials.ts';
+import { logIn } from '../src/registry/login.ts';
 import { temporary } from './support.ts';
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64');

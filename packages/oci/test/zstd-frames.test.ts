@@ -1,7 +1,7 @@
 import { zstdCompressSync } from 'node:zlib';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { byFrames } from '../../src/images/layers/zstd-frames.ts';
+import { byFrames } from '../src/layers/zstd-frames.ts';
 
 const skippable = (data: Uint8Array): Uint8Array => {
   const head = Buffer.alloc(8);

@@ -1,6 +1,6 @@
 /** The size of an image, which `generate` compares with the memory of the pod's machine. */
 import { expect, it } from 'vitest';
-import { makeImage, makeLayer } from '../../testing/index.ts';
+import { makeImage, makeLayer } from '../testing/index.ts';
 import { mockRegistry, reader } from './support.ts';
 
 it('is the sum of its layers, known once the image was read', async () => {
