@@ -19,7 +19,11 @@ export async function run(invocation: Invocation): Promise<number> {
     const { openAnnouncer } = await import('../renewer/announcer.ts');
     const { TokenSource } = await import('../shared/tokens/source.ts');
     const announcer = await openAnnouncer(invocation.settings, new TokenSource(pod), pod.stderr);
-    return await keepVolumes(pod).finally(() => announcer.close());
+    try {
+      return await keepVolumes(pod);
+    } finally {
+      await announcer.close();
+    }
   });
 }
 
