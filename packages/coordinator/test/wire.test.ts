@@ -245,6 +245,25 @@ describe('an outbox', () => {
     expect((await iterator.next()).done).toBe(true);
   });
 
+  it('gives large messages for several peers in separate turns, each peer’s in order', async () => {
+    const [large, small] = [new Uint8Array(5 * 1024 * 1024), Uint8Array.of(1)];
+    const events: string[] = [];
+    const drain = async (peer: string): Promise<void> => {
+      const outbox = new Outbox();
+      outbox.push([large, small]);
+      for await (const [message] of outbox) {
+        events.push(`${peer} ${message === large ? 'large' : 'small'}`);
+        if (message === small) outbox.close();
+      }
+    };
+    setImmediate(() => {
+      events.push('turn');
+      setImmediate(() => events.push('turn'));
+    });
+    await Promise.all([drain('a'), drain('b')]);
+    expect(events).toEqual(['turn', 'a large', 'a small', 'turn', 'b large', 'b small']);
+  });
+
   it('drops what a peer does not take, instead of growing without bound (I10)', () => {
     const outbox = new Outbox();
     const large = new Uint8Array(64 * 1024 * 1024);
