@@ -4,10 +4,10 @@
  * The text changes are derived from the difference between the document's value and the intended
  * one. rewrite.ts parses the result again and compares it, so an incorrect edit is never written.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { isObject } from '@witan/core';
 import { isMap, isScalar, isSeq, type YAMLMap, type YAMLSeq } from 'yaml';
 import { type Fields } from '../fields.ts';
+import { isSameValue } from './same-value.ts';
 import {
   applyChanges,
   columnOf,
@@ -79,7 +79,7 @@ function editMap(
   }
   const missing: [string, unknown][] = [];
   for (const [key, value] of Object.entries(after)) {
-    if (isDeepStrictEqual(before[key], value)) continue;
+    if (isSameValue(before[key], value)) continue;
     const pair = map.items.find((item) => isScalar(item.key) && item.key.value === key);
     if (pair === undefined) missing.push([key, value]);
     else if (!editInside(editor, pair.value, before[key], value, depth + 1)) {
@@ -112,7 +112,7 @@ function editList(
     for (; next < target; next += 1) add(insertItem(text, list, index, after[next]));
     next += 1;
     const [node, old, value] = [list.items[index], before[index], after[target]];
-    if (isDeepStrictEqual(old, value) || editInside(editor, node, old, value, depth + 1)) continue;
+    if (isSameValue(old, value) || editInside(editor, node, old, value, depth + 1)) continue;
     add(replaceNode(text, node, value));
   }
   for (const value of after.slice(next)) add(appendItem(text, list, value));

@@ -2,7 +2,6 @@
  * Applies additions to a document and verifies that the result parses to the intended value.
  * Aliases are expanded if an anchor would copy an addition elsewhere.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { load } from 'js-yaml';
 import { visit } from 'yaml';
 import { withEmptyFields } from './empty-fields.ts';
@@ -10,6 +9,7 @@ import { KubernetesError } from '../errors.ts';
 import type { Fields } from '../fields.ts';
 import { DEPLOYMENT_CHARACTERS_MAX } from '../limits.ts';
 import { editText } from './edit.ts';
+import { isSameValue } from './same-value.ts';
 import { readDocument, type SourceDocument } from './source.ts';
 import { VALUE_SCHEMA } from './schema.ts';
 import { isJson } from './stream.ts';
@@ -28,7 +28,7 @@ export function rewrite(given: SourceDocument, changed: Fields): string {
   const document = { ...given, fields: parsed };
   const wanted = withEmptyFields(parsed, changed) as Fields;
   const { chunk, place, fields } = document;
-  if (isDeepStrictEqual(fields, wanted)) return chunk.text;
+  if (isSameValue(fields, wanted)) return chunk.text;
   if (!chunk.isJson && OTHER_NEWLINES.test(chunk.text)) {
     const expected = 'such characters as "\\u2028" in quotes';
     const found = 'U+0085, U+2028 or U+2029, which end a line for kubectl';
@@ -51,13 +51,13 @@ function attempt(document: SourceDocument | undefined, wanted: Fields): string |
   if (chunk.isJson && !isJson(text)) return undefined;
   if (says(text, wanted)) return text;
   const after = reread({ ...document, chunk: { ...chunk, text } }, place);
-  return isDeepStrictEqual(after?.fields, wanted) ? text : undefined;
+  return isSameValue(after?.fields, wanted) ? text : undefined;
 }
 
 /** A fast, conservative check. If it fails, the slower and complete parser decides. */
 function says(text: string, wanted: Fields): boolean {
   try {
-    return isDeepStrictEqual(load(text, { schema: VALUE_SCHEMA }), wanted);
+    return isSameValue(load(text, { schema: VALUE_SCHEMA }), wanted);
   } catch {
     return false;
   }

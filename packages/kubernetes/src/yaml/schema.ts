@@ -18,6 +18,8 @@ const NOT_FINITE = /^(?:[-+]?\.(?:inf|Inf|INF)|\.nan|\.NaN|\.NAN)$/;
 interface Rule {
   readonly tag: string;
   readonly form: RegExp;
+  /** The characters that this form can start with, and `''` if it can be empty. */
+  readonly starts: readonly string[];
   readonly valueOf: (text: string) => unknown;
   /** Which values are written in this form. */
   readonly has: (value: unknown) => boolean;
@@ -27,24 +29,28 @@ const RULES: readonly Rule[] = [
   {
     tag: 'tag:yaml.org,2002:null',
     form: /^(?:~|null|Null|NULL)?$/,
+    starts: ['', '~', 'n', 'N'],
     valueOf: () => null,
     has: (value) => value === null || value === undefined,
   },
   {
     tag: 'tag:yaml.org,2002:bool',
     form: new RegExp(`${TRUE.source}|${FALSE.source}`),
+    starts: 'yYtToOnNfF'.split(''),
     valueOf: (text) => TRUE.test(text),
     has: (value) => typeof value === 'boolean',
   },
   {
     tag: 'tag:yaml.org,2002:int',
     form: NUMBER_LIKE,
+    starts: '-+.0123456789'.split(''),
     valueOf: numberOrText,
     has: (value) => typeof value === 'number',
   },
   {
     tag: 'tag:yaml.org,2002:float',
     form: NOT_FINITE,
+    starts: ['-', '+', '.'],
     // JSON cannot represent it, so kubectl and the document reader both reject it.
     valueOf: () => Number.NaN,
     has: () => false,
@@ -80,9 +86,10 @@ export const YAML_OPTIONS: ParseOptions & DocumentOptions & SchemaOptions & Crea
 /** Schema of the parser that returns only values and is ten times faster. */
 export const VALUE_SCHEMA: Schema = FAILSAFE_SCHEMA.withTags(
   mergeTag,
-  RULES.map(({ tag, form, valueOf, has }) =>
+  RULES.map(({ tag, form, starts, valueOf, has }) =>
     defineScalarTag(tag, {
       implicit: true,
+      implicitFirstChars: starts,
       resolve: (text) => (form.test(text) ? valueOf(text) : NOT_RESOLVED),
       identify: has,
       represent: String,
