@@ -35,12 +35,13 @@ const mapOf =
   (value) =>
     isObject(value) && Object.entries(value).every(([key, item]) => isKey(key) && test(item));
 /** An object with only these members. */
-const objectOf =
-  (tests: Readonly<Record<string, Test>>): Test =>
-  (value) =>
+const objectOf = (tests: Readonly<Record<string, Test>>): Test => {
+  const members = Object.entries(tests).map(([key, test]) => ({ key, test }));
+  return (value) =>
     isObject(value) &&
     Object.keys(value).every((key) => Object.hasOwn(tests, key)) &&
-    Object.entries(tests).every(([key, test]) => test(value[key]));
+    members.every(({ key, test }) => test(value[key]));
+};
 
 /** Names become parts of paths, in the guest and in the policy's state. */
 const isName: Test = matches(/^(?!\.\.?$)[^/~\0]+$/);
