@@ -24,7 +24,8 @@ export function keyPath(path: string, key: string): string {
 export function field(parent: Located<Fields>, key: string): Located | undefined {
   const value = Object.hasOwn(parent.value, key) ? parent.value[key] : undefined;
   if (value === undefined || value === null) return undefined;
-  return { value, path: keyPath(parent.path, key), ...(parent.isSecret && { isSecret: true }) };
+  const path = keyPath(parent.path, key);
+  return parent.isSecret ? { value, path, isSecret: true } : { value, path };
 }
 
 /** @throws KubernetesError KUBERNETES_FIELD_MISSING */
@@ -41,8 +42,7 @@ export function requiredField(parent: Located<Fields>, key: string): Located {
 
 /** @throws KubernetesError KUBERNETES_FIELD_WRONG_TYPE */
 export function asFields(located: Located): Located<Fields> {
-  const { value } = located;
-  if (isObject(value)) return { ...located, value };
+  if (isObject(located.value)) return located as Located<Fields>;
   throw wrongType(located, 'a map');
 }
 

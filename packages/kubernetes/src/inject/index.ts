@@ -101,10 +101,10 @@ export function annotationKeys(): readonly string[] {
 
 /** @throws KubernetesError for an invalid value, or an unknown key under `witan.dev/` */
 export function readAnnotations(input: PodInput): Requested {
-  const known = annotationKeys();
   for (const [key, { path }] of membersOf(input.pod.annotations)) {
-    if (!key.startsWith('witan.dev/') || known.includes(key)) continue;
-    throw invalid({ path, value: key }, known.join(', '));
+    if (!key.startsWith('witan.dev/')) continue;
+    const known = annotationKeys();
+    if (!known.includes(key)) throw invalid({ path, value: key }, known.join(', '));
   }
   const values = new Map(annotations().map((one) => [one, one.read(input)]));
   return (one) => {

@@ -39,12 +39,14 @@ function stripped(value: unknown): unknown {
     return items.some((item, index) => item !== value[index]) ? items : value;
   }
   if (!isObject(value)) return value;
-  const entries = Object.entries(value);
-  const kept = entries
-    .filter(([key, item]) => !isEmpty(key, item))
-    .map(([key, item]) => [key, FREE_MAPS.has(key) ? item : stripped(item)] as const);
-  const isSame = kept.length === entries.length && kept.every(([key, item]) => item === value[key]);
-  return isSame ? value : Object.fromEntries(kept);
+  let copy: Record<string, unknown> | undefined;
+  for (const key of Object.keys(value)) {
+    const item = value[key];
+    const kept = FREE_MAPS.has(key) ? item : stripped(item);
+    if (isEmpty(key, item)) delete (copy ??= { ...value })[key];
+    else if (kept !== item) (copy ??= { ...value })[key] = kept;
+  }
+  return copy ?? value;
 }
 
 /** Puts the empty fields of the parsed text back into the intended value, unless they were set. */
@@ -58,10 +60,10 @@ export function withEmptyFields(parsed: unknown, wanted: unknown): unknown {
     return wanted.map((item, index) => withEmptyFields(parsed[targets.indexOf(index)], item));
   }
   if (!isObject(parsed) || !isObject(wanted)) return wanted;
-  return Object.fromEntries([
-    ...Object.entries(parsed).filter(([key, item]) => isEmpty(key, item)),
-    ...Object.entries(wanted).map(([key, item]) => [key, withEmptyFields(parsed[key], item)]),
-  ]);
+  const empty = Object.entries(parsed).filter(([key, item]) => isEmpty(key, item));
+  const merged = empty.length === 0 ? { ...wanted } : { ...Object.fromEntries(empty), ...wanted };
+  for (const key of Object.keys(wanted)) merged[key] = withEmptyFields(parsed[key], wanted[key]);
+  return merged;
 }
 
 /**

@@ -241,24 +241,35 @@ function reasonOf(message: string): Error {
 /** Enforces size limits and rejects values that JSON cannot represent. */
 function checkValues(root: Fields, place: string): void {
   let count = 0;
-  const check = (value: unknown, path: string, depth: number): void => {
+  const keys: (string | number)[] = [];
+  const path = (): string =>
+    keys.reduce<string>(
+      (parent, key) => (typeof key === 'number' ? `${parent}[${key}]` : keyPath(parent, key)),
+      `${place}:`,
+    );
+  const checkAt = (key: string | number, value: unknown): void => {
+    keys.push(key);
+    check(value);
+    keys.pop();
+  };
+  const check = (value: unknown): void => {
     count += 1;
-    if (depth > DEPTH_MAX) {
-      throw error('KUBERNETES_YAML_INVALID', clip(path), `depth ${DEPTH_MAX}`, 'a deeper one');
+    if (keys.length > DEPTH_MAX) {
+      throw error('KUBERNETES_YAML_INVALID', clip(path()), `depth ${DEPTH_MAX}`, 'a deeper one');
     }
     if (count > VALUES_MAX) {
       throw error('KUBERNETES_YAML_INVALID', place, `at most ${VALUES_MAX} values`, 'more');
     }
     if (typeof value === 'number' && !Number.isFinite(value)) {
-      throw error('KUBERNETES_YAML_INVALID', path, 'a finite number, or text in quotes', 'none');
+      throw error('KUBERNETES_YAML_INVALID', path(), 'a finite number, or text in quotes', 'none');
     }
     if (Array.isArray(value)) {
-      for (const [index, item] of value.entries()) check(item, `${path}[${index}]`, depth + 1);
+      for (const [index, item] of value.entries()) checkAt(index, item);
     } else if (isObject(value)) {
-      for (const key of Object.keys(value)) check(value[key], keyPath(path, key), depth + 1);
+      for (const key of Object.keys(value)) checkAt(key, value[key]);
     }
   };
-  check(root, `${place}:`, 0);
+  check(root);
 }
 
 function error(
