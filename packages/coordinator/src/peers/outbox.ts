@@ -10,7 +10,7 @@ const BATCH_BYTES = 4 * 1024 * 1024;
 let largeTurns = Promise.resolve();
 
 export class Outbox implements AsyncIterable<readonly Uint8Array[]> {
-  #waiting: Uint8Array[] = [];
+  readonly #waiting: Uint8Array[] = [];
   #bytes = 0;
   #wake: (() => void) | undefined;
   #closed = false;
