@@ -9,7 +9,6 @@ import {
   establishTdxAzure,
   type EstablishedAzSnp,
   type EstablishedAzTdx,
-  type RefusedAzure,
 } from './azure/verify.ts';
 import type { Check, Finding, RefusedVerdict, Verdict } from './claims.ts';
 import type { AttestationErrorCode } from './errors.ts';
@@ -24,6 +23,7 @@ import { INTEL_ROOTS } from './tdx/options.ts';
 import { concludeTdx, establishTdx, type EstablishedTdx } from './tdx/verify.ts';
 import type { SnpClaims } from './snp/claims.ts';
 import type { TdxClaims } from './tdx/claims.ts';
+import type { NotGenuine } from './verdict.ts';
 
 /** Claims of one TEE: the common ones and the TEE's own. */
 export type Claims = SnpClaims | TdxClaims;
@@ -116,7 +116,7 @@ function anyOf<Entry>(
 }
 
 type Established =
-  EstablishedSnp | EstablishedTdx | EstablishedAzSnp | EstablishedAzTdx | RefusedAzure;
+  EstablishedSnp | EstablishedTdx | EstablishedAzSnp | EstablishedAzTdx | NotGenuine;
 
 /**
  * Decides whether evidence is genuine, without regard to reference values. Never throws.

@@ -25,6 +25,7 @@ export * from './snp/options.ts';
 export * from './snp/product.ts';
 export * from './snp/reference-values.ts';
 export * from './snp/report.ts';
+export { serializeSnpReport } from './snp/write-report.ts';
 export * from './snp/roots.ts';
 export * from './snp/tcb.ts';
 export { DER_TAG, DerReader, contextTag } from './der/reader.ts';
@@ -34,23 +35,13 @@ export * from './x509/crl.ts';
 export * from './x509/extension.ts';
 export * from './x509/name.ts';
 export * from './x509/pem.ts';
-export {
-  parseCertificateTable,
-  splitExtendedReport,
-  type SnpCertificateTable,
-} from './snp/certificate-table.ts';
+export { parseCertificateTable, type SnpCertificateTable } from './snp/certificate-table.ts';
 export { amdRootCertificate } from './snp/ark-certificates.ts';
 export { amdIntermediateCertificate } from './snp/intermediate-certificates.ts';
 export * from './snp/chain-cache.ts';
 export { rememberingSignatures } from './remembered-signatures.ts';
 export type { SnpChain } from './snp/chain.ts';
-export {
-  concludeSnp,
-  establishSnp,
-  verifySnp,
-  type EstablishedSnp,
-  type SnpVerdict,
-} from './snp/verify.ts';
+export { concludeSnp, establishSnp, type EstablishedSnp, type SnpVerdict } from './snp/verify.ts';
 export { readVekExtensions, type VekExtensions } from './snp/vek.ts';
 export * from './hex64.ts';
 export * from './tdx/attributes.ts';
@@ -61,13 +52,8 @@ export { parseQeIdentity, parseTcbInfo, type QeIdentity, type TcbInfo } from './
 export { readPckExtensions, type PckExtensions } from './tdx/pck.ts';
 export * from './tdx/quote.ts';
 export { mergeTcbStatus, rateTdx, type TdxRating, type TdxTcbStatus } from './tdx/tcb.ts';
-export {
-  concludeTdx,
-  establishTdx,
-  verifyTdx,
-  type EstablishedTdx,
-  type TdxVerdict,
-} from './tdx/verify.ts';
+export { concludeTdx, establishTdx, type EstablishedTdx, type TdxVerdict } from './tdx/verify.ts';
+export * from './verify.ts';
 export {
   measureFirmware,
   snpFirmwareDigest,

@@ -2,12 +2,31 @@
  * From checks to a verdict.
  */
 import type { UnixMillis } from '@witan/core';
-import { fieldsOf, type CheckList } from './check-list.ts';
+import { CheckList, fieldsOf } from './check-list.ts';
 import type { RefusedVerdict, Verdict, CommonClaims } from './claims.ts';
-import type { AttestationError, AttestationErrorCode } from './errors.ts';
+import { AttestationError, type AttestationErrorCode } from './errors.ts';
+
+/** A rejection that does not depend on reference values. */
+export interface NotGenuine {
+  readonly kind: 'refused';
+  readonly verdict: RefusedVerdict<never>;
+}
+
+/** Runs the checks that show evidence to be genuine, and turns the first failure into a verdict. */
+export function establish<Established>(
+  check: (checks: CheckList) => Established,
+): Established | NotGenuine {
+  const checks = new CheckList();
+  try {
+    return check(checks);
+  } catch (error) {
+    if (!(error instanceof AttestationError)) throw error;
+    return { kind: 'refused', verdict: refusedBy(error, checks) };
+  }
+}
 
 /** The refusal after a check that ended the verification. */
-export function refusedBy(error: AttestationError, checks: CheckList): RefusedVerdict<never> {
+function refusedBy(error: AttestationError, checks: CheckList): RefusedVerdict<never> {
   checks.failedBy(error);
   return {
     ok: false,

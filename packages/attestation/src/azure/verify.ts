@@ -9,8 +9,7 @@
  */
 import { bytesEqual, toHex, type Crypto, type UnixMillis } from '@witan/core';
 import { CheckList } from '../check-list.ts';
-import type { RefusedVerdict, Verdict } from '../claims.ts';
-import { AttestationError } from '../errors.ts';
+import type { Verdict } from '../claims.ts';
 import type { SnpClaims } from '../snp/claims.ts';
 import { verifySnpGenuine, type GenuineSnp } from '../snp/genuine.ts';
 import type { SnpGenuineOptions } from '../snp/options.ts';
@@ -19,7 +18,7 @@ import type { TdxClaims } from '../tdx/claims.ts';
 import { verifyTdxGenuine, type GenuineTdx } from '../tdx/genuine.ts';
 import type { TdxGenuineOptions } from '../tdx/options.ts';
 import { appraiseTdx } from '../tdx/policy.ts';
-import { refusedBy, verdictOf } from '../verdict.ts';
+import { establish, verdictOf, type NotGenuine } from '../verdict.ts';
 import type { AzureClaims } from '../azure-claims.ts';
 import type { AzSnpEvidence, AzTdxEvidence, AzureEvidence } from './evidence.ts';
 import { parseHclReport, type HclReport } from './hcl-report.ts';
@@ -56,36 +55,12 @@ export interface EstablishedAzTdx {
   readonly now: UnixMillis;
 }
 
-/** A rejection that does not depend on reference values. */
-export interface RefusedAzure {
-  readonly kind: 'refused';
-  readonly verdict: RefusedVerdict<never>;
-}
-
-/** Evidence and the options to verify it with. */
-export interface AzSnpVerifyRequest {
-  readonly evidence: AzSnpEvidence;
-  readonly options: SnpGenuineOptions & {
-    readonly expected: AzureExpectation;
-    readonly referenceValues: AzSnpReferenceValues;
-  };
-}
-
-/** Evidence and the options to verify it with. */
-export interface AzTdxVerifyRequest {
-  readonly evidence: AzTdxEvidence;
-  readonly options: TdxGenuineOptions & {
-    readonly expected: AzureExpectation;
-    readonly referenceValues: AzTdxReferenceValues;
-  };
-}
-
 /** Decides whether evidence is genuine, without regard to reference values. Never throws. */
 export function establishSnpAzure(
   evidence: AzSnpEvidence,
   options: SnpGenuineOptions,
-): EstablishedAzSnp | RefusedAzure {
-  return guarded((checks) => {
+): EstablishedAzSnp | NotGenuine {
+  return establish((checks) => {
     const parts = readParts(evidence, 'snp', options.crypto, checks);
     const { hardwareReport } = parts.hcl;
     const genuine = verifySnpGenuine(hardwareReport, evidence.endorsements, options, checks);
@@ -101,8 +76,8 @@ export function establishSnpAzure(
 export function establishTdxAzure(
   evidence: AzTdxEvidence,
   options: TdxGenuineOptions,
-): EstablishedAzTdx | RefusedAzure {
-  return guarded((checks) => {
+): EstablishedAzTdx | NotGenuine {
+  return establish((checks) => {
     const parts = readParts(evidence, 'tdx', options.crypto, checks);
     const genuine = verifyTdxGenuine(evidence.quote, evidence.endorsements, options, checks);
     checkTdReport(parts.hcl.hardwareReport, genuine.quote.body, checks);
@@ -137,34 +112,6 @@ export function concludeTdxAzure(
   appraiseTdx(genuine, referenceValues.hardware, genuine.quote.body.reportData, now, all);
   appraiseAzure(genuine.claims, referenceValues, expected, crypto, all);
   return verdictOf(all, genuine.claims, genuine.validUntil);
-}
-
-/** Verifies and appraises evidence. Never throws for anything in the request's bytes. */
-export function verifySnpAzure({ evidence, options }: AzSnpVerifyRequest): Verdict<SnpClaims> {
-  const established = establishSnpAzure(evidence, options);
-  if (established.kind === 'refused') return established.verdict;
-  const { referenceValues, expected, crypto } = options;
-  return concludeSnpAzure(established, referenceValues, expected, crypto);
-}
-
-/** Verifies and appraises evidence. Never throws for anything in the request's bytes. */
-export function verifyTdxAzure({ evidence, options }: AzTdxVerifyRequest): Verdict<TdxClaims> {
-  const established = establishTdxAzure(evidence, options);
-  if (established.kind === 'refused') return established.verdict;
-  const { referenceValues, expected, crypto } = options;
-  return concludeTdxAzure(established, referenceValues, expected, crypto);
-}
-
-function guarded<Established>(
-  establish: (checks: CheckList) => Established,
-): Established | RefusedAzure {
-  const checks = new CheckList();
-  try {
-    return establish(checks);
-  } catch (error) {
-    if (!(error instanceof AttestationError)) throw error;
-    return { kind: 'refused', verdict: refusedBy(error, checks) };
-  }
 }
 
 /** Parses everything first, which is cheap and needs no key. */

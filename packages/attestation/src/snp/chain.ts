@@ -12,7 +12,7 @@ import {
   type Certificate,
   type IsSignedBy,
 } from '../x509/certificate.ts';
-import { EXTENSION_OID, KEY_USAGE, unknownCritical } from '../x509/extension.ts';
+import { mayIssue, unknownExtensionIn } from '../x509/chain-rules.ts';
 import {
   parseCrlHead,
   readRevokedSerials,
@@ -38,15 +38,6 @@ export interface AcceptedRoot {
 }
 
 const CA_MODULUS_BITS = 4096;
-
-/** Extensions whose meaning is checked here, or that restrict nothing which matters here. */
-const KNOWN_EXTENSIONS: readonly string[] = [
-  EXTENSION_OID.basicConstraints,
-  EXTENSION_OID.keyUsage,
-  EXTENSION_OID.subjectKeyIdentifier,
-  EXTENSION_OID.authorityKeyIdentifier,
-  EXTENSION_OID.crlDistributionPoints,
-];
 
 /**
  * Returns a required endorsement.
@@ -174,14 +165,6 @@ function complete(head: CrlHead | CertificateRevocationList): CertificateRevocat
   return { ...head, revokedSerials: wrapped('crl', () => readRevokedSerials(head)) };
 }
 
-/** `following` is the number of CAs below this one in the chain. */
-function mayIssue(certificate: Certificate, following: number): boolean {
-  const constraints = certificate.basicConstraints;
-  if (constraints === undefined || !constraints.ca) return false;
-  if ((constraints.pathLength ?? following) < following) return false;
-  return certificate.keyUsage === undefined || (certificate.keyUsage & KEY_USAGE.keyCertSign) !== 0;
-}
-
 function hasCaKey({ publicKey }: Certificate): boolean {
   return publicKey.kind === 'rsa' && publicKey.modulusBits === CA_MODULUS_BITS;
 }
@@ -201,9 +184,7 @@ function requireIssuer(
 }
 
 function requireKnownExtensions(certificates: readonly Certificate[], checks: CheckList): void {
-  const unknown = certificates
-    .map(({ extensions }) => unknownCritical(extensions, KNOWN_EXTENSIONS))
-    .find((oid) => oid !== undefined);
+  const unknown = unknownExtensionIn(certificates);
   checks.demand('SNP_CERTIFICATE_EXTENSION', unknown === undefined, 'none', unknown ?? 'none');
 }
 

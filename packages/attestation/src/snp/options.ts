@@ -5,7 +5,6 @@
 import type { Crypto, UnixMillis } from '@witan/core';
 import type { SnpChainCache } from './chain-cache.ts';
 import type { SnpRoots } from './roots.ts';
-import type { SnpReferenceValues } from './reference-values.ts';
 
 /**
  * DER certificates and the CRL that accompany a report. They are untrusted until verified against a
@@ -38,19 +37,4 @@ export interface SnpGenuineOptions {
   readonly revocation: RevocationMode;
   /** Cache of verified chains; without it, every signature is checked each time. */
   readonly chainCache?: SnpChainCache;
-}
-
-/** Options for a full verification and appraisal. */
-export interface SnpVerifyOptions extends SnpGenuineOptions {
-  /** The 64 bytes that the report must carry. */
-  readonly expectedReportData: Uint8Array;
-  readonly referenceValues: SnpReferenceValues;
-}
-
-/** A report and the inputs to verify it with. */
-export interface SnpVerifyRequest {
-  /** The report: exactly 1184 bytes. */
-  readonly report: Uint8Array;
-  readonly endorsements: SnpEndorsements;
-  readonly options: SnpVerifyOptions;
 }

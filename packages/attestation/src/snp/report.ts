@@ -11,7 +11,12 @@
 import { isAllZero } from '@witan/core';
 import { AttestationError } from '../errors.ts';
 import type { SnpCpuid } from './product.ts';
-import { SNP_OFFSETS as AT, SNP_REPORT_BYTES, SNP_SIGNED_BYTES } from './layout.ts';
+import {
+  SNP_COMPONENT_BYTES,
+  SNP_OFFSETS as AT,
+  SNP_REPORT_BYTES,
+  SNP_SIGNED_BYTES,
+} from './layout.ts';
 
 /** Firmware version. */
 export interface SnpFirmware {
@@ -79,7 +84,6 @@ export interface SnpReport {
   readonly signature: Uint8Array;
 }
 
-const COMPONENT_BYTES = 48;
 const POLICY_MUST_BE_ONE = 1n << 17n;
 const POLICY_KNOWN = (1n << 26n) - 1n;
 
@@ -134,47 +138,6 @@ export function parseSnpReport(bytes: Uint8Array): SnpReport {
   };
 }
 
-/**
- * Writes a report: the exact inverse of `parseSnpReport`, signature included. Nothing is checked,
- * so that tests and the simulated hardware can also write reports that a verifier must refuse.
- */
-export function serializeSnpReport(report: SnpReport): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(SNP_REPORT_BYTES);
-  const view = new DataView(bytes.buffer);
-  view.setUint32(AT.version, report.version, true);
-  view.setUint32(AT.guestSvn, report.guestSvn, true);
-  view.setBigUint64(AT.policy, report.policy, true);
-  bytes.set(report.familyId, AT.familyId);
-  bytes.set(report.imageId, AT.imageId);
-  view.setUint32(AT.vmpl, report.vmpl, true);
-  view.setUint32(AT.signatureAlgorithm, report.signatureAlgorithm, true);
-  bytes.set(report.currentTcb, AT.currentTcb);
-  view.setBigUint64(AT.platformInfo, report.platformInfo, true);
-  const flags = (report.authorKeyEnabled ? 1 : 0) | (report.chipKeyMasked ? 2 : 0);
-  view.setUint32(AT.keyInfo, flags | (report.signingKey << 2), true);
-  bytes.set(report.reportData, AT.reportData);
-  bytes.set(report.measurement, AT.measurement);
-  bytes.set(report.hostData, AT.hostData);
-  bytes.set(report.idKeyDigest, AT.idKeyDigest);
-  bytes.set(report.authorKeyDigest, AT.authorKeyDigest);
-  bytes.set(report.reportId, AT.reportId);
-  bytes.set(report.reportIdMigrationAgent, AT.reportIdMigrationAgent);
-  bytes.set(report.reportedTcb, AT.reportedTcb);
-  const cpuid = report.cpuid;
-  if (cpuid !== undefined) bytes.set([cpuid.family, cpuid.model, cpuid.stepping], AT.cpuid);
-  bytes.set(report.chipId, AT.chipId);
-  bytes.set(report.committedTcb, AT.committedTcb);
-  const { currentFirmware: current, committedFirmware: committed } = report;
-  bytes.set([current.build, current.minor, current.major], AT.currentFirmware);
-  bytes.set([committed.build, committed.minor, committed.major], AT.committedFirmware);
-  bytes.set(report.launchTcb, AT.launchTcb);
-  view.setBigUint64(AT.launchMitigations, report.launchMitigations, true);
-  view.setBigUint64(AT.currentMitigations, report.currentMitigations, true);
-  bytes.set(report.signature.slice(0, COMPONENT_BYTES).reverse(), AT.signatureR);
-  bytes.set(report.signature.slice(COMPONENT_BYTES).reverse(), AT.signatureS);
-  return bytes;
-}
-
 /** The bytes that the firmware signs with ECDSA P-384 over SHA-384. */
 export function signedRangeOf(reportBytes: Uint8Array): Uint8Array {
   return reportBytes.subarray(0, SNP_SIGNED_BYTES);
@@ -196,8 +159,8 @@ function checkStructure(bytes: Uint8Array, view: DataView, version: number): voi
     throw new AttestationError('SNP_RESERVED_NOT_ZERO', { version, from, to });
   }
   const paddings = [
-    [AT.signatureR + COMPONENT_BYTES, AT.signatureS],
-    [AT.signatureS + COMPONENT_BYTES, SNP_REPORT_BYTES],
+    [AT.signatureR + SNP_COMPONENT_BYTES, AT.signatureS],
+    [AT.signatureS + SNP_COMPONENT_BYTES, SNP_REPORT_BYTES],
   ] as const;
   for (const [from, to] of paddings) {
     if (isAllZero(bytes.subarray(from, to))) continue;
@@ -257,9 +220,9 @@ function readFirmware(view: DataView, at: number): SnpFirmware {
 }
 
 function readSignature(bytes: Uint8Array): Uint8Array {
-  const signature = new Uint8Array(2 * COMPONENT_BYTES);
-  const component = (at: number): Uint8Array => bytes.slice(at, at + COMPONENT_BYTES).reverse();
+  const signature = new Uint8Array(2 * SNP_COMPONENT_BYTES);
+  const component = (at: number): Uint8Array => bytes.slice(at, at + SNP_COMPONENT_BYTES).reverse();
   signature.set(component(AT.signatureR), 0);
-  signature.set(component(AT.signatureS), COMPONENT_BYTES);
+  signature.set(component(AT.signatureS), SNP_COMPONENT_BYTES);
   return signature;
 }

@@ -3,12 +3,11 @@
  * policy.
  */
 import { CheckList } from '../check-list.ts';
-import type { RefusedVerdict, Verdict } from '../claims.ts';
-import { AttestationError } from '../errors.ts';
-import { refusedBy, verdictOf } from '../verdict.ts';
+import type { Verdict } from '../claims.ts';
+import { establish, verdictOf, type NotGenuine } from '../verdict.ts';
 import type { SnpClaims } from './claims.ts';
 import { verifySnpGenuine, type GenuineSnp } from './genuine.ts';
-import type { SnpEndorsements, SnpGenuineOptions, SnpVerifyRequest } from './options.ts';
+import type { SnpEndorsements, SnpGenuineOptions } from './options.ts';
 import { appraiseSnp } from './policy.ts';
 import type { SnpReferenceValues } from './reference-values.ts';
 
@@ -32,15 +31,11 @@ export function establishSnp(
   report: Uint8Array,
   endorsements: SnpEndorsements,
   options: SnpGenuineOptions,
-): EstablishedSnp | { readonly kind: 'refused'; readonly verdict: RefusedVerdict<never> } {
-  const checks = new CheckList();
-  try {
+): EstablishedSnp | NotGenuine {
+  return establish((checks) => {
     const genuine = verifySnpGenuine(report, endorsements, options, checks);
     return { kind: 'genuine', tee: 'snp', genuine, checks };
-  } catch (error) {
-    if (!(error instanceof AttestationError)) throw error;
-    return { kind: 'refused', verdict: refusedBy(error, checks) };
-  }
+  });
 }
 
 /** Appraises a genuine report against one set of reference values. */
@@ -52,16 +47,4 @@ export function concludeSnp(
   const all = new CheckList(checks);
   appraiseSnp(genuine, referenceValues, expectedReportData, all);
   return verdictOf(all, genuine.claims, genuine.validUntil);
-}
-
-/**
- * Verifies and appraises a report. Never throws for anything in the request's bytes.
- *
- * A development root must be listed both in `options.roots.development`, the allowlist of this
- * process, and in the reference values (invariant I11).
- */
-export function verifySnp({ report, endorsements, options }: SnpVerifyRequest): SnpVerdict {
-  const established = establishSnp(report, endorsements, options);
-  if (established.kind === 'refused') return established.verdict;
-  return concludeSnp(established, options.referenceValues, options.expectedReportData);
 }

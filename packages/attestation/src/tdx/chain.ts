@@ -13,8 +13,8 @@ import {
   parseCertificate,
   type Certificate,
 } from '../x509/certificate.ts';
+import { mayIssue, unknownExtensionIn } from '../x509/chain-rules.ts';
 import { parseCrlHead, readRevokedSerials, type CertificateRevocationList } from '../x509/crl.ts';
-import { EXTENSION_OID, KEY_USAGE, unknownCritical } from '../x509/extension.ts';
 import { parsePemCertificates } from '../x509/pem.ts';
 import type { TdxGenuineOptions } from './options.ts';
 
@@ -38,15 +38,6 @@ const AUTHORITY_NAMES: readonly string[] = [
 ];
 const PCK_NAME = 'Intel SGX PCK Certificate';
 const TCB_SIGNER_NAME = 'Intel SGX TCB Signing';
-
-/** Extensions that restrict nothing which is not checked here. */
-const KNOWN_EXTENSIONS: readonly string[] = [
-  EXTENSION_OID.basicConstraints,
-  EXTENSION_OID.keyUsage,
-  EXTENSION_OID.subjectKeyIdentifier,
-  EXTENSION_OID.authorityKeyIdentifier,
-  EXTENSION_OID.crlDistributionPoints,
-];
 
 /**
  * Takes exactly three certificates from the quote, ordered by who issued whom.
@@ -196,20 +187,12 @@ function isIssuedBy(certificate: Certificate, issuer: Certificate | undefined): 
   return issuer !== undefined && bytesEqual(certificate.issuer.der, issuer.subject.der);
 }
 
-function mayIssue({ basicConstraints, keyUsage }: Certificate, following: number): boolean {
-  if (basicConstraints === undefined || !basicConstraints.ca) return false;
-  if ((basicConstraints.pathLength ?? following) < following) return false;
-  return keyUsage === undefined || (keyUsage & KEY_USAGE.keyCertSign) !== 0;
-}
-
 function hasP256Key({ publicKey }: Certificate): boolean {
   return publicKey.kind === 'ec' && publicKey.curve === 'p256';
 }
 
 function requireKnownExtensions(certificates: readonly Certificate[], checks: CheckList): void {
-  const unknown = certificates
-    .map(({ extensions }) => unknownCritical(extensions, KNOWN_EXTENSIONS))
-    .find((oid) => oid !== undefined);
+  const unknown = unknownExtensionIn(certificates);
   checks.demand('TDX_CERTIFICATE_EXTENSION', unknown === undefined, 'none', unknown ?? 'none');
 }
 

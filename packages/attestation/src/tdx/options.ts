@@ -1,6 +1,5 @@
 /** Inputs of the TDX verifier other than the quote. It uses no clock, network or environment. */
 import type { Crypto, UnixMillis } from '@witan/core';
-import type { TdxReferenceValues } from './reference-values.ts';
 
 /**
  * Intel's collateral for a quote, from the evidence or a cache. It is untrusted until verified
@@ -43,18 +42,4 @@ export interface TdxGenuineOptions {
   readonly now: UnixMillis;
   readonly crypto: Crypto;
   readonly roots: TdxRoots;
-}
-
-/** Options for a full verification and appraisal. */
-export interface TdxVerifyOptions extends TdxGenuineOptions {
-  /** The 64 bytes that the quote must carry. */
-  readonly expectedReportData: Uint8Array;
-  readonly referenceValues: TdxReferenceValues;
-}
-
-/** A quote and the inputs to verify it with. */
-export interface TdxVerifyRequest {
-  readonly quote: Uint8Array;
-  readonly endorsements: TdxEndorsements;
-  readonly options: TdxVerifyOptions;
 }

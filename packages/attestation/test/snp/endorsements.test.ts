@@ -11,11 +11,11 @@ import {
   parseSnpReferenceValues,
   RecentSnpChains,
   SNP_PRODUCTS,
-  splitExtendedReport,
   verifySnp,
   type SnpVerifyOptions,
 } from '../../src/index.ts';
 import { testCrypto } from '../../testing/node-crypto.ts';
+import { splitExtendedReport } from '../../testing/vectors/snp.ts';
 import { makeAuthorities, NOW_MS, tcbOf, YEAR_MS } from '../support/hierarchy.ts';
 import { codeOf } from '../support/code-of.ts';
 import { goodCrl, judge, outcome, referenceJson, fixture } from '../support/fixture.ts';

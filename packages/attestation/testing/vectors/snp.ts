@@ -10,7 +10,6 @@ import {
   parseSnpReferenceValues,
   parseSnpReport,
   readVekExtensions,
-  splitExtendedReport,
   verifySnp,
   type RevocationMode,
   type SnpEndorsements,
@@ -18,6 +17,7 @@ import {
   type SnpVerifyRequest,
 } from '../../src/index.ts';
 import { bytesEqual, toHex, unixMillis } from '@witan/core';
+import { SNP_REPORT_BYTES } from '../../src/snp/layout.ts';
 import { testCrypto } from '../node-crypto.ts';
 import { decodedCertificate, decodedReport } from './snp-decoded.ts';
 import { demandsFor, permissionsFor, snpCodesFor, SNP_NOT_WAIVABLE } from './snp-words.ts';
@@ -228,4 +228,20 @@ function readVek(folder: string, files: Json, name: string): Uint8Array | undefi
   const text = stringOf(evidence['vcek']) ?? '';
   if (text.startsWith('-----')) return parsePemCertificates(text)[0];
   return new Uint8Array(Buffer.from(text, 'base64url'));
+}
+
+/**
+ * Splits an extended report into the report and the certificate table after it.
+ *
+ * @param bytes a report of 1184 bytes, with or without a table
+ */
+export function splitExtendedReport(bytes: Uint8Array): {
+  readonly report: Uint8Array;
+  readonly certificateTable?: Uint8Array;
+} {
+  if (bytes.byteLength <= SNP_REPORT_BYTES) return { report: bytes };
+  return {
+    report: bytes.subarray(0, SNP_REPORT_BYTES),
+    certificateTable: bytes.subarray(SNP_REPORT_BYTES),
+  };
 }
