@@ -4,7 +4,16 @@
  * audit log.
  */
 export * from './errors.ts';
-export * from './initdata.ts';
+export {
+  AGENT_POLICY_ENTRY,
+  GUEST_ENTRIES,
+  POLICY_ENTRY,
+  SETTINGS_ENTRY,
+  measuredBytesOf,
+  readInitdata,
+  unpackInitdata,
+} from './initdata.ts';
+export * from './write-initdata.ts';
 export * from './limits.ts';
 export { NO_TRANSITION, SIGNATURE_BYTES } from './records.ts';
 
@@ -26,7 +35,8 @@ export { isEgressName, qualifiedNames } from './document/mesh-names.ts';
 export * from './document/mesh-types.ts';
 export { DEFAULT_CLUSTER_DOMAIN, endpointText, parseEndpoint, readMesh } from './document/mesh.ts';
 export * from './mesh/application.ts';
-export { MESH_VERSION, meshExcerpt, workloadsBehind } from './mesh/excerpt.ts';
+export { meshExcerpt } from './mesh/excerpt.ts';
+export { MESH_VERSION, workloadsBehind } from './mesh/services.ts';
 export * from './mesh/observed-calls.ts';
 export * from './mesh/settings.ts';
 export * from './mesh/view.ts';
@@ -41,6 +51,13 @@ export * from './approvals/rotation.ts';
 export * from './approvals/secret-change.ts';
 export * from './approvals/slot-change.ts';
 export * from './approvals/volume-change.ts';
+export {
+  VOLUME_CHANGE_CHARS_MAX,
+  VOLUME_ID_BYTES,
+  volumeNameOfText,
+  volumeNameText,
+  type VolumeName,
+} from './volume-name.ts';
 
 export * from './seeds/seed-link.ts';
 

@@ -11,9 +11,6 @@ import { BytesError, fromBase64, fromUtf8, utf8 } from '@witan/core';
 import { ManifestError } from './errors.ts';
 import { INITDATA_BYTES_MAX } from './limits.ts';
 
-/** Annotation from which the Kata runtime takes initdata. */
-export const INITDATA_ANNOTATION: string = 'io.katacontainers.config.hypervisor.cc_init_data';
-
 /** Entry that describes what may run in the pod. */
 export const POLICY_ENTRY: string = 'policy.json';
 /** Entry with the settings of Witan's own program in the pod. */
@@ -34,7 +31,7 @@ const ENTRIES: readonly string[] = [
 
 const VERSION = 'version = "0.1.0"';
 const ALGORITHM = 'algorithm = "sha256"';
-const HEAD = `${VERSION}\n${ALGORITHM}\n\n[data]\n`;
+export const HEAD: string = `${VERSION}\n${ALGORITHM}\n\n[data]\n`;
 /** The header as other tools write it: lines in any order, with blank lines allowed. */
 const OTHER_HEAD = /^((?:[a-z]+ = "[a-z0-9.]+"\n|\n){2,16})\[data\]\n/;
 /** Start of an entry: a TOML multi-line literal string, which has no escapes. */
@@ -42,25 +39,6 @@ const NAME = /"([a-z.]{1,32})" = '''\n/y;
 const END = "'''\n";
 /** The gzip magic (RFC 1952 section 2.3.1) in base64; no other accepted form starts with it. */
 const PACKED = 'H4sI';
-
-/**
- * Serializes a document.
- *
- * @throws ManifestError INITDATA_MALFORMED if an entry cannot be represented
- */
-export function writeInitdata(texts: Readonly<Record<string, string>>): Uint8Array {
-  const entries = Object.entries(texts).map(([name, text]) => `"${name}" = '''\n${text}'''\n`);
-  const document = utf8(HEAD + entries.join(''));
-  const read = readInitdata(document);
-  const lost = Object.entries(texts).find(([name, text]) => read.get(name) !== text);
-  if (lost !== undefined) throw malformed(lost[0], 'text without three apostrophes', 'another');
-  return document;
-}
-
-/** Escapes apostrophes and DEL in JSON, so that it is valid inside a TOML literal string. */
-export function literalJson(json: string): string {
-  return json.replaceAll("'", '\\u0027').replaceAll('\u007f', '\\u007f');
-}
 
 /** Parses a document into its entries by name. @throws ManifestError INITDATA_MALFORMED */
 export function readInitdata(document: Uint8Array): ReadonlyMap<string, string> {
@@ -138,6 +116,11 @@ function textOf(bytes: Uint8Array): string {
   }
 }
 
-function malformed(path: string, expected: string, found: string, cause?: unknown): ManifestError {
+export function malformed(
+  path: string,
+  expected: string,
+  found: string,
+  cause?: unknown,
+): ManifestError {
   return new ManifestError('INITDATA_MALFORMED', { path, expected, found }, cause);
 }

@@ -1,29 +1,20 @@
 /**
- * Names of encrypted volumes, and the content that owners sign to change one. The content includes
- * the cluster, epoch, active transition and the volume's number of earlier changes, so an approval
- * is valid once.
+ * The content that owners sign to change an encrypted volume. It includes the cluster, epoch,
+ * active transition and the volume's number of earlier changes, so an approval is valid once.
  */
 import { field, type Codec } from '@witan/core';
-import { isLabel } from '../document/names.ts';
-import { ORDINAL_MAX } from '../limits.ts';
+import {
+  DECIMAL,
+  VOLUME_CHANGE_CHARS_MAX,
+  volumeNameOfText,
+  volumeNameText,
+  type VolumeName,
+} from '../volume-name.ts';
 import { labelled } from '../records.ts';
 import type { ChangeType } from './change-type.ts';
 import { POSITION_FIELDS, type ChangePosition } from './approvals.ts';
 
-const DECIMAL = /^(0|[1-9][0-9]{0,14})$/;
 const VOLUME_ID = /^[0-9a-f]{32}$/;
-
-/** Length of a volume ID in bytes. */
-export const VOLUME_ID_BYTES: number = 16;
-/** Length of the longest `volumeChangeText`. */
-export const VOLUME_CHANGE_CHARS_MAX: number = 205;
-
-/** Identifies one encrypted volume in a cluster. */
-export interface VolumeName {
-  readonly workload: string;
-  readonly volume: string;
-  readonly ordinal: number;
-}
 
 /** An owners' decision about a volume. */
 export type VolumeChange = VolumeName &
@@ -44,19 +35,6 @@ export interface VolumeChangeSubject extends ChangePosition {
   /** Number of earlier changes of this volume. */
   readonly number: number;
   readonly change: VolumeChange;
-}
-
-/** Formats a name as `WORKLOAD/VOLUME/ORDINAL`. */
-export function volumeNameText({ workload, volume, ordinal }: VolumeName): string {
-  return `${workload}/${volume}/${ordinal}`;
-}
-
-/** Parses the output of `volumeNameText`. @returns undefined for any other text */
-export function volumeNameOfText(text: string): VolumeName | undefined {
-  const [workload = '', volume = '', ordinal = '', extra] = text.split('/', 4);
-  const isName = isLabel(workload) && isLabel(volume) && extra === undefined;
-  if (!isName || !DECIMAL.test(ordinal) || Number(ordinal) > ORDINAL_MAX) return undefined;
-  return { workload, volume, ordinal: Number(ordinal) };
 }
 
 /** The canonical text of a change. It is signed and replicated, so it must never be reworded. */

@@ -13,7 +13,7 @@ import {
   type UnixMillis,
 } from '@witan/core';
 import type { SecretVersion } from '../approvals/secret-change.ts';
-import { VOLUME_ID_BYTES } from '../approvals/volume-change.ts';
+import { VOLUME_ID_BYTES } from '../volume-name.ts';
 import { ManifestError } from '../errors.ts';
 import { LOG_LEAF_BYTES_MAX } from '../limits.ts';
 import { decodeRecord } from '../records.ts';

@@ -11,7 +11,7 @@ import type {
   MeshWorkload,
 } from '../document/mesh-types.ts';
 import { applicationServices, mayCallAnyPort } from './application.ts';
-import { CLOSED, servedBy, servicesOf, workloadsBehind } from './excerpt.ts';
+import { CLOSED, servedBy, servicesOf, workloadsBehind } from './services.ts';
 
 /** The workloads behind one port of a Service, with their target ports. */
 export function targetsOfCall(mesh: Mesh, call: MeshEndpoint): readonly MeshEndpoint[] {
