@@ -20,8 +20,8 @@ import {
   type IncarnationId,
   type Sha256Hex,
 } from '@witan/core';
+import { P256_SEED_BYTES, p256KeyFromUniformBytes } from './derive-p256.ts';
 import { KeysError } from './errors.ts';
-import { P256_SEED_BYTES, p256KeyFromUniformBytes } from './p256.ts';
 import { RSA_PRIME_BYTES, rsaKeyFromUniformBytes } from './rsa.ts';
 import { seedFromBytes, type Seed } from './seed.ts';
 

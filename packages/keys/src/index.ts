@@ -86,12 +86,8 @@ export {
   type RevocationListRequest,
   type RevokedCertificate,
 } from './x509/revocation-list.ts';
-export {
-  decodeRecoveryHeaderUnverified,
-  dealShares,
-  unwrapSeed,
-  type DealOptions,
-} from './recovery/recovery-header.ts';
+export { dealShares, unwrapSeed, type DealOptions } from './recovery/recovery-header.ts';
+export { decodeRecoveryHeaderUnverified } from './owner/recovery-header.ts';
 export { encodeRecoveryHeader, type DealtShare, type RecoveryHeader } from '@witan/manifest';
 export {
   SHARES_MAX,

@@ -8,13 +8,13 @@ import {
   type VolumeName,
 } from '@witan/manifest';
 import { KeysError } from './errors.ts';
-import { SEED_BYTES } from './seed.ts';
 
 export const FORMAT = 'witan/volume-label/v1';
 export const NONCE_BYTES = 12;
 export const TAG_BYTES = 16;
 export const MAC_BYTES = 32;
-const WRAPPED_KEY_BYTES = NONCE_BYTES + SEED_BYTES + TAG_BYTES;
+export const VOLUME_KEY_BYTES = 32;
+const WRAPPED_KEY_BYTES = NONCE_BYTES + VOLUME_KEY_BYTES + TAG_BYTES;
 
 /** Size of a label with the largest recovery header. */
 export const VOLUME_LABEL_BYTES_MAX: number = RECOVERY_HEADER_BYTES_MAX + 4096;

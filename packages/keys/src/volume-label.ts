@@ -13,11 +13,12 @@ import { CanonicalWriter, concatBytes, fromHex, Secret, toHex } from '@witan/cor
 import { VOLUME_ID_BYTES, volumeNameText } from '@witan/manifest';
 import { derive } from './derivations.ts';
 import { nodeRandom } from './node-crypto.ts';
-import { SEED_BYTES, seedFromBytes, type Seed } from './seed.ts';
+import { seedFromBytes, type Seed } from './seed.ts';
 import {
   FORMAT,
   NONCE_BYTES,
   TAG_BYTES,
+  VOLUME_KEY_BYTES,
   MAC_BYTES,
   type VolumeDescription,
   type VolumeLabel,
@@ -32,7 +33,7 @@ type Identity = Pick<VolumeDescription, 'clusterId' | 'id'>;
 
 /** Returns a random volume ID and key. */
 export function createVolumeKey(): { readonly id: string; readonly key: Secret } {
-  const bytes = nodeRandom.bytes(SEED_BYTES);
+  const bytes = nodeRandom.bytes(VOLUME_KEY_BYTES);
   const key = new Secret(bytes);
   bytes.fill(0);
   return { id: toHex(nodeRandom.bytes(VOLUME_ID_BYTES)), key };

@@ -6,7 +6,7 @@ import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { unreachable, type Secret, type Sha256Hex } from '@witan/core';
 import { readPrivateKey, readPublicKey, type KeyPurpose } from './key-text.ts';
 import { assertP256, spkiFingerprint, spkiOf, privateKeyPemOf } from '../p256.ts';
-import { assertHoldsShares, shareAlgorithmOf } from '../recovery/share-envelope.ts';
+import { shareAlgorithmOf } from '../recovery/share-envelope.ts';
 
 /** A new owner key. */
 export interface OwnerKeyPair {
@@ -96,4 +96,13 @@ const HOLDING_A_SHARE: KeyPurpose = {
  */
 export function loadShareOwnerPublicKey(text: string): KeyObject {
   return readPublicKey(text, HOLDING_A_SHARE);
+}
+
+/**
+ * Requires a key that a share can be encrypted to.
+ *
+ * @throws KeysError KEYS_SHARE_OWNER_KEY_UNSUPPORTED
+ */
+export function assertHoldsShares(key: KeyObject): void {
+  shareAlgorithmOf(key);
 }

@@ -2,7 +2,6 @@
 import type { KeyObject } from 'node:crypto';
 import type { Secret } from '@witan/core';
 import { KeysError } from '../errors.ts';
-import { decodeRecoveryHeaderUnverified } from '../recovery/recovery-header.ts';
 import { ShareCollector } from '../recovery/share-collector.ts';
 import { ownerFingerprint } from '../recovery/share-envelope.ts';
 import { openShare } from './open-share.ts';
@@ -11,6 +10,7 @@ import { spkiOf } from '../p256.ts';
 import type { Seed } from '../seed.ts';
 import type { VolumeLabel } from '../volume-label-format.ts';
 import { deriveVolumeDataKey, unwrapVolumeKey } from '../volume-label.ts';
+import { decodeRecoveryHeaderUnverified } from './recovery-header.ts';
 
 /**
  * Obtains the seed and data key from a label and a threshold of owners' keys or decrypted shares.

@@ -14,13 +14,7 @@
  */
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto';
 import { CanonicalWriter, Secret, fromHex, type ClusterId, type Random } from '@witan/core';
-import {
-  ManifestError,
-  decodeRecoveryHeaderUnverified as decodeHeader,
-  recoveryHeaderOpenPart,
-  type DealtShare,
-  type RecoveryHeader,
-} from '@witan/manifest';
+import { recoveryHeaderOpenPart, type DealtShare, type RecoveryHeader } from '@witan/manifest';
 import { KeysError } from '../errors.ts';
 import { nodeRandom } from '../node-crypto.ts';
 import { seedFromBytes, type Seed } from '../seed.ts';
@@ -73,19 +67,6 @@ export async function dealShares(options: DealOptions): Promise<RecoveryHeader> 
   } finally {
     key.fill(0);
     for (const { bytes } of values) bytes.fill(0);
-  }
-}
-
-/** Reads a header without checking it. @throws KeysError KEYS_RECOVERY_HEADER_MALFORMED */
-export function decodeRecoveryHeaderUnverified(bytes: Uint8Array): RecoveryHeader {
-  try {
-    return decodeHeader(bytes);
-  } catch (cause) {
-    if (!(cause instanceof ManifestError)) throw cause;
-    throw new KeysError('KEYS_RECOVERY_HEADER_MALFORMED', {
-      fields: { check: String(cause.fields['path']) },
-      cause,
-    });
   }
 }
 

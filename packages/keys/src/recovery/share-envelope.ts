@@ -47,15 +47,6 @@ export async function sealShare(share: RecoveryShare, publicKey: Uint8Array): Pr
   }
 }
 
-/**
- * Requires a key that a share can be encrypted to.
- *
- * @throws KeysError KEYS_SHARE_OWNER_KEY_UNSUPPORTED
- */
-export function assertHoldsShares(key: KeyObject): void {
-  shareAlgorithmOf(key);
-}
-
 /** An owner's fingerprint: SHA-256 of the DER SubjectPublicKeyInfo. */
 export function ownerFingerprint(publicKey: Uint8Array): Sha256Hex {
   return sha256Hex(toHex(nodeCrypto.hash('sha256', publicKey)));

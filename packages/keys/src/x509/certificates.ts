@@ -19,7 +19,6 @@ import { randomSerial, type Validity } from './certificate-fields.ts';
 import { KeysError } from '../errors.ts';
 import { alternativeNames, keyIdOf, keyIdentifiers, subjectName } from './issuer-parts.ts';
 import { checkCommonName, checkDnsNames, checkIpAddresses, checkUri } from './subject-names.ts';
-import { ordinalUnit } from './workload-identity.ts';
 import { isP256Key } from '../node-crypto.ts';
 import { assertP256, spkiOf } from '../p256.ts';
 import { caExtensions, TLS_EXTENSIONS, TLS_SERVER_EXTENSIONS } from './certificate-parts.ts';
@@ -319,4 +318,9 @@ function checkSubjectKey(spki: Uint8Array): void {
     const fields = { field: 'subjectSpki', expected: 'canonical DER, uncompressed point' };
     throw new KeysError('KEYS_CERTIFICATE_FIELD_INVALID', { fields });
   }
+}
+
+/** The organizational unit that records an ordinal. `workload-identity.ts` reads it. */
+function ordinalUnit(ordinal: number | undefined): string | undefined {
+  return ordinal === undefined ? undefined : `ordinal-${ordinal}`;
 }

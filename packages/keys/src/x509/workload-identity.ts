@@ -16,11 +16,6 @@ export interface WorkloadIdentity {
 const URI_NAME = /^URI:(spiffe:\/\/[a-z0-9._-]+\/workload\/([A-Za-z0-9._-]+))$/;
 const ORDINAL_UNIT = /^OU=ordinal-(0|[1-9][0-9]{0,9})$/m;
 
-/** The organizational unit that records an ordinal. */
-export function ordinalUnit(ordinal: number | undefined): string | undefined {
-  return ordinal === undefined ? undefined : `ordinal-${ordinal}`;
-}
-
 /**
  * Reads the identity without verifying the certificate.
  *
