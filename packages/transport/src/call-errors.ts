@@ -1,19 +1,10 @@
-/**
- * Converts errors to and from gRPC statuses. The server sends only the code and fields of a
- * PublicError; any other error reveals nothing to the client.
- */
+/** Converts gRPC statuses to errors. `server/public-error.ts` converts the other way. */
 import { Metadata, status as Status, type ServiceError } from '@grpc/grpc-js';
-import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
+import { fromBinary } from '@bufbuild/protobuf';
 import { ErrorDetailSchema } from '@witan/protocol';
-import {
-  PublicError,
-  RemoteError,
-  TransportError,
-  type CallErrorDetail,
-  type GrpcStatus,
-} from './errors.ts';
+import { RemoteError, TransportError, type CallErrorDetail, type GrpcStatus } from './errors.ts';
 
-const NUMBERS: Readonly<Record<GrpcStatus, number>> = {
+export const STATUS_NUMBERS: Readonly<Record<GrpcStatus, number>> = {
   CANCELLED: Status.CANCELLED,
   UNKNOWN: Status.UNKNOWN,
   INVALID_ARGUMENT: Status.INVALID_ARGUMENT,
@@ -33,47 +24,17 @@ const NUMBERS: Readonly<Record<GrpcStatus, number>> = {
 };
 
 const NAMES: ReadonlyMap<number, GrpcStatus> = new Map(
-  Object.entries(NUMBERS).map(([name, number]) => [number, name as GrpcStatus]),
+  Object.entries(STATUS_NUMBERS).map(([name, number]) => [number, name as GrpcStatus]),
 );
 
 /** Trailer that carries `witan.common.v1.ErrorDetail`. */
 export const ERROR_TRAILER = 'witan-error-bin';
 
 const CODE = /^[A-Z][A-Z0-9_]{0,63}$/;
-const FIELDS_MAX = 16;
-const FIELD_NAME_CHARS_MAX = 64;
-const FIELD_CHARS_MAX = 512;
+export const FIELDS_MAX = 16;
+export const FIELD_NAME_CHARS_MAX = 64;
+export const FIELD_CHARS_MAX = 512;
 const DETAIL_BYTES_MAX = 32 * 1024;
-
-/** The status that grpc-js sends for a failed call. */
-export interface WireError {
-  readonly code: number;
-  readonly details: string;
-  readonly metadata: Metadata;
-}
-
-/**
- * Converts a thrown error to a gRPC status. Every server error passes through here.
- *
- * @returns the status, and whether the error was private and so has to be logged locally
- */
-export function toWireError(error: unknown): {
-  readonly wire: WireError;
-  readonly isPrivate: boolean;
-} {
-  const metadata = new Metadata();
-  if (!(error instanceof PublicError)) {
-    return { wire: { code: Status.INTERNAL, details: '', metadata }, isPrivate: true };
-  }
-  const fields: Record<string, string> = {};
-  for (const [name, value] of Object.entries(error.fields).slice(0, FIELDS_MAX)) {
-    fields[name.slice(0, FIELD_NAME_CHARS_MAX)] = String(value).slice(0, FIELD_CHARS_MAX);
-  }
-  const detail = create(ErrorDetailSchema, { code: error.code, fields });
-  metadata.set(ERROR_TRAILER, Buffer.from(toBinary(ErrorDetailSchema, detail)));
-  const code = statusNumber(error.status);
-  return { wire: { code, details: '', metadata }, isPrivate: false };
-}
 
 /** Local causes that may have ended a call. */
 export interface CallEnd {
@@ -133,10 +94,6 @@ function readDetail(metadata: Metadata): CallErrorDetail | undefined {
   } catch {
     return undefined;
   }
-}
-
-function statusNumber(status: GrpcStatus): number {
-  return NUMBERS[status];
 }
 
 /** Maps a status number that gRPC does not define to UNKNOWN. */

@@ -1,13 +1,11 @@
 /**
  * Errors of this package. `TransportError` is a locally detected failure of a channel or call.
- * `RemoteError` is an error response from the peer. `PublicError` is thrown by a handler to be sent
- * to the caller; any other error of a handler stays local (see call-errors.ts).
+ * `RemoteError` is an error response from the peer.
  */
 import {
   CodedError,
   errorDetails,
   InvariantViolation,
-  type ErrorFields,
   type PositionalErrorDetails,
 } from '@witan/core';
 
@@ -123,31 +121,6 @@ export class RemoteError extends CodedError<RemoteErrorCode> {
 }
 
 /**
- * Thrown by a handler to tell the caller something. Code and fields go over the wire; the message
- * and the cause stay in the local log.
- */
-export class PublicError extends CodedError {
-  readonly status: GrpcStatus;
-
-  /**
-   * @param status gRPC status of the answer
-   * @param code stable code for the caller, SCREAMING_SNAKE, at most 64 characters
-   * @param message constant text for the local log
-   * @param fields values for the caller; never a secret
-   */
-  constructor(
-    status: GrpcStatus,
-    code: string,
-    message: string,
-    fields: ErrorFields = {},
-    cause?: unknown,
-  ) {
-    super(code, message, { fields, cause });
-    this.status = status;
-  }
-}
-
-/**
  * Rethrows an invariant violation. It must crash the process, so no catch block in this package may
  * convert it to an operational error.
  *
@@ -155,10 +128,4 @@ export class PublicError extends CodedError {
  */
 export function throwIfBroken(error: unknown): void {
   if (error instanceof InvariantViolation) throw error;
-}
-
-/** The parser's message stays in the local log. */
-export function malformedRequest(cause: unknown): PublicError {
-  const message = 'request is not a well-formed message';
-  return new PublicError('INVALID_ARGUMENT', 'REQUEST_MALFORMED', message, {}, cause);
 }

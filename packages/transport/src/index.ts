@@ -19,13 +19,13 @@ export {
 } from './client/client.ts';
 export type { CallOptions, ResponseStream } from './client/calls.ts';
 export {
-  PublicError,
   RemoteError,
   TransportError,
   type CallErrorDetail,
   type GrpcStatus,
   type TransportErrorCode,
 } from './errors.ts';
+export { PublicError } from './server/public-error.ts';
 export type { OnTransportEvent, TransportEvent } from './events.ts';
 export {
   SERVER_LIMITS,

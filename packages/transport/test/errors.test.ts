@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { Metadata } from '@grpc/grpc-js';
-import { ERROR_TRAILER, fromWireError, toWireError } from '../src/call-errors.ts';
+import { ERROR_TRAILER, fromWireError } from '../src/call-errors.ts';
 import { InvariantViolation } from '@witan/core';
 import { asTransportError, askVerifier } from '../src/handshake/exchange.ts';
 import { PublicError, type RemoteError } from '../src/index.ts';
+import { toWireError } from '../src/server/public-error.ts';
 import { clock } from './support/hardware.ts';
 
 const nowhere = { cancelledHere: false, connectionEnded: false };

@@ -5,10 +5,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DescMessage } from '@bufbuild/protobuf';
 import { CALL_BYTES, RESPONSE_COPIES } from './call-meter.ts';
-import { malformedRequest, PublicError } from '../errors.ts';
 import type { Account, MemoryBudget } from './memory-budget.ts';
 import { countElements } from './message-elements.ts';
 import { ConcurrencyLimiter } from '../admission/concurrency-limiter.ts';
+import { malformedRequest, PublicError } from './public-error.ts';
 
 /** Twice the longest list that a request may have. */
 export const REQUEST_ELEMENTS_MAX: number = 8_192;

@@ -16,10 +16,10 @@ import type {
 import { create, fromBinary, toBinary, type DescMessage } from '@bufbuild/protobuf';
 import { unreachable } from '@witan/core';
 import { CALL_OVER, untilAborted } from '../abortable.ts';
-import { toWireError } from '../call-errors.ts';
 import { checkElements, type CallGuard } from './call-guard.ts';
 import type { AttestedPeer } from '../channel.ts';
-import { malformedRequest, TransportError, throwIfBroken } from '../errors.ts';
+import { TransportError, throwIfBroken } from '../errors.ts';
+import { malformedRequest, toWireError } from './public-error.ts';
 import type { CallContext, MethodRegistration, ServiceRegistration } from './services.ts';
 
 type Message = ReturnType<typeof create>;
