@@ -55,19 +55,14 @@ export type {
   ConfChangeType,
   ConfChangeV2,
 } from './membership/conf-change.ts';
-export {
-  EMPTY_TRACKER,
-  describeMembership,
-  isJoint,
-  isSingleton,
-  isVoter,
-  toConfState,
-} from './membership/tracker.ts';
+export { EMPTY_TRACKER, isJoint, isSingleton, isVoter, toConfState } from './membership/tracker.ts';
+export { describeMembership } from './format.ts';
 export type { InflightLimits, Membership, ProgressMap, Tracker } from './membership/tracker.ts';
 export { Inflights } from './progress/inflights.ts';
 export { Progress } from './progress/progress.ts';
 export type { ProgressOptions, ProgressState } from './progress/progress.ts';
-export { describeProgress, progressStatus } from './progress/status.ts';
+export { progressStatus } from './progress/status.ts';
+export { describeProgress } from './format.ts';
 export type { ProgressStatus } from './progress/status.ts';
 export { jointCommittedIndex, jointVoteResult, jointVoterIds } from './quorum/joint.ts';
 export type { JointVoters } from './quorum/joint.ts';
@@ -77,7 +72,7 @@ export { RawNode } from './raw-node.ts';
 export type { ReadState } from './read-queue.ts';
 export type { Ready, SoftState } from './ready.ts';
 export type { BasicStatus, Status } from './status.ts';
-export { traceLine } from './trace.ts';
+export { traceLine } from './format.ts';
 export type { TraceConfChange, TraceEvent, TraceEventName, TraceMessage } from './trace.ts';
 export { MemoryStorage } from './log/storage.ts';
 export type { InitialState, Storage } from './log/storage.ts';

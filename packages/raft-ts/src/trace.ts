@@ -79,11 +79,6 @@ export type TraceEvent = {
 /** The default `onTrace`, which does nothing. */
 export function ignoreTrace(): void {}
 
-/** One line of a trace file, without its line end. */
-export function traceLine(event: TraceEvent): string {
-  return JSON.stringify({ tag: 'trace', event });
-}
-
 /** Traces an event of this node. */
 export function trace(
   core: Core,

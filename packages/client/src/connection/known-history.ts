@@ -1,8 +1,7 @@
 /** The part of a history that is already verified, and whether a response can continue from it. */
 import { CanonicalWriter, sha256Hex, toHex, type Crypto, type Sha256Hex } from '@witan/core';
 import { seedLinkBytes, type Floor, type HistoryKeys, type VerifiedHistory } from '@witan/manifest';
-import type { FetchedHistory } from './history.ts';
-import { newestOf, type VerifiedPart } from '../store/verified-part.ts';
+import type { VerifiedPart } from '../store/verified-part.ts';
 
 export interface KnownHistory {
   /** `transitions` may begin late, and `hashes` may have gaps before them. */
@@ -21,24 +20,6 @@ export function hashOfKeys(keys: HistoryKeys, crypto: Crypto): Sha256Hex {
   const writer = new CanonicalWriter().bytes(founding);
   const bytes = writer.list(keys.links, (to, link) => to.bytes(seedLinkBytes(link))).finish();
   return sha256Hex(toHex(crypto.hash('sha256', bytes)));
-}
-
-/** Uses one replica's verified history as the known part for another replica. */
-export function knownFromOther(
-  { history, keys, since }: Pick<FetchedHistory, 'history' | 'keys' | 'since'>,
-  crypto: Crypto,
-): KnownHistory {
-  const epoch = history.transitions.at(-1)?.epoch ?? 0;
-  return { history, epoch, keys: hashOfKeys(keys, crypto), ...(since && { since }) };
-}
-
-/** Uses an earlier run's stored summary as the known part. */
-export function knownFromPart(part: VerifiedPart): KnownHistory {
-  const hashes: Sha256Hex[] = [];
-  for (const [generation, hash] of part.hashes) hashes[generation - 1] = hash;
-  const [, head] = newestOf(part);
-  const { keys, epoch } = part;
-  return { history: { transitions: [], hashes, head }, epoch, keys, since: part };
 }
 
 /**

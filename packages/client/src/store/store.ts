@@ -184,20 +184,3 @@ function checkAnchors(stored: PinnedDeployment, offered: PinnedDeployment): void
 function isFormer(key: Uint8Array, { formerHistoryKeys = [] }: PinnedDeployment): boolean {
   return formerHistoryKeys.some((former) => bytesEqual(former, key));
 }
-
-/** An in-memory store. */
-export function memoryFloorStore(initial: readonly PinnedDeployment[] = []): FloorStore {
-  const records = new Map(initial.map((record) => [record.clusterId, record]));
-  return {
-    list: () => Promise.resolve([...records.values()]),
-    load: (clusterId) => Promise.resolve(records.get(clusterId)),
-    // An exception in here rejects the promise.
-    save: (deployment) =>
-      new Promise((resolve) => {
-        for (const record of recordsToWrite([...records.values()], deployment)) {
-          records.set(record.clusterId, record);
-        }
-        resolve();
-      }),
-  };
-}

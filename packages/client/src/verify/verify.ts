@@ -9,7 +9,6 @@ import type { Attempt, Connector } from '../connection/connector.ts';
 import { fetchDeployment } from '../responses/deployment.ts';
 import { ClientError, isTrustFailure } from '../errors.ts';
 import { askAsOwner, fetchHistory, type FetchedHistory } from '../connection/history.ts';
-import { knownFromOther, knownFromPart } from '../connection/known-history.ts';
 import { fetchManifests, type ManifestsOfHistory } from '../responses/manifests.ts';
 import { fetchRecordedChanges } from '../owner/recorded-changes.ts';
 import { checkAgreement } from './checks/agreement.ts';
@@ -25,6 +24,7 @@ import type { Outcome } from './checks/outcome.ts';
 import { checkReplicas } from './checks/replicas.ts';
 import { followLog, type FollowedLog } from './follow-log.ts';
 import { longestOf, settledOf, type ReplicaFacts, type VerifyFacts } from './facts.ts';
+import { knownFromOther, knownFromPart } from './known-part.ts';
 import {
   recoveriesOf,
   type VerifiedReplica,

@@ -77,18 +77,6 @@ export type EndorsementRequest =
 /** Which kind of endorsement. */
 export type EndorsementKind = EndorsementRequest['kind'];
 
-/** All kinds, in display order. */
-export const ENDORSEMENT_KINDS: readonly EndorsementKind[] = [
-  'amd-vcek',
-  'amd-chain',
-  'amd-crl',
-  'intel-tcb-info',
-  'intel-qe-identity',
-  'intel-pck-crl',
-  'intel-root-crl',
-  'nvidia-ocsp',
-];
-
 /** The name of a request, such as `amd-crl/Milan/VCEK`. */
 export function keyOf(request: EndorsementRequest): string {
   switch (request.kind) {

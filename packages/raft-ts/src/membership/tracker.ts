@@ -70,14 +70,3 @@ export function toConfState(membership: Membership): ConfState {
 export function ascending(ids: Iterable<NodeId>): readonly NodeId[] {
   return [...ids].sort((left, right) => left - right);
 }
-
-/** One line, such as `voters=(1 2 3)&&(1) learners=(4) learners_next=(1) autoleave`. */
-export function describeMembership(membership: Membership): string {
-  const list = (ids: ReadonlySet<NodeId>): string => `(${ascending(ids).join(' ')})`;
-  let text = `voters=${list(membership.voters.incoming)}`;
-  if (isJoint(membership)) text += `&&${list(membership.voters.outgoing)}`;
-  if (membership.learners.size > 0) text += ` learners=${list(membership.learners)}`;
-  if (membership.learnersNext.size > 0) text += ` learners_next=${list(membership.learnersNext)}`;
-  if (membership.autoLeave) text += ' autoleave';
-  return text;
-}

@@ -29,16 +29,3 @@ export function progressStatus(progress: Progress): ProgressStatus {
     inflightFull: progress.inflights.isFull(),
   };
 }
-
-/** One line, such as `StateReplicate match=11 next=15 paused inflight=3[full]`. */
-export function describeProgress(status: ProgressStatus): string {
-  const parts = [`${status.state} match=${status.match} next=${status.next}`];
-  if (status.isLearner) parts.push('learner');
-  if (status.isPaused) parts.push('paused');
-  if (status.pendingSnapshot > 0) parts.push(`pendingSnap=${status.pendingSnapshot}`);
-  if (!status.recentActive) parts.push('inactive');
-  if (status.inflightCount > 0) {
-    parts.push(`inflight=${status.inflightCount}${status.inflightFull ? '[full]' : ''}`);
-  }
-  return parts.join(' ');
-}

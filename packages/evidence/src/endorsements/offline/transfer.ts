@@ -7,9 +7,21 @@ import { digestOf } from '../content.ts';
 import { EndorsementsError } from '../errors.ts';
 import type { EndorsementCache } from '../endorsement-cache.ts';
 import { BUNDLE_BYTES_MAX } from '../limits.ts';
-import { ENDORSEMENT_KINDS, type EndorsementKind } from '../request.ts';
+import type { EndorsementKind } from '../request.ts';
 import { refuseRollback } from '../verify/item.ts';
 import type { Trust } from '../verify/trust.ts';
+
+/** All kinds, in display order. */
+const ENDORSEMENT_KINDS: readonly EndorsementKind[] = [
+  'amd-vcek',
+  'amd-chain',
+  'amd-crl',
+  'intel-tcb-info',
+  'intel-qe-identity',
+  'intel-pck-crl',
+  'intel-root-crl',
+  'nvidia-ocsp',
+];
 
 /** Selects the items of a bundle; everything by default. */
 export interface BundleSelection {
