@@ -62,11 +62,14 @@ const CHANGES: readonly (readonly [string, string])[] = [
   ['	gpu_annotations[concat("", ["cdi.k8s.io/", device.id])]\n', ''],
   ['	count(hidden_mounts) == 0\n', ''],
   ['	depths == sort(depths)', '	depths'],
-  ['sort(mount.options) == split(allowed, " ")', 'concat(" ", sort(mount.options)) == allowed'],
+  [
+    'sort(mount.options) == as_sent(split(allowed, " "))',
+    'concat(" ", sort(mount.options)) == allowed',
+  ],
   ['	storage.shared == true', '	storage.driver'],
   ['	has_no_nul(part)\n', ''],
   ['	keeps_group(user, container)\n', ''],
-  ['	annotations["io.kubernetes.cri.container-type"] == type\n', ''],
+  ['	annotations[cri_keys.type] == type\n', ''],
 ];
 
 /** All of them. @throws Error where the rules have no list of conditions any more */

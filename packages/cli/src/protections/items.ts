@@ -56,6 +56,12 @@ const GUEST_ITEMS: Items<Initdata> = {
     } as const;
     return [statements[rules.state]];
   },
+  'container-runtime': (initdata) =>
+    when(
+      currentPod(initdata)?.containerRuntime === 'cri-o',
+      'host',
+      'with CRI-O, the host sets /run/.containerenv, and all annotations that the guest ignores',
+    ),
   images: (initdata) =>
     Object.entries(currentPod(initdata)?.containers ?? {}).flatMap(([name, { image }]) =>
       when(

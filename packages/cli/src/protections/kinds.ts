@@ -136,6 +136,7 @@ const MINOR: readonly Row[] = [
   ['mesh', 'network probes', 'make sure that they have no side effects', /^anyone can trigger /],
   ['files', 'service account tokens', 'set automountServiceAccountToken: false', ONLY_TOKEN],
   ['gpu', 'limits of GPU attestation', '', /DevTools|revocation/],
+  ['container-runtime', 'CRI-O', ''],
   ['infrastructure', 'network and clock', ''],
 ];
 

@@ -3,9 +3,11 @@ import type { EvidenceKind, GpuReferenceValues, ReferenceValues } from '@witan/a
 import { isAddress } from '@witan/client';
 import { isObject, JsonField } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
+import type { ContainerRuntime } from '@witan/kubernetes/settings';
 import { readFirstOwners, type FirstOwnersJson } from '@witan/manifest';
 import { CliError, invalidValues } from '../errors.ts';
 import { readText } from '../files.ts';
+import { containerRuntimeIn } from './container-runtime.ts';
 import { isKeyBrokerEndpoint } from './key-broker.ts';
 import { parseGuests, valuesOfAnySize, type MeasuredGuest } from './guests.ts';
 import { parsePeerPods } from './peer-pods.ts';
@@ -33,6 +35,8 @@ export interface ReferenceValuesFile {
   readonly simulated?: SimulatedWorkloads;
   /** From `witan install --owner`; the newest Coordinators have them in their initdata. */
   readonly firstOwners?: FirstOwnersJson;
+  /** From `witan install --container-runtime`. */
+  readonly containerRuntime?: ContainerRuntime;
   /** Present if `witan install` wrote the file. */
   readonly isInstalled?: true;
 }
@@ -111,7 +115,10 @@ export function parseReferenceValuesFile(text: string): ReferenceValuesFile {
     ...(simulated === undefined ? {} : { simulated: simulatedIn(simulated) }),
     ...keyBrokerIn(document['keyBrokerEndpoint']),
     ...firstOwnersIn(document['firstOwners']),
-    ...(document['installation'] !== undefined && { isInstalled: true }),
+    ...(document['installation'] !== undefined && {
+      isInstalled: true,
+      containerRuntime: containerRuntimeIn(document['installation']),
+    }),
   };
 }
 

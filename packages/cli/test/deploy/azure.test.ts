@@ -41,7 +41,7 @@ function install(tee: string, ...more: readonly string[]): Promise<Said> {
   return desk.witan(['install', '--tee', tee, image, ...common, ...more]);
 }
 
-async function generate(yaml: string): Promise<Said> {
+async function generate(yaml: string, ...more: readonly string[]): Promise<Said> {
   const images = await desk.write('images.json', { [IMAGE]: { config: { Entrypoint: ['/app'] } } });
   return await desk.witan([
     'generate',
@@ -51,6 +51,7 @@ async function generate(yaml: string): Promise<Said> {
     `--out=${desk.path('made')}`,
     '--json',
     ...common,
+    ...more,
   ]);
 }
 
@@ -112,4 +113,33 @@ it('reports initdata for bare metal that a manifest accepts on Azure', async () 
   await desk.write('guest.json', { coordinators: GUEST, workload: AZURE });
   await install('snp', ...metal);
   expect(subjectsOf(await generate(METAL), 'peer-pod', 'missing')).toEqual(['metal']);
+});
+
+it('carries the container runtime from install to upgrades and workloads (I13)', async () => {
+  const onCriO = (said: Said) => subjectsOf(said, 'container-runtime', 'host');
+  const { stdout } = await install('az-snp', ...azure, '--container-runtime=cri-o');
+  const upgrade = ['--upgrade-from', desk.path('values.json')];
+  expect((await install('az-snp', ...upgrade)).stdout).toBe(stdout);
+  const said = await generate(CLOUD);
+  expect(onCriO(said)).toEqual(['Coordinators', 'cloud']);
+  expect(subjectsOf(said, 'own-containers', 'missing')).toEqual([]);
+  expect(onCriO(await generate(CLOUD, '--container-runtime=containerd'))).toEqual(['Coordinators']);
+  const back = await install('az-snp', ...upgrade, '--container-runtime=containerd');
+  expect(back.stderr).toContain('Changed --container-runtime from cri-o to containerd');
+});
+
+it('takes the container runtime from the configuration file, and refuses unknown ones', async () => {
+  const configured = async (name: string): Promise<Said> => {
+    const config = await desk.write('witan.yaml', `options: { container-runtime: ${name} }\n`);
+    return await generate(CLOUD, '--config', config);
+  };
+  await install('az-snp', ...azure);
+  const values = await desk.read('values.json');
+  await desk.write('values.json', values.replace(/,\s*"containerRuntime": "containerd"/, ''));
+  expect(subjectsOf(await generate(CLOUD), 'container-runtime', 'host')).toEqual([]);
+  expect(subjectsOf(await configured('cri-o'), 'container-runtime', 'host')).toEqual(['cloud']);
+  expect((await configured('crio')).stdout).toContain('containerd or cri-o');
+  expect((await generate(CLOUD, '--container-runtime=crio')).code).toBe(2);
+  await desk.write('values.json', values.replace('"containerd"', '"crio"'));
+  expect((await generate(CLOUD)).stdout).toContain('installation.containerRuntime');
 });

@@ -122,6 +122,13 @@ it('writes the same objects, but only of a verified cluster or on request', asyn
   );
 });
 
+it('finds the container runtime, which only the omitted policy names', async () => {
+  const yaml = await installAndSave('--container-runtime', 'cri-o');
+  expect((await extract('--unverified')).code).toBe(0);
+  expect(await desk.read('out', 'coordinators.yaml')).toBe(yaml);
+  expect(await desk.read('out', 'witan-reference-values.json')).toContain('"cri-o"');
+});
+
 it('asks for the settings that a backup leaves out', async () => {
   const settings = ['--settings', await desk.write('settings.json', { 'cdh.toml': 'a = "b"\n' })];
   const yaml = await installAndSave(...settings);

@@ -6,7 +6,7 @@ import { FORBIDDEN_CAPABILITIES, isAliasAddress } from '../inject/mesh.ts';
 import { boundVolumeOf } from '../launcher/files.ts';
 import { HOSTS_PATH, RESOLVER_PATH, RESOLVER_SOURCE } from '../name-files.ts';
 import { EMPTY_GUEST_FILE, INITIALIZER_NAME, RENEWER_NAME } from '../objects/names.ts';
-import type { ContainerPolicy, MountPolicy } from '../policy/document.ts';
+import { SANDBOX, type ContainerPolicy, type MountPolicy } from '../policy/document.ts';
 import { isRequired, isWritable, ofApplications, READ_ONLY } from './condition.ts';
 import { resolvedMounts, unless, type Guest, type Problems } from './condition.ts';
 
@@ -39,6 +39,10 @@ export function meshProblems({ pod, settings: { mesh } }: Guest): Problems {
     ...unless(
       pod.domain === undefined || /^[^.]+\.[^.]+\.svc\./.test(pod.domain),
       `the hostname can have the domain ${pod.domain}`,
+    ),
+    ...unless(
+      !pod.sharesProcesses || pod.containers[SANDBOX]?.unmasked !== true,
+      'its containers can write to /proc/sys through the sandbox',
     ),
     ...sysctls.map((name) => `the pod sets the sysctl ${name}`),
     ...aliases.filter((ip) => !isAliasAddress(ip)).map((ip) => `a host alias points to ${ip}`),

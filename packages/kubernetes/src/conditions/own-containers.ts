@@ -19,7 +19,7 @@ import { OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
 import { PLATFORM_VARIABLE } from '../objects/peer-pods.ts';
 import { SANDBOX } from '../policy/document.ts';
 import type { ContainerPolicy, MountPolicy, PodPolicy } from '../policy/document.ts';
-import { DEFAULT_PATH, JOB_INDEX } from '../policy/container/environment.ts';
+import { DEFAULT_PATH, JOB_INDEX, TERMINAL } from '../policy/container/environment.ts';
 import { ownImage } from '../policy/own-images.ts';
 import { isRequired, isVolume, ofContainer, READ_WRITE, unless } from './condition.ts';
 import type { Problems } from './condition.ts';
@@ -126,7 +126,8 @@ const COORDINATOR: Role = {
 };
 
 /** For a workload's pod. */
-export function ownContainerProblems({ containers, peerPod }: PodPolicy): Problems {
+export function ownContainerProblems(pod: PodPolicy): Problems {
+  const { containers } = pod;
   const initializer = containers[INITIALIZER_NAME];
   const present = [...ROLES].flatMap(([name, role]) => {
     const container = containers[name];
@@ -137,42 +138,44 @@ export function ownContainerProblems({ containers, peerPod }: PodPolicy): Proble
     return ofContainer(name, [
       ...unless(isSameImage, `has another image than ${INITIALIZER_NAME}`),
       ...unless(hasOutput === writesOutput, `has the wrong access to ${OUTPUT_PATH}`),
-      ...roleProblems(container, role, peerPod),
+      ...roleProblems(container, role, pod),
     ]);
   });
   return [
     ...unless(initializer !== undefined, `the pod has no ${INITIALIZER_NAME}`),
-    ...sandboxProblems(containers[SANDBOX]),
+    ...sandboxProblems(pod),
     ...present,
   ];
 }
 
 /** For a Coordinator's pod, which has no other container. */
-export function coordinatorProblems({ containers, peerPod }: PodPolicy): Problems {
-  const { [SANDBOX]: sandbox, [COORDINATOR_NAME]: coordinator, ...others } = containers;
+export function coordinatorProblems(pod: PodPolicy): Problems {
+  const { [SANDBOX]: _sandbox, [COORDINATOR_NAME]: coordinator, ...others } = pod.containers;
   return [
-    ...sandboxProblems(sandbox),
+    ...sandboxProblems(pod),
     ...(coordinator === undefined
       ? [`the pod has no container ${COORDINATOR_NAME}`]
-      : ofContainer(COORDINATOR_NAME, roleProblems(coordinator, COORDINATOR, peerPod))),
+      : ofContainer(COORDINATOR_NAME, roleProblems(coordinator, COORDINATOR, pod))),
     ...Object.keys(others).map((name) => `container ${name} runs beside the Coordinator`),
   ];
 }
 
-function sandboxProblems(sandbox: ContainerPolicy | undefined): Problems {
+function sandboxProblems(pod: PodPolicy): Problems {
+  const sandbox = pod.containers[SANDBOX];
   if (sandbox === undefined) return [];
   const ofImage = unless(sandbox.image === 'pause', 'has another image than pause');
-  return ofContainer(SANDBOX, [...ofImage, ...roleProblems(sandbox, PAUSE)]);
+  return ofContainer(SANDBOX, [...ofImage, ...roleProblems(sandbox, PAUSE, pod)]);
 }
 
-function roleProblems(container: ContainerPolicy, role: Role, isPeerPod = false): Problems {
+function roleProblems(container: ContainerPolicy, role: Role, pod: PodPolicy): Problems {
   const { environment, fromHost, commands, mounts } = container;
   const [always, allowed] = role.variables;
-  const required = isPeerPod && always.includes(INITDATA) ? [...always, ON_AZURE] : always;
+  const isCriO = pod.containerRuntime === 'cri-o';
+  const required = pod.peerPod && always.includes(INITDATA) ? [...always, ON_AZURE] : always;
   const ofHost = role.fromHost ?? [JOB_INDEX];
   const isAllowed = (entry: unknown): boolean =>
     typeof entry === 'string' &&
-    [...required, ...allowed].some((one) =>
+    [...required, ...allowed, ...(isCriO ? [TERMINAL] : [])].some((one) =>
       typeof one === 'string' ? one === entry : one.test(entry),
     );
   const nameOf = (entry: unknown): string => String([entry].flat()[0]).replace(/=.*/s, '');

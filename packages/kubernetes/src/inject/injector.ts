@@ -22,6 +22,7 @@ import type {
   Volume,
   VolumeMount,
 } from '../objects/api-types.ts';
+import type { ContainerRuntime } from '../install/settings.ts';
 
 /** One feature of confidential pods. `Summary` is what it adds to a `DeployedWorkload`. */
 export interface Injector<Summary = object> {
@@ -72,6 +73,8 @@ export interface InjectionSettings {
   readonly simulated?: { readonly secretName: string };
   /** Minor version of the oldest API server or kubelet that runs the pods, if known. */
   readonly kubernetesMinor?: number | undefined;
+  /** That of the nodes. Default: containerd. */
+  readonly containerRuntime?: ContainerRuntime | undefined;
   /** Whether the manifest will have reference values for GPUs. */
   readonly attestsGpus?: boolean;
   /** `name:port` of the key broker; undefined if the Coordinators have none. */

@@ -92,11 +92,14 @@ function imageIn(images: Images, reference: Located): ImageConfiguration {
  *
  * @param changing volumes that the host may update while the pod runs
  */
-export function agentPolicyOf({ source, own }: PodDraft, changing: ReadonlySet<string>): PodPolicy {
+export function agentPolicyOf(
+  { source, own, settings }: PodDraft,
+  changing: ReadonlySet<string>,
+): PodPolicy {
   const programs = new Map([...ownContainers()].map(([name, one]) => [own.get(name)?.image, one]));
   const imageOf: PolicySource['imageOf'] = (reference) => {
     const program = programs.get(asText(reference));
     return program === undefined ? source.imageOf(reference) : ownImage(program);
   };
-  return podPolicy({ ...source, changing, imageOf });
+  return podPolicy({ ...source, changing, imageOf, containerRuntime: settings.containerRuntime });
 }

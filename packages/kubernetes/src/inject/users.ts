@@ -39,7 +39,9 @@ export function initializerUser(pod: PodDraft): InitializerUser {
   const isRoot = source.isMeshed === true || (needsRoot && allowsRoot);
   const [user] = users;
   const isOneUser = users.size === 1 && typeof user === 'number' && user > 0;
-  const runAsUser = isRoot ? 0 : isOneUser ? user : IMAGE_USER;
+  // For a user that the image lacks, CRI-O mounts an /etc/passwd, which the policy refuses.
+  const mayShareUser = isOneUser && settings.containerRuntime !== 'cri-o';
+  const runAsUser = isRoot ? 0 : mayShareUser ? user : IMAGE_USER;
   const needsGroup = users.size !== 1 || user !== runAsUser;
   return { runAsUser, runAsNonRoot: !isRoot, needsGroup };
 }

@@ -13,6 +13,12 @@ export function isOnAzure(tee: string | undefined): tee is 'az-snp' | 'az-tdx' {
 /** The TEE types that have an overlay in the repository's `deploy` directory. */
 export const INSTALL_TEES: readonly InstallTee[] = ['simulated', 'snp', 'tdx'];
 
+/** The container runtimes whose requests a guest policy can accept. The first is the default. */
+export const CONTAINER_RUNTIMES = ['containerd', 'cri-o'] as const;
+
+/** The program that the kubelet asks for containers. A policy accepts the requests of one. */
+export type ContainerRuntime = (typeof CONTAINER_RUNTIMES)[number];
+
 /** The Kubernetes minor version that is assumed as a minimum. */
 export const KUBERNETES_MINOR = 26;
 
@@ -44,6 +50,8 @@ export interface InstallSettings {
   readonly tee: InstallTee;
   /** Absent: the Go runtime's class for the TEE. */
   readonly runtimeClass?: string | undefined;
+  /** That of the nodes. Default: containerd. */
+  readonly containerRuntime?: ContainerRuntime | undefined;
   /** Image of the Coordinator, `name@sha256:<digest>`. */
   readonly image: string;
   /** Size of each replica's volume, or of that for `backups`, as a Kubernetes quantity. */

@@ -160,7 +160,7 @@ function initdataOf(settings: InstallSettings, spec: Fields): Uint8Array {
 }
 
 /** Logs of Coordinators hold no secrets, and operators need them. */
-function coordinatorPolicy({ name }: InstallSettings, spec: Fields): string {
+function coordinatorPolicy({ name, containerRuntime }: InstallSettings, spec: Fields): string {
   const place = `StatefulSet ${name}`;
   const policy = podPolicy({
     kind: 'StatefulSet',
@@ -174,6 +174,7 @@ function coordinatorPolicy({ name }: InstallSettings, spec: Fields): string {
     contents: () => undefined,
     logs: new Set([CONTAINER]),
     changing: new Set(),
+    containerRuntime,
   });
   return policyRego(policy, place);
 }

@@ -14,6 +14,13 @@ import {
 import { isPeerPodClass } from '../objects/peer-pods.ts';
 import { mapIn, textIn } from '../objects/pods.ts';
 import { SANDBOX, type ContainerPolicy, type PodPolicy } from './document.ts';
+import {
+  CRI_O_CAPABILITIES,
+  CRI_O_SANDBOX,
+  MARKER_FILE,
+  refusePrivileged,
+  refuseSharedProcesses,
+} from './container/cri-o.ts';
 import { DEFAULT_PATH, environmentOf, type Environment } from './container/environment.ts';
 import { expand, expandStatic, type LookUp } from './container/expansion.ts';
 import { gpusOf } from './container/gpus.ts';
@@ -59,18 +66,22 @@ export function podPolicy(source: PolicySource): PodPolicy {
     String(asFields(item).value['name']),
   );
   const fsGroup = numberIn(mapIn(spec, 'securityContext'), 'fsGroup');
+  const isCriO = source.containerRuntime === 'cri-o';
+  if (isCriO) refuseSharedProcesses(source);
+  const sandbox = { ...sandboxPolicy(source, workload), ...(isCriO && CRI_O_SANDBOX) };
   return {
     hostname: hostnamePattern(source),
     ...(source.isMeshed === true && { mesh: true }),
     ...(isPeerPodClass(spec.value['runtimeClassName']) && { peerPod: true }),
+    ...(isCriO && { containerRuntime: 'cri-o' }),
     ...(source.domain !== undefined && { domain: source.domain }),
     sharesProcesses: spec.value['shareProcessNamespace'] === true,
     fsGroups: fsGroup === undefined ? [] : [fsGroup],
     sysctls: sysctlsOf(spec),
     annotations: passedOn(source.annotations),
-    copied: [...new Set([...USUAL_FILES, ...copied])].toSorted(),
+    copied: [...new Set([...USUAL_FILES, ...(isCriO ? [MARKER_FILE] : []), ...copied])].toSorted(),
     changing: changingNames(containers, ordered, source),
-    containers: { [SANDBOX]: sandboxPolicy(source, workload), ...containers },
+    containers: { [SANDBOX]: sandbox, ...containers },
   };
 }
 
@@ -114,7 +125,10 @@ function containerPolicy(
   const isPrivileged = context.value['privileged'] === true;
   const environment = environmentOf(container, image, source);
   const services = field(spec, 'enableServiceLinks')?.value === false ? 'kubernetes' : 'all';
-  const mounts = mountsOf(container, spec, image);
+  const isCriO = source.containerRuntime === 'cri-o';
+  if (isCriO) refusePrivileged(container);
+  // For a volume of the image, CRI-O only creates the directory.
+  const mounts = mountsOf(container, spec, isCriO ? { ...image, volumes: [] } : image);
   return {
     image: fullReference(asText(reference)),
     arguments: argumentsOf(container, image, environment.lookUp),
@@ -124,7 +138,7 @@ function containerPolicy(
     fromHostname: hostnameVariables(container, source),
     services,
     ...usersOf(container, spec, image, source.injected?.has(name)),
-    capabilities: capabilitiesOf(context),
+    capabilities: capabilitiesOf(context, isCriO ? CRI_O_CAPABILITIES : USUAL_CAPABILITIES),
     optionalCapabilities: isPrivileged ? NODE_DEPENDENT_CAPABILITIES : [],
     noNewPrivileges: context.value['allowPrivilegeEscalation'] === false,
     directory: textIn(container, 'workingDir') ?? (image.workingDirectory || '/'),

@@ -10,6 +10,7 @@ export function describePolicy(pod: PodPolicy): readonly string[] {
   const { [SANDBOX]: _sandbox, ...containers } = pod.containers;
   return [
     ...(pod.mesh === true ? ['It is in the service mesh.'] : []),
+    ...(pod.containerRuntime === 'cri-o' ? ['It accepts the requests of CRI-O only.'] : []),
     ...(pod.sharesProcesses ? ['Its containers see the processes of each other.'] : []),
     ...Object.entries(pod.sysctls).map(([key, value]) => `Kernel setting ${key} = ${value}.`),
     ...(pod.changing.length === 0

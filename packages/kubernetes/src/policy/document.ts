@@ -93,6 +93,8 @@ export interface PodPolicy {
   readonly mesh?: true;
   /** Set for a pod whose requests pass through the forwarder of cloud-api-adaptor. */
   readonly peerPod?: true;
+  /** Set for a pod on nodes with CRI-O; absent for containerd. */
+  readonly containerRuntime?: 'cri-o';
   /** The only domain that the hostname of a pod in the mesh may have. */
   readonly domain?: string;
   readonly sharesProcesses: boolean;

@@ -13,7 +13,7 @@ const SET_UP: Fields = { sandbox: 'earlier', containers: {}, names: {}, ran: {},
 
 /** Marks the prerequisites of a CreateContainerRequest as met. */
 export function startBefore(engine: PolicyEngine, pod: PodPolicy, request: Fields): void {
-  const name = containerIn(request);
+  const name = containerIn(request, pod);
   const { ended = [], running = [] } = pod.containers[name ?? ''] ?? {};
   const hostname = hostnameIn(request, pod.containers[name ?? '']);
   const state: Fields = { ...SET_UP, hostname, ...engine.state };
@@ -59,8 +59,9 @@ export function hostnameIn({ OCI, process }: Fields, container?: ContainerPolicy
 }
 
 /** The declared container that a CreateContainerRequest refers to. */
-function containerIn({ OCI }: Fields): string | undefined {
+function containerIn({ OCI }: Fields, pod: PodPolicy): string | undefined {
   const annotations = isObject(OCI) ? OCI['Annotations'] : undefined;
-  const name = isObject(annotations) && annotations['io.kubernetes.cri.container-name'];
+  const key = pod.containerRuntime === 'cri-o' ? 'container.name' : 'cri.container-name';
+  const name = isObject(annotations) && annotations[`io.kubernetes.${key}`];
   return typeof name === 'string' ? name : undefined;
 }

@@ -180,6 +180,9 @@ is_meshed if object.get(pod, "mesh", false) == true
 
 is_peer_pod if object.get(pod, "peerPod", false) == true
 
+# The owner's choice. Nothing in a request may select the rules of a container runtime.
+is_cri_o if object.get(pod, "containerRuntime", "") == "cri-o"
+
 is_hostname_for_mesh(_) if not is_meshed
 
 # A resolver without a search list appends the hostname's domain to short names.
@@ -263,10 +266,14 @@ creation_conditions := [
 
 annotations := input.OCI.Annotations
 
-# The one that is meant. Names of containers have no capitals, so SANDBOX is none.
-name := annotations["io.kubernetes.cri.container-name"] if annotations["io.kubernetes.cri.container-type"] == "container"
+cri_keys := {"type": "io.kubernetes.cri.container-type", "name": "io.kubernetes.cri.container-name"} if not is_cri_o
 
-name := "SANDBOX" if annotations["io.kubernetes.cri.container-type"] == "sandbox"
+cri_keys := {"type": "io.kubernetes.cri-o.ContainerType", "name": "io.kubernetes.container.name"} if is_cri_o
+
+# The one that is meant. Names of containers have no capitals, so SANDBOX is none.
+name := annotations[cri_keys.name] if annotations[cri_keys.type] == "container"
+
+name := "SANDBOX" if annotations[cri_keys.type] == "sandbox"
 
 declared := pod.containers[name]
 
@@ -276,9 +283,9 @@ creation["declaration"] := true if declared
 creation["kind of container"] := true if {
 	kind := {"SANDBOX": "sandbox"}
 	type := object.get(kind, name, "container")
-	annotations["io.kubernetes.cri.container-type"] == type
+	annotations[cri_keys.type] == type
 	annotations["io.katacontainers.pkg.oci.container_type"] == concat("_", ["pod", type])
-	pulled.metadata["io.kubernetes.cri.container-type"] == type
+	pulled.metadata[cri_keys.type] == type
 	pulled.metadata["io.katacontainers.pkg.oci.container_type"] == concat("_", ["pod", type])
 	every key, value in pulled.metadata { is_allowed_annotation(key, value) }
 }
@@ -323,7 +330,22 @@ creation["annotations"] := true if {
 	every key, value in annotations { is_allowed_annotation(key, value) }
 }
 
-is_allowed_annotation(key, _) if startswith(key, "io.kubernetes.cri.")
+# The agent takes a container for the sandbox if the key of either runtime says so. A request has those of one.
+is_allowed_annotation(key, _) if {
+	not is_cri_o
+	startswith(key, "io.kubernetes.cri.")
+}
+
+# CRI-O passes on all labels and annotations, also those that controllers add. The guest reads only these.
+is_allowed_annotation(key, _) if {
+	is_cri_o
+	not regex.match(`^(cdi\.k8s\.io|io\.(katacontainers|confidentialcontainers|kubernetes\.(cri\.|container\.terminationMessage)))`, key)
+}
+
+is_allowed_annotation(key, _) if {
+	is_cri_o
+	key == "io.katacontainers.config.hypervisor.cc_init_data" # stays in the image's metadata
+}
 
 # The adaptor's webhook turns a pod's resources into these.
 is_allowed_annotation(key, value) if {
@@ -432,6 +454,11 @@ may_hide(path) if {
 # Elsewhere in /sys a program reads what the hardware has measured.
 may_hide(path) if regex.match("^/sys/(firmware|devices/virtual/powercap|devices/system/cpu/cpu[0-9]+/thermal_throttle)$", path)
 
+may_hide(path) if {
+	is_cri_o
+	path == "/sys/fs/selinux"
+}
+
 hides_kernel(_, container) if container.unmasked
 
 hides_kernel(linux, _) if {
@@ -518,10 +545,15 @@ creation["image"] := true if {
 	storage := image_storages[0]
 	is_image(storage.source, declared.image)
 	count(storage.driver_options) == 1
-	regex.match(`^image_guest_pull=\{"metadata":\{[^{}]*\}\}$`, storage.driver_options[0])
+	regex.match(pull_options, storage.driver_options[0])
 	[storage.fstype, storage.options, storage.fs_group, storage.shared] == ["overlay", [], null, false]
 	storage.mount_point == input.OCI.Root.Path
 }
+
+pull_options := `^image_guest_pull=\{"metadata":\{[^{}]*\}\}$` if not is_cri_o
+
+# Some of CRI-O's values are JSON, so strings may have braces.
+pull_options := `^image_guest_pull=\{"metadata":\{("([^"\\]|\\.)*"[:,]?)*\}\}$` if is_cri_o
 
 is_image(source, image) if source == image
 
@@ -548,8 +580,18 @@ creation["mounts"] := true if {
 	missing_usual := {place | some place, _ in usual_mounts; not may_lack(place)} - places
 	count(missing_usual) == 0
 	count(hidden_mounts) == 0
-	depths := [count(split(place_of(mount), "/")) | some mount in mounts; mount.type_ == "bind"]
+	depths := [depth_of(mount) | some mount in mounts; mount.type_ == "bind"]
 	depths == sort(depths) # as containerd orders them: through a link in the image, /run hides /var/run/secrets
+}
+
+depth_of(mount) := count(split(place_of(mount), "/")) if not is_of_cri_o(mount.options)
+
+depth_of(mount) := 0 if is_of_cri_o(mount.options)
+
+# CRI-O's own mounts have no propagation, and come before all volumes.
+is_of_cri_o(options) if {
+	is_cri_o
+	count({option | some option in options} & {"rprivate", "rshared", "rslave"}) == 0
 }
 
 creation["mount propagation"] := true if input.OCI.Linux.RootfsPropagation == declared.rootPropagation
@@ -561,11 +603,18 @@ hidden_mounts := [mount.destination |
 	some later, place in places
 	later > at
 	startswith(mount.destination, place)
+	not is_marker(mount)
 ]
+
+# Nothing needs this file, so a volume at /run may hide it.
+is_marker(mount) if {
+	is_of_cri_o(mount.options)
+	mount.destination == "/run/.containerenv"
+}
 
 may_lack(place) if {
 	name == "SANDBOX"
-	place in {"/sys/fs/cgroup", "/etc/hosts", "/etc/hostname"}
+	place in {"/sys/fs/cgroup", "/etc/hosts", "/etc/hostname", "/run/.containerenv"}
 }
 
 # containerd leaves these out where a volume is mounted at /dev.
@@ -580,8 +629,19 @@ mount_at(destination) := object.get(declared.mounts, destination, usual_mounts[d
 
 mount_at(destination) := declared.mounts[destination] if not usual_mounts[destination]
 
+usual_mounts := containerd_mounts if not is_cri_o
+
+usual_mounts := object.union(containerd_mounts, cri_o_mounts) if is_cri_o
+
+# Not its /etc/passwd and /etc/group for a user that the image lacks: the host would choose HOME and what names mean.
+cri_o_mounts := {
+	"/etc/hostname": {"copied": "hostname", "options": ["bind rw", "bind ro", "bind nodev noexec nosuid ro"]},
+	"/etc/resolv.conf": {"copied": "resolv.conf", "options": ["bind nodev noexec nosuid rw", "bind nodev noexec nosuid ro"]},
+	"/run/.containerenv": {"copied": ".containerenv", "options": ["bind rw", "bind ro"]},
+}
+
 # What every container gets. Sorted options; the node's version decides between them.
-usual_mounts := {
+containerd_mounts := {
 	"/proc": {"type": "proc", "source": "proc", "options": ["nodev noexec nosuid"]},
 	"/dev": {"type": "tmpfs", "source": "tmpfs", "options": ["mode=755 nosuid size=65536k strictatime"]},
 	"/dev/pts": {
@@ -606,8 +666,18 @@ usual_mounts := {
 # options that contradict each other, so their order does not matter.
 is_mount(mount, expected) if {
 	some allowed in expected.options
-	sort(mount.options) == split(allowed, " ")
+	sort(mount.options) == as_sent(split(allowed, " "))
 	is_source(mount, expected)
+}
+
+as_sent(options) := options if not is_cri_o
+
+as_sent(options) := options if is_of_cri_o(options)
+
+# Beside rbind, it changes nothing.
+as_sent(options) := array.concat(["bind"], options) if {
+	is_cri_o
+	not is_of_cri_o(options)
 }
 
 is_source(mount, expected) if [mount.type_, mount.source] == [expected.type, expected.source]

@@ -1,5 +1,6 @@
 import type { ImageConfiguration } from '@witan/oci';
 import type { Fields, Located } from '../fields.ts';
+import type { ContainerRuntime } from '../install/settings.ts';
 import type { FindContents } from './contents.ts';
 
 /** Everything about a pod that its policy depends on. */
@@ -26,6 +27,8 @@ export interface PolicySource {
   readonly injected?: ReadonlySet<string>;
   /** Whether the pod is in the service mesh. */
   readonly isMeshed?: boolean;
+  /** That of the nodes. Default: containerd. */
+  readonly containerRuntime?: ContainerRuntime | undefined;
   /** The domain that `setHostnameAsFQDN` gives the hostname of a pod in the mesh. */
   readonly domain?: string | undefined;
   /** Volumes that may change while the pod runs. */

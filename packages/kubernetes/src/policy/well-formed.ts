@@ -118,6 +118,7 @@ export const isWellFormed: (pod: PodPolicy) => boolean = objectOf({
   hostname: isString,
   mesh: optional((value) => value === true),
   peerPod: optional((value) => value === true),
+  containerRuntime: optional((value) => value === 'cri-o'),
   domain: optional(isString),
   sharesProcesses: isBoolean,
   fsGroups: listOf(isCount),

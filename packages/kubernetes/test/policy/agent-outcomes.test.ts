@@ -46,7 +46,7 @@ it('the policy allows no other class', { timeout: 120_000 }, () => {
 it.for<[string, string, string]>([
   [
     'Mounts.#.options sorted and joined',
-    'sort(mount.options) == split(allowed, " ")',
+    'sort(mount.options) == as_sent(split(allowed, " "))',
     'concat(" ", sort(mount.options)) == allowed',
   ],
   [

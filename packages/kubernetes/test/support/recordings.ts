@@ -11,6 +11,7 @@ import { podPolicy } from '../../src/policy/build.ts';
 import type { PodPolicy } from '../../src/policy/document.ts';
 import { knownImages } from '../../src/policy/known-images.ts';
 import { ownImage } from '../../src/policy/own-images.ts';
+import type { PolicySource } from '../../src/policy/subject.ts';
 import { imagesIn, sourceOf } from '../../src/inject/policy-inputs.ts';
 import { readSources } from '../../src/yaml/source.ts';
 
@@ -25,6 +26,7 @@ export interface Recorded {
 
 export async function readRecording(
   file: string,
+  more: Partial<PolicySource> = {},
 ): Promise<{ policy: PodPolicy; life: readonly Recorded[] }> {
   const [first = '', ...lines] = readFileSync(join(RECORDINGS, file), 'utf8').trim().split('\n');
   const { object, images } = JSON.parse(first) as { object: Fields; images: Fields };
@@ -40,6 +42,7 @@ export async function readRecording(
   const source = sourceOf(pod, requested, () => undefined, known.images);
   const policy = podPolicy({
     ...source,
+    ...more,
     imageOf: (reference) => {
       const program = OWN_IMAGE.exec(String(reference.value))?.[1];
       if (program === undefined) return source.imageOf(reference);

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { fromUtf8 } from '@witan/core';
 import { installation, isOnAzure, SIMULATED_RUNTIME } from '@witan/kubernetes';
+import { CONTAINER_RUNTIMES } from '@witan/kubernetes/settings';
 import { GUEST_ENTRIES, POLICY_ENTRY, SETTINGS_ENTRY, type FirstOwnersJson } from '@witan/manifest';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
@@ -90,10 +91,14 @@ async function reinstall(
     all.simulated === true || (all.referenceValuesFrom !== undefined && !isOnAzure(all.tee));
   const images = isMeasured ? undefined : imagesOf(contents, installed);
   const resolved = await resolveInstallation(context, all, simulatedTee, installed, images);
-  const settings = { ...resolved.settings, peers };
-  const made = { settings, installation: installation(settings), replaced: [] };
-  if (made.installation.hostData !== contents.initdataDigest) throw differing(contents, given);
-  await writeValues(all, resolved, made, writeOutput);
+  // A backup omits the policy, so only the digest shows the container runtime.
+  const made = CONTAINER_RUNTIMES.map((containerRuntime) => {
+    const settings = { ...resolved.settings, peers, containerRuntime };
+    return { settings, installation: installation(settings), replaced: [] };
+  }).find((one) => one.installation.hostData === contents.initdataDigest);
+  if (made === undefined) throw differing(contents, given);
+  const recorded = { ...resolved.recorded, containerRuntime: made.settings.containerRuntime };
+  await writeValues(all, { ...resolved, recorded }, made, writeOutput);
   const { fields, apply } = await writeObjects(all, made);
   const yaml = join(given.out, 'coordinators.yaml');
   if (fields.yaml !== undefined)

@@ -67,6 +67,7 @@ export async function withConfigFile(
 /** @returns undefined for a value of the wrong type */
 function valueOf(option: Option, value: unknown, directory: string): unknown {
   if (!option.required) return typeof value === 'boolean' ? value !== option.negate : undefined;
+  if (option.argChoices !== undefined) return option.argChoices.find((one) => one === value);
   const isRepeatable = option.parseArg === collect;
   const items: readonly unknown[] = isRepeatable && Array.isArray(value) ? value : [value];
   // Numbers such as 1.30 would lose digits.
@@ -80,6 +81,7 @@ function valueOf(option: Option, value: unknown, directory: string): unknown {
 
 function shapeOf(option: Option): string {
   if (!option.required) return 'true or false';
+  if (option.argChoices !== undefined) return option.argChoices.join(' or ');
   return option.parseArg === collect
     ? 'a string or a list of strings'
     : 'a string, in quotes if needed';

@@ -1,4 +1,5 @@
 /** The flags of `witan generate` that other commands and `--config` also take. */
+import { CONTAINER_RUNTIMES } from '@witan/kubernetes/settings';
 import { repeatable, type Flags } from '../define.ts';
 import { CONFIG_DIR, VERBOSE } from '../flags.ts';
 
@@ -14,6 +15,10 @@ export const WORKLOAD_SETTINGS: Flags = {
   '--recovery-threshold <n>': 'number of shares that recover the cluster (default: a majority)',
   '--no-shares': 'do not give recovery shares to the owners of --owner',
   '--runtime-class <name>': 'runtime class for all confidential pods (default: their own)',
+  '--container-runtime <name>': {
+    help: 'container runtime of the nodes (default: that of the Coordinators)',
+    choices: CONTAINER_RUNTIMES,
+  },
   '--all': 'make all pods confidential, except Helm tests',
   '--lock <file>': 'file with the digests of image tags (default: witan.lock)',
   '--resolve-tags': 'look up all image tags in their registries, and update the lock file',

@@ -73,6 +73,7 @@ import {
   readReferenceValues,
   type ReferenceValuesFile,
 } from '../../reference-values/reference-values-file.ts';
+import type { ContainerRuntime } from '@witan/kubernetes/settings';
 import { minorOf } from '../../kubectl/kubernetes-version.ts';
 import { SIMULATED_WARNING, type Output } from '../../output/printer.ts';
 import { Problems } from '../../problems.ts';
@@ -104,6 +105,8 @@ export interface GenerateOptions
   readonly out?: string;
   /** The cluster's version, such as `1.34`. */
   readonly kubernetes?: string;
+  /** Default: that of the installation in the reference values. */
+  readonly containerRuntime?: ContainerRuntime;
   /** Takes the place of `out` when the deployment is printed. */
   readonly manifestDir?: string;
   /** Path of the configuration file, whose options have been merged into these. */
@@ -297,6 +300,7 @@ async function prepare(
     entrypoints: pinned.entrypoints,
     keyBroker: keyBrokerEndpoint(options, values),
     commandLines: new Map(values.guests?.map((one) => [one.runtimeClass, one.commandLine])),
+    containerRuntime: options.containerRuntime ?? values.containerRuntime,
     strict: options.strict === true,
     mesh: options.mesh === true,
     attestsGpus: values.gpus !== undefined,

@@ -1,5 +1,5 @@
 /** Defines `witan install`. */
-import { KUBERNETES_MINOR, STORAGE } from '@witan/kubernetes/settings';
+import { CONTAINER_RUNTIMES, KUBERNETES_MINOR, STORAGE } from '@witan/kubernetes/settings';
 import { wrongOption } from '../../errors.ts';
 import { UPDATE_CODES } from '../../exit-codes.ts';
 import { command, repeatable, type Definition, type Flags, type RunContext } from '../define.ts';
@@ -28,6 +28,10 @@ export const COORDINATOR_SETTINGS: Flags = {
   '--runtime-class <name>':
     'runtime class, such as kata-qemu-snp-runtime-rs (default: the current or measured ' +
     'class, else kata-qemu-snp or kata-qemu-tdx)',
+  '--container-runtime <name>': {
+    help: 'container runtime of the nodes (default: the current one, else containerd)',
+    choices: CONTAINER_RUNTIMES,
+  },
   '--allow-host-readable-login':
     'allow a Vault login whose credential the host can read and use to decrypt the seed',
   '--allow-old-tdx-kernel':

@@ -5,7 +5,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { JsonField } from '@witan/core';
 import { KUBERNETES_MINOR, REPLICAS, STORAGE, type InstallSettings } from '@witan/kubernetes';
+import type { ContainerRuntime } from '@witan/kubernetes/settings';
 import { wrongOption, invalidValues } from '../../errors.ts';
+import { containerRuntimeIn } from '../../reference-values/container-runtime.ts';
 import { minorOf } from '../../kubectl/kubernetes-version.ts';
 import { placementOf } from './placement.ts';
 
@@ -22,6 +24,7 @@ export interface RecordedOptions {
   readonly nodeSelector: readonly string[];
   readonly imagePullSecret: readonly string[];
   readonly keyBroker: boolean;
+  readonly containerRuntime: ContainerRuntime;
 }
 
 const DEFAULTS: RecordedOptions = {
@@ -36,6 +39,7 @@ const DEFAULTS: RecordedOptions = {
   nodeSelector: [],
   imagePullSecret: [],
   keyBroker: false,
+  containerRuntime: 'containerd',
 };
 const KEYS = Object.keys(DEFAULTS) as readonly (keyof RecordedOptions)[];
 const LIST_MAX = 100;
@@ -72,6 +76,7 @@ export function readRecordedOptions(value: unknown, service = ''): Partial<Recor
   ).object();
   const entries = KEYS.map((key) => {
     if (key === 'keyBroker') return [key, fields.field(key, false).boolean()];
+    if (key === 'containerRuntime') return [key, containerRuntimeIn(value)];
     const field = fields.field(key);
     const isList = Array.isArray(DEFAULTS[key]);
     return [key, isList ? field.list(0, LIST_MAX).map((item) => item.string()) : field.string()];
@@ -90,6 +95,7 @@ type RecordedSettings = Pick<
   | 'kubernetesMinor'
   | 'placement'
   | 'keyBroker'
+  | 'containerRuntime'
 >;
 
 /** @throws CliError CLI_USAGE */
@@ -113,6 +119,7 @@ export function settingsOfOptions(options: RecordedOptions): RecordedSettings {
     kubernetesMinor: minorOf(kubernetes),
     placement: placementOf(options),
     keyBroker: options.keyBroker,
+    containerRuntime: options.containerRuntime,
   };
 }
 

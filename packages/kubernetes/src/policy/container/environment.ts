@@ -24,6 +24,9 @@ import type { PolicySource } from '../subject.ts';
 /** containerd's default if the image sets no PATH. */
 export const DEFAULT_PATH = 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
+/** CRI-O sets this in every container, also without a terminal. */
+export const TERMINAL = 'TERM=xterm';
+
 /** Names of the variables that the kubelet makes for Services. */
 export const SERVICE_VARIABLE: RegExp =
   /^[A-Z][A-Z0-9_]*_(SERVICE_(HOST|PORT(_\w+)?)|PORT(_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?)?)$/;
@@ -52,7 +55,10 @@ export function environmentOf(
   image: ImageConfiguration,
   source: PolicySource,
 ): Environment {
-  const ofImage = new Map([DEFAULT_PATH, ...image.environment].map(splitEntry));
+  // CRI-O sends its defaults first, even those that a later entry replaces.
+  const defaults = source.containerRuntime === 'cri-o' ? [DEFAULT_PATH, TERMINAL] : [];
+  const entries = [...defaults, ...image.environment];
+  const ofImage = new Map([DEFAULT_PATH, ...entries].map(splitEntry));
   const declared = new Map<string, Variable>();
   const statics = new Map<string, string>();
   const hasLinks = field(source.spec, 'enableServiceLinks')?.value !== false;
@@ -89,10 +95,12 @@ export function environmentOf(
     declared.set(JOB_INDEX, { form: '^[0-9]+$', optional: false });
     statics.set(JOB_INDEX, '');
   }
-  const names = image.environment.map((entry) => splitEntry(entry)[0]);
+  const names = entries.map((entry) => splitEntry(entry)[0]);
+  // With a terminal, it sends TERM twice.
+  if (defaults.length > 0 && container.value['tty'] === true) names.push('TERM');
   return {
     ...merged(ofImage, declared),
-    shadowed: image.environment.filter((entry, index) => {
+    shadowed: entries.filter((entry, index) => {
       const [name] = splitEntry(entry);
       return declared.has(name) || names.lastIndexOf(name) > index;
     }),

@@ -116,8 +116,11 @@ function asNumber(located: Located): number {
   throw invalid(located, 'a whole number');
 }
 
-/** Applies additions and drops in containerd's order. */
-export function capabilitiesOf(context: Located<Fields>): readonly string[] {
+/** Applies additions and drops in the order of containerd and CRI-O. */
+export function capabilitiesOf(
+  context: Located<Fields>,
+  defaults: readonly string[] = USUAL_CAPABILITIES,
+): readonly string[] {
   const all = [...USUAL_CAPABILITIES, ...OTHER_CAPABILITIES];
   if (context.value['privileged'] === true) return all.toSorted();
   const changes = mapIn(context, 'capabilities');
@@ -129,7 +132,7 @@ export function capabilitiesOf(context: Located<Fields>): readonly string[] {
       throw invalid(item, 'ALL or the name of a capability without CAP_, such as NET_ADMIN');
     });
   const [added, dropped] = [listed('add'), listed('drop')];
-  const first = added.includes('ALL') ? all : USUAL_CAPABILITIES;
+  const first = added.includes('ALL') ? all : defaults;
   const kept = new Set(dropped.includes('ALL') ? [] : first);
   for (const one of added) if (one !== 'ALL') kept.add(one);
   for (const one of dropped) kept.delete(one);
