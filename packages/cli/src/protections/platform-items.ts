@@ -65,7 +65,9 @@ export const PLATFORM_ITEMS: Items<ReferenceValues> = {
         ),
   paravisor: (values) => {
     if (!('hardware' in values)) return [];
-    const text = 'Azure’s paravisor can read guest memory and vouches for the image and initdata';
+    const text =
+      'Azure’s paravisor can read guest memory and vouches for the image and initdata; ' +
+      'Azure must protect the vTPM’s stored state, whose key can sign for any pod';
     return [['host', `${text}; ${describeParavisors(values.hardware)}`]];
   },
   'boot-additions': (values) =>

@@ -38,3 +38,13 @@ it('lists the paravisor, and what its values leave open', () => {
     'missing boot-additions',
   ]);
 });
+
+it('refuses an entry with a PCR that varies between VMs (I14)', () => {
+  const pcrs = { ...(values['pcrs'] as object), 7: ['ab'.repeat(32)] };
+  const fields: unknown = expect.objectContaining({ found: '4, 7, 9, 11, 12' });
+  expect(() => entry({ pcrs })).toThrow(expect.objectContaining({ fields }) as Error);
+});
+
+it("names the trust in the vTPM's stored state (I13)", () => {
+  expect(PLATFORM_ITEMS['paravisor']?.(entry()).join()).toContain('vTPM’s stored state');
+});

@@ -28,6 +28,16 @@ it('prints the PCRs of an image, and says what they do not show', async () => {
   expect((await fixture.witan('azure-values', image)).stderr).not.toContain('roothash');
 });
 
+it.each([
+  ['no executable', new Uint8Array(4096)],
+  ['a cut header', sampleUnifiedImage().subarray(0, 100)],
+  ['a damaged kernel', sampleUnifiedImage(256, { '.linux': 'text' })],
+])('asks for the unified kernel image if it gets %s', async (_what, content) => {
+  const { stderr } = await scene.witan('azure-values', await scene.put('bad.efi', content));
+  expect(stderr).toContain('BOOTX64.EFI');
+  expect(stderr).not.toContain('vmlinuz');
+});
+
 it('refuses a file without a paravisor, evidence of bare metal, and other initdata', async () => {
   const bare = [
     '--evidence',
