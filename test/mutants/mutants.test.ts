@@ -24,6 +24,7 @@ describe.each([
   ['journal', 20],
   ['attestation', 11],
   ['policy', 40],
+  ['peer-pods', 45],
   ['simulator', 3],
   ['custody', 13],
 ])('the table of %s', (table, countMin) => {
@@ -119,6 +120,13 @@ describe('a seeded bug', () => {
     const bug = bugsOf('custody').find((one) => one.name === name);
     if (bug === undefined) throw new Error('no such bug');
     expect((await judge.judge(bug, [])).detail).toContain(code);
+  });
+
+  it('in the rules for peer pods is compiled for the tests that Vitest runs', async ({ skip }) => {
+    skip(!hasOpa(), 'no opa is here, which compiles changed rules');
+    const bug = bugsOf('peer-pods').find(({ name }) => name === 'route-requests');
+    if (bug === undefined) throw new Error('no such bug');
+    expect((await judge.judge(bug, [])).detail).toContain('refuses UpdateRoutesRequest');
   });
 
   it('in the rules for guests is noticed: every fifth', { timeout: 600_000 }, async ({ skip }) => {

@@ -6,6 +6,7 @@ import { CUSTODY_SEEDS, PLANTED_IN_CUSTODY } from '../../chaos/simulator/src/pla
 import { PLANTED } from '../../chaos/simulator/src/planted/table.ts';
 import { PLANTED_BUGS } from './attestation.ts';
 import { MUTANTS as JOURNAL } from './journal/table.ts';
+import { PEER_POD_FAULTS } from './peer-pods.ts';
 import { holes } from './policy.ts';
 import { MUTANTS as RAFT } from './raft/table.ts';
 import { CHANGED_FILE, type SeededBug, type Suite } from './bug.ts';
@@ -131,6 +132,20 @@ const policy: BugTable = {
   suites: [],
 };
 
+/** Faults that one test file each must notice. Those in the rules for guests take `opa`. */
+const peerPods: BugTable = {
+  bugs: PEER_POD_FAULTS.flatMap(({ file, test, breaks, faults }) =>
+    Object.entries(faults).map(([name, change]) => ({
+      name,
+      file: `packages/${file}`,
+      changes: [change],
+      breaks,
+      suite: vitest(test, [`packages/${test}`]),
+    })),
+  ),
+  suites: [],
+};
+
 /** Bugs that the product had once, which only whole clusters under faults show. */
 const simulator: BugTable = {
   bugs: PLANTED.map(({ name, file, changes, breaks, from }) => ({
@@ -177,6 +192,7 @@ export const TABLES: Readonly<Record<string, BugTable>> = {
   journal,
   attestation,
   policy,
+  'peer-pods': peerPods,
   simulator,
   custody,
 };

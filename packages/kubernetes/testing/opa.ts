@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 
 const program = process.env['OPA'] ?? 'opa';
 
@@ -44,4 +45,17 @@ export function compileRules(rules: string): Uint8Array {
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+/** The text of src/policy/gen/rules.ts for these rules. */
+export function rulesModule(rules: string): string {
+  const compiled = Buffer.from(gzipSync(compileRules(rules), { level: 9 })).toString('base64');
+  return `/** Made from rules.rego by \`npm run generate -- --policy\`. */
+
+/** The text of rules.rego. */
+export const RULES: string = ${JSON.stringify(rules)};
+
+/** The same, compiled: WebAssembly, packed with gzip, in base64. */
+export const COMPILED_RULES: string = '${compiled}';
+`;
 }

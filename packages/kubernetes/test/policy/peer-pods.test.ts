@@ -100,10 +100,17 @@ describe('a peer pod', { timeout: 120_000 }, () => {
     expect(refusals(true, forwarded, asCriO)).toContain('declaration');
   });
 
-  it('refuses network requests', () => {
-    const request = { routes: { Routes: [] } };
-    expect(openInBoth(policy).allows('UpdateRoutesRequest', request)).toBe(true);
-    const engine = openInBoth({ ...policy, peerPod: true });
-    expect(engine.allows('UpdateRoutesRequest', request)).toBe(false);
+  it('refuses a number in another annotation than those of the webhook', () => {
+    const other = annotated(`${HYPERVISOR}default_gpus`, '1');
+    expect(refusals(true, forwarded, other)).toEqual(['annotations']);
+  });
+
+  it.each([
+    ['UpdateInterfaceRequest', life.find(({ kind }) => kind === 'UpdateInterfaceRequest')?.request],
+    ['UpdateRoutesRequest', { routes: { Routes: [] } }],
+    ['AddARPNeighborsRequest', { neighbors: { ARPNeighbors: [] } }],
+  ])('refuses %s', (kind, request = {}) => {
+    expect(openInBoth(policy).allows(kind, request)).toBe(true);
+    expect(openInBoth({ ...policy, peerPod: true }).allows(kind, request)).toBe(false);
   });
 });
