@@ -141,8 +141,13 @@ export const PEER_POD_FAULTS: readonly FaultGroup[] = [
     breaks: 'each value belongs to one quoted PCR',
     faults: {
       'any-pcr-count': ['pcrs.length !== pcrSelection.length', 'false'],
-      'any-pcr-length': ['=> byteLength !== TPM_PCR_BYTES', '=> byteLength < 0'],
     },
+  },
+  {
+    file: 'attestation/src/azure/tpm-quote.ts',
+    test: 'cli/test/azure/pcr-lengths.test.ts',
+    breaks: 'no bytes can move from one PCR to the next',
+    faults: { 'any-pcr-length': ['=> byteLength !== TPM_PCR_BYTES', '=> byteLength < 0'] },
   },
   {
     file: 'coordinator/src/evidence/similar.ts',
