@@ -128,7 +128,7 @@ it('carries the container runtime from install to upgrades and workloads (I13)',
   expect(back.stderr).toContain('Changed --container-runtime from cri-o to containerd');
 });
 
-it('takes the container runtime from the configuration file, and refuses unknown ones', async () => {
+it('takes only a known container runtime, also from the configuration file', async () => {
   const configured = async (name: string): Promise<Said> => {
     const config = await desk.write('witan.yaml', `options: { container-runtime: ${name} }\n`);
     return await generate(CLOUD, '--config', config);

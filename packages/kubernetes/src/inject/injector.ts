@@ -22,7 +22,7 @@ import type {
   Volume,
   VolumeMount,
 } from '../objects/api-types.ts';
-import type { ContainerRuntime } from '../install/settings.ts';
+import type { ContainerRuntime } from '../container-runtimes.ts';
 
 /** One feature of confidential pods. `Summary` is what it adds to a `DeployedWorkload`. */
 export interface Injector<Summary = object> {

@@ -1,6 +1,9 @@
 /** Settings of a Coordinator installation. */
 import type { FirstOwnersJson } from '@witan/manifest';
+import type { ContainerRuntime } from '../container-runtimes.ts';
 import type { Fields } from '../fields.ts';
+
+export { CONTAINER_RUNTIMES, type ContainerRuntime } from '../container-runtimes.ts';
 
 /** The TEE that protects the Coordinators. `simulated` protects nothing (I11). */
 export type InstallTee = 'simulated' | 'snp' | 'tdx' | 'az-snp' | 'az-tdx';
@@ -12,12 +15,6 @@ export function isOnAzure(tee: string | undefined): tee is 'az-snp' | 'az-tdx' {
 
 /** The TEE types that have an overlay in the repository's `deploy` directory. */
 export const INSTALL_TEES: readonly InstallTee[] = ['simulated', 'snp', 'tdx'];
-
-/** The container runtimes whose requests a guest policy can accept. The first is the default. */
-export const CONTAINER_RUNTIMES = ['containerd', 'cri-o'] as const;
-
-/** The program that the kubelet asks for containers. A policy accepts the requests of one. */
-export type ContainerRuntime = (typeof CONTAINER_RUNTIMES)[number];
 
 /** The Kubernetes minor version that is assumed as a minimum. */
 export const KUBERNETES_MINOR = 26;

@@ -1,6 +1,6 @@
 import type { ImageConfiguration } from '@witan/oci';
 import type { Fields, Located } from '../fields.ts';
-import type { ContainerRuntime } from '../install/settings.ts';
+import type { ContainerRuntime } from '../container-runtimes.ts';
 import type { FindContents } from './contents.ts';
 
 /** Everything about a pod that its policy depends on. */
