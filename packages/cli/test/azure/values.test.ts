@@ -33,7 +33,7 @@ it.each([
   ['a cut header', sampleUnifiedImage().subarray(0, 100)],
   ['a damaged kernel', sampleUnifiedImage(256, { '.linux': 'text' })],
 ])('asks for the unified kernel image if it gets %s', async (_what, content) => {
-  const { stderr } = await scene.witan('azure-values', await scene.put('bad.efi', content));
+  const { stderr } = await fixture.witan('azure-values', await fixture.put('bad.efi', content));
   expect(stderr).toContain('BOOTX64.EFI');
   expect(stderr).not.toContain('vmlinuz');
 });
