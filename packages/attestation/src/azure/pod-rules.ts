@@ -55,6 +55,11 @@ export function parseAzurePodValues(value: unknown, path: string): AzurePodValue
   }
   if (INIT_DATA_PCR in pcrs) throw invalid('pcrs.8', 'initData instead', 'a list');
   if (initData === undefined) throw invalid('initData', 'SHA-256 of the initdata', 'nothing');
+  // One key signs several products, each with its own SVNs, and only a paravisor guards the PCRs.
+  if (values.tee === 'az-snp' && values.hardware.measurement.length === 0) {
+    const open = (['familyId', 'imageId'] as const).find((id) => !(id in values.hardware));
+    if (open) throw invalid(`hardware.${open}`, 'that of the paravisor, or measurement', 'nothing');
+  }
   return values as AzurePodValues;
 }
 

@@ -14,6 +14,8 @@ const hardware = {
   ...referenceJson(milan),
   measurement: undefined,
   idKeyDigest: [toHex(idKeyDigest)],
+  familyId: ['f1'.repeat(16)],
+  imageId: ['1d'.repeat(16)],
 };
 const values = { tee: 'az-snp', hardware, pcrs, initData: toHex(digest) };
 
@@ -28,6 +30,8 @@ it.each<readonly [string, object]>([
   ['initData', { initData: undefined }],
   ['hardware.measurement', { hardware: { ...hardware, idKeyDigest: undefined } }],
   ['hardware.idKeyDigest', { hardware: { ...hardware, idKeyDigest: ['00'.repeat(48)] } }],
+  ['hardware.familyId', { hardware: { ...hardware, familyId: undefined } }],
+  ['hardware.imageId', { hardware: { ...hardware, imageId: undefined } }],
 ])('refuses values that leave %s open', (path, changes) => {
   const error = { fields: expect.objectContaining({ path: `pod.${path}` }) as object };
   expect(() => parseAzurePodValues({ ...values, ...changes }, 'pod')).toThrow(
@@ -49,6 +53,9 @@ it('accepts a new paravisor of the same signer, and of no other (I14)', () => {
   expect(outcomeOf(updated, { ...values, hardware: pinned })).toBe('SNP_MEASUREMENT');
   const unsigned = snpEvidence({ report: { measurement }, quote: { pcrs: quoted } });
   expect(outcomeOf(unsigned, values)).toBe('SNP_ID_KEY');
+  const report = { measurement, idKeyDigest, familyId: new Uint8Array(16) };
+  const product = snpEvidence({ report, quote: { pcrs: quoted } });
+  expect(outcomeOf(product, values)).toBe('SNP_IMAGE_IDENTITY');
 });
 
 it.each([4, 8, 9, 11, 12])('refuses a VM with another PCR %i', (pcr) => {

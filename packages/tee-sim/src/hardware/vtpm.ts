@@ -105,7 +105,12 @@ export function simulatedAzureValues(
     ...(hostData !== undefined && { initData: hostData }),
   };
   if (tdxRoots === undefined) {
-    const paravisor = { idKeyDigest: [toHex(PARAVISOR.idKeyDigest)], hostData: '00'.repeat(32) };
+    const paravisor = {
+      idKeyDigest: [toHex(PARAVISOR.idKeyDigest)],
+      familyId: ['00'.repeat(16)],
+      imageId: ['00'.repeat(16)],
+      hostData: '00'.repeat(32),
+    };
     return { tee: 'az-snp', hardware: { ...platform, ...paravisor }, ...pod };
   }
   const zero = '00'.repeat(48);
