@@ -75,6 +75,17 @@ describe('with real evidence', DATA.needed, () => {
     );
   });
 
+  it('gives each family of paravisors its own key and minimum SVN', async () => {
+    const files = ['snp-live.json', 'snp-report-v2.json'].map((name) => join(DATA.path, name));
+    const argv = files.flatMap((file) => ['--evidence', file]);
+    const common = ['--at', '2026-06-01', '--endorsements', join(DATA.path, 'collateral')];
+    const { value } = await fixture.json('azure-values', image, ...argv, ...common);
+    expect(value['referenceValues']).toMatchObject([
+      { hardware: { familyId: ['022120'.padEnd(32, '0')], guestSvnMinimum: 10 } },
+      { hardware: { familyId: ['01'.padEnd(32, '0')], guestSvnMinimum: 5 } },
+    ]);
+  });
+
   it('passes the vectors', async () => {
     const outcomes = await runAzurePodVectors(DATA.path);
     expect(outcomes.length).toBeGreaterThan(3);

@@ -103,12 +103,16 @@ async function digestOf(path: string): Promise<string> {
   return initDataDigest(await readBounded({ path, what: 'initdata' }, INITDATA_BYTES_MAX));
 }
 
-/** One entry for each TEE in the evidence. */
+/** One entry for TDX, and one for each family on SEV-SNP, because their SVNs are unrelated. */
 function paravisors(claims: readonly Claims[], options: AzureValuesOptions): readonly Fields[] {
   const snp = claims.filter((one) => one.tee === 'snp');
   const tdx = claims.filter((one) => one.tee === 'tdx');
+  const families = Map.groupBy(snp, ({ familyId, imageId }) => familyId + imageId);
   return [
-    ...(snp.length === 0 ? [] : [{ tee: 'az-snp', hardware: snpParavisor(snp, options) }]),
+    ...[...families.values()].map((reports) => ({
+      tee: 'az-snp',
+      hardware: { ...snpParavisor(reports, options), ...snpMinimums(snp, options) },
+    })),
     ...(tdx.length === 0 ? [] : [{ tee: 'az-tdx', hardware: tdxParavisor(tdx, options) }]),
   ];
 }
@@ -123,7 +127,6 @@ function snpParavisor(reports: readonly SnpClaims[], options: AzureValuesOptions
     imageId: distinct(reports.map(({ imageId }) => imageId)),
     guestSvnMinimum: Math.min(...reports.map(({ guestSvn }) => guestSvn)),
     hostData: reports[0]?.configDigest ?? '',
-    ...snpMinimums(reports, options),
   };
 }
 
