@@ -109,6 +109,18 @@ it.each([
     expect(subjectsOf(said, id, 'missing')).toEqual([]);
 });
 
+it('keeps the guests on bare metal in an upgrade on Azure', async () => {
+  await install('az-snp', ...azure, ...metal);
+  const upgrade = ['--upgrade-from', desk.path('values.json'), '--runtime-class=kata-remote-b'];
+  expect((await install('az-snp', ...upgrade)).stdout).toContain('kata-remote-b');
+  const said = await generate(CLOUD + METAL);
+  expect(said.code, said.stdout).toBe(0);
+});
+
+it('refuses a single replica, whose every restart would be a total loss (I14)', async () => {
+  expect((await install('az-snp', ...azure, '--replicas=1')).stderr).toMatch(/CLI_USAGE.*memory/);
+});
+
 it('reports initdata for bare metal that a manifest accepts on Azure', async () => {
   await desk.write('guest.json', { coordinators: GUEST, workload: AZURE });
   await install('snp', ...metal);

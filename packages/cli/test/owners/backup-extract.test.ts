@@ -21,6 +21,8 @@ const GUEST = {
   measurement: ['cd'.repeat(48)],
 };
 const CLUSTER = clusterId('ab'.repeat(32));
+/** On Azure, `hostData` is zero. */
+const DIGEST = /"(?:hostData|initData)": "(?!0{64})(\w+)"/;
 const APP = `apiVersion: v1
 kind: Pod
 metadata: { name: app }
@@ -54,7 +56,7 @@ async function installAndSave(...options: readonly string[]): Promise<string> {
   const yaml = await must('install', ...hardware, ...image, ...values, ...owner, ...options);
   const app = ['-f', await desk.write('app.yaml', APP), '--no-policy'];
   await must('generate', ...app, '--out', desk.path('made'), ...owner, ...values);
-  const digest = sha256Hex(/"hostData": "(\w+)"/.exec(await desk.read('values.json'))?.[1] ?? '');
+  const digest = sha256Hex(DIGEST.exec(await desk.read('values.json'))?.[1] ?? '');
   const entries = readInitdata(await readFile(desk.path('coordinator-initdata', digest)));
   const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const validity = { notBefore: unixMillis(1e12), notAfter: unixMillis(2e12) };
@@ -127,6 +129,19 @@ it('finds the container runtime, which only the omitted policy names', async () 
   expect((await extract('--unverified')).code).toBe(0);
   expect(await desk.read('out', 'coordinators.yaml')).toBe(yaml);
   expect(await desk.read('out', 'witan-reference-values.json')).toContain('"cri-o"');
+});
+
+it('reinstalls Coordinators on Azure whose workloads are all on bare metal', async () => {
+  const pcrs = Object.fromEntries([4, 9, 11, 12].map((pcr) => [pcr, ['ab'.repeat(32)]]));
+  const image = { tee: 'az-snp', hardware: { ...GUEST, hostData: '00'.repeat(32) }, pcrs };
+  const azure = ['--azure-values', await desk.write('azure.json', [image]), '--hardened-image'];
+  const yaml = await installAndSave('--tee=az-snp', ...azure, '--container-runtime=cri-o');
+  const said = await extract('--unverified');
+  expect(said.code, said.stderr).toBe(0);
+  expect(await desk.read('out', 'coordinators.yaml')).toBe(yaml);
+  expect(JSON.parse(await desk.read('out', 'witan-reference-values.json'))).toMatchObject(
+    JSON.parse(await desk.read('values.json')) as object,
+  );
 });
 
 it('asks for the settings that a backup leaves out', async () => {

@@ -1,7 +1,7 @@
 /** `witan backup extract`: writes the files that reinstall a backup's Coordinators. */
 import { join } from 'node:path';
 import { fromUtf8 } from '@witan/core';
-import { installation, isOnAzure, SIMULATED_RUNTIME } from '@witan/kubernetes';
+import { installation, isOnAzure, isPeerPodClass, SIMULATED_RUNTIME } from '@witan/kubernetes';
 import { CONTAINER_RUNTIMES } from '@witan/kubernetes/settings';
 import { GUEST_ENTRIES, POLICY_ENTRY, SETTINGS_ENTRY, type FirstOwnersJson } from '@witan/manifest';
 import type { CommandContext } from '../../context.ts';
@@ -163,7 +163,9 @@ function imagesOf({ manifest }: Contents, { newest, runtimeClass }: Installed): 
   const entries = Object.values(fieldsOf(workloads)).flatMap(
     (one) => fieldsOf(one)['referenceValues'],
   );
-  const texts = (entries.length === 0 ? newest : entries).map((entry) =>
+  // Coordinators and peer pods share their image.
+  const isShared = entries.length === 0 || isPeerPodClass(runtimeClass);
+  const texts = [...(isShared ? newest : []), ...entries].map((entry) =>
     JSON.stringify({
       ...fieldsOf(entry),
       hostData: undefined,

@@ -1,13 +1,13 @@
 /** The parts of `witan install` for peer pods on Azure. */
 import { dirname } from 'node:path/posix';
-import { BACKUPS_KEPT, PEER_POD_CLASS } from '@witan/kubernetes';
+import { BACKUPS_KEPT } from '@witan/kubernetes';
 import type { CommandContext } from '../../context.ts';
 import { missingOption } from '../../errors.ts';
 import { readImages } from '../../images-file.ts';
 import { HARDENED_IMAGE, parseAzureValues } from '../../reference-values/peer-pods.ts';
 import { invalidValues, readValuesJson } from '../../reference-values/reference-values-file.ts';
 import { VERSION } from '../../version.ts';
-import type { MeasuredImages, Values } from './reference-values.ts';
+import type { Values } from './reference-values.ts';
 
 /** The options that name a pod VM image. */
 export interface AzureOptions {
@@ -36,11 +36,10 @@ export async function readPeerPods(options: AzureOptions): Promise<readonly Valu
 export function azureCoordinators(
   tee: string,
   peerPods: readonly Values[] | undefined,
-  runtimeClass: string = PEER_POD_CLASS,
-): Pick<MeasuredImages, 'coordinatorValues' | 'runtimeClass'> {
+): readonly Values[] {
   if (peerPods === undefined) throw missingOption(NO_VALUES);
   const coordinatorValues = peerPods.filter((values) => values['tee'] === tee);
-  if (coordinatorValues.length > 0) return { coordinatorValues, runtimeClass };
+  if (coordinatorValues.length > 0) return coordinatorValues;
   throw invalidValues(NO_VALUES.option, `an entry for ${tee}`, 'none');
 }
 

@@ -14,7 +14,7 @@ import {
   isObject,
   readValuesObject,
 } from '../../reference-values/reference-values-file.ts';
-import type { MeasuredImages, Values } from './reference-values.ts';
+import type { MeasuredImages, Values, WorkloadImages } from './reference-values.ts';
 
 const COORDINATORS = 'Coordinators';
 
@@ -69,9 +69,7 @@ export async function readMeasuredImages(
 }
 
 /** As `readMeasuredImages`, where only workloads run on these guests. */
-export async function readWorkloadImages(
-  path: string,
-): Promise<Pick<MeasuredImages, 'workloadValues' | 'guests'>> {
+export async function readWorkloadImages(path: string): Promise<WorkloadImages> {
   const document = await readValuesObject(path);
   const { guests, workload = 'tee' in document ? document : document['coordinators'] } = document;
   return guests === undefined

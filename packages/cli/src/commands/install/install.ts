@@ -11,6 +11,7 @@ import {
   type Installation,
   type InstallSettings,
   type InstallTee,
+  PEER_POD_CLASS,
   unsoundCloud,
 } from '@witan/kubernetes';
 import type { CommandContext } from '../../context.ts';
@@ -151,6 +152,9 @@ export async function resolveInstallation(
   }
   const recorded = mergeOptions(options, inUse?.options);
   const plain = settingsOfOptions(recorded);
+  if (isOnAzure(tee) && plain.replicas === 1) {
+    throw usage('--replicas', 'at least 3, because on Azure they keep their data in memory', '1');
+  }
   const registry = recorded.registry === '' ? undefined : recorded.registry;
   const image = options.image ?? (await coordinatorImage(context, tee, registry));
   const services = await servicesOf(options, inUse);
@@ -323,9 +327,12 @@ async function hardwareOf(
     const common = { tee, files: {}, peerPods };
     const path = options.referenceValuesFrom;
     if (isOnAzure(tee)) {
-      const own = kept && !given ? kept : azureCoordinators(tee, peerPods, runtimeClass);
-      const bareMetal = path !== undefined && (await readWorkloadImages(path));
-      return { workloadValues: [], ...kept, ...own, ...bareMetal, ...common };
+      const coordinatorValues =
+        kept && !given ? kept.coordinatorValues : azureCoordinators(tee, peerPods);
+      const bareMetal = path === undefined ? (kept ?? inUse) : await readWorkloadImages(path);
+      const { workloadValues = [], guests } = bareMetal ?? {};
+      const own = { coordinatorValues, runtimeClass: runtimeClass ?? PEER_POD_CLASS };
+      return { ...common, ...own, workloadValues, ...(guests && { guests }) };
     }
     if (kept !== undefined) return { ...kept, ...common };
     const expected = 'the file that witan evidence reference-values writes';

@@ -14,6 +14,7 @@ import { exists, writeOutput } from '../../files.ts';
 import type { MeasuredGuest } from '../../reference-values/guests.ts';
 import { configurationOf } from '../../protections/documents.ts';
 import {
+  bareMetalValues,
   configurationFields,
   readReferenceValues,
   readValuesObject,
@@ -36,6 +37,9 @@ export interface MeasuredImages {
   readonly runtimeClass?: string | undefined;
 }
 
+/** The images of workloads on bare metal. */
+export type WorkloadImages = Pick<MeasuredImages, 'workloadValues' | 'guests'>;
+
 /** Contents of the reference values file. */
 export interface InstalledValues extends MeasuredImages {
   readonly options: RecordedOptions;
@@ -50,7 +54,7 @@ export interface InstalledValues extends MeasuredImages {
 }
 
 /** The Coordinators that a file names: those of the newest installation come first. */
-export interface Installed {
+export interface Installed extends Partial<WorkloadImages> {
   readonly options: Partial<RecordedOptions>;
   /** External services of the newest installation. */
   readonly services: Services;
@@ -65,7 +69,7 @@ export interface Installed {
 /** @throws CliError CLI_FILE_UNREADABLE, CLI_REFERENCE_VALUES_INVALID */
 export async function readInstalled(path: string): Promise<Installed> {
   const values = await readReferenceValues(path);
-  const { coordinators, firstOwners } = values;
+  const { coordinators, firstOwners, guests } = values;
   const digests = values.coordinatorValues.map(configurationOf);
   const { settings, runtimeClass, installation } = await readValuesObject(path);
   return {
@@ -73,6 +77,8 @@ export async function readInstalled(path: string): Promise<Installed> {
     services: installedServices(settings),
     runtimeClass: typeof runtimeClass === 'string' ? runtimeClass : undefined,
     firstOwners,
+    workloadValues: bareMetalValues(values).map(({ fields }) => fields),
+    ...(guests && { guests }),
     peerPods: values.peerPods?.map(({ fields }) => fields),
     newest: coordinators.filter((_, at) => digests[at] === digests[0]),
     replaced: coordinators.filter((_, at) => digests[at] !== digests[0]),

@@ -28,10 +28,7 @@ import {
   type Documents,
   type Initdata,
 } from '../../protections/documents.ts';
-import {
-  bareMetalValues,
-  type ReferenceValuesFile,
-} from '../../reference-values/reference-values-file.ts';
+import type { ReferenceValuesFile } from '../../reference-values/reference-values-file.ts';
 import { blocked, type Live } from './live.ts';
 import type { SimulatedTee } from '../../simulated-tee.ts';
 
@@ -91,8 +88,10 @@ export async function chooseTarget(
     keepsBuild: boolean,
   ): Promise<ResolvedInstallation> => {
     const isSimulated = kept.simulated === true;
+    // On Azure, only --azure-values changes the Coordinators' image.
     const keepsImages =
       keepsBuild ||
+      isOnAzure(kept.tee) ||
       (!isSimulated && given.referenceValuesFrom === undefined && given.runtimeClass === undefined);
     const all = {
       ...kept,
@@ -181,13 +180,13 @@ function newestEntries({ installed, manifest }: Before): readonly unknown[] {
 }
 
 function keptImages(before: Before): MeasuredImages {
-  const { guests } = before.values;
+  const { workloadValues = [], guests, runtimeClass } = before.installed;
   return {
     // `coordinatorsWith` replaces their digest.
     coordinatorValues: newestEntries(before).map(fieldsOf),
-    workloadValues: bareMetalValues(before.values).map(({ fields }) => fields),
+    workloadValues,
     ...(guests && { guests }),
-    runtimeClass: before.installed.runtimeClass,
+    runtimeClass,
   };
 }
 
