@@ -2,7 +2,14 @@
 import type { TeeChoice } from './reference-values.ts';
 
 /** The TEE choices for a cluster. */
-export const TEE_CHOICES: readonly TeeChoice[] = ['snp', 'tdx', 'mixed', 'azure', 'hybrid'];
+export const TEE_CHOICES: readonly TeeChoice[] = [
+  'snp',
+  'tdx',
+  'mixed',
+  'azure',
+  'azure-tdx',
+  'hybrid',
+];
 
 /** Default directory of a cluster. */
 export const DIRECTORY = '.witan/dev';

@@ -11,7 +11,7 @@ const USAGE = `Usage: npm run quickstart -- [options]
 Shows the whole life of a Witan deployment on this machine, with a simulated TEE.
 
   --json           print the summary as one JSON object on standard output
-  --tee KIND       what it runs on: snp, tdx, mixed, azure or hybrid (default snp)
+  --tee KIND       what it runs on: snp, tdx, mixed, azure, azure-tdx or hybrid (default snp)
   --keep           leave the cluster running and print how to use it
   --directory DIR  where to put everything (default .witan/quickstart)
   --help           show this text

@@ -14,13 +14,14 @@ export type Tee = EvidenceKind;
  * The TEE choice of a development cluster. `mixed` bootstraps on SEV-SNP, because bootstrap needs a
  * single hardware type, and its manifest accepts TDX too. `hybrid` adds TDX on Azure instead.
  */
-export type TeeChoice = 'snp' | 'tdx' | 'mixed' | 'azure' | 'hybrid';
+export type TeeChoice = 'snp' | 'tdx' | 'mixed' | 'azure' | 'azure-tdx' | 'hybrid';
 
 const ACCEPTED: Readonly<Record<TeeChoice, readonly [Tee, ...Tee[]]>> = {
   snp: ['snp'],
   tdx: ['tdx'],
   mixed: ['snp', 'tdx'],
   azure: ['az-snp'],
+  'azure-tdx': ['az-tdx'],
   hybrid: ['snp', 'az-tdx'],
 };
 

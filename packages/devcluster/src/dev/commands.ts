@@ -16,7 +16,8 @@ export const DEV_COMMANDS: readonly Definition[] = [
       '--replicas <n>':
         'number of Coordinators: 1, 3, 5 or 7 (default: 3, or the stopped cluster’s)',
       '--tee <kind>':
-        'simulated TEE: snp, tdx, mixed, azure or hybrid (default: snp, or the stopped cluster’s)',
+        'simulated TEE: snp, tdx, mixed, azure, azure-tdx or hybrid (default: snp, or the ' +
+        'stopped cluster’s)',
       '--key-broker <port>':
         'serve the key broker on this port at witan-0, and on the next ports at the other slots',
     },
