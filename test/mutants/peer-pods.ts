@@ -105,6 +105,7 @@ export const PEER_POD_FAULTS: readonly FaultGroup[] = [
       'any-pcrs': ["throw invalid('pcrs', required, 'any')", 'return values'],
       'unextended-pcr': ['pcrs[pcr].includes(UNEXTENDED)', 'false'],
       'listed-pcr-8': ['INIT_DATA_PCR in pcrs', 'false'],
+      'any-signed-image': ['if (open) throw', 'if (false) throw'],
       'initdata-optional': ['initData === undefined', 'false'],
     },
   },
