@@ -5,7 +5,6 @@ import { dirname, join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { run } from '@witan/cli';
 import { demandDescribed } from '@witan/cli/testing';
-import type { Deployment } from '@witan/devcluster';
 import { ApiServer } from '../../packages/kubernetes/test/support/api-server.ts';
 
 /** The result of a command. */
@@ -13,6 +12,12 @@ export interface CommandResult {
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
+}
+
+/** The Coordinators, and the key of their owner. */
+interface Deployment {
+  readonly cluster: { readonly endpoints: readonly string[] };
+  readonly ownerKeyFile: string;
 }
 
 /** A revision as Helm stores it. */
