@@ -55,7 +55,7 @@ it('refuses a text that is missing, or there twice', () => {
 });
 
 describe('a seeded bug', () => {
-  const suite = scenarioSuite('vote_once_per_term.txt');
+  const suite = scenarioSuite('elections/vote_once_per_term.txt');
   const file = 'packages/raft-ts/src/protocol/election.ts';
   const from = 'import { commitHint, learnCommit }';
   const harmless: SeededBug = {

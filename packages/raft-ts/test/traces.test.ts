@@ -40,7 +40,7 @@ describe('traces that are accepted', () => {
     expect(replay(events)).toEqual({ events: events.length, violation: undefined });
   });
 
-  it.each(['figure_8_no_commit_by_counting.txt', 'conf_change_joint_auto_leave.txt'])(
+  it.each(['replication/figure_8_no_commit_by_counting.txt', 'membership/conf_change_joint_auto_leave.txt'])(
     'of the script %s',
     (name) => {
       expect(replay(script(name)).violation).toBeUndefined();
@@ -48,7 +48,7 @@ describe('traces that are accepted', () => {
   );
 
   it('survive being written and read', () => {
-    const events = script('vote_once_per_term.txt');
+    const events = script('elections/vote_once_per_term.txt');
     const text = events.map((event) => `${traceLine(event)}\n`).join('');
     expect(JSON.parse(text.split('\n')[0] ?? '')).toMatchObject({
       tag: 'trace',
@@ -66,7 +66,7 @@ describe('traces that are accepted', () => {
 });
 
 describe('planted mistakes are rejected', () => {
-  const events = script('figure_8_no_commit_by_counting.txt');
+  const events = script('replication/figure_8_no_commit_by_counting.txt');
   const named = (name: string) => (event: TraceEvent) => event.name === name;
 
   it('a leader without votes', () => {
@@ -126,7 +126,7 @@ describe('planted mistakes are rejected', () => {
   });
 
   it('a restart with an older vote (a disk that was rolled back)', () => {
-    const restarted = script('restart_keeps_vote_and_log.txt');
+    const restarted = script('elections/restart_keeps_vote_and_log.txt');
     const at = restarted.findLastIndex(named('InitState'));
     const wrong = restarted.map((event, position) =>
       position === at ? { ...event, state: { ...event.state, vote: '0' } } : event,

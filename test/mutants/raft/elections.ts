@@ -8,7 +8,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
     from: '    core.vote === message.from ||\n',
     to: '    true ||\n    core.vote === message.from ||\n',
     breaks: 'at most one vote per term',
-    script: 'vote_once_per_term.txt',
+    script: 'elections/vote_once_per_term.txt',
   },
   {
     name: 'vote-not-remembered',
@@ -58,7 +58,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
     from: "  if (hasUnappliedConfChange(core)) return 'unapplied-conf-change';\n",
     to: '',
     breaks: 'no campaign while a committed membership change is not applied (etcd raft issue 469)',
-    script: 'no_campaign_with_unapplied_conf_change.txt',
+    script: 'elections/no_campaign_with_unapplied_conf_change.txt',
   },
   {
     name: 'joint-election-by-incoming-half',
@@ -68,7 +68,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
       'const result = jointVoteResult(' +
       '{ ...core.tracker.membership.voters, outgoing: new Set() }, (id)',
     breaks: 'a joint election needs both majorities (thesis, section 4.3)',
-    script: 'joint_election_needs_both_majorities.txt',
+    script: 'membership/joint_election_needs_both_majorities.txt',
   },
   {
     name: 'prevote-raises-term',
@@ -183,7 +183,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
     from: "if (type === 'MsgAppResp' || type === 'MsgVoteResp' || type === 'MsgPreVoteResp') {",
     to: 'if (message.to === this.id) {',
     breaks: 'votes and acknowledgements leave once what they promise is durable (paper, figure 2)',
-    script: 'vote_not_released_before_durable.txt',
+    script: 'elections/vote_not_released_before_durable.txt',
   },
   {
     name: 'refused-vote-commits-blindly',

@@ -8,7 +8,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     from: "  if (core.pendingConfIndex > core.log.applied) return 'earlier-change-unapplied';\n",
     to: '',
     breaks: 'one membership change at a time (thesis, section 4.1)',
-    script: 'one_conf_change_at_a_time.txt',
+    script: 'membership/one_conf_change_at_a_time.txt',
   },
   {
     name: 'new-leader-forgets-pending-change',
@@ -126,7 +126,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       '  }\n' +
       '  if (false) {',
     breaks: 'a snapshot never undoes a commit',
-    script: 'stale_snapshot_ignored.txt',
+    script: 'snapshots/stale_snapshot_ignored.txt',
   },
   {
     name: 'age-of-snapshot-not-checked',

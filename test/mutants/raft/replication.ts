@@ -8,7 +8,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     from: '  if (!core.log.matchesTerm(index, core.term)) return false;\n',
     to: '',
     breaks: 'only entries of the own term are committed by counting (paper, figure 8)',
-    script: 'figure_8_no_commit_by_counting.txt',
+    script: 'replication/figure_8_no_commit_by_counting.txt',
   },
   {
     name: 'joint-commit-by-incoming-half',
@@ -16,7 +16,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     from: 'jointCommittedIndex(membership.voters, (id)',
     to: 'jointCommittedIndex({ ...membership.voters, outgoing: new Set() }, (id)',
     breaks: 'a joint commit needs both majorities (thesis, section 4.3)',
-    script: 'joint_commit_needs_both_majorities.txt',
+    script: 'membership/joint_commit_needs_both_majorities.txt',
   },
   {
     name: 'commit-by-minority',
@@ -59,7 +59,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     from: 'this.commitTo(Math.min(leaderCommit, lastNew));',
     to: 'this.commitTo(Math.min(leaderCommit, this.lastIndex()));',
     breaks: 'a follower commits no further than the last new entry (paper, figure 2)',
-    script: 'commit_clamped_to_last_new_entry.txt',
+    script: 'replication/commit_clamped_to_last_new_entry.txt',
   },
   {
     name: 'heartbeat-commit-not-clamped',
@@ -74,7 +74,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     from: 'entries.find((entry) => !this.matchesTerm(entry.index, entry.term));',
     to: 'entries[0];',
     breaks: 'entries that agree stay in the log (paper, figure 2)',
-    script: 'append_keeps_matching_tail.txt',
+    script: 'replication/append_keeps_matching_tail.txt',
   },
   {
     name: 'conflicting-tail-kept',
@@ -203,7 +203,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     from: "  if (core.leadTransferee !== NO_NODE) throw dropped('transfer-under-way');\n",
     to: '',
     breaks: 'no proposals during a transfer (thesis, section 3.10)',
-    script: 'transfer_refuses_proposals.txt',
+    script: 'elections/transfer_refuses_proposals.txt',
   },
   {
     name: 'timeout-now-to-lagging-target',
@@ -211,7 +211,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     from: '  if (progress.match === core.log.lastIndex()) sendTimeoutNow(core);\n  else sendAppend',
     to: '  sendTimeoutNow(core);\n' + '  if (progress.match !== core.log.lastIndex()) sendAppend',
     breaks: 'the target holds the whole log before it campaigns (thesis, section 3.10)',
-    script: 'transfer_waits_for_caught_up_target.txt',
+    script: 'elections/transfer_waits_for_caught_up_target.txt',
   },
   {
     name: 'timeout-now-at-any-acknowledgement',

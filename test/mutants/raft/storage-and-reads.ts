@@ -11,7 +11,7 @@ export const STORAGE_AND_READ_MUTANTS: readonly Mutant[] = [
       '    core.log.unstable.stableTo(message.index, message.logTerm);\n' +
       "  } else if (type === 'MsgStorageAppendResp' && message.snapshot !== undefined) {\n",
     breaks: 'a write asked for in an earlier term releases nothing',
-    script: 'async_append_aba.txt',
+    script: 'replication/async_append_aba.txt',
   },
   {
     name: 'replaced-entries-released',
