@@ -66,8 +66,8 @@ describe('the script format', () => {
   });
 
   it('notices a change of one digit in a recorded output', () => {
-    const [file] = files;
-    const text = readFileSync(file ?? '', 'utf8');
+    const file = join(SCENARIOS, 'replication/append_keeps_matching_tail.txt');
+    const text = readFileSync(file, 'utf8');
     const planted = text.replace('Term:1 Log:1/', 'Term:1 Log:2/');
     expect(planted).not.toBe(text);
     const directives = parseScript(planted);
