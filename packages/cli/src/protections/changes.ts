@@ -1,10 +1,10 @@
 /** What changes behind the digests of a manifest. Nothing is cut off: signers need it all. */
 import { isDeepStrictEqual } from 'node:util';
 import { CONFIG_FIELDS, type ReferenceValues } from '@witan/attestation';
-import { isObject, printable } from '@witan/core';
+import { fieldsOf, isObject, printable } from '@witan/core';
 import { diffPolicies, SANDBOX } from '@witan/kubernetes';
 import { GUEST_ENTRIES } from '@witan/manifest';
-import { configurationOf, fieldsOf, type Documents, type Initdata } from './documents.ts';
+import { configurationOf, type Documents, type Initdata } from './documents.ts';
 import { summaryOfGpus } from './gpu-items.ts';
 import { labelOf, subjectsOf, type Guests } from './subjects.ts';
 

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { wantedConfigDigest, type ReferenceValues } from '@witan/attestation';
-import { CodedError, fromUtf8, isObject } from '@witan/core';
+import { CodedError, fieldsOf, fromUtf8 } from '@witan/core';
 import { rulesOf, type Rules } from '@witan/kubernetes';
 import {
   AGENT_POLICY_ENTRY,
@@ -120,11 +120,6 @@ function isPlain(value: unknown, depth = 0): boolean {
   if (typeof value !== 'object' || value === null) return true;
   if (depth > DEPTH_MAX || Object.hasOwn(value, 'toString')) return false;
   return Object.values(value).every((one) => isPlain(one, depth + 1));
-}
-
-/** The members of an object; none for any other value. */
-export function fieldsOf(value: unknown): Fields {
-  return isObject(value) ? value : {};
 }
 
 function digestOf(bytes: Uint8Array): string {

@@ -9,9 +9,9 @@ import {
   type SnpMinimumTcb,
   type SnpProduct,
 } from '@witan/attestation';
-import { printable } from '@witan/core';
+import { fieldsOf, printable } from '@witan/core';
 import { CliError } from '../errors.ts';
-import { configurationOf, fieldsOf } from './documents.ts';
+import { configurationOf } from './documents.ts';
 import { firmwareOf } from './gpu-items.ts';
 import { COORDINATORS, subjectsOf, type Guests } from './subjects.ts';
 

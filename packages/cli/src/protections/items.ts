@@ -1,6 +1,6 @@
 /** The items of the list of protections that follow from a guest's initdata. */
 import { posix } from 'node:path';
-import { isObject } from '@witan/core';
+import { fieldsOf, isObject } from '@witan/core';
 import { isLoginHostReadable, parseTransitSettings } from '@witan/keys';
 import {
   coordinatorProblems,
@@ -16,7 +16,7 @@ import {
 } from '@witan/kubernetes';
 import { describeBinding } from './binding.ts';
 import { currentPod, isInPlace, unmetIn } from './conditions.ts';
-import { fieldsOf, type Initdata } from './documents.ts';
+import type { Initdata } from './documents.ts';
 
 /**
  * `missing`: a protection that Witan offers is absent or cannot be confirmed. `host`: the host

@@ -1,10 +1,10 @@
 /** The service mesh as signers and verifiers see it: every call, and every exception. */
-import { isObject } from '@witan/core';
+import { fieldsOf, isObject } from '@witan/core';
 import { isLocalhostFixed, isOwnContainer, SANDBOX, type Rules } from '@witan/kubernetes';
 import { endpointText, targetsOfCall, type Mesh, type MeshWorkload } from '@witan/manifest';
 import type { GraphEdge } from '@witan/telemetry';
 import { isInPlace, unmetIn } from './conditions.ts';
-import { fieldsOf, type Initdata } from './documents.ts';
+import type { Initdata } from './documents.ts';
 import { missingFor, when, type Statement } from './items.ts';
 
 /** A call that a manifest allows, or that an update no longer allows. */

@@ -1,6 +1,6 @@
 /** `witan backup extract`: writes the files that reinstall a backup's Coordinators. */
 import { join } from 'node:path';
-import { fromUtf8 } from '@witan/core';
+import { fieldsOf, fromUtf8 } from '@witan/core';
 import { installation, isOnAzure, isPeerPodClass, SIMULATED_RUNTIME } from '@witan/kubernetes';
 import { CONTAINER_RUNTIMES } from '@witan/kubernetes/settings';
 import { GUEST_ENTRIES, POLICY_ENTRY, SETTINGS_ENTRY, type FirstOwnersJson } from '@witan/manifest';
@@ -17,7 +17,6 @@ import {
 import type { Installed, MeasuredImages, Values } from '../install/reference-values.ts';
 import { installedServices } from '../install/services.ts';
 import { shellWord } from '../../output/shell-word.ts';
-import { fieldsOf } from '../../protections/documents.ts';
 import { coordinatorsIn, digestIn } from '../upgrade/target.ts';
 import { VERSION } from '../../version.ts';
 import { checkSigner, readBackupFile, type Contents } from './file.ts';

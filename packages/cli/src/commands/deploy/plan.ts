@@ -5,8 +5,8 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isOwnContainer } from '@witan/kubernetes';
+import { fieldsOf } from '@witan/core';
 import { CliError } from '../../errors.ts';
-import { fieldsOf } from '../../protections/documents.ts';
 import { initdataOf, isKind, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
 import { progressOf } from './progress.ts';
 import { SERVER_SIDE, type Steps } from '../../kubernetes/steps.ts';

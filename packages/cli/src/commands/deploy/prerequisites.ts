@@ -1,5 +1,5 @@
 /** Objects that must exist before the API server can validate others. None of them starts a pod. */
-import { fieldsOf } from '../../protections/documents.ts';
+import { fieldsOf } from '@witan/core';
 import { isKind, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
 import type { Steps } from '../../kubernetes/steps.ts';
 

@@ -1,10 +1,9 @@
 /** Reads from Kubernetes what `doctor` compares with the manifest. The host can forge all of it. */
-import { isObject } from '@witan/core';
+import { fieldsOf, isObject } from '@witan/core';
 import { ADMISSION_POLICY, ADMISSION_POLICY_MINOR, ALLOW_UNPROTECTED } from '@witan/kubernetes';
 import type { CommandContext } from '../../context.ts';
 import { initdataOf, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
 import { tryKubectl } from '../../kubectl/kubectl.ts';
-import { fieldsOf } from '../../protections/documents.ts';
 import type { Finding } from './findings.ts';
 
 /** The pods of a cluster. */

@@ -2,9 +2,10 @@
 import { INITIALIZER_NAME, WORKLOAD_NAME } from '@witan/kubernetes';
 import { INITDATA_ANNOTATION, POLICY_ENTRY } from '@witan/manifest';
 import type { ValidatedManifest, Workload } from '@witan/manifest';
+import { fieldsOf } from '@witan/core';
 import { initdataOf, isActive, type KubeObject } from '../../kubernetes/objects.ts';
 import { lastLine } from '../../kubectl/kubectl.ts';
-import { configurationOf, fieldsOf } from '../../protections/documents.ts';
+import { configurationOf } from '../../protections/documents.ts';
 import type { Documents, Initdata } from '../../protections/documents.ts';
 import type { Finding } from './findings.ts';
 import { originOf, workloadWith, type KnownManifests } from './origins.ts';

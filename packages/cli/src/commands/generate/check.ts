@@ -1,11 +1,11 @@
 /** `witan generate --check`: fails if a run would change a file. */
 import { readFile } from 'node:fs/promises';
 import { gunzipSync } from 'node:zlib';
-import { bytesEqual } from '@witan/core';
+import { bytesEqual, fieldsOf } from '@witan/core';
 import { INITDATA_BYTES_MAX } from '@witan/manifest';
 import { CliError } from '../../errors.ts';
 import { Problems } from '../../problems.ts';
-import { documentsOf, fieldsOf } from '../../protections/documents.ts';
+import { documentsOf } from '../../protections/documents.ts';
 import { staleFiles, type OutputFile, type Outputs } from './outputs.ts';
 
 /** Base64-encoded gzip, as in the initdata annotation. */

@@ -6,7 +6,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { DeploymentFile } from '@witan/kubernetes';
-import { fieldsOf } from '../../protections/documents.ts';
+import { fieldsOf } from '@witan/core';
 import { RECORD_ANNOTATION } from './record.ts';
 import type { Rendering } from './render.ts';
 

@@ -1,12 +1,11 @@
 /** The held Secrets of a chart: which values to import, and what Kubernetes gets instead. */
 import { createHash, randomBytes } from 'node:crypto';
 import type { SecretStatus } from '@witan/client';
-import { bytesEqual, isObject } from '@witan/core';
+import { bytesEqual, fieldsOf, isObject } from '@witan/core';
 import { objectsOf, readSources, secretKeysIn, toYaml } from '@witan/kubernetes';
 import type { DeploymentFile, SecretKey } from '@witan/kubernetes';
 import { isImportable } from '../deploy/secrets.ts';
 import { CliError } from '../../errors.ts';
-import { fieldsOf } from '../../protections/documents.ts';
 import { generatedValueWarnings } from '../../secrets/rendered-values.ts';
 import type { Values } from '../../secrets/values.ts';
 import type { Inputs } from './record.ts';

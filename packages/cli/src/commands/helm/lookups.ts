@@ -2,9 +2,8 @@
  * The host answers a chart's `lookup`, and could add anything to the pods that the owner signs. A
  * rendering may differ from one without the cluster only where the chart generates a value.
  */
-import { clip, isObject } from '@witan/core';
+import { clip, fieldsOf, isObject } from '@witan/core';
 import { objectsOf, readSources, type DeploymentFile } from '@witan/kubernetes';
-import { fieldsOf } from '../../protections/documents.ts';
 import type { OfflineRenderer } from './render.ts';
 
 /** What a rendering is compared with. */

@@ -1,9 +1,10 @@
 /** Conditions under which replacing the Coordinators would lose the quorum or cut off pods. */
 import type { MembersAnswer } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
+import { fieldsOf } from '@witan/core';
 import { initdataOf, type KubeObject } from '../../kubernetes/objects.ts';
 import type { Steps } from '../../kubernetes/steps.ts';
-import { configurationOf, fieldsOf, type Documents } from '../../protections/documents.ts';
+import { configurationOf, type Documents } from '../../protections/documents.ts';
 import { blocked } from './live.ts';
 
 /** The slots that have no reachable voter. */

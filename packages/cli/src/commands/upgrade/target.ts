@@ -5,7 +5,7 @@
 import { dirname } from 'node:path/posix';
 import { isDeepStrictEqual } from 'node:util';
 import { parseReferenceValues } from '@witan/attestation';
-import { fromUtf8 } from '@witan/core';
+import { fieldsOf, fromUtf8 } from '@witan/core';
 import { installation, isOnAzure, type Placement } from '@witan/kubernetes';
 import type { ValidatedManifest } from '@witan/manifest';
 import type { CommandContext } from '../../context.ts';
@@ -22,12 +22,7 @@ import {
   type Installed,
   type MeasuredImages,
 } from '../install/reference-values.ts';
-import {
-  configurationOf,
-  fieldsOf,
-  type Documents,
-  type Initdata,
-} from '../../protections/documents.ts';
+import { configurationOf, type Documents, type Initdata } from '../../protections/documents.ts';
 import type { ReferenceValuesFile } from '../../reference-values/reference-values-file.ts';
 import { blocked, type Live } from './live.ts';
 import type { SimulatedTee } from '../../simulated-tee.ts';

@@ -1,9 +1,9 @@
 /** The guest policies behind a manifest, summarised for each workload. */
 import { isWildcard } from '@witan/manifest';
+import { fieldsOf } from '@witan/core';
 import { changesOf, describeChangeSets } from '../../protections/changes.ts';
 import {
   configurationOf,
-  fieldsOf,
   readDocuments,
   type Documents,
   type Initdata,
