@@ -10,13 +10,11 @@ import {
   field,
   incarnationId,
   sha256Hex,
-  toHex,
   type Generation,
   type IncarnationId,
   type Sha256Hex,
   type SlotName,
 } from '@witan/core';
-import { nodeCrypto } from '@witan/keys';
 import { RECOVERY_HEADER_BYTES_MAX, SLOT_LIST, SLOTS_MAX } from '@witan/manifest';
 
 const LABEL = 'witan/disk-claims/v1';
@@ -49,10 +47,10 @@ const VOTER = field.struct({
   slot: field.slot,
   incarnation: field.checked(hexText, incarnationId),
 });
-const CONFIGURATION = { slots: SLOT_LIST, voters: field.list(SLOTS_MAX * 2, VOTER) };
 const CLAIMS = field.struct<Omit<DiskClaims, 'wrappedSeeds'>>({
   appliedIndex: field.u64,
-  ...CONFIGURATION,
+  slots: SLOT_LIST,
+  voters: field.list(SLOTS_MAX * 2, VOTER),
   generation: field.generationNumber,
   transition: field.checked(hexText, sha256Hex),
   recoveryHeader: field.bytes(RECOVERY_HEADER_BYTES_MAX),
@@ -80,11 +78,4 @@ export function decodeClaims(bytes: Uint8Array): DiskClaims | undefined {
   // An empty list is always written with the original label.
   if (label === LABEL_WITH_WRAPPED && wrappedSeeds.length === 0) return undefined;
   return wrappedSeeds.length === 0 ? claims : { ...claims, wrappedSeeds };
-}
-
-/** A digest of the configuration, for comparing the claims of several disks. */
-export function configurationDigest(claims: DiskClaims): Sha256Hex {
-  const writer = new CanonicalWriter().text('witan/disk-configuration/v1');
-  field.struct(CONFIGURATION).write(writer, claims);
-  return sha256Hex(toHex(nodeCrypto.hash('sha256', writer.finish())));
 }

@@ -27,7 +27,7 @@ import {
 import type { RecoveryHeader } from '@witan/manifest';
 import { LogChain, encodeDurableRecord, encodeSeeds, type HashParts } from '@witan/replica';
 import { encodeSnapshot, nodeId, type Entry } from 'raft-ts';
-import { configurationDigest, type DiskClaims } from '../../src/storage/disk-metadata.ts';
+import type { DiskClaims } from '../../src/storage/disk-metadata.ts';
 import { DiskMetadataWriter } from '../../src/storage/disk-metadata-writer.ts';
 import { SealedLog } from '../../src/storage/durable-log.ts';
 import { readFormerLog, readSummaryUnverified } from '../../src/storage/former-log.ts';
@@ -211,7 +211,6 @@ describe('the sealed log of an earlier incarnation', () => {
     const summary = await readSummaryUnverified(directory);
     const mark = { index: 9, term: 2, link: chain.at(9) };
     expect(summary).toEqual({ ...self, mark, claims: claims(6) });
-    expect(configurationDigest(claims(6))).toMatch(/^[0-9a-f]{64}$/);
     expect(await readSummaryUnverified(fresh())).toBeUndefined();
     expect(await readFormerLog(fresh(), seed)).toBeUndefined();
   });
