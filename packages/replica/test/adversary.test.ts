@@ -1,18 +1,7 @@
-import type { ReferenceValues } from '@witan/attestation';
+import { epoch, Secret, sha256Hex, slotName, utf8, type Crypto, type SlotName } from '@witan/core';
+import { NO_TRANSITION } from '@witan/manifest';
 import {
-  epoch,
-  incarnationId,
-  Secret,
-  sha256Hex,
-  slotName,
-  utf8,
-  type Crypto,
-  type SlotName,
-} from '@witan/core';
-import { NO_TRANSITION, rememberingParser } from '@witan/manifest';
-import {
-  Replica,
-  withoutRecovery,
+  type Replica,
   type Answer,
   type ConsensusEngine,
   type Genesis,
@@ -20,7 +9,6 @@ import {
   type PeerIdentity,
   type PeerStatus,
 } from '@witan/replica';
-import { nodeIdOf } from '@witan/state-machine';
 import { RecordingDisk, seededRandom, VirtualScheduler } from '@witan/testkit';
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
@@ -30,18 +18,14 @@ import { ChangeLock } from '../src/membership/change-lock.ts';
 import { Directory } from '../src/membership/directory.ts';
 import { MemberLiveness } from '../src/membership/liveness.ts';
 import { clusterIdOf } from '../src/seeds/cluster-id.ts';
-import { plainKeyring } from '../testing/plain-keyring.ts';
+import { createReplica, identityOf } from '../testing/in-memory.ts';
 
 const SLOTS = ['witan-0', 'witan-1', 'witan-2'].map(slotName);
 
 function peer(slot: number, life = 0): PeerIdentity {
-  const digest = createHash('sha256')
-    .update(utf8(`${slot}/${life}`))
-    .digest('hex');
-  const incarnation = incarnationId(digest);
   const name = SLOTS[slot];
   if (name === undefined) throw new Error('no such slot');
-  return { nodeId: nodeIdOf(incarnation), slot: name, incarnation, address: `${name}:1` };
+  return identityOf(name, `${slot}/${life}`);
 }
 
 it('swaps in a newcomer although another slot has a learner that must wait (I2)', async () => {
@@ -163,10 +147,9 @@ function playedReplica(
   const scheduler = new VirtualScheduler();
   const script: Script = { standing, joins: 0, votes: false, deliver: () => false };
   const unreachable = (): Promise<never> => Promise.reject(new Error('unreachable'));
-  const replica = new Replica({
+  const replica = createReplica({
     self: played,
     slots,
-    holdsSealedState: false,
     peers: {
       greet: (slot): Promise<Answer<PeerStatus>> =>
         slot === script.standing.self.slot
@@ -185,26 +168,12 @@ function playedReplica(
       confirmLog: unreachable,
       recover: unreachable,
     },
-    appraisal: { isTwin: () => true, isAccepted: () => true },
-    recovery: withoutRecovery(),
     send: () => true,
     sendSnapshot: () => ({ finished: Promise.resolve('failed'), cancel: () => undefined }),
-    readFormerLog: () => Promise.resolve(undefined),
-    historyPublicKey: (seed) => seed.expose(),
-    setManifest: () => Promise.resolve(undefined),
-    openKeyring: plainKeyring,
     openDurableLog: () => new RecordingDisk(),
     crypto,
     random: seededRandom(1),
-    machine: {
-      parseManifest: rememberingParser({
-        parseReferenceValues: (value) => value as ReferenceValues,
-        crypto,
-      }),
-    },
     scheduler,
-    onEvent: () => undefined,
-    onChange: () => undefined,
     fatal: (error) => {
       throw error;
     },

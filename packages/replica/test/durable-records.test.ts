@@ -12,7 +12,8 @@ import {
   replayDurableLog,
   type HashParts,
 } from '@witan/replica';
-import { RecordingDisk, RecordingSubscriber, VirtualScheduler, messageSink } from '@witan/testkit';
+import { RecordingDisk, VirtualScheduler, messageSink } from '@witan/testkit';
+import { RecordingSubscriber } from '@witan/testkit/compliance';
 import { nodeId, type Entry } from 'raft-ts';
 
 /** Records as the versions wrote them. Never to be changed; a new version adds its own. */

@@ -3,13 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { utf8 } from '@witan/core';
 import type { RawNode } from 'raft-ts';
 import { RaftEngine, type EngineTuning, type Lane } from '@witan/replica';
-import {
-  RecordingDisk,
-  RecordingSubscriber,
-  VirtualScheduler,
-  messageSink,
-  seededRandom,
-} from '@witan/testkit';
+import { RecordingDisk, VirtualScheduler, messageSink, seededRandom } from '@witan/testkit';
+import { RecordingSubscriber } from '@witan/testkit/compliance';
 import { Proposer } from '../src/engine/proposer.ts';
 
 interface Member {

@@ -1,11 +1,8 @@
 /**
- * A small world for replicas: virtual time, a network that can be cut, disks that are lists. It
- * runs the real driver, with a keyring that only marks bytes. A seed makes a run repeatable.
+ * A cluster for unit tests: virtual time, a network that can be cut, and disks that are lists. Faults
+ * happen only where a test asks for them. A seed makes a run repeatable.
  */
-import type { ReferenceValues } from '@witan/attestation';
-import { createHash } from 'node:crypto';
 import {
-  incarnationId,
   slotName,
   utf8,
   type ClusterId,
@@ -13,46 +10,36 @@ import {
   type Epoch,
   type SlotName,
 } from '@witan/core';
+import type { ParseManifest } from '@witan/manifest';
 import {
-  Replica,
   isSameInstance,
   replayDurableLog,
-  withoutRecovery,
   type Answer,
   type ConfirmRequest,
+  type DurableState,
   type Keyring,
+  type MessageOrigin,
   type PeerAppraisal,
-  type PeerCalls,
   type PeerIdentity,
   type RecoveryPorts,
+  type Replica,
   type ReplicaOptions,
-  type SeedReceipt,
   type SeedBundle,
-  type PeerStatus,
-  type SnapshotTransfer,
-  type SnapshotParcel,
   type SnapshotOutcome,
-  type DurableState,
-  type MessageOrigin,
+  type SnapshotParcel,
+  type SnapshotTransfer,
 } from '@witan/replica';
-import type { SeedRotation } from '../src/seeds/seed-rotation.ts';
-import { plainKeyring } from './plain-keyring.ts';
+import { STATE_VERSION } from '@witan/state-machine';
 import { RecordingDisk, VirtualScheduler, seededRandom } from '@witan/testkit';
-import { rememberingParser, type ParseManifest } from '@witan/manifest';
-import { nodeIdOf, STATE_VERSION } from '@witan/state-machine';
-
-/** Real digests, and no valid signature. */
-export const testCrypto: Crypto = {
-  hash: (algorithm, ...parts) => {
-    const hash = createHash(algorithm);
-    for (const part of parts) hash.update(part);
-    return new Uint8Array(hash.digest());
-  },
-  verify: () => false,
-};
-
-/** One build on one kind of hardware. */
-export const ALL_TWINS: PeerAppraisal = { isTwin: () => true, isAccepted: () => true };
+import {
+  createReplica,
+  identityOf,
+  originOf,
+  parseAnyValues,
+  peerCalls,
+  testCrypto,
+  type CallHooks,
+} from './in-memory.ts';
 
 export interface Node {
   readonly slot: SlotName;
@@ -75,22 +62,14 @@ async function readFormerLog(disk: PreviousJournal | undefined): Promise<Durable
   return replayDurableLog(snapshot, records, (...parts) => testCrypto.hash('sha256', ...parts));
 }
 
-/** No evidence is appraised, so reference values may be anything. */
-export const parseAnyValues: ParseManifest = rememberingParser({
-  parseReferenceValues: (value) => value as ReferenceValues,
-  crypto: testCrypto,
-});
-
 /** What a test may put around the replicas. */
-export interface Surroundings {
+export interface Surroundings extends Pick<CallHooks, 'losesSeeds' | 'onHoldStop'> {
   readonly crypto?: Crypto;
   readonly parseManifest?: ParseManifest;
   /** See `ReplicaOptions`. */
   readonly historyPublicKey?: ReplicaOptions['historyPublicKey'];
   /** Where there is a floor keeper. */
   readonly claimEpoch?: NonNullable<ReplicaOptions['claimEpoch']>;
-  /** Whether the next seed does not arrive. */
-  readonly losesSeeds?: (from: PeerIdentity, to: PeerIdentity) => boolean;
   /** Without it, all processes are twins that every manifest accepts. */
   readonly appraisalOf?: (self: PeerIdentity) => PeerAppraisal;
   readonly recoveryOf?: (slot: SlotName) => RecoveryPorts;
@@ -101,12 +80,6 @@ export interface Surroundings {
     clusterId: ClusterId,
     epoch: Epoch,
   ) => Keyring;
-  /** Sees each question about a stop on its way; `unknown` makes its receiver a build of before. */
-  readonly onHoldStop?: (
-    from: PeerIdentity,
-    to: PeerIdentity,
-    forMs: number | 'release',
-  ) => Promise<'unknown' | undefined>;
   /** Whether a message gets lost although nothing is cut. */
   readonly isLost?: (from: PeerIdentity, to: PeerIdentity) => boolean;
   /** Learns which disk an incarnation opens in which epoch. */
@@ -150,25 +123,19 @@ export class World {
   }
 
   start(name: string, options: StartOptions = {}): Node {
-    const slot = slotName(name);
     this.#births += 1;
-    const birth = utf8(`${name}/${this.#births}/${this.#random.bytes(4).join()}`);
-    const incarnation = incarnationId(createHash('sha256').update(birth).digest('hex'));
+    const peer = identityOf(name, `${name}/${this.#births}/${this.#random.bytes(4).join()}`);
     const { version = STATE_VERSION } = options;
-    const peer = { nodeId: nodeIdOf(incarnation), slot, incarnation, address: `${name}:1` };
     const self = version === 0 ? peer : { ...peer, version };
     const disk = new RecordingDisk();
     const node: Node = {
-      slot,
+      slot: self.slot,
       self,
       disk,
       alive: true,
       paused: false,
       hidden: false,
-      replica: new Replica({
-        ...this.#options(self, disk, options.holdsSealedState ?? options.former !== undefined),
-        readFormerLog: () => readFormerLog(options.former),
-      }),
+      replica: this.#createReplica(self, disk, options),
     };
     this.nodes.push(node);
     node.replica.start();
@@ -223,90 +190,36 @@ export class World {
     return { from: node.self.incarnation, value };
   }
 
-  async #holdStop(
-    from: PeerIdentity,
-    slot: SlotName,
-    receiver: string,
-    forMs: number | 'release',
-  ): Promise<{ readonly heldMs: number } | 'unknown'> {
-    const { value } = await this.#call(from, slot, async (node) => {
-      const { cluster } = node.replica;
-      const isIts = cluster !== undefined && node.self.incarnation === receiver;
-      if (!isIts) throw new Error('another incarnation');
-      const answer = await this.#surroundings.onHoldStop?.(from, node.self, forMs);
-      return (
-        answer ?? { heldMs: cluster.stopMark.hold(forMs), leaving: cluster.stopMark.isLeaving }
-      );
-    });
-    return value;
-  }
-
   #isAlive(peer: PeerIdentity): boolean {
     return this.nodes.some(
       (node) => node.self.incarnation === peer.incarnation && node.alive && !node.paused,
     );
   }
 
-  #callsOf(self: PeerIdentity): PeerCalls {
-    return {
-      greet: (slot, own: PeerStatus) => this.#call(self, slot, (node) => node.replica.greeted(own)),
-      deliverGenesis: async (slot, receiver, genesis) => {
-        const answer = await this.#call(self, slot, (node) => {
-          if (node.self.incarnation !== receiver) throw new Error('another incarnation');
-          return node.replica.genesisDelivered(genesis, self.incarnation);
-        });
-        return answer.value;
-      },
-      join: (slot, request) =>
-        this.#call(self, slot, (node) => node.replica.joinAsked(request, self.incarnation)),
-      confirmLog: (slot, request) =>
-        this.#call(self, slot, async (node) => {
-          this.confirmAsked.push(request);
-          const { cluster } = node.replica;
-          if (cluster === undefined) return { kind: 'not-leader' };
-          return cluster.confirmLog(request, self.incarnation);
-        }),
-      deliverSeed: async (slot, receiver, delivery) => {
-        const answer = await this.#call(self, slot, (node) => {
-          const isLost = this.#surroundings.losesSeeds?.(self, node.self) === true;
-          if (node.self.incarnation !== receiver || isLost) throw new Error('lost');
-          return seedTaken(node.replica.cluster, delivery, self.incarnation);
-        });
-        return answer.value;
-      },
-      holdStop: (slot, receiver, forMs) => this.#holdStop(self, slot, receiver, forMs),
-      recover: (slot, receiver, notice) =>
-        this.#call(self, slot, (node) => {
-          if (node.self.incarnation !== receiver) throw new Error('another incarnation');
-          return node.replica.recoveryNoticed(notice, self.incarnation);
-        }),
-    };
-  }
-
-  #options(
-    self: PeerIdentity,
-    disk: RecordingDisk,
-    holdsSealedState: boolean,
-  ): Omit<ReplicaOptions, 'readFormerLog'> {
-    return {
+  #createReplica(self: PeerIdentity, disk: RecordingDisk, options: StartOptions): Replica {
+    const { appraisalOf, recoveryOf, openKeyring, historyPublicKey, claimEpoch } =
+      this.#surroundings;
+    return createReplica({
       self,
       slots: this.#slots,
-      holdsSealedState,
-      peers: this.#callsOf(self),
-      appraisal: this.#surroundings.appraisalOf?.(self) ?? ALL_TWINS,
-      recovery: this.#surroundings.recoveryOf?.(self.slot) ?? withoutRecovery(),
+      holdsSealedState: options.holdsSealedState ?? options.former !== undefined,
+      readFormerLog: () => readFormerLog(options.former),
+      peers: peerCalls(self, (slot, handle) => this.#call(self, slot, handle), {
+        ...this.#surroundings,
+        onConfirmLog: (request) => this.confirmAsked.push(request),
+      }),
+      ...(appraisalOf && { appraisal: appraisalOf(self) }),
+      ...(recoveryOf && { recovery: recoveryOf(self.slot) }),
+      ...(openKeyring && { openKeyring: (...rest) => openKeyring(self, ...rest) }),
+      ...(historyPublicKey && { historyPublicKey }),
+      ...(claimEpoch && { claimEpoch }),
       send: (to, messages) => this.#send(self, to, messages),
       sendSnapshot: (to, parcel) => this.#sendSnapshot(self, to, parcel),
-      openKeyring: (seed, clusterId, epoch) =>
-        this.#surroundings.openKeyring?.(self, seed, clusterId, epoch) ?? plainKeyring(),
       openDurableLog: (_seed, clusterId, epoch) => {
         const own = epoch === 1 ? disk : new RecordingDisk();
         this.#surroundings.onDisk?.(self, clusterId, epoch, own);
         return own;
       },
-      historyPublicKey: this.#surroundings.historyPublicKey ?? ((seed) => seed.expose()),
-      setManifest: () => Promise.resolve(undefined),
-      ...(this.#surroundings.claimEpoch && { claimEpoch: this.#surroundings.claimEpoch }),
       crypto: this.#surroundings.crypto ?? testCrypto,
       random: this.#random,
       machine: {
@@ -318,9 +231,8 @@ export class World {
         const time = this.scheduler.monotonicMs();
         this.events.push(`${time} ${self.slot} ${event} ${JSON.stringify(fields)}`);
       },
-      onChange: () => undefined,
       fatal: (error) => void this.fatal.push(error),
-    };
+    });
   }
 
   #send(from: PeerIdentity, to: PeerIdentity, messages: readonly Uint8Array[]): boolean {
@@ -367,17 +279,9 @@ export class World {
     if (cluster === undefined) return false;
     const delayMs = 1 + ((this.#random.bytes(1)[0] ?? 0) % 3);
     this.scheduler.after(delayMs, () => {
-      const { clusterId, epoch, recoveryHash, seedDigests } = cluster;
       const node = this.#isThere(from, to) ? this.#find(to.slot, from.slot) : undefined;
-      arrive(node, { clusterId, epoch, recoveryHash, seedDigests });
+      arrive(node, originOf(cluster));
     });
     return true;
   }
-}
-
-function seedTaken(
-  cluster: Replica['cluster'],
-  ...delivered: Parameters<SeedRotation['delivered']>
-): SeedReceipt {
-  return cluster?.seedRotation.delivered(...delivered) ?? { accepted: false, code: 'NO_CLUSTER' };
 }

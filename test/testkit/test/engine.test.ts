@@ -1,14 +1,11 @@
 import { RaftEngine } from '@witan/replica';
+import { messageSink, RecordingDisk, seededRandom, VirtualScheduler } from '@witan/testkit';
 import {
   engineCompliance,
-  messageSink,
-  RecordingDisk,
   RecordingSubscriber,
-  seededRandom,
-  VirtualScheduler,
   type EngineGroup,
   type EngineMember,
-} from '@witan/testkit';
+} from '@witan/testkit/compliance';
 import { describe } from 'vitest';
 
 async function settleOn<Value>(

@@ -11,14 +11,14 @@ import {
   type JournalLock,
 } from '@witan/journal';
 import { CrashDevice, CrashFs, blankStoreOn, openStoreOn } from '@witan/journal/testing';
+import { seededRandom } from '@witan/testkit';
 import {
   JOURNAL_DEMANDS,
   MemoryJournalMedium,
   journalCompliance,
-  seededRandom,
   type JournalHooks,
   type JournalMedium,
-} from '@witan/testkit';
+} from '@witan/testkit/compliance';
 
 const SEGMENT_BYTES = 4096;
 const scratch = mkdtempSync(join(tmpdir(), 'witan-compliance-'));

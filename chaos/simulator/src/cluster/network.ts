@@ -1,7 +1,6 @@
 /**
  * The network between processes: loses, repeats, delays and reorders, and can be cut between any
- * two
- * slots in one direction. It changes and invents nothing: channels are attested (I1).
+ * two slots in one direction. It changes and invents nothing: channels are attested (I1).
  */
 import type { SimProcess } from './process.ts';
 import type { SimRandom } from '../random.ts';

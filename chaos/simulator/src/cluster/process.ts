@@ -2,7 +2,6 @@
  * One simulated process: the real replica, with a clock that may be wrong, a disk that may fail,
  * and a life that may end at any call to its surroundings.
  */
-import type { IncarnationId, SlotName } from '@witan/core';
 import type { DurableState, PeerIdentity, Replica, Scheduler } from '@witan/replica';
 import { raftStreams } from '@witan/coordinator/testing';
 import { SimulatedCrash, type CrashFs } from '@witan/journal/testing';
@@ -17,8 +16,6 @@ export interface ProcessOptions {
   readonly world: World;
   readonly slot: number;
   readonly birth: number;
-  readonly slotName: SlotName;
-  readonly incarnation: IncarnationId;
   readonly self: PeerIdentity;
   readonly fs: CrashFs;
 }
@@ -81,7 +78,7 @@ export class SimProcess implements Scheduler, DiskHost {
     this.work = new Work(this.world.options.costs, this.thread, this.register, appliedIndex);
     this.#rateSinceMs = this.world.timeline.nowMs;
     this.steadySinceMs = this.world.timeline.nowMs;
-    const directory = `/data/journal-${options.incarnation.slice(0, 16)}`;
+    const directory = `/data/journal-${options.self.incarnation.slice(0, 16)}`;
     const fs = hostedFs(options.fs, this);
     this.log = new SimDurableLog(directory, fs, this.durable, this.after.bind(this));
   }

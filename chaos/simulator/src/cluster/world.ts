@@ -2,23 +2,26 @@
  * A simulated cluster: slots with their disks, the processes that live and lived in them, and the
  * supervisor that starts a new incarnation when one ends. Everything follows from the seed.
  */
-import { createHash } from 'node:crypto';
-import { CodedError, incarnationId, slotName, utf8, type SlotName } from '@witan/core';
-import {
+import { CodedError, slotName, type SlotName } from '@witan/core';
+import { createKeyring, generationsOf } from '@witan/coordinator/testing';
+import type {
+  DurableState,
+  HashParts,
+  Configuration,
+  EngineTuning,
+  Genesis,
+  PeerIdentity,
   Replica,
-  withoutRecovery,
-  type DurableState,
-  type HashParts,
-  type Configuration,
-  type EngineTuning,
-  type Genesis,
-  type PeerIdentity,
-  type ReplicaOptions,
 } from '@witan/replica';
-import { ALL_TWINS, parseAnyValues, testCrypto } from '@witan/replica/testing';
-import { nodeIdOf } from '@witan/state-machine';
+import {
+  createReplica,
+  identityOf,
+  originOf,
+  plainKeyring,
+  testCrypto,
+} from '@witan/replica/testing';
 import { CrashFs } from '@witan/journal/testing';
-import { peerCalls } from './calls.ts';
+import { callsOf } from './calls.ts';
 import { checkInvention, checkJournal } from './disk-checks.ts';
 import type { DiskImage } from '@witan/journal/testing';
 import { Disk, fated } from './disk.ts';
@@ -29,7 +32,6 @@ import { breakLines } from './connections.ts';
 import { Network, type Noise } from './network.ts';
 import { SimProcess } from './process.ts';
 import { SimRandom } from '../random.ts';
-import { plainKeyring, sealingKeyring } from './keyring.ts';
 import { registerKeyring } from './register.ts';
 import { sendSnapshot } from './snapshots.ts';
 import { Timeline } from '../timeline.ts';
@@ -115,23 +117,13 @@ export class World {
   start(slot: number, as?: SimProcess): SimProcess {
     const birth = this.processes.length;
     const name = this.slotNames[slot] as SlotName;
-    const digest = createHash('sha256').update(utf8(`${this.options.seed}/${name}/${birth}`));
-    const incarnation = as?.self.incarnation ?? incarnationId(digest.digest('hex'));
-    const nodeId = nodeIdOf(incarnation);
-    const self: PeerIdentity = { nodeId, slot: name, incarnation, address: `${name}:1` };
+    const self = as?.self ?? identityOf(name, `${this.options.seed}/${name}/${birth}`);
+    const { nodeId } = self;
     const disk = this.disks[slot] as Disk;
     const fs = new CrashFs(disk.image);
     const holdsSealedState = disk.image.size > 0 && as === undefined;
-    const process = new SimProcess({
-      world: this,
-      slot,
-      birth,
-      slotName: name,
-      incarnation,
-      self,
-      fs,
-    });
-    process.replica = new Replica(this.#replicaOptions(process, disk.image, holdsSealedState));
+    const process = new SimProcess({ world: this, slot, birth, self, fs });
+    process.replica = this.#createReplica(process, disk.image, holdsSealedState);
     this.processes.push(process);
     this.#byNodeId.set(nodeId, process);
     this.names.set(slot, process);
@@ -245,22 +237,14 @@ export class World {
 
   // --- what the replica is given ----------------------------------------------------------------
 
-  #replicaOptions(
-    process: SimProcess,
-    image: DiskImage,
-    holdsSealedState: boolean,
-  ): ReplicaOptions {
+  #createReplica(process: SimProcess, image: DiskImage, holdsSealedState: boolean): Replica {
     const random = new SimRandom(this.options.seed, 1_000 + this.processes.length);
-    return {
+    return createReplica({
       self: process.self,
       slots: this.slotNames,
       holdsSealedState,
-      peers: peerCalls(this, process),
-      appraisal: ALL_TWINS,
-      recovery: withoutRecovery(),
+      peers: callsOf(this, process),
       readFormerLog: () => this.#formerLog(process, image),
-      historyPublicKey: (seed) => seed.expose(),
-      setManifest: () => Promise.resolve(undefined),
       send: (to, messages) => this.#send(process, to, messages),
       sendSnapshot: (to, parcel) =>
         sendSnapshot(this, process, this.#byNodeId.get(to.nodeId), parcel),
@@ -268,7 +252,12 @@ export class World {
         const { incarnation } = process.self;
         const { seals } = this.options;
         const inner = seals
-          ? sealingKeyring({ seed, clusterId, epoch, incarnation })
+          ? createKeyring({
+              clusterId,
+              epoch,
+              incarnation,
+              generations: generationsOf(seed, clusterId),
+            })
           : plainKeyring();
         return registerKeyring(inner, process.register, {
           onApplied: () => {
@@ -286,9 +275,7 @@ export class World {
         });
       },
       openDurableLog: () => process.log,
-      crypto: testCrypto,
       random,
-      machine: { parseManifest: parseAnyValues },
       scheduler: process,
       tuning: this.options.tuning,
       onEvent: (event, fields) => {
@@ -300,7 +287,7 @@ export class World {
       fatal: (error) => {
         this.#fatal(process, error);
       },
-    };
+    });
   }
 
   async #formerLog(process: SimProcess, image: DiskImage): Promise<DurableState | undefined> {
@@ -339,8 +326,7 @@ export class World {
     const cluster = from.replica.cluster;
     if (target?.alive !== true || cluster === undefined) return false;
     if (this.network.isCut(from, target) && this.diskRandom.chance(0.5)) return false;
-    const { clusterId, epoch, recoveryHash, seedDigests } = cluster;
-    const instance = { clusterId, epoch, recoveryHash, seedDigests };
+    const instance = originOf(cluster);
     from.thread.spend(MESSAGE_MS * messages.length);
     const shares =
       messages.length > 1 && this.diskRandom.chance(0.7) ? [messages] : messages.map((m) => [m]);

@@ -128,7 +128,7 @@ export class Network {
       (bytes, arrive) => {
         if (!this.#links.has(link)) return;
         this.#options.onBytes(from.actor, to.actor, bytes);
-        this.#options.time.after(delayMs, to.actor, () => {
+        this.#options.time.afterAs(to.actor, delayMs, () => {
           if (this.#links.has(link)) arrive();
         });
       };

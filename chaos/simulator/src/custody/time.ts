@@ -6,17 +6,12 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers/promises';
+import { EventQueue } from '@witan/testkit';
 
 /** A process or a person. */
 export interface Actor {
   readonly name: string;
   isAlive: boolean;
-}
-
-interface Timer {
-  readonly atMs: number;
-  readonly actor: Actor | undefined;
-  callback: (() => void) | undefined;
 }
 
 const running = new AsyncLocalStorage<Actor | undefined>();
@@ -32,25 +27,19 @@ export function runAs<Value>(actor: Actor | undefined, body: () => Value): Value
   return running.run(actor, body);
 }
 
-export class Time {
-  nowMs = 0;
-  /** Sorted, the next one last. */
-  readonly #timers: Timer[] = [];
+export class Time extends EventQueue {
   /** Work in Node's thread pool. Time stands still until it is done. */
   readonly #pooled: Promise<unknown>[] = [];
 
-  /** @returns a function that cancels the timer */
-  after(delayMs: number, actor: Actor | undefined, callback: () => void): () => void {
-    const timer: Timer = { atMs: this.nowMs + Math.max(0, delayMs), actor, callback };
-    const at = this.#timers.findLastIndex(({ atMs }) => atMs > timer.atMs) + 1;
-    this.#timers.splice(at, 0, timer);
-    return () => {
-      timer.callback = undefined;
-    };
+  /** Sets a timer of this actor. @returns a function that cancels it */
+  afterAs(actor: Actor | undefined, delayMs: number, callback: () => void): () => void {
+    return this.after(delayMs, () => {
+      if (actor?.isAlive !== false) runAs(actor, callback);
+    });
   }
 
   sleep(delayMs: number): Promise<void> {
-    return new Promise((resolve) => this.after(delayMs, currentActor(), resolve));
+    return new Promise((resolve) => this.afterAs(currentActor(), delayMs, resolve));
   }
 
   /** Fires timers in order until `story` has settled. */
@@ -65,12 +54,9 @@ export class Time {
       // A tick that is queued from a microtask runs after all microtasks.
       await new Promise((resolve) => process.nextTick(resolve));
       if (this.#pooled.length > 0) await Promise.allSettled(this.#pooled.splice(0));
-      const timer = isOver ? undefined : this.#timers.pop();
+      const timer = isOver ? undefined : this.advance();
       if (timer === undefined) break;
-      this.nowMs = timer.atMs;
-      if (timer.callback !== undefined && timer.actor?.isAlive !== false) {
-        runAs(timer.actor, timer.callback);
-      }
+      timer.callback();
     }
     if (!isOver) throw new Error('the story waits, and no timer is left');
     await story;
@@ -82,7 +68,7 @@ export class Time {
     Date.now = () => startMs + Math.floor(this.nowMs);
     performance.now = () => this.nowMs;
     const once = (callback: () => void, delayMs = 0): Handle =>
-      new Handle(this.after(delayMs, currentActor(), callback));
+      new Handle(this.afterAs(currentActor(), delayMs, callback));
     const repeat = (callback: () => void, delayMs: number): Handle => {
       const again = (): void => {
         handle.cancel = once(again, delayMs).cancel;
