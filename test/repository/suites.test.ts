@@ -24,9 +24,9 @@ describe('suites', () => {
 
   it.each([
     ['expect(1).toBe(1);', 'shared'],
-    ["vi.mock('node:dns');", 'isolated'],
+    ["vi.mock('node:dns');", 'mocked'],
     ['process.memoryUsage();', 'isolated'],
-    ['vi.useFakeTimers();', 'isolated'],
+    ['vi.useFakeTimers();', 'mocked'],
     ["process.env['HOME'] = '/';", 'isolated'],
   ])('run a file with %s as %s', (source, project) => {
     expect(projectOf('packages/telemetry/test/new.test.ts', source)).toBe(project);
