@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { MESH_PORTS } from '@witan/manifest';
 import { until } from '../machine.ts';
@@ -22,6 +23,8 @@ const PLAN: Plan = {
   },
 };
 const EXCEPT = ['--except', 'front=store:7004'];
+/** Replicas copy each other's reports every two seconds. An earlier kill can lose them. */
+const COPIED_MS = 3000;
 const PRIVATE_NAME = 'customer-4711.example.com';
 
 interface CallList {
@@ -39,7 +42,10 @@ async function isRefused(from: Pod, target: string): Promise<void> {
 }
 
 async function failsWith(command: Promise<unknown>, output: string): Promise<void> {
-  await assert.rejects(command, (error) => inspect(error).includes(output));
+  await assert.rejects(command, (error) => {
+    assert.ok(inspect(error).includes(output), `expected ${output}, found ${inspect(error)}`);
+    return true;
+  });
 }
 
 async function reported(
@@ -63,6 +69,7 @@ async function reported(
 async function restartReplicas(fixture: MeshFixture): Promise<void> {
   const { cluster } = fixture.deployment;
   for (const { slot } of cluster.slots) {
+    await sleep(COPIED_MS);
     await cluster.killSlot(slot);
     await cluster.startSlot(slot);
     await fixture.leader();
