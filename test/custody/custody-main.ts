@@ -2,9 +2,9 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
 import { ATTACKS, playAttack } from './attacks.ts';
 import { CustodyFixture } from './fixture.ts';
+import { parseCommandLine } from '../support/command-line.ts';
 
 const NAMES = Object.keys(ATTACKS);
 const USAGE = `Usage: npm run drill -- custody [--only NAME,…] [--keep] [--json]
@@ -47,7 +47,7 @@ async function playAll(
 }
 
 async function main(): Promise<number> {
-  const { values } = parseArgs({ options: OPTIONS });
+  const { values } = parseCommandLine({ options: OPTIONS }, USAGE);
   if (values.help === true) {
     console.log(USAGE);
     return 0;

@@ -3,7 +3,6 @@
  * receipts, records, images and policies, and looks for anything but a typed refusal or a sound
  * result.
  */
-import { parseArgs } from 'node:util';
 import { fuzzAll as fuzzEvidence } from './attestation/run.ts';
 import { fuzzAll } from './client/run.ts';
 import { dnsTargets } from './dns.ts';
@@ -18,6 +17,7 @@ import { kataTargets } from './kata.ts';
 import { backupTargets } from './backups.ts';
 import { secretTargets } from './secrets.ts';
 import { volumeTargets } from './volumes.ts';
+import { parseCommandLine } from '../support/command-line.ts';
 
 const USAGE = `Usage: npm run fuzz -- [--runs N] [--only TARGET]… [--seed N] [--json]
 
@@ -29,15 +29,18 @@ Example: npm run -s fuzz -- --runs 1000000 --seed 7 --only decodeLeaf
 `;
 
 async function main(): Promise<number> {
-  const { values } = parseArgs({
-    options: {
-      runs: { type: 'string', default: '20000' },
-      seed: { type: 'string', default: '1' },
-      only: { type: 'string', multiple: true },
-      json: { type: 'boolean' },
-      help: { type: 'boolean' },
+  const { values } = parseCommandLine(
+    {
+      options: {
+        runs: { type: 'string', default: '20000' },
+        seed: { type: 'string', default: '1' },
+        only: { type: 'string', multiple: true },
+        json: { type: 'boolean' },
+        help: { type: 'boolean' },
+      },
     },
-  });
+    USAGE,
+  );
   if (values.help === true) {
     process.stdout.write(USAGE);
     return 0;

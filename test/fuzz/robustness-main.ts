@@ -5,7 +5,6 @@
  */
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { parseArgs } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import {
@@ -25,6 +24,7 @@ import { sweepSnp, sweepTdx } from './robustness/sweep.ts';
 import { snpRequestOf } from '../../packages/attestation/testing/vectors/snp.ts';
 import { tdxRequestsOf } from '../../packages/attestation/testing/vectors/tdx.ts';
 import { indexFilesIn } from '../../packages/attestation/testing/vectors/vectors.ts';
+import { parseCommandLine } from '../support/command-line.ts';
 
 const USAGE = `Usage: npm run vectors -- robustness [--all] [--json] [DIR|FILE…]
 
@@ -149,10 +149,13 @@ function alteredResult(
 }
 
 function main(): number {
-  const { values, positionals } = parseArgs({
-    options: { all: { type: 'boolean' }, json: { type: 'boolean' }, help: { type: 'boolean' } },
-    allowPositionals: true,
-  });
+  const { values, positionals } = parseCommandLine(
+    {
+      options: { all: { type: 'boolean' }, json: { type: 'boolean' }, help: { type: 'boolean' } },
+      allowPositionals: true,
+    },
+    USAGE,
+  );
   if (values.help === true) {
     process.stdout.write(USAGE);
     return 0;

@@ -296,6 +296,7 @@ export class MeshFixture {
 export interface Scenario {
   readonly summary: string;
   readonly programs?: readonly string[];
+  readonly pythonModules?: readonly string[];
   /** Whether the capture must contain the marker instead of lacking it. */
   readonly isControl?: boolean;
   /** May return figures to print. */

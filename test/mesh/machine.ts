@@ -9,6 +9,14 @@ const ENTERED = 'WITAN_MESH_NAMESPACES';
 const TIMEOUT_MS = 45_000;
 const POSTGRES_HOME = '/usr/lib/postgresql';
 
+/** The Python for which Debian's packages install their modules. */
+export const PYTHON = '/usr/bin/python3';
+
+/** Whether `PYTHON` exists and can import the module. */
+export function hasPythonModule(name: string): boolean {
+  return spawnSync(PYTHON, ['-c', `import ${name}`], { stdio: 'ignore' }).status === 0;
+}
+
 /**
  * Restarts this program in its own network, mount and PID namespaces. It cannot reach or change the
  * machine's network from there, and every process that it starts ends with it.

@@ -1,9 +1,10 @@
 /** `npm run test:mesh`: unmodified programs in network namespaces, behind the real data plane. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { inspect, parseArgs } from 'node:util';
+import { inspect } from 'node:util';
+import { parseCommandLine } from '../support/command-line.ts';
 import { startCapture } from './host.ts';
-import { enterNamespaces, findProgram } from './machine.ts';
+import { enterNamespaces, findProgram, hasPythonModule, PYTHON } from './machine.ts';
 import { APPLICATIONS } from './scenarios/applications.ts';
 import { CALLS } from './scenarios/calls.ts';
 import { CHANGES } from './scenarios/changes.ts';
@@ -72,7 +73,7 @@ async function main(
 }
 
 const options = { help: { type: 'boolean' } } as const;
-const { values, positionals } = parseArgs({ options, allowPositionals: true });
+const { values, positionals } = parseCommandLine({ options, allowPositionals: true }, USAGE);
 if (values.help === true || positionals.some((name) => !Object.hasOwn(SCENARIOS, name))) {
   process.stdout.write(USAGE);
   process.exit(values.help === true ? 0 : 2);
@@ -87,6 +88,14 @@ const needed = new Set([
 const missing = [...needed].filter((name) => findProgram(name) === undefined);
 if (missing.length > 0) {
   process.stderr.write(`These programs are not in PATH: ${missing.join(', ')}\n`);
+  process.exit(2);
+}
+const modules = selected.flatMap(([, { pythonModules = [] }]) => pythonModules);
+const absent = modules.filter((name) => !hasPythonModule(name));
+if (absent.length > 0) {
+  process.stderr.write(
+    `${PYTHON} cannot import ${absent.join(', ')}; see docs/concepts/mesh-data-plane.md\n`,
+  );
   process.exit(2);
 }
 enterNamespaces();

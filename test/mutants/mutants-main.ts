@@ -1,8 +1,8 @@
 /** `npm run mutants`: tests the tests. See USAGE. */
-import { parseArgs } from 'node:util';
 import type { SeededBug } from './bug.ts';
 import { Judge, type Verdict } from './judge.ts';
 import { TABLES } from './tables.ts';
+import { parseCommandLine } from '../support/command-line.ts';
 
 const USAGE = `Plants bugs one at a time, and reports which suite catches each.
 
@@ -37,16 +37,19 @@ async function verdictOn(
 }
 
 async function main(): Promise<number> {
-  const { values, positionals } = parseArgs({
-    allowPositionals: true,
-    options: {
-      only: { type: 'string', multiple: true, default: [] },
-      'every-suite': { type: 'boolean', default: false },
-      list: { type: 'boolean', default: false },
-      json: { type: 'boolean', default: false },
-      help: { type: 'boolean', default: false },
+  const { values, positionals } = parseCommandLine(
+    {
+      allowPositionals: true,
+      options: {
+        only: { type: 'string', multiple: true, default: [] },
+        'every-suite': { type: 'boolean', default: false },
+        list: { type: 'boolean', default: false },
+        json: { type: 'boolean', default: false },
+        help: { type: 'boolean', default: false },
+      },
     },
-  });
+    USAGE,
+  );
   const table = TABLES[positionals[0] ?? ''];
   if (values.help || table === undefined || positionals.length !== 1) {
     (values.help ? process.stdout : process.stderr).write(USAGE);

@@ -1,11 +1,11 @@
 /** `npm run test:volumes`: encrypted volumes under a real kernel, with a development cluster. */
-import { parseArgs } from 'node:util';
 import { fencing, gate } from './gate.ts';
 import { growth } from './growth.ts';
 import { powerCuts } from './power-cuts.ts';
 import { startSession, WRAPPER_USAGE, wrapperOf } from './session.ts';
 import { severalClaims } from './several-claims.ts';
 import { refusals, tampering } from './tampering.ts';
+import { parseCommandLine } from '../support/command-line.ts';
 
 const SCENARIOS = {
   refusals,
@@ -28,16 +28,19 @@ ${WRAPPER_USAGE}
   --keep             keep the disk images
 `;
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    wrapper: { type: 'string' },
-    'power-cuts': { type: 'string', default: '10' },
-    'initdb-outside': { type: 'boolean', default: false },
-    keep: { type: 'boolean', default: false },
-    help: { type: 'boolean', default: false },
+const { values, positionals } = parseCommandLine(
+  {
+    allowPositionals: true,
+    options: {
+      wrapper: { type: 'string' },
+      'power-cuts': { type: 'string', default: '10' },
+      'initdb-outside': { type: 'boolean', default: false },
+      keep: { type: 'boolean', default: false },
+      help: { type: 'boolean', default: false },
+    },
   },
-});
+  USAGE,
+);
 const isValid =
   /^[1-9][0-9]{0,2}$/.test(values['power-cuts']) &&
   positionals.every((name) => Object.hasOwn(SCENARIOS, name));

@@ -3,7 +3,6 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
 import { describeError } from '@witan/core';
 import * as kubernetes from '@witan/kubernetes';
 import { readReachable } from '@witan/oci';
@@ -15,6 +14,7 @@ import { openInBoth } from '../../../packages/kubernetes/testing/both-engines.ts
 import { IMAGES, INITIALIZER_IMAGE, writeImages, writeRecorder } from './node-files.ts';
 import { requestsOf, type OciSpec, type Recording } from './replay.ts';
 import { NAMESPACE, RUNTIME_CLASS, SHARED_OBJECTS, workloadOf } from './workloads.ts';
+import { parseCommandLine } from '../../support/command-line.ts';
 
 const USAGE = `Usage: npm run test:kubelet -- STEP DIR [options]
 
@@ -173,10 +173,13 @@ async function check(directory: string): Promise<number> {
 
 async function main(): Promise<number> {
   const text = { type: 'string' } as const;
-  const { values, positionals } = parseArgs({
-    options: { runc: text, busybox: text, first: text, count: text, help: { type: 'boolean' } },
-    allowPositionals: true,
-  });
+  const { values, positionals } = parseCommandLine(
+    {
+      options: { runc: text, busybox: text, first: text, count: text, help: { type: 'boolean' } },
+      allowPositionals: true,
+    },
+    USAGE,
+  );
   const { runc, busybox, first = '0', count = '300' } = values;
   const [step, given] = positionals;
   const directory = given && resolve(given);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { HOST_IPV4, MARKER } from '../host.ts';
-import { until } from '../machine.ts';
+import { PYTHON, until } from '../machine.ts';
 import { call, startEcho, startNginx, withOutsideServer } from '../servers.ts';
 import type { Scenario, MeshFixture } from '../fixture.ts';
 
@@ -133,7 +133,7 @@ async function outside(fixture: MeshFixture): Promise<void> {
   const dig = (question: string): Promise<string> => named.run(`dig +short ${question}`);
   // Like PyMongo. dnspython needs a name server in /etc/resolv.conf.
   const srv = `dns.resolver.resolve("_mongodb._tcp.shop.db.example.com", "SRV")`;
-  const found = await named.run(`/usr/bin/python3 -c 'import dns.resolver; print(*${srv})'`);
+  const found = await named.run(`${PYTHON} -c 'import dns.resolver; print(*${srv})'`);
   assert.equal(found, '0 1 8443 a.db.example.com.');
   assert.equal(await dig('shop.db.example.com TXT'), '"replicaSet=shop"');
   assert.equal(await dig(`${MARKER}.example.com TXT _a._tcp.${MARKER}.example.com SRV`), '');
@@ -186,6 +186,7 @@ export const KUBERNETES: Readonly<Record<string, Scenario>> = {
   outside: {
     summary: "the API server's names, host aliases, address ranges, SRV and TXT",
     programs: ['dig'],
+    pythonModules: ['dns.resolver'],
     run: outside,
   },
   udp: { summary: 'datagrams to names, and their replies', run: udp },
