@@ -70,9 +70,7 @@ it('leaves no process when it is interrupted', async () => {
   const closed = new Promise((resolve) => child.once('close', resolve));
   child.kill('SIGINT');
   await closed;
-  for (let turn = 0; turn < 100 && pids.some((pid) => isRunning(pid)); turn += 1)
-    await sleepMs(100);
-  expect(pids.filter((pid) => isRunning(pid))).toEqual([]);
+  await expect.poll(() => pids.filter((pid) => isRunning(pid))).toEqual([]);
 });
 
 /** Process ids of a cluster that is being started, once all of its slots have one. */
@@ -106,7 +104,5 @@ it('leaves no process when `dev up` is interrupted', async () => {
   child.kill('SIGINT');
   expect(await closed).not.toBe(0);
   expect(stderr).toContain('DEVCLUSTER_INTERRUPTED');
-  for (let turn = 0; turn < 100 && pids.some((pid) => isRunning(pid)); turn += 1)
-    await sleepMs(100);
-  expect(pids.filter((pid) => isRunning(pid))).toEqual([]);
+  await expect.poll(() => pids.filter((pid) => isRunning(pid))).toEqual([]);
 });

@@ -6,27 +6,18 @@ import { createIncarnationIdentity, systemClock, type IncarnationIdentity } from
 import { PeerService } from '@witan/protocol';
 import { NO_TRANSITION } from '@witan/manifest';
 import type { ArrivedSnapshot, MessageOrigin, Genesis, PeerIdentity } from '@witan/replica';
-import { nodeIdOf } from '@witan/state-machine';
 import { createAttestedServer, serviceRegistration, type ChannelVerifier } from '@witan/transport';
 import type { PeerClaims } from '../src/evidence/rules.ts';
 import { attestedPeers, type PeerConnection } from '../src/peers/attested-peers.ts';
 import { PeerNetwork } from '../src/peers/network.ts';
 import { raftStreams, type RaftMember } from '../src/services/peer/raft-streams.ts';
+import { channelOf, peerOf } from './support/peers.ts';
 
 const prover = { evidenceTypes: ['snp'], prove: () => Promise.resolve(Uint8Array.of(1)) };
 /** What is sent is looked at here, not who sends it. */
 const verifier: ChannelVerifier<PeerClaims> = {
   verify: () => Promise.resolve({ ok: true, claims: {} as PeerClaims, validUntilMs: 4e12 }),
 };
-
-function channelOf({ tlsKeyPem, tlsCertificatePem, spkiDer }: IncarnationIdentity) {
-  return { privateKeyPem: tlsKeyPem, certificatePem: tlsCertificatePem, spkiDer };
-}
-
-function peerOf(slot: string, { id }: IncarnationIdentity, port: number): PeerIdentity {
-  const address = `127.0.0.1:${port}`;
-  return { nodeId: nodeIdOf(id), slot: slotName(slot), incarnation: id, address };
-}
 
 const CLUSTER: MessageOrigin = {
   seedDigests: [],

@@ -11,22 +11,6 @@ async function founded(slots: readonly string[] = THREE, seed = 1): Promise<Worl
   return world;
 }
 
-async function settled<Value>(world: World, promise: Promise<Value>): Promise<Value> {
-  let done = false;
-  const watched = promise.finally(() => {
-    done = true;
-  });
-  watched.catch(() => undefined);
-  await world.scheduler.run(20_000, () => done);
-  return watched;
-}
-
-function leaderOf(world: World): ReturnType<World['at']> {
-  const leader = world.leader();
-  if (leader === undefined) throw new Error('no leader');
-  return leader;
-}
-
 it('founds a cluster once all slots are there, and elects a leader', async () => {
   const world = new World(THREE);
   world.start('witan-0');
@@ -51,15 +35,15 @@ it('founds a cluster once all slots are there, and elects a leader', async () =>
 
 it('founds a cluster of one at once', async () => {
   const world = await founded(['witan-0']);
-  await settled(world, world.write(leaderOf(world)));
+  await world.settled(world.write(world.requireLeader()));
   expect(world.at('witan-0').disk.records.length).toBeGreaterThan(0);
 });
 
 it('swaps a restarted follower and a restarted leader in as new incarnations (I2)', async () => {
   const world = await founded();
-  await settled(world, world.write(leaderOf(world)));
+  await world.settled(world.write(world.requireLeader()));
   for (const pick of ['follower', 'leader', 'follower', 'leader'] as const) {
-    const leader = leaderOf(world);
+    const leader = world.requireLeader();
     const victim = pick === 'leader' ? leader : world.live().find((node) => node !== leader);
     if (victim === undefined) throw new Error('no victim');
     world.kill(victim);
@@ -73,8 +57,8 @@ it('swaps a restarted follower and a restarted leader in as new incarnations (I2
       );
     });
     expect(swapped, world.events.slice(-30).join('\n')).toBe(true);
-    await settled(world, world.write(leaderOf(world)));
-    const voters = leaderOf(world).replica.cluster?.status().configuration.voters;
+    await world.settled(world.write(world.requireLeader()));
+    const voters = world.requireLeader().replica.cluster?.status().configuration.voters;
     expect(voters).toHaveLength(3);
   }
   expect(world.fatal).toEqual([]);
@@ -85,15 +69,15 @@ it('says that a newcomer votes when the next one may be lost, and no sooner (I3)
     const world = new World(THREE, seed);
     for (const slot of THREE) world.start(slot);
     await world.scheduler.run(5_000, () => world.leader() !== undefined);
-    const leader = leaderOf(world);
-    await settled(world, world.write(leader));
+    const leader = world.requireLeader();
+    await world.settled(world.write(leader));
     const victim = world.live().find((node) => node !== leader);
     if (victim === undefined) throw new Error('no follower');
     world.kill(victim);
     const reborn = world.start(victim.slot);
     const votes = (): boolean => ['founded', 'serving'].includes(reborn.replica.phase());
     expect(await world.scheduler.run(15_000, votes)).toBe(true);
-    world.kill(leaderOf(world));
+    world.kill(world.requireLeader());
     const led = await world.scheduler.run(10_000, () => world.leader() !== undefined);
     expect(led, `seed ${seed}\n${world.events.slice(-20).join('\n')}`).toBe(true);
   }
@@ -107,14 +91,14 @@ it('does not displace a live incarnation by a clone (I2)', async () => {
   await world.scheduler.run(10_000);
   const refusals = world.events.filter((line) => line.includes('SLOT_HELD_BY_LIVE_INCARNATION'));
   expect(refusals.length).toBeGreaterThan(3);
-  const voters = leaderOf(world).replica.cluster?.status().configuration.voters;
+  const voters = world.requireLeader().replica.cluster?.status().configuration.voters;
   expect(voters).toContain(original.self.nodeId);
   expect(voters).not.toContain(clone.self.nodeId);
 });
 
 it('tells a zombie that it was replaced (I2)', async () => {
   const world = await founded();
-  await settled(world, world.write(leaderOf(world)));
+  await world.settled(world.write(world.requireLeader()));
   const zombie = world.live().find((node) => node !== world.leader());
   if (zombie === undefined) throw new Error('no follower');
   zombie.paused = true;
@@ -129,7 +113,7 @@ it('tells a zombie that it was replaced (I2)', async () => {
 
 it('founds again when the founders died before the first manifest', async () => {
   const world = await founded();
-  const first = leaderOf(world).replica.cluster?.clusterId;
+  const first = world.requireLeader().replica.cluster?.clusterId;
   const [a, b] = world.live();
   if (a === undefined || b === undefined) throw new Error('too few');
   world.kill(a);
@@ -158,34 +142,34 @@ it('keeps nothing on disk before the first command worth keeping (I4)', async ()
   const world = await founded();
   await world.scheduler.run(3_000);
   expect(world.live().flatMap((node) => node.disk.records)).toEqual([]);
-  await settled(world, world.write(leaderOf(world)));
+  await world.settled(world.write(world.requireLeader()));
   await world.scheduler.run(1_000);
   for (const node of world.live()) expect(node.disk.records.length).toBeGreaterThan(0);
 });
 
 it('acknowledges nothing while a majority is away (I3)', async () => {
   const world = await founded();
-  const leader = leaderOf(world);
+  const leader = world.requireLeader();
   for (const node of world.live()) if (node !== leader) node.paused = true;
-  await expect(settled(world, world.write(leader))).rejects.toMatchObject({
+  await expect(world.settled(world.write(leader))).rejects.toMatchObject({
     code: expect.stringMatching(/REPLICA_(OUTCOME_UNKNOWN|TIMED_OUT|NOT_LEADER)/) as string,
   });
 });
 
 it('confirms reads through a quorum, on leader and followers alike (I5)', async () => {
   const world = await founded();
-  const index = await settled(world, world.write(leaderOf(world)));
+  const index = await world.settled(world.write(world.requireLeader()));
   for (const node of world.live()) {
     const barrier = node.replica.cluster?.engine.readBarrier({ timeoutMs: 3_000 });
     expect(
-      await settled(world, barrier ?? Promise.reject(new Error('none'))),
+      await world.settled(barrier ?? Promise.reject(new Error('none'))),
     ).toBeGreaterThanOrEqual(index);
   }
   const [cutOff] = world.live().filter((node) => node !== world.leader());
   if (cutOff === undefined) throw new Error('no follower');
   for (const slot of THREE) world.cut.add(`${cutOff.slot}>${slot}`);
   const barrier = cutOff.replica.cluster?.engine.readBarrier({ timeoutMs: 3_000 });
-  await expect(settled(world, barrier ?? Promise.resolve(0))).rejects.toMatchObject({
+  await expect(world.settled(barrier ?? Promise.resolve(0))).rejects.toMatchObject({
     code: 'REPLICA_NO_LEADER',
   });
 });

@@ -191,16 +191,6 @@ export class RecoveryWorld extends World {
     throw new Error(`not in time\n${this.events.slice(-40).join('\n')}\n${String(this.fatal[0])}`);
   }
 
-  async settled<Value>(promise: Promise<Value>): Promise<Value> {
-    let done = false;
-    const watched = promise.finally(() => {
-      done = true;
-    });
-    watched.catch(() => undefined);
-    await this.scheduler.run(20_000, () => done);
-    return watched;
-  }
-
   /** The process dies; what is on its disk stays. */
   restart(slot: string): Node {
     const old = this.nodes.findLast((node) => node.slot === slot && node.alive);

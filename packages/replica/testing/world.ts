@@ -1,6 +1,6 @@
 /**
- * A cluster for unit tests: virtual time, a network that can be cut, and disks that are lists. Faults
- * happen only where a test asks for them. A seed makes a run repeatable.
+ * A cluster for unit tests: virtual time, a network that can be cut, and disks that are lists.
+ * Faults happen only where a test asks for them. A seed makes a run repeatable.
  */
 import {
   slotName,
@@ -161,6 +161,24 @@ export class World {
 
   leader(): Node | undefined {
     return this.live().find((node) => node.replica.cluster?.status().role === 'leader');
+  }
+
+  /** @throws Error if no live process leads */
+  requireLeader(): Node {
+    const leader = this.leader();
+    if (leader === undefined) throw new Error('no leader');
+    return leader;
+  }
+
+  /** Lets time pass until the promise has settled, for at most 20 seconds. */
+  async settled<Value>(promise: Promise<Value>): Promise<Value> {
+    let done = false;
+    const watched = promise.finally(() => {
+      done = true;
+    });
+    watched.catch(() => undefined);
+    await this.scheduler.run(20_000, () => done);
+    return watched;
   }
 
   /** Proposes a no-op and resolves with its index. */

@@ -3,25 +3,12 @@ import { connect as connectHttp2, type ClientHttp2Session } from 'node:http2';
 import { afterEach, describe, expect, it } from 'vitest';
 import { encodeHello } from '../src/handshake/hello.ts';
 import { decodeVerdict } from '../src/handshake/verdict.ts';
-import { attackServer, helloOf, type RawEnd } from './support/attacker.ts';
-import { closeAll, codeOf, serve, type Fixture } from './support/fixture.ts';
+import { attackServer, helloOf, untilClosed, type RawEnd } from './support/attacker.ts';
+import { closeAll, codeOf, serve, stillServes, type Fixture } from './support/fixture.ts';
 import { prover, verifier } from './support/hardware.ts';
 import { makeIdentity } from './support/identity.ts';
 
 afterEach(closeAll);
-
-async function stillServes(fixture: Fixture): Promise<void> {
-  const connection = await fixture.connect('replica');
-  expect(connection.peer.claims).toEqual({ measurement: 'good' });
-}
-
-function untilClosed(socket: {
-  once(event: 'close', listener: () => void): unknown;
-}): Promise<void> {
-  return new Promise((resolve) => {
-    socket.once('close', () => resolve());
-  });
-}
 
 describe('frames', () => {
   async function greeted(fixture: Fixture): Promise<RawEnd> {

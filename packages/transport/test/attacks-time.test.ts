@@ -15,7 +15,7 @@ import {
   type RawEnd,
   type RawServer,
 } from './support/attacker.ts';
-import { closeAll, codeOf, serve, type Fixture } from './support/fixture.ts';
+import { closeAll, codeOf, serve, stillServes } from './support/fixture.ts';
 import { verifier, type Claims } from './support/hardware.ts';
 import { makeIdentity } from './support/identity.ts';
 
@@ -26,11 +26,6 @@ afterEach(async () => {
 });
 
 const HASTY = { limits: { handshakeTimeoutMs: 250 } };
-
-async function stillServes(fixture: Fixture): Promise<void> {
-  const connection = await fixture.connect('replica');
-  expect(connection.peer.claims).toEqual({ measurement: 'good' });
-}
 
 describe('time and room', () => {
   it.each([

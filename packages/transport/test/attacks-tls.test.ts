@@ -8,9 +8,10 @@ import {
   attackClients,
   attackServer,
   helloOf,
+  untilClosed,
   type RawServer,
 } from './support/attacker.ts';
-import { closeAll, codeOf, serve, type Fixture } from './support/fixture.ts';
+import { closeAll, codeOf, serve, stillServes } from './support/fixture.ts';
 import { makeIdentity } from './support/identity.ts';
 
 const rawServers: RawServer[] = [];
@@ -18,19 +19,6 @@ afterEach(async () => {
   for (const one of rawServers.splice(0)) await one.close();
   await closeAll();
 });
-
-async function stillServes(fixture: Fixture): Promise<void> {
-  const connection = await fixture.connect('replica');
-  expect(connection.peer.claims).toEqual({ measurement: 'good' });
-}
-
-function untilClosed(socket: {
-  once(event: 'close', listener: () => void): unknown;
-}): Promise<void> {
-  return new Promise((resolve) => {
-    socket.once('close', () => resolve());
-  });
-}
 
 describe('TLS', () => {
   it('refuses a client that speaks TLS 1.2 only', async () => {

@@ -4,15 +4,15 @@
  */
 import { expect, it } from 'vitest';
 import { clusterId, Secret, slotName } from '@witan/core';
-import { createIncarnationIdentity, systemClock, type IncarnationIdentity } from '@witan/keys';
+import { createIncarnationIdentity, systemClock } from '@witan/keys';
 import { PeerService } from '@witan/protocol';
 import type { Genesis } from '@witan/replica';
-import { nodeIdOf } from '@witan/state-machine';
 import { createAttestedServer, serviceRegistration, type ChannelVerifier } from '@witan/transport';
 import { Steps } from '@witan/transport/testing';
 import type { PeerClaims } from '../../src/evidence/rules.ts';
 import { attestedPeers, type PeerConnection } from '../../src/peers/attested-peers.ts';
 import { PeerNetwork } from '../../src/peers/network.ts';
+import { channelOf, peerOf } from '../support/peers.ts';
 
 const LONG_MS = 120_000;
 const prover = { evidenceTypes: ['snp'], prove: () => Promise.resolve(Uint8Array.of(1)) };
@@ -26,15 +26,6 @@ const none = (): Promise<object> => Promise.resolve({});
 const silent = async function* (): AsyncGenerator<object> {
   yield* [];
 };
-
-function channelOf({ tlsKeyPem, tlsCertificatePem, spkiDer }: IncarnationIdentity) {
-  return { privateKeyPem: tlsKeyPem, certificatePem: tlsCertificatePem, spkiDer };
-}
-
-function peerOf(slot: string, { id }: IncarnationIdentity, port: number) {
-  const address = `127.0.0.1:${port}`;
-  return { nodeId: nodeIdOf(id), slot: slotName(slot), incarnation: id, address };
-}
 
 /** A verifier that accepts everybody until the rules change. */
 function rules() {

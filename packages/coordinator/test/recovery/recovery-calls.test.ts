@@ -4,13 +4,13 @@ import { clusterId, epoch, incarnationId, Secret, sha256Hex, slotName } from '@w
 import { createIncarnationIdentity, systemClock, type IncarnationIdentity } from '@witan/keys';
 import { PeerService } from '@witan/protocol';
 import { ReplicaError, type Genesis, type PeerIdentity, type RecoveryNotice } from '@witan/replica';
-import { nodeIdOf } from '@witan/state-machine';
 import { createAttestedServer, serviceRegistration, type ChannelVerifier } from '@witan/transport';
 import type { PeerClaims, PeerRule } from '../../src/evidence/rules.ts';
 import { attestedPeers } from '../../src/peers/attested-peers.ts';
 import { PeerNetwork } from '../../src/peers/network.ts';
 import type { ServiceContext } from '../../src/services/context.ts';
 import { recoveryCalls } from '../../src/services/peer/peer.ts';
+import { channelOf, peerOf } from '../support/peers.ts';
 
 const CLUSTER = clusterId('c1'.repeat(32));
 const OPENING = sha256Hex('0f'.repeat(32));
@@ -28,15 +28,6 @@ beforeAll(async () => {
 afterEach(async () => {
   for (const close of closing.splice(0)) await close();
 });
-
-function channelOf({ tlsKeyPem, tlsCertificatePem, spkiDer }: IncarnationIdentity) {
-  return { privateKeyPem: tlsKeyPem, certificatePem: tlsCertificatePem, spkiDer };
-}
-
-function peerOf(slot: string, { id }: IncarnationIdentity, port = 1): PeerIdentity {
-  const address = `127.0.0.1:${port}`;
-  return { nodeId: nodeIdOf(id), slot: slotName(slot), incarnation: id, address };
-}
 
 /** Whoever is there passes, by this rule; what is told to it is looked at here. */
 function verifierOf(rule: PeerRule): ChannelVerifier<PeerClaims> {

@@ -9,6 +9,7 @@ import { holdStop } from '../../src/peers/calls.ts';
 import { nodeScheduler } from '../../src/scheduler.ts';
 import type { ServiceContext } from '../../src/services/context.ts';
 import { stopService } from '../../src/services/peer/peer.ts';
+import { channelOf } from '../support/peers.ts';
 
 const SLOT = slotName('witan-1');
 const prover = { evidenceTypes: ['snp'], prove: () => Promise.resolve(Uint8Array.of(1)) };
@@ -19,10 +20,6 @@ const ends: (() => unknown)[] = [];
 afterEach(async () => {
   for (const end of ends.splice(0)) await end();
 });
-
-function channelOf({ tlsKeyPem, tlsCertificatePem, spkiDer }: IncarnationIdentity) {
-  return { privateKeyPem: tlsKeyPem, certificatePem: tlsCertificatePem, spkiDer };
-}
 
 /** A line to a replica whose cluster has these members. */
 async function lineTo(members: readonly IncarnationId[], caller: IncarnationIdentity, old = false) {

@@ -24,26 +24,16 @@ function leaderOf(world: World): { readonly node: Node; readonly cluster: Cluste
   return { node, cluster };
 }
 
-async function settled<Value>(world: World, promise: Promise<Value>): Promise<Value> {
-  let done = false;
-  const watched = promise.finally(() => {
-    done = true;
-  });
-  watched.catch(() => undefined);
-  await world.scheduler.run(20_000, () => done);
-  return watched;
-}
-
 function mayStop(world: World, slot: string): Promise<StopVerdict> {
-  return settled(world, leaderOf(world).cluster.leaderQueries.canStop(slotName(slot), 5_000));
+  return world.settled(leaderOf(world).cluster.leaderQueries.canStop(slotName(slot), 5_000));
 }
 
 it('names slots, roles and how far behind each member is', async () => {
   const world = await founded();
   const { node, cluster } = leaderOf(world);
-  await settled(world, world.write(node));
+  await world.settled(world.write(node));
   await world.scheduler.run(500);
-  const report = await settled(world, cluster.leaderQueries.members(5_000));
+  const report = await world.settled(cluster.leaderQueries.members(5_000));
   expect(report).toMatchObject({ slots: THREE, changeUnderWay: false });
   expect(report.members.map(({ slot }) => slot)).toEqual(THREE);
   expect(report.members.filter(({ role }) => role === 'leader')).toMatchObject([
@@ -54,7 +44,7 @@ it('names slots, roles and how far behind each member is', async () => {
 
 it('lets one of three stop, and a second one only when the first is back', async () => {
   const world = await founded();
-  await settled(world, world.write(leaderOf(world).node));
+  await world.settled(world.write(leaderOf(world).node));
   expect(await mayStop(world, 'witan-1')).toMatchObject({ safe: true, needed: 2 });
   expect(await mayStop(world, 'witan-9')).toMatchObject({ safe: false, code: 'SLOT_UNKNOWN' });
   const victim = world.live().find((node) => node !== world.leader());
@@ -104,15 +94,15 @@ it('steps down once for a request that is repeated, and not at once again', asyn
   const world = await founded();
   const { node, cluster } = leaderOf(world);
   const { term } = cluster.status();
-  const ended = await settled(world, cluster.leaderQueries.stepDown(term, 5_000));
+  const ended = await world.settled(cluster.leaderQueries.stepDown(term, 5_000));
   expect(ended.from).toBe(node.slot);
   const after = leaderOf(world);
   expect(after.node.slot).toBe(ended.to);
-  const again = await settled(world, after.cluster.leaderQueries.stepDown(term, 5_000));
+  const again = await world.settled(after.cluster.leaderQueries.stepDown(term, 5_000));
   expect(again).toEqual({ from: undefined, to: ended.to, term: ended.term });
   // A leader that has just begun keeps its office for a second, whoever asks.
   const beganMs = world.scheduler.monotonicMs();
-  await settled(world, after.cluster.leaderQueries.stepDown(ended.term, 5_000));
+  await world.settled(after.cluster.leaderQueries.stepDown(ended.term, 5_000));
   expect(world.scheduler.monotonicMs() - beganMs).toBeGreaterThan(700);
   await expect(after.cluster.leaderQueries.members(1_000)).rejects.toMatchObject({
     code: 'REPLICA_NOT_LEADER',
@@ -123,7 +113,7 @@ it('steps down once for a request that is repeated, and not at once again', asyn
 it('does not step down where nobody could take over', async () => {
   const world = await founded(['witan-0']);
   const { cluster } = leaderOf(world);
-  const asked = settled(world, cluster.leaderQueries.stepDown(cluster.status().term, 3_000));
+  const asked = world.settled(cluster.leaderQueries.stepDown(cluster.status().term, 3_000));
   await expect(asked).rejects.toBeInstanceOf(ReplicaError);
   await expect(asked).rejects.toMatchObject({ code: 'REPLICA_NO_SUCCESSOR' });
 });
@@ -132,14 +122,14 @@ it('refuses to end a term that has not begun (I14)', async () => {
   const world = await founded();
   const { cluster } = leaderOf(world);
   const { term } = cluster.status();
-  const asked = settled(world, cluster.leaderQueries.stepDown(term + 1, 5_000));
+  const asked = world.settled(cluster.leaderQueries.stepDown(term + 1, 5_000));
   await expect(asked).rejects.toMatchObject({ code: 'REPLICA_TERM_UNKNOWN' });
   expect(cluster.status()).toMatchObject({ role: 'leader', term });
 });
 
 it('limits elections and admits a replica during a flood of step-downs (I14)', async () => {
   const world = await founded();
-  await settled(world, world.write(leaderOf(world).node));
+  await world.settled(world.write(leaderOf(world).node));
   const before = leaderOf(world).cluster.status().term;
   const flood = async (forMs: number): Promise<void> => {
     for (let passedMs = 0; passedMs < forMs; passedMs += 100) {
@@ -168,8 +158,8 @@ it('does not report a dead member as reachable after a leader change (I14)', asy
   if (victim === undefined) throw new Error('no follower');
   world.kill(victim);
   await world.scheduler.run(1_500);
-  await settled(world, cluster.leaderQueries.stepDown(cluster.status().term, 5_000));
-  const { members } = await settled(world, leaderOf(world).cluster.leaderQueries.members(5_000));
+  await world.settled(cluster.leaderQueries.stepDown(cluster.status().term, 5_000));
+  const { members } = await world.settled(leaderOf(world).cluster.leaderQueries.members(5_000));
   const away = members.filter(({ reachable }) => !reachable);
   expect(away.map(({ slot }) => slot)).toEqual([victim.slot]);
 });

@@ -25,12 +25,6 @@ async function until(world: World, withinMs: number, holds: () => boolean): Prom
   if (!(await world.scheduler.run(withinMs, holds))) throw new Error('it did not happen in time');
 }
 
-function leaderOf(world: World): Node {
-  const node = world.leader();
-  if (node === undefined) throw new Error('no leader');
-  return node;
-}
-
 /** What came of a question: the verdict, or the code of the error. */
 type Outcome = Pick<StopVerdict, 'safe' | 'code' | 'holder' | 'reservedMs'> | { code: string };
 
@@ -61,7 +55,7 @@ function followersOf(world: World): readonly [Node, Node] {
 
 it('gives one yes to three that ask at once, and names who has it', async () => {
   const world = await founded();
-  const leader = leaderOf(world);
+  const leader = world.requireLeader();
   const outcomes = await settled(world, Promise.all(THREE.map((slot) => ask(leader, slot))));
   expect(outcomes.map(isYes)).toEqual([true, false, false]);
   expect(outcomes[0]).toMatchObject({ reservedMs: HELD_MS });
@@ -73,7 +67,7 @@ it('gives one yes to three that ask at once, and names who has it', async () => 
 
 it('says yes again to the slot that has it', async () => {
   const world = await founded();
-  const leader = leaderOf(world);
+  const leader = world.requireLeader();
   const twice = Promise.all([ask(leader, 'witan-1'), ask(leader, 'witan-1')]);
   expect((await settled(world, twice)).every(isYes)).toBe(true);
   expect(await settled(world, ask(leader, 'witan-1'))).toMatchObject({ safe: true });
@@ -81,11 +75,11 @@ it('says yes again to the slot that has it', async () => {
 
 it('keeps it over the leader that asked for itself and handed over', async () => {
   const world = await founded();
-  const former = leaderOf(world);
+  const former = world.requireLeader();
   expect(await settled(world, ask(former, former.slot))).toMatchObject({ safe: true });
   former.replica.cluster?.leaderQueries.handOver();
   await until(world, 5_000, () => world.leader() !== undefined && world.leader() !== former);
-  const leader = leaderOf(world);
+  const leader = world.requireLeader();
   const [other = ''] = THREE.filter((slot) => slot !== former.slot && slot !== leader.slot);
   expect(await settled(world, ask(leader, other))).toMatchObject({
     code: 'STOP_RESERVED',
@@ -98,18 +92,18 @@ it('keeps it over the leader that asked for itself and handed over', async () =>
   const reborn = world.start(former.slot);
   await until(world, 15_000, () => reborn.replica.cluster?.isVoter() === true);
   await world.scheduler.run(500);
-  expect(await settled(world, ask(leaderOf(world), other))).toMatchObject({ safe: true });
+  expect(await settled(world, ask(world.requireLeader(), other))).toMatchObject({ safe: true });
 });
 
 it('ends after its time, and when the process says that it stays', async () => {
   const world = await founded();
   const [one, two] = followersOf(world);
-  expect(await settled(world, ask(leaderOf(world), one.slot))).toMatchObject({ safe: true });
+  expect(await settled(world, ask(world.requireLeader(), one.slot))).toMatchObject({ safe: true });
   await world.scheduler.run(HELD_MS);
-  expect(await settled(world, ask(leaderOf(world), two.slot))).toMatchObject({ safe: true });
-  const { leaderQueries } = leaderOf(world).replica.cluster ?? {};
+  expect(await settled(world, ask(world.requireLeader(), two.slot))).toMatchObject({ safe: true });
+  const { leaderQueries } = world.requireLeader().replica.cluster ?? {};
   await settled(world, Promise.resolve(leaderQueries?.releaseStop(two.slot, 5_000)));
-  expect(await settled(world, ask(leaderOf(world), one.slot))).toMatchObject({ safe: true });
+  expect(await settled(world, ask(world.requireLeader(), one.slot))).toMatchObject({ safe: true });
 });
 
 it('says no yes where the leader is deposed between the hold and its confirmation', async () => {
@@ -123,7 +117,7 @@ it('says no yes where the leader is deposed between the hold and its confirmatio
       return undefined;
     },
   });
-  const former = leaderOf(world);
+  const former = world.requireLeader();
   const [one, two] = followersOf(world);
   cutOff = (from) => {
     for (const slot of THREE) if (slot !== from.slot) world.cut.add(`${from.slot}>${slot}`);
@@ -138,7 +132,7 @@ it('says no yes where the leader is deposed between the hold and its confirmatio
   // What is left of the short hold keeps others waiting for no more than its time.
   world.cut.clear();
   await world.scheduler.run(6_000);
-  expect(await settled(world, ask(leaderOf(world), two.slot))).toMatchObject({ safe: true });
+  expect(await settled(world, ask(world.requireLeader(), two.slot))).toMatchObject({ safe: true });
 });
 
 it('says no yes where the short hold ran out before it was confirmed', async () => {
@@ -152,7 +146,9 @@ it('says no yes where the short hold ran out before it was confirmed', async () 
   });
   const [one] = followersOf(world);
   lateMs = 5_500;
-  expect(await settled(world, ask(leaderOf(world), one.slot))).toEqual({ code: 'REPLICA_BUSY' });
+  expect(await settled(world, ask(world.requireLeader(), one.slot))).toEqual({
+    code: 'REPLICA_BUSY',
+  });
 });
 
 it('counts a voter that does not say whether it stops as gone', async () => {
@@ -163,21 +159,23 @@ it('counts a voter that does not say whether it stops as gone', async () => {
   });
   const [one, two] = followersOf(world);
   silent = two.slot;
-  expect(await settled(world, ask(leaderOf(world), one.slot))).toMatchObject({
+  expect(await settled(world, ask(world.requireLeader(), one.slot))).toMatchObject({
     safe: false,
     code: 'QUORUM_WOULD_BE_LOST',
     missing: [two.slot],
   });
   // Nor is anything reserved for a live process that does not answer.
   silent = one.slot;
-  expect(await settled(world, ask(leaderOf(world), one.slot))).toEqual({ code: 'REPLICA_BUSY' });
+  expect(await settled(world, ask(world.requireLeader(), one.slot))).toEqual({
+    code: 'REPLICA_BUSY',
+  });
 });
 
 it('asks builds that do not know the question, and reserves nothing with them', async () => {
   const world = await founded({ onHoldStop: () => Promise.resolve('unknown') });
   const [one, two] = followersOf(world);
   for (const { slot } of [one, two]) {
-    const outcome = await settled(world, ask(leaderOf(world), slot));
+    const outcome = await settled(world, ask(world.requireLeader(), slot));
     expect(outcome).toMatchObject({ safe: true });
     expect(outcome).not.toHaveProperty('reservedMs');
   }
@@ -236,11 +234,15 @@ it('never costs the quorum, under losses, cuts and changes of the leader (I3, I1
 it('is not renewed for anybody else while a replica waits to shut down (I14)', async () => {
   const world = await founded();
   const [taken, stopping] = followersOf(world);
-  expect(await settled(world, ask(leaderOf(world), taken.slot))).toMatchObject({ safe: true });
+  expect(await settled(world, ask(world.requireLeader(), taken.slot))).toMatchObject({
+    safe: true,
+  });
   stopping.replica.cluster?.stopMark.leave();
   await world.scheduler.run(HELD_MS / 2);
-  const renewed = await settled(world, ask(leaderOf(world), taken.slot));
+  const renewed = await settled(world, ask(world.requireLeader(), taken.slot));
   expect(renewed).toMatchObject({ code: 'STOP_RESERVED', holder: stopping.slot });
   await world.scheduler.run(HELD_MS / 2);
-  expect(await settled(world, ask(leaderOf(world), stopping.slot))).toMatchObject({ safe: true });
+  expect(await settled(world, ask(world.requireLeader(), stopping.slot))).toMatchObject({
+    safe: true,
+  });
 });

@@ -28,25 +28,9 @@ async function founded(seed = 1): Promise<World> {
   return world;
 }
 
-function leaderOf(world: World): Node {
-  const leader = world.leader();
-  if (leader === undefined) throw new Error('no leader');
-  return leader;
-}
-
-async function settled<Value>(world: World, promise: Promise<Value>): Promise<Value> {
-  let isDone = false;
-  const watched = promise.finally(() => {
-    isDone = true;
-  });
-  watched.catch(() => undefined);
-  await world.scheduler.run(20_000, () => isDone);
-  return watched;
-}
-
 async function write(world: World, count: number): Promise<void> {
   for (let done = 0; done < count; done += 1) {
-    await settled(world, world.write(leaderOf(world)));
+    await world.settled(world.write(world.requireLeader()));
   }
   await world.scheduler.run(300);
 }
@@ -72,7 +56,7 @@ async function joined(world: World, newcomer: Node): Promise<void> {
   const cluster = newcomer.replica.cluster;
   expect(cluster?.isVoter(), world.events.slice(-20).join('\n')).toBe(true);
   await write(world, 1);
-  const leader = leaderOf(world).replica.cluster;
+  const leader = world.requireLeader().replica.cluster;
   const index = leader?.status().commitIndex ?? 0;
   expect(cluster?.status().appliedIndex).toBe(index);
   expect(cluster?.chain.at(index)).toEqual(leader?.chain.at(index));
@@ -111,7 +95,7 @@ it('reuses its log as far as it is confirmed, but no term, vote or place (I2, I4
   expect(cluster?.status().term).toBeLessThan(10);
   expect(cluster?.isMember()).toBe(false);
   await joined(world, newcomer);
-  expect(cluster?.status().term).toBe(leaderOf(world).replica.cluster?.status().term);
+  expect(cluster?.status().term).toBe(world.requireLeader().replica.cluster?.status().term);
   // Its own journal starts with a snapshot of what it reused; none came from the leader.
   expect(newcomer.disk.snapshots).toEqual([last]);
   expect(replayed(newcomer.disk).mark?.index).toBe(cluster?.status().commitIndex);
@@ -151,7 +135,7 @@ it("takes another slot's disk for the same log, and nobody's place with it (I2)"
 it('leaves a tail behind that the cluster never committed (I3, I4)', async () => {
   const world = await founded();
   await write(world, 2);
-  const old = leaderOf(world);
+  const old = world.requireLeader();
   const agreed = old.replica.cluster?.status().commitIndex ?? 0;
   for (const slot of THREE) if (slot !== old.slot) world.cut.add(`${old.slot}>${slot}`);
   for (let count = 0; count < 3; count += 1) void world.write(old).catch(() => undefined);
@@ -205,14 +189,13 @@ it('starts blank where the disk is damaged, foreign or forged (I4, I10)', async 
 it('answers members of this cluster and epoch only, and only while it leads (I5)', async () => {
   const world = await founded();
   await write(world, 3);
-  const { cluster } = leaderOf(world).replica;
+  const { cluster } = world.requireLeader().replica;
   if (cluster === undefined) throw new Error('no cluster');
   const { clusterId, chain } = cluster;
   const index = cluster.status().commitIndex;
   const link = chain.at(index) ?? utf8('');
   const ask = (change: object, from = follower(world).self.incarnation) =>
-    settled(
-      world,
+    world.settled(
       cluster.confirmLog({ clusterId, epoch: epoch(1), marks: [{ index, link }], ...change }, from),
     );
   expect(await ask({})).toEqual({ kind: 'confirmed', index });
@@ -233,10 +216,10 @@ it('answers members of this cluster and epoch only, and only while it leads (I5)
   });
   const asked = follower(world).replica.cluster;
   const request = { clusterId, epoch: epoch(1), marks: [{ index, link }] };
-  const from = leaderOf(world).self.incarnation;
+  const from = world.requireLeader().self.incarnation;
   expect(await asked?.confirmLog(request, from)).toEqual({ kind: 'not-leader' });
   // A leader that nobody confirms any more says nothing.
-  const old = leaderOf(world);
+  const old = world.requireLeader();
   for (const slot of THREE) if (slot !== old.slot) world.cut.add(`${old.slot}>${slot}`);
   expect(await ask({})).toEqual({ kind: 'not-leader' });
 });

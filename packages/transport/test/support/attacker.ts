@@ -168,3 +168,12 @@ export async function attackClients(
 }
 
 export { CHANNEL_ALPN };
+
+/** Unlike `once`, does not reject when the socket fails first. */
+export function untilClosed(socket: {
+  once(event: 'close', listener: () => void): unknown;
+}): Promise<void> {
+  return new Promise((resolve) => {
+    socket.once('close', () => resolve());
+  });
+}

@@ -1,5 +1,6 @@
 /** A server on loopback with everything that a test wants to change, and its events. */
 import { PeerService, UserService } from '@witan/protocol';
+import { expect } from 'vitest';
 import {
   connectAttested,
   createAttestedServer,
@@ -127,4 +128,10 @@ export async function codeOf(promise: Promise<unknown>): Promise<string> {
     return (error as TransportError).code;
   }
   return 'NO_ERROR';
+}
+
+/** Asserts that an honest replica can still connect. */
+export async function stillServes(fixture: Fixture): Promise<void> {
+  const connection = await fixture.connect('replica');
+  expect(connection.peer.claims).toEqual({ measurement: 'good' });
 }
