@@ -186,7 +186,7 @@ const custody: BugTable = {
   suites: [],
 };
 
-/** By the name that the command line has for them. */
+/** The tables of planted bugs, by their names in `npm run mutants`. */
 export const TABLES: Readonly<Record<string, BugTable>> = {
   raft,
   journal,

@@ -1,6 +1,6 @@
 /**
- * The real driver, wired to peers in the same process. Unit tests and the simulator both build their
- * replicas here, and supply only their own network, disks and clock.
+ * The real driver, wired to peers in the same process. Unit tests and the simulator both build
+ * their replicas here, and supply only their own network, disks and clock.
  */
 import { createHash } from 'node:crypto';
 import type { ReferenceValues } from '@witan/attestation';

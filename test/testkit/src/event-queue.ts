@@ -42,7 +42,7 @@ export class EventQueue {
     };
   }
 
-  /** Moves the clock to the next timer and removes it. If none is due by `endMs`, moves it there. */
+  /** Takes the next timer, and moves the clock to it, or to `endMs` if none is due by then. */
   protected advance(endMs?: number): DueTimer | undefined {
     while (this.#heap[0]?.isCancelled === true) this.#pop();
     const timer = this.#heap[0];

@@ -12,7 +12,7 @@ import { warnOfRefusingPods } from '../trust/binding-files.ts';
 import { noteClocks } from '../checks/clocks.ts';
 import { rehearse } from '../checks/dry-run.ts';
 import { checkGiven, readApprovals, refuseTooFew } from '../checks/given-approvals.ts';
-import type { ReadApproval } from '../checks/given-approvals.ts';
+import type { ApprovalFile } from '../checks/given-approvals.ts';
 import { approveWith, ownersOf, type OwnerKey } from '../checks/owner-keys.ts';
 import { previewQuorum } from '../checks/quorum.ts';
 import { checkAgainstHistory } from '../checks/stale-manifest.ts';
@@ -70,7 +70,7 @@ export interface Updated extends Outcome {
 interface Attempt extends Target {
   readonly options: UpdateOptions;
   readonly signers: readonly Signer[];
-  readonly given: readonly ReadApproval[];
+  readonly given: readonly ApprovalFile[];
 }
 
 /** Every conflict means that another update has succeeded, so this many can run at once. */

@@ -13,7 +13,7 @@ import {
 import { CliError } from '../errors.ts';
 import { exists } from '../files.ts';
 import type { Printer } from '../output/printer.ts';
-import { checkGiven, refuseTooFew, type ReadApproval } from './given-approvals.ts';
+import { checkGiven, refuseTooFew, type ApprovalFile } from './given-approvals.ts';
 
 /** An update that is ready to be signed. */
 export interface UnsignedUpdate {
@@ -22,7 +22,7 @@ export interface UnsignedUpdate {
   readonly subject: ApprovalSubject;
   /** The owners whose keys were given. */
   readonly keys: readonly { readonly fingerprint: Sha256Hex }[];
-  readonly given: readonly ReadApproval[];
+  readonly given: readonly ApprovalFile[];
   /** Whether other owners may approve later. */
   readonly othersFollow: boolean;
   /** Where new recovery shares would be written. */

@@ -22,7 +22,7 @@ export interface GivenApproval {
 }
 
 /** @throws CliError CLI_APPROVAL_UNREADABLE, and of files */
-export async function readApprovals(paths: readonly string[]): Promise<readonly ReadApproval[]> {
+export async function readApprovals(paths: readonly string[]): Promise<readonly ApprovalFile[]> {
   return await Promise.all(
     paths.map(async (path) => {
       const text = decodeTextFile(await readInput(path, 'approval')) ?? '';
@@ -44,7 +44,7 @@ export async function readApprovals(paths: readonly string[]): Promise<readonly 
 }
 
 /** An approval and where it was read. */
-export interface ReadApproval {
+export interface ApprovalFile {
   readonly path: string;
   readonly approval: Approval;
 }
@@ -55,7 +55,7 @@ export interface ReadApproval {
  * @throws ManifestError that names the file
  */
 export function checkGiven(
-  read: readonly ReadApproval[],
+  read: readonly ApprovalFile[],
   content: Uint8Array,
   active: Manifest,
   isFirst: boolean,

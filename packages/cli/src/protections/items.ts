@@ -149,7 +149,7 @@ export const WORKLOAD_ITEMS: Items<Initdata> = {
     const claims = claimsIn(initdata);
     const names = claims.map(({ name }) => String(name)).join(', ');
     const pod = currentPod(initdata);
-    const uses = listed(...claims.map(({ mounts }) => mounts)).flatMap(({ name }) =>
+    const uses = objectsIn(...claims.map(({ mounts }) => mounts)).flatMap(({ name }) =>
       pod === undefined ? [] : usesOfVolume({ pod }, String(name)),
     );
     const isOn = claims.length > 0;
@@ -198,7 +198,7 @@ export const WORKLOAD_ITEMS: Items<Initdata> = {
 
 /** The encrypted volumes in a guest's settings. */
 export function claimsIn({ settings }: Initdata): readonly Readonly<Record<string, unknown>>[] {
-  return listed(fieldsOf(settings['volumes'])['claims']);
+  return objectsIn(fieldsOf(settings['volumes'])['claims']);
 }
 
 /** Writable copies from the host that the pod specification, which nothing enforces, hides. */
@@ -207,8 +207,8 @@ function undeclaredWrites(initdata: Initdata): readonly string[] {
   const lost = new Set(lostWritesOf(spec).map(({ volume }) => volume));
   const isDeclared = (name: unknown): boolean => {
     const { name: _name, ...sources } =
-      listed(spec['volumes']).find((one) => one['name'] === name) ?? {};
-    const isReadOnly = listed(Object.values(sources)).some(({ readOnly }) => readOnly === true);
+      objectsIn(spec['volumes']).find((one) => one['name'] === name) ?? {};
+    const isReadOnly = objectsIn(Object.values(sources)).some(({ readOnly }) => readOnly === true);
     return lost.has(String(name)) || isReadOnly || 'ephemeral' in sources;
   };
   return Object.entries(currentPod(initdata)?.containers ?? {}).flatMap(([container, { mounts }]) =>
@@ -220,7 +220,7 @@ function undeclaredWrites(initdata: Initdata): readonly string[] {
   );
 }
 
-function listed(...lists: readonly unknown[]): readonly Readonly<Record<string, unknown>>[] {
+function objectsIn(...lists: readonly unknown[]): readonly Readonly<Record<string, unknown>>[] {
   return lists.flat().filter(isObject);
 }
 
@@ -255,9 +255,9 @@ function volumeOf(spec: Initdata['spec'], container: string, path: string): stri
 
 function mountIn(spec: Initdata['spec'], container: string, path: string) {
   const { volumeMounts, volumeDevices } = fieldsOf(
-    listed(spec['initContainers'], spec['containers']).find(({ name }) => name === container),
+    objectsIn(spec['initContainers'], spec['containers']).find(({ name }) => name === container),
   );
-  return listed(volumeMounts, volumeDevices).find(
+  return objectsIn(volumeMounts, volumeDevices).find(
     ({ mountPath, devicePath }) => posix.resolve('/', String(mountPath ?? devicePath)) === path,
   );
 }

@@ -150,11 +150,11 @@ async function collectIn<Kind extends TsmKind>(
   const { fs, reportData, signal } = request;
   const read: ReadAttribute = async (name, bytesMax) => {
     throwIfAborted(signal);
-    return await inStep(name, () => fs.readFile(`${path}/${name}`, bytesMax));
+    return await withStepError(name, () => fs.readFile(`${path}/${name}`, bytesMax));
   };
   const write = async (name: TsmStep, data: Uint8Array): Promise<void> => {
     throwIfAborted(signal);
-    await inStep(name, () => fs.writeFile(`${path}/${name}`, data));
+    await withStepError(name, () => fs.writeFile(`${path}/${name}`, data));
   };
   let kind: Kind | undefined;
   try {
@@ -211,7 +211,7 @@ class StepError extends Error {
   }
 }
 
-async function inStep<Result>(step: TsmStep, run: () => Promise<Result>): Promise<Result> {
+async function withStepError<Result>(step: TsmStep, run: () => Promise<Result>): Promise<Result> {
   try {
     return await run();
   } catch (error) {
