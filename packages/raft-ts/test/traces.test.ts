@@ -40,12 +40,12 @@ describe('traces that are accepted', () => {
     expect(replay(events)).toEqual({ events: events.length, violation: undefined });
   });
 
-  it.each(['replication/figure_8_no_commit_by_counting.txt', 'membership/conf_change_joint_auto_leave.txt'])(
-    'of the script %s',
-    (name) => {
-      expect(replay(script(name)).violation).toBeUndefined();
-    },
-  );
+  it.each([
+    'replication/figure_8_no_commit_by_counting.txt',
+    'membership/conf_change_joint_auto_leave.txt',
+  ])('of the script %s', (name) => {
+    expect(replay(script(name)).violation).toBeUndefined();
+  });
 
   it('survive being written and read', () => {
     const events = script('elections/vote_once_per_term.txt');

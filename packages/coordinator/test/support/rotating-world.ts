@@ -278,7 +278,7 @@ export class RotatingWorld extends World {
     throw new Error(`not in time\n${this.events.slice(-30).join('\n')}\n${String(this.fatal[0])}`);
   }
 
-  async settled<Value>(promise: Promise<Value>): Promise<Value> {
+  override async settled<Value>(promise: Promise<Value>): Promise<Value> {
     let isDone = false;
     const watched = promise.finally(() => {
       isDone = true;
