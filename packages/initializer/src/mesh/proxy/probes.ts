@@ -2,7 +2,7 @@
  * Runs the kubelet's probes and HTTP hooks. The requests are measured, and the caller learns only
  * whether one succeeded, so the host cannot use probes to talk to the application.
  */
-import { request, type IncomingMessage } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { connect as connectHttp2 } from 'node:http2';
 import type { Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
@@ -10,6 +10,9 @@ import type { MeshProbe } from '@witan/manifest';
 import { familyOf, KUBELET_CALLER, ownAddresses } from '../addresses.ts';
 import { ignore } from './channel.ts';
 import type { DialApplication } from './dial.ts';
+
+// An import would also load Node's fetch implementation.
+const { request } = process.getBuiltinModule('node:http');
 
 /** The kubelet's limit. */
 const REDIRECTS_MAX = 10;

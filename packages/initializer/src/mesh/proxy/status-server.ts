@@ -1,10 +1,13 @@
 /** The plaintext ports of a meshed pod: readiness and probe results, and optionally metrics. */
-import { createServer, type Server } from 'node:http';
+import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { networkOf, serveWithoutPipelining } from '@witan/transport';
 import { accountOf } from '../../shared/buffers.ts';
 import type { Probes } from './probes.ts';
 import type { Telemetry } from './telemetry.ts';
+
+// An import would also load Node's fetch implementation.
+const { createServer } = process.getBuiltinModule('node:http');
 
 /** Connections that have not sent a request yet. A new one replaces the oldest. */
 const IDLE_MAX = 256;

@@ -5,13 +5,16 @@
 import { timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
-import { createServer, type IncomingMessage } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { serveWithoutPipelining, type Account } from '@witan/transport';
 import { accountOf, costOf } from '../../shared/buffers.ts';
 import { InitializerError } from '../../errors.ts';
 import { keyFile, TOKEN_FILE } from '../../shared/files/transit.ts';
 import { decrypt, encrypt, failure, type Answer } from './operations.ts';
+
+// An import would also load Node's fetch implementation.
+const { createServer } = process.getBuiltinModule('node:http');
 
 const ROUTE = /^\/v1\/transit\/(encrypt|decrypt)\/([a-z0-9-]{1,63})$/;
 /** Vault sends keys of less than 100 bytes. */
