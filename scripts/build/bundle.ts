@@ -32,15 +32,17 @@ function banner(): string {
 }
 
 /**
- * Bundles each TEE program by itself, so that it has only the code that it uses. The other programs
- * share chunks.
+ * Bundles each TEE program and the simulated initializer separately, so that each loads only the
+ * code that it uses. The other programs share chunks.
  */
 export async function bundleAll(
   root: string,
   out: string,
   entries: Readonly<Record<string, string>> = ENTRIES,
 ): Promise<Metafile> {
-  const groups = Map.groupBy(Object.entries(entries), ([name]) => name in TEE_ENTRIES && name);
+  const isSeparate = (name: string): boolean =>
+    name in TEE_ENTRIES || name === 'simulated/initializer';
+  const groups = Map.groupBy(Object.entries(entries), ([name]) => isSeparate(name) && name);
   const all: Metafile = { inputs: {}, outputs: {} };
   for (const group of groups.values()) {
     const { inputs, outputs } = await bundle(root, out, Object.fromEntries(group));
