@@ -66,6 +66,8 @@ export class MeshFixture {
   readonly host: Host;
   readonly deployment: Deployment;
   readonly directory: string;
+  /** Of the pods that are created from now on; see `PodOptions`. */
+  runner: readonly string[] = [];
   readonly #example: Readonly<Record<string, unknown>>;
   readonly #addresses = new Map<string, number>();
   readonly #pods = new Map<Pod, string>();
@@ -179,6 +181,7 @@ export class MeshFixture {
       initdata: this.#initdata(workload, build),
       directory: join(this.directory, `pod-${this.#podCount}`),
       cluster: this.deployment.cluster,
+      runner: this.runner,
     });
     this.#pods.set(pod, workload);
     return pod;

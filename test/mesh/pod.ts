@@ -26,6 +26,8 @@ export interface PodOptions {
   readonly initdata: Uint8Array;
   readonly directory: string;
   readonly cluster: DevCluster;
+  /** A command that is given the command line of each of Witan's containers, and runs it. */
+  readonly runner: readonly string[];
 }
 
 export class Pod {
@@ -197,7 +199,7 @@ export class Pod {
   }
 
   #launch(args: string[], capabilities: string, wrapper: readonly string[]): Promise<GuestStatus> {
-    const { cluster, initdata, families } = this.#options;
+    const { cluster, initdata, families, runner } = this.#options;
     const log = join(this.directory, 'witan.log');
     const bounds = `--bounding-set=${['-all', capabilities].filter(Boolean).join(',')}`;
     const limits = ['setpriv', `--regid=${MESH_GROUP}`, '--clear-groups', '--no-new-privs', bounds];
@@ -210,7 +212,7 @@ export class Pod {
       initdata,
       chip: 'chip-pods',
       args,
-      through: [...this.#enter(this.#hostResolver), ...wrapper, ...limits],
+      through: [...this.#enter(this.#hostResolver), ...wrapper, ...limits, ...runner],
       env: { WITAN_ENDPOINTS: endpoints.join(','), WITAN_OUTPUT: this.output, HOSTNAME: this.name },
       stdoutPath: log,
       stderrPath: log,

@@ -5,6 +5,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { REPOSITORY_ROOT } from '@witan/tee-sim';
+import { bundleAll } from '../../scripts/build/bundle.ts';
+import { GUEST_PRELOAD, PROGRAM_ENTRIES } from '../../scripts/build/entries.ts';
+import { PACKAGE_FILE } from '../../scripts/build/programs.ts';
 import { enterNamespaces, findProgram, shell, until } from './machine.ts';
 import type { Pod } from './pod.ts';
 import { startNginx } from './servers.ts';
@@ -55,9 +59,9 @@ function cpuSeconds({ pids }: Path): number {
 }
 
 /** The resident memory of the largest process. */
-function mebibytes(pids: readonly number[]): number {
+function mebibytes(pids: readonly number[], field: 'VmRSS' | 'RssFile' = 'VmRSS'): number {
   const sizes = pids.map((pid) =>
-    /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8')),
+    new RegExp(`${field}:\\s+(\\d+)`).exec(readFileSync(`/proc/${pid}/status`, 'utf8')),
   );
   return Math.max(...sizes.map((match) => Number(match?.[1]))) / 1024;
 }
@@ -164,6 +168,10 @@ async function compareMemory(
   const node = spawn(process.execPath, ['-e', BARE_NODE]);
   await sleep(IDLE_MS);
   const bare = mebibytes([node.pid ?? 0]);
+  const files = {
+    mesh: mebibytes(mesh.pids, 'RssFile'),
+    other: mebibytes([node.pid ?? 0], 'RssFile'),
+  };
   node.kill();
   const idle = { mesh: mebibytes(mesh.pids), other: mebibytes(renewers) };
   const busy = {
@@ -174,10 +182,23 @@ async function compareMemory(
     { name: `MiB with ${CONNECTIONS} connections`, ...busy, target: 0.75 },
     { name: 'MiB idle, beside a plain renewer', ...idle, target: 1.15 },
     { name: 'MiB idle, beside bare Node', mesh: idle.mesh, other: bare, target: 1.3 },
+    { name: 'MiB of that in mapped files', ...files, target: undefined },
   ];
 }
 
+/**
+ * Simulated guests run from source, with a compile cache. This command runs a bundle of the same
+ * sources instead, and without a cache, as the images do.
+ */
+async function bundledRunner(out: string): Promise<readonly string[]> {
+  await bundleAll(REPOSITORY_ROOT, out);
+  writeFileSync(join(out, PACKAGE_FILE), JSON.stringify({ type: 'module' }));
+  const program = `--import "$0/${GUEST_PRELOAD}" "$0/${PROGRAM_ENTRIES['simulated-initializer']}"`;
+  return ['bash', '-c', `unset NODE_COMPILE_CACHE; exec "$1" ${program} "\${@:5}"`, out];
+}
+
 async function* measure(fixture: MeshFixture, options: Options): AsyncGenerator<Figure> {
+  fixture.runner = await bundledRunner(join(fixture.directory, 'dist'));
   const plain = { isMeshed: false } as const;
   await fixture.set({
     workloads: { client: { calls: ['web:80'] }, web: {}, near: plain, far: plain },
@@ -189,12 +210,6 @@ async function* measure(fixture: MeshFixture, options: Options): AsyncGenerator<
     fixture.pod('near'),
     fixture.pod('far'),
   ]);
-  // Simulated guests run from source. A process that exits fills Node's compile cache, so the next
-  // one does not load the TypeScript parser, which the images do not load either.
-  for (const pod of [client, web, near, far]) {
-    await pod.stopSidecar('SIGTERM');
-    await pod.startSidecar();
-  }
   const sidecars = (...pods: Pod[]): number[] => pods.map(({ sidecar }) => sidecar?.pid ?? 0);
   for (const pod of [web, far]) {
     await pod.run('head -c 1024 /dev/urandom > small; truncate -s 500M large');
