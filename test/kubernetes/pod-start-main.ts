@@ -8,6 +8,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { toYaml } from '@witan/kubernetes';
 import { Kubernetes, Owner, until } from '@witan/suite';
@@ -15,6 +16,8 @@ import { Kubernetes, Owner, until } from '@witan/suite';
 const IMAGE = 'localhost/witan/cli:0.3.0';
 const NODE = '/usr/local/bin/node';
 const ADDED_SECONDS_MAX = 1.2;
+/** The kubelet polls containers at this interval, and starts one init container per poll. */
+const POLL_MS = 1000;
 const TIMEOUT_MS = 90_000;
 const CONFIDENTIAL = { runtimeClassName: 'kata-qemu-snp' };
 const SMALL = { requests: { cpu: '100m', memory: '128Mi' }, limits: { cpu: '1', memory: '128Mi' } };
@@ -39,10 +42,10 @@ function container(name: string, script: string, more: object = {}): object {
 }
 
 /** Without replicas, so that each start can be timed. */
-function deployment(name: string, spec: object, more: object = {}): object {
+function deployment(name: string, spec: object, more: object = {}, annotations = {}): object {
   const containers = [container('app', REPORT_START, more)];
   const template = {
-    metadata: { labels: { app: name } },
+    metadata: { labels: { app: name }, annotations },
     spec: { terminationGracePeriodSeconds: 1, containers, ...spec },
   };
   const selector = { matchLabels: { app: name } };
@@ -75,7 +78,13 @@ function job(name: string, securityContext: object): object {
   return { ...top, spec: { backoffLimit: 0, template } };
 }
 
-const TIMED = ['ordinary', 'confidential', 'limited'] as const;
+/** As many init containers as Witan adds, which do no work: the cost of the kubelet alone. */
+const IDLE_INIT_CONTAINERS = [
+  container('sidecar', 'setInterval(() => {}, 1e6)', { restartPolicy: 'Always' }),
+  container('init', '0'),
+];
+
+const TIMED = ['ordinary', 'confidential', 'limited', 'no-renewer', 'idle-init'] as const;
 /** The mode, group and content that each Job must find. */
 const JOBS = { 'fs-group': '440 2000 k', 'root-user': '400 0 k', 'one-user': '400 999 k' };
 const OBJECTS = [
@@ -83,6 +92,8 @@ const OBJECTS = [
   deployment('ordinary', {}),
   deployment('confidential', CONFIDENTIAL),
   deployment('limited', CONFIDENTIAL, { resources: SMALL }),
+  deployment('no-renewer', CONFIDENTIAL, {}, { 'witan.dev/renewer': 'false' }),
+  deployment('idle-init', { initContainers: IDLE_INIT_CONTAINERS }),
   job('fs-group', { fsGroup: 2000 }),
   job('root-user', { runAsUser: 0 }),
   job('one-user', { runAsNonRoot: true, runAsUser: 999, fsGroup: 999 }),
@@ -133,6 +144,8 @@ async function measure(cluster: Kubernetes, rounds: number): Promise<void> {
   for (let round = 0; round < rounds; round += 1) {
     for (const [name, list] of times) {
       const then = round === 0 && name === 'limited' ? reportMemory : undefined;
+      // The last pod disappeared at a poll. Spread the starts evenly over the interval.
+      await sleep((POLL_MS * round) / rounds);
       list.push(await timeStart(cluster, name, then));
     }
   }
@@ -146,6 +159,7 @@ async function measure(cluster: Kubernetes, rounds: number): Promise<void> {
   const added = confidential - ordinary;
   const verdict = added <= ADDED_SECONDS_MAX ? 'met' : 'MISSED';
   console.log(`Witan adds ${added.toFixed(2)} s; target: ${ADDED_SECONDS_MAX} s, ${verdict}`);
+  if (verdict !== 'met') process.exitCode = 1;
 }
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '9' } } });
