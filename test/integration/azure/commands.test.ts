@@ -9,14 +9,17 @@ import { rulesOf } from '@witan/kubernetes';
 import { INITDATA_ANNOTATION, readInitdata } from '@witan/manifest';
 import { simulatedAzureValues } from '@witan/tee-sim';
 import { skipUnless } from '@witan/testkit/needs';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, assert, beforeAll, describe, expect, it, vi } from 'vitest';
 import { FakeKubectl } from '../../../packages/cli/test/support/fake-kubectl.ts';
 import { isInstalled } from '../../../packages/kubernetes/test/support/api-server.ts';
 import { runWitan, useDeployment } from '../../support/deployment.ts';
 import { HelmReleases, IMAGE } from '../../support/helm-releases.ts';
 
 const absent = ['kube-apiserver', 'etcd', 'kubectl', 'helm'].filter((one) => !isInstalled(one));
-const needed = skipUnless(absent.length === 0, `not installed: ${absent.join(', ')}`);
+const needed =
+  process.env['WITAN_LONG_TESTS'] === '1'
+    ? skipUnless(absent.length === 0, `not installed: ${absent.join(', ')}`)
+    : skipUnless(false, 'run npm run test:azure');
 const COORDINATOR = `--image=registry.example.com/coordinator@sha256:${'1'.repeat(64)}`;
 const JOB = `apiVersion: batch/v1
 kind: CronJob
@@ -128,7 +131,7 @@ describe('an installation on Azure with CRI-O', { ...needed, timeout: 400_000 },
       COORDINATOR,
       values(),
     );
-    expect(stdout, stderr).not.toBe('');
+    assert(stdout !== '', stderr);
     host.kubectl(`apply --dry-run=server --filename=${host.write('witan.yaml', stdout)}`);
     await roll();
   }, 240_000);
