@@ -112,11 +112,9 @@ async function checkJobs(cluster: Kubernetes): Promise<void> {
 
 async function checkSecondApply({ cluster, directory }: Owner): Promise<void> {
   const file = ['-f', join(directory, 'witan-deployment/made/app.yaml')];
-  const lines = (await cluster.kubectl('apply', ...file)).trim().split('\n');
-  const changed = lines.filter((line) => !line.endsWith(' unchanged'));
-  assert.deepEqual(changed, []);
-  await cluster.kubectl('apply', '--server-side', '--dry-run=server', ...file);
-  console.log('ok: a second apply changes nothing, and has no conflicts server-side');
+  // Server-side, as `witan deploy` applies. It exits with code 1 on a difference or a conflict.
+  await cluster.kubectl('diff', '--server-side', ...file);
+  console.log('ok: a second apply changes nothing, and has no conflicts');
 }
 
 /** Seconds from scaling up to the start of the application's process. */
