@@ -21,17 +21,8 @@ class LongestFirst extends BaseSequencer {
 
 const FILES = [...testFiles()];
 const UNIT = { testTimeout: 60_000 };
-/**
- * Lets Node load the sources, as in production. Vite would transform them in every run, and turn
- * each use of an import into a call. The sources need Node 24.
- */
-const NATIVE =
-  Number.parseInt(process.versions.node, 10) >= 24
-    ? { server: { deps: { external: [/\/(packages|chaos)\/[\w-]+\/src\//] } } }
-    : {};
 /** Tests of real clusters run after the unit tests, two files at a time. */
 const CLUSTERS = {
-  ...NATIVE,
   maxWorkers: 2,
   sequence: { groupOrder: 1 },
   testTimeout: 120_000,
@@ -54,11 +45,10 @@ export default defineConfig({
     maxWorkers: availableParallelism() + 1,
     sequence: { sequencer: LongestFirst },
     projects: [
-      project('pure', { ...UNIT, ...NATIVE, isolate: false }),
-      project('shared', { ...UNIT, ...NATIVE, isolate: false }),
-      project('isolated', { ...UNIT, ...NATIVE }),
-      project('mocked', UNIT),
-      project('slow', { ...UNIT, ...NATIVE }),
+      project('pure', { ...UNIT, isolate: false }),
+      project('shared', { ...UNIT, isolate: false }),
+      project('isolated', UNIT),
+      project('slow', UNIT),
       project('smoke', CLUSTERS),
       project('integration', CLUSTERS),
       project('clients', CLUSTERS),

@@ -6,7 +6,7 @@ const ROOT = join(import.meta.dirname, '..');
 
 /** The projects that `npm test`, `npm run test:e2e` and `npm run test:clients` run. */
 export const SUITES = {
-  fast: ['pure', 'shared', 'isolated', 'mocked', 'smoke'],
+  fast: ['pure', 'shared', 'isolated', 'smoke'],
   e2e: ['slow', 'integration'],
   clients: ['clients'],
 } as const;
@@ -63,16 +63,12 @@ const PURE = ['packages/{core,raft-ts,manifest,attestation,state-machine,replica
  */
 const SHARED = [
   'packages/{cli,client,coordinator,evidence,kubernetes,oci,telemetry}/test/**',
-  'packages/{downloads,floor-keeper,journal}/test/**',
   'chaos/suite/test/**',
 ];
 
-/** Only Vite's loader can mock modules, also those of timers. Slow files must not do so. */
-const MOCKS_MODULES = /\bvi\.(mock|doMock|useFakeTimers|resetModules)/;
-
-/** A file that changes globals or measures memory runs alone. */
+/** A file that mocks modules, fakes timers, changes globals or measures memory runs alone. */
 const CHANGES_GLOBALS = [
-  /\bvi\.(spyOn|stub|setSystemTime)/,
+  /\bvi\.(mock|doMock|spyOn|stub|useFakeTimers|setSystemTime|resetModules)/,
   /process\.(chdir|memoryUsage)|process\.env\S* = |\.prototype\.\w+ = /,
 ];
 
@@ -83,7 +79,6 @@ export function projectOf(file: string, source: string): Project {
   if (isIn(INTEGRATION)) return 'integration';
   if (isIn(CLIENTS)) return 'clients';
   if (isIn(SLOW)) return 'slow';
-  if (MOCKS_MODULES.test(source)) return 'mocked';
   if (CHANGES_GLOBALS.some((pattern) => pattern.test(source))) return 'isolated';
   if (isIn(PURE)) return 'pure';
   return isIn(SHARED) ? 'shared' : 'isolated';

@@ -24,9 +24,9 @@ describe('suites', () => {
 
   it.each([
     ['expect(1).toBe(1);', 'shared'],
-    ["vi.mock('node:dns');", 'mocked'],
+    ["vi.mock('node:dns');", 'isolated'],
     ['process.memoryUsage();', 'isolated'],
-    ['vi.useFakeTimers();', 'mocked'],
+    ['vi.useFakeTimers();', 'isolated'],
     ["process.env['HOME'] = '/';", 'isolated'],
   ])('run a file with %s as %s', (source, project) => {
     expect(projectOf('packages/telemetry/test/new.test.ts', source)).toBe(project);
