@@ -17,8 +17,7 @@ export function countBuffer(bytes: number): void {
   if (bytesSinceCollection < INTERVAL_BYTES) return;
   bytesSinceCollection = 0;
   if (collect === undefined) {
-    // Buffers that wait for another thread to free them still count towards a full collection.
-    setFlagsFromString('--expose-gc --no-concurrent-array-buffer-sweeping --no-parallel-scavenge');
+    setFlagsFromString('--expose-gc');
     collect = runInNewContext('gc') as NonNullable<typeof collect>;
   }
   collect({ type: 'minor' });
