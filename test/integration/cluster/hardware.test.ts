@@ -183,10 +183,13 @@ describe('a replica', () => {
   }
 
   /** Waits for a pattern in a file; looks only at what comes behind `from`. */
-  async function logged(path: string, pattern: RegExp, from = 0): Promise<string> {
-    const read = async () => (await readFile(path, 'utf8').catch(() => '')).slice(from);
-    await expect.poll(read, { timeout: 30_000 }).toMatch(pattern);
-    return await read();
+  async function until(path: string, pattern: RegExp, from = 0): Promise<string> {
+    const endMs = performance.now() + 30_000;
+    for (;;) {
+      const text = (await readFile(path, 'utf8').catch(() => '')).slice(from);
+      if (pattern.test(text) || performance.now() > endMs) return text;
+      await new Promise((resolve) => setTimeout(resolve, 50));
+    }
   }
 
   /** What a replica says of itself to a user who puts up with its platform. */
@@ -216,7 +219,7 @@ describe('a replica', () => {
     ['TDX_PCK_REVOKED', { tee: 'tdx', collateral: { revoked: ['pck'] } }],
   ] as const)('does not even start on such a machine, and says why: %s', async (code, hardware) => {
     const { log, end } = await launchBad(hardware);
-    const text = await logged(log, /COORDINATOR_EVIDENCE_UNUSABLE/);
+    const text = await until(log, /COORDINATOR_EVIDENCE_UNUSABLE/);
     await end();
     expect(text).toMatch(new RegExp(`COORDINATOR_EVIDENCE_UNUSABLE: .*${code} .*Next: `));
   });
@@ -233,7 +236,7 @@ describe('a replica', () => {
     const { address, log, data, end } = await launchBad(hardware);
     const refused = new RegExp(`${code} .*expected .*found .*Next: `);
     for (const [index, path] of logs.entries()) {
-      await logged(path, refused, before[index]);
+      expect(await until(path, refused, before[index])).toMatch(refused);
     }
     const status = await statusOf(address);
     await end();
