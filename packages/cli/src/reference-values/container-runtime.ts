@@ -1,5 +1,5 @@
 /** The option `--container-runtime`, as the reference values record it. */
-import { isObject } from '@witan/core';
+import { fieldsOf } from '@witan/core';
 import { CONTAINER_RUNTIMES, type ContainerRuntime } from '@witan/kubernetes/settings';
 import { invalidValues } from '../errors.ts';
 
@@ -8,7 +8,7 @@ import { invalidValues } from '../errors.ts';
  * @throws CliError CLI_REFERENCE_VALUES_INVALID
  */
 export function containerRuntimeIn(installation: unknown): ContainerRuntime {
-  const { containerRuntime = 'containerd' } = isObject(installation) ? installation : {};
+  const { containerRuntime = 'containerd' } = fieldsOf(installation);
   const known = CONTAINER_RUNTIMES.find((one) => one === containerRuntime);
   if (known !== undefined) return known;
   const found = JSON.stringify(containerRuntime).slice(0, 80);
