@@ -52,6 +52,15 @@ describe('collecting evidence through configfs-tsm', () => {
     });
   });
 
+  it('reads the kind and the lowest level only for the first request', async () => {
+    const tsm = fakeTsm({ privlevelFloor: 2 });
+    const provider = createTsmProvider({ fs: tsm.fs });
+    await provider.collect(reportData);
+    const before = tsm.log.length;
+    await provider.collect(reportData);
+    expect(tsm.log.slice(before, before + 3)).toEqual(['mkdir', 'write privlevel', 'write inblob']);
+  });
+
   it('writes a wanted privilege level before the report data', async () => {
     const { tsm, outcome } = await collect({}, { privlevel: 0 });
     expect(tsm.log.slice(2, 4)).toEqual(['write privlevel', 'write inblob']);

@@ -78,20 +78,16 @@ export function createTsmProvider<Kind extends TsmKind = 'snp'>(
   // Without `accept`, Kind is its default.
   const accept = options.accept ?? (['snp'] as readonly string[] as readonly Kind[]);
   const kind = new KnownKind(accept);
+  let setup: Setup<Kind> | undefined;
+  const setupOf = async (read: ReadAttribute): Promise<Setup<Kind>> =>
+    (setup ??= await readSetup(read, kind, privlevel));
   return {
     get kind(): Kind {
       return kind.get();
     },
     collect: async (reportData, { signal }: CollectOptions = {}) => {
       requireReportDataSize(reportData);
-      const request: TsmRequest<Kind> = {
-        fs,
-        basePath,
-        kind,
-        privlevel,
-        reportData: reportData.slice(),
-        signal,
-      };
+      const request = { fs, basePath, setupOf, reportData: reportData.slice(), signal };
       return await retrying(policy, signal, () => attemptOnce(request));
     },
     ...(accept.some((accepted) => accepted === 'tdx')
@@ -100,11 +96,13 @@ export function createTsmProvider<Kind extends TsmKind = 'snp'>(
   };
 }
 
+/** The kind of TEE and the privilege level to write. Both are fixed until the guest reboots. */
+type Setup<Kind> = readonly [kind: Kind, privlevel: number | undefined];
+
 interface TsmRequest<Kind extends TsmKind> {
   readonly fs: TsmFileSystem;
   readonly basePath: string;
-  readonly kind: KnownKind<Kind>;
-  readonly privlevel: number | undefined;
+  readonly setupOf: (read: ReadAttribute) => Promise<Setup<Kind>>;
   readonly reportData: Uint8Array;
   readonly signal: AbortSignal | undefined;
 }
@@ -157,11 +155,9 @@ async function collectIn<Kind extends TsmKind>(
     await withStepError(name, () => fs.writeFile(`${path}/${name}`, data));
   };
   let kind: Kind | undefined;
+  let privlevel: number | undefined;
   try {
-    const provider = asciiLine(await read('provider', TEXT_BYTES_MAX));
-    kind = request.kind.learn(KINDS.get(provider), provider);
-    // Privilege levels exist inside SEV-SNP guests alone; a TDX guest has no such attribute.
-    const privlevel = kind === 'snp' ? (request.privlevel ?? (await readFloor(read))) : undefined;
+    [kind, privlevel] = await request.setupOf(read);
     if (privlevel !== undefined) await write('privlevel', utf8(String(privlevel)));
     await write('inblob', reportData);
     const writes = privlevel === undefined ? '1' : '2';
@@ -179,6 +175,17 @@ async function collectIn<Kind extends TsmKind>(
     if (final !== undefined) throw final;
     return transientOrThrow(step, path, cause);
   }
+}
+
+async function readSetup<Kind extends TsmKind>(
+  read: ReadAttribute,
+  known: KnownKind<Kind>,
+  wanted: number | undefined,
+): Promise<Setup<Kind>> {
+  const provider = asciiLine(await read('provider', TEXT_BYTES_MAX));
+  const kind = known.learn(KINDS.get(provider), provider);
+  // Privilege levels exist inside SEV-SNP guests alone; a TDX guest has no such attribute.
+  return [kind, kind === 'snp' ? (wanted ?? (await readFloor(read))) : undefined];
 }
 
 /**
