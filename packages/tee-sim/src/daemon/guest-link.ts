@@ -4,13 +4,17 @@
  */
 import type { Duplex } from 'node:stream';
 import { GPU_DEVICES_MAX } from '@witan/attestation';
-import { toBase64 } from '@witan/core';
 import { TeeSimError } from '../errors.ts';
 import type { SimulatedGpus } from '../hardware/gpus.ts';
 import type { TsmResult, TsmTree } from '../hardware/tsm-tree.ts';
 import { VTPM_NONCE_BYTES_MAX, type Vtpm } from '../hardware/vtpm.ts';
 import { FieldReader } from '../wire/fields.ts';
-import { LINK_LINE_BYTES_MAX, LINK_REQUESTS_MAX, type LinkAnswer } from '../wire/guest-link.ts';
+import {
+  LINK_LINE_BYTES_MAX,
+  LINK_REQUESTS_MAX,
+  toLinkText,
+  type LinkAnswer,
+} from '../wire/guest-link.ts';
 import { LineSplitter, parseObject, toLine } from '../wire/lines.ts';
 
 const PATH_CHARACTERS_MAX = 1024;
@@ -61,19 +65,22 @@ function answerTo(
     const op = reader.text('op', 16);
     if (op === 'endorsements') {
       reader.end();
-      const parts = Object.entries(endorsements()).map(([name, bytes]) => [name, toBase64(bytes)]);
+      const parts = Object.entries(endorsements()).map(([name, bytes]) => [
+        name,
+        toLinkText(bytes),
+      ]);
       return { kind: 'endorsements', parts: Object.fromEntries(parts) as Record<string, string> };
     }
     if (op === 'vtpm') {
       const nonce = reader.bytes('nonce', VTPM_NONCE_BYTES_MAX);
       reader.end();
-      return vtpm && { kind: 'data', data: toBase64(vtpm(nonce)) };
+      return vtpm && { kind: 'data', data: toLinkText(vtpm(nonce)) };
     }
     if (op === 'gpus') {
       const nonce = reader.bytes('nonce', 32);
       const count = reader.integer('count', 0, GPU_DEVICES_MAX);
       reader.end();
-      return { kind: 'data', data: toBase64(gpus(nonce, count)) };
+      return { kind: 'data', data: toLinkText(gpus(nonce, count)) };
     }
     const path = reader.text('path', PATH_CHARACTERS_MAX);
     const data = op === 'write' ? reader.bytes('data', WRITE_BYTES_MAX) : undefined;
@@ -90,5 +97,5 @@ function answerTo(
 }
 
 function wireForm(result: TsmResult): LinkAnswer {
-  return result.kind === 'data' ? { kind: 'data', data: toBase64(result.data) } : result;
+  return result.kind === 'data' ? { kind: 'data', data: toLinkText(result.data) } : result;
 }

@@ -3,14 +3,13 @@
  * simulated hardware serves.
  */
 import type { EvidenceKind } from '@witan/attestation';
-import { fromBase64, toBase64 } from '@witan/core';
 import { createTsmProvider, createVtpmProvider, isOnAzure } from '@witan/evidence';
 import type { EvidenceProvider, TsmFileSystem, TsmKind, TsmProviderOptions } from '@witan/evidence';
 import { TeeSimError } from '../errors.ts';
 import { limitedVtpm } from '../hardware/vtpm.ts';
 import { KEYS_VARIABLE, podHardware } from '../pod/pod-hardware.ts';
 import { errnoError, withinLimit } from '../wire/errno.ts';
-import { TSM_FD_VARIABLE, type LinkAnswer } from '../wire/guest-link.ts';
+import { fromLinkText, toLinkText, TSM_FD_VARIABLE, type LinkAnswer } from '../wire/guest-link.ts';
 import { hardwareLink, type HardwareLink } from './hardware-link.ts';
 import { providerOf, withEndorsements, type NamedEndorsements } from '../hardware/endorsed.ts';
 
@@ -30,12 +29,12 @@ export function simulatedTsmFileSystem(env: NodeJS.ProcessEnv = process.env): Ts
       requireDone(await link.request({ op: 'rmdir', path }), path);
     },
     writeFile: async (path, data) => {
-      requireDone(await link.request({ op: 'write', path, data: toBase64(data) }), path);
+      requireDone(await link.request({ op: 'write', path, data: toLinkText(data) }), path);
     },
     readFile: async (path, bytesMax) => {
       const answer = await link.request({ op: 'read', path });
       if (answer.kind !== 'data') throw failure(answer, path);
-      return withinLimit(path, fromBase64(answer.data), bytesMax);
+      return withinLimit(path, fromLinkText(answer.data), bytesMax);
     },
   };
 }
@@ -82,9 +81,9 @@ export function simulatedProgramProvider(
 function linkedVtpmProvider(env: NodeJS.ProcessEnv): EvidenceProvider<EvidenceKind> {
   const link = hardwareLink(env);
   const service = limitedVtpm(async (nonce) => {
-    const answer = await link.request({ op: 'vtpm', nonce: toBase64(nonce) });
+    const answer = await link.request({ op: 'vtpm', nonce: toLinkText(nonce) });
     if (answer.kind !== 'data') throw unexpected();
-    return fromBase64(answer.data);
+    return fromLinkText(answer.data);
   });
   return withEndorsements(createVtpmProvider(service), async () => await fetchEndorsements(link));
 }
@@ -97,9 +96,9 @@ export function simulatedGpuProvider(
   let launched: ReturnType<typeof podHardware> | undefined;
   return async (nonce, _signal, count) => {
     if (isInPod(env)) return (await (launched ??= podHardware(program, env))).gpus(nonce, count);
-    const answer = await hardwareLink(env).request({ op: 'gpus', nonce: toBase64(nonce), count });
+    const answer = await hardwareLink(env).request({ op: 'gpus', nonce: toLinkText(nonce), count });
     if (answer.kind !== 'data') throw unexpected();
-    return fromBase64(answer.data);
+    return fromLinkText(answer.data);
   };
 }
 
@@ -110,7 +109,7 @@ function isInPod(env: NodeJS.ProcessEnv): boolean {
 async function fetchEndorsements(link: HardwareLink): Promise<NamedEndorsements> {
   const answer = await link.request({ op: 'endorsements' });
   if (answer.kind !== 'endorsements') throw unexpected();
-  const parts = Object.entries(answer.parts).map(([name, text]) => [name, fromBase64(text)]);
+  const parts = Object.entries(answer.parts).map(([name, text]) => [name, fromLinkText(text)]);
   return Object.fromEntries(parts) as NamedEndorsements;
 }
 

@@ -28,3 +28,12 @@ export type LinkAnswer =
   | { readonly kind: 'data'; readonly data: string }
   | { readonly kind: 'errno'; readonly errno: string }
   | { readonly kind: 'endorsements'; readonly parts: Readonly<Record<string, string>> };
+
+/** Node's base64: certificates cross the link with every report, and core's codec is slower. */
+export function toLinkText(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('base64');
+}
+
+export function fromLinkText(text: string): Uint8Array {
+  return new Uint8Array(Buffer.from(text, 'base64'));
+}
