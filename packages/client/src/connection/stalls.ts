@@ -115,7 +115,7 @@ interface WatchedAttempt {
 
 /**
  * Runs a short call, and closes the connection if the replica ignores a ping meanwhile. A replica
- * that was slow to connect is busy, and gets as long for a ping: leaving it wastes an attestation.
+ * that was slow to connect is busy, so both delays grow: leaving it wastes an attestation.
  */
 export async function whileResponsive<Value>(
   { connection, isImpatient, connectMs = 0 }: WatchedAttempt,
@@ -124,13 +124,13 @@ export async function whileResponsive<Value>(
   const countdown = new Countdown();
   const pingAfter = (delayMs: number): void => {
     countdown.start(delayMs, () => {
-      countdown.start(Math.max(STALL_MS, connectMs), () =>
+      countdown.start(Math.max(STALL_MS, 2 * connectMs), () =>
         connection.close('the replica stopped responding'),
       );
       void connection.ping().then(() => pingAfter(2 * delayMs));
     });
   };
-  if (isImpatient === true) pingAfter(PING_AFTER_MS);
+  if (isImpatient === true) pingAfter(Math.max(PING_AFTER_MS, connectMs));
   try {
     return await call();
   } finally {

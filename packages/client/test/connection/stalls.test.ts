@@ -98,6 +98,7 @@ it.each([
 
 it.each([
   [100, 1],
+  [450, 0],
   [1_000, 0],
 ])('after %i ms of connecting, closes %i times for pings of 800 ms', async (connectMs, closes) => {
   harness.empty();
@@ -108,4 +109,18 @@ it.each([
   await vi.advanceTimersByTimeAsync(2_000);
   await call;
   expect(connection.close).toHaveBeenCalledTimes(closes);
+});
+
+it.each([
+  [100, 1],
+  [400, 0],
+])('after %i ms of connecting, sends %i pings in a call of 300 ms', async (connectMs, pings) => {
+  harness.empty();
+  vi.useFakeTimers();
+  const connection = { close: vi.fn<() => void>(), ping: vi.fn(() => Promise.resolve()) };
+  const work = () => new Promise<void>((done) => setTimeout(done, 300));
+  const call = whileResponsive({ connection, isImpatient: true, connectMs }, work);
+  await vi.advanceTimersByTimeAsync(1_000);
+  await call;
+  expect(connection.ping).toHaveBeenCalledTimes(pings);
 });
