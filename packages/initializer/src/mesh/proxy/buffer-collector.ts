@@ -6,7 +6,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
-const INTERVAL_BYTES = 8 * 1024 * 1024;
+const INTERVAL_BYTES = 2 * 1024 * 1024;
 
 let collect: ((options: { type: 'minor' }) => void) | undefined;
 let bytesSinceCollection = 0;
@@ -17,7 +17,8 @@ export function countBuffer(bytes: number): void {
   if (bytesSinceCollection < INTERVAL_BYTES) return;
   bytesSinceCollection = 0;
   if (collect === undefined) {
-    setFlagsFromString('--expose-gc');
+    // Buffers that wait for another thread to free them still count towards a full collection.
+    setFlagsFromString('--expose-gc --no-concurrent-array-buffer-sweeping --no-parallel-scavenge');
     collect = runInNewContext('gc') as NonNullable<typeof collect>;
   }
   collect({ type: 'minor' });
