@@ -131,7 +131,7 @@ export async function startPods(deployment: Deployment, load: PodLoad): Promise<
         const last = found[count - 1];
         if (last !== undefined) return last;
         if (Date.now() - Math.max(sinceMs, found.at(-1)?.atMs ?? 0) > STALL_MS) {
-          throw new Error(`the pods stalled at ${found.length} of ${count}`);
+          throw new Error(`the pods stalled at ${found.length} of ${count}\n${errors.slice(-500)}`);
         }
         await sleepMs(POLL_INTERVAL_MS);
       }
