@@ -106,13 +106,12 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
       start: startSnapshot(options, this.#applier, this.#storage),
       snapshotOpensJournal: (snapshot) => options.snapshotOpensJournal(snapshot.data),
       applier: this.#applier,
+      isLeader: () => this.#wasLeader,
       onRestored: (index) => {
         this.#compactor.restored(index);
       },
       deliver: (responses) => {
-        this.#enter(() => {
-          for (const response of responses) this.#route(response);
-        });
+        for (const response of responses) this.#enter(() => this.#route(response));
       },
     });
     // A later epoch starts with a manifest, which must be persisted first (I3).

@@ -13,9 +13,11 @@
  * A new commit index alone causes no sync, because nothing depends on its durability (it is
  * volatile in figure 2 of the Raft paper). It is written with the next record.
  */
+import { byteLengthOf } from '@witan/core';
 import {
   NO_NODE,
   encodeSnapshotParts,
+  entriesSizeBytes,
   isEmptyHardState,
   type Entry,
   type HardState,
@@ -28,11 +30,14 @@ import type { DurableLog } from './durable-log.ts';
 import { encodeDurableRecord } from './durable-records.ts';
 import type { EngineStorage } from './engine-storage.ts';
 import { decodeEnvelope } from '../envelope.ts';
+import { turn } from '../in-slices.ts';
 import { splitLink } from './log-chain.ts';
 import type { RaftEngineOptions } from '../options.ts';
 
 /** Target size of the records for entries after a snapshot; far below the journal's limit. */
 const TAIL_RECORD_BYTES: number = 8 * 1024 * 1024;
+/** Above this size, entries are encoded in one loop iteration and sealed in another. */
+const LARGE_BYTES: number = 1024 * 1024;
 /** Retry interval while the disk has no free space for a snapshot. */
 const DISK_FULL_RETRY_MS = 5_000;
 const DISK_FULL = 'not enough disk space for a snapshot';
@@ -47,6 +52,8 @@ export interface AppendWorkerOptions {
    * earlier replaces it.
    */
   readonly start?: (() => Promise<Snapshot>) | undefined;
+  /** A leader's write starts after its messages have left, because the followers finish last. */
+  readonly isLeader?: () => boolean;
   /** Whether a snapshot's state holds a manifest. */
   readonly snapshotOpensJournal: (snapshot: Snapshot) => boolean;
   readonly applier: Pick<Applier, 'prepare' | 'restore'>;
@@ -138,6 +145,7 @@ export class AppendWorker {
   async #run(): Promise<void> {
     this.#running = true;
     try {
+      if (this.#options.isLeader?.() === true) await turn(this.#options.scheduler);
       while (this.#queue.length > 0 && !this.#stopped) {
         const batch = this.#queue;
         this.#queue = [];
@@ -177,6 +185,8 @@ export class AppendWorker {
         }
       }
       if (job.kind !== 'append') continue;
+      if (entriesSizeBytes(job.message.entries) > LARGE_BYTES) await turn(this.#options.scheduler);
+      if (this.#stopped) return;
       const opens = this.#take(job.message, records);
       if (opens) await this.#save(this.#options.storage.snapshotNow());
     }
@@ -294,8 +304,8 @@ export class AppendWorker {
 
   async #flush(records: Uint8Array[]): Promise<void> {
     if (records.length === 0) return;
-    const batch = records.splice(0);
-    await this.#options.durable.append(batch);
+    if (byteLengthOf(records) > LARGE_BYTES) await turn(this.#options.scheduler);
+    await this.#options.durable.append(records.splice(0));
   }
 }
 
