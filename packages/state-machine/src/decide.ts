@@ -1,6 +1,7 @@
 /** Decodes a log entry, detects retries and calls the command's `decide`. Changes nothing. */
-import { CodedError, type Slices } from '@witan/core';
-import { ManifestError, type ParseManifest, type ProposedAction } from '@witan/manifest';
+import { CodedError, fromHex, type Crypto, type Slices } from '@witan/core';
+import { ManifestError } from '@witan/manifest';
+import type { ParseManifest, ProposedAction, ValidatedManifest } from '@witan/manifest';
 import type { DecideContext, Effect } from './state/commands/command-type.ts';
 import { decodeCommand, requestDigest, typeOf, type Command } from './state/commands/commands.ts';
 import { StateMachineError } from './errors.ts';
@@ -16,17 +17,42 @@ export interface Decision extends Effect<CommandResult> {
   readonly repeated?: boolean;
 }
 
-/** Parses a command's manifest in slices, so that `decideCommand` finds it in the cache. */
-export function* readAhead(bytes: Uint8Array, parse: ParseManifest): Slices {
-  if (parse.slices === undefined) return;
+/** A decoded command and its parsed manifest. Neither depends on the state. */
+export interface ReadCommand {
+  readonly command: Command;
+  readonly manifest: ValidatedManifest;
+}
+
+/** Decodes a command and parses its manifest in slices. @returns undefined without a valid one */
+export function* readAhead(
+  bytes: Uint8Array,
+  parse: ParseManifest,
+): Slices<ReadCommand | undefined> {
+  if (parse.slices === undefined) return undefined;
   try {
-    const manifest = manifestIn(decodeCommand(bytes));
+    const command = decodeCommand(bytes);
+    const document = manifestIn(command);
     yield;
-    if (manifest !== undefined) yield* parse.slices(manifest);
+    return document && { command, manifest: yield* parse.slices(document) };
   } catch (error) {
     // `decideCommand` reports the same error as a result.
     if (!(error instanceof CodedError)) throw error;
+    return undefined;
   }
+}
+
+/** Avoids hashing the document again. It is the decoder's private copy, so it cannot change. */
+function reusing({ command, manifest }: ReadCommand, context: DecideContext): DecideContext {
+  const document = manifestIn(command);
+  const hash: Crypto['hash'] = (algorithm, ...parts) =>
+    algorithm === 'sha256' && parts.length === 1 && parts[0] === document
+      ? fromHex(manifest.digest)
+      : context.crypto.hash(algorithm, ...parts);
+  return {
+    ...context,
+    parse: (bytes) => (bytes === document ? manifest : context.parse(bytes)),
+    crypto: { hash, verify: (check) => context.crypto.verify(check) },
+  };
 }
 
 /** The manifest that a command, or a request for one, sets or proposes. */
@@ -38,14 +64,17 @@ export function manifestIn(command: {
   return command.action === undefined ? command.manifest : manifestIn(command.action);
 }
 
+/** @param read the result of `readAhead` for these bytes, if any */
 export function decideCommand(
   bytes: Uint8Array,
+  read: ReadCommand | undefined,
   requests: RequestTable,
-  context: DecideContext,
+  given: DecideContext,
 ): Decision {
+  const context = read === undefined ? given : reusing(read, given);
   let command: Command;
   try {
-    command = decodeCommand(bytes);
+    command = read?.command ?? decodeCommand(bytes);
   } catch (error) {
     if (!(error instanceof StateMachineError)) throw error;
     const reason = String(error.fields['found'] ?? error.code);

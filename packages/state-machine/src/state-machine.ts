@@ -30,7 +30,7 @@ import {
 import { AuditLog, type AuditLogView } from './state/tables/audit-log.ts';
 import type { MutableState } from './state/commands/command-type.ts';
 import { STATE_VERSION } from './state/commands/commands.ts';
-import { decideCommand, readAhead, type Decision } from './decide.ts';
+import { decideCommand, readAhead, type Decision, type ReadCommand } from './decide.ts';
 import {
   UnrenewedCertificates,
   type UnrenewedView,
@@ -77,6 +77,7 @@ export class StateMachine implements StateView {
   readonly #unrenewed: UnrenewedCertificates = new UnrenewedCertificates(this);
   readonly #parts: Parts & MutableState;
   readonly #options: StateMachineOptions;
+  readonly #read = new WeakMap<Uint8Array, ReadCommand | undefined>();
   #appliedIndex: number;
 
   private constructor(parts: Parts, options: StateMachineOptions) {
@@ -306,9 +307,9 @@ export class StateMachine implements StateView {
     return refuseUnapproved(manifest, approved, { view: this, proposals, crypto });
   }
 
-  /** Parses a large command in slices, so that a later `preview` or `apply` does not block. */
-  readAhead(commandBytes: Uint8Array): Slices {
-    return readAhead(commandBytes, this.#options.parseManifest);
+  /** Parses a large command in slices, for the next `preview` or `apply` of this unchanged array. */
+  *readAhead(commandBytes: Uint8Array): Slices {
+    this.#read.set(commandBytes, yield* readAhead(commandBytes, this.#options.parseManifest));
   }
 
   /** @param index log index of the entry; must be greater than all earlier ones */
@@ -375,6 +376,9 @@ export class StateMachine implements StateView {
   #decide(index: number, bytes: Uint8Array, crypto: Crypto): Decision {
     const { parseManifest: parse } = this.#options;
     const { proposals, issued, requests } = this.#parts;
-    return decideCommand(bytes, requests, { view: this, proposals, issued, index, parse, crypto });
+    const read = this.#read.get(bytes);
+    this.#read.delete(bytes);
+    const context = { view: this, proposals, issued, index, parse, crypto };
+    return decideCommand(bytes, read, requests, context);
   }
 }

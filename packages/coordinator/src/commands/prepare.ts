@@ -11,7 +11,7 @@ import {
   type ParseManifest,
   type ValidatedManifest,
 } from '@witan/manifest';
-import type { Lagging } from '@witan/replica';
+import { inTurns, type Lagging } from '@witan/replica';
 import {
   changesOwners,
   encodeCommand,
@@ -30,6 +30,7 @@ import { dealNext, activeStateOf, seedParts, type SeedSource } from './seed-part
 import type { Operation } from './operations.ts';
 import { refuseFirstManifest } from '../first-owners.ts';
 import { isSimulated } from '../evidence/simulated.ts';
+import { nodeScheduler } from '../scheduler.ts';
 
 /** Certificates are backdated for verifiers whose clocks are behind. */
 const CLOCK_SKEW_MS = 5 * 60_000;
@@ -280,10 +281,13 @@ async function manifestCommand(
   options: PreparerOptions,
 ): Promise<{ readonly command: Uint8Array; readonly result: CommandResult }> {
   const { view, crypto } = options;
-  const previewed = (command: Uint8Array) => ({ command, result: view.preview(command, crypto) });
+  const previewed = async (command: Uint8Array) => {
+    await inTurns(view.readAhead(command), nodeScheduler);
+    return { command, result: view.preview(command, crypto) };
+  };
   const manifest = options.parseManifest(operation.manifest);
   const parts = await commandParts(operation, manifest, options);
-  const plain = previewed(encodeCommand(parts));
+  const plain = await previewed(encodeCommand(parts));
   if (options.firstOwners !== undefined && view.generation === 0) {
     const approved = { manifestDigest: manifest.digest, approvals: operation.approvals };
     const result = refuseFirstManifest(options.firstOwners, view.clusterId, approved, crypto);
