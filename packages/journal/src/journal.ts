@@ -85,7 +85,6 @@ export class SegmentedJournal implements DiskJournal {
   }
 
   async append(records: readonly Uint8Array[]): Promise<void> {
-    this.#checkUsable();
     this.#checkStarted();
     for (const record of records) checkSize('record', record.byteLength, 1, RECORD_BYTES_MAX);
     const byteLength = batchBytes(records);
@@ -102,14 +101,12 @@ export class SegmentedJournal implements DiskJournal {
   }
 
   async saveSnapshot(snapshot: SnapshotToSave): Promise<void> {
-    this.#checkUsable();
     this.#checkStarted();
     checkSnapshot(snapshot);
     await this.saveLater(snapshotBytes(snapshot), () => Promise.resolve(snapshot));
   }
 
   async saveLater(byteLength: number, make: () => Promise<SnapshotToSave>): Promise<void> {
-    this.#checkUsable();
     this.#checkStarted();
     if (this.#snapshotsPending >= SNAPSHOTS_PENDING_MAX) {
       const fields = { snapshotsMax: SNAPSHOTS_PENDING_MAX };
@@ -173,9 +170,8 @@ export class SegmentedJournal implements DiskJournal {
   }
 
   #checkStarted(): void {
-    if (!this.#started) {
-      throw new JournalError('JOURNAL_NOT_STARTED');
-    }
+    this.#checkUsable();
+    if (!this.#started) throw new JournalError('JOURNAL_NOT_STARTED');
   }
 
   #enqueueCut(owner: Uint8Array | undefined, snapshotBytes = 0): Promise<SegmentStart> {
@@ -270,7 +266,9 @@ export class SegmentedJournal implements DiskJournal {
     const { fs, directory } = this.#settings;
     const place = this.#place;
     this.#place = undefined;
-    await dropTemporary(fs, directory, place?.names.temporary ?? []);
+    for (const name of place?.names.temporary ?? []) {
+      await fs.remove(join(directory, name)).catch(() => undefined);
+    }
     if (place?.snapshotFirstSegment !== undefined) {
       await dropReplaced(fs, directory, place.snapshotFirstSegment);
     }
@@ -362,13 +360,4 @@ async function dropReplaced(fs: JournalFs, directory: string, firstSegment: numb
     ...names.segments.filter(older).map(segmentName),
   ];
   for (const name of replaced) await fs.remove(join(directory, name)).catch(() => undefined);
-}
-
-/** Removes files that were never finished. */
-async function dropTemporary(
-  fs: JournalFs,
-  directory: string,
-  names: readonly string[],
-): Promise<void> {
-  for (const name of names) await fs.remove(join(directory, name)).catch(() => undefined);
 }

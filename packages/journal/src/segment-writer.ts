@@ -40,7 +40,7 @@ export class SegmentWriter {
   readonly start: SegmentStart;
   #offset: number;
   #chain: number;
-  #recordCount = 0;
+  #isEmpty = true;
 
   private constructor(
     target: Target,
@@ -93,10 +93,6 @@ export class SegmentWriter {
     return SegmentWriter.create(target, { sequence: sequence + 1, chain: end, owner }, 0);
   }
 
-  get isEmpty(): boolean {
-    return this.#recordCount === 0;
-  }
-
   /** Bytes that are freed when the segment ends. */
   get bytesUnused(): number {
     return this.#bytesPreallocated - this.#offset - MARK_FRAME_BYTES;
@@ -121,7 +117,7 @@ export class SegmentWriter {
     await this.#makeDurable(batch, start);
     this.#offset = start + offset;
     this.#chain = chain;
-    this.#recordCount += records.length;
+    this.#isEmpty &&= records.length === 0;
   }
 
   async #makeDurable(batch: Uint8Array, start: number): Promise<void> {
@@ -141,7 +137,7 @@ export class SegmentWriter {
    * @param bytesNeeded size of the batch that did not fit, or 0
    */
   async cut(owner: Uint8Array, bytesNeeded: number): Promise<SegmentWriter> {
-    const same = this.isEmpty && bytesEqual(owner, this.start.owner);
+    const same = this.#isEmpty && bytesEqual(owner, this.start.owner);
     if (same && bytesNeeded <= this.bytesUnused) return this;
     const chain = await this.end();
     const start = { sequence: this.start.sequence + 1, chain, owner };

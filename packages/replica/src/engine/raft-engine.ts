@@ -296,11 +296,7 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
   #carryOut(ready: Ready): void {
     if (ready.softState !== undefined) this.#roleChanged(ready.softState);
     for (const read of ready.readStates) this.#reads.confirmed(read.requestContext, read.index);
-    for (const message of ready.messages) {
-      // Messages to peers come first, and are sent before the disk write starts.
-      if (message.to === LocalAppendThread) this.#sender.flush();
-      this.#route(message);
-    }
+    for (const message of ready.messages) this.#route(message);
   }
 
   #route(message: Message): void {

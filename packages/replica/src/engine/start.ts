@@ -1,7 +1,7 @@
 /** The initial log of an engine: a genesis, the confirmed part of a previous log, or empty. */
 import { assert, bytesEqual } from '@witan/core';
-import { NO_NODE, type ConfState, type Entry, type Snapshot } from 'raft-ts';
-import type { Applier } from './applier.ts';
+import { NO_NODE, type Entry, type Snapshot } from 'raft-ts';
+import type { Applier, ApplierOptions } from './applier.ts';
 import type { LogMark } from './storage/durable-records.ts';
 import { BOOTSTRAP_INDEX, type EngineStorage } from './storage/engine-storage.ts';
 import { confStateOf, type RaftEngineOptions } from './options.ts';
@@ -19,13 +19,9 @@ export interface ReusedLog {
   readonly mark: LogMark;
 }
 
-/** The position of the state machine when the engine starts. */
-export interface Start {
-  readonly appliedIndex: number;
-  readonly confState: ConfState;
-}
+type Start = Pick<ApplierOptions<unknown>, 'appliedIndex' | 'confState'>;
 
-/** See `Start`. */
+/** The position of the state machine when the engine starts. */
 export function startOf({ bootstrap, reused }: RaftEngineOptions): Start {
   if (reused !== undefined) {
     const { index, confState } = reused.snapshot.metadata;

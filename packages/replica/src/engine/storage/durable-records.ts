@@ -114,7 +114,7 @@ export function replayDurableLog(
     snapshotLink: start?.link,
     hardState: replay.hardState,
     entries: replay.entries,
-    mark: last === undefined || link === undefined ? undefined : { ...markOf(last), link },
+    mark: last && link && { index: last.index, term: last.term, link },
   };
 }
 
@@ -137,10 +137,6 @@ export function durableStateOf(
     entries: first < next ? storage.entries(first, next, Infinity) : [],
     mark: storage.mark(),
   };
-}
-
-function markOf(last: { readonly index: number; readonly term: number }): Omit<LogMark, 'link'> {
-  return { index: last.index, term: last.term };
 }
 
 class Replay {
@@ -181,7 +177,7 @@ class Replay {
     if (at > this.entries.length) {
       throw unreadable('gap', {
         expected: this.#base + this.entries.length + 1,
-        ...entryOf(entry),
+        found: entry.index,
       });
     }
     this.entries.length = at;
@@ -190,10 +186,6 @@ class Replay {
     this.entries.push(entry);
     this.#links.push(previous === undefined ? undefined : nextLink(this.#hash, previous, entry));
   }
-}
-
-function entryOf(entry: Entry): { readonly found: number } {
-  return { found: entry.index };
 }
 
 function readSnapshot(bytes: Uint8Array): {

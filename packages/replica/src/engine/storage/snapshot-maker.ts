@@ -38,21 +38,12 @@ export class SnapshotMaker {
     return this.#making !== undefined;
   }
 
-  /**
-   * Runs one slice, starting a snapshot if necessary.
-   *
-   * @returns the snapshot once complete
-   */
-  goOn(): Snapshot | undefined {
-    return this.#goOn(SLICE_MS);
-  }
-
   /** Makes one of the state as it is now, however long that takes. */
   finish(): Snapshot {
     if (this.#making?.metadata.index !== this.#options.place().metadata.index) {
       this.#making = undefined;
     }
-    const snapshot = this.#goOn(Infinity);
+    const snapshot = this.goOn(Infinity);
     assert(snapshot !== undefined, 'it is whole when time does not end');
     return snapshot;
   }
@@ -63,7 +54,8 @@ export class SnapshotMaker {
     this.made = undefined;
   }
 
-  #goOn(forMs: number): Snapshot | undefined {
+  /** Runs one slice, starting a snapshot if necessary. @returns the snapshot once complete */
+  goOn(forMs: number = SLICE_MS): Snapshot | undefined {
     const { place, scheduler } = this.#options;
     this.#making ??= this.#begin(place());
     const making = this.#making;
