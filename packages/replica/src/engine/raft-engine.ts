@@ -106,13 +106,12 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
       start: startSnapshot(options, this.#applier, this.#storage),
       snapshotOpensJournal: (snapshot) => options.snapshotOpensJournal(snapshot.data),
       applier: this.#applier,
+      isLeader: () => this.#wasLeader,
       onRestored: (index) => {
         this.#compactor.restored(index);
       },
       deliver: (responses) => {
-        this.#enter(() => {
-          for (const response of responses) this.#route(response);
-        });
+        for (const response of responses) this.#enter(() => this.#route(response));
       },
     });
     // A later epoch starts with a manifest, which must be persisted first (I3).
@@ -297,11 +296,7 @@ export class RaftEngine<Outcome = unknown> implements ConsensusEngine<Outcome> {
   #carryOut(ready: Ready): void {
     if (ready.softState !== undefined) this.#roleChanged(ready.softState);
     for (const read of ready.readStates) this.#reads.confirmed(read.requestContext, read.index);
-    for (const message of ready.messages) {
-      // Messages to peers come first, and are sent before the disk write starts.
-      if (message.to === LocalAppendThread) this.#sender.flush();
-      this.#route(message);
-    }
+    for (const message of ready.messages) this.#route(message);
   }
 
   #route(message: Message): void {
