@@ -35,9 +35,9 @@ it('counts the certificates of a span, and pods without an answer as failed', ()
   ];
   const span = { fromMs: 1_000, untilMs: 2_000, cpuMs: 30 };
   expect(costOf(span, timesOf(lines, 'issued'))).toEqual({ rate: 2, cpuMs: 15 });
-  const found = { rate: 2, failed: 1, deferralMs: 10, certificateMs: 3_000 };
+  const found = { rate: 2, failed: 2, deferralMs: 10, certificateMs: 3_000 };
   expect(summariseOverload(lines, span, 4)).toEqual(found);
-  expect(summariseOverload(lines, span, 12).failed).toBe(7);
+  expect(summariseOverload(lines, span, 12).failed).toBe(8);
 });
 
 it('holds each run against Vault, and reports a missed ratio', () => {

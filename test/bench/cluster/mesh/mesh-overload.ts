@@ -21,7 +21,7 @@ const OWNER_INTERVAL_MS = 2_000;
 /** What happened to the pods of one run. */
 export interface Overloaded {
   readonly rate: number;
-  /** Pods that failed or got no answer, of those that started in the span. */
+  /** Pods that failed at any time, or started in the span and got no answer. */
   readonly failed: number;
   readonly deferralMs: number;
   readonly certificateMs: number;
@@ -39,9 +39,10 @@ export function summariseOverload(
   const [issued, deferred] = [latencies('issued'), latencies('deferred')];
   // Each of the two processes may start one pod just outside the span.
   const expected = Math.floor((offered * (span.untilMs - span.fromMs)) / 1000) - 2;
+  const unanswered = Math.max(0, expected - started.length);
   return {
     rate: costOf(span, timesOf(lines, 'issued')).rate,
-    failed: Math.max(started.length, expected) - issued.length - deferred.length,
+    failed: timesOf(lines, 'failed').length + unanswered,
     deferralMs: percentile(deferred, 0.99),
     certificateMs: percentile(issued, 0.99),
   };
