@@ -6,7 +6,7 @@
  * One report is appraised several times: against the client's reference values, against the
  * cluster's manifest, and against each candidate workload.
  */
-import { toHex, utf8, type Crypto, type SignatureCheck } from '@witan/core';
+import { LruMap, toHex, utf8, type Crypto, type SignatureCheck } from '@witan/core';
 
 /**
  * Wraps a crypto port with an LRU cache of valid signatures. Invalid ones are not cached.
@@ -14,19 +14,14 @@ import { toHex, utf8, type Crypto, type SignatureCheck } from '@witan/core';
  * @param signaturesMax cache size; each entry takes about 200 bytes
  */
 export function rememberingSignatures(crypto: Crypto, signaturesMax: number): Crypto {
-  const good = new Set<string>();
+  const good = new LruMap<string, true>(signaturesMax);
   return {
     hash: (algorithm, ...parts) => crypto.hash(algorithm, ...parts),
     verify: (check) => {
       const key = keyOf(check, crypto);
-      const known = good.delete(key);
-      if (!known && !crypto.verify(check)) return false;
-      // A Set iterates in insertion order, so the first entry is the least recently used.
-      good.add(key);
-      for (const oldest of good) {
-        if (good.size <= signaturesMax) break;
-        good.delete(oldest);
-      }
+      if (good.get(key) === true) return true;
+      if (!crypto.verify(check)) return false;
+      good.set(key, true);
       return true;
     },
   };

@@ -68,6 +68,11 @@ export function bytesEqual(left: Uint8Array, right: Uint8Array): boolean {
   return true;
 }
 
+/** Whether `bytes` begin with `prefix`. Not constant-time. */
+export function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
+  return bytesEqual(bytes.subarray(0, prefix.byteLength), prefix);
+}
+
 /** Whether every byte is zero; true for no bytes. */
 export function isAllZero(bytes: Uint8Array): boolean {
   // Journals check megabytes of preallocated space, for which `every` is much slower.

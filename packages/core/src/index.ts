@@ -10,6 +10,7 @@ export * as field from './fields.ts';
 export { badValue, type Codec } from './fields.ts';
 export * from './ids.ts';
 export * from './json-field.ts';
+export * from './lru-map.ts';
 export * from './pasted-token.ts';
 export * from './ports.ts';
 export * from './secret.ts';

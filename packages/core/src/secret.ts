@@ -20,6 +20,13 @@ export class Secret {
     });
   }
 
+  /** Moves bytes into a secret: copies them, and wipes the source. */
+  static take(bytes: Uint8Array): Secret {
+    const secret = new Secret(bytes);
+    bytes.fill(0);
+    return secret;
+  }
+
   get byteLength(): number {
     return this.#bytes.byteLength;
   }

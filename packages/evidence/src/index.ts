@@ -37,6 +37,7 @@ export {
   type HttpRequest,
 } from './endorsements/net/http.ts';
 export type { RateLimiterOptions } from './endorsements/net/rate-limiter.ts';
+export { parseKey } from './endorsements/offline/keys.ts';
 export * from './endorsements/request.ts';
 export { VENDOR_URLS, type BaseUrls } from './endorsements/sources.ts';
 export {

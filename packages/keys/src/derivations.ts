@@ -207,11 +207,7 @@ export function derive<Label extends DerivationLabel>(
   const info = derivationInfo(clusterId, label, context);
   const byteLength = DERIVATIONS[label].byteLength;
   const output = new Uint8Array(hkdfSync('sha256', seed.expose(), salt, info, byteLength));
-  try {
-    return new Secret(output);
-  } finally {
-    output.fill(0);
-  }
+  return Secret.take(output);
 }
 
 /** The `info` of a derivation; public, and unique to label, cluster and context. */

@@ -5,6 +5,7 @@
  */
 import { X509Certificate, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { incarnationId, unixMillis, type IncarnationId, type Secret } from '@witan/core';
+import { toPem } from '@witan/attestation';
 import { randomSerial } from './x509/certificate-fields.ts';
 import { plainName } from './x509/certificate-parts.ts';
 import { selfSignedTls } from './x509/sign-certificate.ts';
@@ -49,17 +50,8 @@ export function createIncarnationIdentity(): IncarnationIdentity {
     id: incarnationIdOf(spkiDer),
     tlsKeyPem: privateKeyPemOf(privateKey),
     tlsCertificateDer,
-    tlsCertificatePem: textOf(tlsCertificateDer),
+    tlsCertificatePem: toPem('CERTIFICATE', tlsCertificateDer),
   };
-}
-
-/** Encodes a certificate created here as PEM (RFC 7468 section 5.1), without parsing it. */
-function textOf(der: Uint8Array): string {
-  const lines =
-    Buffer.from(der)
-      .toString('base64')
-      .match(/.{1,64}/g) ?? [];
-  return `-----BEGIN CERTIFICATE-----\n${lines.join('\n')}\n-----END CERTIFICATE-----\n`;
 }
 
 /** A DER certificate as PEM. */

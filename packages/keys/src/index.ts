@@ -25,7 +25,7 @@ export {
   type SealUse,
   type SecretOwner,
 } from './derivations.ts';
-export { isP256Spki, signP256, spkiFingerprint, spkiOf, verifyP256 } from './p256.ts';
+export { isP256Spki, signP256, spkiFingerprint, spkiOf } from './p256.ts';
 export { spkiOfCertificate } from './x509/read-certificate.ts';
 export { SEAL_VERSION, parseSealHeader, type SealHeader } from './sealing/seal-header.ts';
 export {
@@ -99,7 +99,7 @@ export {
   type ShareBinding,
 } from './recovery/share.ts';
 export { ShareCollector, type ShareProgress } from './recovery/share-collector.ts';
-export { ownerFingerprint } from './recovery/share-envelope.ts';
+
 export { openShare } from './owner/open-share.ts';
 export {
   checkShare,

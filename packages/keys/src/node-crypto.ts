@@ -18,8 +18,10 @@ import {
 } from 'node:crypto';
 import {
   bytesEqual,
-  fromHex,
-  toHex,
+  EC_SPKI_HEAD,
+  RSA_EXPONENT,
+  rsaSpki,
+  startsWith,
   unixMillis,
   unreachable,
   type Clock,
@@ -158,35 +160,19 @@ function usualEncoding(spki: Uint8Array): Omit<ImportedKey, 'key'> | undefined {
   for (const { bits, head, byteLength } of RSA_FORMS) {
     if (spki.byteLength !== byteLength || !startsWith(spki, head)) continue;
     const topBit = (spki[head.byteLength] ?? 0) >= 0x80;
-    const tail = spki.subarray(byteLength - RSA_TAIL.byteLength);
-    if (topBit && bytesEqual(tail, RSA_TAIL)) {
+    const tail = spki.subarray(byteLength - RSA_EXPONENT.byteLength);
+    if (topBit && bytesEqual(tail, RSA_EXPONENT)) {
       return { type: 'rsa', modulusBits: bits, exponent: 65_537n };
     }
   }
   return undefined;
 }
 
-function startsWith(bytes: Uint8Array, head: Uint8Array): boolean {
-  return bytesEqual(bytes.subarray(0, head.byteLength), head);
-}
-
-/** INTEGER 65537, with which an RSA key ends. */
-const RSA_TAIL: Uint8Array = Uint8Array.of(0x02, 0x03, 0x01, 0x00, 0x01);
-
 /** SubjectPublicKeyInfo of RSA keys of a size, up to the modulus (RFC 8017 appendix A.1). */
 const RSA_FORMS = [2048, 3072, 4096].map((bits) => {
-  const modulusBytes = bits / 8;
-  const field = (tag: string, contentBytes: number): string =>
-    `${tag}82${contentBytes.toString(16).padStart(4, '0')}`;
-  const keyBytes = 4 + 1 + modulusBytes + RSA_TAIL.byteLength;
-  const bitString = 1 + 4 + keyBytes;
-  const algorithm = '300d06092a864886f70d0101010500';
-  const all = algorithm.length / 2 + 4 + bitString;
-  const head = fromHex(
-    `${field('30', all)}${algorithm}${field('03', bitString)}00${field('30', keyBytes)}` +
-      `${field('02', 1 + modulusBytes)}00`,
-  );
-  return { bits, head, byteLength: 4 + all };
+  const spki = rsaSpki(new Uint8Array(bits / 8).fill(0xff));
+  const head = spki.subarray(0, -(bits / 8 + RSA_EXPONENT.byteLength));
+  return { bits, head, byteLength: spki.byteLength };
 });
 
 /**
@@ -198,20 +184,13 @@ const RSA_FORMS = [2048, 3072, 4096].map((bits) => {
  */
 export function isUsualEcEncoding(key: KeyObject, spki: Uint8Array): boolean {
   const curve = key.asymmetricKeyDetails?.namedCurve;
-  const head = curve === undefined ? undefined : EC_SPKI_HEADS[curve];
-  return head === undefined || toHex(spki.subarray(0, head.length / 2)) === head;
+  return EC_FORMS.every(([name, head]) => name !== curve || startsWith(spki, head));
 }
-
-/** SubjectPublicKeyInfo up to and with the 04 of an uncompressed point (RFC 5480 section 2). */
-const EC_SPKI_HEADS: Readonly<Record<string, string>> = {
-  prime256v1: '3059301306072a8648ce3d020106082a8648ce3d03010703420004',
-  secp384r1: '3076301006072a8648ce3d020106052b8104002203620004',
-};
 
 /** Curve, bytes before the coordinates, and length of the whole. */
 const EC_FORMS: readonly (readonly [string, Uint8Array, number])[] = [
-  ['prime256v1', fromHex('3059301306072a8648ce3d020106082a8648ce3d03010703420004'), 91],
-  ['secp384r1', fromHex('3076301006072a8648ce3d020106052b8104002203620004'), 120],
+  ['prime256v1', EC_SPKI_HEAD.p256, 91],
+  ['secp384r1', EC_SPKI_HEAD.p384, 120],
 ];
 
 /** One algorithm's key requirements and OpenSSL parameters. */

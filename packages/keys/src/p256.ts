@@ -1,8 +1,8 @@
 /** P-256 keys, raw signatures and fingerprints. */
 import { createHash, createPublicKey, sign, type KeyObject } from 'node:crypto';
-import { bytesEqual, fromHex, sha256Hex, type Sha256Hex, Secret, utf8 } from '@witan/core';
+import { EC_SPKI_HEAD, sha256Hex, startsWith, type Sha256Hex, Secret, utf8 } from '@witan/core';
 import { KeysError } from './errors.ts';
-import { isUsualEcEncoding, nodeCrypto } from './node-crypto.ts';
+import { isUsualEcEncoding } from './node-crypto.ts';
 
 // Keys that passed, so that signing does not encode the key each time.
 const CHECKED = new WeakSet<KeyObject>();
@@ -44,16 +44,6 @@ export function signP256(privateKey: KeyObject, data: Uint8Array): Uint8Array<Ar
   return Uint8Array.from(signature);
 }
 
-/** Checks a signature of `signP256`; false for anything malformed. */
-export function verifyP256(
-  publicKeySpki: Uint8Array,
-  data: Uint8Array,
-  signature: Uint8Array,
-): boolean {
-  const algorithm = 'ecdsa-p256-sha256';
-  return nodeCrypto.verify({ algorithm, publicKey: publicKeySpki, data, signature });
-}
-
 // OpenSSL takes longer to write a key out than to make one.
 const WRITTEN = new WeakMap<KeyObject, Uint8Array>();
 
@@ -67,14 +57,11 @@ export function spkiOf(key: KeyObject): Uint8Array<ArrayBuffer> {
   return Uint8Array.from(spki);
 }
 
-const SPKI_HEAD = fromHex('3059301306072a8648ce3d020106082a8648ce3d03010703420004');
 const SPKI_BYTES = 91;
 
 /** Whether bytes have the one form of a P-256 key here: curve by name, point uncompressed. */
 export function isP256Spki(spki: Uint8Array): boolean {
-  return (
-    spki.byteLength === SPKI_BYTES && bytesEqual(spki.subarray(0, SPKI_HEAD.byteLength), SPKI_HEAD)
-  );
+  return spki.byteLength === SPKI_BYTES && startsWith(spki, EC_SPKI_HEAD.p256);
 }
 
 /** A key's fingerprint: SHA-256 of its DER SubjectPublicKeyInfo. */

@@ -33,9 +33,7 @@ type Identity = Pick<VolumeDescription, 'clusterId' | 'id'>;
 
 /** Returns a random volume ID and key. */
 export function createVolumeKey(): { readonly id: string; readonly key: Secret } {
-  const bytes = nodeRandom.bytes(VOLUME_KEY_BYTES);
-  const key = new Secret(bytes);
-  bytes.fill(0);
+  const key = Secret.take(nodeRandom.bytes(VOLUME_KEY_BYTES));
   return { id: toHex(nodeRandom.bytes(VOLUME_ID_BYTES)), key };
 }
 
@@ -83,9 +81,7 @@ export function unwrapVolumeKey(label: VolumeLabel, seed: Seed): Secret | undefi
   const decipher = createDecipheriv('aes-256-gcm', wrapping.expose(), nonce, options);
   wrapping.wipe();
   decipher.setAuthTag(wrappedKey.subarray(-TAG_BYTES));
-  const bytes = decipher.update(wrappedKey.subarray(NONCE_BYTES, -TAG_BYTES));
-  const key = new Secret(bytes);
-  bytes.fill(0);
+  const key = Secret.take(decipher.update(wrappedKey.subarray(NONCE_BYTES, -TAG_BYTES)));
   try {
     decipher.final();
   } catch {

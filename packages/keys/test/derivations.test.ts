@@ -28,7 +28,6 @@ import {
   seedFromBytes,
   signP256,
   spkiOf,
-  verifyP256,
 } from '@witan/keys';
 import {
   DERIVATIONS,
@@ -37,6 +36,7 @@ import {
   deriveSealingKey,
   deriveSealingRoot,
 } from '../src/derivations.ts';
+import { nodeCrypto } from '../src/index.ts';
 import { wrappingKey } from '../src/recovery/recovery-header.ts';
 
 const SEED_BYTES = Uint8Array.from({ length: 32 }, (_, i) => i);
@@ -407,7 +407,8 @@ describe('derived P-256 keys', () => {
       fc.property(fc.nat(), (count) => {
         const key = deriveMeshCaKey(SEED, CLUSTER, generation(count), TRANSITION);
         const data = fromHex(TRANSITION);
-        expect(verifyP256(spkiOf(key), data, signP256(key, data))).toBe(true);
+        const signed = { publicKey: spkiOf(key), data, signature: signP256(key, data) };
+        expect(nodeCrypto.verify({ algorithm: 'ecdsa-p256-sha256', ...signed })).toBe(true);
       }),
       { numRuns: 50 },
     );

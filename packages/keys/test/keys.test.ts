@@ -25,10 +25,10 @@ import {
   signP256,
   spkiFingerprint,
   spkiOf,
-  verifyP256,
   type IncarnationIdentity,
 } from '@witan/keys';
 import { skipUnless } from '@witan/testkit/needs';
+import { nodeCrypto } from '../src/index.ts';
 
 function failureOf(work: () => unknown): KeysError {
   try {
@@ -99,8 +99,9 @@ describe('an owner key', () => {
     const data = utf8('an approval');
     const signature = signP256(privateKey, data);
     expect(signature.byteLength).toBe(64);
-    expect(verifyP256(spki, data, signature)).toBe(true);
-    expect(verifyP256(spki, utf8('another'), signature)).toBe(false);
+    const check = { algorithm: 'ecdsa-p256-sha256', publicKey: spki, signature } as const;
+    expect(nodeCrypto.verify({ ...check, data })).toBe(true);
+    expect(nodeCrypto.verify({ ...check, data: utf8('another') })).toBe(false);
     expect(pair.fingerprint).toBe(createHash('sha256').update(spki).digest('hex'));
     expect(spkiFingerprint(spkiOf(privateKey))).toBe(pair.fingerprint);
   });

@@ -11,10 +11,10 @@ import {
   encodeRecoveryHeader,
   encodeShare,
   openShare,
-  ownerFingerprint,
   type RecoveryHeader,
   type RecoveryShare,
 } from '@witan/keys';
+import { spkiFingerprint } from '../src/index.ts';
 
 const CLUSTER = clusterId('c'.repeat(64));
 const seed = createSeed();
@@ -109,7 +109,7 @@ describe('shares for owners', () => {
     ]);
     expect(algorithms[1]).toMatchObject({
       enc: 'A256GCM',
-      kid: ownerFingerprint(owners[1]?.publicKey ?? rsa.publicKey),
+      kid: spkiFingerprint(owners[1]?.publicKey ?? rsa.publicKey),
       'witan-cluster': CLUSTER,
       'witan-resharing': 1,
       'witan-share': '2 of 3, 2 needed',

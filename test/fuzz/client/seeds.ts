@@ -27,11 +27,11 @@ import {
   loadShareOwnerPrivateKey,
   nodeCrypto,
   openShare,
-  ownerFingerprint,
   privateKeyPemOf,
   randomSerial,
   signJws,
   signP256,
+  spkiFingerprint,
   spkiOf,
   type OwnerKeyPair,
   type OwnerKeyType,
@@ -179,7 +179,7 @@ async function sharesOf(owners: readonly SeedOwner[], seed: ReturnType<typeof cr
     owners: holders.map(({ key }) => spkiOf(key)),
   });
   const jwes = holders.map(({ key }) => {
-    const fingerprint = ownerFingerprint(spkiOf(key));
+    const fingerprint = spkiFingerprint(spkiOf(key));
     return header.shares.find(({ owner }) => owner === fingerprint)?.jwe ?? '';
   });
   const opened = await Promise.all(

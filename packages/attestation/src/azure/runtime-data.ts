@@ -2,7 +2,7 @@
  * The runtime data of an HCL report: the vTPM's attestation key, 64 bytes chosen by the guest, and
  * the VM configuration. The hardware binds the exact JSON bytes, so they are never reserialized.
  */
-import { BytesError, concatBytes, fromBase64, isObject, fromHex, fromUtf8 } from '@witan/core';
+import { BytesError, concatBytes, fromBase64Url, isObject, fromUtf8, rsaSpki } from '@witan/core';
 import { AttestationError } from '../errors.ts';
 
 /** An RSA public key, and the same as SubjectPublicKeyInfo (RFC 8017 appendix A.1, RFC 3279). */
@@ -27,13 +27,10 @@ const KEYS_MAX = 16;
 const CONFIGURATION_MAX = 64;
 const TEXT_LENGTH_MAX = 256;
 const USER_DATA = /^[0-9a-fA-F]{128}$/;
-const BASE64URL = /^[A-Za-z0-9_-]*$/;
 /** 2^16 + 1, the only exponent that a vTPM makes. */
 const EXPONENT = 'AQAB';
 const MODULUS_BYTES_MIN = 256;
 const MODULUS_BYTES_MAX = 512;
-/** AlgorithmIdentifier of rsaEncryption with NULL. */
-const RSA_ALGORITHM = fromHex('300d06092a864886f70d0101010500');
 
 /** @throws AttestationError AZURE_RUNTIME_DATA_MALFORMED or AZURE_ATTESTATION_KEY */
 export function parseRuntimeData(bytes: Uint8Array): RuntimeData {
@@ -81,38 +78,18 @@ function attestationKeyIn(keys: unknown): RsaPublicKey {
   if (!isSized || (bytes[0] ?? 0) < 0x80) {
     throw keyError(`a modulus of ${bits}`, `${byteLength} bytes`);
   }
-  return { modulus: bytes, exponent: 65_537, spki: spkiOf(bytes) };
+  return { modulus: bytes, exponent: 65_537, spki: rsaSpki(bytes) };
 }
 
 /** base64url without padding, in its canonical form only (RFC 7515 section 2). */
 function base64UrlBytes(text: string): Uint8Array | undefined {
-  if (text.length > 2 * MODULUS_BYTES_MAX || !BASE64URL.test(text)) return undefined;
+  if (text.length > 2 * MODULUS_BYTES_MAX) return undefined;
   try {
-    const standard = text.replaceAll('-', '+').replaceAll('_', '/');
-    return fromBase64(standard.padEnd(Math.ceil(text.length / 4) * 4, '='));
+    return fromBase64Url(text);
   } catch (error) {
     if (error instanceof BytesError) return undefined;
     throw error;
   }
-}
-
-function spkiOf(modulus: Uint8Array): Uint8Array {
-  const exponent = Uint8Array.of(1, 0, 1);
-  // The first bit is set, so a DER INTEGER needs a zero before it.
-  const integers = [concatBytes(Uint8Array.of(0), modulus), exponent].map((each) => der(2, each));
-  const key = der(0x30, concatBytes(...integers));
-  return der(0x30, concatBytes(RSA_ALGORITHM, der(3, concatBytes(Uint8Array.of(0), key))));
-}
-
-function der(tag: number, content: Uint8Array): Uint8Array {
-  const { byteLength } = content;
-  const length =
-    byteLength < 0x80
-      ? [byteLength]
-      : byteLength < 0x100
-        ? [0x81, byteLength]
-        : [0x82, byteLength >>> 8, byteLength & 0xff];
-  return concatBytes(Uint8Array.of(tag, ...length), content);
 }
 
 function configurationOf(value: unknown): RuntimeData['vmConfiguration'] {

@@ -3,7 +3,7 @@
  * signature check each. The signatures depend only on the chain's bytes. Validity period, key usage
  * and revocation are checked every time.
  */
-import { concatBytes, toHex, type Crypto } from '@witan/core';
+import { concatBytes, LruMap, toHex, type Crypto } from '@witan/core';
 import type { CertificateRevocationList } from '../x509/crl.ts';
 import type { SnpChain } from './chain.ts';
 
@@ -37,36 +37,5 @@ export function snpChainKey(
   return toHex(crypto.hash('sha256', concatBytes(lengths, ...parts)));
 }
 
-/** An LRU cache of chains. */
-export class RecentSnpChains implements SnpChainCache {
-  readonly #chains: Map<string, VerifiedSnpChain> = new Map();
-  readonly #chainsMax: number;
-
-  /** @param chainsMax cache size; each entry takes about 20 KiB plus its CRL */
-  constructor(chainsMax: number) {
-    this.#chainsMax = chainsMax;
-  }
-
-  get size(): number {
-    return this.#chains.size;
-  }
-
-  readonly get = (key: string): VerifiedSnpChain | undefined => {
-    const chain = this.#chains.get(key);
-    if (chain === undefined) return undefined;
-    // A Map iterates in insertion order, so the first entry is the least recently used.
-    this.#chains.delete(key);
-    this.#chains.set(key, chain);
-    return chain;
-  };
-
-  readonly set = (key: string, chain: VerifiedSnpChain): void => {
-    this.#chains.delete(key);
-    this.#chains.set(key, chain);
-    while (this.#chains.size > this.#chainsMax) {
-      const oldest = this.#chains.keys().next().value;
-      if (oldest === undefined) return;
-      this.#chains.delete(oldest);
-    }
-  };
-}
+/** An LRU cache of a number of chains. Each takes about 20 KiB plus its CRL. */
+export class RecentSnpChains extends LruMap<string, VerifiedSnpChain> {}

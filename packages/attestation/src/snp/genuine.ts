@@ -26,7 +26,7 @@ import { hex64 } from '../hex64.ts';
 import { guestPolicyHas } from './flags.ts';
 import { amdIntermediateCertificate } from './intermediate-certificates.ts';
 import type { SnpEndorsements, SnpGenuineOptions } from './options.ts';
-import { productOfCpuid, productOfName, type SnpProduct } from './product.ts';
+import { CHIP_ID_BYTES, productOfCpuid, productOfName, type SnpProduct } from './product.ts';
 import { SIGNING_KEY_VCEK, parseSnpReport, signedRangeOf, type SnpReport } from './report.ts';
 import type { SnpRoots } from './roots.ts';
 import { tcbBytes, tcbParts, tcbText } from './tcb.ts';
@@ -38,9 +38,6 @@ export interface GenuineSnp {
   readonly claims: SnpClaims;
   readonly validUntil: UnixMillis;
 }
-
-/** The first 8 bytes of CHIP_ID are the id on Turin; the rest is zero. */
-const CHIP_ID_BYTES: Readonly<Record<SnpProduct, number>> = { Milan: 64, Genoa: 64, Turin: 8 };
 
 /**
  * Verifies a report down from a root.

@@ -10,6 +10,13 @@ export type SnpProduct = 'Milan' | 'Genoa' | 'Turin';
 /** All supported product lines. */
 export const SNP_PRODUCTS: readonly SnpProduct[] = ['Milan', 'Genoa', 'Turin'];
 
+/** Length of a chip's id in bytes. The rest of CHIP_ID is zero. */
+export const CHIP_ID_BYTES: Readonly<Record<SnpProduct, number>> = {
+  Milan: 64,
+  Genoa: 64,
+  Turin: 8,
+};
+
 /** CPUID family, model and stepping as report versions from 3 on carry them. */
 export interface SnpCpuid {
   /** Combined base and extended family, for example 0x19. */

@@ -3,7 +3,15 @@
  * order of checks. A platform that is revoked or below every TCB level is rejected here, whatever
  * the reference values say.
  */
-import { bytesEqual, concatBytes, fromHex, isAllZero, toHex, type UnixMillis } from '@witan/core';
+import {
+  bytesEqual,
+  concatBytes,
+  EC_SPKI_HEAD,
+  fromHex,
+  isAllZero,
+  toHex,
+  type UnixMillis,
+} from '@witan/core';
 import type { AttestationErrorCode } from '../errors.ts';
 import { AttestationError } from '../errors.ts';
 import type { CheckList } from '../check-list.ts';
@@ -43,11 +51,6 @@ export interface TdxFacts {
   readonly tcbInfo: TcbInfo;
   readonly qeIdentity: QeIdentity;
 }
-
-/** SubjectPublicKeyInfo of an uncompressed P-256 point, up to the point. */
-const P256_SPKI_PREFIX: Uint8Array = fromHex(
-  '3059301306072a8648ce3d020106082a8648ce3d03010703420004',
-);
 
 /**
  * Verifies a quote down from a root and rates its platform.
@@ -226,7 +229,7 @@ function mismatchOf(report: QuotingEnclaveReport, identity: QeIdentity): string 
 function isQuoteSigned(quote: TdxQuote, { crypto }: TdxGenuineOptions): boolean {
   return crypto.verify({
     algorithm: 'ecdsa-p256-sha256',
-    publicKey: concatBytes(P256_SPKI_PREFIX, quote.attestationKey),
+    publicKey: concatBytes(EC_SPKI_HEAD.p256, quote.attestationKey),
     data: quote.signed,
     signature: quote.signature,
   });

@@ -2,7 +2,7 @@
  * The attestations that this replica refused most recently. Any client can read the list, so it
  * names the failed checks and the initdata digest only. Other values go to the local log.
  */
-import type { Clock, UnixMillis } from '@witan/core';
+import { LruMap, type Clock, type UnixMillis } from '@witan/core';
 import type { Metrics } from '@witan/telemetry';
 
 /** Why a peer was refused. */
@@ -27,8 +27,7 @@ const REFUSALS_MAX = 32;
 export class RefusedAttestations {
   readonly #metrics: Metrics;
   readonly #clock: Clock;
-  /** Oldest first. */
-  readonly #refusals = new Map<string, CountedRefusal>();
+  readonly #refusals = new LruMap<string, CountedRefusal>(REFUSALS_MAX);
 
   constructor(metrics: Metrics, clock: Clock) {
     this.#metrics = metrics;
@@ -40,14 +39,11 @@ export class RefusedAttestations {
     this.#metrics.count('refusals', 1, ['attestation', checks[0] ?? '']);
     const key = [role, workload, initdataDigest, ...checks].join(' ');
     const count = (this.#refusals.get(key)?.count ?? 0) + 1;
-    this.#refusals.delete(key);
     this.#refusals.set(key, { ...refusal, count, lastMs: this.#clock.now() });
-    const [oldest = ''] = this.#refusals.keys();
-    if (this.#refusals.size > REFUSALS_MAX) this.#refusals.delete(oldest);
   }
 
   /** Newest first. */
   list(): readonly CountedRefusal[] {
-    return [...this.#refusals.values()].toReversed();
+    return this.#refusals.values().toReversed();
   }
 }

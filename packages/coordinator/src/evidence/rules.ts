@@ -26,6 +26,7 @@ import {
   CodedError,
   describeError,
   fromHex,
+  LruMap,
   toHex,
   utf8,
   type Clock,
@@ -134,8 +135,8 @@ export class Rules implements PeerAppraisal {
   readonly #crypto: Crypto;
   readonly #byConfiguration = new WeakMap<ValidatedManifest, Configurations>();
   readonly #digests = new WeakMap<readonly Workload[], string>();
-  /** By incarnation, oldest first. */
-  readonly #replicas = new Map<string, PresentedEvidence>();
+  /** By incarnation. */
+  readonly #replicas = new LruMap<string, PresentedEvidence>(REPLICAS_MAX);
 
   constructor(options: RulesOptions) {
     this.#options = options;
@@ -155,7 +156,7 @@ export class Rules implements PeerAppraisal {
       const presented = { evidence, reportData: expectedReportData };
       const { result, rule } = this.#appraiseReplica(presented, this.#options.manifest());
       if (result.kind === 'refused') return this.#refuse(result, { role: 'replica', workload: '' });
-      this.#remember(spkiDer, presented);
+      this.#replicas.set(toHex(this.#crypto.hash('sha256', spkiDer)), presented);
       const claims: PeerClaims = { kind: 'replica', claims: result.claims, rule };
       return { ok: true, claims, validUntilMs: result.validUntil };
     });
@@ -191,7 +192,7 @@ export class Rules implements PeerAppraisal {
   }
 
   isAccepted(peer: string, manifest: ValidatedManifest | undefined): boolean {
-    const presented = this.#replicas.get(peer);
+    const presented = this.#replicas.peek(peer);
     if (presented === undefined) return false;
     const { result, rule } = this.#appraiseReplica(presented, manifest);
     return result.kind === 'accepted' && rule !== 'listed';
@@ -199,7 +200,7 @@ export class Rules implements PeerAppraisal {
 
   /** The evidence that a replica last presented on a channel. */
   evidenceOf(peer: string): PresentedEvidence | undefined {
-    return this.#replicas.get(peer);
+    return this.#replicas.peek(peer);
   }
 
   /** Fresh evidence of this replica. */
@@ -340,17 +341,9 @@ export class Rules implements PeerAppraisal {
     return { ok: false, code: result.code, detail };
   }
 
-  #remember(spkiDer: Uint8Array, presented: PresentedEvidence): void {
-    const incarnation = toHex(this.#crypto.hash('sha256', spkiDer));
-    this.#replicas.delete(incarnation);
-    this.#replicas.set(incarnation, presented);
-    const [oldest] = this.#replicas.keys();
-    if (this.#replicas.size > REPLICAS_MAX && oldest !== undefined) this.#replicas.delete(oldest);
-  }
-
   /** Appraises a replica anew: the verdict on its connection may predate the manifest. */
   #claimsOf(peer: string, values: readonly ReferenceValues[]): Claims | undefined {
-    const presented = this.#replicas.get(peer);
+    const presented = this.#replicas.peek(peer);
     const result = presented && this.#appraise(presented.evidence, presented.reportData, values);
     return result?.kind === 'accepted' ? result.claims : undefined;
   }

@@ -115,9 +115,7 @@ export function openGenerations(
   for (const seed of seeds) {
     try {
       const unsealer = createUnsealer({ seed, clusterId, use: 'keyring', seedNumber });
-      const bytes = unsealer.open(sealed, GENERATIONS_AAD);
-      const list = new Secret(bytes);
-      bytes.fill(0);
+      const list = Secret.take(unsealer.open(sealed, GENERATIONS_AAD));
       generations.restore(list, { number: seedNumber, seed });
       return;
     } catch (error) {

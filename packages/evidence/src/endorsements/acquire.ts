@@ -10,7 +10,7 @@
  * If a caller's timeout elapses, the endorsement is reported as missing and the download continues
  * for later callers.
  */
-import { backoffMs, type Clock, type Random, type UnixMillis } from '@witan/core';
+import { backoffMs, LruMap, type Clock, type Random, type UnixMillis } from '@witan/core';
 import type { HeldItem } from './cache/memory.ts';
 import { EndorsementsError } from './errors.ts';
 import type { OnEndorsementEvent } from './events.ts';
@@ -108,7 +108,7 @@ export function stateOf(
 export class Acquirer {
   readonly #context: AcquireContext;
   readonly #flights: Map<string, Promise<VerifiedItem>> = new Map();
-  readonly #failures: Map<string, PastFailure> = new Map();
+  readonly #failures = new LruMap<string, PastFailure>(FAILURES_MAX);
   readonly #closing: AbortController = new AbortController();
 
   constructor(context: AcquireContext) {
@@ -198,7 +198,7 @@ export class Acquirer {
 
   async #fetch(request: EndorsementRequest, issuerChain: Uint8Array): Promise<VerifiedItem> {
     const key = keyOf(request);
-    const past = this.#failures.get(key);
+    const past = this.#failures.peek(key);
     const startMs = this.#context.timer.nowMs();
     if (past !== undefined && startMs < past.untilMs) throw past.error;
     try {
@@ -248,14 +248,9 @@ export class Acquirer {
 
   #remember(key: string, error: EndorsementsError): void {
     const { failureDelayMs, failureDelayMsMax } = this.#context.ages;
-    const count = (this.#failures.get(key)?.count ?? 0) + 1;
+    const count = (this.#failures.peek(key)?.count ?? 0) + 1;
     const delayMs = backoffMs(count, { minMs: failureDelayMs, maxMs: failureDelayMsMax });
-    this.#failures.delete(key);
     this.#failures.set(key, { error, count, untilMs: this.#context.timer.nowMs() + delayMs });
-    for (const oldest of this.#failures.keys()) {
-      if (this.#failures.size <= FAILURES_MAX) break;
-      this.#failures.delete(oldest);
-    }
   }
 }
 

@@ -11,28 +11,21 @@
  */
 import type { UnixMillis } from '@witan/core';
 import { DiskCache } from './cache/disk.ts';
-import { MemoryCache, type HeldItem } from './cache/memory.ts';
+import { memoryCache, type HeldItem } from './cache/memory.ts';
 import { entriesOf, prune, type CacheLimits } from './cache/prune.ts';
 import { EndorsementsError } from './errors.ts';
 import type { OnEndorsementEvent } from './events.ts';
-import { MEMORY_BYTES_MAX } from './limits.ts';
-import { keyOf, parseKey, type EndorsementRequest } from './request.ts';
+import { keyOf, type EndorsementRequest } from './request.ts';
 import { shippedItem } from './shipped.ts';
 import { isOlder, refuseRollback, verifyItem } from './verify/item.ts';
 import type { Trust, VerifiedItem } from './verify/trust.ts';
-
-/** An entry of the cache directory that verified. */
-export interface ListedItem extends HeldItem {
-  /** Size of the content on disk. */
-  readonly bytes: number;
-}
 
 /** Caches the endorsements of one store. */
 export class EndorsementCache {
   /** Absent where there is no cache directory. */
   readonly #disk: DiskCache | undefined;
-  readonly #memory: MemoryCache = new MemoryCache(MEMORY_BYTES_MAX);
-  readonly #lent: MemoryCache = new MemoryCache(MEMORY_BYTES_MAX);
+  readonly #memory = memoryCache();
+  readonly #lent = memoryCache();
   readonly #trust: Trust;
   readonly #limits: CacheLimits;
   readonly #onEvent: OnEndorsementEvent;
@@ -65,7 +58,7 @@ export class EndorsementCache {
   async findNewest(request: EndorsementRequest): Promise<HeldItem | undefined> {
     const key = keyOf(request);
     const remembered = this.#memory.get(key);
-    const onDisk = await this.#load(request);
+    const onDisk = await this.load(request);
     if (onDisk === undefined || isBehind(onDisk, remembered)) return remembered;
     if (wasLent(onDisk)) {
       this.lend(onDisk.item, onDisk.fetchedAt);
@@ -144,19 +137,13 @@ export class EndorsementCache {
     if (keys.length > 0) this.#onEvent({ kind: 'evicted', keys });
   }
 
-  /** Everything on disk that verifies, ordered by key. */
-  async list(): Promise<readonly ListedItem[]> {
-    const listed: ListedItem[] = [];
-    if (this.#disk === undefined) return listed;
-    for (const { key, bytes } of await entriesOf(this.#disk)) {
-      const request = parseKey(key);
-      const held = request === undefined ? undefined : await this.#load(request);
-      if (held !== undefined) listed.push({ ...held, bytes });
-    }
-    return listed.toSorted((left, right) => (left.item.key < right.item.key ? -1 : 1));
+  /** The unverified index of the cache directory. */
+  async diskEntries(): ReturnType<typeof entriesOf> {
+    return this.#disk === undefined ? [] : await entriesOf(this.#disk);
   }
 
-  async #load(request: EndorsementRequest): Promise<HeldItem | undefined> {
+  /** Reads and verifies an entry on disk. */
+  async load(request: EndorsementRequest): Promise<HeldItem | undefined> {
     const key = keyOf(request);
     try {
       const kept = await this.#disk?.read(key);

@@ -8,6 +8,7 @@
  */
 import { constants } from 'node:fs';
 import { mkdir, open, rmdir } from 'node:fs/promises';
+import { concatBytes } from '@witan/core';
 import { AttesterError } from './errors.ts';
 
 /** Failures are errors with a `code` of errno names, as Node.js throws them. Paths are absolute. */
@@ -40,20 +41,10 @@ async function readWhole(path: string, bytesMax: number): Promise<Uint8Array> {
       if (byteLength > bytesMax) throw tooLarge(path, bytesMax);
       chunks.push(chunk.subarray(0, bytesRead));
     }
-    return joined(chunks, byteLength);
+    return concatBytes(...chunks);
   } finally {
     await file.close();
   }
-}
-
-function joined(chunks: readonly Uint8Array[], byteLength: number): Uint8Array {
-  const whole = new Uint8Array(byteLength);
-  let offset = 0;
-  for (const chunk of chunks) {
-    whole.set(chunk, offset);
-    offset += chunk.byteLength;
-  }
-  return whole;
 }
 
 /** The error for an attribute with more than `bytesMax` bytes. */

@@ -3,7 +3,8 @@ import { createPublicKey, type KeyObject } from 'node:crypto';
 import { Secret, type Sha256Hex } from '@witan/core';
 import { SHARE_JWE_CHARS_MAX } from '@witan/manifest';
 import { KeysError } from '../errors.ts';
-import { SHARE_JWE_TYPE, ownerFingerprint, shareAlgorithmOf } from '../recovery/share-envelope.ts';
+import { spkiFingerprint } from '../p256.ts';
+import { SHARE_JWE_TYPE, shareAlgorithmOf } from '../recovery/share-envelope.ts';
 import { decodeShare, malformedShare, type RecoveryShare } from '../recovery/share.ts';
 
 /**
@@ -36,8 +37,7 @@ async function decrypt(jwe: string, privateKey: KeyObject, owner: Sha256Hex): Pr
       keyManagementAlgorithms: [alg],
       contentEncryptionAlgorithms: ['A256GCM'],
     });
-    const secret = new Secret(plaintext);
-    plaintext.fill(0);
+    const secret = Secret.take(plaintext);
     if (protectedHeader.typ !== SHARE_JWE_TYPE) throw malformedShare('type');
     return secret;
   } catch (cause) {
@@ -63,5 +63,5 @@ function isCanonical(part: string): boolean {
 
 function ownerOf(privateKey: KeyObject): Sha256Hex {
   const der = createPublicKey(privateKey).export({ format: 'der', type: 'spki' });
-  return ownerFingerprint(Uint8Array.from(der));
+  return spkiFingerprint(Uint8Array.from(der));
 }

@@ -3,10 +3,9 @@ import type { KeyObject } from 'node:crypto';
 import type { Secret } from '@witan/core';
 import { KeysError } from '../errors.ts';
 import { ShareCollector } from '../recovery/share-collector.ts';
-import { ownerFingerprint } from '../recovery/share-envelope.ts';
 import { openShare } from './open-share.ts';
 import { encodeShare, type RecoveryShare } from '../recovery/share.ts';
-import { spkiOf } from '../p256.ts';
+import { spkiFingerprint, spkiOf } from '../p256.ts';
 import type { Seed } from '../seed.ts';
 import type { VolumeLabel } from '../volume-label-format.ts';
 import { deriveVolumeDataKey, unwrapVolumeKey } from '../volume-label.ts';
@@ -30,7 +29,7 @@ export async function openVolumeEscrow(
     for (const share of shares) collector.add(encodeShare(share));
     for (const { owner, jwe } of header.shares) {
       if (collector.progress.owners.includes(owner)) continue;
-      const ownerKey = ownerKeys.find((key) => ownerFingerprint(spkiOf(key)) === owner);
+      const ownerKey = ownerKeys.find((key) => spkiFingerprint(spkiOf(key)) === owner);
       if (ownerKey !== undefined) collector.add(encodeShare(await openShare(jwe, ownerKey)));
     }
     const seed = collector.open();

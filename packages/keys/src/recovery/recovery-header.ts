@@ -17,8 +17,9 @@ import { CanonicalWriter, Secret, fromHex, type ClusterId, type Random } from '@
 import { recoveryHeaderOpenPart, type DealtShare, type RecoveryHeader } from '@witan/manifest';
 import { KeysError } from '../errors.ts';
 import { nodeRandom } from '../node-crypto.ts';
+import { spkiFingerprint } from '../p256.ts';
 import { seedFromBytes, type Seed } from '../seed.ts';
-import { ownerFingerprint, sealShare } from './share-envelope.ts';
+import { sealShare } from './share-envelope.ts';
 import { splitSecret } from './shamir.ts';
 import { RECOVERY_KEY_BYTES, checkParameters, commitmentOf, type RecoveryShare } from './share.ts';
 
@@ -45,7 +46,7 @@ export interface DealOptions {
 export async function dealShares(options: DealOptions): Promise<RecoveryHeader> {
   const { seed, resharing, threshold, owners, random = nodeRandom } = options;
   checkParameters(threshold, owners.length);
-  const fingerprints = owners.map(ownerFingerprint);
+  const fingerprints = owners.map(spkiFingerprint);
   if (new Set(fingerprints).size !== owners.length || resharing < 1) {
     const fields = { resharing, owners: owners.length };
     throw new KeysError('KEYS_SHARE_PARAMETERS', 'owners are not distinct', { fields });
@@ -56,7 +57,7 @@ export async function dealShares(options: DealOptions): Promise<RecoveryHeader> 
     const shares: DealtShare[] = [];
     for (const [at, { index, bytes }] of values.entries()) {
       const binding = { clusterId: options.clusterId, resharing, threshold, count: owners.length };
-      const owner = fingerprints[at] ?? ownerFingerprint(new Uint8Array(0));
+      const owner = fingerprints[at] ?? spkiFingerprint(new Uint8Array(0));
       const share: RecoveryShare = { ...binding, index, owner, value: new Secret(bytes) };
       const jwe = await sealShare(share, owners[at] ?? new Uint8Array(0));
       shares.push({ index, owner, commitment: commitmentOf(share), jwe });

@@ -62,11 +62,6 @@ export class ShareCollector {
     return this.progress;
   }
 
-  /** The shares so far, for another replica that takes part; to attested peers only (I1). */
-  collected(): readonly RecoveryShare[] {
-    return [...this.#shares.values()];
-  }
-
   /**
    * Combines the shares and unwraps the seed.
    *

@@ -5,9 +5,7 @@
  * JWE; only the binding inside the share is authoritative.
  */
 import { createPublicKey, type KeyObject } from 'node:crypto';
-import { sha256Hex, toHex, type Sha256Hex } from '@witan/core';
 import { KeysError } from '../errors.ts';
-import { nodeCrypto } from '../node-crypto.ts';
 import { commitmentOf, encodeShare, type RecoveryShare } from './share.ts';
 
 /** The type that the protected header of every share names. */
@@ -45,11 +43,6 @@ export async function sealShare(share: RecoveryShare, publicKey: Uint8Array): Pr
   } finally {
     bytes.wipe();
   }
-}
-
-/** An owner's fingerprint: SHA-256 of the DER SubjectPublicKeyInfo. */
-export function ownerFingerprint(publicKey: Uint8Array): Sha256Hex {
-  return sha256Hex(toHex(nodeCrypto.hash('sha256', publicKey)));
 }
 
 /** @throws KeysError KEYS_SHARE_OWNER_KEY_UNSUPPORTED */

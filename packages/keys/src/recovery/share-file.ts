@@ -73,8 +73,7 @@ export function decodeShareFile(file: Secret): RecoveryShare {
     // The cause would quote the text.
     throw malformedShare('base64');
   }
-  const inner = new Secret(raw);
-  raw.fill(0);
+  const inner = Secret.take(raw);
   try {
     return decodeShare(inner);
   } finally {

@@ -62,11 +62,7 @@ export function encodeShare(share: RecoveryShare): Secret {
     .fixed(fromHex(share.owner))
     .fixed(share.value.expose())
     .finish();
-  try {
-    return new Secret(bytes);
-  } finally {
-    bytes.fill(0);
-  }
+  return Secret.take(bytes);
 }
 
 /** @throws KeysError KEYS_SHARE_MALFORMED */
@@ -85,8 +81,7 @@ export function decodeShare(bytes: Secret): RecoveryShare {
     const value = reader.fixed(RECOVERY_KEY_BYTES);
     reader.end();
     checkNumbers(binding);
-    const secret = new Secret(value);
-    value.fill(0);
+    const secret = Secret.take(value);
     return { ...binding, value: secret };
   } catch (cause) {
     // Drop the cause: it may quote secret input.

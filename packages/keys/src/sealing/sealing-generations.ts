@@ -102,10 +102,7 @@ export class SealingGenerations {
 
   /** Generates the entropy for a new generation. */
   static draw(random: Random = nodeRandom): Secret {
-    const bytes = random.bytes(GENERATION_ENTROPY_BYTES);
-    const entropy = new Secret(bytes);
-    bytes.fill(0);
-    return entropy;
+    return Secret.take(random.bytes(GENERATION_ENTROPY_BYTES));
   }
 
   /**
@@ -199,10 +196,7 @@ export class SealingGenerations {
         .list(this.#begun, (to, begun) => to.u32(begun.seedNumber).fixed(begun.entropy.expose()))
         .list(former, (to, { number, seed }) => to.u32(number).fixed(seed.expose()));
     }
-    const bytes = writer.finish();
-    const secret = new Secret(bytes);
-    bytes.fill(0);
-    return secret;
+    return Secret.take(writer.finish());
   }
 
   /**
@@ -260,7 +254,7 @@ function decode(encoded: Secret, sealedUnder: number): Decoded {
     const withSeeds = label === LABEL_WITH_SEEDS;
     const begun = reader.list(GENERATIONS_MAX + SEEDS_MAX, (from) => ({
       seedNumber: withSeeds ? from.u32() : FIRST_SEED,
-      entropy: secretOf(from, GENERATION_ENTROPY_BYTES),
+      entropy: Secret.take(from.fixed(GENERATION_ENTROPY_BYTES)),
     }));
     const seeds = withSeeds ? readSeeds(reader) : [];
     reader.end();
@@ -283,7 +277,7 @@ function decode(encoded: Secret, sealedUnder: number): Decoded {
 function readSeeds(reader: CanonicalReader): readonly NumberedSeed[] {
   const seeds = reader.list(SEEDS_HELD_MAX, (from) => {
     const number = from.u32();
-    const secret = secretOf(from, SEED_BYTES);
+    const secret = Secret.take(from.fixed(SEED_BYTES));
     const seed = seedFromBytes(secret.expose());
     secret.wipe();
     return { number, seed };
@@ -291,13 +285,6 @@ function readSeeds(reader: CanonicalReader): readonly NumberedSeed[] {
   const areAscending = seeds.every(({ number }, at) => number > (seeds[at - 1]?.number ?? 0));
   if (!areAscending || seeds[0]?.number !== FIRST_SEED) throw malformed('seeds');
   return seeds;
-}
-
-function secretOf(reader: CanonicalReader, length: number): Secret {
-  const bytes = reader.fixed(length);
-  const secret = new Secret(bytes);
-  bytes.fill(0);
-  return secret;
 }
 
 function malformed(check: string): KeysError {

@@ -14,6 +14,7 @@ import {
   CanonicalWriter,
   concatBytes,
   finishSlices,
+  LruMap,
   partsOf,
   toHex,
   type ClusterId,
@@ -191,22 +192,18 @@ export interface Unsealer {
 
 /** Makes an unsealer. */
 export function createUnsealer(options: UnsealerOptions): Unsealer {
-  const subkeys = new Map<string, KeyObject>();
   const subkeysMax = options.subkeysMax ?? SUBKEYS_MAX_DEFAULT;
+  let subkeys = new LruMap<string, KeyObject>(subkeysMax);
   let forgotten = options.generations?.forgotten;
 
   function subkeyOf({ generation, epoch, incarnation }: SealHeader): KeyObject {
-    if (forgotten !== options.generations?.forgotten) subkeys.clear();
+    if (forgotten !== options.generations?.forgotten) subkeys = new LruMap(subkeysMax);
     forgotten = options.generations?.forgotten;
     const name = `${generation}/${epoch}/${incarnation}`;
     const { clusterId, use } = options;
     const key =
-      subkeys.get(name) ?? importSubkey(rootOf(generation), clusterId, use, epoch, incarnation);
-    // A Map lists its entries in the order of insertion: the first is the least recently used.
-    subkeys.delete(name);
+      subkeys.peek(name) ?? importSubkey(rootOf(generation), clusterId, use, epoch, incarnation);
     subkeys.set(name, key);
-    const oldest = subkeys.keys().next();
-    if (subkeys.size > subkeysMax && oldest.done !== true) subkeys.delete(oldest.value);
     return key;
   }
 

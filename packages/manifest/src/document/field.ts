@@ -1,5 +1,12 @@
 /** Reads this package's strict JSON documents field by field, with typed errors. */
-import { clip, finishSlices, JsonField, type JsonProblem, type Slices } from '@witan/core';
+import {
+  clip,
+  finishSlices,
+  itemPath,
+  JsonField,
+  type JsonProblem,
+  type Slices,
+} from '@witan/core';
 import { ManifestError } from '../errors.ts';
 import { readJsonSlices, ROOT_PATH } from './json.ts';
 
@@ -77,6 +84,19 @@ function shown(value: unknown): string {
 function typeName(value: unknown): string {
   if (value === null) return 'null';
   return Array.isArray(value) ? 'array' : typeof value;
+}
+
+/** Reads a list of `least` to `most` items with distinct keys. An absent list is empty. */
+export function readDistinct<Item>(
+  list: JsonField | undefined,
+  [least, most]: readonly [number, number],
+  read: (item: JsonField) => Item,
+  keyOf: (item: Item) => string = String,
+): readonly Item[] {
+  if (list === undefined) return [];
+  const items = list.list(least, most).map((item) => read(item));
+  checkUnique(items, keyOf, (index) => itemPath(list.path, index));
+  return items;
 }
 
 /** Rejects duplicate keys. */

@@ -2,10 +2,10 @@
  * The ordinals and encrypted volumes of a workload. The host chooses a pod's ordinal, so the
  * manifest bounds the choice: a host can neither invent an instance nor grow the state (I10).
  */
-import { itemPath, type JsonField, type JsonFields } from '@witan/core';
+import type { JsonField, JsonFields } from '@witan/core';
 import { ManifestError } from '../errors.ts';
 import * as limits from '../limits.ts';
-import { checkUnique } from './field.ts';
+import { readDistinct } from './field.ts';
 import { isDnsName, readLabel } from './names.ts';
 import type { Ordinals, Workload } from './types.ts';
 
@@ -17,15 +17,13 @@ export const SINGLE_ORDINAL: Ordinals = { start: 0, count: 1, dnsNames: [] };
 /** Reads the field `encryptedVolumes` of a workload. @throws ManifestError */
 export function parseEncryptedVolumes(workload: JsonFields): readonly string[] {
   const list = workload.optional('encryptedVolumes');
-  if (list === undefined) return [];
-  return unique(list, list.list(1, limits.VOLUMES_PER_WORKLOAD_MAX).map(readLabel));
+  return readDistinct(list, [1, limits.VOLUMES_PER_WORKLOAD_MAX], readLabel);
 }
 
 /** Reads the field `transitKeys` of a workload. @throws ManifestError */
 export function parseTransitKeys(workload: JsonFields): readonly string[] {
   const list = workload.optional('transitKeys');
-  if (list === undefined) return [];
-  return unique(list, list.list(1, limits.TRANSIT_KEYS_PER_WORKLOAD_MAX).map(readLabel));
+  return readDistinct(list, [1, limits.TRANSIT_KEYS_PER_WORKLOAD_MAX], readLabel);
 }
 
 /**
@@ -39,12 +37,9 @@ export function parseOrdinals(workload: JsonFields, sharedNames: number): Ordina
   if (object === undefined) return SINGLE_ORDINAL;
   const start = object.field('start', 0).integer(0, limits.ORDINAL_MAX);
   const count = object.required('count').integer(1, limits.ORDINAL_MAX - start + 1);
-  const list = object.optional('dnsNames');
-  if (list === undefined) return { start, count, dnsNames: [] };
-  const templates = list
-    .list(0, limits.NAMES_PER_WORKLOAD_MAX - sharedNames)
-    .map((item) => readTemplate(item, start + count - 1));
-  return { start, count, dnsNames: unique(list, templates) };
+  const most = limits.NAMES_PER_WORKLOAD_MAX - sharedNames;
+  const read = (item: JsonField): string => readTemplate(item, start + count - 1);
+  return { start, count, dnsNames: readDistinct(object.optional('dnsNames'), [0, most], read) };
 }
 
 /** @param last the highest ordinal, which gives the longest name */
@@ -52,15 +47,6 @@ function readTemplate(field: JsonField, last: number): string {
   const text = field.string();
   if (text.includes(PLACEHOLDER) && isDnsName(expand(text, last))) return text;
   throw field.invalid(`a host name that contains ${PLACEHOLDER}, such as db-${PLACEHOLDER}.db.svc`);
-}
-
-function unique(list: JsonField, names: readonly string[]): readonly string[] {
-  checkUnique(
-    names,
-    (name) => name,
-    (index) => itemPath(list.path, index),
-  );
-  return names;
 }
 
 function expand(template: string, ordinal: number): string {

@@ -7,8 +7,10 @@ import {
   clip,
   BytesError,
   concatBytes,
+  EC_SPKI_HEAD,
+  ED25519_SPKI_HEAD,
   fromBase64Url,
-  fromHex,
+  rsaSpki,
   type JsonField,
   type JsonFields,
 } from '@witan/core';
@@ -22,13 +24,6 @@ export function privateMemberOf(jwk: Readonly<Record<string, unknown>>): string 
   return PRIVATE_MEMBERS.find((name) => jwk[name] !== undefined);
 }
 
-/** DER up to the coordinates: id-ecPublicKey, the curve, bit string, uncompressed. */
-const CURVES: Readonly<Record<string, { readonly prefix: string; readonly bytes: number }>> = {
-  'P-256': { prefix: '3059301306072a8648ce3d020106082a8648ce3d03010703420004', bytes: 32 },
-  'P-384': { prefix: '3076301006072a8648ce3d020106052b8104002203620004', bytes: 48 },
-};
-const ED25519_PREFIX = '302a300506032b6570032100';
-const RSA_ALGORITHM = fromHex('300d06092a864886f70d0101010500');
 const RSA_EXPONENT = 'AQAB';
 /** 8192 bits. */
 const RSA_MODULUS_BYTES_MAX = 1024;
@@ -61,18 +56,16 @@ export function derOfJwk(field: JsonField): Uint8Array {
 function ecKey(jwk: JsonFields): Uint8Array {
   const crv = jwk.required('crv');
   const name = crv.string();
-  const curve = Object.hasOwn(CURVES, name) ? CURVES[name] : undefined;
-  if (curve === undefined) throw badJwk(crv, 'P-256 or P-384', clip(name));
-  const x = bytesOf(jwk, 'x', curve.bytes);
-  const y = bytesOf(jwk, 'y', curve.bytes);
-  return concatBytes(fromHex(curve.prefix), x, y);
+  if (name !== 'P-256' && name !== 'P-384') throw badJwk(crv, 'P-256 or P-384', clip(name));
+  const [head, bytes] = name === 'P-256' ? [EC_SPKI_HEAD.p256, 32] : [EC_SPKI_HEAD.p384, 48];
+  return concatBytes(head, bytesOf(jwk, 'x', bytes), bytesOf(jwk, 'y', bytes));
 }
 
 function edKey(jwk: JsonFields): Uint8Array {
   const crv = jwk.required('crv');
   const name = crv.string();
   if (name !== 'Ed25519') throw badJwk(crv, 'Ed25519', clip(name));
-  return concatBytes(fromHex(ED25519_PREFIX), bytesOf(jwk, 'x', 32));
+  return concatBytes(ED25519_SPKI_HEAD, bytesOf(jwk, 'x', 32));
 }
 
 function rsaKey(jwk: JsonFields): Uint8Array {
@@ -84,16 +77,7 @@ function rsaKey(jwk: JsonFields): Uint8Array {
   if (byteLength < 256 || byteLength > RSA_MODULUS_BYTES_MAX || n[0] === 0) {
     throw badJwk(jwk.required('n'), 'a modulus of 3072 to 8192 bits', `${byteLength} bytes`);
   }
-  const integer = element(0x02, (n[0] ?? 0) >= 0x80 ? concatBytes(Uint8Array.of(0), n) : n);
-  const key = element(0x30, concatBytes(integer, fromHex('0203010001')));
-  const bitString = element(0x03, concatBytes(Uint8Array.of(0), key));
-  return element(0x30, concatBytes(RSA_ALGORITHM, bitString));
-}
-
-/** DER with a length of two bytes, which every part of an RSA key of these sizes has. */
-function element(tag: number, content: Uint8Array): Uint8Array {
-  const { byteLength } = content;
-  return concatBytes(Uint8Array.of(tag, 0x82, byteLength >> 8, byteLength & 0xff), content);
+  return rsaSpki(n);
 }
 
 function bytesOf(jwk: JsonFields, name: string, expected: number | undefined): Uint8Array {

@@ -1,7 +1,7 @@
 /** The key broker in a manifest: its DNS name, and the imported secrets that it may release. */
-import { itemPath, type JsonField, type JsonFields } from '@witan/core';
+import type { JsonField, JsonFields } from '@witan/core';
 import * as limits from '../limits.ts';
-import { checkUnique } from './field.ts';
+import { readDistinct } from './field.ts';
 import { isDnsName, isWildcard } from './names.ts';
 import { isHeldName } from './secrets.ts';
 import type { KeyBroker, Workload } from './types.ts';
@@ -9,14 +9,7 @@ import type { KeyBroker, Workload } from './types.ts';
 /** Reads the field `brokerSecrets` of a workload. @throws ManifestError */
 export function parseBrokerSecrets(workload: JsonFields): readonly string[] {
   const list = workload.optional('brokerSecrets');
-  if (list === undefined) return [];
-  const names = list.list(1, limits.NAMES_PER_WORKLOAD_MAX).map(readName);
-  checkUnique(
-    names,
-    (name) => name,
-    (index) => itemPath(list.path, index),
-  );
-  return names;
+  return readDistinct(list, [1, limits.NAMES_PER_WORKLOAD_MAX], readName);
 }
 
 function readName(field: JsonField): string {

@@ -1,13 +1,6 @@
 /** Parses and validates a `mesh` section: a manifest's, or the excerpt that a pod receives. */
-import {
-  finishSlices,
-  itemPath,
-  utf8,
-  type JsonField,
-  type JsonFields,
-  type Slices,
-} from '@witan/core';
-import { checkUnique, readDocument } from './field.ts';
+import { finishSlices, utf8, type JsonField, type JsonFields, type Slices } from '@witan/core';
+import { readDistinct, readDocument } from './field.ts';
 import { coveredServicesSlices, isEgressName, type FindCovered } from './mesh-names.ts';
 import { isDnsName, isLabel, isWildcard, readDnsName, readLabel } from './names.ts';
 import { ManifestError } from '../errors.ts';
@@ -363,8 +356,5 @@ function listOf<Item>(
   read: (item: JsonField) => Item,
   keyOf: (item: Item) => string,
 ): readonly Item[] {
-  const list = parent.field(name, []);
-  const items = list.list(0, limits.MESH_LIST_MAX).map((item) => read(item));
-  checkUnique(items, keyOf, (index) => itemPath(list.path, index));
-  return items;
+  return readDistinct(parent.optional(name), [0, limits.MESH_LIST_MAX], read, keyOf);
 }

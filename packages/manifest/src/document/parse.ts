@@ -20,7 +20,7 @@ import {
 } from '@witan/core';
 import { ManifestError } from '../errors.ts';
 import { identityOf, ROOT_PATH, type JsonValue } from './json.ts';
-import { checkUnique, readDocumentSlices } from './field.ts';
+import { checkUnique, readDistinct, readDocumentSlices } from './field.ts';
 import {
   checkVolumeCount,
   parseEncryptedVolumes,
@@ -145,7 +145,7 @@ export function* parseManifestSlices(
   yield;
   const content: ManifestContent = {
     bytes: copy,
-    digest: digestOf(copy, crypto),
+    digest: manifestDigest(copy, crypto),
     apiVersion: 'witan.dev/v1',
     coordinators,
     workloads,
@@ -198,10 +198,6 @@ function stateVersionOf(bytes: Uint8Array, workloads: readonly Workload[]): numb
 
 /** The digest of a manifest: SHA-256 over its exact bytes. */
 export function manifestDigest(bytes: Uint8Array, crypto: Crypto): Sha256Hex {
-  return digestOf(bytes, crypto);
-}
-
-function digestOf(bytes: Uint8Array, crypto: Crypto): Sha256Hex {
   return sha256Hex(toHex(crypto.hash('sha256', bytes)));
 }
 
@@ -260,7 +256,8 @@ function* parseWorkloads(
 function parseWorkload(name: string, field: JsonField, parse: ParseReferenceValues): Workload {
   const object = field.object(WORKLOAD_FIELDS);
   const references = object.required('referenceValues');
-  const dnsNames = parseNames(object, 'dnsNames', readDnsName);
+  const names = [0, limits.NAMES_PER_WORKLOAD_MAX] as const;
+  const dnsNames = readDistinct(object.optional('dnsNames'), names, readDnsName);
   const application = object.optional('application');
   const entry = {
     name,
@@ -269,7 +266,12 @@ function parseWorkload(name: string, field: JsonField, parse: ParseReferenceValu
     text: JSON.stringify({ ...object.value, application: undefined }),
     referenceTexts: (references.value as readonly JsonValue[]).map(identityOf),
     dnsNames,
-    ipAddresses: parseNames(object, 'ipAddresses', readIpAddress, ipAddressKey),
+    ipAddresses: readDistinct(
+      object.optional('ipAddresses'),
+      names,
+      readIpAddress,
+      (one) => ipAddressKey(one) ?? one,
+    ),
     brokerSecrets: parseBrokerSecrets(object),
     secrets: parseSecrets(object),
     certificateLifetimeSeconds: object
@@ -280,23 +282,6 @@ function parseWorkload(name: string, field: JsonField, parse: ParseReferenceValu
     ordinals: parseOrdinals(object, dnsNames.length),
   };
   return { ...entry, importedSecrets: parseImportedSecrets(object, entry.secrets) };
-}
-
-function parseNames(
-  object: JsonFields,
-  field: string,
-  read: (item: JsonField) => string,
-  keyOf: (name: string) => string | undefined = (name) => name,
-): readonly string[] {
-  const list = object.optional(field);
-  if (list === undefined) return [];
-  const names = list.list(0, limits.NAMES_PER_WORKLOAD_MAX).map((item) => read(item));
-  checkUnique(
-    names,
-    (name) => keyOf(name) ?? name,
-    (index) => itemPath(list.path, index),
-  );
-  return names;
 }
 
 function parseOwners(field: JsonField, crypto: Crypto): readonly Owner[] {
@@ -318,23 +303,19 @@ function parseOwner(field: JsonField, crypto: Crypto): Owner {
     name: readLabel(object.required('name')),
     keyKind: kind,
     publicKey: der,
-    fingerprint: digestOf(der, crypto),
+    fingerprint: sha256Hex(toHex(crypto.hash('sha256', der))),
     roles,
   };
 }
 
 function parseRoles(field: JsonField): readonly OwnerRole[] {
-  const roles = field.list(1, limits.OWNERS_MAX).map((item): OwnerRole => {
+  const roles = readDistinct(field, [1, limits.OWNERS_MAX], (item): OwnerRole => {
     const found = item.string();
     const role = OWNER_ROLES.find((known) => known === found);
     if (role === undefined) throw item.invalid(OWNER_ROLES.join(' or '));
     return role;
   });
-  checkUnique(
-    roles,
-    (role) => role,
-    (index) => itemPath(field.path, index),
-  );
+
   // An auditor's key is read-only and must have no other role.
   if (roles.includes('auditor') && roles.length > 1) {
     throw field.invalid('auditor without another role', roles.join(', '));

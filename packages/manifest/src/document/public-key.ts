@@ -8,9 +8,12 @@
 import {
   BytesError,
   bytesEqual,
-  concatBytes,
+  EC_SPKI_HEAD,
+  ED25519_SPKI_HEAD,
   fromBase64,
-  fromHex,
+  RSA_ALGORITHM,
+  rsaSpki,
+  startsWith,
   toHex,
   type JsonField,
 } from '@witan/core';
@@ -46,7 +49,7 @@ const CURVES: readonly Curve[] = [
   {
     kind: 'p256',
     name: 'P-256',
-    prefix: fromHex('3059301306072a8648ce3d020106082a8648ce3d03010703420004'),
+    prefix: EC_SPKI_HEAD.p256,
     fieldPrime: 2n ** 256n - 2n ** 224n + 2n ** 192n + 2n ** 96n - 1n,
     coefficientB: 0x5ac635d8aa3a93e7b3ebbd55769886bc651d06b0cc53b0f63bce3c3e27d2604bn,
     coordinateBytes: 32,
@@ -54,7 +57,7 @@ const CURVES: readonly Curve[] = [
   {
     kind: 'p384',
     name: 'P-384',
-    prefix: fromHex('3076301006072a8648ce3d020106052b8104002203620004'),
+    prefix: EC_SPKI_HEAD.p384,
     fieldPrime: 2n ** 384n - 2n ** 128n - 2n ** 96n + 2n ** 32n - 1n,
     coefficientB: BigInt(
       '0xb3312fa7e23ee7e4988e056be3f82d19181d9c6efe814112' +
@@ -66,14 +69,10 @@ const CURVES: readonly Curve[] = [
 
 const RSA_BITS_MIN = 3072;
 const RSA_BITS_MAX = 8192;
-/** AlgorithmIdentifier: rsaEncryption with NULL (RFC 3279 section 2.3.1). */
-const RSA_ALGORITHM = fromHex('300d06092a864886f70d0101010500');
-const RSA_EXPONENT = fromHex('0203010001');
 /** Offsets of the modulus length and the modulus; all earlier lengths take two bytes. */
 const RSA_MODULUS_LENGTH_AT = 30;
 const RSA_MODULUS_AT = 32;
 
-const ED25519_PREFIX = fromHex('302a300506032b6570032100');
 const ED25519_BYTES = 44;
 
 /**
@@ -110,8 +109,8 @@ function decodeDer(pem: JsonField, der: Uint8Array): OwnerKey {
     return { kind, der };
   }
   if (startsWith(der.subarray(4), RSA_ALGORITHM)) return { kind: 'rsa', der: checkRsa(pem, der) };
-  if (der.byteLength === ED25519_BYTES && startsWith(der, ED25519_PREFIX)) {
-    if (!isEd25519Point(der.subarray(ED25519_PREFIX.byteLength))) {
+  if (der.byteLength === ED25519_BYTES && startsWith(der, ED25519_SPKI_HEAD)) {
+    if (!isEd25519Point(der.subarray(ED25519_SPKI_HEAD.byteLength))) {
       throw badKey(pem, 'a point on Ed25519, and none of small order', 'another point');
     }
     return { kind: 'ed25519', der };
@@ -138,10 +137,6 @@ function hasFullLines(body: string): boolean {
   );
 }
 
-function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
-  return bytesEqual(bytes.subarray(0, prefix.byteLength), prefix);
-}
-
 function isOnCurve(point: Uint8Array, curve: Curve): boolean {
   const { fieldPrime, coefficientB, coordinateBytes } = curve;
   const x = BigInt(`0x${toHex(point.subarray(0, coordinateBytes))}`);
@@ -161,24 +156,10 @@ function checkRsa(pem: JsonField, der: Uint8Array): Uint8Array {
     throw badKey(pem, expected, 'another size or encoding');
   }
   const isOdd = ((modulus.at(-1) ?? 0) & 1) === 1;
-  if (!isOdd || !bytesEqual(der, encodeRsa(modulus))) {
+  if (!isOdd || !bytesEqual(der, rsaSpki(modulus))) {
     throw badKey(pem, 'the DER of an odd modulus and the exponent 65537', 'other bytes');
   }
   return der;
-}
-
-function encodeRsa(modulus: Uint8Array): Uint8Array {
-  const isHigh = (modulus[0] ?? 0) >= 0x80;
-  const integer = element(0x02, isHigh ? concatBytes(Uint8Array.of(0), modulus) : modulus);
-  const key = element(0x30, concatBytes(integer, RSA_EXPONENT));
-  const bitString = element(0x03, concatBytes(Uint8Array.of(0), key));
-  return element(0x30, concatBytes(RSA_ALGORITHM, bitString));
-}
-
-/** DER with a length of two bytes, which every part of an RSA key of these sizes has. */
-function element(tag: number, content: Uint8Array): Uint8Array {
-  const { byteLength } = content;
-  return concatBytes(Uint8Array.of(tag, 0x82, byteLength >> 8, byteLength & 0xff), content);
 }
 
 function badKey(pem: JsonField, expected: string, found: string, cause?: unknown): ManifestError {

@@ -2,8 +2,8 @@
  * Secrets in a manifest: either a name, or an object with the secret's scope, its minimum version,
  * and the number of older versions that stay readable. Imported secrets are listed by name.
  */
-import { itemPath, type JsonField, type JsonFields } from '@witan/core';
-import { checkUnique } from './field.ts';
+import type { JsonField, JsonFields } from '@witan/core';
+import { readDistinct } from './field.ts';
 import * as limits from '../limits.ts';
 import { isLabel, readLabel } from './names.ts';
 import type { SecretGrant, SecretKind, Workload } from './types.ts';
@@ -43,8 +43,7 @@ export function parseImportedSecrets(
   derived: readonly SecretGrant[],
 ): readonly string[] {
   const list = workload.optional('importedSecrets');
-  if (list === undefined) return [];
-  const names = list.list(1, limits.IMPORTED_PER_WORKLOAD_MAX).map((item) => {
+  return readDistinct(list, [1, limits.IMPORTED_PER_WORKLOAD_MAX], (item) => {
     const name = item.string();
     if (derived.some((grant) => grant.name === name)) {
       throw item.invalid('a name that is not also in secrets');
@@ -52,21 +51,12 @@ export function parseImportedSecrets(
     if (isImportedName(name)) return name;
     throw item.invalid('a DNS label, or NAMESPACE/SECRET/KEY with at most 253 characters');
   });
-  checkUnique(names, String, (index) => itemPath(list.path, index));
-  return names;
 }
 
 /** Reads the field `secrets` of a workload. @throws ManifestError */
 export function parseSecrets(workload: JsonFields): readonly SecretGrant[] {
   const list = workload.optional('secrets');
-  if (list === undefined) return [];
-  const grants = list.list(0, limits.NAMES_PER_WORKLOAD_MAX).map(parseGrant);
-  checkUnique(
-    grants,
-    ({ name }) => name,
-    (index) => itemPath(list.path, index),
-  );
-  return grants;
+  return readDistinct(list, [0, limits.NAMES_PER_WORKLOAD_MAX], parseGrant, ({ name }) => name);
 }
 
 /** Whether a workload has imported or text secrets, which need state version 3. */
@@ -89,8 +79,8 @@ function parseGrant(item: JsonField): SecretGrant {
   return {
     name: readLabel(object.required('name')),
     kind: kind === undefined ? 'workload' : readKind(kind),
-    version: integer(object, 'version', 1, limits.SECRET_VERSION_MAX, 1),
-    keep: integer(object, 'keep', 0, limits.SECRET_KEEP_MAX, keep),
+    version: object.field('version', 1).integer(1, limits.SECRET_VERSION_MAX),
+    keep: object.field('keep', keep).integer(0, limits.SECRET_KEEP_MAX),
     ...(format && { format: 'text' as const }),
   };
 }
@@ -100,16 +90,6 @@ function readKind(field: JsonField): SecretKind {
   const kind = KINDS.find((known) => known === found);
   if (kind === undefined) throw field.invalid(KINDS.join(', '));
   return kind;
-}
-
-function integer(
-  object: JsonFields,
-  name: string,
-  least: number,
-  most: number,
-  otherwise: number,
-): number {
-  return object.field(name, otherwise).integer(least, most);
 }
 
 /**

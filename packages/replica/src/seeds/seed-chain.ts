@@ -65,9 +65,7 @@ export function encodeSeeds({ seeds, usableFrom, candidates }: SeedChain): SeedB
     .u32(usableFrom)
     .list(candidates, (to, seed) => to.fixed(seed.expose()))
     .finish();
-  const secret = new Secret(bytes);
-  bytes.fill(0);
-  return secret;
+  return Secret.take(bytes);
 }
 
 /** @throws ReplicaError REPLICA_SEEDS_MALFORMED, which never quotes what it found */
@@ -265,10 +263,7 @@ export class SeedRing {
 }
 
 function readSecret(reader: CanonicalReader): Secret {
-  const bytes = reader.fixed(SEED_BYTES);
-  const secret = new Secret(bytes);
-  bytes.fill(0);
-  return secret;
+  return Secret.take(reader.fixed(SEED_BYTES));
 }
 
 function missing(number: number): ReplicaError {

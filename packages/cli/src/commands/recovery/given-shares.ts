@@ -108,10 +108,7 @@ async function openWithAny(
 }
 
 async function secretInput(path: string, what: string): Promise<Secret> {
-  const bytes = await readInput(path, what);
-  const secret = new Secret(bytes);
-  bytes.fill(0);
-  return secret;
+  return Secret.take(await readInput(path, what));
 }
 
 function usage(option: string, expected: string, found: string): CliError {

@@ -1,7 +1,7 @@
 /** Gathers OCSP responses for NVIDIA's certificates. */
-import { certificateFingerprint, ocspId, toPem, type Certificate } from '@witan/attestation';
-import { utf8 } from '@witan/core';
+import { certificateFingerprint, ocspId, type Certificate } from '@witan/attestation';
 import { NVIDIA_ROOTS, verifyNvidiaOcsp } from '../verify/nvidia.ts';
+import { pemOf } from '../verify/trust.ts';
 import { choose, gathered, type GatherContext, type Gathered } from './choose.ts';
 
 /** Chains from a certificate to its root. */
@@ -25,8 +25,7 @@ async function gatherOcsp(
       if (!certificate || !issuer || !root) return [];
       if (!hasMirror && !NVIDIA_ROOTS.includes(certificateFingerprint(crypto, root.der))) return [];
       const id = ocspId(certificate.serial, issuer, crypto);
-      const pem =
-        pems.get(issuer) ?? utf8(issuers.map(({ der }) => toPem('CERTIFICATE', der)).join(''));
+      const pem = pems.get(issuer) ?? pemOf(...issuers.map(({ der }) => der));
       pems.set(issuer, pem);
       return choose({ kind: 'nvidia-ocsp', id }, undefined, pem, context);
     }),

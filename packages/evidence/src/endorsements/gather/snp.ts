@@ -1,6 +1,7 @@
 /** Endorsements of a SEV-SNP report: endorsement key certificate, CA certificates and CRL. */
 import {
   AttestationError,
+  CHIP_ID_BYTES,
   SIGNING_KEY_VCEK,
   amdRootCertificate,
   certificateFingerprint,
@@ -10,7 +11,6 @@ import {
   productOfCpuid,
   productOfName,
   tcbParts,
-  toPem,
   type SnpCertificateTable,
   type SnpEndorsements,
   type SnpEvidence,
@@ -18,8 +18,9 @@ import {
   type SnpReport,
   type SnpSigner,
 } from '@witan/attestation';
-import { isAllZero, toHex, utf8 } from '@witan/core';
+import { isAllZero, toHex } from '@witan/core';
 import { EndorsementsError } from '../errors.ts';
+import { pemOf } from '../verify/trust.ts';
 import { choose, gathered, missing, unusable } from './choose.ts';
 import type { Chosen, GatherContext, Gathered } from './choose.ts';
 
@@ -30,9 +31,6 @@ interface Hints {
   readonly root: Uint8Array | undefined;
   readonly crl: Uint8Array | undefined;
 }
-
-/** CHIP_ID as AMD's service names it. */
-const CHIP_ID_BYTES: Readonly<Record<SnpProduct, number>> = { Milan: 64, Genoa: 64, Turin: 8 };
 
 /** Gathers the endorsements that the verifier needs. Never throws for malformed evidence. */
 export async function gatherSnp(
@@ -199,8 +197,4 @@ function assemble(
   };
   const tableNeeded = found.vek === undefined || found.intermediate === undefined;
   return tableNeeded && certificateTable !== undefined ? { ...found, certificateTable } : found;
-}
-
-function pemOf(...certificates: readonly Uint8Array[]): Uint8Array {
-  return utf8(certificates.map((der) => toPem('CERTIFICATE', der)).join(''));
 }

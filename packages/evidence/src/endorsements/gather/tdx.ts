@@ -8,17 +8,15 @@ import {
   AttestationError,
   parseTdxQuote,
   readPckExtensions,
-  toPem,
   type Certificate,
   type TdxEndorsements,
   type TdxEvidence,
 } from '@witan/attestation';
-import { utf8 } from '@witan/core';
 import type { Content } from '../content.ts';
 import { EndorsementsError } from '../errors.ts';
 import type { PckAuthority } from '../request.ts';
 import { PCK_AUTHORITY_NAMES, joinSignedDocument, readIntelChain } from '../verify/intel.ts';
-import { demand, isIssuedBy, type Trust, type VerifiedItem } from '../verify/trust.ts';
+import { demand, isIssuedBy, pemOf, type Trust, type VerifiedItem } from '../verify/trust.ts';
 import { choose, gathered, unusable, type GatherContext, type Gathered } from './choose.ts';
 
 /** Platform identity from a quote's PCK chain. */
@@ -43,8 +41,8 @@ export async function gatherTdx(
     if (!(error instanceof AttestationError || error instanceof EndorsementsError)) throw error;
     return unusable(endorsements, error);
   }
-  const rootPem = pemOf(platform.root);
-  const authorityPem = pemOf(platform.authority, platform.root);
+  const rootPem = pemOf(platform.root.der);
+  const authorityPem = pemOf(platform.authority.der, platform.root.der);
   const { fmspc, authorityKind } = platform;
   const hints = documentHints(endorsements);
   const { rootCrl, pckCrl } = endorsements;
@@ -157,8 +155,4 @@ function qeIdentityParts(item: VerifiedItem | undefined): TdxEndorsements {
     qeIdentity: document,
     qeIdentitySignature: signature,
   };
-}
-
-function pemOf(...certificates: readonly Certificate[]): Uint8Array {
-  return utf8(certificates.map(({ der }) => toPem('CERTIFICATE', der)).join(''));
 }

@@ -41,27 +41,17 @@ const CODES: Readonly<Record<DownloadErrorCode, EndorsementsErrorCode>> = {
  * @throws EndorsementsError ENDORSEMENTS_OPTION_INVALID for a proxy that is no http(s) URL
  */
 export function createHttpFetch(options: HttpFetchOptions = {}): HttpFetch {
-  const http = translated(() => createHttp({ ...options, agent: 'witan-endorsements' }));
-  return async (request) => {
-    try {
-      return await ask(http, request);
-    } catch (error) {
-      throw own(error);
-    }
-  };
-}
-
-function translated<Result>(work: () => Result): Result {
   try {
-    return work();
+    const http = createHttp({ ...options, agent: 'witan-endorsements' });
+    return (request) => ask(http, request).catch(rethrow);
   } catch (error) {
-    throw own(error);
+    return rethrow(error);
   }
 }
 
 /** Translates a download error to this package's code; other errors pass through. */
-function own(error: unknown): unknown {
-  if (!(error instanceof DownloadError)) return error;
+function rethrow(error: unknown): never {
+  if (!(error instanceof DownloadError)) throw error;
   const { code, fields, cause } = error;
-  return new EndorsementsError(CODES[code], { fields, cause });
+  throw new EndorsementsError(CODES[code], { fields, cause });
 }

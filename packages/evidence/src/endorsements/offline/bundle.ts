@@ -14,7 +14,7 @@ import type { HeldItem } from '../cache/memory.ts';
 import { digestOf, encodeContent, type Content } from '../content.ts';
 import { EndorsementsError } from '../errors.ts';
 import { BODY_BYTES_MAX, BUNDLE_BYTES_MAX, BUNDLE_ITEMS_MAX } from '../limits.ts';
-import { parseKey } from '../request.ts';
+import { parseKey } from './keys.ts';
 import { verifyItem } from '../verify/item.ts';
 import type { Trust } from '../verify/trust.ts';
 

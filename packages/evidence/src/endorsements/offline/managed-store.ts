@@ -1,6 +1,6 @@
 /** The endorsement store of the CLI, which also lists, fills, exports and imports its cache. */
 import { stateOf, type ItemState } from '../acquire.ts';
-import type { ListedItem } from '../endorsement-cache.ts';
+import { listItems, type ListedItem } from './keys.ts';
 import type { GatheredPart } from '../gather/choose.ts';
 import { NVIDIA_OCSP } from '../gather/nvidia.ts';
 import { obtain } from './obtain.ts';
@@ -40,7 +40,7 @@ export function createEndorsementStore(options: EndorsementStoreOptions): Endors
   return {
     ...gatherer,
     list: async () => {
-      const items = await keeper.list();
+      const items = await listItems(keeper);
       return items.map((each) => ({ ...each, state: stateOf(each, clock.now(), ages) }));
     },
     obtain: (requests) => obtain(requests, context),

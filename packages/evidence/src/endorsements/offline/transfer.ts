@@ -10,6 +10,7 @@ import { BUNDLE_BYTES_MAX } from '../limits.ts';
 import type { EndorsementKind } from '../request.ts';
 import { refuseRollback } from '../verify/item.ts';
 import type { Trust } from '../verify/trust.ts';
+import { listItems } from './keys.ts';
 
 /** All kinds, in display order. */
 const ENDORSEMENT_KINDS: readonly EndorsementKind[] = [
@@ -65,7 +66,7 @@ export async function exportBundle(
   file: string,
   selection: BundleSelection = {},
 ): Promise<ExportReport> {
-  const chosen = select(await keeper.list(), selection);
+  const chosen = select(await listItems(keeper), selection);
   const { bytes, manifest } = encodeBundle(chosen, trust);
   try {
     await writeAtomically(file, bytes, BUNDLE_MODE);

@@ -6,9 +6,7 @@
  * `@witan/attestation` repeats them when it verifies evidence.
  */
 import {
-  isSignedBy,
   parseCertificate,
-  parseCrl,
   readVekExtensions,
   tcbBytes,
   tcbText,
@@ -21,6 +19,7 @@ import type { Content } from '../content.ts';
 import type { AmdChainRequest, AmdCrlRequest, AmdVcekRequest } from '../request.ts';
 import {
   acceptedRoot,
+  crlFindings,
   demand,
   isIssuedBy,
   readChain,
@@ -119,17 +118,8 @@ export function verifyAmdCrl(
   { body, issuerChain }: Content,
   trust: Trust,
 ): Findings {
-  const crl = reading('revocation list', () => parseCrl(body));
   const { root, rootFingerprint } = verifyAmdRoot(issuerChain, product, trust);
-  demand(bytesEqual(crl.issuer.der, root.subject.der), 'revocation list issuer');
-  demand(isSignedBy(crl, root, trust.crypto), 'revocation list signature');
-  return {
-    parts: { kind: 'crl' },
-    notBefore: crl.thisUpdate,
-    notAfter: crl.nextUpdate,
-    version: { issuedAt: crl.thisUpdate, tcbEvaluationDataNumber: undefined },
-    rootFingerprint,
-  };
+  return crlFindings(body, root, rootFingerprint, trust);
 }
 
 function verifyAmdRoot(

@@ -2,20 +2,15 @@
  * Verifies responses of Intel's provisioning certification service: TCB info, quoting enclave
  * identity and CRLs. These checks only keep invalid objects out of the cache.
  */
-import {
-  isSignedBy,
-  parseCrl,
-  parseQeIdentity,
-  parseTcbInfo,
-  type Certificate,
-} from '@witan/attestation';
-import { bytesEqual, fromHex, type UnixMillis } from '@witan/core';
+import { parseQeIdentity, parseTcbInfo, type Certificate } from '@witan/attestation';
+import { fromHex, type UnixMillis } from '@witan/core';
 import type { Content } from '../content.ts';
 import { EndorsementsError } from '../errors.ts';
 import { jsonMembers } from '../json-member.ts';
 import type { IntelPckCrlRequest, IntelTcbInfoRequest } from '../request.ts';
 import {
   acceptedRoot,
+  crlFindings,
   demand,
   isIssuedBy,
   readChain,
@@ -171,24 +166,6 @@ function documentFindings(
     notBefore: Math.max(issueDate, certificate.notBefore) as UnixMillis,
     notAfter: Math.min(nextUpdate, certificate.notAfter) as UnixMillis,
     version: { issuedAt: issueDate, tcbEvaluationDataNumber },
-    rootFingerprint,
-  };
-}
-
-function crlFindings(
-  body: Uint8Array,
-  issuer: Certificate,
-  rootFingerprint: string,
-  { crypto }: Trust,
-): Findings {
-  const crl = reading('revocation list', () => parseCrl(body));
-  demand(bytesEqual(crl.issuer.der, issuer.subject.der), 'revocation list issuer');
-  demand(isSignedBy(crl, issuer, crypto), 'revocation list signature');
-  return {
-    parts: { kind: 'crl' },
-    notBefore: crl.thisUpdate,
-    notAfter: crl.nextUpdate,
-    version: { issuedAt: crl.thisUpdate, tcbEvaluationDataNumber: undefined },
     rootFingerprint,
   };
 }

@@ -6,12 +6,14 @@ import {
   certificateFingerprint,
   isSignedBy,
   parseCertificate,
+  parseCrl,
   parsePemCertificates,
+  toPem,
   type Certificate,
   type SnpRoots,
   type TdxRoots,
 } from '@witan/attestation';
-import { BytesError, bytesEqual, fromUtf8, type Crypto, type UnixMillis } from '@witan/core';
+import { BytesError, bytesEqual, fromUtf8, utf8, type Crypto, type UnixMillis } from '@witan/core';
 import { EndorsementsError, type EndorsementsErrorCode } from '../errors.ts';
 import type { Content } from '../content.ts';
 import type { EndorsementRequest, NvidiaOcspRequest } from '../request.ts';
@@ -120,4 +122,28 @@ export function isIssuedBy(certificate: Certificate, issuer: Certificate, crypto
     issuer.basicConstraints?.ca === true &&
     isSignedBy(certificate, issuer, crypto)
   );
+}
+
+/** Verifies a revocation list against its issuer, which must be verified already. */
+export function crlFindings(
+  body: Uint8Array,
+  issuer: Certificate,
+  rootFingerprint: string,
+  { crypto }: Trust,
+): Findings {
+  const crl = reading('revocation list', () => parseCrl(body));
+  demand(bytesEqual(crl.issuer.der, issuer.subject.der), 'revocation list issuer');
+  demand(isSignedBy(crl, issuer, crypto), 'revocation list signature');
+  return {
+    parts: { kind: 'crl' },
+    notBefore: crl.thisUpdate,
+    notAfter: crl.nextUpdate,
+    version: { issuedAt: crl.thisUpdate, tcbEvaluationDataNumber: undefined },
+    rootFingerprint,
+  };
+}
+
+/** The PEM text of DER certificates. */
+export function pemOf(...certificates: readonly Uint8Array[]): Uint8Array {
+  return utf8(certificates.map((der) => toPem('CERTIFICATE', der)).join(''));
 }
