@@ -3,7 +3,7 @@
  * rightful process has the secret, so it cannot pass merely because nothing happened.
  */
 import { sleepMs } from '@witan/devcluster';
-import { until } from '../../chaos/suite/src/until.ts';
+import { until } from '@witan/suite/until';
 import { freeAddresses, logged, WAIT_MS, type Guest, type CustodyFixture } from './fixture.ts';
 
 /** How long a secret is given to spread. Replicas in a recovery talk twice a second. */

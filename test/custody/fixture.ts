@@ -17,7 +17,7 @@ import {
 } from '@witan/devcluster';
 import { encodeShare, openShare, ShareCollector } from '@witan/keys';
 import { PROGRAMS, REPOSITORY_ROOT, type ProgramSpec } from '@witan/tee-sim';
-import { until } from '../../chaos/suite/src/until.ts';
+import { until } from '@witan/suite/until';
 import { deploy } from '../support/deployment.ts';
 import { startGatedProvider, type GatedProvider } from './provider.ts';
 
@@ -157,17 +157,8 @@ export class CustodyFixture {
   async recoverAt({ address }: Pick<Guest, 'address'>): Promise<void> {
     const share = ['--share', join(this.#directory, 'alice.share.jwe')];
     const key = ['--key', this.deployment.ownerKeyFile];
-    const config = ['--config-dir', join(this.#directory, 'config')];
-    await runWitan([
-      'recover',
-      ...share,
-      ...key,
-      ...config,
-      '--endpoint',
-      address,
-      '--timeout',
-      '5',
-    ]);
+    const options = [...this.deployment.optionsAt(address), '--timeout', '5'];
+    await runWitan(['recover', ...share, ...key, ...options]);
   }
 
   /** Ends the processes that the host has launched. @returns what they held against I12 */
@@ -195,23 +186,19 @@ export class CustodyFixture {
   }
 
   async #playHistory(): Promise<void> {
-    const { cluster, witan, ownerKeyFile, options } = this.deployment;
-    const set = async (builds: readonly Build[]): Promise<void> => {
-      const manifest = await this.#manifestOf(builds);
-      await witan(['set', '--manifest', manifest, '--owner-key', ownerKeyFile, ...options]);
-    };
+    const { cluster, witan, set, ownerKeyFile, options } = this.deployment;
     const slots = cluster.slots.map(({ slot }) => ({
       name: slot,
       log: () => readFile(cluster.layout.log(slot), 'utf8'),
     }));
     for (const slot of slots) await logged(slot, 'seed wrapped');
-    await set(['current', 'retired']);
+    await set(await this.#manifestOf(['current', 'retired']));
     for (const slot of slots) await logged(slot, '"generation":2');
     await witan(['share', 'get', '--owner', 'alice', '--out', this.#directory, ...options]);
     await this.#watchSecrets('owners', cluster.endpoints, ownerKeyFile);
     this.oldDisks = await this.#copyDisks('old');
     cluster.relays.get('witan-2')?.cut();
-    await set(['current']);
+    await set(await this.#manifestOf(['current']));
     for (const slot of slots.slice(0, 2)) await logged(slot, '"generation":3');
     for (const { name } of slots.slice(0, 2)) await cluster.killSlot(name);
     this.newDisks = await this.#copyDisks('new');

@@ -126,10 +126,9 @@ export class MeshFixture {
 
   /** Runs a CLI command as the owner. */
   witan(...argv: readonly string[]): Promise<Readonly<Record<string, unknown>>> {
-    const { ownerKeyFile, options, witan, cluster } = this.deployment;
+    const { ownerKeyFile, optionsAt, witan, cluster } = this.deployment;
     const live = cluster.slots.filter(({ slot }) => slot !== this.#frozen);
-    const endpoints = live.map(({ address }) => address).join(',');
-    const own = options.with(options.indexOf('--endpoint') + 1, endpoints);
+    const own = optionsAt(...live.map(({ address }) => address));
     return witan([...argv, '--owner-key', ownerKeyFile, ...own]);
   }
 

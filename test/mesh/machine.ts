@@ -2,7 +2,7 @@
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { until as poll } from '../../chaos/suite/src/until.ts';
+import { untilWithin } from '@witan/suite/until';
 
 const ENTERED = 'WITAN_MESH_NAMESPACES';
 /** Generous, for heavily loaded machines. */
@@ -101,10 +101,4 @@ export class Program {
 }
 
 /** Polls with the timeout of these tests. */
-export async function until(
-  what: string | (() => string),
-  condition: () => boolean | Promise<boolean>,
-  intervalMs = 100,
-): Promise<void> {
-  await poll(what, TIMEOUT_MS, condition, intervalMs);
-}
+export const until: ReturnType<typeof untilWithin> = untilWithin(TIMEOUT_MS, 100);

@@ -3,13 +3,14 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
-import { run } from '@witan/cli';
 import { demandDescribed } from '@witan/cli/testing';
 import {
   clientOf,
   layoutOf,
+  runWitan as runCli,
   startDeployment,
   type Acknowledged,
+  type CommandResult,
   type Deployment,
   type DeploymentSettings,
   type DevCluster,
@@ -79,23 +80,10 @@ export async function countLost(
 }
 
 /** Runs `witan` in this process, whatever its exit code. */
-export async function runWitan(
-  ...argv: readonly string[]
-): Promise<{ readonly code: number; readonly stdout: string; readonly stderr: string }> {
-  let stdout = '';
-  let stderr = '';
-  const code = await run({
-    argv,
-    env: {},
-    stdout: (text) => {
-      stdout += text;
-    },
-    stderr: (text) => {
-      stderr += text;
-    },
-  });
-  demandDescribed(stdout);
-  return { code, stdout, stderr };
+export async function runWitan(...argv: readonly string[]): Promise<CommandResult> {
+  const result = await runCli(argv, {});
+  demandDescribed(result.stdout);
+  return result;
 }
 
 /** Sets the manifest again, with the Coordinators that the development cluster may start by now. */
@@ -104,18 +92,8 @@ export async function listCoordinators(
   coordinators: readonly unknown[],
   endpoints: readonly string[] = deployment.cluster.endpoints,
 ): Promise<void> {
-  const { manifestFile, ownerKeyFile } = deployment;
-  const [, , ...rest] = deployment.options;
-  const options = ['--endpoint', endpoints.join(','), ...rest];
+  const { manifestFile } = deployment;
   const document = JSON.parse(await readFile(manifestFile, 'utf8')) as object;
   await writeFile(manifestFile, JSON.stringify({ ...document, coordinators }, null, 2));
-  const { code, stderr } = await runWitan(
-    'set',
-    '--manifest',
-    manifestFile,
-    '--owner-key',
-    ownerKeyFile,
-    ...options,
-  );
-  if (code !== 0) throw new Error(stderr);
+  await deployment.set(manifestFile, endpoints);
 }

@@ -17,9 +17,8 @@ export async function witanAt(
   slot: number,
   ...argv: readonly string[]
 ): Promise<Answer> {
-  const { options, cluster } = test.current;
-  const [, , ...rest] = options;
-  const where = ['--endpoint', cluster.endpoints[slot] ?? '', ...rest];
+  const { optionsAt, cluster } = test.current;
+  const where = optionsAt(cluster.endpoints[slot] ?? '');
   const { code, stdout, stderr } = await runWitan(...argv, ...where, '--json');
   return { code, json: JSON.parse(stdout) as Answer['json'], stderr };
 }

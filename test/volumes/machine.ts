@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { until as poll } from '../../chaos/suite/src/until.ts';
+import { untilWithin } from '@witan/suite/until';
 
 /** Runs on this machine's own kernel. */
 export const LOCAL_WRAPPER: readonly string[] = [join(import.meta.dirname, 'local-machine.sh')];
@@ -127,10 +127,4 @@ export async function listen(): Promise<{ readonly server: Server; readonly port
 }
 
 /** Polls with the timeout of these tests. */
-export async function until(
-  what: string,
-  condition: () => boolean | Promise<boolean>,
-  intervalMs = 250,
-): Promise<void> {
-  await poll(what, WAIT_MS, condition, intervalMs);
-}
+export const until: ReturnType<typeof untilWithin> = untilWithin(WAIT_MS, 250);

@@ -29,3 +29,16 @@ export async function until<Value>(
     await sleep(pollMs);
   }
 }
+
+/** `until` with the timeout and the interval of one group of tests. */
+export function untilWithin(
+  timeoutMs: number,
+  usualPollMs: number,
+): (
+  what: string | (() => string),
+  ask: () => boolean | Promise<boolean>,
+  pollMs?: number,
+) => Promise<void> {
+  return async (what, ask, pollMs = usualPollMs) =>
+    void (await until(what, timeoutMs, ask, pollMs));
+}

@@ -2,7 +2,7 @@
  * A development cluster: simulated hardware and the Coordinators launched on it, each a real
  * process with its own data directory. This code acts as the host, so replicas do not trust it.
  */
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import {
   connectTeeSim,
@@ -353,6 +353,13 @@ export class DevCluster {
     const { guestId } = this.slot(name);
     await this.tee.signal(guestId, 'SIGKILL');
     return this.tee.wait(guestId);
+  }
+
+  /** Gives a stopped slot a copy of a data directory, or no data at all. */
+  async replaceDisk(name: string, copy?: string): Promise<void> {
+    const data = this.layout.data(name);
+    await rm(data, { recursive: true, force: true });
+    if (copy !== undefined) await cp(copy, data, { recursive: true });
   }
 
   /** Stops all processes, the simulated hardware included. */

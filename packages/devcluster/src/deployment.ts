@@ -20,7 +20,11 @@ export interface Deployment {
   readonly ownerKeyFile: string;
   /** Options that every command against this cluster needs. */
   readonly options: readonly string[];
+  /** The same options, for other endpoints. */
+  readonly optionsAt: (...endpoints: readonly string[]) => readonly string[];
   readonly witan: RunCli;
+  /** Sets a manifest as the owner. The default endpoints are those of `options`. */
+  readonly set: (file: string, endpoints?: readonly string[]) => Promise<void>;
   /** @param made the output of another `witan generate` than the first */
   initdata(workload: string, made?: string): Promise<Uint8Array>;
 }
@@ -81,14 +85,14 @@ export async function startDeployment(
   const made = join(directory, 'deployment');
   const ownerKeyFile = join(made, 'owner', 'alice.key.pem');
   const manifestFile = join(made, 'manifest.json');
-  const options = [
-    '--endpoint',
-    cluster.endpoints.join(','),
-    '--config-dir',
-    join(directory, 'config'),
-  ];
+  const config = ['--config-dir', join(directory, 'config')];
+  const optionsAt: Deployment['optionsAt'] = (...at) => ['--endpoint', at.join(','), ...config];
+  const { endpoints } = cluster;
+  const set: Deployment['set'] = async (file, at = endpoints) => {
+    await witan(['set', '--manifest', file, '--owner-key', ownerKeyFile, ...optionsAt(...at)]);
+  };
   await writeManifest(witan, cluster, made, settings.recoveryOwners ?? {});
-  await witan(['set', '--manifest', manifestFile, '--owner-key', ownerKeyFile, ...options]);
+  await set(manifestFile);
   await waitForStatuses(
     cluster,
     'generation 1 everywhere',
@@ -99,8 +103,10 @@ export async function startDeployment(
     cluster,
     manifestFile,
     ownerKeyFile,
-    options,
+    options: optionsAt(...endpoints),
+    optionsAt,
     witan,
+    set,
     initdata: async (workload, other = made) =>
       new Uint8Array(await readFile(join(other, 'initdata', `${workload}.toml`))),
   };

@@ -21,6 +21,7 @@ import {
   openStoreOn,
 } from '@witan/journal/testing';
 import { skipUnless } from '@witan/testkit/needs';
+import { untilWithin } from '@witan/suite/until';
 import { DIRECTORY, OWNER, numberOf, recordOf } from './workload.ts';
 
 const MIB = 1024 * 1024;
@@ -80,9 +81,7 @@ async function watch(options: JournalOptions): Promise<Watched> {
   };
 }
 
-const until = async (isSo: () => boolean): Promise<void> => {
-  await expect.poll(isSo, { timeout: 20_000, interval: 5 }).toBe(true);
-};
+const until = untilWithin(20_000, 5);
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const NUMBERS = Array.from({ length: 40 }, (_, at) => at + 1);
 
@@ -99,7 +98,7 @@ async function fillAndMakeRoom(disk: FullDisk): Promise<readonly number[]> {
   await journal.startSegment(OWNER);
   await disk.fill(MIB);
   const appended = NUMBERS.map(append);
-  await until(() => told.length > 0);
+  await until('a full disk', () => told.length > 0);
   const before = confirmed.length;
   await pause(100);
   // One segment of 16 MiB was there; whatever needs the next has not been confirmed.
@@ -231,7 +230,7 @@ describe('a full disk', () => {
     await Promise.all(replicas.map(({ journal }) => journal.append([recordOf(1)])));
     expect(replicas.map(({ told }) => told)).toEqual([[], [], []]);
     const waiting = Array.from({ length: 12 }, appendAll).flat();
-    await until(() => replicas.every(({ told }) => told.length > 0));
+    await until('all full disks', () => replicas.every(({ told }) => told.length > 0));
     expect(replicas.map(({ told }) => told)).toEqual([['begins'], ['begins'], ['begins']]);
     for (const { device } of replicas) device.byteLength = 16 * MIB;
     await Promise.all(waiting);
@@ -253,7 +252,7 @@ describe('a full disk', () => {
     const saved = journal.saveSnapshot({ index: 1, term: 1, data, tail: [] }).then(() => {
       isSaved = true;
     });
-    await until(() => told.length > 0);
+    await until('a full disk', () => told.length > 0);
     await pause(50);
     expect(isSaved).toBe(false);
     device.byteLength = 16 * MIB;
@@ -272,7 +271,7 @@ describe('a full disk', () => {
     const behind = journal.append([recordOf(2)]);
     const snapshot = journal.saveSnapshot({ index: 1, term: 1, data: recordOf(1), tail: [] });
     const codes = Promise.all([waiting, behind, snapshot].map(codeOf));
-    await until(() => told.length > 0);
+    await until('a full disk', () => told.length > 0);
     // What the last segment did not use is given back, and counts once.
     expect(await journal.hasRoomFor(120_000)).toBe(true);
     expect(await journal.hasRoomFor(200_000)).toBe(false);
@@ -290,7 +289,7 @@ describe('a full disk', () => {
     const { journal, told } = await watch(options);
     await journal.startSegment(OWNER);
     const waiting = codeOf(journal.append([new Uint8Array(300_000).fill(1)]));
-    await until(() => told.length > 0);
+    await until('a full disk', () => told.length > 0);
     expect(await codeOf(journal.append([new Uint8Array(100_000)]))).toBe('JOURNAL_BACKLOG_FULL');
     await journal.close();
     expect(await waiting).toBe('JOURNAL_CLOSED');

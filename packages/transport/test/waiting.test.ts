@@ -1,5 +1,6 @@
 /** Handshakes that wait for their turn at a server with too much to do (I10). */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { untilWithin } from '@witan/suite/until';
 import type { ChannelProver, Role } from '../src/index.ts';
 import { attackServer, helloOf } from './support/attacker.ts';
 import { closeAll, codeOf, serve, type Fixture } from './support/fixture.ts';
@@ -35,9 +36,7 @@ async function quiet(): Promise<void> {
   for (let turn = 0; turn < 50; turn += 1) await new Promise((resolve) => setImmediate(resolve));
 }
 
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await quiet();
-}
+const until = untilWithin(30_000, 1);
 
 /** Connects, and says when this end has heard the HELLO of the server. */
 function come(
@@ -66,11 +65,11 @@ describe('a server with too much to do', () => {
     const slow = slowProver();
     const fixture = await serve({ prover: slow, limits: { turnsAtOnceMax: 1 } });
     const pods = [come(fixture, 'initializer'), come(fixture, 'initializer')];
-    await until(() => pods.every(({ greeted }) => greeted()));
+    await until('all HELLOs', () => pods.every(({ greeted }) => greeted()));
     await quiet();
     expect(slow.asked).toBe(1);
     const replica = come(fixture, 'replica');
-    await until(() => slow.asked === 2);
+    await until('two proofs', () => slow.asked === 2);
     slow.go();
     await Promise.all([...pods, replica].map(({ connected }) => connected));
     expect(slow.asked).toBe(3);
@@ -83,14 +82,14 @@ describe('a server with too much to do', () => {
     silent.hello(helloOf('initializer'));
     await silent.expect('hello');
     const first = come(fixture, 'initializer');
-    await until(() => slow.asked === 1);
+    await until('a proof', () => slow.asked === 1);
     const leaving = new AbortController();
     const second = come(fixture, 'initializer', { signal: leaving.signal });
-    await until(second.greeted);
+    await until('a HELLO', second.greeted);
     await quiet();
     leaving.abort();
     expect(await codeOf(second.connected)).toBe('CONNECT_ABORTED');
-    await until(() => fixture.events.some(({ kind }) => kind === 'handshake-failed'));
+    await until('a failure', () => fixture.events.some(({ kind }) => kind === 'handshake-failed'));
     slow.go();
     await first.connected;
     await come(fixture, 'initializer').connected;
@@ -102,7 +101,7 @@ describe('a server with too much to do', () => {
     const fixture = await serve({ prover: slow, limits: { turnsAtOnceMax: 0 } });
     const patient = come(fixture, 'initializer', { timeoutMs: 5_000, turnTimeoutMs: 70_000 });
     const hasty = come(fixture, 'initializer', { timeoutMs: 5_000 });
-    await until(() => patient.greeted() && hasty.greeted());
+    await until('both HELLOs', () => patient.greeted() && hasty.greeted());
     const waited = async (seconds: number): Promise<void> => {
       for (let second = 0; second < seconds; second += 1) {
         await quiet();

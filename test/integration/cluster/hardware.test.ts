@@ -23,6 +23,7 @@ import {
 } from '@witan/devcluster';
 import type { HardwarePlan, ProgramSpec } from '@witan/tee-sim';
 import { startSimulatedVendor } from '@witan/tee-sim/testing';
+import { until } from '@witan/suite/until';
 import { useDeployment } from '../../support/deployment.ts';
 
 /** Founded on SEV-SNP, with a manifest that lists both kinds. */
@@ -183,13 +184,16 @@ describe('a replica', () => {
   }
 
   /** Waits for a pattern in a file; looks only at what comes behind `from`. */
-  async function until(path: string, pattern: RegExp, from = 0): Promise<string> {
-    const endMs = performance.now() + 30_000;
-    for (;;) {
-      const text = (await readFile(path, 'utf8').catch(() => '')).slice(from);
-      if (pattern.test(text) || performance.now() > endMs) return text;
-      await new Promise((resolve) => setTimeout(resolve, 50));
-    }
+  async function logged(path: string, pattern: RegExp, from = 0): Promise<string> {
+    let text = '';
+    const read = async () => (text = (await readFile(path, 'utf8').catch(() => '')).slice(from));
+    await until(
+      () => `${pattern} in ${text}`,
+      30_000,
+      async () => pattern.test(await read()),
+      50,
+    );
+    return text;
   }
 
   /** What a replica says of itself to a user who puts up with its platform. */
@@ -219,7 +223,7 @@ describe('a replica', () => {
     ['TDX_PCK_REVOKED', { tee: 'tdx', collateral: { revoked: ['pck'] } }],
   ] as const)('does not even start on such a machine, and says why: %s', async (code, hardware) => {
     const { log, end } = await launchBad(hardware);
-    const text = await until(log, /COORDINATOR_EVIDENCE_UNUSABLE/);
+    const text = await logged(log, /COORDINATOR_EVIDENCE_UNUSABLE/);
     await end();
     expect(text).toMatch(new RegExp(`COORDINATOR_EVIDENCE_UNUSABLE: .*${code} .*Next: `));
   });
@@ -236,7 +240,7 @@ describe('a replica', () => {
     const { address, log, data, end } = await launchBad(hardware);
     const refused = new RegExp(`${code} .*expected .*found .*Next: `);
     for (const [index, path] of logs.entries()) {
-      expect(await until(path, refused, before[index])).toMatch(refused);
+      await logged(path, refused, before[index]);
     }
     const status = await statusOf(address);
     await end();

@@ -23,8 +23,8 @@ interface Members {
 
 /** Runs a command of the group against one replica alone. */
 async function cluster(endpoint: string, ...argv: readonly string[]) {
-  const [, , ...options] = test.current.options;
-  const ran = await runWitan('cluster', ...argv, '--endpoint', endpoint, ...options, '--json');
+  const options = test.current.optionsAt(endpoint);
+  const ran = await runWitan('cluster', ...argv, ...options, '--json');
   return { ...ran, json: JSON.parse(ran.stdout) as Record<string, unknown> };
 }
 
@@ -42,8 +42,8 @@ describe('witan cluster', () => {
       expect(members.every(({ reachable, matchIndex }) => reachable && matchIndex > 0)).toBe(true);
     }
     const [endpoint = ''] = test.current.cluster.endpoints;
-    const [, , ...options] = test.current.options;
-    const { stdout } = await runWitan('cluster', 'members', '--endpoint', endpoint, ...options);
+    const options = test.current.optionsAt(endpoint);
+    const { stdout } = await runWitan('cluster', 'members', ...options);
     expect(stdout).toMatch(/witan-1 .*yes/);
   });
 

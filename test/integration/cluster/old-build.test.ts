@@ -86,8 +86,7 @@ it('is refused by a replica that was rolled back to the manifest that listed it'
   await cp(cluster.layout.data(turned), copy, { recursive: true });
   await setWith('new-only.json');
   await cluster.killSlot(turned);
-  await rm(cluster.layout.data(turned), { recursive: true });
-  await cp(copy, cluster.layout.data(turned), { recursive: true });
+  await cluster.replaceDisk(turned, copy);
   await cluster.startSlot(turned);
   await whole();
   expect(await knocks(filled)).toBeGreaterThan(0);

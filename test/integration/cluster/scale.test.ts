@@ -15,10 +15,9 @@ import { countLost, listCoordinators, runWitan, useDeployment } from '../../supp
 const test = useDeployment({ slotCount: 1 });
 
 async function cluster(...argv: readonly string[]) {
-  const { options, ownerKeyFile, cluster: dev } = test.current;
-  const [, , ...rest] = options;
+  const { optionsAt, ownerKeyFile, cluster: dev } = test.current;
   const keys = ['scale', 'remove'].includes(argv[0] ?? '') ? ['--owner-key', ownerKeyFile] : [];
-  const where = ['--endpoint', dev.endpoints.join(','), ...rest];
+  const where = optionsAt(...dev.endpoints);
   const ran = await runWitan('cluster', ...argv, ...keys, ...where, '--json');
   return { ...ran, json: JSON.parse(ran.stdout) as Record<string, unknown> };
 }
@@ -95,7 +94,6 @@ it('grows from one to five and shrinks to three, and loses nothing (I2, I3)', as
   const { json } = await cluster('members');
   expect(json).toMatchObject({ vacant: [], slotChanges: [{}, {}, { number: 3 }] });
   // Each list of slots was approved by the owners of the manifest then in force.
-  const [, , ...rest] = current.options;
-  const { stdout } = await runWitan('verify', '--endpoint', dev.endpoints.join(','), ...rest);
+  const { stdout } = await runWitan('verify', ...current.optionsAt(...dev.endpoints));
   expect(stdout).toMatch(/ok +changes .*0 rotation steps, 3 slot changes/);
 });

@@ -15,7 +15,7 @@ import { KEY_PREFIX } from '@witan/floor-keeper';
 import { EtcdCluster, isEtcdInstalled } from '@witan/devcluster/servers';
 import { decodeFloorCheckpoint, type FloorCheckpoint } from '@witan/manifest';
 import { skipUnless } from '@witan/testkit/needs';
-import { until } from '../../../chaos/suite/src/until.ts';
+import { until } from '@witan/suite/until';
 import { deploy, runWitan } from '../../support/deployment.ts';
 
 let directory = '';

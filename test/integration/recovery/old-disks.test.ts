@@ -1,6 +1,6 @@
 /** Recovery from old copies of the disks, which two of three owners must consent to. */
 import assert from 'node:assert/strict';
-import { cp, rm } from 'node:fs/promises';
+import { cp } from 'node:fs/promises';
 import { beforeAll, expect, it } from 'vitest';
 import { copyInUse } from '@witan/devcluster';
 import { useDeployment } from '../../support/deployment.ts';
@@ -19,8 +19,7 @@ async function restartOnOldDisks(): Promise<void> {
   const { cluster } = test.current;
   for (const { slot } of cluster.slots) await cluster.killSlot(slot);
   for (const { slot } of cluster.slots) {
-    await rm(cluster.layout.data(slot), { recursive: true });
-    await cp(path('old', slot), cluster.layout.data(slot), { recursive: true });
+    await cluster.replaceDisk(slot, path('old', slot));
     await cluster.startSlot(slot);
   }
   await phase('sealed');

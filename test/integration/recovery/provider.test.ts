@@ -15,7 +15,7 @@ import {
   waitUntilServing,
   type Deployment,
 } from '@witan/devcluster';
-import { until } from '../../../chaos/suite/src/until.ts';
+import { until } from '@witan/suite/until';
 import { deploy, runWitan } from '../../support/deployment.ts';
 
 let directory = '';

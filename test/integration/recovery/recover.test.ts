@@ -114,19 +114,11 @@ async function serving(least: number): Promise<readonly ReplicaStatus[]> {
 
 /** An owner hands in a share at one replica. */
 async function recover(owner: Owner, at: number, ...more: readonly string[]) {
-  const { cluster, options, ownerKeyFile } = test.current;
+  const { cluster, optionsAt, ownerKeyFile } = test.current;
   const key = join(dirname(ownerKeyFile), `${owner}.key.pem`);
   const share = ['--share', join(shares, `${owner}.share.jwe`), '--key', key];
-  const [, , ...config] = options;
-  const { code, stdout, stderr } = await runWitan(
-    'recover',
-    ...share,
-    '--endpoint',
-    cluster.endpoints[at] ?? '',
-    ...config,
-    '--json',
-    ...more,
-  );
+  const options = [...optionsAt(cluster.endpoints[at] ?? ''), '--json', ...more];
+  const { code, stdout, stderr } = await runWitan('recover', ...share, ...options);
   return { code, stderr, said: JSON.parse(stdout) as Readonly<Record<string, unknown>> };
 }
 
@@ -221,8 +213,7 @@ describe('a cluster that lost its majority', () => {
     await killAll();
     for (const slot of slots()) {
       await cp(cluster.layout.data(slot), path('new', slot), { recursive: true });
-      await rm(cluster.layout.data(slot), { recursive: true });
-      await cp(path('old', slot), cluster.layout.data(slot), { recursive: true });
+      await cluster.replaceDisk(slot, path('old', slot));
     }
     await startAll();
     await sealed();
@@ -238,10 +229,7 @@ describe('a cluster that lost its majority', () => {
       'sealed',
     ]);
     await killAll();
-    for (const slot of slots()) {
-      await rm(cluster.layout.data(slot), { recursive: true });
-      await cp(path('new', slot), cluster.layout.data(slot), { recursive: true });
-    }
+    for (const slot of slots()) await cluster.replaceDisk(slot, path('new', slot));
   });
 
   it('waits for a disk that is gone until enough owners give it up', async () => {

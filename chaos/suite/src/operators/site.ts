@@ -1,5 +1,5 @@
 /** What the host has: nodes with firmware, the replicas that run on them, and their disks. */
-import { readFile, rm } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseReferenceValues, type SnpTcb } from '@witan/attestation';
 import { createClient, type Client } from '@witan/client';
@@ -115,11 +115,7 @@ export class Site {
 
   /** Gives stopped slots the disks of a copy, or empty ones. */
   async replaceDisks(copy?: string, slots: readonly string[] = this.slots): Promise<void> {
-    for (const slot of slots) {
-      const disk = this.cluster.layout.data(slot);
-      await rm(disk, { recursive: true, force: true });
-      if (copy !== undefined) await copyInUse(join(copy, slot), disk);
-    }
+    for (const slot of slots) await this.cluster.replaceDisk(slot, copy && join(copy, slot));
   }
 
   /** The most memory that the slot's process has used; 0 if it has exited. */

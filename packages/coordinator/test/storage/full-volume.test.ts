@@ -10,6 +10,7 @@ import { encodeDurableRecord } from '@witan/replica';
 import { Metrics } from '@witan/telemetry';
 import type { EventLog } from '@witan/telemetry';
 import { skipUnless } from '@witan/testkit/needs';
+import { untilWithin } from '@witan/suite/until';
 import { openDataDirectory } from '../../src/storage/data-directory.ts';
 import { SealedLog } from '../../src/storage/durable-log.ts';
 import { VolumeWatch, type Leadership } from '../../src/storage/volume-watch.ts';
@@ -86,8 +87,7 @@ function recordOf(index: number, byteLength = MIB): Uint8Array {
   return encodeDurableRecord({ mark, hardState: undefined, entries: [entry] });
 }
 
-const poll = (isSo: () => boolean): Promise<void> =>
-  expect.poll(isSo, { timeout: 10_000, interval: 5 }).toBe(true);
+const until = untilWithin(10_000, 5);
 
 describe('the log on a volume that fills up', () => {
   it('confirms nothing more, tells operators, and goes on when there is room (I3)', async () => {
@@ -95,14 +95,17 @@ describe('the log on a volume that fills up', () => {
     await log.append([recordOf(1)]);
     expect(await log.hasRoomFor(2 * MIB)).toBe(true);
     expect(await log.hasRoomFor(5 * MIB)).toBe(false);
-    await poll(() => (gauges()['volume_free_bytes'] ?? VOLUME_BYTES) < 16 * MIB);
+    await until(
+      'little free space',
+      () => (gauges()['volume_free_bytes'] ?? VOLUME_BYTES) < 16 * MIB,
+    );
     expect(gauges()).toMatchObject({ volume_bytes: VOLUME_BYTES, journal_waiting: 0 });
     let confirmed = 1;
     const appended = Array.from({ length: 20 }, async (_, at) => {
       await log.append([recordOf(at + 2)]);
       confirmed += 1;
     });
-    await poll(() => gauges()['journal_waiting'] === 1);
+    await until('paused writes', () => gauges()['journal_waiting'] === 1);
     const before = confirmed;
     await new Promise((resolve) => setTimeout(resolve, 1_200));
     expect(await log.hasRoomFor(0)).toBe(false);
@@ -111,7 +114,7 @@ describe('the log on a volume that fills up', () => {
     truncateSync(path, 4 * VOLUME_BYTES);
     await Promise.all(appended);
     expect(gauges()['journal_waiting']).toBe(0);
-    await poll(() => gauges()['volume_bytes'] === 4 * VOLUME_BYTES);
+    await until('a larger volume', () => gauges()['volume_bytes'] === 4 * VOLUME_BYTES);
     expect(await log.hasRoomFor(MIB)).toBe(true);
     expect(lines).toEqual([
       ['journal opened', {}],
@@ -124,7 +127,7 @@ describe('the log on a volume that fills up', () => {
   it('can be closed before its first segment has found room', async () => {
     const { log, lines, end } = await world('full', 50 * MIB);
     const appended = log.append([recordOf(1)]).catch((error: unknown) => error);
-    await poll(() => lines.length > 0);
+    await until('a log line', () => lines.length > 0);
     await end();
     expect(await appended).toMatchObject({ code: 'JOURNAL_CLOSED' });
   });
@@ -138,12 +141,12 @@ describe('the log on a volume that fills up', () => {
     expect(leaderQueries.handOver).not.toHaveBeenCalled();
     status.mockReturnValue({ ...others, commitIndex: 7 });
     const appended = log.append([recordOf(1)]).catch((error: unknown) => error);
-    await poll(() => gauges()['journal_waiting'] === 1);
+    await until('paused writes', () => gauges()['journal_waiting'] === 1);
     status.mockClear();
-    await poll(() => status.mock.calls.length > 2);
+    await until('three checks', () => status.mock.calls.length > 2);
     expect(leaderQueries.handOver).not.toHaveBeenCalled();
     status.mockReturnValue(others);
-    await poll(() => leaderQueries.handOver.mock.calls.length > 0);
+    await until('a handover', () => leaderQueries.handOver.mock.calls.length > 0);
     await end();
     await appended;
   });

@@ -3,7 +3,7 @@
  * certificate issuance, and two connected workloads. The drill acts as the host; the fixture
  * reports the outcome.
  */
-import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ReplicaStatus } from '@witan/client';
 import { CodedError, describeError } from '@witan/core';
@@ -191,9 +191,7 @@ export class DrillFixture {
   /** Kills a slot's process and rolls its data directory back to an old copy. */
   async turnBack(slot: string, image: string): Promise<void> {
     await this.cluster.killSlot(slot);
-    const data = this.cluster.layout.data(slot);
-    await rm(data, { recursive: true, force: true });
-    await cp(image, data, { recursive: true });
+    await this.cluster.replaceDisk(slot, image);
   }
 
   /** Starts a Coordinator that is not in the cluster file, and watches its log. */
@@ -233,8 +231,7 @@ export class DrillFixture {
 
   /** The owner sets this manifest. */
   async set(file: string): Promise<void> {
-    const { witan, ownerKeyFile, options } = this.deployment;
-    await witan(['set', '--manifest', file, '--owner-key', ownerKeyFile, ...options]);
+    await this.deployment.set(file);
     this.manifestFile = file;
   }
 

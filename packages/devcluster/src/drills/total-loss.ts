@@ -3,7 +3,7 @@
  * shares, at any replicas and despite another kill. Then the host rolls back every disk, and
  * finally it leaves only one replica running (I4, I6, I7, I8).
  */
-import { cp, readFile, rm, writeFile } from 'node:fs/promises';
+import { cp, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { run as runCli } from '@witan/cli';
 import { statusesOf, waitForStatuses } from '../harness.ts';
@@ -91,7 +91,7 @@ async function putAllBack(fixture: DrillFixture, owners: Owners): Promise<void> 
       const copy = `${owners.old.get(slot) ?? ''}-kept`;
       await cp(cluster.layout.data(slot), copy, { recursive: true });
       kept.set(slot, copy);
-      await replaceDisk(fixture, slot, owners.old.get(slot) ?? '');
+      await fixture.cluster.replaceDisk(slot, owners.old.get(slot) ?? '');
       await cluster.startSlot(slot);
     }
     await waitSealed(fixture);
@@ -107,7 +107,7 @@ async function putAllBack(fixture: DrillFixture, owners: Owners): Promise<void> 
   await fixture.step('newest disks', 'Restore the newest disks and recover', async () => {
     await endAll(fixture);
     for (const slot of slots) {
-      await replaceDisk(fixture, slot, kept.get(slot) ?? '');
+      await fixture.cluster.replaceDisk(slot, kept.get(slot) ?? '');
       await cluster.startSlot(slot);
     }
     await waitSealed(fixture);
@@ -124,12 +124,6 @@ async function endAll(fixture: DrillFixture): Promise<void> {
   const { cluster } = fixture;
   await Promise.all(cluster.slots.map(({ slot }) => cluster.signalSlot(slot, 'SIGKILL')));
   await Promise.all(cluster.slots.map(({ guestId }) => cluster.tee.wait(guestId)));
-}
-
-async function replaceDisk(fixture: DrillFixture, slot: string, copy: string): Promise<void> {
-  const data = fixture.cluster.layout.data(slot);
-  await rm(data, { recursive: true, force: true });
-  await cp(copy, data, { recursive: true });
 }
 
 async function waitSealed(fixture: DrillFixture): Promise<void> {

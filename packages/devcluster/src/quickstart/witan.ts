@@ -10,12 +10,15 @@ export interface CommandResult {
 }
 
 /** Runs a command and returns its output, whether or not it succeeded. */
-export async function runWitan(argv: readonly string[]): Promise<CommandResult> {
+export async function runWitan(
+  argv: readonly string[],
+  env: NodeJS.ProcessEnv = process.env,
+): Promise<CommandResult> {
   let stdout = '';
   let stderr = '';
   const code = await run({
     argv,
-    env: process.env,
+    env,
     stdout: (text) => {
       stdout += text;
     },

@@ -3,7 +3,8 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it } from 'vitest';
+import { untilWithin } from '@witan/suite/until';
 import {
   directory,
   initialize,
@@ -22,9 +23,7 @@ afterEach(async () => {
 const path = (name: string): string => join(directory, name);
 const textOf = (name: string): Promise<string> => readFile(path(name), 'utf8').catch(() => '');
 
-async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
-  await vi.waitUntil(holds, { timeout: 15_000, interval: 20 });
-}
+const until = untilWithin(15_000, 20);
 
 /** Runs an initializer until the test ends, or the function is called. */
 function renewing(...argv: readonly string[]): () => Promise<Result> {
@@ -47,17 +46,17 @@ describe('the readiness file', () => {
     await setManifest();
     shortLives();
     const end = renewing('--ready-file', path('ready'));
-    await until(async () => (await textOf('ready')) !== '');
+    await until('the ready file', async () => (await textOf('ready')) !== '');
     expect(await written()).toContain('cert.pem');
     for (const { faults } of fixture.replicas) {
       faults.before = () => Promise.reject(new Error('no Coordinator answers'));
     }
     const isThere = async (): Promise<boolean> => (await textOf('ready')) !== '';
     const notAfter = Date.parse((await textOf('ready')).trim());
-    await until(async () => !(await isThere()));
+    await until('its removal', async () => !(await isThere()));
     expect(Date.now()).toBeGreaterThanOrEqual(notAfter);
     for (const { faults } of fixture.replicas) delete faults.before;
-    await until(isThere);
+    await until('its return', isThere);
     await end();
     expect(await isThere()).toBe(false);
   }, 60_000);
@@ -88,7 +87,10 @@ describe('after a change', () => {
     const command = [process.execPath, '-e', script, path('ran'), '$(id) "; *'];
     const signalling = ['--reload-pid-file', path('app.pid'), '--reload-signal', 'USR2'];
     renewing(...signalling, '--reload-command', JSON.stringify(command));
-    await until(async () => (await textOf('ran')) !== '' && (await textOf('signals')) !== '');
+    await until(
+      'the command and the signal',
+      async () => (await textOf('ran')) !== '' && (await textOf('signals')) !== '',
+    );
     expect((await textOf('ran')).split('\n')[0]).toBe('$(id) "; *');
   });
 
@@ -101,9 +103,9 @@ describe('after a change', () => {
     shortLives();
     if (content !== undefined) await writeFile(path('app.pid'), content);
     const end = renewing('--reload-pid-file', path('app.pid'));
-    await until(async () => (await written()).includes('cert.pem'));
+    await until('a certificate', async () => (await written()).includes('cert.pem'));
     const first = await textOf('witan/cert.pem');
-    await until(async () => ![first, ''].includes(await textOf('witan/cert.pem')));
+    await until('a renewal', async () => ![first, ''].includes(await textOf('witan/cert.pem')));
     await new Promise((resolve) => setTimeout(resolve, 200));
     const { code, stderr } = await end();
     expect(code).toBe(0);

@@ -1,12 +1,11 @@
 /** The transit API. test/clients/vault.test.ts runs a real Vault against it. */
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
-import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Secret } from '@witan/core';
 import { beforeAll, expect, it } from 'vitest';
+import { freePorts } from '@witan/devcluster/servers';
 import { writeOutput } from '../../src/shared/files/files.ts';
 import { parseSettings } from '../../src/settings.ts';
 import { transitFiles } from '../../src/shared/files/transit.ts';
@@ -25,15 +24,8 @@ beforeAll(async () => {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   await writeOutput({ directory, group: undefined }, transitFiles(keys, privateKey));
   token = await readFile(join(directory, 'transit/token'), 'utf8');
-  let close: (() => void) | undefined;
-  // Another process may take the port in between.
-  while (close === undefined) {
-    const probe = createServer();
-    await once(probe.listen(0, '127.0.0.1'), 'listening');
-    ({ port } = probe.address() as AddressInfo);
-    await once(probe.close(), 'close');
-    close = await serveTransit(port, directory).catch(() => undefined);
-  }
+  [port = 0] = await freePorts(1);
+  const close = await serveTransit(port, directory);
   return async () => {
     close();
     await rm(directory, { recursive: true });

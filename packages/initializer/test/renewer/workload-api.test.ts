@@ -4,12 +4,13 @@ import { stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fromBinary, type DescMessage } from '@bufbuild/protobuf';
 import { Client, credentials, Metadata, status, type ServiceError } from '@grpc/grpc-js';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it } from 'vitest';
 import {
   X509BundlesResponseSchema,
   X509SVIDResponseSchema,
   type X509SVIDResponse,
 } from '@witan/protocol';
+import { untilWithin } from '@witan/suite/until';
 import {
   directory,
   initialize,
@@ -93,12 +94,10 @@ function metadataOf(values: Readonly<Record<string, string>>): Metadata {
   return metadata;
 }
 
-const until = async (holds: () => boolean | Promise<boolean>): Promise<void> => {
-  await vi.waitUntil(holds, { timeout: 10_000, interval: 20 });
-};
+const until = untilWithin(10_000, 20);
 
 const served = async (): Promise<void> => {
-  await until(async () => (await written()).includes('cert.pem'));
+  await until('a certificate', async () => (await written()).includes('cert.pem'));
 };
 
 describe('the SPIFFE Workload API', () => {
@@ -111,7 +110,7 @@ describe('the SPIFFE Workload API', () => {
     serving('--renew');
     await served();
     const { messages } = listen('FetchX509SVID', X509SVIDResponseSchema);
-    await until(() => messages.length >= 2);
+    await until('a renewal', () => messages.length >= 2);
     const [first, second] = messages;
     if (first === undefined || second === undefined) throw new Error('two have come');
     const [svid] = first.svids;
@@ -137,7 +136,7 @@ describe('the SPIFFE Workload API', () => {
     for (const { faults } of fixture.replicas) faults.before = () => answering.promise;
     serving('--renew-only');
     const { messages } = listen('FetchX509Bundles', X509BundlesResponseSchema);
-    await until(() => messages.length > 0);
+    await until('an SVID', () => messages.length > 0);
     expect(await output('cert.pem')).toEqual(before);
     answering.resolve();
     const [[trustDomain, bundle] = []] = Object.entries(messages[0]?.bundles ?? {});
@@ -150,7 +149,7 @@ describe('the SPIFFE Workload API', () => {
       faults.issue = (answer) => ({ ...answer, trust });
     }
     const lists = (): readonly Uint8Array[] | undefined => messages.at(-1)?.crl;
-    await until(() => lists()?.length === 1);
+    await until('a CRL', () => lists()?.length === 1);
     expect(lists()?.map((list) => Buffer.from(list))).toEqual([Buffer.from(listed)]);
   });
 
@@ -160,9 +159,9 @@ describe('the SPIFFE Workload API', () => {
     serving('--renew');
     await served();
     const bundles = listen('FetchX509Bundles', X509BundlesResponseSchema);
-    await until(() => bundles.messages.length > 0);
+    await until('a bundle', () => bundles.messages.length > 0);
     const svids = listen('FetchX509SVID', X509SVIDResponseSchema);
-    await until(() => svids.messages.length >= 2);
+    await until('a second SVID', () => svids.messages.length >= 2);
     expect(bundles.messages).toHaveLength(1);
   });
 
@@ -175,7 +174,7 @@ describe('the SPIFFE Workload API', () => {
     await served();
     const svids = listen('FetchX509SVID', X509SVIDResponseSchema, metadata);
     const bundles = listen('FetchX509Bundles', X509BundlesResponseSchema, metadata);
-    await until(() => svids.error !== undefined && bundles.error !== undefined);
+    await until('both errors', () => svids.error !== undefined && bundles.error !== undefined);
     expect([svids.error?.code, bundles.error?.code]).toEqual([
       status.INVALID_ARGUMENT,
       status.INVALID_ARGUMENT,
@@ -188,17 +187,18 @@ describe('the SPIFFE Workload API', () => {
     serving('--renew');
     await served();
     const { messages } = listen('FetchX509SVID', X509SVIDResponseSchema);
-    await until(() => messages.length > 0);
+    await until('an SVID', () => messages.length > 0);
     const denied = { code: status.PERMISSION_DENIED };
     await expect(fetchToken(`unix:${socketPath()}`, ['you'])).rejects.toMatchObject(denied);
     const bundles = listen('FetchJWTBundles', X509BundlesResponseSchema);
-    await until(() => bundles.error !== undefined);
+    await until('an error', () => bundles.error !== undefined);
     expect(bundles.error?.code).toBe(status.PERMISSION_DENIED);
   });
 
   it('is unavailable until there is a certificate', async () => {
     serving('--renew');
     await until(
+      'the socket',
       async () =>
         await stat(socketPath()).then(
           () => true,
@@ -206,7 +206,7 @@ describe('the SPIFFE Workload API', () => {
         ),
     );
     const heard = listen('FetchX509SVID', X509SVIDResponseSchema);
-    await until(() => heard.error !== undefined);
+    await until('an error', () => heard.error !== undefined);
     expect(heard.error?.code).toBe(status.UNAVAILABLE);
   });
 });
@@ -219,9 +219,9 @@ describe('its socket', () => {
     expect((await stat(socketPath())).mode & 0o777).toBe(0o600);
     const group = process.getgid?.() ?? 0;
     serving('--renew-only', '--group', String(group));
-    await until(async () => ((await stat(socketPath())).mode & 0o777) === 0o660);
+    await until('the mode', async () => ((await stat(socketPath())).mode & 0o777) === 0o660);
     const { messages } = listen('FetchX509SVID', X509SVIDResponseSchema);
-    await until(() => messages.length > 0);
+    await until('an SVID', () => messages.length > 0);
     expect(await end()).toMatchObject({ code: 0 });
   });
 
