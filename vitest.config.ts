@@ -5,8 +5,8 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { testFiles, type Project } from './scripts/test-suites.ts';
 
 /**
- * Vitest starts with the largest files. These are small but take minutes: started last, they would
- * leave the other workers idle.
+ * Vitest starts with the largest files. These and the smoke tests are small but take minutes:
+ * started last, they would leave the other workers idle.
  */
 const FIRST =
   /\/test\/(integration|mutants)\/(\w+\/)?(chaos|floor-keeper|released|mutants)\.test\.ts$/;
@@ -14,20 +14,17 @@ const FIRST =
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
-    const isFirst = ({ moduleId }: TestSpecification): boolean => FIRST.test(moduleId);
+    const isFirst = ({ moduleId, project }: TestSpecification): boolean =>
+      project.name === 'smoke' || FIRST.test(moduleId);
     return [...sorted.filter(isFirst), ...sorted.filter((file) => !isFirst(file))];
   }
 }
 
 const FILES = [...testFiles()];
 const UNIT = { testTimeout: 60_000 };
-/** Tests of real clusters run after the unit tests, two files at a time. */
-const CLUSTERS = {
-  maxWorkers: 2,
-  sequence: { groupOrder: 1 },
-  testTimeout: 120_000,
-  hookTimeout: 120_000,
-};
+const CLUSTER = { testTimeout: 120_000, hookTimeout: 120_000 };
+/** Except for the smoke tests, real clusters run after the unit tests, two files at a time. */
+const CLUSTERS = { ...CLUSTER, maxWorkers: 2, sequence: { groupOrder: 1 } };
 
 function project(
   name: Project,
@@ -49,7 +46,7 @@ export default defineConfig({
       project('shared', { ...UNIT, isolate: false }),
       project('isolated', UNIT),
       project('slow', UNIT),
-      project('smoke', CLUSTERS),
+      project('smoke', CLUSTER),
       project('integration', CLUSTERS),
       project('clients', CLUSTERS),
     ],

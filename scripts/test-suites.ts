@@ -57,14 +57,17 @@ export const SLOW: readonly string[] = [
 /** Packages without I/O. Their test files share processes, so modules are loaded once. */
 const PURE = ['packages/{core,raft-ts,manifest,attestation,state-machine,replica,keys}/test/**'];
 
-/**
- * Packages with I/O whose test files share processes too. A package cannot be listed here if its
- * test helpers register hooks when imported, because a helper is imported once for each process.
- */
+/** Packages with I/O whose test files share processes too. */
 const SHARED = [
   'packages/{cli,client,coordinator,evidence,kubernetes,oci,telemetry}/test/**',
+  'packages/{downloads,floor-keeper,journal,tee-sim,transport}/test/**',
+  'packages/initializer/test/{*,renewer/*}',
   'chaos/suite/test/**',
+  'test/{repository,testkit/test}/**',
 ];
+
+/** These test helpers register hooks when imported, which happens once for each process. */
+const REGISTERS_HOOKS = /support\/(daemon|hierarchy|pod)\.ts'/;
 
 /** A file that mocks modules, fakes timers, changes globals or measures memory runs alone. */
 const CHANGES_GLOBALS = [
@@ -81,7 +84,7 @@ export function projectOf(file: string, source: string): Project {
   if (isIn(SLOW)) return 'slow';
   if (CHANGES_GLOBALS.some((pattern) => pattern.test(source))) return 'isolated';
   if (isIn(PURE)) return 'pure';
-  return isIn(SHARED) ? 'shared' : 'isolated';
+  return isIn(SHARED) && !REGISTERS_HOOKS.test(source) ? 'shared' : 'isolated';
 }
 
 /** All test files, relative to the repository, with their projects. */

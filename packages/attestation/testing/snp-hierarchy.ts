@@ -2,7 +2,17 @@
  * A development hierarchy made in memory: ARK, ASK, ASVK, endorsement keys, revocation lists and
  * reports. Every part can be made wrong.
  */
-import { constants, createHash, generateKeyPairSync, sign, type KeyObject } from 'node:crypto';
+import {
+  constants,
+  createHash,
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  sign,
+  type KeyObject,
+} from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import {
   serializeSnpReport,
   signedRangeOf,
@@ -59,6 +69,19 @@ export const NOW_MS: number = Date.UTC(2026, 5, 1);
 export const rsaKey = (modulusLength = 4096): KeyPair =>
   generateKeyPairSync('rsa', { modulusLength });
 export const p384Key = (): KeyPair => generateKeyPairSync('ec', { namedCurve: 'P-384' });
+
+/** An RSA key that all test processes share. It protects nothing. */
+function storedKey(name: string): KeyPair {
+  const file = join(import.meta.dirname, `../../../node_modules/.cache/witan/${name}.pem`);
+  if (!existsSync(file)) {
+    const own = `${file}.${process.pid}`;
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(own, rsaKey().privateKey.export({ type: 'pkcs8', format: 'pem' }));
+    renameSync(own, file);
+  }
+  const privateKey = createPrivateKey(readFileSync(file));
+  return { privateKey, publicKey: createPublicKey(privateKey) };
+}
 
 export const authorityExtensions = (ca: boolean, pathLength?: number): readonly Uint8Array[] => [
   extension(
@@ -161,7 +184,8 @@ export function makeAuthorities(
   product: SnpProduct,
   keys?: Pick<Authorities, 'arkKey' | 'askKey' | 'vekKey'>,
 ): Authorities {
-  const { arkKey, askKey } = keys ?? (defaultKeys ??= { arkKey: rsaKey(), askKey: rsaKey() });
+  const { arkKey, askKey } =
+    keys ?? (defaultKeys ??= { arkKey: storedKey('ark'), askKey: storedKey('ask') });
   const validity = { notBefore: NOW_MS - YEAR_MS, notAfter: NOW_MS + 25 * YEAR_MS };
   const issuer = `ARK-${product}`;
   const arkPlan: CertificatePlan = {
