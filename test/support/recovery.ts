@@ -1,7 +1,6 @@
 /** Steps that tests of backups and of old disks share. */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { expect } from 'vitest';
 import { runInitializer, waitForStatuses } from '@witan/devcluster';
 import { runWitan, type DeploymentUnderTest } from './deployment.ts';
 
@@ -32,17 +31,9 @@ export function recoverySteps(test: DeploymentUnderTest) {
   }
 
   async function setManifestAgain(): Promise<void> {
-    const { manifestFile, ownerKeyFile } = test.current;
+    const { manifestFile, set } = test.current;
     await writeFile(manifestFile, `${await readFile(manifestFile, 'utf8')}\n`);
-    const set = await witan(
-      'config',
-      'set',
-      '--manifest',
-      manifestFile,
-      '--owner-key',
-      ownerKeyFile,
-    );
-    expect(set.code, set.stderr).toBe(0);
+    await set(manifestFile);
   }
 
   async function phase(name: string): Promise<void> {
