@@ -307,7 +307,7 @@ export class StateMachine implements StateView {
     return refuseUnapproved(manifest, approved, { view: this, proposals, crypto });
   }
 
-  /** Parses a large command in slices, for the next `preview` or `apply` of this unchanged array. */
+  /** Parses a large command in slices, for its next `preview` or `apply`. It must not change. */
   *readAhead(commandBytes: Uint8Array): Slices {
     this.#read.set(commandBytes, yield* readAhead(commandBytes, this.#options.parseManifest));
   }

@@ -117,7 +117,8 @@ it.each([
 ])('after %i ms of connecting, sends %i pings in a call of 300 ms', async (connectMs, pings) => {
   harness.empty();
   vi.useFakeTimers();
-  const connection = { close: vi.fn<() => void>(), ping: vi.fn(() => Promise.resolve()) };
+  const ping = vi.fn<() => Promise<void>>(() => Promise.resolve());
+  const connection = { close: vi.fn<() => void>(), ping };
   const work = () => new Promise<void>((done) => setTimeout(done, 300));
   const call = whileResponsive({ connection, isImpatient: true, connectMs }, work);
   await vi.advanceTimersByTimeAsync(1_000);
