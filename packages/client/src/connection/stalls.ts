@@ -109,6 +109,7 @@ function timed(prover: ChannelProver, onProved: (waitMs: number) => void): Chann
 
 interface WatchedAttempt {
   readonly connection: Pick<AttestedConnection<unknown>, 'ping' | 'close'>;
+  readonly timeoutMs: number;
   readonly isImpatient?: boolean;
   readonly connectMs?: number;
 }
@@ -118,19 +119,21 @@ interface WatchedAttempt {
  * that was slow to connect is busy, so both delays grow: leaving it wastes an attestation.
  */
 export async function whileResponsive<Value>(
-  { connection, isImpatient, connectMs = 0 }: WatchedAttempt,
+  { connection, timeoutMs, isImpatient, connectMs = 0 }: WatchedAttempt,
   call: () => Promise<Value>,
 ): Promise<Value> {
+  // Together, the two delays leave half of the time for other replicas.
+  const busyMs = Math.min(connectMs, timeoutMs / 6);
   const countdown = new Countdown();
   const pingAfter = (delayMs: number): void => {
     countdown.start(delayMs, () => {
-      countdown.start(Math.max(STALL_MS, 2 * connectMs), () =>
+      countdown.start(Math.max(STALL_MS, 2 * busyMs), () =>
         connection.close('the replica stopped responding'),
       );
       void connection.ping().then(() => pingAfter(2 * delayMs));
     });
   };
-  if (isImpatient === true) pingAfter(Math.max(PING_AFTER_MS, connectMs));
+  if (isImpatient === true) pingAfter(Math.max(PING_AFTER_MS, busyMs));
   try {
     return await call();
   } finally {

@@ -89,12 +89,14 @@ it.each([
   vi.useFakeTimers();
   const after = (delayMs: number) => new Promise<void>((done) => setTimeout(done, delayMs));
   const connection = { close: vi.fn<() => void>(), ping: () => after(responds ? 400 : 60_000) };
-  const call = whileResponsive({ connection, isImpatient }, () => after(10_000));
+  const call = whileResponsive({ connection, isImpatient, timeoutMs: 30_000 }, () => after(10_000));
   await vi.advanceTimersByTimeAsync(70_000);
   await call;
   expect(connection.close).toHaveBeenCalledTimes(closes);
   expect(vi.getTimerCount()).toBe(0);
 });
+
+const IMPATIENT = { isImpatient: true, timeoutMs: 30_000 };
 
 it.each([
   [100, 1],
@@ -105,7 +107,7 @@ it.each([
   vi.useFakeTimers();
   const after = (delayMs: number) => new Promise<void>((done) => setTimeout(done, delayMs));
   const connection = { close: vi.fn<() => void>(), ping: () => after(800) };
-  const call = whileResponsive({ connection, isImpatient: true, connectMs }, () => after(900));
+  const call = whileResponsive({ ...IMPATIENT, connection, connectMs }, () => after(900));
   await vi.advanceTimersByTimeAsync(2_000);
   await call;
   expect(connection.close).toHaveBeenCalledTimes(closes);
@@ -120,8 +122,18 @@ it.each([
   const ping = vi.fn<() => Promise<void>>(() => Promise.resolve());
   const connection = { close: vi.fn<() => void>(), ping };
   const work = () => new Promise<void>((done) => setTimeout(done, 300));
-  const call = whileResponsive({ connection, isImpatient: true, connectMs }, work);
+  const call = whileResponsive({ ...IMPATIENT, connection, connectMs }, work);
   await vi.advanceTimersByTimeAsync(1_000);
   await call;
   expect(connection.ping).toHaveBeenCalledTimes(pings);
+});
+
+it('leaves half of the remaining time for other replicas after a slow connection', async () => {
+  harness.empty();
+  vi.useFakeTimers();
+  const never = () => new Promise<void>(() => undefined);
+  const connection = { close: vi.fn<() => void>(), ping: never };
+  void whileResponsive({ ...IMPATIENT, connection, connectMs: 8_000, timeoutMs: 21_000 }, never);
+  await vi.advanceTimersByTimeAsync(10_500);
+  expect(connection.close).toHaveBeenCalledOnce();
 });
