@@ -22,7 +22,7 @@ export const PLANTED: readonly Planted[] = [
   {
     name: 'displaced-is-refused',
     breaks: 'a leader says that a command was not ordered which others may still commit',
-    from: 81,
+    from: 117,
     says: 'REFUSED_IS_NOWHERE (I3)',
     file: 'packages/replica/src/engine/proposer.ts',
     changes: [
