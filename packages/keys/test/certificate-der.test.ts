@@ -187,10 +187,9 @@ describe('a revocation list', () => {
   });
 
   it('has no empty extensions in its entries (RFC 5280 section 5.1)', () => {
-    const entry = `3021${'0210'}${'45'.repeat(16)}170d`;
-    const hex = toHex(list([serial(0x45)]));
-    expect(hex).toContain(entry);
-    expect(hex).not.toContain('3000');
+    // The entry's length covers only the serial number and the time.
+    const time = Buffer.from('260920141320Z').toString('hex');
+    expect(toHex(list([serial(0x45)]))).toContain(`30210210${'45'.repeat(16)}170d${time}a0`);
   });
 });
 

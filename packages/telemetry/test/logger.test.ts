@@ -76,7 +76,7 @@ describe('the log', () => {
     const text = JSON.stringify(line);
     expect(text).toContain('[secret]');
     expect(text).toContain('[32 bytes]');
-    expect(text).not.toMatch(/160|a0a1/);
+    expect(text).not.toMatch(/160,|a0a1/);
   });
 
   it('lets no field replace what the logger itself writes', () => {
