@@ -39,6 +39,7 @@ const RAFT_TESTS = [
 const JOURNAL_TESTS = [
   'packages/journal/test/formats.test.ts',
   'packages/journal/test/failures.test.ts',
+  'packages/journal/test/room.test.ts',
   'packages/journal/test/device-catalogue.test.ts',
   'packages/journal/test/device-store.test.ts',
   'packages/journal/test/compliance.test.ts',
