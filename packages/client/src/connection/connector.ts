@@ -56,6 +56,7 @@ interface Times {
   readonly reachMs?: number | undefined;
   /** The endpoint to race if the handshake stalls; absent to wait instead. */
   readonly rival?: string | undefined;
+  readonly skipsAdmission?: boolean;
 }
 
 /** A cluster has few replicas, and each of them one chip at a time. */
@@ -67,9 +68,9 @@ const SIGNATURES_MAX = 64;
 const UNCONNECTED_WEIGHT = 0.25;
 
 /**
- * A workload that has been deferred for this long, or for half its timeout, stops asking for
- * admission and joins the server's fair queue. Otherwise a few unattested peers could keep it out
- * for good (I10).
+ * After being deferred for this long or half its timeout, plus jitter, a workload skips admission
+ * and joins the server's fair queue. Otherwise a few unattested peers could keep it out for good
+ * (I10). It does so for one round: thousands that kept on would evict each other from the queue.
  */
 const DEFERRED_MS_MAX = 60_000;
 
@@ -84,7 +85,7 @@ export class Connector {
   readonly #clusterId: () => ClusterId | undefined;
   #identity: Promise<ChannelIdentity> | undefined;
   #current: Connected<CoordinatorClaims> | undefined;
-  /** When to stop asking for admission. Set by the first deferral since the last connection. */
+  /** When to skip admission. Set by the first deferral since the last connection or skip. */
   #asksUntilMs = Infinity;
 
   /** @throws ClientError CLIENT_ENDPOINTS_INVALID */
@@ -137,6 +138,8 @@ export class Connector {
       let allRefused = true;
       let allSilent = true;
       let noneReached = true;
+      const skipsAdmission = performance.now() >= this.#asksUntilMs;
+      if (skipsAdmission) this.#asksUntilMs = Infinity;
       for (const [at, endpoint] of queue.entries()) {
         const leftMs = endsAtMs - performance.now();
         if (leftMs <= 0) throw giveUp();
@@ -147,7 +150,8 @@ export class Connector {
         const reachMs = Math.min(REACH_MS * 2 ** doubled, CONNECT_TIMEOUT_MS_DEFAULT);
         // Race only until a replica has been reached, to add no load to a busy cluster.
         const rival = outcomes.hasReached ? undefined : (queue[at + 1] ?? queue[0]);
-        const outcome = await this.#attempt(endpoint, { leftMs, reachMs, rival }, operation);
+        const times = { leftMs, reachMs, rival, skipsAdmission };
+        const outcome = await this.#attempt(endpoint, times, operation);
         if (outcome.kind === 'done') return outcome.value;
         if (outcome.kind === 'final') throw outcome.error;
         outcomes.add(endpoint, outcome);
@@ -224,9 +228,10 @@ export class Connector {
         return { kind: 'final', error: new ClientError('CLIENT_ABORTED', {}, caught) };
       }
       const failure = failureOf(caught, endpoint);
-      if (failure.kind === 'deferred' && this.#current === undefined) {
+      const isFirstDeferral = failure.kind === 'deferred' && this.#asksUntilMs === Infinity;
+      if (isFirstDeferral && this.#current === undefined) {
         const deferredMs = Math.min(DEFERRED_MS_MAX, this.timeoutMs / 2);
-        this.#asksUntilMs = Math.min(this.#asksUntilMs, performance.now() + deferredMs);
+        this.#asksUntilMs = performance.now() + withJitter(deferredMs, this.random);
       }
       // Do not start with a failed replica next time.
       const isUsable = failure.kind === 'final' || failure.kind === 'deferred';
@@ -242,7 +247,7 @@ export class Connector {
     const options: ConnectOptions<CoordinatorClaims> = {
       ...(await this.#connectOptions(first, times)),
       ...(prover === undefined ? {} : { role: 'initializer', prover, limits: WORKLOAD_KEEPALIVE }),
-      asksAdmission: prover !== undefined && performance.now() < this.#asksUntilMs,
+      asksAdmission: prover !== undefined && times.skipsAdmission !== true,
     };
     // Locating a second endpoint can be expensive, such as starting a port forward.
     const dial: Dial = async (own) =>

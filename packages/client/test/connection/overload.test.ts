@@ -48,15 +48,17 @@ it('fails at once, with the retry time, if that is after its deadline', async ()
  * A client whose requests for admission are all deferred, as when strangers hold the slots.
  *
  * @param script gives the retry time of the nth deferral, and the total time to skip with it
+ * @param evictions how many connections that do not ask are closed, as by a full queue
  */
 async function neverAdmitted(
   timeoutMs: number,
   script: (count: number) => { readonly retryAfterMs: number; readonly skippedMs: number },
+  evictions = 0,
 ) {
   await harness.settled(1);
   const [host = '', port] = harness.fixture.replicas[0]?.address.split(':') ?? [];
   const now = performance.now.bind(performance);
-  let [deferrals, skippedMs] = [0, 0];
+  let [deferrals, skippedMs, unasked] = [0, 0, 0];
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + skippedMs);
   onTestFinished(() => clock.mockRestore());
   const front = createServer((socket) => {
@@ -69,6 +71,7 @@ async function neverAdmitted(
         answer.writeUInt32BE(next.retryAfterMs);
         return void socket.end(answer);
       }
+      if ((unasked += 1) <= evictions) return void socket.destroy();
       const server = connect(Number(port), host).on('error', () => undefined);
       server.write(first);
       socket.pipe(server).pipe(socket);
@@ -82,19 +85,27 @@ async function neverAdmitted(
   return { client, deferrals: () => deferrals };
 }
 
-it('stops asking for admission after a minute, so that strangers cannot shut it out', async () => {
-  const script = (count: number) => ({ retryAfterMs: 1, skippedMs: count * 25_000 });
-  const { client, deferrals } = await neverAdmitted(240_000, script);
+/** The third deferral is the first that comes more than 60 to 90 seconds after the first. */
+const every46Seconds = (count: number) => ({ retryAfterMs: 1, skippedMs: count * 46_000 });
+
+it('skips admission after 60 to 90 s, so that strangers cannot shut it out', async () => {
+  const { client, deferrals } = await neverAdmitted(240_000, every46Seconds);
   await client.issueCredentials({ privateKey });
-  expect(deferrals()).toBe(4);
+  expect(deferrals()).toBe(3);
   client.close();
   await client.issueCredentials({ privateKey });
-  expect(deferrals()).toBe(8);
+  expect(deferrals()).toBe(6);
 });
 
-it('stops asking after half of a short timeout, however long it is told to wait', async () => {
+it('asks for admission again after it was evicted from a full queue', async () => {
+  const { client, deferrals } = await neverAdmitted(600_000, every46Seconds, 1);
+  await client.issueCredentials({ privateKey });
+  expect(deferrals()).toBe(6);
+});
+
+it('skips admission within a short timeout, however long it is told to wait', async () => {
   const { client, deferrals } = await neverAdmitted(24_000, (count) =>
-    count === 1 ? { retryAfterMs: 1, skippedMs: 0 } : { retryAfterMs: 15_000, skippedMs: 11_500 },
+    count === 1 ? { retryAfterMs: 1, skippedMs: 0 } : { retryAfterMs: 15_000, skippedMs: 18_000 },
   );
   expect((await client.issueCredentials({ privateKey })).workload).toBe('web');
   expect(deferrals()).toBe(2);

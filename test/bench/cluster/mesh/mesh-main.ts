@@ -7,7 +7,7 @@ import { figure, tellFigures, type Figure } from '../measure.ts';
 import { costFigures, type MeshPlan } from './mesh-cost.ts';
 import { herdFigures } from './mesh-herd.ts';
 import { overloadFigures } from './mesh-overload.ts';
-import { growthFigures, sidecarFigures } from './mesh-sidecars.ts';
+import { growthFigures, outageFigures, sidecarFigures } from './mesh-sidecars.ts';
 import { updateFigures } from './mesh-update.ts';
 import { vaultVersion } from './vault-pki.ts';
 
@@ -20,6 +20,7 @@ Parts:
   cost      CPU time per certificate, beside three Vault servers; needs vault and openssl
   overload  pods that arrive at three times the cluster's capacity
   sidecars  connected sidecars: memory, a manifest update, and a failover
+  outage    connected sidecars, after two replicas were paused for 25 seconds
   update    one application's update, beside a cluster of a tenth of the size
   state     memory per certificate, and the size of a snapshot
 
@@ -39,7 +40,7 @@ Examples: npm run -s bench -- mesh --only cost --runs 5 --json
           npm run -s bench -- mesh --herd 1000
 `;
 
-const PARTS = ['cost', 'overload', 'sidecars', 'update', 'state'];
+const PARTS = ['cost', 'overload', 'sidecars', 'outage', 'update', 'state'];
 
 /** A process of its own, so that its memory is that of the state alone. */
 async function stateFigures(identities: number): Promise<readonly Figure[]> {
@@ -113,6 +114,7 @@ async function main(): Promise<number> {
   }
   if (parts.includes('overload')) figures.push(...(await overloadFigures(cpuShare, plan)));
   if (parts.includes('sidecars')) figures.push(...(await sidecarFigures(sidecars, plan)));
+  if (parts.includes('outage')) figures.push(...(await outageFigures(sidecars)));
   if (parts.includes('update')) figures.push(...(await updateFigures(size, plan)));
   if (parts.includes('state')) {
     if (resident > 0) figures.push(await growthFigures(resident));

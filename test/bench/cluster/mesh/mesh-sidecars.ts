@@ -1,4 +1,4 @@
-/** Thousands of connected sidecars: their cost, a manifest update, and the loss of the leader. */
+/** Thousands of connected sidecars: their cost, a manifest update, a failover and an outage. */
 import { readFile, writeFile } from 'node:fs/promises';
 import type { Deployment } from '../../../../packages/devcluster/src/deployment.ts';
 import { statusesOf } from '../../../../packages/devcluster/src/harness.ts';
@@ -15,6 +15,8 @@ const MEMORY_MIB_MAX = 1_024;
 const NOTICE_MS = 3_000;
 /** For the third of 5,000 sidecars that a leader has. */
 const RECONNECTED_SECONDS_MAX = 15;
+/** Longer than a sidecar waits for the response to a keepalive ping. */
+const OUTAGE_MS = 25_000;
 /** Renewals before the growth of memory is measured. */
 const GROWTH_FROM = 1_000;
 
@@ -102,6 +104,31 @@ export function sidecarFigures(count: number, plan: MeshPlan): Promise<readonly 
     const failed = timesOf(await pods.lines(), 'failed').length;
     await pods.stop();
     return [...figures, figure('failed requests of sidecars', '', 'lower', [failed], 0)];
+  });
+}
+
+/** Two of three replicas are paused, so every sidecar loses its connection. */
+export function outageFigures(count: number): Promise<readonly Figure[]> {
+  return withBuiltCluster(async (deployment) => {
+    const { cluster } = deployment;
+    const pods = await startPods(deployment, { kind: 'sidecars', count });
+    await pods.until(count, ({ kind }) => kind === 'issued');
+    const paused = cluster.slots.slice(1);
+    for (const { slot } of paused) await cluster.signalSlot(slot, 'SIGSTOP');
+    await sleepMs(OUTAGE_MS);
+    for (const { slot } of paused) await cluster.signalSlot(slot, 'SIGCONT');
+    const fromMs = Date.now();
+    const lost = async (): Promise<number> => timesOf(await pods.lines(), 'lost').length;
+    let [moved, lastMs] = [0, fromMs];
+    while (moved < (await lost())) {
+      moved = await lost();
+      lastMs = (await pods.until(count + moved, ({ kind }) => kind === 'connected')).atMs;
+    }
+    await pods.stop();
+    return [
+      figure('outage: connections lost', '', 'lower', [moved]),
+      figure('outage: all connected again', 's', 'lower', [(lastMs - fromMs) / 1000]),
+    ];
   });
 }
 
