@@ -22,7 +22,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: 'early-acknowledgement',
     breaks: 'a change is acknowledged once a majority has it (I3)',
     scenario: 'partitions',
-    check: 'history',
+    check: 'nothing-lost',
     files: [
       {
         file: 'packages/raft-ts/src/quorum/majority.ts',
