@@ -16,6 +16,8 @@ const WAIT_MS_MAX = 60_000;
 const EXPIRY_INTERVAL_MS = 1_000;
 /** Requests stay held this long without a leader, so that an election costs no responses. */
 const LEADERLESS_MS = 1_000;
+/** Responses per event loop iteration. Thousands at once would delay Raft's heartbeats. */
+const RESPONSES_PER_TURN = 8;
 /** Rate at which CRLs are sent to released requests: 50 MB/s. */
 const BYTES_PER_MS = 50_000;
 
@@ -59,6 +61,7 @@ export class TrustWatch {
   /** When the responses that have had their turn are sent, on the monotonic clock. */
   #sentAtMs = 0;
   #turn: Promise<void> = Promise.resolve();
+  #paced = 0;
 
   /**
    * @param waitingMax maximum held requests; further workloads poll
@@ -142,8 +145,8 @@ export class TrustWatch {
     const delayMs = this.#sentAtMs - performance.now();
     this.#sentAtMs = performance.now() + Math.max(0, delayMs) + bytes / BYTES_PER_MS;
     if (delayMs >= 1) await sleep(delayMs, undefined, { ref: false });
-    // One per event loop iteration: the renewals that follow must not delay Raft's messages.
-    this.#turn = this.#turn.then(() => setImmediate());
+    this.#paced = (this.#paced + 1) % RESPONSES_PER_TURN;
+    if (this.#paced === 0) this.#turn = this.#turn.then(() => setImmediate());
     await this.#turn;
   }
 
