@@ -56,7 +56,6 @@ interface Times {
   readonly reachMs?: number | undefined;
   /** The endpoint to race if the handshake stalls; absent to wait instead. */
   readonly rival?: string | undefined;
-  readonly skipsAdmission?: boolean;
 }
 
 /** A cluster has few replicas, and each of them one chip at a time. */
@@ -68,9 +67,8 @@ const SIGNATURES_MAX = 64;
 const UNCONNECTED_WEIGHT = 0.25;
 
 /**
- * After being deferred for this long or half its timeout, plus jitter, a workload skips admission
- * and joins the server's fair queue. Otherwise a few unattested peers could keep it out for good
- * (I10). It does so for one round: thousands that kept on would evict each other from the queue.
+ * A workload that has been deferred for this long, plus jitter, skips admission and joins the
+ * server's fair queue. Otherwise a few unattested peers could keep it out for good (I10).
  */
 const DEFERRED_MS_MAX = 60_000;
 
@@ -85,8 +83,10 @@ export class Connector {
   readonly #clusterId: () => ClusterId | undefined;
   #identity: Promise<ChannelIdentity> | undefined;
   #current: Connected<CoordinatorClaims> | undefined;
-  /** When to skip admission. Set by the first deferral since the last connection or skip. */
+  /** When to skip admission. Set by the first deferral since the last connection. */
   #asksUntilMs = Infinity;
+  /** Handshakes that may still fail after skipping admission. */
+  #skipsLeft = 0;
 
   /** @throws ClientError CLIENT_ENDPOINTS_INVALID */
   constructor(options: ClientOptions, clusterId: () => ClusterId | undefined) {
@@ -138,8 +138,6 @@ export class Connector {
       let allRefused = true;
       let allSilent = true;
       let noneReached = true;
-      const skipsAdmission = performance.now() >= this.#asksUntilMs;
-      if (skipsAdmission) this.#asksUntilMs = Infinity;
       for (const [at, endpoint] of queue.entries()) {
         const leftMs = endsAtMs - performance.now();
         if (leftMs <= 0) throw giveUp();
@@ -150,8 +148,7 @@ export class Connector {
         const reachMs = Math.min(REACH_MS * 2 ** doubled, CONNECT_TIMEOUT_MS_DEFAULT);
         // Race only until a replica has been reached, to add no load to a busy cluster.
         const rival = outcomes.hasReached ? undefined : (queue[at + 1] ?? queue[0]);
-        const times = { leftMs, reachMs, rival, skipsAdmission };
-        const outcome = await this.#attempt(endpoint, times, operation);
+        const outcome = await this.#attempt(endpoint, { leftMs, reachMs, rival }, operation);
         if (outcome.kind === 'done') return outcome.value;
         if (outcome.kind === 'final') throw outcome.error;
         outcomes.add(endpoint, outcome);
@@ -228,16 +225,25 @@ export class Connector {
         return { kind: 'final', error: new ClientError('CLIENT_ABORTED', {}, caught) };
       }
       const failure = failureOf(caught, endpoint);
-      const isFirstDeferral = failure.kind === 'deferred' && this.#asksUntilMs === Infinity;
-      if (isFirstDeferral && this.#current === undefined) {
-        const deferredMs = Math.min(DEFERRED_MS_MAX, this.timeoutMs / 2);
-        this.#asksUntilMs = performance.now() + withJitter(deferredMs, this.random);
-      }
+      if (this.#current === undefined) this.#updateAdmission(failure, startedAtMs);
       // Do not start with a failed replica next time.
       const isUsable = failure.kind === 'final' || failure.kind === 'deferred';
       if (!isUsable && this.#current?.endpoint === endpoint) this.close();
       this.#options.onEvent?.({ kind: 'attempt-failed', endpoint, error: failure.error });
       return failure;
+    }
+  }
+
+  #updateAdmission(failure: Failure, startedAtMs: number): void {
+    if (startedAtMs >= this.#asksUntilMs) {
+      // Thousands of pods that kept skipping admission would evict each other from the queue.
+      if (!isUnconnected(failure)) this.#skipsLeft -= 1;
+      if (this.#skipsLeft === 0) this.#asksUntilMs = Infinity;
+    } else if (failure.kind === 'deferred' && this.#asksUntilMs === Infinity) {
+      const halfMs = this.timeoutMs / 2;
+      const delayMs = halfMs < DEFERRED_MS_MAX ? halfMs : withJitter(DEFERRED_MS_MAX, this.random);
+      this.#asksUntilMs = performance.now() + delayMs;
+      this.#skipsLeft = this.endpoints.length;
     }
   }
 
@@ -247,7 +253,7 @@ export class Connector {
     const options: ConnectOptions<CoordinatorClaims> = {
       ...(await this.#connectOptions(first, times)),
       ...(prover === undefined ? {} : { role: 'initializer', prover, limits: WORKLOAD_KEEPALIVE }),
-      asksAdmission: prover !== undefined && times.skipsAdmission !== true,
+      asksAdmission: prover !== undefined && performance.now() < this.#asksUntilMs,
     };
     // Locating a second endpoint can be expensive, such as starting a port forward.
     const dial: Dial = async (own) =>

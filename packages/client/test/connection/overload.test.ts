@@ -103,9 +103,9 @@ it('asks for admission again after it was evicted from a full queue', async () =
   expect(deferrals()).toBe(6);
 });
 
-it('skips admission within a short timeout, however long it is told to wait', async () => {
+it('skips admission after half of a short timeout, however long it is told to wait', async () => {
   const { client, deferrals } = await neverAdmitted(24_000, (count) =>
-    count === 1 ? { retryAfterMs: 1, skippedMs: 0 } : { retryAfterMs: 15_000, skippedMs: 18_000 },
+    count === 1 ? { retryAfterMs: 1, skippedMs: 0 } : { retryAfterMs: 15_000, skippedMs: 11_500 },
   );
   expect((await client.issueCredentials({ privateKey })).workload).toBe('web');
   expect(deferrals()).toBe(2);
