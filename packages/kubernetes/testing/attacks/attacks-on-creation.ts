@@ -19,6 +19,7 @@ interface Creation {
   OCI: {
     Annotations: Record<string, string>;
     Hooks: unknown;
+    Hostname: string;
     Mounts: Mount[];
     Process: { Args: string[]; Env: string[]; User: { AdditionalGids: number[] } };
     Linux: {
@@ -116,6 +117,12 @@ export const ATTACKS_ON_CREATION: readonly Attack[] = [
   }),
   changing("an undeclared value of a variable before the pod's", ({ OCI }) => {
     OCI.Process.Env.unshift('LEVEL=trace');
+  }),
+  changing("another hostname than the sandbox's", ({ OCI }) => {
+    OCI.Hostname = 'other';
+  }),
+  changing('a container without HOSTNAME', ({ OCI }) => {
+    OCI.Process.Env = OCI.Process.Env.filter((entry) => !entry.startsWith('HOSTNAME='));
   }),
   changing('a hook', ({ OCI }) => {
     const none = {
