@@ -187,9 +187,12 @@ describe('a revocation list', () => {
   });
 
   it('has no empty extensions in its entries (RFC 5280 section 5.1)', () => {
-    // The entry's length covers only the serial number and the time.
-    const time = Buffer.from('260920141320Z').toString('hex');
-    expect(toHex(list([serial(0x45)]))).toContain(`30210210${'45'.repeat(16)}170d${time}a0`);
+    const entry = `3021${'0210'}${'45'.repeat(16)}170d`;
+    const hex = toHex(list([serial(0x45)]));
+    // The signature is random. It follows the second ecdsa-with-SHA256 identifier.
+    const signed = hex.slice(0, hex.lastIndexOf('300a06082a8648ce3d040302'));
+    expect(signed).toContain(entry);
+    expect(signed).not.toContain('3000');
   });
 });
 

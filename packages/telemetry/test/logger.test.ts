@@ -73,10 +73,11 @@ describe('the log', () => {
     const [line] = lines('info', (log) => {
       log.info('x', { reason: holder, error: secret, bytes });
     });
-    const text = JSON.stringify(line);
+    // The timestamp can contain 160.
+    const text = JSON.stringify({ ...line, time: undefined });
     expect(text).toContain('[secret]');
     expect(text).toContain('[32 bytes]');
-    expect(text).not.toMatch(/160,|a0a1/);
+    expect(text).not.toMatch(/160|a0a1/);
   });
 
   it('lets no field replace what the logger itself writes', () => {

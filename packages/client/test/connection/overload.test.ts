@@ -85,11 +85,14 @@ async function neverAdmitted(
   return { client, deferrals: () => deferrals };
 }
 
-/** The third deferral is the first that comes more than 60 to 90 seconds after the first. */
-const every46Seconds = (count: number) => ({ retryAfterMs: 1, skippedMs: count * 46_000 });
+/** Deferrals at 0, 55 and 91 seconds, and again every 100 seconds. */
+function aroundTheLimit(count: number) {
+  const seconds = 100 * Math.floor((count - 1) / 3) + ([0, 55, 91][(count - 1) % 3] ?? 0);
+  return { retryAfterMs: 1, skippedMs: seconds * 1000 };
+}
 
 it('skips admission after 60 to 90 s, so that strangers cannot shut it out', async () => {
-  const { client, deferrals } = await neverAdmitted(240_000, every46Seconds);
+  const { client, deferrals } = await neverAdmitted(240_000, aroundTheLimit);
   await client.issueCredentials({ privateKey });
   expect(deferrals()).toBe(3);
   client.close();
@@ -98,7 +101,7 @@ it('skips admission after 60 to 90 s, so that strangers cannot shut it out', asy
 });
 
 it('asks for admission again after it was evicted from a full queue', async () => {
-  const { client, deferrals } = await neverAdmitted(600_000, every46Seconds, 1);
+  const { client, deferrals } = await neverAdmitted(600_000, aroundTheLimit, 1);
   await client.issueCredentials({ privateKey });
   expect(deferrals()).toBe(6);
 });

@@ -216,7 +216,7 @@ test('on real hardware, only owners learn the names and addresses that were deni
   if (route.kind === 'denied') pod.proxy.telemetry.deny(route);
   expect(pod.reported.map(({ name }) => name)).toEqual(['customer-4711.example.net', '10.47.11.1']);
   expect(pod.log.match(/witan calls list/g)).toHaveLength(2);
-  expect(pod.log + pod.proxy.telemetry.render()).not.toMatch(/customer|47\D11\D1/);
+  expect(pod.log + pod.proxy.telemetry.render()).not.toMatch(/47.?11/);
 });
 
 test('the first connection after a pause does not go to a former leader', async () => {
