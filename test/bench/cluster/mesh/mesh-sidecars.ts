@@ -6,6 +6,7 @@ import { sleepMs } from '../../../../packages/devcluster/src/processes.ts';
 import { figure, type Figure } from '../measure.ts';
 import { spanOf, timesOf, type MeshPlan } from './mesh-cost.ts';
 import { startPods, termOf, withBuiltCluster, type Pods } from './mesh-pods.ts';
+import type { PodLine } from './mesh-pods-guest.ts';
 import { cpuMsOf, residentBytesOf } from '../process-figures.ts';
 
 const MIB = 2 ** 20;
@@ -28,6 +29,10 @@ function sum(values: readonly number[]): number {
   return values.reduce((total, one) => total + one, 0);
 }
 
+async function lostSince(pods: Pods, fromMs: number): Promise<readonly PodLine[]> {
+  return (await pods.lines()).filter(({ kind, atMs }) => kind === 'lost' && atMs >= fromMs);
+}
+
 /** Every sidecar is told of a new manifest, and renews. */
 async function update(deployment: Deployment, pods: Pods, count: number): Promise<Figure[]> {
   const { witan, manifestFile, ownerKeyFile, options } = deployment;
@@ -36,12 +41,22 @@ async function update(deployment: Deployment, pods: Pods, count: number): Promis
   await witan(['set', '--manifest', manifestFile, '--owner-key', ownerKeyFile, ...options]);
   const last = await pods.until(count, ({ kind }) => kind === 'renewed');
   const elections = (await termOf(deployment)) - term;
-  const lost = timesOf(await pods.lines(), 'lost').filter((atMs) => atMs >= fromMs);
+  const lost = await lostSince(pods, fromMs);
   return [
     figure('manifest update: all renewed', 's', 'lower', [(last.atMs - fromMs) / 1000]),
     figure('manifest update: connections lost', '', 'lower', [lost.length]),
     figure('manifest update: elections', '', 'lower', [elections], 0),
   ];
+}
+
+/** Waits until every connection lost since `fromMs` is replaced. @returns when the last one was */
+async function untilReconnected(pods: Pods, fromMs: number): Promise<number> {
+  let [moved, lastMs] = [0, fromMs];
+  while (moved < (await lostSince(pods, fromMs)).length) {
+    moved = (await lostSince(pods, fromMs)).length;
+    lastMs = (await pods.until(moved, (it) => it.kind === 'connected' && it.atMs >= fromMs)).atMs;
+  }
+  return lastMs;
 }
 
 /** The leader is killed and stays away, so two replicas hold all connections. */
@@ -54,18 +69,13 @@ async function failover(deployment: Deployment, pods: Pods): Promise<Figure[]> {
   const [beforeMs, fromMs] = [await usedMs(), Date.now()];
   await cluster.killSlot(leader.slot);
   await sleepMs(NOTICE_MS);
-  const lostSince = async () =>
-    (await pods.lines()).filter(({ kind, atMs }) => kind === 'lost' && atMs >= fromMs);
-  let [moved, lastMs] = [0, fromMs];
-  while (moved < (await lostSince()).length) {
-    moved = (await lostSince()).length;
-    lastMs = (await pods.until(moved, (it) => it.kind === 'connected' && it.atMs >= fromMs)).atMs;
-  }
-  const others = (await lostSince()).filter(({ detail }) => detail !== leader.address);
+  const lastMs = await untilReconnected(pods, fromMs);
+  const lost = await lostSince(pods, fromMs);
+  const others = lost.filter(({ detail }) => detail !== leader.address);
   const cpuSeconds = ((await usedMs()) - beforeMs) / 1000;
   const peak = Math.max(...(await residentMib(survivors, 'VmHWM')));
   return [
-    figure('failover: sidecars of the leader', '', 'higher', [moved - others.length], 1),
+    figure('failover: sidecars of the leader', '', 'higher', [lost.length - others.length], 1),
     figure('failover: other connections lost', '', 'lower', [others.length]),
     figure(
       'failover: all connected again',
@@ -113,21 +123,17 @@ export function outageFigures(count: number): Promise<readonly Figure[]> {
     const { cluster } = deployment;
     const pods = await startPods(deployment, { kind: 'sidecars', count });
     await pods.until(count, ({ kind }) => kind === 'issued');
-    const paused = cluster.slots.slice(1);
+    const [paused, fromMs] = [cluster.slots.slice(1), Date.now()];
     for (const { slot } of paused) await cluster.signalSlot(slot, 'SIGSTOP');
     await sleepMs(OUTAGE_MS);
     for (const { slot } of paused) await cluster.signalSlot(slot, 'SIGCONT');
-    const fromMs = Date.now();
-    const lost = async (): Promise<number> => timesOf(await pods.lines(), 'lost').length;
-    let [moved, lastMs] = [0, fromMs];
-    while (moved < (await lost())) {
-      moved = await lost();
-      lastMs = (await pods.until(count + moved, ({ kind }) => kind === 'connected')).atMs;
-    }
+    const resumedMs = Date.now();
+    const lastMs = await untilReconnected(pods, fromMs);
+    const lost = await lostSince(pods, fromMs);
     await pods.stop();
     return [
-      figure('outage: connections lost', '', 'lower', [moved]),
-      figure('outage: all connected again', 's', 'lower', [(lastMs - fromMs) / 1000]),
+      figure('outage: connections lost', '', 'lower', [lost.length]),
+      figure('outage: all connected again', 's', 'lower', [(lastMs - resumedMs) / 1000]),
     ];
   });
 }
