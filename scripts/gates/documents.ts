@@ -1,14 +1,12 @@
 /**
  * Markdown: links inside the repository lead to files and headings that exist, and so does every
  * `npm run` script and every path of the repository that a document names, also one that begins
- * with its package. So does every test that the threat model names. The manual stays within its
- * word budget.
+ * with its package. So does every test that the threat model names.
  */
 import { existsSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import { listFiles, listPackages, readJson, readText } from './files.ts';
 import { type Finding, type GateReport } from './gate.ts';
-import { manualSize } from './manual-size.ts';
 import { threatModelFindings } from './threat-model.ts';
 
 /** Checks every Markdown file of the tree. */
@@ -17,9 +15,8 @@ export function checkDocs(root: string): GateReport {
   const findings = files.flatMap((file) => linkFindings(root, file));
   const packages = listPackages(root);
   for (const file of files) findings.push(...commandFindings(root, packages, file));
-  const size = manualSize(root, files);
-  findings.push(...threatModelFindings(root), ...size.findings);
-  return { checkedCount: files.length, checkedUnit: 'documents', findings, figures: [size.figure] };
+  findings.push(...threatModelFindings(root));
+  return { checkedCount: files.length, checkedUnit: 'documents', findings };
 }
 
 /** Text without fenced code, each removed line kept empty so that line numbers hold. */

@@ -1,6 +1,6 @@
 /**
  * The `trusted` gate: bundles each TEE program, and compares the source files that contribute to it
- * with the scope and the line budgets in scripts/trusted-scope.json. See
+ * with the scope and the size budgets in scripts/trusted-scope.json. See
  * docs/security/audit-scope.md.
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -23,7 +23,8 @@ interface Scope {
 
 interface Program extends Scope {
   readonly entry: string;
-  readonly linesMax: Readonly<Record<keyof Scope, number>>;
+  /** Budgets in bundled bytes, which exclude unused code and nearly all comments. */
+  readonly bytesMax: Readonly<Record<keyof Scope, number>>;
 }
 
 interface ScopeTable {
@@ -32,13 +33,14 @@ interface ScopeTable {
   readonly programs: Readonly<Record<string, Program>>;
 }
 
-/** A source file that contributes code. All its lines count, even if most of them are unused. */
+/** A source file that contributes code. */
 interface Source {
   readonly file: string;
   readonly kind: keyof Scope;
   /** Its folder or npm package. */
   readonly group: string;
-  readonly lines: number;
+  /** What it adds to the bundle. */
+  readonly bytes: number;
 }
 
 /** Fails on code outside a program's scope, an unused entry of the scope, or an exceeded budget. */
@@ -53,11 +55,11 @@ export async function checkTrusted(root: string): Promise<GateReport> {
     for (const kind of ['own', 'npm'] as const) {
       const ofKind = sources.filter((source) => source.kind === kind);
       findings.push(...checkScope(name, ofKind, [...table.shared[kind], ...program[kind]]));
-      const lines = ofKind.reduce((sum, source) => sum + source.lines, 0);
-      const figure = `${name}: ${lines} ${kind} lines, budget ${program.linesMax[kind]}`;
+      const bytes = ofKind.reduce((sum, source) => sum + source.bytes, 0);
+      const figure = `${name}: ${bytes} ${kind} bytes, budget ${program.bytesMax[kind]}`;
       figures.push(figure);
-      if (lines <= program.linesMax[kind]) continue;
-      const message = `${figure}; remove code, or move what the TEE does not run to other files`;
+      if (bytes <= program.bytesMax[kind]) continue;
+      const message = `${figure}; remove code, or raise the budget and say why in the commit`;
       findings.push({ file: SCOPE_FILE, message });
     }
   }
@@ -96,12 +98,10 @@ async function sourcesOf(root: string, entry: string): Promise<readonly Source[]
   const files = [...loadedFiles(metafile, 'main.js')]
     .flatMap((output) => Object.entries(metafile.outputs[output]?.inputs ?? {}))
     // A name with a prefix, such as `omitted:`, is an empty module that the bundler made up.
-    .filter(([file, { bytesInOutput }]) => bytesInOutput > 0 && !file.includes(':'))
-    .map(([file]) => file);
-  return [...new Set(files)].toSorted().map((file) => {
+    .filter(([file, { bytesInOutput }]) => bytesInOutput > 0 && !file.includes(':'));
+  return files.map(([file, { bytesInOutput }]) => {
     const npmPackage = NPM_PACKAGE.exec(file)?.[1];
-    const lines = readFileSync(join(root, file), 'utf8').split('\n').length - 1;
     const kind = npmPackage === undefined ? 'own' : 'npm';
-    return { file, kind, group: npmPackage ?? dirname(file), lines };
+    return { file, kind, group: npmPackage ?? dirname(file), bytes: bytesInOutput };
   });
 }

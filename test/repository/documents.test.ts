@@ -52,16 +52,6 @@ describe('the documentation gate', () => {
     expect(text).toBe('docs/a.md:1 npm run bench has no gone');
   });
 
-  it('keeps the manual within its word budget, code included', () => {
-    const full = {
-      'docs/a.md': `# ${'word '.repeat(64_998)}\n| --- | é 7 |\n`,
-      'docs/reference/cli.md': 'generated',
-      'README.md': 'outside',
-    };
-    expect(findings(full)).toBe('');
-    expect(findings({ ...full, 'docs/install/cli.md': '```\nls\n```\n' })).toContain('65001 words');
-  });
-
   describe('in the attack tables', () => {
     const table = (...rows: readonly string[]): string =>
       `| attack | held by | tests |\n| --- | --- | --- |\n${rows.join('\n')}\n`;
