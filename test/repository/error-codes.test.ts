@@ -6,7 +6,7 @@ const tables = `/** Errors. */
 const ERRORS = { A_ONE: 'one; retry', A_TWO: 'two' } as const;
 const OTHER_ERRORS = { A_THREE: 'three' } as const;
 `;
-const invariants = Array.from({ length: 15 }, (_, i) => `it('holds (I${i + 1})', () => {});`);
+const invariants = Array.from({ length: 16 }, (_, i) => `it('holds (I${i + 1})', () => {});`);
 const tests = `${invariants.join('\n')}\nexpect(codes).toEqual(['A_ONE', 'A_TWO', 'A_THREE']);\n`;
 
 function repository(changes: Readonly<Record<string, string>>): string {

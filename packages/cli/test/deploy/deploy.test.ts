@@ -282,7 +282,7 @@ describe('deploy', () => {
     expect(said.stdout + said.stderr).not.toMatch(/Verified|unrelated/);
   }, 60_000);
 
-  it('ends at a step that fails, with its exit code, and applies nothing', async () => {
+  it('ends at a step that fails, with its exit code, and applies nothing (I16)', async () => {
     const said = await deploy('--timeout', '1', '--endpoint', '127.0.0.1:1');
     expect(said.code).toBe(1);
     expect(said.stderr).toContain('witan: CLIENT_UNREACHABLE');
