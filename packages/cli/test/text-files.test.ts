@@ -7,7 +7,7 @@ import { decodeContent } from '../src/commands/evidence/encoding.ts';
 import { readExpectedValues } from '../src/commands/evidence/verify/expected-values.ts';
 import { readOwnership } from '../src/commands/generate/owners.ts';
 import { readServices } from '../src/commands/install/services.ts';
-import { readSimulatedKeys } from '../src/commands/install/simulated-keys.ts';
+import { readSimulatedKeys } from '../src/workspace/simulated-keys.ts';
 import { readShares } from '../src/commands/recovery/given-shares.ts';
 import { useClusterDesk } from './support/cluster-desk.ts';
 import { MAILED, RESAVED } from './support/resaved.ts';

@@ -9,11 +9,11 @@ import {
 } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
 import { titleOf, type KubeObject } from '../../src/kubernetes/objects.ts';
-import { planChanges } from '../../src/commands/deploy/plan.ts';
-import { previewOnServer, refuseOldPods } from '../../src/commands/deploy/preflight.ts';
-import { progressOf } from '../../src/commands/deploy/progress.ts';
+import { planChanges } from '../../src/rollout/plan.ts';
+import { previewOnServer, refuseOldPods } from '../../src/rollout/preflight.ts';
+import { progressOf } from '../../src/rollout/progress.ts';
 import { Steps } from '../../src/kubernetes/steps.ts';
-import { waitForPods } from '../../src/commands/deploy/wait.ts';
+import { waitForPods } from '../../src/rollout/wait.ts';
 import type { KubectlResult } from '../../src/kubectl/kubectl.ts';
 import { surroundings } from '../support/surroundings.ts';
 

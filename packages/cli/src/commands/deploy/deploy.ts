@@ -14,12 +14,21 @@ import { currentNamespace } from '../../kubectl/kubeconfig.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
 import { storeInitdata } from '../../workspace/initdata.ts';
 import { openWorkspace } from '../../workspace/workspace.ts';
-import { applyAdmissionPolicy, copySimulatedKeys, createNamespace } from './namespaces.ts';
+import {
+  applyAdmissionPolicy,
+  copySimulatedKeys,
+  createNamespace,
+} from '../../rollout/namespaces.ts';
 import { isKind, objectsIn, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
-import { deleteRecreated, planChanges, type Plan } from './plan.ts';
-import { applyFlags, dryRunOnServer, previewOnServer, refuseOldPods } from './preflight.ts';
-import type { ApplyMode } from './preflight.ts';
-import { asStep, resultOf, withoutResult } from './results.ts';
+import { deleteRecreated, planChanges, type Plan } from '../../rollout/plan.ts';
+import {
+  applyFlags,
+  dryRunOnServer,
+  previewOnServer,
+  refuseOldPods,
+} from '../../rollout/preflight.ts';
+import type { ApplyMode } from '../../rollout/preflight.ts';
+import { asStep, resultOf, withoutResult } from '../../rollout/results.ts';
 import { generateOptions, namespacesOf, needsPrivileges, requireApproved } from './rollout.ts';
 import { retireOldPods, signingOptions, verifyCluster } from './rollout.ts';
 import { importSecrets, isImportable, requireSecrets, storedSecrets } from './secrets.ts';
@@ -31,8 +40,8 @@ import {
   withCluster,
 } from './session.ts';
 import { Steps } from '../../kubernetes/steps.ts';
-import { switchToRecreate } from './strategy.ts';
-import { waitForPods } from './wait.ts';
+import { switchToRecreate } from '../../rollout/strategy.ts';
+import { waitForPods } from '../../rollout/wait.ts';
 import { connect } from '../../trust/connect.ts';
 
 /** Parsed command-line options. */

@@ -13,7 +13,7 @@ import { CliError } from '../../errors.ts';
 import { shellWord } from '../../output/shell-word.ts';
 import { configurationOf } from '../../protections/documents.ts';
 import { hasFinished, initdataOf, isActive, titleOf } from '../../kubernetes/objects.ts';
-import { resultOf, type Result } from './results.ts';
+import { resultOf, type Result } from '../../rollout/results.ts';
 import type { Session } from './session.ts';
 import type { GenerateSettings } from '../generate/config-file.ts';
 import { partOf, rollingOutIn } from '../../applications/parts.ts';

@@ -12,9 +12,9 @@ import { readReferenceValues } from '../../reference-values/reference-values-fil
 import { trustByOwnKey } from '../../workspace/first-contact.ts';
 import { syncInitdata } from '../../workspace/initdata.ts';
 import type { Workspace, WorkspaceOptions } from '../../workspace/workspace.ts';
-import { withoutResult } from './results.ts';
+import { withoutResult } from '../../rollout/results.ts';
 import type { Steps } from '../../kubernetes/steps.ts';
-import { kubernetesVersion, type KubernetesVersion } from './version.ts';
+import { kubernetesVersion, type KubernetesVersion } from '../../rollout/version.ts';
 import { connect, pinnedDeployment } from '../../trust/connect.ts';
 
 /** Options about the owners and the active manifest. */

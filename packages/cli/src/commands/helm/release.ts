@@ -8,7 +8,7 @@ import { initdataOf, type KubeObject } from '../../kubernetes/objects.ts';
 import { retireOldPods, verdictOf, verifyCluster } from '../deploy/rollout.ts';
 import { openSession, type Session, type SessionOptions } from '../deploy/session.ts';
 import { Steps } from '../../kubernetes/steps.ts';
-import { waitForPods } from '../deploy/wait.ts';
+import { waitForPods } from '../../rollout/wait.ts';
 import { wrongOption } from '../../errors.ts';
 import { currentNamespace } from '../../kubectl/kubeconfig.ts';
 import { KubernetesPods } from '../../kubectl/pods.ts';

@@ -5,10 +5,10 @@
 import { rollBackApplication } from '../../approvals/application-update.ts';
 import type { CommandContext } from '../../context.ts';
 import { objectsIn } from '../../kubernetes/objects.ts';
-import { deleteRecreated, planChanges } from '../deploy/plan.ts';
+import { deleteRecreated, planChanges } from '../../rollout/plan.ts';
 import { requireApproved, signingOptions } from '../deploy/rollout.ts';
 import { requireSecrets } from '../deploy/secrets.ts';
-import { switchToRecreate } from '../deploy/strategy.ts';
+import { switchToRecreate } from '../../rollout/strategy.ts';
 import { CliError, wrongOption } from '../../errors.ts';
 import { storeInitdata } from '../../workspace/initdata.ts';
 import { wordsOf } from './arguments.ts';

@@ -9,12 +9,16 @@ import {
 import type { Updated } from '../../approvals/application-update.ts';
 import { generate, type GenerateResult } from '../generate/generate.ts';
 import type { CommandContext } from '../../context.ts';
-import { applyAdmissionPolicy, copySimulatedKeys, createNamespace } from '../deploy/namespaces.ts';
+import {
+  applyAdmissionPolicy,
+  copySimulatedKeys,
+  createNamespace,
+} from '../../rollout/namespaces.ts';
 import { objectsIn, type KubeObject } from '../../kubernetes/objects.ts';
-import { deleteRecreated, planChanges } from '../deploy/plan.ts';
-import { previewOnServer } from '../deploy/preflight.ts';
-import { applyPrerequisites, missingPrerequisites } from '../deploy/prerequisites.ts';
-import { withoutResult } from '../deploy/results.ts';
+import { deleteRecreated, planChanges } from '../../rollout/plan.ts';
+import { previewOnServer } from '../../rollout/preflight.ts';
+import { applyPrerequisites, missingPrerequisites } from '../../rollout/prerequisites.ts';
+import { withoutResult } from '../../rollout/results.ts';
 import {
   namespacesOf,
   needsPrivileges,
@@ -25,7 +29,7 @@ import {
 import { requireSecrets } from '../deploy/secrets.ts';
 import { activeFile, withCluster } from '../deploy/session.ts';
 import { SERVER_SIDE } from '../../kubernetes/steps.ts';
-import { switchToRecreate } from '../deploy/strategy.ts';
+import { switchToRecreate } from '../../rollout/strategy.ts';
 import { CliError } from '../../errors.ts';
 import { writeOutput } from '../../files.ts';
 import { storeInitdata } from '../../workspace/initdata.ts';

@@ -10,13 +10,13 @@ import { timeoutMsOf, type ClusterOptions, type CommandContext } from '../../con
 import { readContexts, type NamedCluster, fullEndpoint } from '../../contexts/file.ts';
 import { settingsDirectory } from '../../contexts/find.ts';
 import { kubeContextFor, remember } from '../../contexts/remember.ts';
-import { applyAdmissionPolicy, createNamespace } from '../deploy/namespaces.ts';
+import { applyAdmissionPolicy, createNamespace } from '../../rollout/namespaces.ts';
 import { initdataOf, objectsIn, type KubeObject } from '../../kubernetes/objects.ts';
-import { withoutResult } from '../deploy/results.ts';
+import { withoutResult } from '../../rollout/results.ts';
 import { verdictOf, verifyCluster } from '../deploy/rollout.ts';
 import { Steps } from '../../kubernetes/steps.ts';
-import { kubernetesVersion } from '../deploy/version.ts';
-import { waitForPods } from '../deploy/wait.ts';
+import { kubernetesVersion } from '../../rollout/version.ts';
+import { waitForPods } from '../../rollout/wait.ts';
 import { CliError, missingOption } from '../../errors.ts';
 import { exists, writeOutput } from '../../files.ts';
 import { readOwnership } from '../generate/owners.ts';

@@ -56,7 +56,11 @@ import {
 import { checkRisks, type RiskOptions } from './risks.ts';
 import { readServices, settingsOf, type Services } from './services.ts';
 import { shellWord } from '../../output/shell-word.ts';
-import { readSimulatedKeys, writeSimulatedKeys, type SecretFiles } from './simulated-keys.ts';
+import {
+  readSimulatedKeys,
+  writeSimulatedKeys,
+  type SecretFiles,
+} from '../../workspace/simulated-keys.ts';
 import type { SimulatedTee } from '../../simulated-tee.ts';
 
 /** Parsed command-line options. */

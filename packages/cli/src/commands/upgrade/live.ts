@@ -1,10 +1,10 @@
 /** The Coordinators' objects in Kubernetes. The host controls them, so they prove nothing. */
 import { pause } from '@witan/client';
 import type { Placement } from '@witan/kubernetes';
-import { diagnose, showLogs } from '../deploy/diagnose.ts';
+import { diagnose, showLogs } from '../../rollout/diagnose.ts';
 import { conditionOf, initdataOf, isActive, type KubeObject } from '../../kubernetes/objects.ts';
 import type { Steps } from '../../kubernetes/steps.ts';
-import { waitForPods } from '../deploy/wait.ts';
+import { waitForPods } from '../../rollout/wait.ts';
 import { CliError } from '../../errors.ts';
 
 /** The name and namespace of an installation. */

@@ -1,17 +1,11 @@
 /** Waits until the pods of a deployment have started, and reports what blocks them. */
 import { pause } from '@witan/client';
-import { CliError } from '../../errors.ts';
-import { EXIT } from '../../exit-codes.ts';
+import { CliError } from '../errors.ts';
+import { EXIT } from '../exit-codes.ts';
 import { diagnose, showLogs } from './diagnose.ts';
-import {
-  initdataOf,
-  isActive,
-  isKind,
-  titleOf,
-  type KubeObject,
-} from '../../kubernetes/objects.ts';
+import { initdataOf, isActive, isKind, titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import { progressOf, WORKLOAD_KINDS, type Progress } from './progress.ts';
-import type { Steps } from '../../kubernetes/steps.ts';
+import type { Steps } from '../kubernetes/steps.ts';
 
 /** The workloads to wait for. */
 export interface Awaited {

@@ -1,10 +1,10 @@
 /** Prepares a Kubernetes cluster and its namespaces for confidential pods. */
 import { ADMISSION_POLICY_MINOR, admissionPolicy, SIMULATED_SECRET } from '@witan/kubernetes';
-import { CliError } from '../../errors.ts';
-import { exists, writeOutput } from '../../files.ts';
-import { readSimulatedKeys, simulatedSecretOf } from '../install/simulated-keys.ts';
-import type { Workspace } from '../../workspace/workspace.ts';
-import { SERVER_SIDE, type Steps } from '../../kubernetes/steps.ts';
+import { CliError } from '../errors.ts';
+import { exists, writeOutput } from '../files.ts';
+import { readSimulatedKeys, simulatedSecretOf } from '../workspace/simulated-keys.ts';
+import type { Workspace } from '../workspace/workspace.ts';
+import { SERVER_SIDE, type Steps } from '../kubernetes/steps.ts';
 import type { KubernetesVersion } from './version.ts';
 
 const POD_SECURITY = 'pod-security.kubernetes.io/enforce';

@@ -1,5 +1,5 @@
 /** Derives the progress of a workload from its status, by the rules of `kubectl rollout status`. */
-import { conditionOf, type KubeObject } from '../../kubernetes/objects.ts';
+import { conditionOf, type KubeObject } from '../kubernetes/objects.ts';
 
 /** The state of a workload, with a short description. */
 export interface Progress {

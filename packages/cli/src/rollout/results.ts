@@ -1,9 +1,9 @@
 /** Calls one command's function from another, and takes its result instead of printing it. */
-import type { CommandContext } from '../../context.ts';
-import { CliError } from '../../errors.ts';
-import { exitCodeOf } from '../../exit-code-of.ts';
-import { pinnedClusterHint } from '../../output/pinned-cluster-hint.ts';
-import { failureText, type Output } from '../../output/printer.ts';
+import type { CommandContext } from '../context.ts';
+import { CliError } from '../errors.ts';
+import { exitCodeOf } from '../exit-code-of.ts';
+import { pinnedClusterHint } from '../output/pinned-cluster-hint.ts';
+import { failureText, type Output } from '../output/printer.ts';
 
 /** A result in both forms. */
 export interface Result<Kind extends keyof Output> {

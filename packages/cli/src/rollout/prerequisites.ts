@@ -1,7 +1,7 @@
 /** Objects that must exist before the API server can validate others. None of them starts a pod. */
 import { fieldsOf } from '@witan/core';
-import { isKind, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
-import type { Steps } from '../../kubernetes/steps.ts';
+import { isKind, titleOf, type KubeObject } from '../kubernetes/objects.ts';
+import type { Steps } from '../kubernetes/steps.ts';
 
 const DEFINITION = 'CustomResourceDefinition';
 const KINDS = ['Namespace', DEFINITION, 'PriorityClass', 'RuntimeClass', 'ServiceAccount'];

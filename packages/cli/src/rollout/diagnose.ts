@@ -1,15 +1,15 @@
 /** Explains why a workload is not ready, from container states, events and logs. */
-import { CliError } from '../../errors.ts';
-import { lastLine } from '../../kubectl/kubectl.ts';
+import { CliError } from '../errors.ts';
+import { lastLine } from '../kubectl/kubectl.ts';
 import {
   conditionOf,
   titleOf,
   type ContainerStatus,
   type KubeObject,
   type Termination,
-} from '../../kubernetes/objects.ts';
+} from '../kubernetes/objects.ts';
 import { progressOf } from './progress.ts';
-import type { Steps } from '../../kubernetes/steps.ts';
+import type { Steps } from '../kubernetes/steps.ts';
 
 interface Event {
   readonly involvedObject: {

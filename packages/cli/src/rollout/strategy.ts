@@ -2,8 +2,8 @@
  * Changes a Deployment to the strategy `Recreate`, which an encrypted volume needs. A server-side
  * apply cannot: it keeps the `rollingUpdate` that the API server added, and then rejects it.
  */
-import { isKind, type KubeObject } from '../../kubernetes/objects.ts';
-import type { Steps } from '../../kubernetes/steps.ts';
+import { isKind, type KubeObject } from '../kubernetes/objects.ts';
+import type { Steps } from '../kubernetes/steps.ts';
 
 const PATCH = JSON.stringify({ spec: { strategy: { type: 'Recreate', rollingUpdate: null } } });
 

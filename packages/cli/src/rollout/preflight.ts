@@ -1,10 +1,10 @@
 /** Checks a deployment against the cluster before the manifest is changed. */
 import type { ValidatedManifest } from '@witan/manifest';
-import { CliError } from '../../errors.ts';
-import { kubectlFailed } from '../../kubectl/kubectl.ts';
-import { configurationOf } from '../../protections/documents.ts';
-import { subjectsOf } from '../../protections/subjects.ts';
-import { initdataOf, isActive, podOf, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
+import { CliError } from '../errors.ts';
+import { kubectlFailed } from '../kubectl/kubectl.ts';
+import { configurationOf } from '../protections/documents.ts';
+import { subjectsOf } from '../protections/subjects.ts';
+import { initdataOf, isActive, podOf, titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import { planChanges, type Plan } from './plan.ts';
 import {
   applyPrerequisites,
@@ -12,7 +12,7 @@ import {
   missingPrerequisites,
   withoutReferences,
 } from './prerequisites.ts';
-import { SERVER_SIDE, type Steps } from '../../kubernetes/steps.ts';
+import { SERVER_SIDE, type Steps } from '../kubernetes/steps.ts';
 import { withoutRecreate } from './strategy.ts';
 
 /** How objects are applied. */

@@ -5,8 +5,8 @@
  */
 import { BytesError, fromBase64, fromUtf8, toBase64, utf8 } from '@witan/core';
 import { SIMULATED_SECRET } from '@witan/kubernetes';
-import { CliError } from '../../errors.ts';
-import { exists, readNormalized, writeOutput } from '../../files.ts';
+import { CliError } from '../errors.ts';
+import { exists, readNormalized, writeOutput } from '../files.ts';
 
 /** Text files by their names. */
 export type SecretFiles = Readonly<Record<string, string>>;

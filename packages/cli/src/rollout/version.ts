@@ -1,5 +1,5 @@
 /** The version of the Kubernetes cluster that kubectl reaches. */
-import type { Steps } from '../../kubernetes/steps.ts';
+import type { Steps } from '../kubernetes/steps.ts';
 
 /** Minor versions. */
 export interface KubernetesVersion {

@@ -6,10 +6,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isOwnContainer } from '@witan/kubernetes';
 import { fieldsOf } from '@witan/core';
-import { CliError } from '../../errors.ts';
-import { initdataOf, isKind, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
+import { CliError } from '../errors.ts';
+import { initdataOf, isKind, titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import { progressOf } from './progress.ts';
-import { SERVER_SIDE, type Steps } from '../../kubernetes/steps.ts';
+import { SERVER_SIDE, type Steps } from '../kubernetes/steps.ts';
 
 /** The changes that a deployment makes in Kubernetes. */
 export interface Plan {
