@@ -29,13 +29,27 @@ export class Helm {
   /** Every run can read these. */
   readonly files: PrivateFiles;
   readonly #context: CommandContext;
+  /** Replaces the user's kubeconfig and context. */
+  #kubeconfig: string | undefined;
 
-  /** @param scratch a private directory */
-  constructor(context: CommandContext, release: string, namespace: string, scratch: string) {
-    this.files = new PrivateFiles(scratch);
+  /** @param files or a private directory for them */
+  constructor(
+    context: CommandContext,
+    release: string,
+    namespace: string,
+    files: PrivateFiles | string,
+  ) {
+    this.files = typeof files === 'string' ? new PrivateFiles(files) : files;
     this.#context = context;
     this.release = release;
     this.namespace = namespace;
+  }
+
+  /** The same release and files, with the current context of another kubeconfig. */
+  against(kubeconfig: string): Helm {
+    const other = new Helm(this.#context, this.release, this.namespace, this.files);
+    other.#kubeconfig = kubeconfig;
+    return other;
   }
 
   /** @returns its standard output @throws CliError CLI_HELM_FAILED, CLI_HELM_MISSING */
@@ -70,9 +84,8 @@ export class Helm {
 
   /** Returns a failure instead of throwing it. @throws CliError CLI_HELM_MISSING */
   async attempt(argv: readonly string[], print?: (text: string) => void): Promise<HelmResult> {
-    const { env, signal, kubernetes } = this.#context;
-    const { kubeContext } = kubernetes;
-    const target = kubeContext === undefined ? [] : [`--kube-context=${kubeContext}`];
+    const { signal } = this.#context;
+    const { env, target } = this.#cluster();
     const line = [...argv, `--namespace=${this.namespace}`, ...target];
     const files = await this.files.open();
     const descriptors = files.map(({ fd }) => fd);
@@ -98,6 +111,17 @@ export class Helm {
     await Promise.all(files.map((file) => file.close()));
     if (code === NOT_FOUND) throw new CliError('CLI_HELM_MISSING');
     return { ok: code === 0, ...output };
+  }
+
+  /** The variables and flags that select the API server. */
+  #cluster(): { readonly env: CommandContext['env']; readonly target: readonly string[] } {
+    const { env, kubernetes } = this.#context;
+    if (this.#kubeconfig === undefined) {
+      const { kubeContext } = kubernetes;
+      return { env, target: kubeContext === undefined ? [] : [`--kube-context=${kubeContext}`] };
+    }
+    const others = Object.entries(env).filter(([name]) => !name.startsWith('HELM_KUBE'));
+    return { env: { ...Object.fromEntries(others), KUBECONFIG: this.#kubeconfig }, target: [] };
   }
 }
 
