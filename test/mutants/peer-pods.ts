@@ -155,7 +155,8 @@ export const PEER_POD_FAULTS: readonly FaultGroup[] = [
     test: 'coordinator/test/azure/rules.test.ts',
     breaks: 'before a manifest, a replica accepts only its own image (I12)',
     faults: {
-      'twin-of-other-image': ['[INIT_DATA_PCR, ...POD_PCRS]', '[INIT_DATA_PCR]'],
+      'twin-of-other-image': ['[INIT_DATA_PCR, ...BOOT_PCRS]', '[INIT_DATA_PCR]'],
+      'twin-with-driver': ['[DRIVERS_PCR, ...POD_PCRS]', 'POD_PCRS'],
     },
   },
   {

@@ -84,6 +84,8 @@ const USAGE_ERRORS = {
     'the reference values file belongs to another installation; pass --upgrade-from FILE to upgrade it, or another --reference-values for a second installation',
   CLI_KATA_INVALID:
     'a file or setting of the Kata release is invalid; correct the setting with --drop-in, or see docs/install/reference-values.md',
+  CLI_POD_IMAGE_UNSAFE:
+    'the host could take over this pod VM image; build it again with the expected kernel parameters (docs/install/azure.md)',
   CLI_KATA_UNSAFE:
     'the host could run code in this guest; change the setting on the nodes, and here with --drop-in (docs/install/reference-values.md)',
   CLI_KEY_LOCKED:

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { measureUnifiedImage } from '@witan/attestation';
+import { measureUnifiedImage, NO_DRIVERS } from '@witan/attestation';
 import { nodeCrypto } from '@witan/keys';
 import { skipUnless } from '@witan/testkit/needs';
 import { expect, it, onTestFinished } from 'vitest';
@@ -58,7 +58,7 @@ function buildImage(cwd: string): Uint8Array {
   const init = cpioEntry('init', readFileSync(join(cwd, 'init')));
   const sections = {
     '.osrel': 'ID=test\n',
-    '.cmdline': 'console=ttyS0 quiet panic=-1 cryptomgr.notests no_timer_check',
+    '.cmdline': 'console=ttyS0 quiet panic=-1 cryptomgr.notests no_timer_check efi=noruntime',
     '.pcrpkey': 'a key, which the stub appends to the initrd',
     '.initrd': Buffer.concat([init, cpioEntry('TRAILER!!!', Buffer.alloc(0))]),
     '.linux': readFileSync(KERNEL),
@@ -76,10 +76,10 @@ function buildImage(cwd: string): Uint8Array {
   return readFileSync(image);
 }
 
-it(
-  'calculates the PCRs that a boot leaves in a TPM',
+it.for([false, true])(
+  'calculates the PCRs of a boot, of which only PCR 2 shows a UEFI driver (driver: %s)',
   { ...needed, timeout: 300_000 },
-  async ({ signal }) => {
+  async (hasDriver, { signal }) => {
     const cwd = mkdtempSync(join(tmpdir(), 'witan-boot-'));
     const control = ['--ctrl', 'type=unixio,path=tpm'];
     const tpm = spawn('swtpm', ['socket', '--tpm2', '--tpmstate', 'dir=.', ...control], { cwd });
@@ -95,6 +95,8 @@ it(
       '-chardev socket,id=c,path=tpm -tpmdev emulator,id=t,chardev=c -device tpm-tis,tpmdev=t',
       '-drive if=none,id=d,format=raw,readonly=on,file=fat:disk',
       '-device virtio-blk,drive=d,bootindex=0',
+      // The option ROM of a network card is a UEFI driver.
+      ...(hasDriver ? ['-device virtio-net'] : []),
     ].flatMap((line) => line.split(' '));
     const { stdout } = await promisify(execFile)('qemu-system-x86_64', machine, { cwd, signal });
     const pcrs = [...stdout.toLowerCase().matchAll(/pcr (\d+) (\w{64})/g)].map((line) =>
@@ -104,5 +106,6 @@ it(
       ...measureUnifiedImage(image, nodeCrypto).pcrs,
       8: '00'.repeat(32),
     });
+    expect(pcrs.find(([pcr]) => pcr === '2')?.[1] === NO_DRIVERS[0]).toBe(!hasDriver);
   },
 );

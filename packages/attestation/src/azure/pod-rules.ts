@@ -21,11 +21,30 @@ export const INIT_DATA_PCR = '8';
 
 /** Reference values that pin image and initdata. */
 export type AzurePodValues = AzureReferenceValues & {
-  readonly pcrs: Readonly<Record<PodPcr, readonly string[]>>;
+  readonly pcrs: Pcrs & Readonly<Record<PodPcr, readonly string[]>>;
   readonly initData: string;
 };
 
+type Pcrs = Readonly<Record<string, readonly string[]>>;
+
 const UNEXTENDED: string = '00'.repeat(TPM_PCR_BYTES);
+
+/** UEFI drivers and option ROMs, which run before the image and can control it. */
+export const DRIVERS_PCR = '2';
+
+/** PCR 2 without a driver: only the firmware's separator event, or no event, as in simulation. */
+export const NO_DRIVERS: readonly string[] = [
+  '3d458cfe55cc03ea1f443f1562beec8df51c75e14a9fcf9a7234a13f198e7969',
+  UNEXTENDED,
+];
+
+/**
+ * Values that pin a pod VM image accept no driver unless they list PCR 2 (I1). A default also
+ * protects the manifests of Witan 0.3.0, which could not list it.
+ */
+export function withDriversPcr(pcrs: Pcrs): Pcrs {
+  return POD_PCRS.every((pcr) => pcr in pcrs) ? { [DRIVERS_PCR]: NO_DRIVERS, ...pcrs } : pcrs;
+}
 
 /** A PCR after events with these SHA-256 digests, in lower-case hex. */
 export function pcrOf(digests: readonly Uint8Array[], crypto: Crypto): string {
@@ -70,9 +89,9 @@ export function parseAzurePodValues(value: unknown, path: string): AzurePodValue
  * @throws AttestationError REFERENCE_VALUES_INVALID
  */
 export function refuseOtherPcrs(values: AzurePodValues, path: string): AzurePodValues {
-  const pcrs = Object.keys(values.pcrs);
+  const pcrs = Object.keys(values.pcrs).filter((pcr) => pcr !== DRIVERS_PCR);
   if (pcrs.length === POD_PCRS.length) return values;
-  const expected = `only PCRs ${POD_PCRS.join(', ')}; the others vary between VMs`;
+  const expected = `only PCRs ${DRIVERS_PCR}, ${POD_PCRS.join(', ')}; the others vary between VMs`;
   const fields = { path: `${path}.pcrs`, expected, found: pcrs.join(', ') };
   throw new AttestationError('REFERENCE_VALUES_INVALID', fields);
 }

@@ -7,7 +7,11 @@ import { milan, outcomeOf, snpEvidence } from '../support/azure.ts';
 import { referenceJson } from '../support/fixture.ts';
 
 const digest = new Uint8Array(32).fill(8);
-const quoted = QUOTED_PCRS.with(8, Buffer.from(pcrOf([digest], testCrypto), 'hex'));
+const separator = pcrOf([testCrypto.hash('sha256', new Uint8Array(4))], testCrypto);
+const quoted = QUOTED_PCRS.with(2, Buffer.from(separator, 'hex')).with(
+  8,
+  Buffer.from(pcrOf([digest], testCrypto), 'hex'),
+);
 const pcrs = Object.fromEntries([4, 9, 11, 12].map((pcr) => [pcr, [toHex(quoted[pcr] ?? digest)]]));
 const idKeyDigest = new Uint8Array(48).fill(5);
 const hardware = {
@@ -63,4 +67,15 @@ it.each([4, 8, 9, 11, 12])('refuses a VM with another PCR %i', (pcr) => {
   expect(outcomeOf(snpEvidence({ report: { idKeyDigest }, quote }), values)).toBe(
     pcr === 8 ? 'AZURE_INIT_DATA' : 'AZURE_PCR',
   );
+});
+
+it('refuses a UEFI driver unless the values list it (I1)', () => {
+  const booted = (pcr: Uint8Array) =>
+    snpEvidence({ report: { idKeyDigest }, quote: { pcrs: quoted.with(2, pcr) } });
+  expect(outcomeOf(booted(digest), values)).toBe('AZURE_PCR');
+  const listed = {
+    ...parseReferenceValues({ ...values, pcrs: { ...pcrs, 2: [toHex(digest)] } }, ''),
+  };
+  expect(outcomeOf(booted(digest), listed)).toBe('accepted');
+  expect(outcomeOf(booted(digest.with(0, 0)), listed)).toBe('AZURE_PCR');
 });

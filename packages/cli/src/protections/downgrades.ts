@@ -13,6 +13,7 @@ import { fieldsOf, printable } from '@witan/core';
 import { CliError } from '../errors.ts';
 import { configurationOf } from './documents.ts';
 import { firmwareOf } from './gpu-items.ts';
+import { driversOf } from './platform-items.ts';
 import { COORDINATORS, subjectsOf, type Guests } from './subjects.ts';
 
 /** Whether a field's new value accepts something that its old value refused. */
@@ -56,7 +57,7 @@ const RULES: readonly (readonly [IsLooser, readonly string[]])[] = [
   [raised, ['policy.migrationAgent', 'policy.smt', 'policy.cxl']],
   [widened, ['products', 'signers', 'idKeyDigest', 'authorKeyDigest', 'familyId', 'imageId']],
   [widened, ['chipIds', 'cspIds', 'mrSeam', 'mrServiceTd', 'platformInstanceIds']],
-  [hasMore, ['tcbStatuses', 'advisoriesTolerated', 'developmentRoots']],
+  [hasMore, ['tcbStatuses', 'advisoriesTolerated', 'developmentRoots', 'UEFI drivers']],
   [shortened, ['platformRequired', 'platformForbidden']],
   [olderAbi, ['policy.abiMinimum']],
   [lowered, ['GPU attestation']],
@@ -130,7 +131,12 @@ function flattened(values: ReferenceValues): Readonly<Record<string, unknown>> {
   if ('hardware' in values) {
     const { hardware, secureBoot } = values;
     const isPinned = measurementsOf(hardware).length > 0;
-    return { ...flattened(hardware), secureBoot, 'paravisor pinning': isPinned };
+    return {
+      ...flattened(hardware),
+      secureBoot,
+      'paravisor pinning': isPinned,
+      'UEFI drivers': driversOf(values),
+    };
   }
   const { policy, gpus: _gpus, ...rest } = fieldsOf(values);
   const gpus = values.gpus && {

@@ -1,10 +1,10 @@
 /** What one entry of reference values, and the policy that it pins, say about GPUs. */
 import type { GpuFirmware, GpuReferenceValues, ReferenceValues } from '@witan/attestation';
-import { isObject, toHex, utf8 } from '@witan/core';
+import { toHex, utf8 } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { currentPod } from './conditions.ts';
 import type { Initdata } from './documents.ts';
-import { when, type Items, type Statement } from './items.ts';
+import { evidencePortOf, when, type Items, type Statement } from './items.ts';
 
 interface GpuUse {
   readonly gpus: GpuReferenceValues | undefined;
@@ -12,9 +12,6 @@ interface GpuUse {
 }
 
 const DAY_SECONDS = 86_400;
-const OPEN_PORT =
-  'its programs can get the guest’s evidence on port 8006, ' +
-  'so a server-side request forgery reveals the pod’s secrets';
 const NOT_ENFORCED = 'no current guest policy keeps the host from relaying other GPUs’ evidence';
 
 export const GPU_ITEMS: Items<GpuUse> = {
@@ -30,12 +27,11 @@ export const GPU_ITEMS: Items<GpuUse> = {
     }
     const { ocspMaxAgeSeconds = 0 } = gpus;
     const hours = Math.ceil(ocspMaxAgeSeconds / 3600);
-    // A meshed pod can open the port too, which is listed as an exception of the mesh.
-    const isUnmeshed = document !== undefined && !isObject(document.settings['mesh']);
     return [
       attestationOf(gpus, allowed, document),
-      ...when(isUnmeshed, 'host', OPEN_PORT),
+      ...evidencePortOf(document),
       ['host', 'GPUs are checked only at each renewal, and DevTools mode is not detected'],
+      ['host', 'GPU firmware stays accepted after a revocation, until owners remove it'],
       ...when(
         ocspMaxAgeSeconds > DAY_SECONDS,
         'host',

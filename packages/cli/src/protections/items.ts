@@ -40,6 +40,19 @@ export function missingFor(problems: readonly string[] = [], loss: string): read
   return problems.map((problem) => ['missing', `${loss}: ${problem}`]);
 }
 
+/**
+ * For a guest that serves evidence over HTTP. A meshed pod can open the port too, which is listed
+ * as an exception of the mesh.
+ */
+export function evidencePortOf(document: Initdata | undefined): readonly Statement[] {
+  return when(
+    document !== undefined && !isObject(document.settings['mesh']),
+    'host',
+    'its programs can get the guest’s evidence on port 8006, ' +
+      'so a server-side request forgery reveals the pod’s secrets',
+  );
+}
+
 const OLD_TDX_KERNEL = 'WITAN_ALLOW_OLD_TDX_KERNEL=true';
 
 /** For Coordinators and workloads alike. */

@@ -23,6 +23,7 @@ type Row = readonly [id: string, label: string, remedy: string, text?: RegExp];
 
 const AGAIN = 'generate again with this release, roll out, and retire the old pods';
 const ENCRYPT = 'set the annotation witan.dev/encrypted-volumes';
+const CLOSE_PORT = 'generate with --mesh, or make the programs block 127.0.0.1:8006';
 const ONLY_TOKEN =
   /^container [\w-]+: [a-z ]+ \/var\/run\/secrets\/kubernetes\.io\/serviceaccount$/;
 
@@ -62,6 +63,7 @@ const MISSING: readonly Row[] = [
     'remove migrationAgent or migratable from the reference values',
   ],
   ['isolation', 'guest isolation', 'remove vmpl or septVeClear from the reference values'],
+  ['uefi-drivers', 'UEFI drivers', 'identify them in the VM’s event log, or use another VM series'],
   ['boot-additions', 'boot additions', 'put them into the pod VM image, so that PCR 12 is zero'],
   ['minimum-tcb', 'minimum TCB', 'set the firmware level of your platform in the reference values'],
   ['tcb-status', 'TCB status', 'update the platform, and accept only current firmware'],
@@ -111,7 +113,8 @@ const EXPOSED: readonly Row[] = [
   ['acpi', 'ACPI code', 'use a kernel that confines it, or measure with --disable-acpi-code'],
   ['paravisor', 'Azure’s paravisor', 'use bare metal if you cannot trust Microsoft’s code'],
   ['devices', 'block devices', ENCRYPT],
-  ['gpu', 'evidence port', 'generate with --mesh, or make the programs block 127.0.0.1:8006'],
+  ['gpu', 'evidence port', CLOSE_PORT],
+  ['peer-pod', 'evidence port', CLOSE_PORT],
   ['sealed-variables', 'sealed variables', 'make the program refuse a value that is still sealed'],
   [
     'mesh',

@@ -4,7 +4,7 @@ import { GUEST_ENTRIES } from '@witan/manifest';
 import { HARDENED_IMAGE } from '../reference-values/peer-pods.ts';
 import { currentPod } from './conditions.ts';
 import type { Initdata } from './documents.ts';
-import { missingFor, when, type Items } from './items.ts';
+import { evidencePortOf, missingFor, when, type Items } from './items.ts';
 
 /** One entry of reference values, and the initdata that it accepts. */
 interface Entry {
@@ -27,11 +27,12 @@ export const PEER_POD_ITEMS: Items<Entry> = {
     if (!('hardware' in values))
       return when(isPeerPod, 'missing', 'the policy of a peer pod is accepted on bare metal');
     const absent = GUEST_ENTRIES.filter((name) => !document.texts.has(name));
-    const hasGate =
-      document.settings['kind'] !== 'Workload' || document.settings['peerPod'] === true;
+    const isWorkload = document.settings['kind'] === 'Workload';
+    const hasGate = !isWorkload || document.settings['peerPod'] === true;
     return [
       ...when(!isPeerPod || !hasGate, 'missing', 'initdata for bare metal is accepted on Azure'),
       ...missingFor(absent, 'the host configures the guest components'),
+      ...(isWorkload ? evidencePortOf(document) : []),
     ];
   },
 };

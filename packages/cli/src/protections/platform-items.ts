@@ -1,5 +1,11 @@
 /** The items of the list of protections that follow from reference values alone. */
-import { hardwareOf, type HardwareValues, type ReferenceValues } from '@witan/attestation';
+import {
+  DRIVERS_PCR,
+  hardwareOf,
+  NO_DRIVERS,
+  type HardwareValues,
+  type ReferenceValues,
+} from '@witan/attestation';
 import { isObject } from '@witan/core';
 import { when, type Items } from './items.ts';
 
@@ -70,6 +76,11 @@ export const PLATFORM_ITEMS: Items<ReferenceValues> = {
       'Azure must protect the vTPM’s stored state, whose key can sign for any pod';
     return [['host', `${text}; ${describeParavisors(values.hardware)}`]];
   },
+  'uefi-drivers': (values) =>
+    driversOf(values).map((value) => [
+      'missing',
+      `UEFI drivers that run before the image are accepted: PCR 2 is ${value}`,
+    ]),
   'boot-additions': (values) =>
     when(
       'pcrs' in values && values.pcrs[12].some((value) => /[^0]/.test(value)),
@@ -77,6 +88,12 @@ export const PLATFORM_ITEMS: Items<ReferenceValues> = {
       'PCR 12 is not zero: boot parameters or add-ons from outside the image are accepted',
     ),
 };
+
+/** The accepted values of PCR 2 that show a UEFI driver. */
+export function driversOf(values: ReferenceValues): readonly string[] {
+  const listed = 'pcrs' in values ? (values.pcrs[DRIVERS_PCR] ?? []) : [];
+  return listed.filter((value) => !NO_DRIVERS.includes(value));
+}
 
 function describeParavisors(values: HardwareValues): string {
   if (values.tee === 'tdx' || values.measurement.length > 0) {

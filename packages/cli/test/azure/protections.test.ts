@@ -14,6 +14,11 @@ const guests = (one: ReferenceValues) => ({ coordinators: [one], workloads: new 
 it.each([
   ['paravisor is trusted', parseReferenceValues(pinned, ''), entry()],
   ['paravisor pinning', entry({ hardware: pinned }), entry()],
+  [
+    'UEFI drivers',
+    entry(),
+    entry({ pcrs: { ...(values['pcrs'] as object), 2: ['ab'.repeat(32)] } }),
+  ],
   ['secureBoot', entry({ secureBoot: true }), entry()],
   ['idKeyDigest', entry(), entry({ hardware: { ...hardware, idKeyDigest: ['cd'.repeat(48)] } })],
 ])('names the downgrade: %s', (text, before, after) => {
@@ -26,7 +31,7 @@ it('takes new initdata and a pinned paravisor as routine', () => {
 });
 
 it('lists the paravisor, and what its values leave open', () => {
-  const pcrs = { ...(values['pcrs'] as object), 12: ['ab'.repeat(32)] };
+  const pcrs = { ...(values['pcrs'] as object), 2: ['ab'.repeat(32)], 12: ['ab'.repeat(32)] };
   const open = entry({ pcrs, hardware: { ...hardware, debug: true } });
   const found = Object.entries(PLATFORM_ITEMS).flatMap(([id, item]) =>
     item(open).map(([level]) => `${level} ${id}`),
@@ -35,6 +40,7 @@ it('lists the paravisor, and what its values leave open', () => {
     'missing simulated',
     'missing debug',
     'host paravisor',
+    'missing uefi-drivers',
     'missing boot-additions',
   ]);
 });

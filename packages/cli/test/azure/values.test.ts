@@ -38,6 +38,30 @@ it.each([
   expect(stderr).not.toContain('vmlinuz');
 });
 
+it.each([
+  ['quiet', 'systemd.gpt_auto=0 nohibernate'],
+  ['systemd.gpt_auto=no noresume', 'nohibernate'],
+  ['systemd.gpt_auto=0 -- nohibernate', 'nohibernate'],
+  ['systemd.gpt_auto=0 a="b nohibernate c"', 'nohibernate'],
+  ["nohibernate a='b systemd.gpt_auto=0 c'", 'systemd.gpt_auto=0'],
+  ['nohibernate rd.systemd.gpt_auto=0', 'systemd.gpt_auto=0'],
+  ['nohibernate systemd.gpt_auto=0 systemd.gpt-auto', 'systemd.gpt_auto=0'],
+  ['nohibernate systemd.gpt_auto=0 "rd.systemd.gpt_auto=1"', 'systemd.gpt_auto=0'],
+  ['nohibernate systemd.gpt_auto=0 rd.shell', 'no shell'],
+  ['systemd.gpt_auto=0 rd.shell=0', 'nohibernate'],
+])('gives no reference values for the command line %s (I1)', async (line, expected) => {
+  const open = await fixture.put('swaps.efi', sampleUnifiedImage(256, { '.cmdline': line }));
+  const { value } = await fixture.json('azure-values', open, '--evidence', open);
+  expect(value).toMatchObject({ error: { code: 'CLI_POD_IMAGE_UNSAFE', fields: { expected } } });
+});
+
+it('names the firmware inputs that systemd may read', async () => {
+  expect((await fixture.witan('azure-values', image)).stderr).toMatch(/SMBIOS[^]*UEFI variables/);
+  const line = 'systemd.gpt_auto=0 nohibernate systemd.import_credentials=no efi=noruntime';
+  const closed = await fixture.put('closed.efi', sampleUnifiedImage(256, { '.cmdline': line }));
+  expect((await fixture.witan('azure-values', closed)).stderr).not.toContain('the parameter');
+});
+
 it('refuses a file without a paravisor, evidence of bare metal, and other initdata', async () => {
   const bare = [
     '--evidence',
@@ -69,6 +93,8 @@ describe('with real evidence', DATA.needed, () => {
     const argv = ['--evidence', evidence, '--initdata', initdata, '--out', out, ...common];
     expect((await fixture.json('azure-values', image, ...argv)).value['confirmed']).toBe(false);
     const { value } = await fixture.json('verify', evidence, '--reference-values', out, ...common);
+    // Only the TDX sample has an event in PCR 2.
+    expect(readFileSync(out, 'utf8').includes('"2":')).toBe(name === 'tdx-live.json');
     const failed = value.entries?.[0]?.checks.filter(({ passed }) => !passed);
     expect(new Set(failed?.map(({ code }) => code))).toEqual(
       new Set(['AZURE_PCR', 'AZURE_INIT_DATA']),

@@ -4,6 +4,7 @@
  * kind of TEE; others join through manifest entries (docs/development/decisions.md).
  */
 import {
+  DRIVERS_PCR,
   INIT_DATA_PCR,
   parseReferenceValues,
   parseSnpReferenceValues,
@@ -19,6 +20,7 @@ import {
 
 const GRACE_DAYS_MAX = 3650;
 const PATH = 'self';
+const BOOT_PCRS: readonly string[] = [DRIVERS_PCR, ...POD_PCRS];
 
 type Roots = readonly string[];
 
@@ -39,7 +41,7 @@ export function similarValues(
       : similarTdx(claims, developmentRoots);
   if (claims.azure === undefined) return hardware;
   // The paravisor's digest and not its signer: a host can sign any launch with a key of its own.
-  const pcrs = Object.fromEntries(POD_PCRS.map((pcr) => [pcr, [pcrIn(claims, pcr)]]));
+  const pcrs = Object.fromEntries(BOOT_PCRS.map((pcr) => [pcr, [pcrIn(claims, pcr)]]));
   const secureBoot = claims.azure.vmConfiguration['secure-boot'] === true;
   const values = { tee: `az-${claims.tee}`, hardware, pcrs, initData, secureBoot };
   return parseReferenceValues(values, PATH);
@@ -71,7 +73,7 @@ export function sameBuildValues(
 export function isSamePodVm(own: Claims, peer: Claims): boolean {
   const isSame = (pcr: string): boolean => pcrIn(own, pcr) === pcrIn(peer, pcr);
   return (
-    own.azure !== undefined && own.tee === peer.tee && [INIT_DATA_PCR, ...POD_PCRS].every(isSame)
+    own.azure !== undefined && own.tee === peer.tee && [INIT_DATA_PCR, ...BOOT_PCRS].every(isSame)
   );
 }
 

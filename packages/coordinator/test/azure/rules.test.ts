@@ -7,6 +7,7 @@ import { azureGuest, type AzureGuest } from '@witan/tee-sim/testing';
 import { expect, it } from 'vitest';
 import { Rules } from '../../src/evidence/rules.ts';
 import { collectSelfEvidence } from '../../src/evidence/self.ts';
+import { isSamePodVm, similarValues } from '../../src/evidence/similar.ts';
 import { isSimulated } from '../../src/evidence/simulated.ts';
 import { manifestWith } from '../support/rules.ts';
 
@@ -59,6 +60,17 @@ it.each([
   await expect(selfOf(own, 'other')).rejects.toMatchObject({
     code: 'COORDINATOR_INITDATA_NOT_MEASURED',
   });
+});
+
+it('requires the same UEFI drivers of a twin (I12)', async () => {
+  const { claims } = await selfOf(snp);
+  const value = 'ab'.repeat(32);
+  const measurements = claims.measurements.map((one) =>
+    one.name === 'pcr2' ? { ...one, value } : one,
+  );
+  const withDriver = { ...claims, measurements };
+  expect([claims, withDriver].map((peer) => isSamePodVm(claims, peer))).toEqual([true, false]);
+  expect(similarValues(withDriver, [], value)).toMatchObject({ pcrs: { 2: [value] } });
 });
 
 it('survives a paravisor update on SEV-SNP, in both directions (I14)', async () => {

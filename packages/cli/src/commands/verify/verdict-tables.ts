@@ -1,5 +1,5 @@
 /** The tables of the HTML report that state what the manifest accepts, and who can change it. */
-import { POD_PCRS, type ReferenceValues } from '@witan/attestation';
+import type { ReferenceValues } from '@witan/attestation';
 import { isObject } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import { containersOf } from '../../protections/changes.ts';
@@ -60,7 +60,9 @@ function thresholdRows(manifest: ValidatedManifest): readonly (readonly string[]
 
 function measurementsOf(values: ReferenceValues): string {
   if ('hardware' in values) {
-    const pcrs = POD_PCRS.map((pcr) => `PCR ${pcr} ${values.pcrs[pcr].join(' or ')}`);
+    const pcrs = Object.entries(values.pcrs).map(
+      ([pcr, list]) => `PCR ${pcr} ${list.join(' or ')}`,
+    );
     return `${pcrs.join('; ')}; paravisor ${measurementsOf(values.hardware) || 'by its signer'}`;
   }
   if (values.tee === 'snp') return values.measurement.join(' or ');

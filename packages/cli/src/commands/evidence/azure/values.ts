@@ -3,7 +3,9 @@
  * values, which cannot be computed, from verified evidence.
  */
 import {
+  DRIVERS_PCR,
   measureUnifiedImage,
+  NO_DRIVERS,
   parseAzurePodValues,
   POD_PCRS,
   type Claims,
@@ -14,12 +16,13 @@ import {
 import { toHex, utf8, type Clock } from '@witan/core';
 import { nodeCrypto, systemClock } from '@witan/keys';
 import type { CommandContext } from '../../../context.ts';
-import { missingOption, wrongOption } from '../../../errors.ts';
+import { CliError, missingOption, wrongOption } from '../../../errors.ts';
 import { refuseExisting, writeOutput } from '../../../files.ts';
 import { table, type Json } from '../../../output/printer.ts';
 import { readBounded } from '../../../bounded-input.ts';
 import { evaluationNumber, snpMinimums, verifiedClaims } from '../platform-values.ts';
 import type { PlatformOptions } from '../platform-values.ts';
+import { openBootInputs, shellParameter } from './boot-inputs.ts';
 
 /** Options of the command, as commander gives them. */
 export interface AzureValuesOptions extends PlatformOptions {
@@ -30,6 +33,13 @@ export interface AzureValuesOptions extends PlatformOptions {
 
 type Fields = { readonly [name: string]: Json };
 
+/** The values of one paravisor, and the evidence that they come from. */
+interface Paravisor {
+  readonly tee: string;
+  readonly hardware: Fields;
+  readonly claims: readonly Claims[];
+}
+
 const IMAGE_BYTES_MAX: number = 1024 * 1024 * 1024;
 const INITDATA_BYTES_MAX: number = 16 * 1024 * 1024;
 /** The newest stub whose events the calculation is meant for. */
@@ -38,7 +48,7 @@ const STUB_VERSION_KNOWN = 259;
 /**
  * @throws AttestationError LAUNCH_IMAGE_UNSUPPORTED,
  *   REFERENCE_VALUES_INVALID; CliError CLI_USAGE, CLI_VERIFICATION_FAILED, CLI_FILE_UNREADABLE,
- *   CLI_FILE_EXISTS, CLI_FILE_NOT_WRITTEN
+ *   CLI_FILE_EXISTS, CLI_FILE_NOT_WRITTEN, CLI_POD_IMAGE_UNSAFE
  */
 export async function azureValues(
   { printer }: CommandContext,
@@ -54,14 +64,16 @@ export async function azureValues(
   if (out !== undefined) await refuseExisting([out]);
   const file = await readBounded({ path, what: 'unified kernel image' }, IMAGE_BYTES_MAX);
   const image = measureUnifiedImage(file, nodeCrypto);
+  if (options.evidence !== undefined) refuseOpenInputs(image);
   const initData = options.initdata === undefined ? undefined : await digestOf(options.initdata);
   const verified = await verifiedClaims(options, 'azure', clock);
-  const guest = {
-    pcrs: Object.fromEntries(POD_PCRS.map((pcr) => [pcr, [image.pcrs[pcr]]])),
+  const values = paravisors(verified.claims, options).map(({ claims, tee, hardware }) => ({
+    tee,
+    hardware,
+    pcrs: pcrsOf(image, claims),
     secureBoot: false,
     ...(initData === undefined ? {} : { initData }),
-  };
-  const values = paravisors(verified.claims, options).map((one) => ({ ...one, ...guest }));
+  }));
   for (const one of values) parseAzurePodValues({ initData: '00'.repeat(32), ...one }, '');
   const isConfirmed = verified.claims.some((claims) => differing(image, claims).length === 0);
   const warnings = [...verified.warnings, ...warningsOf(image, verified.claims, isConfirmed)];
@@ -103,17 +115,44 @@ async function digestOf(path: string): Promise<string> {
   return initDataDigest(await readBounded({ path, what: 'initdata' }, INITDATA_BYTES_MAX));
 }
 
+function refuseOpenInputs({ commandLine }: MeasuredImage): void {
+  const shell = shellParameter(commandLine);
+  if (shell !== undefined) {
+    throw new CliError('CLI_POD_IMAGE_UNSAFE', { fields: { expected: 'no shell', found: shell } });
+  }
+  const open = openBootInputs(commandLine).filter(({ isRequired }) => isRequired);
+  if (open.length === 0) return;
+  const expected = open.map(({ parameter }) => parameter).join(' ');
+  const found = open.map(({ risk }) => risk).join('; ');
+  throw new CliError('CLI_POD_IMAGE_UNSAFE', { fields: { expected, found } });
+}
+
+/** Lists PCR 2 only if its default would refuse these VMs, because Witan 0.3.0 cannot read it. */
+function pcrsOf(image: MeasuredImage, claims: readonly Claims[]): Fields {
+  return {
+    ...(hasDrivers(claims) && { [DRIVERS_PCR]: measured(claims, `pcr${DRIVERS_PCR}`) }),
+    ...Object.fromEntries(POD_PCRS.map((pcr) => [pcr, [image.pcrs[pcr]]])),
+  };
+}
+
+function hasDrivers(claims: readonly Claims[]): boolean {
+  return measured(claims, `pcr${DRIVERS_PCR}`).some((value) => !NO_DRIVERS.includes(value));
+}
+
 /** One entry for TDX, and one for each family on SEV-SNP, because their SVNs are unrelated. */
-function paravisors(claims: readonly Claims[], options: AzureValuesOptions): readonly Fields[] {
+function paravisors(claims: readonly Claims[], options: AzureValuesOptions): readonly Paravisor[] {
   const snp = claims.filter((one) => one.tee === 'snp');
   const tdx = claims.filter((one) => one.tee === 'tdx');
   const families = Map.groupBy(snp, ({ familyId, imageId }) => familyId + imageId);
   return [
     ...[...families.values()].map((reports) => ({
       tee: 'az-snp',
+      claims: reports,
       hardware: { ...snpParavisor(reports, options), ...snpMinimums(snp, options) },
     })),
-    ...(tdx.length === 0 ? [] : [{ tee: 'az-tdx', hardware: tdxParavisor(tdx, options) }]),
+    ...(tdx.length === 0
+      ? []
+      : [{ tee: 'az-tdx', claims: tdx, hardware: tdxParavisor(tdx, options) }]),
   ];
 }
 
@@ -166,6 +205,14 @@ function warningsOf(
       claims.some(({ tee }) => tee === 'tdx'),
       'on TDX, a VM with a newer paravisor is refused until you add its mrTd',
     ],
+    [
+      hasDrivers(claims),
+      'PCR 2 of the evidence shows a UEFI driver, which can control the guest; ' +
+        'the values accept it, and signers see a missing protection',
+    ],
+    ...openBootInputs(image.commandLine).map(
+      ({ parameter, risk }) => [true, `without the parameter ${parameter}, ${risk}`] as const,
+    ),
   ];
   return conditions.filter(([applies]) => applies).map(([, warning]) => warning);
 }
