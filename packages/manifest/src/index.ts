@@ -24,7 +24,9 @@ export { manifestDigest, parseManifest, type ParseOptions } from './document/par
 export { ipAddressKey, isDnsName, isLabel, isWildcard } from './document/names.ts';
 export { dnsNamesOf, hasOrdinal, SINGLE_ORDINAL } from './document/instances.ts';
 export { manifestFor } from './document/excerpt.ts';
+export { REVISIONS_SINCE } from './document/applications.ts';
 export * from './document/remember.ts';
+export * from './document/revision.ts';
 export { heldName, isHeldName, isImportedName, versionsOf } from './document/secrets.ts';
 export * from './document/types.ts';
 export { withdrawnWorkloads } from './document/withdrawn.ts';

@@ -44,6 +44,16 @@ export const IMPORTED_NAMES_MAX: number = 32_768;
 export const SECRETS_PER_CHANGE_MAX: number = 100;
 /** Total size of the values in one change. With its approvals, it fits into one request. */
 export const SECRET_CHANGE_BYTES_MAX: number = 3 * 1024 * 1024;
+/** Length of the salt of a commitment to secret values. */
+export const SECRET_SALT_BYTES: number = 32;
+/** Entries in a manifest's `applications`. */
+export const APPLICATIONS_MAX: number = 10_000;
+/** Revisions of one application. */
+export const REVISIONS_MAX: number = 64;
+/** Documents, secrets or pods of one revision, each. */
+export const REVISION_ITEMS_MAX: number = 4096;
+/** Size of a revision record, or of one of its documents. */
+export const DOCUMENT_BYTES_MAX: number = 1024 * 1024;
 /** The `mesh` section as JSON without whitespace, in bytes. */
 export const MESH_BYTES_MAX: number = 1024 * 1024;
 /** Items of one list in the `mesh` section, such as a workload's calls or a Service's members. */

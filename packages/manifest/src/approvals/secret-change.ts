@@ -18,6 +18,7 @@ import {
   IMPORTED_NAME_CHARS_MAX,
   IMPORTED_VALUE_BYTES_MAX,
   SECRET_CHANGE_BYTES_MAX,
+  SECRET_SALT_BYTES,
   SECRETS_PER_CHANGE_MAX,
 } from '../limits.ts';
 import { labelled } from '../records.ts';
@@ -29,8 +30,6 @@ const COMMITMENT_LABEL = 'witan/secret-commitment/v1';
 const ITEM = /^([^@]+)@([1-9][0-9]{0,14})$/;
 const DIGEST = /^[0-9a-f]{64}$/;
 
-/** Length of the salt of a commitment in bytes. */
-export const SECRET_SALT_BYTES: number = 32;
 /** Upper bound on the length of a `secretChangeText`. */
 export const SECRET_CHANGE_CHARS_MAX: number =
   80 + SECRETS_PER_CHANGE_MAX * (IMPORTED_NAME_CHARS_MAX + 17);

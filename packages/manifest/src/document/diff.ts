@@ -7,7 +7,7 @@
  */
 import { isObject, itemPath, keyPath } from '@witan/core';
 import { identityOf, readJson, type JsonArray, type JsonObject, type JsonValue } from './json.ts';
-import type { ManifestContent } from './types.ts';
+import type { ApplicationEntry, ManifestContent } from './types.ts';
 
 /** One difference. Item positions in paths are those of the document that has the item. */
 export type ManifestChange =
@@ -26,8 +26,50 @@ export function diffManifests(
   after: Pick<ManifestContent, 'bytes'>,
 ): readonly ManifestChange[] {
   const changes: ManifestChange[] = [];
-  diffValues(readJson(before.bytes), readJson(after.bytes), '', changes);
+  const [old, now] = [split(before.bytes), split(after.bytes)];
+  diffValues(old.rest, now.rest, '', changes);
+  diffApplications(old.applications, now.applications, changes);
   return changes;
+}
+
+type Entry = Omit<ApplicationEntry, 'accepted'> & Partial<ApplicationEntry>;
+
+function split(bytes: Uint8Array): { applications: Map<string, Entry>; rest: JsonObject } {
+  const { applications = {}, ...rest } = readJson(bytes) as {
+    applications?: Record<string, Entry>;
+  };
+  return { applications: new Map(Object.entries(applications)), rest };
+}
+
+/** Lists of digests tell a reviewer little, so each changed entry is summarized. */
+function diffApplications(
+  before: ReadonlyMap<string, Entry>,
+  after: ReadonlyMap<string, Entry>,
+  changes: ManifestChange[],
+): void {
+  const identity = ({ current, accepted = [], revisions }: Entry): string =>
+    identityOf([current, accepted, revisions]);
+  for (const [name, old] of before) {
+    const one = { path: keyPath('applications', name), before: summaryOf(old, old) };
+    const now = after.get(name);
+    if (now === undefined) changes.push({ kind: 'removed', ...one });
+    else if (identity(old) !== identity(now))
+      changes.push({ kind: 'changed', ...one, after: summaryOf(now, old) });
+  }
+  for (const [name, now] of after) {
+    if (before.has(name)) continue;
+    changes.push({ kind: 'added', path: keyPath('applications', name), after: summaryOf(now) });
+  }
+}
+
+/** Names every revision that `old` lacks, because a rollback could activate it later. */
+function summaryOf({ current, accepted = [], revisions }: Entry, old?: Entry): string {
+  const known = new Set([current, ...accepted, ...(old?.revisions ?? [])]);
+  const added = revisions.filter((digest) => !known.has(digest));
+  const parts = Object.entries({ current: [current], accepted, added })
+    .filter(([, digests]) => digests.length > 0)
+    .map(([label, digests]) => [label, ...digests.map((one) => one.slice(0, 8))].join(' '));
+  return [...parts, `${revisions.length} kept`].join(', ');
 }
 
 function diffValues(

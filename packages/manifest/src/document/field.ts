@@ -41,6 +41,7 @@ const LATER_FIELDS: readonly string[] = [
   'format',
   'allowQuorumLossAtGeneration',
   'renewOnUpdate',
+  'applications',
 ];
 
 function refuse(problem: JsonProblem): ManifestError {

@@ -19,6 +19,7 @@ import {
   type Slices,
 } from '@witan/core';
 import { ManifestError } from '../errors.ts';
+import { parseApplications, REVISIONS_SINCE } from './applications.ts';
 import { identityOf, ROOT_PATH, type JsonValue } from './json.ts';
 import { checkUnique, readDistinct, readDocumentSlices } from './field.ts';
 import {
@@ -73,6 +74,7 @@ const TOP_FIELDS = [
   'mesh',
   'tokenIssuer',
   'renewOnUpdate',
+  'applications',
 ];
 const WORKLOAD_FIELDS = [
   'referenceValues',
@@ -142,6 +144,8 @@ export function* parseManifestSlices(
     (allowQuorumLossAtGeneration ?? renewOnUpdate) !== undefined ||
     (section !== undefined && mesh !== undefined && hasLaterFields(section, mesh)) ||
     [...workloads.values()].some((one) => one.application !== undefined || hasGpus(one));
+  const withoutRevisions = needsFourth ? 4 : usual;
+  const applications = top.optional('applications');
   yield;
   const content: ManifestContent = {
     bytes: copy,
@@ -149,12 +153,13 @@ export function* parseManifestSlices(
     apiVersion: 'witan.dev/v1',
     coordinators,
     workloads,
+    applications: yield* parseApplications(applications),
     mesh,
     tokenIssuer,
     keyBroker,
     allowQuorumLossAtGeneration,
     renewOnUpdate,
-    stateVersion: needsFourth ? 4 : usual,
+    stateVersion: applications === undefined ? withoutRevisions : REVISIONS_SINCE,
     textBeside: textBesideOf(top),
     owners,
     ...parseUpdateRules(top, owners),
@@ -168,6 +173,7 @@ function textBesideOf(top: JsonFields): string {
   return JSON.stringify({
     ...top.value,
     workloads: undefined,
+    applications: undefined,
     mesh: undefined,
     tokenIssuer: undefined,
     keyBroker: undefined,

@@ -98,6 +98,15 @@ export interface KeyBroker {
   readonly dnsName: string;
 }
 
+/** The revisions of one application, as digests of `RevisionRecord`s. */
+export interface ApplicationEntry {
+  readonly current: Sha256Hex;
+  /** Other revisions whose pods may still run: being rolled out, failed or retiring. */
+  readonly accepted: readonly Sha256Hex[];
+  /** Every revision that the Coordinators keep, newest first. */
+  readonly revisions: readonly Sha256Hex[];
+}
+
 /** The parsed tree, with the exact bytes that it came from. No caller may change either. */
 export interface ManifestContent {
   /** The document as the owner wrote it, which the digest and every approval cover. */
@@ -109,6 +118,8 @@ export interface ManifestContent {
   readonly coordinators: readonly ReferenceValues[];
   /** By name. */
   readonly workloads: ReadonlyMap<string, Workload>;
+  /** By name. An application may have revisions without workloads, and the reverse. */
+  readonly applications: ReadonlyMap<string, ApplicationEntry>;
   /** Undefined if the manifest has no service mesh. */
   readonly mesh: Mesh | undefined;
   /** The `iss` claim of JWT-SVIDs; undefined for none. */
