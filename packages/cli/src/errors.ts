@@ -14,6 +14,8 @@ const FAILED_ERRORS = {
   CLI_FORWARDER_FAILED:
     'the forwarder pod did not start; grant the RBAC permissions in docs/install/kubernetes.md, or run witan in a pod of the cluster',
   CLI_HELM_FAILED: 'Helm failed; fix the error above, and rerun the command',
+  CLI_HELM_RELEASE_TOO_LARGE:
+    'the release is too large for Helm, which stores it in a Secret of at most 1 MiB, so nothing was signed; split the chart into several releases, or pass the output of helm template to witan deploy',
   CLI_KUBECTL_FAILED: 'kubectl failed; check KUBECONFIG, and that kubectl get pods works',
   CLI_MANIFEST_NOT_RETAINED:
     'the cluster keeps only its last 64 manifests, and this machine has no copy; run the command where that generation or the next one was set, or choose a later generation',

@@ -57,6 +57,7 @@ export {
 export { objectsOf } from './objects/objects.ts';
 export { readSources, type DeploymentFile, type Source } from './yaml/source.ts';
 export { isPinned } from './policy.ts';
+export { asMillis } from './objects/quantity.ts';
 export { isPeerPodClass, PEER_POD_CLASS } from './objects/peer-pods.ts';
 export { BACKUPS_KEPT } from './install/backups.ts';
 export { unsoundCloud, unsupportedGuests } from './objects/runtime-classes.ts';

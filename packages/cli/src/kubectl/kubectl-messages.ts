@@ -16,11 +16,16 @@ function isMessage(line: string): boolean {
 }
 
 /** One line for each error. */
-export function errorsIn(stderr: string, lengthMax: number = LENGTH_MAX): readonly string[] {
+export function allErrorsIn(stderr: string, lengthMax: number = LENGTH_MAX): readonly string[] {
   const errors = linesOf(stderr).filter((line) => isMessage(line) && !PATCH_LINE.test(line));
+  return errors.map((line) => shorten(line, lengthMax));
+}
+
+/** As many of the errors as a person would read. */
+export function errorsIn(stderr: string, lengthMax: number = LENGTH_MAX): readonly string[] {
+  const errors = allErrorsIn(stderr, lengthMax);
   const more = errors.length - MESSAGES_MAX;
-  const shown = errors.slice(0, MESSAGES_MAX).map((line) => shorten(line, lengthMax));
-  return [...shown, ...(more > 0 ? [`and ${more} more`] : [])];
+  return [...errors.slice(0, MESSAGES_MAX), ...(more > 0 ? [`and ${more} more`] : [])];
 }
 
 /** The distinct warnings, such as those of admission controllers. */

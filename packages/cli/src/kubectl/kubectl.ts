@@ -1,7 +1,7 @@
 /** Runs the user's `kubectl` with its configured cluster and credentials. */
 import { spawn, type ChildProcess, type StdioOptions } from 'node:child_process';
 import { CliError } from '../errors.ts';
-import { errorsIn, warningsIn } from './kubectl-messages.ts';
+import { allErrorsIn, errorsIn, warningsIn } from './kubectl-messages.ts';
 
 /** Environment of the user, `KUBECONFIG` and `PATH` included. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -72,6 +72,8 @@ export interface KubectlResult {
   readonly ok: boolean;
   readonly stdout: string;
   readonly errors: readonly string[];
+  /** The same without a limit on their number, for a caller that expects some of them. */
+  readonly allErrors?: readonly string[];
   readonly warnings: readonly string[];
 }
 
@@ -139,8 +141,10 @@ export async function tryKubectl(
   child.stdin.on('error', () => undefined).end(input);
   try {
     const ok = (await endOf(child)) === 0 && killedFor === undefined;
-    const errors = [...errorsIn(output.stderr), ...(killedFor === undefined ? [] : [killedFor])];
-    return { ok, stdout: output.stdout, errors, warnings: warningsIn(output.stderr) };
+    const { stdout, stderr } = output;
+    const errors = errorsIn(stderr).concat(killedFor ?? []);
+    const allErrors = allErrorsIn(stderr).concat(killedFor ?? []);
+    return { ok, stdout, errors, allErrors, warnings: warningsIn(stderr) };
   } finally {
     clearTimeout(timer);
     clearInterval(prompts);

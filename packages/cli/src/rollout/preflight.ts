@@ -4,7 +4,7 @@ import { CliError } from '../errors.ts';
 import { kubectlFailed } from '../kubectl/kubectl.ts';
 import { configurationOf } from '../protections/documents.ts';
 import { subjectsOf } from '../protections/subjects.ts';
-import { initdataOf, isActive, podOf, titleOf, type KubeObject } from '../kubernetes/objects.ts';
+import { initdataOf, isActive, titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import { planChanges, type Plan } from './plan.ts';
 import {
   applyPrerequisites,
@@ -13,6 +13,7 @@ import {
   withoutReferences,
 } from './prerequisites.ts';
 import { SERVER_SIDE, type Steps } from '../kubernetes/steps.ts';
+import { admissionWarnings, samplePod } from './sample-pods.ts';
 import { withoutRecreate } from './strategy.ts';
 
 /** How objects are applied. */
@@ -20,7 +21,7 @@ export interface ApplyMode {
   /** kubectl's `--namespace` flag, if the user gave one. */
   readonly namespace: readonly string[];
   readonly isClientSide?: boolean;
-  /** Helm applies them, and reports itself what only a server-side apply rejects. */
+  /** Helm merges them with the live objects in its own way, so each is validated by itself. */
   readonly isForHelm?: boolean;
 }
 
@@ -37,7 +38,14 @@ const POD_REJECTED = /violates PodSecurity|RuntimeClass .* not found|no Priority
 const UNREACHABLE = /connection refused|was refused|Unable to connect|must be logged in|^timed out/;
 /** A server-side dry run needs the same permissions as the change itself. */
 const NO_PERMISSION = /forbidden: User .* cannot /;
-const ONLY_SERVER_SIDE = /failed to create typed patch object/;
+const NO_NAMESPACE = /namespaces "([^"]+)" not found/;
+/** A controller or a hook may still create it. */
+const NO_ACCOUNT = /serviceaccount "[^"]+" not found/;
+/** A creation competes with the object's own live version for its name, addresses and quota. */
+const TAKEN = /\(AlreadyExists\)|is already allocated|range is full|exceeded quota/;
+/** The chart's `crds` directory may define the kind. If not, Helm's dry run fails. */
+const NO_KIND = /no matches for kind|^ensure CRDs are installed first/;
+const NOT_ADMITTED = /is forbidden: |denied (?:the )?request/;
 const DRY_RUN = ['--dry-run=server', '--filename=-'];
 
 /** The flags of `kubectl apply`. */
@@ -73,7 +81,8 @@ export async function previewOnServer(
   };
   try {
     const { apply, recreate } = await planChanges(steps, objects, mayRecreate);
-    const namespaces = [...new Set(created)].map((name) => ({
+    // For Helm, the dry run itself reports them, also to a user who may not read namespaces.
+    const namespaces = [...new Set(mode.isForHelm === true ? [] : created)].map((name) => ({
       apiVersion: 'v1',
       kind: 'Namespace',
       metadata: { name, namespace: name },
@@ -86,19 +95,26 @@ export async function previewOnServer(
       return skip(subject, `${needed.kind} ${needed.metadata.name} does not exist yet`);
     });
     const problems = await rejections(steps, { apply: checked, recreate }, mode, missing);
-    const denied = problems.filter((line) => NO_PERMISSION.test(line));
-    for (const line of denied) skip('an object', line);
-    refuse(
-      steps,
-      problems.filter((line) => !denied.includes(line)),
-    );
-    return checked.length === apply.length && denied.length === 0;
+    const refused = problems.filter((line) => {
+      const [, name] = (mode.isForHelm === true && NO_NAMESPACE.exec(line)) || [];
+      if (name !== undefined) return skip('some objects', `Namespace ${name} does not exist yet`);
+      return !NO_PERMISSION.test(line) || skip('an object', line);
+    });
+    refuse(steps, refused);
+    return checked.length === apply.length && problems.length === 0;
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     if (error.code !== 'CLI_KUBECTL_FAILED' && error.code !== 'CLI_KUBECTL_MISSING') throw error;
     return skip('the deployment', String(error.fields['found'] ?? error.message));
   }
 }
+
+/** Sends objects to the API server with a verb of kubectl, and changes nothing. */
+type DryRun = (
+  verb: string,
+  objects: readonly KubeObject[],
+  ...flags: readonly string[]
+) => Promise<{ readonly errors: readonly string[]; readonly stdout: string }>;
 
 /** @param missing prerequisites that the cluster does not have yet */
 async function rejections(
@@ -107,27 +123,71 @@ async function rejections(
   mode: ApplyMode,
   missing: readonly KubeObject[],
 ): Promise<readonly string[]> {
-  const check = async (verb: string, given: readonly KubeObject[]): Promise<readonly string[]> => {
+  const dryRun: DryRun = async (verb, given, ...flags) => {
     const objects = given.map((one) => withoutReferences(one, missing));
-    if (objects.length === 0) return [];
-    const argv = [verb, ...(verb === 'apply' ? applyFlags(mode) : mode.namespace), ...DRY_RUN];
+    if (objects.length === 0) return { errors: [], stdout: '' };
+    const scope = verb === 'apply' ? applyFlags(mode) : mode.namespace;
+    const argv = [verb, ...scope, ...DRY_RUN, ...flags];
     if (mode.isForHelm !== true) steps.show('kubectl', argv);
-    const { ok, errors, warnings } = await steps.query(argv, objects);
+    const { ok, stdout, errors, allErrors = errors, warnings } = await steps.query(argv, objects);
     if (ok) {
       for (const warning of warnings) steps.noteOnce(warning);
-      return [];
+      return { errors: [], stdout };
     }
-    if (errors.some((line) => UNREACHABLE.test(line))) throw kubectlFailed(argv, errors);
-    return errors.length === 0 ? ['kubectl failed without a message'] : errors;
+    if (allErrors.some((line) => UNREACHABLE.test(line))) throw kubectlFailed(argv, errors);
+    return { errors: errors.length > 0 ? allErrors : ['kubectl failed without a message'], stdout };
   };
   const updated = apply.filter((object) => !recreate.includes(object));
-  return [
-    ...(await check('apply', updated.map(withoutRecreate))).filter(
-      (line) => mode.isForHelm !== true || !ONLY_SERVER_SIDE.test(line),
-    ),
-    ...(await check('create', recreate.map(renamed))),
-    ...(await check('create', apply.flatMap(samplePod))).filter((line) => POD_REJECTED.test(line)),
-  ];
+  const ofObjects =
+    mode.isForHelm === true
+      ? await rejectedCreations(steps, dryRun, { apply, recreate })
+      : [
+          ...(await dryRun('apply', updated.map(withoutRecreate))).errors,
+          ...(await dryRun('create', recreate.map(renamed))).errors,
+        ];
+  return [...ofObjects, ...(await rejectedPods(steps, dryRun, apply))];
+}
+
+/** The API server validates a new object before it notices that the name is taken. */
+async function rejectedCreations(
+  steps: Steps,
+  dryRun: DryRun,
+  { apply, recreate }: Plan,
+): Promise<readonly string[]> {
+  const create = async (objects: readonly KubeObject[]): Promise<readonly string[]> => {
+    // Helm 3 accepts unknown fields.
+    const { errors } = await dryRun('create', objects, '--validate=false');
+    return errors.filter((line) => !TAKEN.test(line) && !NO_KIND.test(line));
+  };
+  const errors = await create(apply);
+  const denied = errors.filter((line) => NOT_ADMITTED.test(line) && !NO_PERMISSION.test(line));
+  if (denied.length === 0) return errors;
+  // Admission may allow the update of an object that it would not let anybody create.
+  const columns = '--output=custom-columns=:kind,:metadata.namespace,:metadata.name';
+  const argv = ['get', '--filename=-', '--ignore-not-found', '--no-headers', columns];
+  const live = new Set((await steps.query(argv, apply)).stdout.replaceAll(/ +/g, ' ').split('\n'));
+  const exists = ({ kind, metadata: { namespace, name } }: KubeObject): boolean =>
+    [namespace, '<none>'].some((place) => live.has(`${kind} ${place} ${name}`));
+  const ofNew = await create(apply.filter((one) => !exists(one) || recreate.includes(one)));
+  if (ofNew.some((line) => !NO_ACCOUNT.test(line))) return errors;
+  steps.noteOnce(`Warning: Kubernetes may refuse an object: ${errors.join('\n')}`);
+  return [];
+}
+
+/** Other refusals are warnings, because quotas and policies can treat a controller differently. */
+async function rejectedPods(
+  steps: Steps,
+  dryRun: DryRun,
+  objects: readonly KubeObject[],
+): Promise<readonly string[]> {
+  const samples = objects.flatMap(samplePod);
+  const { errors, stdout } = await dryRun('create', samples, '--validate=false', '--output=json');
+  for (const warning of admissionWarnings(objects, stdout)) steps.noteOnce(warning);
+  const known = [POD_REJECTED, NO_PERMISSION, NO_NAMESPACE, NO_ACCOUNT];
+  const others = errors.filter((line) => !known.some((pattern) => pattern.test(line)));
+  if (others.length > 0)
+    steps.noteOnce(`Warning: Kubernetes may refuse to create pods: ${others.join('\n')}`);
+  return errors.filter((line) => POD_REJECTED.test(line));
 }
 
 function refuse(steps: Steps, problems: readonly string[]): void {
@@ -141,28 +201,6 @@ function renamed(object: KubeObject): KubeObject {
   const { name, ...metadata } = object.metadata;
   const generated = { ...metadata, name: '', generateName: `${name}-` };
   return { ...object, metadata: generated };
-}
-
-/**
- * A pod as a controller would create it. The API server accepts a controller whose pods it will
- * reject, for example under Pod Security admission.
- */
-function samplePod(object: KubeObject): readonly KubeObject[] {
-  const template = podOf(object);
-  if (template === undefined || template === object || object.spec?.replicas === 0) return [];
-  const claims = listIn(object.spec?.volumeClaimTemplates).map((claim) => {
-    const name = claim?.metadata?.name ?? '';
-    return { name, persistentVolumeClaim: { claimName: name } };
-  });
-  const { name, namespace } = object.metadata;
-  const volumes = [...listIn(template?.spec?.volumes).flatMap((one) => one ?? []), ...claims];
-  const metadata = { ...template?.metadata, name: `${name}-dry-run`, namespace };
-  return [{ apiVersion: 'v1', kind: 'Pod', metadata, spec: { ...template?.spec, volumes } }];
-}
-
-/** The files have not been validated yet, so a field may have any type. */
-function listIn<Item>(value: readonly Item[] | undefined): readonly (Item | undefined)[] {
-  return Array.isArray(value) ? (value as readonly Item[]) : [];
 }
 
 /**

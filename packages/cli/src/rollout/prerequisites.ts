@@ -13,6 +13,11 @@ const REFERENCES: Readonly<Record<string, string>> = {
   serviceAccount: 'ServiceAccount',
 };
 
+/** Whether other objects can depend on it. */
+export function isPrerequisite(object: KubeObject): boolean {
+  return isKind(object, ...KINDS);
+}
+
 function prerequisitesIn(objects: readonly KubeObject[]): readonly KubeObject[] {
   return KINDS.flatMap((kind) => objects.filter((one) => isKind(one, kind)));
 }

@@ -31,10 +31,15 @@ const SHARED_SWITCHES = words('--take-ownership --disable-openapi-validation');
 /** Flags whose effect `witan helm` provides itself. */
 const REPLACED = words(`
   --install --reuse-values --reset-values --reset-then-reuse-values --hide-secret
-  --create-namespace --replace`);
+  --create-namespace --replace --dry-run`);
 const OTHERS_WITH_VALUE = words(`
   --description --history-max --labels --cascade --filter --burst-limit --qps --color --colour
   --name-template`);
+/** The spellings of Go's `strconv.ParseBool`, and the modes of `--dry-run` and `--wait`. */
+const ON = words('1 t T true TRUE True');
+const OFF = words('0 f F false FALSE False');
+const DRY_RUN_MODES = words('none client server');
+const IDLE_MODES = words('none hookOnly');
 const SHORT: Readonly<Record<string, string>> = {
   '-f': '--values',
   '-i': '--install',
@@ -52,6 +57,10 @@ export function parseArguments(argv: readonly string[], verb: string): HelmArgum
   const flags: Flag[] = [];
   const rest = [...argv];
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
+    if (/^-i[a-z]/.test(word)) {
+      rest.unshift('-i', `-${word.slice(2)}`);
+      continue;
+    }
     const [, given, attached] = /^(--[^=]+|-[^-])(?:=?(.*))?$/s.exec(word) ?? [];
     if (given === undefined) {
       operands.push(word);
@@ -65,6 +74,7 @@ export function parseArguments(argv: readonly string[], verb: string): HelmArgum
     const value = word === given ? (takesValue ? rest.shift() : undefined) : (attached ?? '');
     if (takesValue && value === undefined)
       throw wrongOption({ option: name, expected: 'a value', found: 'nothing' });
+    if (value !== undefined && REPLACED.has(name)) checkSwitch(name, value);
     flags.push({ name, ...(value !== undefined && { value }) });
   }
   return { operands, flags };
@@ -72,6 +82,25 @@ export function parseArguments(argv: readonly string[], verb: string): HelmArgum
 
 function hasValue(name: string): boolean {
   return [VALUE_FLAGS, SOURCE_WITH_VALUE, OTHERS_WITH_VALUE].some((names) => names.has(name));
+}
+
+/** Helm never sees these switches, so it cannot refuse a wrong value. */
+function checkSwitch(option: string, value: string): void {
+  const isDryRun = option === '--dry-run';
+  if (ON.has(value) || OFF.has(value) || (isDryRun && DRY_RUN_MODES.has(value))) return;
+  const expected = isDryRun ? 'none, client or server' : 'true or false';
+  throw wrongOption({ option, expected, found: 'another value' });
+}
+
+/** Only Helm reads them, so kubectl would act as another user or on another cluster. */
+export function refuseHelmCredentials(env: Readonly<Record<string, string | undefined>>): void {
+  for (const [option, value = ''] of Object.entries(env)) {
+    if (!/^HELM_KUBE(?:TOKEN|AS|APISERVER|CAFILE|TLS_|INSECURE_)/.test(option)) continue;
+    // Helm sets all of them for its plugins.
+    if (option.includes('INSECURE') ? !ON.has(value) : value === '') continue;
+    const expected = 'this setting in the kubeconfig file, which also applies to kubectl';
+    throw wrongOption({ option, expected, found: 'an environment variable' });
+  }
 }
 
 function refuseUnsupported(option: string): void {
@@ -88,7 +117,7 @@ function refuseUnsupported(option: string): void {
 /** Whether a switch is given and not set to false. */
 export function isOn({ flags }: HelmArguments, ...names: readonly string[]): boolean {
   const last = flags.findLast(({ name }) => names.includes(name));
-  return last !== undefined && last.value !== 'false' && last.value !== 'none';
+  return last !== undefined && ![OFF, IDLE_MODES].some((off) => off.has(last.value ?? ''));
 }
 
 /** The flags that determine what a chart renders. */
@@ -100,7 +129,13 @@ export function renderingFlags({ flags }: HelmArguments): readonly Flag[] {
 /** The flags for installing the rendered objects. None of them has a value of the chart. */
 export function applyingFlags({ flags }: HelmArguments): readonly Flag[] {
   const sets = [VALUE_FLAGS, SOURCE_WITH_VALUE, SOURCE_SWITCHES, REPLACED];
-  return flags.filter(({ name }) => !sets.some((names) => names.has(name)));
+  const own = flags.filter(({ name }) => !sets.some((names) => names.has(name)));
+  // A switch in `helm install`, which needs true, false or auto in `helm upgrade`.
+  return own.map((flag) => {
+    const { name, value = 'true' } = flag;
+    const isSwitch = name === '--server-side' && (ON.has(value) || OFF.has(value));
+    return isSwitch ? { name, value: String(ON.has(value)) } : flag;
+  });
 }
 
 /** Flags as words of a command line. */
@@ -108,15 +143,16 @@ export function wordsOf(flags: readonly Flag[]): readonly string[] {
   return flags.map(({ name, value }) => (value === undefined ? name : `${name}=${value}`));
 }
 
-const UNIT_SECONDS: Readonly<Record<string, number>> = { h: 3600, m: 60, s: 1 };
+const UNIT_SECONDS: Readonly<Record<string, number>> = { h: 3600, m: 60, s: 1, ms: 0.001 };
 
 /** Reads a duration as Helm does, or a number of seconds. @throws CliError CLI_USAGE */
 export function secondsIn(text: string): number {
-  const parts = /^\d+$/.test(text) ? [`${text}s`] : (text.match(/\d+(?:\.\d+)?[hms]/g) ?? []);
+  const duration = /^\d+$/.test(text) ? `${text}s` : text;
+  const parts = [...duration.matchAll(/(\d{1,9}(?:\.\d*)?|\.\d+)(ms|[hms])/gy)];
   const seconds = parts.reduce(
-    (sum, part) => sum + Number.parseFloat(part) * (UNIT_SECONDS[part.slice(-1)] ?? 0),
+    (sum, [, count, unit = '']) => sum + Number(count) * (UNIT_SECONDS[unit] ?? 0),
     0,
   );
-  if (seconds >= 1 && [text, `${text}s`].includes(parts.join(''))) return Math.ceil(seconds);
+  if (text !== '' && parts.map(([all]) => all).join('') === duration) return Math.ceil(seconds);
   throw wrongOption({ option: '--timeout', expected: 'a duration such as 5m or 90s', found: text });
 }

@@ -7,33 +7,60 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { DeploymentFile } from '@witan/kubernetes';
 import { fieldsOf } from '@witan/core';
-import { RECORD_ANNOTATION } from './record.ts';
-import type { Rendering } from './render.ts';
+import { jsonForHelm, type ChartValues } from './values.ts';
 
 /** The contents of the chart. */
-export interface RenderedChart extends Pick<Rendering, 'metadata' | 'notes'> {
+export interface RenderedChart {
+  /** The original Chart.yaml. */
+  readonly metadata: Readonly<Record<string, unknown>>;
   readonly files: readonly DeploymentFile[];
-  readonly record: string;
+  readonly notes: string;
+  /** Added to those of Chart.yaml. */
+  readonly annotations?: Readonly<Record<string, string>>;
+  /** The annotation `witan.dev/release`. */
+  readonly record?: string;
+  /** The contents of values.yaml, which a later `helm upgrade --reuse-values` builds on. */
+  readonly defaults?: ChartValues | undefined;
 }
 
+/** Helm stores the files of a chart with each revision, but not those of its subcharts. */
+const SUBCHART = { apiVersion: 'v2', name: 'witan-rendered', version: '1.0.0' };
+/** Helm loads no file of more than 5 MiB. */
+const PART_BYTES = 4 * 1024 * 1024;
+
 export async function writeChart(directory: string, chart: RenderedChart): Promise<void> {
-  const { dependencies: _rendered, annotations, ...metadata } = chart.metadata;
-  const own = { ...fieldsOf(annotations), [RECORD_ANNOTATION]: chart.record };
-  const write = async (name: string, text: string): Promise<void> => {
-    await mkdir(dirname(join(directory, name)), { recursive: true });
-    await writeFile(join(directory, name), text);
+  const { dependencies: _rendered, ...metadata } = chart.metadata;
+  const annotations = {
+    ...fieldsOf(metadata['annotations']),
+    ...chart.annotations,
+    ...(chart.record && { 'witan.dev/release': chart.record }),
   };
-  // The text is read from a file, because it may contain braces.
-  const include = async (name: string, text: string): Promise<void> => {
-    await write(`rendered/${name}`, text);
-    await write(`templates/${name}`, `{{ .Files.Get "rendered/${name}" }}`);
-  };
-  await write('Chart.yaml', JSON.stringify({ ...metadata, apiVersion: 'v2', annotations: own }));
+  await write(directory, 'Chart.yaml', jsonForHelm({ ...metadata, apiVersion: 'v2', annotations }));
+  if (chart.defaults) await write(directory, 'values.yaml', jsonForHelm(chart.defaults));
+  if (chart.notes !== '') await writeTemplate(directory, 'NOTES.txt', chart.notes);
+  const subchart = join(directory, 'charts', SUBCHART.name);
+  await write(subchart, 'Chart.yaml', jsonForHelm(SUBCHART));
   // Helm installs the objects of one kind in the order of their files.
   const ordered = chart.files.toSorted((left, right) => (left.name < right.name ? -1 : 1));
   for (const [index, { name, text }] of ordered.entries()) {
     const base = (name.split('/').at(-1) ?? '').replace(/\.\w+$/, '').replaceAll(/[^\w-]/g, '-');
-    await include(`${String(index).padStart(4, '0')}-${base}.yaml`, text);
+    await writeTemplate(subchart, `${String(index).padStart(4, '0')}-${base}.yaml`, text);
   }
-  if (chart.notes !== '') await include('NOTES.txt', chart.notes);
+}
+
+/** The template reads the text from files, because it may contain braces. */
+async function writeTemplate(directory: string, name: string, text: string): Promise<void> {
+  const bytes = Buffer.from(text);
+  let template = '';
+  for (let start = 0; start < bytes.length; start += PART_BYTES) {
+    const part = `rendered/${name}.${start / PART_BYTES}`;
+    await write(directory, part, bytes.subarray(start, start + PART_BYTES));
+    template += `{{ .Files.Get "${part}" }}`;
+  }
+  await write(directory, `templates/${name}`, template);
+}
+
+async function write(directory: string, name: string, content: string | Uint8Array): Promise<void> {
+  await mkdir(dirname(join(directory, name)), { recursive: true });
+  await writeFile(join(directory, name), content);
 }

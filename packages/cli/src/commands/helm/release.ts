@@ -14,7 +14,13 @@ import { currentNamespace } from '../../kubectl/kubeconfig.ts';
 import { KubernetesPods } from '../../kubectl/pods.ts';
 import type { Output } from '../../output/printer.ts';
 import { openWorkspace } from '../../workspace/workspace.ts';
-import { isOn, parseArguments, secondsIn, type HelmArguments } from './arguments.ts';
+import {
+  isOn,
+  parseArguments,
+  refuseHelmCredentials,
+  secondsIn,
+  type HelmArguments,
+} from './arguments.ts';
 import { Helm } from './client.ts';
 import type { GenerateSettings } from '../generate/config-file.ts';
 
@@ -73,7 +79,8 @@ export async function withRelease(
     throw wrongOption({ option: `helm ${verb}`, expected, found });
   }
   const seconds = secondsIn(options.timeout ?? '5m');
-  const stepSeconds = Math.min(seconds, STEP_SECONDS_MAX);
+  const stepSeconds = Math.min(seconds || Infinity, STEP_SECONDS_MAX);
+  refuseHelmCredentials(outer.env);
   const context = withKubeconfig(outer, options);
   const scratch = await mkdtemp(join(tmpdir(), 'witan-helm-'));
   try {

@@ -2,15 +2,21 @@
  * The values of a rendering. Helm would take earlier values from its storage, where the host can
  * change them, and the owner would then sign the result. They come from the signed record instead.
  */
-import { stat } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { isObject, fieldsOf } from '@witan/core';
 import { CliError } from '../../errors.ts';
-import { readInput } from '../../files.ts';
-import { requireUnusedInput } from '../../stdio/streams.ts';
 import { isOn, renderingFlags, VALUE_FLAGS, type Flag, type HelmArguments } from './arguments.ts';
 import type { PrivateFiles } from './private-files.ts';
-import type { ChartValues, Inputs } from './record.ts';
+import { withPipesRead } from './value-files.ts';
+
+/** Values of a chart. */
+export type ChartValues = Readonly<Record<string, unknown>>;
+
+/** The values that the user supplied, and the chart's own. */
+interface Inputs {
+  readonly config: ChartValues;
+  readonly defaults: ChartValues;
+}
 
 /** The values of the revision that an upgrade builds on. */
 export interface Previous {
@@ -32,38 +38,33 @@ export async function flagsWithValues(
 ): Promise<readonly Flag[]> {
   const flags: Flag[] = [];
   for (const values of reusedValues(given, previous))
-    flags.push({ name: '--values', value: await files.add(JSON.stringify(values)) });
-  for (const flag of renderingFlags(given)) {
-    const { name, value = '' } = flag;
-    const key = name === '--set-file' ? value.slice(0, value.lastIndexOf('=') + 1) : '';
-    const isFile = name === '--values' || key !== '';
-    const content = isFile ? await pipeContent(name, value.slice(key.length)) : undefined;
-    flags.push(content === undefined ? flag : { name, value: key + (await files.add(content)) });
-  }
-  return flags;
+    flags.push({ name: '--values', value: await files.add(jsonForHelm(values)) });
+  return [...flags, ...(await withPipesRead(renderingFlags(given), files))];
 }
 
-async function pipeContent(option: string, path: string): Promise<Uint8Array | undefined> {
-  if (path === '-') {
-    requireUnusedInput(option);
-    return await readInput(path, 'values');
-  }
-  const status = await stat(path).catch(() => undefined);
-  // Helm inherits neither standard input nor other descriptors.
-  const isShared = status === undefined || (status.isFile() && !path.startsWith('/dev/'));
-  return isShared ? undefined : await readInput(path, 'values');
+/**
+ * Helm reads JSON with a YAML parser, which refuses or folds some characters unless they are
+ * escaped. It also refuses escaped surrogates, so those stay as they are.
+ */
+export function jsonForHelm(value: object): string {
+  const escape = (one: string): string => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return `${JSON.stringify(value).replaceAll(/[\u007F-\uD7FF\uE000-\uFFFF]/g, escape)}\n`;
 }
 
-/** Follows `helm upgrade`, which also reuses the values if none are given. */
+/** Whether an upgrade builds on the previous values. Helm also reuses them if none are given. */
+export function reusesValues(given: HelmArguments): boolean {
+  if (isOn(given, '--reset-values')) return false;
+  const hasOwn = given.flags.some(({ name }) => VALUE_FLAGS.has(name));
+  return isOn(given, '--reuse-values') || isOn(given, '--reset-then-reuse-values') || !hasOwn;
+}
+
 function reusedValues(
   given: HelmArguments,
   previous: Previous | undefined,
 ): readonly ChartValues[] {
-  if (previous === undefined || isOn(given, '--reset-values')) return [];
+  if (previous === undefined || !reusesValues(given)) return [];
   const keepsDefaults = isOn(given, '--reuse-values');
-  const hasOwn = given.flags.some(({ name }) => VALUE_FLAGS.has(name));
-  const isReused = isOn(given, '--reset-then-reuse-values') || !hasOwn;
-  if (!keepsDefaults && !(isReused && previous.hasValues)) return [];
+  if (!keepsDefaults && !previous.hasValues) return [];
   if (previous.inputs === undefined) throw new CliError('CLI_HELM_VALUES_UNAVAILABLE');
   const { config, defaults } = previous.inputs;
   return keepsDefaults ? [defaults, config] : [config];
@@ -76,8 +77,8 @@ function reusedValues(
 export function valuesToStore(
   given: HelmArguments,
   previous: Previous | undefined,
-  rendered: Pick<Inputs, 'config' | 'defaults'>,
-): Pick<Inputs, 'config' | 'defaults'> {
+  rendered: Inputs,
+): Inputs {
   const old = previous?.inputs;
   if (old === undefined || !isOn(given, '--reuse-values') || isOn(given, '--reset-values'))
     return { config: rendered.config, defaults: rendered.defaults };
