@@ -52,7 +52,7 @@ export const SLOW: readonly string[] = [
   'test/bench/test/**',
   'test/fuzz/fuzz.test.ts',
   'test/mutants/**',
-  'test/repository/{interrupted,tools}.test.ts',
+  'test/repository/{interrupted,released,tools}.test.ts',
 ];
 
 /** Packages without I/O. Their test files share processes, so modules are loaded once. */

@@ -1,7 +1,7 @@
 /**
  * Syntax trees from TypeScript's own parser. Only the parser runs: no library, no resolution and no
  * types, so a broken or incomplete package is parsed like any other. The interface is marked
- * unstable upstream; the version is pinned and nothing else in the repository touches it.
+ * unstable upstream; the version is pinned and only scripts/api/shapes.ts uses it too.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

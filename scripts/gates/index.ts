@@ -4,6 +4,7 @@ import { checkDocs } from './documents.ts';
 import { checkErrors } from './error-codes.ts';
 import { checkGenerated } from './generated.ts';
 import { checkImports } from './imports.ts';
+import { checkReleased } from './released.ts';
 import { checkTidy } from './tidy.ts';
 import { checkFormat, checkLint, checkTypes, checkUnused } from './tools.ts';
 import { checkTrusted } from './trusted.ts';
@@ -14,6 +15,7 @@ export const gates: Readonly<Record<string, Gate>> = {
   errors: checkErrors,
   docs: checkDocs,
   trusted: checkTrusted,
+  released: checkReleased,
   generated: checkGenerated,
   format: checkFormat,
   unused: checkUnused,

@@ -4,7 +4,7 @@
  * that the cluster and its owners stored. The keys in the archive protect nothing.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { globSync } from 'node:fs';
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -48,7 +48,7 @@ async function saveBackup(
   deployment: DevCluster.Deployment,
   directory: string,
 ): Promise<readonly string[]> {
-  if (!existsSync(join(directory, 'release/packages/cli/src/backup'))) return [];
+  if (globSync('release/packages/cli/src/**/backup', { cwd: directory }).length === 0) return [];
   await deployment.witan(['backup', 'save', join(directory, BACKUP), ...deployment.options]);
   return [BACKUP];
 }

@@ -3,5 +3,12 @@
  * declarations from this file.
  */
 export { parseReferenceValues, type ReferenceValues } from '@witan/attestation';
-export { CodedError, clusterId, describeError, toHex } from '@witan/core';
+export {
+  backoffMs,
+  CodedError,
+  clusterId,
+  describeError,
+  toHex,
+  type BackoffLimits,
+} from '@witan/core';
 export * from './index.ts';

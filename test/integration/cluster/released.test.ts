@@ -27,6 +27,8 @@ const run = promisify(execFile);
 /** A recording of the files that a release's cluster and owners stored. */
 interface Release extends RecordedState {
   readonly commit: string;
+  /** Set if `transitions` lists only the first ones. */
+  readonly generation?: number;
   /** Whether its manifest lists the Coordinator as it measures when run from the sources. */
   readonly listsItsSources: boolean;
 }
@@ -52,6 +54,7 @@ const THIRD: Release = {
   transitions: [...SECOND.transitions, '10a0d469fd1e255e'],
   hasBackup: true,
 };
+const FOURTH: Release = { ...THIRD, commit: '0da65d28', epoch: 4, generation: 9 };
 
 /** The repository's own recordings; see test/releases/record-main.ts. */
 const OWN = globSync(join(import.meta.dirname, '../../releases/*.json')).map((file) => ({
@@ -62,7 +65,7 @@ const OWN = globSync(join(import.meta.dirname, '../../releases/*.json')).map((fi
   archive: file.replace(/json$/, 'tar.xz'),
   needed: {},
 }));
-const EXTERNAL = [FIRST, SECOND, THIRD].map((release) => {
+const EXTERNAL = [FIRST, SECOND, THIRD, FOURTH].map((release) => {
   const { path, needed } = testData(`released/${release.commit}.tar.xz`);
   return { ...release, origin: 'external', archive: path, needed };
 });
@@ -157,7 +160,7 @@ async function expectWhole(release: Release): Promise<void> {
 
 it('has a recording of each release', () => {
   expect(OWN.map(({ commit }) => commit)).toEqual(
-    expect.arrayContaining([FIRST.commit, SECOND.commit, THIRD.commit]),
+    expect.arrayContaining([FIRST.commit, SECOND.commit, THIRD.commit, FOURTH.commit]),
   );
 });
 
@@ -170,7 +173,7 @@ for (const release of RELEASES) {
 function testRecording(release: (typeof RELEASES)[number]): void {
   const { archive, hasSources } = release;
   const epoch = release.epoch + 1;
-  const generation = release.transitions.length;
+  const { generation = release.transitions.length }: Release = release;
 
   beforeEach(async () => {
     await run('tar', ['xJf', archive, '-C', directory]);

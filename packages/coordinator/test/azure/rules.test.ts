@@ -121,6 +121,10 @@ it('keeps entries for Azure from replicas that cannot read them (I14)', () => {
     manifestWith(plain, { web: plain }),
     manifestWith([...plain, snp.values], { web: plain }),
     manifestWith(plain, { web: [tdx.values] }),
+    manifestWith(plain, {
+      web: [{ ...tdx.values, pcrs: { ...(tdx.values['pcrs'] as object), 2: ['ab'.repeat(32)] } }],
+    }),
   ];
-  expect(manifests.map(({ stateVersion }) => stateVersion)).toEqual([0, 4, 4]);
+  expect(manifests.map(({ stateVersion }) => stateVersion)).toEqual([0, 4, 4, 5]);
+  expect(manifests.map(({ isNewForm }) => isNewForm)).toEqual([false, true, true, true]);
 });

@@ -41,7 +41,7 @@ import {
   readLabel,
 } from './names.ts';
 import { decodeOwnerKey, unfitKey } from './public-key.ts';
-import { hasAzure, hasGpus } from './reference-kinds.ts';
+import { hasAzure, hasDriversPcr, hasGpus } from './reference-kinds.ts';
 import { hasLaterSecrets, parseImportedSecrets, parseSecrets } from './secrets.ts';
 import { parseTokenIssuer } from './tokens.ts';
 import type {
@@ -139,13 +139,16 @@ export function* parseManifestSlices(
       ? stateVersionOf(copy, [...workloads.values()])
       : 3;
   const coordinators = parseCoordinators(top.required('coordinators'), parseReferenceValues);
+  const guests = [{ referenceValues: coordinators }, ...workloads.values()];
   const needsFourth =
-    [{ referenceValues: coordinators }, ...workloads.values()].some(hasAzure) ||
+    guests.some(hasAzure) ||
     (allowQuorumLossAtGeneration ?? renewOnUpdate) !== undefined ||
     (section !== undefined && mesh !== undefined && hasLaterFields(section, mesh)) ||
     [...workloads.values()].some((one) => one.application !== undefined || hasGpus(one));
   const withoutRevisions = needsFourth ? 4 : usual;
   const applications = top.optional('applications');
+  const needsFifth = applications !== undefined || guests.some(hasDriversPcr);
+  const stateVersion = needsFifth ? REVISIONS_SINCE : withoutRevisions;
   yield;
   const content: ManifestContent = {
     bytes: copy,
@@ -159,7 +162,8 @@ export function* parseManifestSlices(
     keyBroker,
     allowQuorumLossAtGeneration,
     renewOnUpdate,
-    stateVersion: applications === undefined ? withoutRevisions : REVISIONS_SINCE,
+    stateVersion,
+    isNewForm: stateVersion > 0,
     textBeside: textBesideOf(top),
     owners,
     ...parseUpdateRules(top, owners),

@@ -10,3 +10,8 @@ export function hasGpus({ referenceValues }: Pick<Workload, 'referenceValues'>):
 export function hasAzure({ referenceValues }: Pick<Workload, 'referenceValues'>): boolean {
   return referenceValues.some((values) => 'hardware' in values);
 }
+
+/** Whether any of the reference values lists PCR 2, which Witan 0.3.0 rejects. */
+export function hasDriversPcr({ referenceValues }: Pick<Workload, 'referenceValues'>): boolean {
+  return referenceValues.some((values) => 'pcrs' in values && '2' in values.pcrs);
+}

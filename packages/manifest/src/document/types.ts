@@ -135,6 +135,8 @@ export interface ManifestContent {
   readonly renewOnUpdate: 'all' | 'changed' | undefined;
   /** The state version that every replica needs to accept it. 0 if the first release does. */
   readonly stateVersion: number;
+  /** Whether `stateVersion` is above 0. Kept for users of the SDK. */
+  readonly isNewForm: boolean;
   /** The fields other than workloads that every release's pods can parse, as JSON. */
   readonly textBeside: string;
   readonly owners: readonly Owner[];
