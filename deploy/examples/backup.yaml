@@ -31,7 +31,7 @@ spec:
             seccompProfile: { type: RuntimeDefault }
           containers:
             - name: backup
-              image: localhost/witan/cli:0.3.0
+              image: localhost/witan/cli:0.4.0
               imagePullPolicy: IfNotPresent
               args:
                 - backup

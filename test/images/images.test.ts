@@ -92,8 +92,8 @@ test('every image is named by tag and by digest, for containerd and for skopeo',
   expect(Object.keys(images).toSorted()).toEqual(KEYS);
   const index = await readJson<{ manifests: Descriptor[] }>(directory.path, 'images/index.json');
   const expected = Object.values(images).flatMap(({ name, digest }) => [
-    `${digest} ${name}:0.3.0`,
-    `${digest} ${name}:0.3.0-${digest.slice(7, 19)}`,
+    `${digest} ${name}:0.4.0`,
+    `${digest} ${name}:0.4.0-${digest.slice(7, 19)}`,
     `${digest} ${name}@${digest}`,
   ]);
   for (const key of ['io.containerd.image.name', 'org.opencontainers.image.ref.name']) {

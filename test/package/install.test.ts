@@ -52,7 +52,7 @@ beforeAll(() => {
   mkdirSync(user);
   writeFileSync(join(user, 'package.json'), '{"type":"module"}');
   const options = ['--offline', '--no-audit', '--no-fund', '--loglevel=error'];
-  succeed('npm', ['install', ...options, join(folder, 'witan-0.3.0.tgz')]);
+  succeed('npm', ['install', ...options, join(folder, 'witan-0.4.0.tgz')]);
 });
 afterAll(() => {
   if (kept !== undefined) run(WITAN, ['dev', 'down', '--directory', kept]);
