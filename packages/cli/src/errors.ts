@@ -72,6 +72,8 @@ const USAGE_ERRORS = {
     'the measured guest does not serve the evidence of its GPUs; measure its class again with witan evidence reference-values --serve-evidence',
   CLI_GUEST_WITHOUT_SYSTEMD:
     'a guest without systemd, such as Kata’s GPU guests, cannot have encrypted volumes, and needs cgroup v2 for the mesh; remove witan.dev/encrypted-volumes, add the kernel parameter cgroup_no_v1=all, or use another runtime class',
+  CLI_TAG_MOVED:
+    'a local file gives an image tag another digest than the application has; correct or remove that entry, or pass --resolve-tags to look up the tags again',
   CLI_HELD_VALUE_EXPOSED:
     'the chart copies a held value into an object that the host reads, so nothing was changed; make the chart take it from the Secret, or exclude that Secret in the --config file',
   CLI_HELM_LOOKUP_UNTRUSTED:

@@ -13,6 +13,10 @@ const ERRORS = {
     'kubectl would parse this YAML differently from other programs; rewrite it as shown in expected',
   KUBERNETES_SECRET_NOT_HELD:
     'Witan cannot hold a Secret that is used this way; change the use, or do not mark this key as held',
+  KUBERNETES_SECRET_KEYS_UNKNOWN:
+    'a pod uses all keys of a Secret that is not in the files; import them with witan secret set, or list them in the configuration file',
+  KUBERNETES_WRITES_LOST:
+    'a confidential pod would lose everything that it writes to a volume; change the volume, or accept the loss with --allow-lost-writes',
   KUBERNETES_YAML_ALIAS:
     'the document is too large once its aliases are expanded; write the pod without aliases',
   KUBERNETES_KEY_BROKER_MISSING:

@@ -79,6 +79,11 @@ export {
 } from './transform.ts';
 export { ImageLock } from './image-lock.ts';
 export { readConfig, type WorkloadRule } from './adapt/config.ts';
+export { encryptClaims, type ClaimHistory } from './adapt/claims.ts';
+export { findCopies } from './held/copies/index.ts';
+export { withoutHeld, withSecretValues } from './held/edit-values.ts';
+export { externalSecrets, holdExternal } from './held/external.ts';
+export type { HeldKeys } from './policy/contents.ts';
 export { holdAll } from './held/hold-all.ts';
 export { imagesForLauncher } from './held/entrypoints.ts';
 export { markHeld, type SecretRule } from './held/secrets.ts';

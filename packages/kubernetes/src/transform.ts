@@ -14,6 +14,7 @@ import { KubernetesError, clip } from './errors.ts';
 import { field } from './fields.ts';
 import { unpackAnnotation } from './objects/guest-texts.ts';
 import { leftoverWarnings } from './held/leftovers.ts';
+import { checkOrdinaryPods } from './held/ordinary-pods.ts';
 import { withoutHeldValues } from './held/remove-values.ts';
 import { heldIn } from './held/secrets.ts';
 import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from './initdata.ts';
@@ -34,7 +35,7 @@ import { agentPolicyOf, sourceOf, policyAnnotations, type Images } from './injec
 import { checkContainers, isPinned, policyDocument } from './policy.ts';
 import { atInputPaths, diagnose, withPlaceholder } from './problems/diagnose.ts';
 import { attempt, stopAtFirst, type Report } from './report.ts';
-import { rewrite } from './yaml/rewrite.ts';
+import { rewrite, withDocuments } from './yaml/rewrite.ts';
 import { requireConditions } from './conditions/index.ts';
 import { policyRego } from './policy/rego.ts';
 import { checkRuntimeClass } from './objects/runtime-classes.ts';
@@ -67,6 +68,10 @@ export interface TransformSettings extends InjectionSettings {
   readonly formerMesh?: Mesh | undefined;
   /** The imported secrets that the active manifest grants. */
   readonly formerHeld?: readonly string[];
+  /** Whether the caller applies the output, and so runs `findCopies` itself. */
+  readonly isApplied?: boolean | undefined;
+  /** Accepts a deployment without a confidential pod. */
+  readonly allowsNoPods?: boolean | undefined;
 }
 
 /** One confidential pod of the deployment. */
@@ -125,7 +130,13 @@ export function transformDeployment(
   settings: TransformSettings,
   report: Report = stopAtFirst,
 ): TransformedDeployment {
-  const { namespace, simulated, initializerImage, formerHeld = [] } = settings;
+  const {
+    namespace,
+    simulated,
+    initializerImage,
+    formerHeld = [],
+    externalSecrets = [],
+  } = settings;
   if (simulated === undefined && !isPinned(initializerImage)) {
     const expected = 'name@sha256:<64 hex digits>';
     const fields = { path: 'initializer image', expected, found: clip(initializerImage) };
@@ -135,7 +146,7 @@ export function transformDeployment(
   const { sources } = cleaned;
   const objects = objectsOf(sources, report);
   const { confidential, outside } = findPods(objects, namespace, report);
-  if (confidential.length === 0) {
+  if (confidential.length === 0 && settings.allowsNoPods !== true) {
     const expected = 'a pod with a runtimeClassName that starts with kata-';
     const fields = { path: 'deployment', expected, found: `none in ${objects.length} objects` };
     report(new KubernetesError('KUBERNETES_NO_WORKLOAD', fields));
@@ -144,13 +155,13 @@ export function transformDeployment(
     attempt(report, () => checkRuntimeClass(pod));
   }
   const drafts: Drafts = new Map();
-  const findHeldIn = heldIn(cleaned.held);
+  const findHeldIn = heldIn([...cleaned.held, ...externalSecrets]);
   const relatedIn = (some: readonly KubernetesObject[]): RelatedObjects => ({
     claimsIn: claimsOf(some, namespace, drafts),
     namesOf: serviceNames(some, namespace),
     portOf: servicePorts(some, namespace),
     pullAccounts: pullAccountsOf(some, namespace),
-    contentsIn: contentsOf(some, namespace),
+    contentsIn: contentsOf(some, namespace, externalSecrets),
     findHeldIn,
   });
   const related = relatedIn(objects.filter((one) => attempt(report, () => relatedIn([one]))));
@@ -172,7 +183,11 @@ export function transformDeployment(
   const files = sources.map((one) => rewriteFile(one, prepared, { drafts, ...plan }, report));
   return {
     files,
-    secretWarnings: [...cleaned.warnings, ...leftoverWarnings(cleaned.held, sources, files)],
+    secretWarnings: [
+      ...checkOrdinaryPods(sources, related, settings, report),
+      ...cleaned.warnings,
+      ...leftoverWarnings(cleaned.held, sources, settings.isApplied === true ? [] : files),
+    ],
     emptiedFiles: cleaned.emptiedFiles,
     mesh: plan.mesh,
     meshWarnings: plan.warnings,
@@ -329,13 +344,6 @@ function rewriteFile(
     const texts = documents.map((one) => `---\n${textOf(one).trim()}\n`);
     return { ...file, text: texts.join('') + added };
   }
-  const pieces: string[] = [];
-  let at = 0;
-  for (const document of documents) {
-    const { start, end } = document.chunk;
-    pieces.push(file.text.slice(at, start), textOf(document));
-    at = end;
-  }
-  const text = pieces.join('') + file.text.slice(at);
+  const text = withDocuments({ file, documents }, textOf);
   return { ...file, text: added === '' ? text : withLastNewline(text) + added };
 }

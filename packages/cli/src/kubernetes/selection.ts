@@ -1,5 +1,6 @@
 /** The options of `witan generate` that choose the confidential pods and their settings. */
 import {
+  externalSecrets,
   holdAll,
   KubernetesError,
   markHeld,
@@ -29,8 +30,12 @@ export interface SelectionOptions {
   readonly defaultRuntimeClass?: string;
   /** Lets the selection include a chart's test pods. */
   readonly selectsTests?: boolean;
+  /** Accepts files without a confidential pod. */
+  readonly allowsNoPods?: boolean;
   /** Holds all Secrets that can be held. */
   readonly holdSecrets?: boolean;
+  /** The held names that the cluster knows. With it, Secrets outside the files can be held. */
+  readonly storedSecrets?: readonly string[];
 }
 
 /** Marks the Secrets to hold. The warnings name those that `--hold-secrets` leaves to the host. */
@@ -40,7 +45,10 @@ export function selectSecrets(
   problems: Problems,
 ): { readonly sources: readonly Source[]; readonly warnings: readonly string[] } {
   const { secretRules = [], holdSecrets = false, namespace } = options;
-  const sources = markHeld(given, secretRules, namespace, problems.report);
+  const external = secretRules.length === 0 ? [] : externalSecrets(given, namespace);
+  const isUsedElsewhere = ({ held, matches }: SecretRule): boolean =>
+    (options.storedSecrets !== undefined || held === 'false') && external.some(matches);
+  const sources = markHeld(given, secretRules, namespace, problems.report, isUsedElsewhere);
   return holdSecrets ? holdAll(sources, namespace) : { sources, warnings: [] };
 }
 
@@ -67,8 +75,9 @@ export function selectWorkloads(
   }
   const selection = { ...options, runtimeClass, defaultRuntimeClass, rules };
   const selected = selectPods(sources, selection, problems.report);
+  const unused = selected.unused.filter(({ path }) => path !== '--all' || !options.allowsNoPods);
   // After another problem, the rule's pod may be one that could not be read.
-  for (const { path, position, confidential } of problems.isEmpty ? selected.unused : []) {
+  for (const { path, position, confidential } of problems.isEmpty ? unused : []) {
     const pod = confidential === undefined ? 'confidential pod' : 'pod';
     const fields = { path, expected: `a match for at least one ${pod}`, found: 'no match' };
     problems.report(new KubernetesError('KUBERNETES_FIELD_INVALID', fields), position);

@@ -6,6 +6,12 @@ import type { AddressInfo } from 'node:net';
 import { dirname } from 'node:path';
 import { toYaml } from '@witan/kubernetes';
 import type { TestImage } from '@witan/oci/testing';
+import {
+  generate,
+  type GenerateOptions,
+  type GenerateResult,
+} from '../../src/commands/generate/generate.ts';
+import type { CommandContext } from '../../src/context.ts';
 import { VALUES } from '../../testing/reference-values.ts';
 import { Desk, type Said } from './desk.ts';
 
@@ -85,6 +91,38 @@ export class GenerateFixture {
   async generate(text: string, ...more: readonly string[]): Promise<Outcome> {
     const images = ['--image-configurations', this.desk.path('images.json')];
     return await this.run('-f', await this.write('in.yaml', text), ...images, ...more);
+  }
+
+  /** Calls `generate` as the commands that apply do. */
+  async forRollout(
+    text: string,
+    options: Partial<GenerateOptions> = {},
+  ): Promise<GenerateResult & { readonly notes: string }> {
+    const { desk, env } = this;
+    const notes: string[] = [];
+    const printer = {
+      format: 'json',
+      isVerbose: true,
+      note: (line: string) => notes.push(line),
+      result: () => undefined,
+    };
+    const result = await generate({ env, printer } as unknown as CommandContext, {
+      file: [],
+      input: [{ name: 'in.yaml', text }],
+      out: desk.path('made'),
+      configDir: desk.path('config'),
+      referenceValues: desk.path('values.json'),
+      owner: [desk.path('alice.pub.pem')],
+      imageConfigurations: desk.path('images.json'),
+      lock: desk.path('witan.lock'),
+      initializerImage: INITIALIZER,
+      policy: true,
+      application: 'shop',
+      isApplied: true,
+      storedSecrets: [],
+      ...options,
+    });
+    return { ...result, notes: notes.join('') };
   }
 
   async run(...more: readonly string[]): Promise<Outcome> {

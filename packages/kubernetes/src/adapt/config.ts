@@ -98,13 +98,16 @@ function readRule(rule: Located<Fields>, report: Report): Omit<WorkloadRule, 'po
 }
 
 function readSecretRule(rule: Located<Fields>, report: Report): Omit<SecretRule, 'position'> {
-  checkKeys(rule, ['name', 'namespace', 'keys'], report);
+  checkKeys(rule, ['name', 'namespace', 'keys', 'held'], report);
+  const [keys, held] = [optionalList(rule, 'keys').map(asText), field(rule, 'held')];
+  if (held !== undefined && typeof held.value !== 'boolean') throw invalid(held, 'true or false');
+  if (held?.value === false && keys.length > 0) throw invalid(held, 'no keys with held: false');
   const [name, namespace] = [asText(requiredField(rule, 'name')), field(rule, 'namespace')];
   const namespaces = (namespace === undefined ? '*' : asText(namespace)).split('*');
   return {
     path: rule.path,
     matches: (secret) => fits(secret.name, name.split('*')) && fits(secret.namespace, namespaces),
-    held: optionalList(rule, 'keys').map(asText).join(',') || 'true',
+    held: keys.join(',') || String(held?.value !== false),
   };
 }
 

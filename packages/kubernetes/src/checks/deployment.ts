@@ -1,10 +1,12 @@
 /** The view of a deployment that the checks in this folder share. */
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
 import { readMeshAnnotations, type MeshAnnotations } from '../mesh/annotations.ts';
-import type { KubernetesObject } from '../objects/objects.ts';
+import { objectsOf, type KubernetesObject } from '../objects/objects.ts';
 import { isBuiltIn, mapIn, textIn, type ConfidentialPod } from '../objects/pods.ts';
 import { attempt } from '../report.ts';
 import type { DeployedWorkload } from '../transform.ts';
+import { withoutEmptyFields } from '../yaml/empty-fields.ts';
+import type { Source } from '../yaml/source.ts';
 
 /** An object with its metadata. */
 export interface NamedObject extends KubernetesObject {
@@ -73,6 +75,15 @@ export function checkedDeployment(
   const find: CheckedDeployment['find'] = (type, namespace) =>
     (byType.get(type) ?? []).filter((one) => (namespace ?? one.namespace) === one.namespace);
   return { objects, pods, find };
+}
+
+/** The well-formed objects of a deployment. */
+export function namedObjects(
+  sources: readonly Source[],
+  namespace: string,
+): readonly NamedObject[] {
+  const objects = objectsOf(withoutEmptyFields(sources), () => undefined);
+  return fromEach(objects, (object) => [named(object, namespace)]);
 }
 
 function named(object: KubernetesObject, defaultNamespace: string): NamedObject {

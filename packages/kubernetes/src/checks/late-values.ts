@@ -183,7 +183,9 @@ function titlesOf(uses: readonly Use[]): string {
   return [...new Set(uses.map(({ user }) => user.title))].join(', ');
 }
 
-function productsOf({ type, top, name }: NamedObject): readonly string[] {
+/** The names of the Secrets that a controller makes from an object. */
+export function productsOf({ type, top, name }: NamedObject): readonly string[] {
+  if (!PRODUCERS.has(type)) return [];
   const [parent = '', key = ''] = PRODUCERS.get(type) ?? [];
   const names = mapsAt(top, parent).flatMap((one) => textIn(one, key) ?? []);
   return names.length > 0 ? names : [name];

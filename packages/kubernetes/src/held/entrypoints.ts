@@ -3,7 +3,7 @@ import { optionalList, containersOf } from '../fields.ts';
 import { parseLaunch } from '../launcher/command.ts';
 import { objectsOf } from '../objects/objects.ts';
 import { findPods, textIn } from '../objects/pods.ts';
-import { contentsOf } from '../policy/contents.ts';
+import { contentsOf, type HeldKeys } from '../policy/contents.ts';
 import { attempt } from '../report.ts';
 import type { Source } from '../yaml/source.ts';
 import { heldIn, secretsIn } from './secrets.ts';
@@ -13,14 +13,17 @@ import { secretVariables, variablesToFill } from '../inject/credentials/secret-u
 export function imagesForLauncher(
   sources: readonly Source[],
   namespace: string,
+  external: readonly HeldKeys[] = [],
 ): readonly string[] {
   // The transformation reports malformed objects.
   const ignore = (): undefined => undefined;
   const objects = objectsOf(sources, ignore);
-  const held = secretsIn(objects, namespace, ignore).filter((one) => one.held.size > 0);
+  const held = [...secretsIn(objects, namespace, ignore), ...external].filter(
+    (one) => one.held.size > 0,
+  );
   if (held.length === 0) return [];
   const readable = objects.filter((one) => attempt(ignore, () => contentsOf([one], namespace)));
-  const [contentsIn, findHeldIn] = [contentsOf(readable, namespace), heldIn(held)];
+  const [contentsIn, findHeldIn] = [contentsOf(readable, namespace, external), heldIn(held)];
   const images = findPods(objects, namespace, ignore).confidential.flatMap((pod) => {
     const [contents, findHeld] = [contentsIn(pod.namespace), findHeldIn(pod.namespace)];
     const wanted = (): readonly string[] =>

@@ -68,7 +68,7 @@ function usedByPods(
     defaultNamespace,
   );
   const usedBy = (object: KubernetesObject): readonly string[] => {
-    const namespace = textIn(mapIn(object.top, 'metadata'), 'namespace') ?? defaultNamespace;
+    const namespace = textIn(mapIn(object.top, 'metadata'), 'namespace') || defaultNamespace;
     return templatesOf(object).flatMap(({ template }) =>
       heldInPod(mapIn(template, 'spec'), contentsIn(namespace), titlesIn(namespace)),
     );
@@ -86,12 +86,21 @@ function outsideReader(
   namespace: string,
 ): string | undefined {
   if (NODE_TYPES.test(textIn(secret.object.top, 'type') ?? '')) return 'Kubernetes';
+  return proxyReading(secret, objects, namespace);
+}
+
+/** Names the proxy outside the pods that takes its certificate from a Secret, if there is one. */
+export function proxyReading(
+  secret: Pick<FoundSecret, 'namespace' | 'name'>,
+  objects: readonly KubernetesObject[],
+  namespace: string,
+): string | undefined {
   const proxy = objects.find(({ kind, top }) =>
     attempt(
       ignore,
       () =>
         Object.hasOwn(CERTIFICATE_FIELDS, kind) &&
-        (textIn(mapIn(top, 'metadata'), 'namespace') ?? namespace) === secret.namespace &&
+        (textIn(mapIn(top, 'metadata'), 'namespace') || namespace) === secret.namespace &&
         namesIn(top.value['spec'], CERTIFICATE_FIELDS[kind] ?? []).includes(secret.name),
     ),
   );

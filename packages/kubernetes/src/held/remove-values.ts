@@ -1,5 +1,4 @@
 /** Removes the values of held Secrets from a deployment, and the charts' hashes of them. */
-import { RUNTIME_CLASS_PREFIX } from '../objects/custom-kinds.ts';
 import type { Fields, Located } from '../fields.ts';
 import { objectsOf, type KubernetesObject } from '../objects/objects.ts';
 import { mapIn, templatesOf, textIn } from '../objects/pods.ts';
@@ -17,6 +16,9 @@ const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
 /** Keys of checksums that cover a Secret, even on a pod that does not use it. */
 const OF_SECRET = /secret|password|credential/i;
 
+/** The transformation reports malformed objects. */
+const ignore = (): undefined => undefined;
+
 /** A deployment without held values. */
 export interface Cleaned {
   readonly sources: readonly Source[];
@@ -30,7 +32,6 @@ export interface Cleaned {
 /** The pod-side lookups, by namespace. */
 interface Lookups {
   readonly contents: (namespace: string) => FindContents;
-  readonly held: (namespace: string) => FindHeld;
   /** All keys of the Secrets that have a held key. */
   readonly anyKey: (namespace: string) => FindHeld;
 }
@@ -45,25 +46,30 @@ export function withoutHeldValues(
   formerHeld: readonly string[],
   report: Report,
 ): Cleaned {
-  // The transformation reports malformed objects.
-  const ignore = (): undefined => undefined;
-  const objects = objectsOf(sources, ignore);
-  const secrets = secretsIn(objects, namespace, report);
+  const secrets = secretsIn(objectsOf(sources, ignore), namespace, report);
   const former = new Set(formerHeld);
   for (const secret of secrets) attempt(report, () => refuseUnmarked(secret, former));
   const held = secrets.filter((one) => one.held.size > 0);
+  return removeValues(sources, namespace, held);
+}
+
+/** Empties the held keys of these Secrets, which are among the sources. */
+export function removeValues(
+  sources: readonly Source[],
+  namespace: string,
+  held: readonly FoundSecret[],
+): Cleaned {
   if (held.length === 0) return { sources, held, warnings: [], emptiedFiles: [] };
   const heldObjects = held.map(({ object }) => object);
   const allKeys = ({ contents }: FoundSecret) => new Map([...contents].map(([key]) => [key, key]));
   const lookups: Lookups = {
     contents: contentsOf(heldObjects, namespace),
-    held: heldIn(held),
     anyKey: heldIn(held.map((one) => ({ ...one, held: allKeys(one) }))),
   };
   const warnings: string[] = [];
   const changes = [
     ...held.flatMap(emptied),
-    ...objects.flatMap(
+    ...objectsOf(sources, ignore).flatMap(
       (object) => attempt(ignore, () => podChanges(object, namespace, lookups, warnings)) ?? [],
     ),
   ];
@@ -108,11 +114,6 @@ function podChanges(
   return templatesOf(object).flatMap(({ path, template }) => {
     const spec = mapIn(template, 'spec');
     const contents = lookups.contents(namespace);
-    const used = [...new Set(heldInPod(spec, contents, lookups.held(namespace)))];
-    const isConfidential = textIn(spec, 'runtimeClassName')?.startsWith(RUNTIME_CLASS_PREFIX);
-    if (used.length > 0 && isConfidential !== true) {
-      warnings.push(`${title} is not confidential, so it gets empty values for ${used.join(', ')}`);
-    }
     // A chart hashes the whole Secret, whichever keys the pod uses.
     const usesAnyKey = heldInPod(spec, contents, lookups.anyKey(namespace)).length > 0;
     const isRemoved = (key: string, value: unknown): boolean =>

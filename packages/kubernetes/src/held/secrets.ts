@@ -11,7 +11,7 @@ import { annotationKeys } from '../inject/index.ts';
 import { HELD_ANNOTATION } from '../objects/names.ts';
 import { objectsOf, type KubernetesObject } from '../objects/objects.ts';
 import { isBuiltIn, mapIn, textIn } from '../objects/pods.ts';
-import { readContents, type Contents } from '../policy/contents.ts';
+import { readContents, type Contents, type HeldKeys } from '../policy/contents.ts';
 import { attempt, type Position, type Report } from '../report.ts';
 import { withChanges, type Change } from '../yaml/source-changes.ts';
 import type { Source } from '../yaml/source.ts';
@@ -57,7 +57,7 @@ export function secretsIn(
 function readSecret(object: KubernetesObject, defaultNamespace: string): FoundSecret {
   const { top } = object;
   const metadata = mapIn(top, 'metadata');
-  const namespace = textIn(metadata, 'namespace') ?? defaultNamespace;
+  const namespace = textIn(metadata, 'namespace') || defaultNamespace;
   const name = textIn(metadata, 'name') ?? '';
   const contents: Contents = readContents('Secret', top).volume ?? new Map();
   refuseMisplaced(metadata);
@@ -141,23 +141,29 @@ function heldKeys(annotations: Located<Fields>, contents: Contents): readonly st
 }
 
 /** @returns a function that gives the lookup for a namespace */
-export function heldIn(secrets: readonly FoundSecret[]): (namespace: string) => FindHeld {
+export function heldIn(secrets: readonly HeldKeys[]): (namespace: string) => FindHeld {
   const byName = new Map(secrets.map((one) => [`${one.namespace}/${one.name}`, one.held]));
   return (namespace) => (secret) => byName.get(`${namespace}/${secret}`);
 }
 
-/** Annotates the Secrets that the rules match, and reports a rule that matches none. */
+/**
+ * Annotates the Secrets that the rules match, and reports a rule that matches none.
+ *
+ * @param isUsedElsewhere whether a rule applies to a Secret that is not in the files
+ */
 export function markHeld(
   sources: readonly Source[],
   rules: readonly SecretRule[],
   namespace: string,
   report: Report,
+  isUsedElsewhere: (rule: SecretRule) => boolean = () => false,
 ): readonly Source[] {
   if (rules.length === 0) return sources;
   const secrets = secretsIn(objectsOf(sources, report), namespace, report);
-  const changes = rules.flatMap(({ path, position, matches, held }): readonly Change[] => {
+  const changes = rules.flatMap((rule): readonly Change[] => {
+    const { path, position, matches, held } = rule;
     const matching = secrets.filter(matches);
-    if (matching.length === 0) {
+    if (matching.length === 0 && !isUsedElsewhere(rule)) {
       const fields = { path, expected: 'a match for at least one Secret', found: 'no match' };
       report(new KubernetesError('KUBERNETES_FIELD_INVALID', fields), position);
     }

@@ -9,6 +9,7 @@ import {
   type Located,
 } from '../fields.ts';
 import { certificate } from './credentials/certificate.ts';
+import { externalSecrets } from './credentials/external-secrets.ts';
 import { imagePulls } from './credentials/key-broker.ts';
 import { secrets } from './credentials/secrets.ts';
 import { lostWrites } from './volumes/lost-writes.ts';
@@ -51,6 +52,7 @@ export const INJECTORS: readonly Injector[] = [
   mixedProjections,
   pinnedContents,
   heldMounts,
+  externalSecrets,
   startGate,
   initializer,
   renewer,

@@ -6,7 +6,7 @@ import { KubernetesError } from '../errors.ts';
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
 import type { CoordinatorSettings } from '../initdata.ts';
 import type { ConfidentialPod } from '../objects/pods.ts';
-import type { FindContents } from '../policy/contents.ts';
+import type { FindContents, HeldKeys } from '../policy/contents.ts';
 import type { FindPort } from '../service-links.ts';
 import type { NamesOf } from '../services.ts';
 import type { FindHeld } from './credentials/secret-uses.ts';
@@ -83,6 +83,10 @@ export interface InjectionSettings {
   readonly commandLines?: ReadonlyMap<string, string> | undefined;
   /** Puts every confidential pod in the service mesh, unless it opts out. */
   readonly mesh?: boolean;
+  /** Held Secrets that are not in the files. */
+  readonly externalSecrets?: readonly HeldKeys[] | undefined;
+  /** Identifies each held value without revealing it, so that a new value gives new pods. */
+  readonly heldIds?: ReadonlyMap<string, string> | undefined;
 }
 
 /** A container of the input, with its path there. */

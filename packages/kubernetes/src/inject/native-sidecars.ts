@@ -4,7 +4,7 @@ import { RENEWER_NAME } from '../objects/names.ts';
 import type { PodDraft } from './injector.ts';
 
 /** The first Kubernetes release that enables them by default. */
-const FIRST_MINOR = 29;
+export const NATIVE_SIDECARS_MINOR = 29;
 
 /**
  * An older cluster would wait forever for a sidecar to exit. So if the version is unknown, only a
@@ -14,7 +14,7 @@ const FIRST_MINOR = 29;
  */
 export function hasNativeSidecars(pod: PodDraft): boolean {
   const minor = pod.settings.kubernetesMinor;
-  if (minor !== undefined && minor >= FIRST_MINOR) return true;
+  if (minor !== undefined && minor >= NATIVE_SIDECARS_MINOR) return true;
   const feature = pod.nativeSidecarsFor;
   if (minor === undefined) {
     const containers = [...pod.applications, pod.previous.get(RENEWER_NAME)];
@@ -24,5 +24,8 @@ export function hasNativeSidecars(pod: PodDraft): boolean {
   }
   if (feature === undefined) return false;
   const version = { path: pod.spec.path, value: `Kubernetes 1.${minor}` };
-  throw invalid(version, `Kubernetes 1.${FIRST_MINOR} or later: ${feature} needs native sidecars`);
+  throw invalid(
+    version,
+    `Kubernetes 1.${NATIVE_SIDECARS_MINOR} or later: ${feature} needs native sidecars`,
+  );
 }

@@ -22,16 +22,33 @@ export type ContentKind = 'ConfigMap' | 'Secret';
  */
 export type FindContents = (kind: ContentKind, name: string, use?: Use) => Contents | undefined;
 
-/** @returns a function that gives the lookup for a namespace */
+/** The held keys of a Secret. */
+export interface HeldKeys {
+  readonly namespace: string;
+  readonly name: string;
+  /** The names of the imported secrets, by key. */
+  readonly held: ReadonlyMap<string, string>;
+}
+
+/**
+ * @param external held Secrets that are not in the files. A variable can name other keys of them,
+ *   which the host supplies.
+ * @returns a function that gives the lookup for a namespace
+ */
 export function contentsOf(
   objects: readonly KubernetesObject[],
   defaultNamespace: string,
+  external: readonly HeldKeys[] = [],
 ): (namespace: string) => FindContents {
   const found = new Map<string, ContentsByUse>();
+  for (const { namespace, name, held } of external) {
+    const empty = new Map([...held.keys()].map((key) => [key, new Uint8Array()]));
+    found.set(keyOf('Secret', namespace, name), { volume: empty, envFrom: empty });
+  }
   for (const object of objects) {
     const secret = announcedSecret(object);
     if (secret === undefined) continue;
-    const namespace = textIn(mapIn(object.top, 'metadata'), 'namespace') ?? defaultNamespace;
+    const namespace = textIn(mapIn(object.top, 'metadata'), 'namespace') || defaultNamespace;
     const envFrom = new Map(secret.keys.map((key) => [key, new Uint8Array()]));
     found.set(keyOf('Secret', namespace, secret.name), { envFrom });
   }
@@ -40,7 +57,7 @@ export function contentsOf(
     // The cluster fills in the data of such a Secret.
     if (top.value['type'] === 'kubernetes.io/service-account-token') continue;
     const metadata = mapIn(top, 'metadata');
-    const namespace = textIn(metadata, 'namespace') ?? defaultNamespace;
+    const namespace = textIn(metadata, 'namespace') || defaultNamespace;
     const name = textIn(metadata, 'name') ?? '';
     found.set(keyOf(kind, namespace, name), readContents(kind, top));
   }

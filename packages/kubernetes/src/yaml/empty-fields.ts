@@ -50,7 +50,7 @@ function stripped(value: unknown): unknown {
 }
 
 /** Puts the empty fields of the parsed text back into the intended value, unless they were set. */
-export function withEmptyFields(parsed: unknown, wanted: unknown): unknown {
+export function withEmptyFields(parsed: unknown, wanted: unknown, name: string = ''): unknown {
   if (parsed === wanted || (parsed === null && wanted === '')) return parsed;
   if (Array.isArray(parsed) && Array.isArray(wanted)) {
     const targets = matchItems(
@@ -60,9 +60,12 @@ export function withEmptyFields(parsed: unknown, wanted: unknown): unknown {
     return wanted.map((item, index) => withEmptyFields(parsed[targets.indexOf(index)], item));
   }
   if (!isObject(parsed) || !isObject(wanted)) return wanted;
-  const empty = Object.entries(parsed).filter(([key, item]) => isEmpty(key, item));
+  // An empty key that has moved to `data` would override it.
+  const entries = name === 'stringData' ? [] : Object.entries(parsed);
+  const empty = entries.filter(([key, item]) => isEmpty(key, item));
   const merged = empty.length === 0 ? { ...wanted } : { ...Object.fromEntries(empty), ...wanted };
-  for (const key of Object.keys(wanted)) merged[key] = withEmptyFields(parsed[key], wanted[key]);
+  for (const key of Object.keys(wanted))
+    merged[key] = withEmptyFields(parsed[key], wanted[key], key);
   return merged;
 }
 

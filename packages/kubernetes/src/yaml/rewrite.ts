@@ -10,7 +10,7 @@ import type { Fields } from '../fields.ts';
 import { DEPLOYMENT_CHARACTERS_MAX } from '../limits.ts';
 import { editText } from './edit.ts';
 import { isSameValue } from './same-value.ts';
-import { readDocument, type SourceDocument } from './source.ts';
+import { readDocument, type Source, type SourceDocument } from './source.ts';
 import { VALUE_SCHEMA } from './schema.ts';
 import { isJson } from './stream.ts';
 import { applyChanges, endOf, startOf, withLastNewline, type TextChange } from './text.ts';
@@ -39,6 +39,21 @@ export function rewrite(given: SourceDocument, changed: Fields): string {
   const expected = 'plain block YAML where containers and volumes are listed';
   const found = 'a form in which an addition would change more';
   throw new KubernetesError('KUBERNETES_EDIT_UNSAFE', { path: place, expected, found });
+}
+
+/** The text of a file with a new text for each document. */
+export function withDocuments(
+  { file, documents }: Source,
+  textOf: (document: SourceDocument) => string,
+): string {
+  const pieces: string[] = [];
+  let at = 0;
+  for (const document of documents) {
+    const { start, end } = document.chunk;
+    pieces.push(file.text.slice(at, start), textOf(document));
+    at = end;
+  }
+  return pieces.join('') + file.text.slice(at);
 }
 
 function attempt(document: SourceDocument | undefined, wanted: Fields): string | undefined {

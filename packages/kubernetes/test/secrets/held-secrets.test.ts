@@ -183,7 +183,7 @@ describe('traces of a held value', () => {
   });
 
   it('copies get one warning for each key, and none for the name of a user', () => {
-    const stringData = { username: 'postgres', password: 'postgres' };
+    const stringData = { username: 'postgres', password: PASSWORD };
     const secret = { kind: 'Secret', stringData };
     const metadata = { name: 'db', annotations: { 'witan.dev/held': 'true' } };
     const copies = ['a', 'b', 'c', 'd'].map((name) => ({
@@ -191,7 +191,7 @@ describe('traces of a held value', () => {
       text: stringify({
         apiVersion: 'v1',
         kind: 'Service',
-        metadata: { name: `postgres-${name}` },
+        metadata: { name: `postgres-${name}`, labels: { login: PASSWORD } },
       }),
     }));
     const files = [

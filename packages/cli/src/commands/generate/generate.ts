@@ -7,7 +7,6 @@ import {
   locatorOf,
   isOnAzure,
   readSources,
-  secretKeysIn,
   transformDeployment,
   manifestFields,
   type CoordinatorSettings,
@@ -49,11 +48,8 @@ import {
   type KeyBrokerOptions,
 } from '../../reference-values/key-broker.ts';
 import { streamOf, writeOutputs, type Outputs } from './outputs.ts';
-import {
-  selectSecrets,
-  selectWorkloads,
-  type SelectionOptions,
-} from '../../kubernetes/selection.ts';
+import { adapt, type AdaptOptions } from './adapt.ts';
+import { partOf, type Part } from '../../applications/parts.ts';
 import { machineToJson, withMachines, type SizedWorkload } from './machines.ts';
 import { meshSection } from './mesh.ts';
 import { readOwnership, type OwnerOptions, type Ownership } from './owners.ts';
@@ -61,9 +57,10 @@ import { reportDryRun } from './report/dry-run.ts';
 import { describePolicies, describeResult, type Written } from './report/report.ts';
 import { reviewGenerated, writeOtherInitdata } from './report/review.ts';
 import { shortWarnings } from './report/short-warnings.ts';
+import type { Documents } from '../../protections/documents.ts';
 import { showReview, withReview } from '../../protections/review.ts';
 import { REFERENCE_VALUES, SIMULATED_KEYS } from '../../workspace/file-names.ts';
-import { writeBase } from '../../manifests/manifest-base.ts';
+import { writeBase, type ManifestBase } from '../../manifests/manifest-base.ts';
 import { formatManifest } from '../../manifests/manifest-text.ts';
 import { readImages } from '../../images-file.ts';
 import {
@@ -74,7 +71,6 @@ import {
   type ReferenceValuesFile,
 } from '../../reference-values/reference-values-file.ts';
 import type { ContainerRuntime } from '@witan/kubernetes/settings';
-import { minorOf } from '../../kubectl/kubernetes-version.ts';
 import { SIMULATED_WARNING, type Output } from '../../output/printer.ts';
 import { Problems } from '../../problems.ts';
 import { storedReferenceValues } from '../../workspace/stored.ts';
@@ -86,7 +82,7 @@ export interface GenerateOptions
     ImageSourceOptions,
     BindingOptions,
     KeyBrokerOptions,
-    SelectionOptions,
+    AdaptOptions,
     ApplyOptions,
     FindingOptions {
   readonly file: readonly string[];
@@ -103,8 +99,6 @@ export interface GenerateOptions
   readonly check?: boolean;
   /** `-` prints the deployment. Undefined: see `defaultOutput`. */
   readonly out?: string;
-  /** The cluster's version, such as `1.34`. */
-  readonly kubernetes?: string;
   /** Default: that of the installation in the reference values. */
   readonly containerRuntime?: ContainerRuntime;
   /** Takes the place of `out` when the deployment is printed. */
@@ -121,6 +115,10 @@ export interface GenerateOptions
   /** The registry that this build's images were pushed to. */
   readonly registry?: string;
   readonly coordinatorEndpoint?: readonly string[];
+  /** Gives an ID for each held value. A pod measures the IDs of the values that it uses. */
+  readonly identifyHeld?: (held: readonly SecretKey[]) => Promise<ReadonlyMap<string, string>>;
+  /** Lets Secrets that the active manifest holds go to the host. */
+  readonly releasesHeld?: boolean;
 }
 
 /** What `generate` has made, for the commands that go on with it. */
@@ -131,6 +129,17 @@ export interface GenerateResult {
   readonly manifest: string;
   /** The whole manifest, with the other applications of `keep`. */
   readonly merged: ValidatedManifest;
+  /** The generated entries of the application. */
+  readonly part: Part;
+  /** The manifest or application file. */
+  readonly source: ValidatedManifest | undefined;
+  readonly base: ManifestBase | undefined;
+  /** The initdata of the manifest's pods, as far as it was found. */
+  readonly documents: Documents;
+  /** The digest of each tag that was pinned. */
+  readonly tags: ReadonlyMap<string, string>;
+  /** For `claims.encrypted` of later runs. Empty without `claims`. */
+  readonly encryptedClaims: readonly string[];
   readonly files: readonly DeploymentFile[];
   /** The paths to which they were written. */
   readonly deployments: readonly string[];
@@ -213,7 +222,8 @@ export async function generate(
   else report(show(shown, review), { ...prepared, values, ownership, written, out, warnings });
   if (isPrinted) context.printer.raw(streamOf(deployment.files.map(({ text }) => text)));
   const result = { ...written, out, merged, files: deployment.files, workloads };
-  return { ...result, held: prepared.held, simulated: values.simulated !== undefined };
+  const own = { part: partOf(checked, options.application), source: checked, base, documents };
+  return { ...result, ...own, ...prepared.decisions, simulated: values.simulated !== undefined };
 }
 
 async function refuseForeignManifest(path: string): Promise<void> {
@@ -272,7 +282,7 @@ interface Input extends Omit<BindingInput, 'transform'> {
 /** A deployment without problems. */
 interface Prepared extends Pick<Outcome, 'deployment' | 'workloads' | 'warnings'> {
   readonly lock: Outputs['lock'];
-  readonly held: readonly SecretKey[];
+  readonly decisions: Pick<GenerateResult, 'held' | 'tags' | 'encryptedClaims'>;
   /** Whether a pod names no namespace. kubectl rejects `--namespace` for objects in others. */
   readonly needsNamespace: boolean;
 }
@@ -286,29 +296,20 @@ async function prepare(
   const { values, former } = input;
   const { namespace = 'default' } = options;
   const problems = new Problems();
-  const named = {
-    ...options,
-    initializerImage: await initializerImageOf(context, options, values),
-  };
-  const read = readSources(input.files, problems.report);
-  const secrets = selectSecrets(read, { ...options, namespace }, problems);
-  const selected = selectWorkloads(secrets.sources, { ...options, namespace }, values, problems);
-  const pinned = await pinImages(context, selected, named, values, problems.report);
+  const image = await initializerImageOf(context, options, values);
+  const adapted = await adapt(readSources(input.files, problems.report), options, input, problems);
+  const { held, externalSecrets, encryptedClaims, kubernetesMinor } = adapted;
+  const named = { ...options, initializerImage: image, externalSecrets };
+  const pinned = await pinImages(context, adapted.sources, named, values, problems.report);
   const { sources, images, initializerImage } = pinned;
+  const heldIds = problems.isEmpty ? await options.identifyHeld?.(held) : undefined;
   const settingsWith = (binding: BindingSettings): TransformSettings => ({
     images,
     entrypoints: pinned.entrypoints,
-    keyBroker: keyBrokerEndpoint(options, values),
-    commandLines: new Map(values.guests?.map((one) => [one.runtimeClass, one.commandLine])),
-    containerRuntime: options.containerRuntime ?? values.containerRuntime,
-    strict: options.strict === true,
-    mesh: options.mesh === true,
-    attestsGpus: values.gpus !== undefined,
-    application: options.application,
-    applicationCalls: options.applicationCalls,
-    formerMesh: former?.mesh,
-    formerHeld: Object.values(former?.workloads ?? {}).flatMap((one) => one.importedSecrets ?? []),
-    kubernetesMinor: options.kubernetes === undefined ? undefined : minorOf(options.kubernetes),
+    ...commonSettings(options, input),
+    externalSecrets,
+    heldIds,
+    kubernetesMinor,
     coordinator: {
       endpoints: endpointsIn(options) ?? values.coordinatorEndpoints,
       ...(binding.approvers ? simulatedRoots(values) : { referenceValues: values.coordinators }),
@@ -332,7 +333,7 @@ async function prepare(
   problems.throwIfAny(locate);
   const warnings = [
     ...warningsOf(deployment, values, initializerImage, former),
-    ...secrets.warnings,
+    ...adapted.warnings,
     ...findings.lines,
     ...applyNotes(deployment, values, former, options),
     ...workloads.flatMap(({ machine }) => machine.warnings),
@@ -343,8 +344,32 @@ async function prepare(
     workloads,
     warnings,
     lock: pinned.lock,
-    held: secretKeysIn(sources, namespace, () => undefined).filter(({ isHeld }) => isHeld),
+    decisions: { held, tags: pinned.tags, encryptedClaims },
     needsNamespace: findings.needsNamespace,
+  };
+}
+
+/** The settings that do not depend on the deployment's files. */
+function commonSettings(
+  options: GenerateOptions,
+  { values, former }: Input,
+): Partial<TransformSettings> {
+  const granted = Object.values(former?.workloads ?? {}).flatMap(
+    (one) => one.importedSecrets ?? [],
+  );
+  return {
+    keyBroker: keyBrokerEndpoint(options, values),
+    commandLines: new Map(values.guests?.map((one) => [one.runtimeClass, one.commandLine])),
+    containerRuntime: options.containerRuntime ?? values.containerRuntime,
+    strict: options.strict === true,
+    mesh: options.mesh === true,
+    attestsGpus: values.gpus !== undefined,
+    application: options.application,
+    applicationCalls: options.applicationCalls,
+    isApplied: options.isApplied,
+    allowsNoPods: options.allowsNoPods,
+    formerMesh: former?.mesh,
+    formerHeld: options.releasesHeld === true ? [] : granted,
   };
 }
 

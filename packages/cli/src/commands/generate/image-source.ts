@@ -11,6 +11,7 @@ import {
   PLACEHOLDER_IMAGE,
   withImages,
   withPlaceholder,
+  type HeldKeys,
   type Images,
   type KnownImages,
   type Report,
@@ -25,6 +26,7 @@ import {
   type WantedImage,
 } from '@witan/oci';
 import type { CommandContext } from '../../context.ts';
+import { CliError } from '../../errors.ts';
 import { exists, readText } from '../../files.ts';
 import {
   developmentRootsIn,
@@ -42,8 +44,15 @@ export interface ImageSourceOptions {
   readonly lock?: string;
   /** Looks up every tag in its registry, whatever the lock file has. */
   readonly resolveTags?: boolean;
+  /** The digest that the application has for each tag. It stays until `resolveTags`. */
+  readonly pinnedTags?: ReadonlyMap<string, string>;
   readonly initializerImage?: string | undefined;
   readonly namespace?: string;
+}
+
+interface PinOptions extends ImageSourceOptions {
+  /** Held Secrets that are not in the files. */
+  readonly externalSecrets?: readonly HeldKeys[];
 }
 
 /** A deployment with its images. */
@@ -55,6 +64,8 @@ export interface PinnedDeployment {
   readonly entrypoints?: Images;
   /** With its digest, if it had a tag that was resolved. */
   readonly initializerImage: string | undefined;
+  /** The digest of each tag that was pinned. */
+  readonly tags: ReadonlyMap<string, string>;
   /** The lock file, if it has to be written. */
   readonly lock: readonly OutputFile[];
 }
@@ -86,7 +97,7 @@ interface Lookup {
 export async function pinImages(
   { env }: CommandContext,
   given: readonly Source[],
-  options: ImageSourceOptions,
+  options: PinOptions,
   values: ReferenceValuesFile,
   report: Report,
 ): Promise<PinnedDeployment> {
@@ -108,10 +119,16 @@ export async function pinImages(
     ...uses.map(({ reference }) => reference),
     ...(own === undefined ? [] : [own]),
   ];
-  const answers = await pinTags(keepsTags ? [] : references, lookup, resolveTags, usesRegistries);
+  const kept = keptTags(references, lookup, options);
+  const open = keepsTags ? [] : references.filter((reference) => !kept.has(reference));
+  const answers = new Map([...kept, ...(await pinTags(open, lookup, resolveTags, usesRegistries))]);
+  const tags = new Map(
+    [...answers].filter((one): one is [string, string] => typeof one[1] === 'string'),
+  );
   const pinnedAs = (reference: string, place: string): string => {
-    const answer = answers.has(reference) ? answers.get(reference) : reference;
-    if (typeof answer === 'string') return answer;
+    if (!answers.has(reference)) return reference;
+    const answer = answers.get(reference);
+    if (typeof answer === 'string') return `${reference}@${answer}`;
     const fields = { path: place, expected: 'name@sha256:<64 hex digits>', found: reference };
     report(new KubernetesError('KUBERNETES_IMAGE_NOT_PINNED', fields, answer));
     return PLACEHOLDER_IMAGE;
@@ -131,13 +148,14 @@ export async function pinImages(
   return {
     ...configured,
     initializerImage,
+    tags,
     lock: isKept && after !== before ? [{ path, bytes: utf8(after) }] : [],
   };
 }
 
 /**
  * @param mayAsk whether tags that no file lists are looked up in registries
- * @returns for each tag, its reference with the digest, or why the lookup failed if there was one
+ * @returns for each tag, its digest, or why the lookup failed if there was one
  */
 async function pinTags(
   references: readonly string[],
@@ -155,12 +173,37 @@ async function pinTags(
     lock.setTag(reference, digest);
     return digest;
   });
-  return new Map(
-    tags.map((tag) => {
-      const answer = listed(tag) ?? answers.get(tag);
-      return [tag, typeof answer === 'string' ? `${tag}@${answer}` : answer];
-    }),
-  );
+  return new Map(tags.map((tag) => [tag, listed(tag) ?? answers.get(tag)]));
+}
+
+/**
+ * The tags that keep the application's digest, so that no registry chooses the code (I13).
+ *
+ * @throws CliError CLI_TAG_MOVED
+ */
+function keptTags(
+  references: readonly string[],
+  { lock, known }: Lookup,
+  {
+    pinnedTags,
+    resolveTags,
+    imageConfigurations = '',
+    lock: lockPath = LOCK_FILE,
+  }: ImageSourceOptions,
+): ReadonlyMap<string, string> {
+  const kept = new Map<string, string>();
+  for (const image of resolveTags === true ? [] : references) {
+    const expected = pinnedTags?.get(image);
+    if (expected === undefined) continue;
+    const configured = known?.digestOfTag(image);
+    const found = configured ?? lock.digestOfTag(image) ?? expected;
+    if (found !== expected) {
+      const path = configured === undefined ? lockPath : imageConfigurations;
+      throw new CliError('CLI_TAG_MOVED', { fields: { image, path, expected, found } });
+    }
+    kept.set(image, expected);
+  }
+  return kept;
 }
 
 /** Replaces an unreadable image with a placeholder, so that the rest of its pod is checked. */
@@ -201,10 +244,10 @@ function withAnswers(
 /** A container without a command needs its image's to get a held variable, on any hardware. */
 async function readEntrypoints(
   sources: readonly Source[],
-  { namespace = 'default', imageConfigurations }: ImageSourceOptions,
+  { namespace = 'default', imageConfigurations, externalSecrets }: PinOptions,
   lookup: Lookup,
 ): Promise<Pick<PinnedDeployment, 'sources' | 'images' | 'entrypoints'>> {
-  const references = imagesForLauncher(sources, namespace);
+  const references = imagesForLauncher(sources, namespace, externalSecrets);
   if (references.length === 0) return { sources, images: undefined };
   const known = await readKnown(imageConfigurations);
   const wanted = references

@@ -1,10 +1,11 @@
 /** Grants a workload its derived and imported secrets. */
+import { createHash } from 'node:crypto';
 import { isObject } from '@witan/core';
 import { isLabel } from '@witan/manifest';
 import { annotation, readNames } from '../../annotations.ts';
 import { invalid } from '../../fields.ts';
 import type { Injector } from '../injector.ts';
-import { importedFiles } from '../volumes/pinned-contents.ts';
+import { importedFiles, type PinnedContents } from '../volumes/pinned-contents.ts';
 
 /** The names of a workload's secrets. */
 export interface SecretsSummary {
@@ -33,9 +34,15 @@ const IMPORTED = annotation('witan.dev/imported-secrets', (found, pod) => {
 /** A derived secret keeps the version and the kind that it has in the active manifest. */
 export const secrets: Injector<SecretsSummary> = {
   annotations: [DERIVED, IMPORTED],
+  inject({ measured, settings: { heldIds } }) {
+    const ids = heldNames(measured.contents)
+      .filter((name) => heldIds?.has(name))
+      .map((name) => [name, heldIds?.get(name)]);
+    if (ids.length === 0) return;
+    measured['heldValues'] = createHash('sha256').update(JSON.stringify(ids)).digest('hex');
+  },
   summarize({ requested, measured }) {
-    const held = new Set([...importedFiles(measured.contents).values()].flat().toSorted());
-    const importedSecrets = [...(requested(IMPORTED) ?? []), ...held];
+    const importedSecrets = [...(requested(IMPORTED) ?? []), ...heldNames(measured.contents)];
     return { secrets: [], textSecrets: [], ...requested(DERIVED), importedSecrets };
   },
   manifestFields({ secrets: names, textSecrets, importedSecrets }, former) {
@@ -47,3 +54,7 @@ export const secrets: Injector<SecretsSummary> = {
     return { secrets: grants, ...(importedSecrets.length > 0 && { importedSecrets }) };
   },
 };
+
+function heldNames(contents: PinnedContents | undefined): readonly string[] {
+  return [...new Set([...importedFiles(contents).values()].flat())].toSorted();
+}

@@ -9,9 +9,10 @@ import { numberIn } from '../../policy/container/security.ts';
 import { asMillis } from '../../objects/quantity.ts';
 import type { PodDraft } from '../injector.ts';
 
-const SHARED_MODES: readonly string[] = ['ReadWriteMany', 'ReadOnlyMany'];
+/** Access modes with which several nodes use a claim. */
+export const SHARED_MODES: readonly string[] = ['ReadWriteMany', 'ReadOnlyMany'];
 /** The smallest disk that the sidecar formats. */
-const DISK_MIB_MIN = 128;
+export const DISK_MIB_MIN = 128;
 const ONE_POD = 'a StatefulSet with volumeClaimTemplates gives each replica its own volume';
 
 /** The claims that the guest encrypts, by the names of their volumes. */
@@ -68,11 +69,16 @@ export function convertClaim(pod: PodDraft, name: string): void {
     throw invalid(mode, 'ReadWriteOnce or ReadWriteOncePod; pods cannot share an encrypted volume');
   }
   // Only a warning, because many storage classes round the size up.
-  const size = field(mapIn(mapIn(spec, 'resources'), 'requests'), 'storage');
-  if (size !== undefined && asMillis(size) / 1000 < DISK_MIB_MIN * 2 ** 20) {
+  if (isTooSmall(spec)) {
     pod.warnings.push(`encrypted volume ${name} needs at least ${DISK_MIB_MIN}Mi of storage`);
   }
   Object.assign(spec.value, { volumeMode: 'Block' });
+}
+
+/** Whether the specification of a claim requests less than the sidecar can format. */
+export function isTooSmall(spec: Located<Fields>): boolean {
+  const size = field(mapIn(mapIn(spec, 'resources'), 'requests'), 'storage');
+  return size !== undefined && asMillis(size) / 1000 < DISK_MIB_MIN * 2 ** 20;
 }
 
 /** The claim template of a StatefulSet with this name. */
