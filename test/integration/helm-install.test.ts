@@ -1,6 +1,6 @@
 /** What `witan helm` asks of Helm and of a real API server, before and after it signs. */
 import { randomBytes } from 'node:crypto';
-import { dirname } from 'node:path';
+import { mkdirSync, symlinkSync } from 'node:fs';
 import { INITDATA_ANNOTATION } from '@witan/manifest';
 import { skipUnless } from '@witan/testkit/needs';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
@@ -16,8 +16,6 @@ import { ApiServer, isInstalled } from '../../packages/kubernetes/test/support/a
 
 const absent = ['kube-apiserver', 'etcd', 'kubectl', 'helm'].filter((one) => !isInstalled(one));
 const needed = skipUnless(absent.length === 0, `not installed: ${absent.join(', ')}`);
-const HELM_3 = process.env['WITAN_TEST_HELM3'];
-const PATH = process.env['PATH'] ?? '';
 
 let server: ApiServer;
 
@@ -52,9 +50,10 @@ class Release {
   readonly notes: readonly string[];
   readonly namespace = `test-${randomBytes(4).toString('hex')}`;
 
-  constructor(path: string = PATH, flags: readonly string[] = []) {
+  constructor(program: string = 'helm', flags: readonly string[] = []) {
     const { directory: scratch } = server;
-    const env = { PATH: path, HOME: scratch, KUBECONFIG: `${scratch}/kubeconfig` };
+    const PATH = `${scratch}/bin/${program}:${process.env['PATH']}`;
+    const env = { PATH, HOME: scratch, KUBECONFIG: `${scratch}/kubeconfig` };
     const { context, notes } = surroundings(env);
     const session = { steps: new Steps(context, 200_000) };
     const helm = new Helm(context, 'shop', this.namespace, scratch);
@@ -98,9 +97,9 @@ const failure = (code: string, found: string): object => ({
   fields: { found: expect.stringContaining(found) as string },
 });
 
-function installationTests(path: string, index: number): void {
+function installationTests(program: string, index: number): void {
   it('replaces a port, the type of a volume and the source of a variable', async () => {
-    const release = new Release(path).with();
+    const release = new Release(program).with();
     const service = (port: number): object =>
       object('Service', 'web', {
         spec: { type: 'NodePort', ports: [{ name: 'http', port, nodePort: 30_080 + index }] },
@@ -115,8 +114,31 @@ function installationTests(path: string, index: number): void {
     expect(release.notes.join('')).not.toContain('Warning');
   });
 
+  it('refuses a change of an immutable field before Helm applies anything', async () => {
+    const release = new Release(program).with();
+    const requests = { storage: '1Gi' };
+    const { spec } = deployment() as { spec: object };
+    const fixed = (name: string): readonly object[] => {
+      const claim = {
+        accessModes: ['ReadWriteOnce'],
+        resources: { requests },
+        storageClassName: name,
+      };
+      const volumeClaimTemplates = [{ metadata: { name: 'data' }, spec: claim }];
+      return [
+        object('StatefulSet apps/v1', 'db', { spec: { ...spec, volumeClaimTemplates } }),
+        object('PersistentVolumeClaim', 'data', { spec: claim }),
+        object('Secret', 'key', { immutable: true, stringData: { name } }),
+      ];
+    };
+    await release.install(fixed('a'));
+    expect(await release.preview(...fixed('a'))).toBe(true);
+    for (const one of fixed('b'))
+      await expect(release.preview(one)).rejects.toThrow('would reject');
+  });
+
   it('installs a release just below the limit, and refuses one above it', async () => {
-    const release = new Release(path).with();
+    const release = new Release(program).with();
     const data = (bytes: number): object =>
       object('ConfigMap', 'data', { binaryData: { a: randomBytes(bytes).toString('base64') } });
     await release.install([data(750_000)]);
@@ -126,7 +148,7 @@ function installationTests(path: string, index: number): void {
   });
 
   it('stores any text as values and notes, also without objects', async () => {
-    const release = new Release(path).with();
+    const release = new Release(program).with();
     const text = `${String.fromCodePoint(...Array.from({ length: 256 }).keys())}\u2028\uFFFF😀{{`;
     await release.install([], { config: { text }, defaults: { usual: text }, notes: '{{ a }}' });
     const values = await release.job.helm.json(['get', 'values', 'shop', '--all']);
@@ -135,7 +157,7 @@ function installationTests(path: string, index: number): void {
   });
 
   it('creates all kinds in crds, but only after the checks', async () => {
-    const release = new Release(path).with(object('ConfigMap', 'foreign'));
+    const release = new Release(program).with(object('ConfigMap', 'foreign'));
     const group = `${release.namespace}.example.com`;
     const schema = { openAPIV3Schema: { type: 'object' } };
     const versions = [{ name: 'v1', served: true, storage: true, schema }];
@@ -162,8 +184,8 @@ function installationTests(path: string, index: number): void {
   });
 
   it.each(['upgrade', 'rollback', 'uninstall'])('checks the flags of %s', async (verb) => {
-    await checkFlags(new Release(path, ['--no-hooks']).job, verb);
-    await expect(checkFlags(new Release(path, ['--no-hook']).job, verb)).rejects.toMatchObject(
+    await checkFlags(new Release(program, ['--no-hooks']).job, verb);
+    await expect(checkFlags(new Release(program, ['--no-hook']).job, verb)).rejects.toMatchObject(
       failure('CLI_HELM_FAILED', 'unknown flag'),
     );
   });
@@ -176,10 +198,15 @@ describe('a release', { ...needed, timeout: 280_000 }, () => {
   }, 240_000);
   afterAll(() => server.stop());
 
-  describe('with Helm', () => installationTests(PATH, 0));
-  describe('with Helm 3', skipUnless(HELM_3 !== undefined, 'WITAN_TEST_HELM3 is not set'), () =>
-    installationTests(`${dirname(HELM_3 ?? '')}:${PATH}`, 1),
-  );
+  describe('with Helm', () => installationTests('helm', 0));
+  describe('with Helm 3', skipUnless(isInstalled('helm3'), 'not installed: helm3'), () => {
+    beforeAll(() => {
+      const directory = `${server.directory}/bin/helm3`;
+      mkdirSync(directory, { recursive: true });
+      symlinkSync(server.run('sh', ['-c', 'command -v helm3']).stdout.trim(), `${directory}/helm`);
+    });
+    installationTests('helm3', 1);
+  });
 
   it('has no pods in crds', async () => {
     const definitions = filesOf([deployment()]);

@@ -87,6 +87,7 @@ describe('the installed package', () => {
     for (const program of ['witan', 'witan-coordinator', 'witan-initializer']) {
       expect(succeed(join(installed, '.bin', program), ['--help'])).toContain(`Usage: ${program}`);
     }
+    expect(succeed(join(installed, '.bin/witan-helm'), ['--help'])).toContain('Usage: witan helm');
     const notices = readFileSync(join(installed, 'witan/dist/THIRD-PARTY-NOTICES.txt'), 'utf8');
     expect(notices).toMatch(/^@grpc\/grpc-js \S+ \(Apache-2\.0\)$/m);
   });

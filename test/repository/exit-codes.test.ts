@@ -31,7 +31,9 @@ const declarations = new Declarations(
 function actionOf(argv: readonly string[]): string {
   const stderr = (text: string): void => expect.fail(text);
   const selection = parse(argv, { stdout: stderr, stderr, extraCommands });
-  return typeof selection === 'number' ? '' : selection.details.run.toString();
+  return typeof selection === 'number' || 'forHelm' in selection
+    ? ''
+    : selection.details.run.toString();
 }
 
 function codesOf(source: string): readonly number[] {

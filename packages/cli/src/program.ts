@@ -7,6 +7,7 @@ import {
   type Flags,
   type Ports,
 } from './commands/define.ts';
+import { routeHelm, type HelmCall } from './commands/helm/route.ts';
 import { COMMANDS } from './commands/index.ts';
 import { versionLine } from './commands/version/command.ts';
 import { EXIT, exitCodesHelp } from './exit-codes.ts';
@@ -18,6 +19,7 @@ import { OUTPUT_FORMATS } from './output/output-formats.ts';
 export interface ProgramOptions extends Ports {
   readonly stdout: (text: string) => void;
   readonly stderr: (text: string) => void;
+  readonly env?: Readonly<Record<string, string | undefined>>;
   /** Commands that only development has. */
   readonly extraCommands?: readonly Definition[];
 }
@@ -33,16 +35,27 @@ const OUTPUT: Flags = {
   '--json': 'alias for --output json',
 };
 
+const OTHER_HELM_COMMANDS =
+  'Commands that change no release, such as list, go to Helm; most plugins do not.\n' +
+  'See docs/deploy/helm-compatibility.md.';
+
 /** @returns an exit code if the parser has printed the help, the version or a usage error */
-export function parse(argv: readonly string[], options: ProgramOptions): Selection | number {
+export function parse(
+  argv: readonly string[],
+  options: ProgramOptions,
+): Selection | HelmCall | number {
   let result: Selection | number = EXIT.ok;
   const program = createProgram(options, (selection) => {
     result = selection;
   });
+  const helm = program.commands.find((one) => one.name() === 'helm' && argv[0] === 'helm');
   // There, --version names the version of a chart.
-  if (argv[0] === 'helm') program.enablePositionalOptions();
+  if (helm) program.enablePositionalOptions();
+  helm?.addHelpText('after', `\n${OTHER_HELM_COMMANDS}`).showHelpAfterError(OTHER_HELM_COMMANDS);
   try {
-    program.parse(argv, { from: 'user' });
+    const route = helm && routeHelm(argv.slice(1), helm, options.env ?? {});
+    if (route && 'forHelm' in route) return route;
+    program.parse(route ? ['helm', ...route.own] : argv, { from: 'user' });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     return error.exitCode === 0 ? EXIT.ok : EXIT.usage;

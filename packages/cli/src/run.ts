@@ -27,5 +27,7 @@ export interface RunOptions extends ProgramOptions {
 export async function run(options: RunOptions): Promise<number> {
   const selection = parse(options.argv, options);
   if (typeof selection === 'number') return selection;
+  if ('forHelm' in selection)
+    return await (await import('./commands/helm/pass-through.ts')).passThrough(selection, options);
   return await (await import('./perform.ts')).perform(selection, options);
 }

@@ -46,6 +46,10 @@ const TAKEN = /\(AlreadyExists\)|is already allocated|range is full|exceeded quo
 /** The chart's `crds` directory may define the kind. If not, Helm's dry run fails. */
 const NO_KIND = /no matches for kind|^ensure CRDs are installed first/;
 const NOT_ADMITTED = /is forbidden: |denied (?:the )?request/;
+const IMMUTABLE = /is immutable|updates to statefulset spec|may not change|cannot change roleRef/;
+const NOT_RESIZABLE = /can not be less than|pvc can be resized/;
+/** kubectl names the object in such a line if several of its fields follow. */
+const HEADING = /is invalid: *$/;
 const DRY_RUN = ['--dry-run=server', '--filename=-'];
 
 /** The flags of `kubectl apply`. */
@@ -140,7 +144,10 @@ async function rejections(
   const updated = apply.filter((object) => !recreate.includes(object));
   const ofObjects =
     mode.isForHelm === true
-      ? await rejectedCreations(steps, dryRun, { apply, recreate })
+      ? [
+          ...(await rejectedCreations(steps, dryRun, { apply, recreate })),
+          ...(await immutableChanges(dryRun, updated)),
+        ]
       : [
           ...(await dryRun('apply', updated.map(withoutRecreate))).errors,
           ...(await dryRun('create', recreate.map(renamed))).errors,
@@ -172,6 +179,18 @@ async function rejectedCreations(
   if (ofNew.some((line) => !NO_ACCOUNT.test(line))) return errors;
   steps.noteOnce(`Warning: Kubernetes may refuse an object: ${errors.join('\n')}`);
   return [];
+}
+
+/** Helm would stop halfway at these, however it merges, and also if it replaces objects. */
+async function immutableChanges(
+  dryRun: DryRun,
+  objects: readonly KubeObject[],
+): Promise<readonly string[]> {
+  const { errors } = await dryRun('apply', objects, '--validate=false', '--field-manager=helm');
+  const heading = errors.find((line) => HEADING.test(line)) ?? '';
+  return errors
+    .filter((line) => IMMUTABLE.test(line) || NOT_RESIZABLE.test(line))
+    .map((line) => line.replace(/^\* /, () => heading));
 }
 
 /** Other refusals are warnings, because quotas and policies can treat a controller differently. */

@@ -1,5 +1,9 @@
 /** Sorts the arguments that `witan helm` passes on by the run of Helm that needs them. */
 import { wrongOption } from '../../errors.ts';
+import { DRY_RUN_MODES, hasValue, IDLE_MODES, OFF, ON, REPLACED, SHORT } from './flag-sets.ts';
+import { SHARED_SWITCHES, SOURCE_SWITCHES, SOURCE_WITH_VALUE, VALUE_FLAGS } from './flag-sets.ts';
+
+export { VALUE_FLAGS };
 
 /** One of Helm's flags, under its long name if it is known. */
 export interface Flag {
@@ -12,40 +16,6 @@ export interface HelmArguments {
   readonly operands: readonly string[];
   readonly flags: readonly Flag[];
 }
-
-const words = (text: string): ReadonlySet<string> => new Set(text.trim().split(/\s+/));
-
-/** Flags that supply values. */
-export const VALUE_FLAGS: ReadonlySet<string> = words(`
-  --values --set --set-file --set-json --set-literal --set-string`);
-/** Flags that find or render the chart, and have a value. */
-const SOURCE_WITH_VALUE = words(`
-  --version --repo --username --password --ca-file --cert-file --key-file --keyring
-  --post-renderer --post-renderer-args --registry-config --repository-cache --repository-config
-  --content-cache`);
-const SOURCE_SWITCHES = words(`
-  --devel --verify --dependency-update --insecure-skip-tls-verify --pass-credentials --plain-http
-  --enable-dns --render-subchart-notes --skip-schema-validation`);
-/** Flags that both a rendering and an installation need. */
-const SHARED_SWITCHES = words('--take-ownership --disable-openapi-validation');
-/** Flags whose effect `witan helm` provides itself. */
-const REPLACED = words(`
-  --install --reuse-values --reset-values --reset-then-reuse-values --hide-secret
-  --create-namespace --replace --dry-run`);
-const OTHERS_WITH_VALUE = words(`
-  --description --history-max --labels --cascade --filter --burst-limit --qps --color --colour
-  --name-template`);
-/** The spellings of Go's `strconv.ParseBool`, and the modes of `--dry-run` and `--wait`. */
-const ON = words('1 t T true TRUE True');
-const OFF = words('0 f F false FALSE False');
-const DRY_RUN_MODES = words('none client server');
-const IDLE_MODES = words('none hookOnly');
-const SHORT: Readonly<Record<string, string>> = {
-  '-f': '--values',
-  '-i': '--install',
-  '-l': '--labels',
-  '-g': '--generate-name',
-};
 
 /**
  * An unknown flag is passed on as a switch, so its value has to follow an equals sign.
@@ -78,10 +48,6 @@ export function parseArguments(argv: readonly string[], verb: string): HelmArgum
     flags.push({ name, ...(value !== undefined && { value }) });
   }
   return { operands, flags };
-}
-
-function hasValue(name: string): boolean {
-  return [VALUE_FLAGS, SOURCE_WITH_VALUE, OTHERS_WITH_VALUE].some((names) => names.has(name));
 }
 
 /** Helm never sees these switches, so it cannot refuse a wrong value. */

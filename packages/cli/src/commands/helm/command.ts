@@ -91,11 +91,13 @@ export const HELM_COMMANDS: readonly Definition[] = [
       ...CONFIG_DIR,
     },
     notes: HELM_NOTES,
-    passThrough: '<release>',
+    passThrough: '<release...>',
     example: 'witan helm uninstall shop',
     exitCodes: UPDATE_CODES,
-    run: async (context) =>
-      (await import('./uninstall.ts')).helmUninstall(context, await invocationOf(context)),
+    run: async (context) => {
+      for (const one of (await import('./releases.ts')).byRelease(await invocationOf(context)))
+        await (await import('./uninstall.ts')).helmUninstall(context, one);
+    },
   }),
   command('helm test', {
     description: 'run the tests of a release',

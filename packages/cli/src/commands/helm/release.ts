@@ -73,7 +73,7 @@ export async function withRelease(
 ): Promise<void> {
   const given = parseArguments(argv, verb);
   const [release = ''] = given.operands;
-  if (!operands.counts.includes(given.operands.length) || !RELEASE_NAME.test(release)) {
+  if (!operands.counts.includes(given.operands.length) || !isReleaseName(release)) {
     const expected = `${operands.expected}; write the value of an unusual flag as --flag=VALUE`;
     const found = `${given.operands.length} arguments`;
     throw wrongOption({ option: `helm ${verb}`, expected, found });
@@ -107,6 +107,11 @@ export async function withRelease(
     await rm(scratch, { recursive: true, force: true });
     if (context.kubernetes !== outer.kubernetes) context.kubernetes.close();
   }
+}
+
+/** Whether Helm accepts the name. */
+export function isReleaseName(name: string): boolean {
+  return RELEASE_NAME.test(name);
 }
 
 /** Makes Helm, kubectl and the tunnels to the Coordinators use the same cluster. */

@@ -7,7 +7,7 @@ import { isObject, fieldsOf } from '@witan/core';
 import { CliError } from '../../errors.ts';
 import { isOn, renderingFlags, VALUE_FLAGS, type Flag, type HelmArguments } from './arguments.ts';
 import type { PrivateFiles } from './private-files.ts';
-import { withPipesRead } from './value-files.ts';
+import { assignmentsIn, withPipesRead } from './value-files.ts';
 
 /** Values of a chart. */
 export type ChartValues = Readonly<Record<string, unknown>>;
@@ -29,17 +29,21 @@ export interface Previous {
 /**
  * The flags for rendering. Pipes are read once, because the chart is rendered several times.
  *
- * @throws CliError CLI_HELM_VALUES_UNAVAILABLE, CLI_FILE_UNREADABLE
+ * @throws CliError CLI_HELM_VALUES_UNAVAILABLE, CLI_FILE_UNREADABLE, CLI_USAGE
  */
 export async function flagsWithValues(
   given: HelmArguments,
   previous: Previous | undefined,
   files: PrivateFiles,
 ): Promise<readonly Flag[]> {
-  const flags: Flag[] = [];
-  for (const values of reusedValues(given, previous))
-    flags.push({ name: '--values', value: await files.add(jsonForHelm(values)) });
-  return [...flags, ...(await withPipesRead(renderingFlags(given), files))];
+  const old = reusedInputs(given, previous);
+  if (old === undefined) return await withPipesRead(renderingFlags(given), files);
+  const { config, flags } = withoutUnset(old.config, renderingFlags(given));
+  refuseDamaged(config, flags);
+  const reused: Flag[] = [];
+  for (const values of isOn(given, '--reuse-values') ? [old.defaults, config] : [config])
+    reused.push({ name: '--values', value: await files.add(jsonForHelm(values)) });
+  return [...reused, ...(await withPipesRead(flags, files))];
 }
 
 /**
@@ -58,16 +62,64 @@ export function reusesValues(given: HelmArguments): boolean {
   return isOn(given, '--reuse-values') || isOn(given, '--reset-then-reuse-values') || !hasOwn;
 }
 
-function reusedValues(
-  given: HelmArguments,
-  previous: Previous | undefined,
-): readonly ChartValues[] {
-  if (previous === undefined || !reusesValues(given)) return [];
-  const keepsDefaults = isOn(given, '--reuse-values');
-  if (!keepsDefaults && !previous.hasValues) return [];
+function reusedInputs(given: HelmArguments, previous: Previous | undefined): Inputs | undefined {
+  if (previous === undefined || !reusesValues(given)) return undefined;
+  if (!isOn(given, '--reuse-values') && !previous.hasValues) return undefined;
   if (previous.inputs === undefined) throw new CliError('CLI_HELM_VALUES_UNAVAILABLE');
-  const { config, defaults } = previous.inputs;
-  return keepsDefaults ? [defaults, config] : [config];
+  return previous.inputs;
+}
+
+/** `--set key=null` and an earlier value of that key cancel each other. */
+function withoutUnset(
+  earlier: ChartValues,
+  given: readonly Flag[],
+): { readonly config: ChartValues; readonly flags: readonly Flag[] } {
+  const config = structuredClone(earlier);
+  const unset = (key: string): boolean => {
+    const path = pathOf(key);
+    const last = path.pop() ?? '';
+    const parent = path.reduce((outer, name) => fieldsOf(ownValue(outer, name)), config);
+    return (ownValue(parent, last) ?? null) !== null && Reflect.deleteProperty(parent, last);
+  };
+  const flags = given.flatMap((flag) => {
+    const { name, value = '' } = flag;
+    if (name !== '--set' && (name !== '--set-json' || value.includes('"'))) return flag;
+    const kept = assignmentsIn(value).filter(
+      (one) => !(/^null$/i.test(one.value) && unset(one.key)),
+    );
+    const text = kept.map((one) => one.key + one.value + one.end).join('');
+    return text === '' ? [] : { name, value: text };
+  });
+  return { config, flags };
+}
+
+function ownValue(values: ChartValues, key: string): unknown {
+  return Object.hasOwn(values, key) ? values[key] : undefined;
+}
+
+/** The names in a key such as `a.b\.c=`. */
+function pathOf(key: string): string[] {
+  return (key.match(/(?:\\.|[^\\.=])+/gs) ?? []).map((one) => one.replaceAll(/\\(.)/gs, '$1'));
+}
+
+/**
+ * Helm reports values as JSON, where the bytes of a binary file that are not UTF-8 become U+FFFD.
+ * Reusing such a value would replace a key store with a damaged one (I16).
+ */
+function refuseDamaged(config: ChartValues, flags: readonly Flag[]): void {
+  const assigned = flags
+    .flatMap(({ name, value = '' }) => (name.startsWith('--set') ? assignmentsIn(value) : []))
+    .map(({ key }) => pathOf(key).join('.'));
+  const visit = (value: unknown, path: string): void => {
+    if (assigned.includes(path)) return;
+    if (Array.isArray(value)) for (const [at, one] of value.entries()) visit(one, `${path}[${at}]`);
+    else if (isObject(value))
+      for (const [key, one] of Object.entries(value)) visit(one, path ? `${path}.${key}` : key);
+    if (typeof value !== 'string' || !value.includes('\uFFFD')) return;
+    const message = 'Helm cannot reuse a value that is not UTF-8; pass it again with --set-file';
+    throw new CliError('CLI_USAGE', message, { fields: { path } });
+  };
+  visit(config, '');
 }
 
 /**
@@ -82,7 +134,8 @@ export function valuesToStore(
   const old = previous?.inputs;
   if (old === undefined || !isOn(given, '--reuse-values') || isOn(given, '--reset-values'))
     return { config: rendered.config, defaults: rendered.defaults };
-  return { config: supplied(rendered.config, old.defaults, old.config), defaults: old.defaults };
+  const before = withoutUnset(old.config, given.flags).config;
+  return { config: supplied(rendered.config, old.defaults, before), defaults: old.defaults };
 }
 
 /** The values that differ from the defaults, or that were supplied before. */
@@ -91,7 +144,7 @@ function supplied(values: ChartValues, defaults: ChartValues, before: ChartValue
     const [usual, old] = [defaults[key], before[key]];
     if (isObject(value) && isObject(usual)) {
       const inner = supplied(value, usual, fieldsOf(old));
-      return Object.keys(inner).length > 0 ? [[key, inner] as const] : [];
+      return Object.keys(inner).length > 0 || old !== undefined ? [[key, inner] as const] : [];
     }
     return old === undefined && isDeepStrictEqual(value, usual) ? [] : [[key, value] as const];
   });
