@@ -63,7 +63,7 @@ describe('Helm', { ...needed, timeout: 120_000 }, () => {
 
   it('reuses no binary value that it has damaged (I16)', async () => {
     const config = { stores: [{ jks: '\uFFFD\0' }] };
-    await expect(valuesFor('--reuse-values', config)).rejects.toThrow('pass it again');
+    await expect(valuesFor('--reuse-values', config)).rejects.toThrow('not UTF-8');
     const again = await valuesFor('--reuse-values --set-file stores[0].jks=FILE', config);
     expect(again).toEqual({ stores: [{ jks: 'base: 1' }] });
   });

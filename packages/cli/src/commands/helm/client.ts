@@ -121,7 +121,13 @@ export class Helm {
       return { env, target: kubeContext === undefined ? [] : [`--kube-context=${kubeContext}`] };
     }
     const others = Object.entries(env).filter(([name]) => !name.startsWith('HELM_KUBE'));
-    return { env: { ...Object.fromEntries(others), KUBECONFIG: this.#kubeconfig }, target: [] };
+    // Neither the user's release storage nor the user's cache belongs to that server.
+    const own = {
+      KUBECONFIG: this.#kubeconfig,
+      KUBECACHEDIR: `${this.#kubeconfig}.cache`,
+      HELM_DRIVER: 'secret',
+    };
+    return { env: { ...Object.fromEntries(others), ...own }, target: [] };
   }
 }
 
