@@ -74,8 +74,12 @@ const USAGE_ERRORS = {
     'a guest without systemd, such as Kata’s GPU guests, cannot have encrypted volumes, and needs cgroup v2 for the mesh; remove witan.dev/encrypted-volumes, add the kernel parameter cgroup_no_v1=all, or use another runtime class',
   CLI_TAG_MOVED:
     'a local file gives an image tag another digest than the application has; correct or remove that entry, or pass --resolve-tags to look up the tags again',
+  CLI_HELD_VALUE_CONFLICT:
+    'a held value does not fit what the chart renders, so nothing was changed; set the value in the chart’s values, or pass --keep-secret or --replace-secret',
   CLI_HELD_VALUE_EXPOSED:
     'the chart copies a held value into an object that the host reads, so nothing was changed; make the chart take it from the Secret, or exclude that Secret in the --config file',
+  CLI_HELD_VALUE_NOT_ADOPTED:
+    'only Kubernetes has these generated values, and the host has seen them, so nothing was changed; pass --adopt to hold them as they are, or --replace-secret to generate new ones',
   CLI_HELM_LOOKUP_UNTRUSTED:
     'the chart takes these fields from the cluster, where the host chooses them, so nothing was signed; set them in the values, or check them with --dry-run and pass --trust-lookup',
   CLI_HELM_MISSING: 'cannot start Helm; install Helm 3.13 or later, and put it on PATH',
