@@ -6,7 +6,10 @@ import type {
   LogLeaf,
   Receipt,
   Transition,
+  Attachments,
+  ValueRef,
 } from '@witan/manifest';
+import { NO_TRANSITION } from '@witan/manifest';
 import type { Anchors } from './connection/anchors.ts';
 import {
   fetchLeaves,
@@ -61,6 +64,8 @@ import {
   type ShareSubmission,
   type SubmittedShare,
 } from './owner/recovery.ts';
+import { fetchDocuments, fetchValues, sendCandidates } from './owner/revisions.ts';
+import type { Candidate, ReadResult, SignedRequest } from './owner/revisions.ts';
 import type { CheckedState } from './responses/response-guard.ts';
 import { CallRunner, PIN, type Keep, type Operation } from './runner/call-runner.ts';
 import {
@@ -177,10 +182,22 @@ export interface Client extends PodClient {
   listVolumes(workload?: string): Promise<VolumeList>;
   /** Accepts a disk, or resets or erases a volume. Retries with the same request key. */
   changeVolume(request: ChangeVolumeRequest): Promise<void>;
-  /** Lists the names and versions of imported secrets. No call returns a value to an owner. */
+  /** Lists the names and versions of imported secrets. */
   listSecrets(): Promise<SecretList>;
   /** Sets or deletes imported secrets. Values are sent only to the cluster that is pinned. */
   changeSecrets(request: ChangeSecretsRequest): Promise<void>;
+  /** Documents of revisions, also proposed ones, for any one owner. Missing ones are left out. */
+  getDocuments(
+    owner: SignedRequest,
+    digests: readonly Sha256Hex[],
+  ): Promise<ReadonlyMap<Sha256Hex, Uint8Array>>;
+  /** Reads up to 256 values, with the update threshold or an approved `ReadAction`. Audited. */
+  readValues(owners: SignedRequest, refs: readonly ValueRef[]): Promise<ReadResult>;
+  /** Compares up to 256 values. Audited, and limited for fewer owners than the threshold. */
+  compareValues(
+    owners: SignedRequest,
+    candidates: readonly Candidate[],
+  ): Promise<readonly boolean[]>;
   /** Asks every endpoint for its own status, in parallel. */
   getStatus(): Promise<readonly EndpointStatus[]>;
   /** Attests every endpoint and checks the whole deployment. Stores the result if it passes. */
@@ -249,7 +266,10 @@ class CoordinatorClient extends PodCalls implements Client {
   setManifest(request: SetManifestRequest): Promise<SetManifestResult> {
     const requestKey = this.#calls.requestKey();
     return this.#change(
-      (attempt) => sendManifest(attempt, request, requestKey, this.#anchors, this.#settings),
+      async (attempt) => {
+        await this.#checkAttached(attempt, request, request.attachments);
+        return await sendManifest(attempt, request, requestKey, this.#anchors, this.#settings);
+      },
       { pins: true, manifestOf: ({ mark }) => ({ mark, manifest: request.manifest }) },
     );
   }
@@ -265,6 +285,8 @@ class CoordinatorClient extends PodCalls implements Client {
         const hasValues = request.action.change.action === 'set';
         await checkRecipient(attempt, { ...request, hasValues }, this.#anchors, this.#settings);
       }
+      if (request.action.kind === 'manifest')
+        await this.#checkAttached(attempt, request, request.action.attachments);
       return await sendApproval(attempt, request, requestKey, this.#anchors, this.#settings);
     });
   }
@@ -390,6 +412,28 @@ class CoordinatorClient extends PodCalls implements Client {
     });
   }
 
+  getDocuments(
+    owner: SignedRequest,
+    digests: readonly Sha256Hex[],
+  ): ReturnType<Client['getDocuments']> {
+    const { crypto } = this.#settings;
+    return this.#calls.runPinned((attempt) => fetchDocuments(attempt, owner, digests, crypto));
+  }
+
+  readValues(owners: SignedRequest, refs: readonly ValueRef[]): Promise<ReadResult> {
+    return this.#calls.run(async (attempt) => {
+      await checkRecipient(attempt, { ...owners, hasValues: true }, this.#anchors, this.#settings);
+      return await fetchValues(attempt, owners, refs, this.#settings.crypto);
+    });
+  }
+
+  compareValues(owners: SignedRequest, all: readonly Candidate[]): Promise<readonly boolean[]> {
+    return this.#calls.run(async (attempt) => {
+      await checkRecipient(attempt, { ...owners, hasValues: true }, this.#anchors, this.#settings);
+      return await sendCandidates(attempt, owners, all, this.#settings.crypto);
+    });
+  }
+
   async getStatus(): Promise<readonly EndpointStatus[]> {
     await this.#calls.recallOnce();
     return await this.#atEach(this.#calls.connector.endpoints, async (attempt) => ({
@@ -421,6 +465,16 @@ class CoordinatorClient extends PodCalls implements Client {
       await this.#calls.keep(states, true, settled.at(-1)?.deployment);
     }
     return outcome.report;
+  }
+
+  /** Nothing is pinned before the first manifest, so the attested replica then checks its owners. */
+  async #checkAttached(
+    attempt: Attempt,
+    { clusterId, previousTransition }: SetManifestRequest | ApproveRequest,
+    attachments: Attachments | undefined,
+  ): Promise<void> {
+    if (!attachments?.values.length || previousTransition === NO_TRANSITION) return;
+    await checkRecipient(attempt, { clusterId, hasValues: true }, this.#anchors, this.#settings);
   }
 
   /** Runs an operation once at each endpoint, in parallel. */

@@ -17,7 +17,7 @@ const ERRORS = {
     'another update was applied first; review it with witan history, then set the manifest again',
   CLIENT_REQUEST_REFUSED: 'the Coordinator rejected the request',
   CLIENT_CLUSTER_UNCONFIRMED:
-    'the cluster has recovered without its owners, so its manifest may be outdated; run witan cluster confirm before you import a secret',
+    'the cluster has recovered without its owners, so its manifest may be outdated; run witan cluster confirm before you import or read a secret',
   CLIENT_NOT_PINNED: 'secrets are sent only to a verified cluster; run witan verify first',
   CLIENT_NO_MANIFEST: 'the cluster has no manifest yet; set the first manifest with witan set',
   CLIENT_NOT_SERVED:

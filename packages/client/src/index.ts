@@ -80,6 +80,7 @@ export type {
   RootCertificates,
   RotationsAnswer,
 } from './owner/rotations.ts';
+export type { Candidate, ReadResult, SignedRequest } from './owner/revisions.ts';
 export type { RevocationsAnswer, RevokedIdentity } from './pod/revocations.ts';
 export {
   prepareSecrets,

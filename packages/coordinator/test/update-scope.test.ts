@@ -69,7 +69,7 @@ it.for([10, 100])('renews one of %d applications, and wakes only its peers', asy
 
 it('renews only the workloads that receive an imported secret', async () => {
   const { machine, outcome } = await chain(5);
-  const secrets = machine.secrets as typeof machine.secrets & { put(record: object): void };
+  const secrets = machine.secrets.table as unknown as { put(record: object): void };
   secrets.put({ name: 'w3', version: 1, value: utf8('value') });
   Object.assign(secrets, { revision: 7 });
   expect(await outcome()).toEqual({ woken: ['w3'], renewed: ['w3'] });

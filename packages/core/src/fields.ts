@@ -61,14 +61,41 @@ export function variant<Value extends { readonly kind: string }>(
   return { kind, ...struct({ kind: constant(kind), ...fields } as Fields<Value>) };
 }
 
+/** A member of a `union`. A value is written as the first member that fits it. */
+export interface Member<Value> {
+  readonly tag?: number;
+  readonly codec: Variant<Value>;
+  fits?(value: Value): boolean;
+}
+
+/** A released variant with one more optional field. Values that have it take this tag. */
+export function extension<Value, Name extends keyof Value>(
+  tag: number,
+  base: Variant<Value>,
+  name: Name,
+  added: Codec<Value[Name]>,
+): Member<Value> {
+  const codec: Variant<Value> = {
+    kind: base.kind,
+    write(writer, value) {
+      added.write(writer, value[name]);
+      base.write(writer, value);
+    },
+    read: (reader) => ({ [name]: added.read(reader), ...base.read(reader) }),
+  };
+  return { tag, codec, fits: (value) => value[name] !== undefined };
+}
+
 /** One of several variants, after its tag. A variant without a tag cannot be encoded. */
 export function union<Value extends { readonly kind: string }>(
-  variants: readonly { readonly tag?: number; readonly codec: Variant<Value> }[],
+  variants: readonly Member<Value>[],
   unknown: () => Error,
 ): Codec<Value> {
   return {
     write(writer, value) {
-      const found = variants.find(({ codec }) => codec.kind === value.kind);
+      const found = variants.find(
+        (one) => one.codec.kind === value.kind && one.fits?.(value) !== false,
+      );
       assert(found?.tag !== undefined, 'an encoded variant has a tag');
       found.codec.write(writer.u8(found.tag), value);
     },

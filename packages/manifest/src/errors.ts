@@ -83,6 +83,13 @@ const ERRORS = {
   CHANGE_OUT_OF_ORDER: 'recorded changes are out of order; do not trust the replica that sent them',
   RECOVERY_SIGNATURE_INVALID:
     'recovery has an invalid signature; do not trust the replica that sent it',
+  REVISION_CONTENT_MISSING:
+    'manifest refers to a revision that the cluster does not have; copy applications from the active manifest, or rerun the rollout',
+  REVISION_OF_OTHER_APPLICATION:
+    'manifest lists a revision under another application; copy applications from the active manifest',
+  REVISION_TOO_LARGE: 'revision exceeds a size limit; split the application',
+  SECRET_OF_OTHER_APPLICATION:
+    'another application already gives this secret a value; refer to that Secret, or use another name',
   SECRET_TOO_LARGE:
     'secret exceeds the size limit; store large data elsewhere, encrypted with an imported key',
   SEED_LINKS_TOO_MANY: 'too many seed rotations; do not trust the replica that sent it',

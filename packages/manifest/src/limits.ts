@@ -54,6 +54,14 @@ export const REVISIONS_MAX: number = 64;
 export const REVISION_ITEMS_MAX: number = 4096;
 /** Size of a revision record, or of one of its documents. */
 export const DOCUMENT_BYTES_MAX: number = 1024 * 1024;
+/** What each document or held value counts in addition to its size, for its objects in memory. */
+export const CONTENT_OVERHEAD_BYTES: number = 512;
+/** Total size of the documents and held values that one manifest update adds. */
+export const ATTACHMENTS_BYTES_MAX: number = 9 * 1024 * 1024;
+/** Values that one request reads or compares. */
+export const VALUES_PER_READ_MAX: number = 256;
+/** How long an owner may read values after the other owners have approved it. */
+export const READ_GRANT_HOURS: number = 8;
 /** The `mesh` section as JSON without whitespace, in bytes. */
 export const MESH_BYTES_MAX: number = 1024 * 1024;
 /** Items of one list in the `mesh` section, such as a workload's calls or a Service's members. */

@@ -57,6 +57,9 @@ export {
   type VolumeUsed,
 } from './state/commands/use-volume.ts';
 export type { SecretRecord, SecretsView } from './state/tables/secret-table.ts';
+export { findContent, findValue } from './state/revisions/content.ts';
+export { revisionsInUse, secretsOfPod } from './state/revisions/secrets.ts';
+export { isGranted, readNumber } from './state/commands/grant-read.ts';
 export { transitKeyOf } from './state/commands/transit-keys.ts';
 
 export { SLOTS_MAX, type ProposedAction } from '@witan/manifest';

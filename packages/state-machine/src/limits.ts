@@ -1,5 +1,9 @@
 /** Limits of the replicated state. Each unit is in the name or the comment. */
-import { MANIFEST_BYTES_MAX, RECOVERY_HEADER_BYTES_MAX } from '@witan/manifest';
+import {
+  ATTACHMENTS_BYTES_MAX,
+  MANIFEST_BYTES_MAX,
+  RECOVERY_HEADER_BYTES_MAX,
+} from '@witan/manifest';
 
 /** Length of a request key in bytes. */
 export const REQUEST_KEY_BYTES: number = 16;
@@ -45,12 +49,20 @@ export const SECRET_NAME_BYTES_MAX: number = 63;
 /** Number of pending proposals that one owner may have open. */
 export const PROPOSALS_PER_OWNER_MAX: number = 2;
 /**
- * Total size of the manifests in pending proposals, equal to the most that the first release can
- * store. Each owner gets an equal share.
+ * Total size of the manifests and attachments in pending proposals, equal to the most that the
+ * first release can store. Each owner gets an equal share.
  */
 export const PROPOSALS_BYTES_MAX: number = 128 * 1024 * 1024;
 /** Number of proposals from which one owner may withdraw under one manifest. */
 export const WITHDRAWALS_PER_OWNER_MAX: number = 16;
+/** Total size of the documents and held values of all revisions. */
+export const REVISIONS_BYTES_MAX: number = 128 * 1024 * 1024;
+/** Further room for updates that remove workloads, which may add a revision to record that. */
+export const REVISIONS_RESERVE_BYTES: number = 16 * 1024 * 1024;
+/** Number of values that single owners were allowed to read. The oldest grant is evicted first. */
+export const READ_GRANTS_MAX: number = 4096;
+/** Wrong guesses at values that one owner may make under one manifest. */
+export const COMPARISON_MISSES_MAX: number = 64;
 /** Length of an encrypted volume's key. */
 export const VOLUME_KEY_BYTES: number = 32;
 /** Number of volume names in the lifetime of a cluster, including erased volumes. */
@@ -66,9 +78,10 @@ export const WORKLOAD_NAME_BYTES_MAX: number = 63;
 /** Length of each string in a result. */
 export const RESULT_TEXT_CHARACTERS_MAX: number = 160;
 /**
- * Size of a command: a manifest, 64 approvals, two certificates, a recovery header and overhead.
+ * Size of a command: a manifest with its attachments, 64 approvals, two certificates, a recovery
+ * header and overhead.
  */
 export const COMMAND_BYTES_MAX: number =
-  MANIFEST_BYTES_MAX + 256 * 1024 + RECOVERY_HEADER_BYTES_MAX;
+  MANIFEST_BYTES_MAX + ATTACHMENTS_BYTES_MAX + 256 * 1024 + RECOVERY_HEADER_BYTES_MAX;
 /** Size of a snapshot. */
 export const SNAPSHOT_BYTES_MAX: number = 512 * 1024 * 1024;

@@ -62,6 +62,8 @@ import type { InitialState, SnapshotOptions, StateMachineOptions } from './state
 import { RequestTable } from './state/tables/request-table.ts';
 import { isRemembered, type CommandResult, type IssuedIdentity } from './state/results.ts';
 import type { Revocation } from './state/tables/revocations.ts';
+import { CurrentSecrets } from './state/revisions/secrets.ts';
+import { REVISIONS } from './state/tables/revision-table.ts';
 import type { RotationsView } from './state/tables/rotations.ts';
 import { Sections } from './encoding/sections.ts';
 import { refuseUnapproved, type SetManifestCommand } from './state/commands/set-manifest.ts';
@@ -74,6 +76,8 @@ import type { RequestKey } from './encoding/request-key.ts';
 export class StateMachine implements StateView {
   readonly clusterId: ClusterId;
   readonly epoch: Epoch;
+  readonly revisions: StateView['revisions'];
+  readonly secrets: CurrentSecrets;
   readonly #unrenewed: UnrenewedCertificates = new UnrenewedCertificates(this);
   readonly #parts: Parts & MutableState;
   readonly #options: StateMachineOptions;
@@ -88,6 +92,8 @@ export class StateMachine implements StateView {
     const { stateVersion = STATE_VERSION } = options;
     const volumes = parts.sections.table(VOLUMES);
     const secrets = parts.sections.table(SECRETS);
+    this.revisions = parts.sections.table(REVISIONS);
+    this.secrets = new CurrentSecrets(secrets, this.revisions);
     this.#parts = { ...parts, volumes, secrets, unrenewed: this.#unrenewed, stateVersion };
   }
 
@@ -250,10 +256,6 @@ export class StateMachine implements StateView {
 
   get volumes(): StateView['volumes'] {
     return this.#parts.volumes;
-  }
-
-  get secrets(): StateView['secrets'] {
-    return this.#parts.secrets;
   }
 
   get sections(): StateView['sections'] {

@@ -25,3 +25,4 @@ export {
 } from './support.ts';
 export { AuditLog } from '../src/state/tables/audit-log.ts';
 export { LeafWindow } from '../src/state/tables/leaf-window.ts';
+export * from './revisions.ts';

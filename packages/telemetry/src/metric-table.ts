@@ -146,6 +146,14 @@ export const METRICS = {
     kind: 'counter',
     help: "Owners' changes of imported secrets submitted through this replica.",
   },
+  revision_bytes: {
+    kind: 'gauge',
+    help: "Size of the applications' revisions in bytes, in steps of 64 KiB. The limit is 128 MiB.",
+  },
+  secret_read_grants: {
+    kind: 'counter',
+    help: 'Approvals to read values that were completed through this replica.',
+  },
   encrypted_volumes: {
     kind: 'gauge',
     help: 'Records of encrypted volumes, including erased ones.',

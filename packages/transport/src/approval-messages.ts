@@ -5,7 +5,12 @@
  */
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { fromHex, type Sha256Hex } from '@witan/core';
-import { changeMessage, type Approval, type ProposedAction } from '@witan/manifest';
+import {
+  changeMessage,
+  encodeAttachments,
+  type Approval,
+  type ProposedAction,
+} from '@witan/manifest';
 import type { ApprovalSchema, ApproveRequestSchema, WithdrawRequestSchema } from '@witan/protocol';
 
 /** One owner's approval of a change. */
@@ -29,6 +34,7 @@ export function approveMessage({
     previousTransition: fromHex(previousTransition),
     action: { action: changeMessage(action) },
     approval: approvalMessage(approval),
+    ...(action.kind === 'manifest' && { attachments: encodeAttachments(action.attachments) }),
   };
 }
 

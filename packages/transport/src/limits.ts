@@ -1,4 +1,5 @@
 /** Limits on the resources that a peer can consume, with their units and defaults. */
+import { ATTACHMENTS_BYTES_MAX } from '@witan/manifest';
 import type { Role } from './channel.ts';
 
 const MIB = 1024 * 1024;
@@ -9,6 +10,8 @@ export interface ConnectionLimits {
   readonly messageBytesMax: number;
   /** Replaces `messageBytesMax` for responses. */
   readonly responseBytesMax?: number;
+  /** Replaces it for the requests that carry a manifest's attachments. */
+  readonly updateBytesMax?: number;
   /** Maximum concurrent calls per connection; enforced by the server. */
   readonly concurrentCallsMax: number;
   /** Keepalive ping interval; 0 disables pings. */
@@ -78,6 +81,11 @@ const OTHER_CONNECTION: ConnectionLimits = {
 /** Credentials include up to 4 MiB of imported secrets. */
 const INITIALIZER_CONNECTION: ConnectionLimits = { ...OTHER_CONNECTION, responseBytesMax: 8 * MIB };
 
+const OWNER_CONNECTION: ConnectionLimits = {
+  ...OTHER_CONNECTION,
+  updateBytesMax: OTHER_CONNECTION.messageBytesMax + ATTACHMENTS_BYTES_MAX,
+};
+
 const EXCHANGE = { helloBytesMax: 64 * 1024, evidenceBytesMax: MIB } as const;
 
 /** Defaults of a server. */
@@ -97,12 +105,12 @@ export const SERVER_LIMITS: ServerLimits = {
   perRole: {
     replica: REPLICA_CONNECTION,
     initializer: INITIALIZER_CONNECTION,
-    client: { ...OTHER_CONNECTION, concurrentCallsMax: 4 },
+    client: { ...OWNER_CONNECTION, concurrentCallsMax: 4 },
   },
 };
 
 /** Defaults of an outgoing connection, by the role of this end. */
 export function clientLimits(role: Role): ClientLimits {
   if (role === 'initializer') return { ...EXCHANGE, ...INITIALIZER_CONNECTION };
-  return { ...EXCHANGE, ...(role === 'replica' ? REPLICA_CONNECTION : OTHER_CONNECTION) };
+  return { ...EXCHANGE, ...(role === 'replica' ? REPLICA_CONNECTION : OWNER_CONNECTION) };
 }

@@ -57,9 +57,19 @@ describe('a unary call', () => {
     expect(Buffer.compare(result, manifest)).toBe(0);
   });
 
+  it('may be larger only if it updates the manifest', async () => {
+    const answer = () => Promise.resolve({});
+    const { connection } = await userCalls({ setManifest: answer, checkManifest: answer });
+    const manifest = new Uint8Array(5 * 1024 * 1024);
+    await connection.unary(UserService.method.setManifest, { manifest });
+    await expect(
+      connection.unary(UserService.method.checkManifest, { manifest }),
+    ).rejects.toMatchObject({ status: 'RESOURCE_EXHAUSTED' });
+  });
+
   it('above the limit of the role is refused by the server', async () => {
     const { connection } = await userCalls({});
-    const manifest = new Uint8Array(5 * 1024 * 1024);
+    const manifest = new Uint8Array(14 * 1024 * 1024);
     const { fixture, connection: loose } = await userCalls({});
     const raised = await fixture.connect('client', { limits: { messageBytesMax: 1 << 24 } });
     await expect(raised.unary(UserService.method.setManifest, { manifest })).rejects.toMatchObject({

@@ -6,6 +6,8 @@ import {
   approvalBytes,
   changeTypeOf,
   diffManifests,
+  READ_CHANGE,
+  READ_GRANT_HOURS,
   rotationBytes,
   rotationText,
   secretChangeBytes,
@@ -14,6 +16,7 @@ import {
   volumeChangeBytes,
   volumeChangeText,
   volumeNameText,
+  type ReadAction,
   type RotationStep,
   type SecretChange,
   type SecretContent,
@@ -190,6 +193,28 @@ export function secretsChange(
     done: `${isSet ? 'Stored' : 'Deleted'} ${describeVersions(change.secrets)}`,
   });
   return { ...common, action, ...(isSet && { approveWith: ' with the value and --salt-file' }) };
+}
+
+/** @throws ClientError CLIENT_CLUSTER_UNCONFIRMED */
+export function readChange(deployment: SettledDeployment, action: ReadAction): Change {
+  if (deployment.unconfirmed) throw new ClientError('CLIENT_CLUSTER_UNCONFIRMED');
+  const { clusterId, epoch, transitionHash: previousTransition, manifest } = deployment;
+  const position = { clusterId, epoch, previousTransition };
+  const owner = manifest.owners.find(({ fingerprint }) => fingerprint === action.reader);
+  const rows = action.values.map(({ name, digest }) => {
+    const which = digest === undefined ? 'current value' : `stored value ${digest.slice(0, 8)}`;
+    return `  read        ${name}, ${which}\n`;
+  });
+  const done = `${owner?.name ?? action.reader} can read these values for ${READ_GRANT_HOURS} hours`;
+  const lines = `${rows.join('')}  effect      ${done}.\n`;
+  const content = READ_CHANGE.signedBytes(action, { ...position, slots: [] }, nodeCrypto);
+  return changeOf(position, content, {
+    action,
+    summary: `Approval to read secret values.\n${numberedText(position)}${lines}`,
+    note: lines,
+    json: { change: READ_CHANGE.summary(action, nodeCrypto) },
+    done,
+  });
 }
 
 function changeOf(

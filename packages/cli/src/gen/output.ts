@@ -213,7 +213,9 @@ export interface Output {
 
   readonly SecretDelete: Output['SecretSet'];
 
-  readonly SecretList: { readonly "ok": boolean; readonly "clusterId": string; readonly "secrets": readonly ({ readonly "name": string; readonly "state": "set" | "deleted" | "missing"; readonly "version": number; readonly "changedAtMs"?: number | undefined; readonly "workloads": readonly (string)[] })[] };
+  readonly SecretGet: { readonly "ok": boolean; readonly "clusterId": string; readonly "name": string; readonly "valueBase64": string };
+
+  readonly SecretList: { readonly "ok": boolean; readonly "clusterId": string; readonly "secrets": readonly ({ readonly "name": string; readonly "state": "set" | "deleted" | "missing"; readonly "version": number; readonly "changedAtMs"?: number | undefined; readonly "application"?: string | undefined; readonly "leftOver"?: boolean | undefined; readonly "workloads": readonly (string)[] })[] };
 
   readonly SecretSet: { readonly "ok": boolean; readonly "prepared"?: string | undefined; readonly "summary"?: string | undefined; readonly "owner"?: string | undefined; readonly "proposal"?: string | undefined; readonly "clusterId"?: string | undefined; readonly "change"?: string | undefined; readonly "secrets"?: readonly (Output['SecretVersion'])[] | undefined; readonly "inEffect"?: boolean | undefined; readonly "count"?: number | undefined; readonly "needed"?: number | undefined; readonly "approvedBy"?: readonly (string)[] | undefined };
 

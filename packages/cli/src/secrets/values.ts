@@ -18,6 +18,8 @@ import { requireUnusedInput } from '../stdio/streams.ts';
 export interface ValueOptions {
   /** A file with one value; `-` is standard input. */
   readonly fromFile?: string;
+  /** Accepts an empty file or input as that value. */
+  readonly allowEmpty?: boolean;
   /** Kubernetes files with Secrets. */
   readonly file?: readonly string[];
   /** The configuration file of `witan generate`, which marks Secrets as held. */
@@ -57,7 +59,7 @@ export async function readValues(
     if (name === undefined || second !== undefined) {
       throw missingOption({ option: '--file', expected: 'Kubernetes files, or one secret NAME' });
     }
-    return new Map([[name, await readValue(context, name, fromFile)]]);
+    return new Map([[name, await readValue(context, name, options)]]);
   }
   if (fromFile !== undefined) {
     throw wrongOption({ option: '--file', expected: 'no --from-file', found: 'both' });
@@ -71,7 +73,7 @@ export async function readValues(
 async function readValue(
   { askSecret, printer }: CommandContext,
   name: string,
-  path: string | undefined,
+  { fromFile: path, allowEmpty = false }: ValueOptions,
 ): Promise<Uint8Array> {
   let value: Uint8Array;
   if (path === undefined) requireUnusedInput('--from-file');
@@ -85,8 +87,9 @@ async function readValue(
     value = utf8(typed);
   }
   // An empty pipe usually means that the command before it has failed.
-  if (value.byteLength === 0) {
-    const message = 'the value is empty, so nothing was sent; check the file or pipe';
+  if (value.byteLength === 0 && !allowEmpty) {
+    const message =
+      'the value is empty, so nothing was sent; check the file or pipe, or pass --allow-empty';
     throw new CliError('CLI_USAGE', message, { fields: { name } });
   }
   const { checkSingleValue } = await import('./value-checks.ts');

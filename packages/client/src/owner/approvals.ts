@@ -1,12 +1,15 @@
 /** Submits and withdraws individual owner approvals, and lists pending changes. */
 import { fromHex, toHex, type ClusterId, type Sha256Hex } from '@witan/core';
 import {
+  decodeReadAction,
   isTransitionSignatureValid,
   secretChangeOfText,
   VOLUME_CHANGE_CHARS_MAX,
   type Approval,
+  type Attachments,
   type ChangeKind,
   type ProposedAction,
+  type ReadAction,
   type SecretChange,
   type ValidatedManifest,
 } from '@witan/manifest';
@@ -24,7 +27,12 @@ import { digestFromWire, plainText, transitionFromWire } from '../wire.ts';
 
 /** The change that an owner approves. The SDK takes a parsed manifest, and slots as strings. */
 export type ApprovedAction =
-  | { readonly kind: 'manifest'; readonly manifest: ValidatedManifest }
+  | {
+      readonly kind: 'manifest';
+      readonly manifest: ValidatedManifest;
+      /** Needed only with the first approval. */
+      readonly attachments?: Attachments | undefined;
+    }
   | { readonly kind: 'slots'; readonly number: number; readonly slots: readonly string[] }
   | ProposedAction<Exclude<ChangeKind, 'manifest' | 'slots'>>;
 
@@ -68,7 +76,8 @@ export interface PendingChange {
     | { readonly kind: 'rotation'; readonly number: number; readonly step: string }
     /** A change of an encrypted volume, as text. */
     | { readonly kind: 'volume'; readonly number: number; readonly change: string }
-    | { readonly kind: 'secrets'; readonly change: SecretChange };
+    | { readonly kind: 'secrets'; readonly change: SecretChange }
+    | ReadAction;
   /** Includes expired approvals. */
   readonly approvals: readonly { readonly owner: Sha256Hex; readonly expiresMs: number }[];
   readonly withdrawnBy: readonly Sha256Hex[];
@@ -122,7 +131,7 @@ export async function sendApproval(
 async function toSend(action: ApprovedAction): Promise<ProposedAction> {
   // The Coordinator validates the names of slots.
   if (action.kind !== 'manifest') return action as ProposedAction;
-  return { kind: 'manifest', manifest: await packManifest(action.manifest.bytes) };
+  return { ...action, manifest: await packManifest(action.manifest.bytes) };
 }
 
 /** The change that took effect is the one that was approved. */
@@ -213,6 +222,13 @@ const LISTINGS: {
     if (change !== undefined) return { kind: 'secrets', change };
     const fields = { part: 'proposal', expected: 'a change of secrets', found: plain(secrets) };
     throw new ClientError('CLIENT_ANSWER_MALFORMED', fields);
+  },
+  read({ read }) {
+    try {
+      return read.byteLength === 0 ? undefined : decodeReadAction(read);
+    } catch (error) {
+      throw new ClientError('CLIENT_ANSWER_MALFORMED', { part: 'proposal' }, error);
+    }
   },
   volume: ({ volume }) =>
     volume && {

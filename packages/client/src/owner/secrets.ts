@@ -32,6 +32,10 @@ export interface SecretStatus extends SecretVersion {
   readonly deleted: boolean;
   /** Time of the latest change in Unix milliseconds, by the leader's clock. */
   readonly changedAtMs: number;
+  /** The application whose current revision gives the value, if any. */
+  readonly application?: string;
+  /** True if a revision has left the value, and no current one defines the secret. */
+  readonly leftOver?: boolean;
 }
 
 /** The secrets that were ever set, and the state in which the last of them was read. */
@@ -83,13 +87,27 @@ export function prepareSecrets(
 /** @throws ClientError; RemoteError, TransportError */
 export async function fetchSecrets({ connection, timeoutMs }: Attempt): Promise<SecretList> {
   const secrets: SecretStatus[] = [];
+  let listedUnder: Sha256Hex | undefined;
   for (let page = 0; page < PAGES_MAX; page += 1) {
     const request = { skip: secrets.length };
     const wire = await connection.unary(SecretService.method.listSecrets, request, { timeoutMs });
     const { mark } = markFromWire(wire.highWaterMark);
-    for (const { name, version, deleted, timeMs } of wire.secrets) {
+    // A manifest update reorders the list.
+    if (secrets.length > 0 && mark.transitionHash !== listedUnder) {
+      secrets.length = 0;
+      continue;
+    }
+    listedUnder = mark.transitionHash;
+    for (const { name, version, deleted, timeMs, application, leftOver } of wire.secrets) {
       if (!isImportedName(name)) throw malformed('a secret name', plainText(name, 160));
-      secrets.push({ name, version: Number(version), deleted, changedAtMs: Number(timeMs) });
+      secrets.push({
+        name,
+        version: Number(version),
+        deleted,
+        changedAtMs: Number(timeMs),
+        ...(application !== '' && { application: plainText(application, 63) }),
+        ...(leftOver && { leftOver }),
+      });
     }
     if (!wire.hasMore) return { secrets: secrets.sort((a, b) => (a.name < b.name ? -1 : 1)), mark };
   }

@@ -1,9 +1,11 @@
 /** Sets a manifest, and verifies that the cluster recorded exactly that. */
 import { fromHex, type ClusterId, type Sha256Hex } from '@witan/core';
 import {
+  encodeAttachments,
   isTransitionSignatureValid,
   transitionHash,
   type Approval,
+  type Attachments,
   type HighWaterMark,
   type RecoveryHeader,
   type SignedTransition,
@@ -26,6 +28,8 @@ export interface SetManifestRequest {
   /** Hash of the transition that the change builds on; `NO_TRANSITION` for the first manifest. */
   readonly previousTransition: Sha256Hex;
   readonly manifest: ValidatedManifest;
+  /** The content of the manifest's revisions that the cluster does not have yet. */
+  readonly attachments?: Attachments | undefined;
   /** Signatures over `approvalBytes` of exactly this change. */
   readonly approvals: readonly Approval[];
 }
@@ -69,6 +73,7 @@ export async function sendManifest(
     {
       requestKey,
       manifest: await packManifest(manifest.bytes),
+      attachments: encodeAttachments(request.attachments),
       previousTransition: fromHex(request.previousTransition),
       approvals: request.approvals.map(approvalMessage),
     },

@@ -38,12 +38,16 @@ export async function sendCalls(
 }
 
 /** During an upgrade, another replica may have the service. */
-export async function served<Value>(attempt: Attempt, response: Promise<Value>): Promise<Value> {
+export async function served<Value>(
+  attempt: Attempt,
+  response: Promise<Value>,
+  since: string = '0.3.0',
+): Promise<Value> {
   try {
     return await response;
   } catch (error) {
     if (!(error instanceof RemoteError) || error.status !== 'UNIMPLEMENTED') throw error;
-    throw notServed(attempt, 'version 0.3.0 or later', error);
+    throw notServed(attempt, `version ${since} or later`, error);
   }
 }
 

@@ -21,7 +21,7 @@ export type Operation =
   | ApproveOperation
   | Pick<
       SetManifestCommand,
-      'kind' | 'requestKey' | 'manifest' | 'previousTransition' | 'approvals'
+      'kind' | 'requestKey' | 'manifest' | 'attachments' | 'previousTransition' | 'approvals'
     >
   | Omit<RotateCommand, 'timeMs' | 'certificates' | 'seed'>
   | (Omit<

@@ -8,6 +8,9 @@ import { healthOf } from './health.ts';
 import type { LoopDelay } from './loop-delay.ts';
 import { viewOf } from './view.ts';
 
+/** Metrics are public, and an exact size would give away the length of a changed value. */
+const STEP_BYTES = 64 * 1024;
+
 /** Process gauges, which are independent of the replica's state. */
 export function processGauges(delay: LoopDelay): GaugeValues {
   return {
@@ -36,6 +39,7 @@ export function replicaGauges(context: ServiceContext, journalWaits: boolean): G
     generation: cluster.generation,
     epoch: cluster.epoch,
     encrypted_volumes: cluster.state.machine.volumes.size,
+    revision_bytes: Math.ceil(cluster.state.machine.revisions.bytes / STEP_BYTES) * STEP_BYTES,
     reused_index: cluster.reusedIndex,
     ...(rootCertificate === undefined
       ? {}

@@ -8,6 +8,8 @@ import {
   APPROVAL_BYTES_MAX,
   APPROVALS_MAX,
   changeTypeOf,
+  decodeAttachments,
+  encodeAttachments,
   ManifestError,
   ROTATION_CHANGE,
   SLOTS_CHANGE,
@@ -56,7 +58,11 @@ function messageOf(
       return { case: 'withdraw', value: withdrawMessage(operation) };
     case 'set-manifest': {
       const { manifest } = operation;
-      return { case: 'setManifest', value: { ...approvedToWire(operation), manifest } };
+      const attachments = encodeAttachments(operation.attachments);
+      return {
+        case: 'setManifest',
+        value: { ...approvedToWire(operation), manifest, attachments },
+      };
     }
     case 'rotate': {
       const own = ROTATION_CHANGE.toMessage(operation);
@@ -77,6 +83,7 @@ function messageOf(
           generation: BigInt(operation.generation),
           servedBy: operation.servedBy,
           measurement: fromHex(operation.measurement),
+          ...(operation.initdata !== undefined && { initdata: operation.initdata }),
           ...(operation.instance && {
             ordinal: operation.instance.ordinal,
             volumeTokenSha256: fromHex(operation.instance.tokenSha256 ?? ''),
@@ -113,7 +120,12 @@ function plainFromWire(bytes: Uint8Array): PlainOperation {
 export function operationFromWire({ operation }: ExecuteRequest): Operation {
   switch (operation.case) {
     case 'setManifest':
-      return changeFromWire(operation.value, { case: 'manifest', value: operation.value.manifest });
+      return {
+        kind: 'set-manifest',
+        ...approvedFromWire(operation.value),
+        manifest: operation.value.manifest,
+        attachments: decodeAttachments(operation.value.attachments),
+      };
     case 'issue':
       return {
         kind: 'issue',
@@ -125,13 +137,17 @@ export function operationFromWire({ operation }: ExecuteRequest): Operation {
         servedBy: slotName(operation.value.servedBy),
         measurement: toHex(operation.value.measurement),
         instance: instanceFromWire(operation.value),
+        initdata: operation.value.initdata,
       };
     case 'changeSlots':
       return changeFromWire(operation.value, { case: 'slots', value: operation.value });
     case 'rotate':
       return changeFromWire(operation.value, { case: 'rotation', value: operation.value });
-    case 'approve':
-      return approveFromWire(operation.value);
+    case 'approve': {
+      const { action, ...rest } = approveFromWire(operation.value);
+      const attachments = decodeAttachments(operation.value.attachments);
+      return { ...rest, action: action.kind === 'manifest' ? { ...action, attachments } : action };
+    }
     case 'withdraw':
       return withdrawFromWire(operation.value);
     case 'command':
@@ -161,7 +177,7 @@ function instanceFromWire({ ordinal, volumeTokenSha256 }: IssueOperation): PodIn
   return { ordinal, tokenSha256: token === '' ? undefined : sha256Hex(token) };
 }
 
-/** @throws CodedError of the field that is not acceptable */
+/** Leaves the attachments out. @throws CodedError of the field that is not acceptable */
 export function approveFromWire(wire: ApproveRequest): ApproveOperation {
   return {
     kind: 'approve',
@@ -186,7 +202,8 @@ function actionFromWire(wire: ChangeMessage | { case: undefined } | undefined): 
   return changeTypeOf(wire.case).fromMessage(wire.value, { toNumber, malformed });
 }
 
-function oneApproval(wire: WireApproval | undefined): Approval {
+/** @throws CodedError if it is missing or malformed */
+export function oneApproval(wire: WireApproval | undefined): Approval {
   if (wire === undefined) throw malformed('approval');
   const { byteLength: found } = wire.signature;
   if (found > APPROVAL_BYTES_MAX) {

@@ -10,6 +10,7 @@ import type { ServiceContext } from './context.ts';
 import { leadService } from './lead.ts';
 import { clockService, peerService, stopService } from './peer/peer.ts';
 import { recoveryService } from './owner/recovery.ts';
+import { revisionService } from './owner/revisions.ts';
 import { rotationService } from './owner/rotation.ts';
 import { secretService } from './owner/secret-admin.ts';
 import { tokenService } from './workload/tokens.ts';
@@ -46,6 +47,7 @@ export function servicesByRole(
       approvalService(context),
       volumeAdminService(context),
       secretService(context),
+      revisionService(context),
       callService(context),
     ],
   };

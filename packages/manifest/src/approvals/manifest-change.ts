@@ -1,6 +1,7 @@
 /** The change that sets the next manifest. */
 import { field, fromHex } from '@witan/core';
 import { manifestDigest } from '../document/parse.ts';
+import type { Attachments } from '../document/revision.ts';
 import { MANIFEST_BYTES_MAX } from '../limits.ts';
 import { approvalBytes } from './approvals.ts';
 import type { ChangeType } from './change-type.ts';
@@ -9,6 +10,11 @@ import type { ChangeType } from './change-type.ts';
 export interface ManifestAction {
   readonly kind: 'manifest';
   readonly manifest: Uint8Array;
+}
+
+/** The manifest refers to its attachments by digest, so owners need not sign them. */
+export interface Attached {
+  readonly attachments?: Attachments | undefined;
 }
 
 /** Its approvals name no epoch, so they stay valid through a full recovery. */

@@ -119,7 +119,7 @@ export type LeafEvent =
       readonly id: string;
       readonly counter: number;
     }
-  /** Owners changed imported secrets. `action` is `set` or `delete`. */
+  /** Owners used imported secrets. `action` is `set`, `delete`, `grant`, `read` or `compare`. */
   | {
       readonly kind: 'secret';
       readonly action: string;

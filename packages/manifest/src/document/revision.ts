@@ -11,8 +11,10 @@ import {
   type Crypto,
   type Sha256Hex,
 } from '@witan/core';
+import { ManifestError } from '../errors.ts';
 import * as limits from '../limits.ts';
 import { decodeRecord, labelled } from '../records.ts';
+import { isLabel } from './names.ts';
 import { isImportedName } from './secrets.ts';
 
 /** The value that a revision gives a secret. */
@@ -48,6 +50,9 @@ export interface Attachments {
   readonly documents: readonly Uint8Array[];
   readonly values: readonly HeldValue[];
 }
+
+/** A document or a held value. */
+export type Content = Uint8Array | HeldValue;
 
 /** A map, as a list that is sorted by key. */
 function sortedMap<Value>(
@@ -102,9 +107,55 @@ const REVISION = labelled<RevisionRecord>('witan/revision/v1', {
 /** The canonical encoding of a held value. */
 export const HELD_VALUE: Codec<HeldValue> = field.struct<HeldValue>({
   name: NAME,
-  salt: field.bytes(limits.SECRET_SALT_BYTES),
+  salt: where(
+    field.bytes(limits.SECRET_SALT_BYTES),
+    (salt) => salt.byteLength === limits.SECRET_SALT_BYTES,
+  ),
   value: field.bytes(limits.IMPORTED_VALUE_BYTES_MAX),
 });
+
+const ATTACHED_MAX = limits.ATTACHMENTS_BYTES_MAX / limits.CONTENT_OVERHEAD_BYTES;
+
+/** The canonical encoding of attachments. It is shorter than their total `contentSize`. */
+export const ATTACHMENTS: Codec<Attachments> = field.struct<Attachments>({
+  documents: field.list(ATTACHED_MAX, field.bytes(limits.DOCUMENT_BYTES_MAX)),
+  values: field.list(ATTACHED_MAX, HELD_VALUE),
+});
+
+/** The bytes that content counts towards the limits. */
+export function contentSize(one: Content): number {
+  return ('salt' in one ? one.value : one).byteLength + limits.CONTENT_OVERHEAD_BYTES;
+}
+
+export function attachmentsSize(attachments: Attachments | undefined): number {
+  const all = [...(attachments?.documents ?? []), ...(attachments?.values ?? [])];
+  return all.reduce((sum, one) => sum + contentSize(one), 0);
+}
+
+/** @throws ManifestError REVISION_TOO_LARGE */
+export function checkAttachments(attachments: Attachments): Attachments {
+  const limit = (path: string, expected: number, found: number): void => {
+    if (found > expected) throw new ManifestError('REVISION_TOO_LARGE', { path, expected, found });
+  };
+  for (const one of attachments.documents) limit('document', limits.DOCUMENT_BYTES_MAX, one.length);
+  for (const { name, value } of attachments.values)
+    limit(name, limits.IMPORTED_VALUE_BYTES_MAX, value.length);
+  limit('attachments', limits.ATTACHMENTS_BYTES_MAX, attachmentsSize(attachments));
+  return attachments;
+}
+
+/** Their form in a message, which is empty for none. @throws ManifestError REVISION_TOO_LARGE */
+export function encodeAttachments(attachments: Attachments | undefined): Uint8Array {
+  if (attachments === undefined || attachmentsSize(attachments) === 0) return new Uint8Array();
+  return field.encode(ATTACHMENTS, checkAttachments(attachments));
+}
+
+/** @throws ManifestError RECORD_MALFORMED, REVISION_TOO_LARGE */
+export function decodeAttachments(bytes: Uint8Array): Attachments | undefined {
+  if (bytes.byteLength === 0) return undefined;
+  const { ATTACHMENTS_BYTES_MAX: bytesMax } = limits;
+  return checkAttachments(decodeRecord('attachments', bytes, bytesMax, ATTACHMENTS.read));
+}
 
 export function encodeRevision(record: RevisionRecord): Uint8Array {
   return field.encode(REVISION, record);
@@ -131,4 +182,9 @@ export function heldValueDigest(one: HeldValue, crypto: Crypto): Sha256Hex {
 /** The name of an application's chart values. No workload can import it. */
 export function valuesName(application: string): string {
   return `values:${application}`;
+}
+
+export function isValuesName(text: string): boolean {
+  const prefix = valuesName('');
+  return text.startsWith(prefix) && isLabel(text.slice(prefix.length));
 }

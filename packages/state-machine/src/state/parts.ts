@@ -23,6 +23,7 @@ import { Membership } from './membership.ts';
 import type { SnapshotOptions } from './options.ts';
 import { ProposalTable } from './tables/proposals.ts';
 import { RequestTable } from './tables/request-table.ts';
+import { REVISIONS } from './tables/revision-table.ts';
 import { SecretTable } from './tables/secret-table.ts';
 import { Sections, type TableSection } from '../encoding/sections.ts';
 import { Seeds } from './tables/seeds.ts';
@@ -101,7 +102,7 @@ function* readParts(
     throw new StateMachineError('STATE_VERSION_UNKNOWN', fields);
   }
   const known = COMMAND_TYPES.flatMap(({ section }) => section ?? []);
-  yield* sections.read(reader, known);
+  yield* sections.read(reader, [REVISIONS, ...known]);
   return { ...parts, versions, sections };
 }
 

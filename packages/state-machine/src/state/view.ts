@@ -21,7 +21,8 @@ import type { SlotChange } from './commands/change-slots.ts';
 import type { Revocation } from './tables/revocations.ts';
 import type { RotationsView } from './tables/rotations.ts';
 import type { CommandResult, IssuedIdentity } from './results.ts';
-import type { SecretsView } from './tables/secret-table.ts';
+import type { CurrentSecrets } from './revisions/secrets.ts';
+import type { RevisionsView } from './tables/revision-table.ts';
 import type { Sections } from '../encoding/sections.ts';
 import type { VersionsView } from './commands/versions.ts';
 import type { VolumesView } from './tables/volume-table.ts';
@@ -101,7 +102,9 @@ export interface StateView {
   /** The records of encrypted volumes. They contain keys. */
   readonly volumes: VolumesView;
   /** The imported secrets, with their values. */
-  readonly secrets: SecretsView;
+  readonly secrets: CurrentSecrets;
+  /** The content of the applications' revisions. It contains held values. */
+  readonly revisions: RevisionsView;
   /** State that belongs to individual commands. */
   readonly sections: Pick<Sections, 'get' | 'table'>;
   /** Number of stored certificate records. */

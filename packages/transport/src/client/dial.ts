@@ -237,7 +237,7 @@ function channelOptions(limits: ClientLimits): Record<string, number | string> {
     'grpc.max_reconnect_backoff_ms': NEVER_MS,
     'grpc.client_idle_timeout_ms': NEVER_MS,
     'grpc.max_receive_message_length': limits.responseBytesMax ?? limits.messageBytesMax,
-    'grpc.max_send_message_length': limits.messageBytesMax,
+    'grpc.max_send_message_length': limits.updateBytesMax ?? limits.messageBytesMax,
   };
   if (limits.keepaliveIdleMs > 0) {
     options['grpc.keepalive_time_ms'] = limits.keepaliveIdleMs;

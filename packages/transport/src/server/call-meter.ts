@@ -5,6 +5,7 @@
  */
 import type { Http2Session, ServerHttp2Stream } from 'node:http2';
 import type { Metadata, ServerInterceptingCall, ServerInterceptor } from '@grpc/grpc-js';
+import type { ConnectionLimits } from '../limits.ts';
 import type { Account } from './memory-budget.ts';
 import { MessageReader } from './message-reader.ts';
 
@@ -13,6 +14,11 @@ export const CALL_BYTES: number = 8 * 1024;
 const HEADER_OVERHEAD_BYTES = 128;
 /** A response is held as plaintext and as TLS records. */
 export const RESPONSE_COPIES: number = 2;
+
+const UPDATES = [
+  '/witan.user.v1.UserService/SetManifest',
+  '/witan.user.v1.ApprovalService/Approve',
+];
 
 interface BaseCall extends Pick<ServerInterceptingCall, 'getHost'> {
   readonly stream: ServerHttp2Stream;
@@ -24,9 +30,11 @@ interface BaseCall extends Pick<ServerInterceptingCall, 'getHost'> {
 /** The interceptor must be a server's first. */
 export function meterCalls(
   accountOf: (session: Http2Session) => Account,
-  messageBytesMax: number,
+  limits: ConnectionLimits,
 ): ServerInterceptor {
-  return ({ requestStream }, given) => {
+  return ({ requestStream, path }, given) => {
+    const raised = UPDATES.includes(path) ? limits.updateBytesMax : undefined;
+    const messageBytesMax = raised ?? limits.messageBytesMax;
     const call = given as unknown as BaseCall;
     const { session } = call.stream;
     let account = session && accountOf(session);

@@ -118,12 +118,12 @@ export class EstablishedConnection<Claims> {
 function serverOptions(limits: ConnectionLimits, guard: CallGuard | undefined): ServerOptions {
   const options: ServerOptions = {
     'grpc.enable_channelz': 0,
-    'grpc.max_receive_message_length': limits.messageBytesMax,
+    'grpc.max_receive_message_length': limits.updateBytesMax ?? limits.messageBytesMax,
     'grpc.max_send_message_length': limits.responseBytesMax ?? limits.messageBytesMax,
     'grpc.max_concurrent_streams': limits.concurrentCallsMax,
   };
   if (guard !== undefined) {
-    options.interceptors = [meterCalls(() => guard.account, limits.messageBytesMax)];
+    options.interceptors = [meterCalls(() => guard.account, limits)];
   }
   if (limits.keepaliveIdleMs > 0) {
     options['grpc.keepalive_time_ms'] = limits.keepaliveIdleMs;

@@ -4,6 +4,7 @@ import { slotName } from '@witan/core';
 import {
   rotationOfText,
   secretChangeText,
+  valuesSummary,
   volumeChangeOfText,
   type ChangeKind,
   type ChangePosition,
@@ -12,6 +13,7 @@ import type { CommandContext } from '../../context.ts';
 import type { Output } from '../../output/printer.ts';
 import {
   manifestChange,
+  readChange,
   rotationChange,
   secretsChange,
   slotChange,
@@ -82,6 +84,13 @@ const PENDING_TYPES: { readonly [Kind in ChangeKind]: PendingType<Pending<Kind>>
     }),
     rebuild: async ({ change }, { context, options, deployment }) =>
       secretsChange(deployment, change, await contentOfProposal(context, options, change)),
+  },
+  read: {
+    describe: ({ values }) => ({
+      what: `secret read ${valuesSummary(values)}`,
+      json: { change: `read ${values.map(({ name }) => name).join(' ')}` },
+    }),
+    rebuild: (action, { deployment }) => readChange(deployment, action),
   },
 };
 

@@ -1,11 +1,12 @@
 /** Defines `witan secret`. */
-import { CHANGE_CODES, VERIFY_CODES } from '../../exit-codes.ts';
+import { CHANGE_CODES, UPDATE_CODES, VERIFY_CODES } from '../../exit-codes.ts';
 import { command, group, repeatable, type Definition, type Flags } from '../define.ts';
 import { APPROVAL, CLUSTER, MANIFEST } from '../flags.ts';
 
 /** Flags that supply the values of secrets. */
 export const SECRET_VALUES: Flags = {
   '--from-file <file>': "file with the secret's value; - for standard input",
+  '--allow-empty': 'accept an empty value',
   '-f, --file <path>': repeatable('Kubernetes file or directory with Secrets, or -'),
   '--config <file>': 'configuration file of witan generate that marks Secrets as held',
   '--hold-secrets': 'hold all Secrets of the files, as witan generate does',
@@ -24,12 +25,17 @@ const SET_NOTES = `
   To approve separately, each owner runs the same command with --propose, their own copy of the
   value, and the --salt-file that the first of them created.`;
 
+const GET_NOTES = `
+  Prints the current value byte for byte, without a newline. Reading needs the update threshold, and
+  is recorded in the audit log. With fewer keys, the command proposes the read. After the other
+  owners have run witan approve, run it again within 8 hours.`;
+
 const DELETE_NOTES = `
   Running pods lose the file, and new pods that need the secret do not start. Old Coordinator disks
   and backups still contain the encrypted value, so also revoke it where it was issued.`;
 
 export const SECRET_COMMANDS: readonly Definition[] = [
-  group('secret', 'set, list and delete imported secrets'),
+  group('secret', 'set, read, list and delete imported secrets'),
   command('secret set [name]', {
     description: 'import a secret, or replace its value',
     flags: { ...SECRET_VALUES, ...APPROVAL, ...CLUSTER },
@@ -40,6 +46,17 @@ export const SECRET_COMMANDS: readonly Definition[] = [
     exitCodes: CHANGE_CODES,
     run: async (context, _name, options) =>
       (await import('./secret.ts')).secretSet(context, context.parsed.args, options),
+  }),
+  command('secret get <name>', {
+    description: 'print the value of an imported or held secret',
+    flags: {
+      '--owner-key <file>': repeatable('private key of an owner who approves the read'),
+      ...CLUSTER,
+    },
+    notes: GET_NOTES,
+    example: 'witan secret get default/db/password --owner-key alice.key.pem',
+    exitCodes: UPDATE_CODES,
+    run: async (...args) => (await import('./secret.ts')).secretGet(...args),
   }),
   command('secret list', {
     description: 'list imported secrets with their versions and workloads, without values',

@@ -1,10 +1,11 @@
-/** `witan secret set`, `list` and `delete`. */
+/** `witan secret set`, `get`, `list` and `delete`. */
 import {
   prepareSecrets,
   type Client,
   type SecretList,
   type SettledDeployment,
 } from '@witan/client';
+import type { SecretVersion } from '@witan/manifest';
 import { secretsChange, type Change } from '../../approvals/change.ts';
 import { collect, reportGiven, sendEach, type CollectOptions } from '../../approvals/one-by-one.ts';
 import { noteClocks } from '../../checks/clocks.ts';
@@ -12,11 +13,15 @@ import type { ClusterOptions, CommandContext } from '../../context.ts';
 import { CliError, missingOption } from '../../errors.ts';
 import { exists } from '../../files.ts';
 import { table } from '../../output/printer.ts';
+import { openSigners } from '../../owner-keys/signer.ts';
 import { brokerValueWarnings } from '../../secrets/broker-values.ts';
 import { setsNames } from '../../secrets/proposal.ts';
+import { readValues as readStored } from '../../secrets/read.ts';
 import { usersOf } from '../../secrets/users.ts';
 import { checkCount, checkName, readValues, saltFor } from '../../secrets/values.ts';
 import type { ValueOptions, Values } from '../../secrets/values.ts';
+import { writeStandardOutput } from '../../stdio/streams.ts';
+import { storedKeys } from '../../workspace/stored.ts';
 import { unknownName } from '../../unknown-name.ts';
 import { withClient } from '../cluster/cluster.ts';
 import type { TrustOptions } from '../../trust/trust.ts';
@@ -43,6 +48,8 @@ export async function secretList(context: CommandContext, options: TrustOptions)
       state: record === undefined ? ('missing' as const) : state,
       version: record?.version ?? 0,
       changedAtMs: record?.changedAtMs,
+      application: record?.application,
+      leftOver: record?.leftOver,
       workloads: users.get(name) ?? [],
     };
   });
@@ -58,6 +65,29 @@ export async function secretList(context: CommandContext, options: TrustOptions)
     { ok: true, clusterId: deployment.clusterId, secrets: listed },
     rows.length === 0 ? 'The cluster has no imported secrets.\n' : table([head, ...rows]),
   );
+}
+
+/** @throws CliError CLI_SECRET_UNKNOWN, CLI_APPROVALS_PENDING, and owner key errors; ClientError */
+export async function secretGet(
+  context: CommandContext,
+  name: string,
+  options: ClusterOptions & Pick<CollectOptions, 'ownerKey'>,
+): Promise<void> {
+  checkName(name);
+  const signers = await openSigners(
+    context,
+    options.ownerKey ?? (await storedKeys(context, options)),
+  );
+  await withClient(context, options, async (client) => {
+    const found = await find(client);
+    storedVersions(found, [name]);
+    const read = await readStored({ ...found, context, signers }, [{ name }], { propose: true });
+    const value = Buffer.concat(read ?? []);
+    if (['text', 'wide'].includes(context.printer.format)) return writeStandardOutput(value, false);
+    const { clusterId } = found.deployment;
+    const valueBase64 = value.toString('base64');
+    context.printer.result<'SecretGet'>({ ok: true, clusterId, name, valueBase64 }, '');
+  });
 }
 
 /** @throws CliError, ManifestError before anything is sent; ClientError */
@@ -110,19 +140,24 @@ export async function secretDelete(
   await requirePinned(context, options);
   await withClient(context, options, async (client) => {
     const found = await find(client);
-    const stored = found.secrets.filter(({ deleted }) => !deleted);
-    const known = stored.map(({ name }) => name);
-    const unknown = names.find((name) => !known.includes(name));
-    if (unknown !== undefined) {
-      const message = 'the cluster has no imported secret with this name';
-      throw unknownName('CLI_SECRET_UNKNOWN', message, { found: unknown, known });
-    }
-    const secrets = stored
-      .filter(({ name }) => names.includes(name))
-      .map(({ name, version }) => ({ name, version }));
+    const secrets = storedVersions(found, names);
     const change = secretsChange(found.deployment, { action: 'delete', secrets });
     await submit(context, options, found, change);
   });
+}
+
+/** @throws CliError CLI_SECRET_UNKNOWN unless each name has a value */
+function storedVersions(found: Found, names: readonly string[]): readonly SecretVersion[] {
+  const stored = found.secrets.filter(({ deleted }) => !deleted);
+  const known = stored.map(({ name }) => name);
+  const unknown = names.find((name) => !known.includes(name));
+  if (unknown !== undefined) {
+    const message = 'the cluster has no imported secret with this name';
+    throw unknownName('CLI_SECRET_UNKNOWN', message, { found: unknown, known });
+  }
+  return stored
+    .filter(({ name }) => names.includes(name))
+    .map(({ name, version }) => ({ name, version }));
 }
 
 /** Trust on first use is not enough for a value, which cannot be taken back. */

@@ -1,6 +1,6 @@
 /** The approval service: owners approve one by one, at any replica. */
 import { fromHex, toHex } from '@witan/core';
-import { changeTypeOf, expiryOf, type ChangeKind } from '@witan/manifest';
+import { changeTypeOf, expiryOf, REVISIONS_SINCE, type ChangeKind } from '@witan/manifest';
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import {
   ApprovalService,
@@ -30,7 +30,12 @@ import {
   type ServiceContext,
 } from '../context.ts';
 import { byApprovals } from './manifest-senders.ts';
-import { acceptableManifest, inLargeTurn } from './received-manifests.ts';
+import {
+  acceptableAttachments,
+  acceptableManifest,
+  inLargeTurn,
+  refuseOlderLeader,
+} from './received-manifests.ts';
 import { acceptable, refusalOf } from '../refusals.ts';
 import { transitionToWire } from '../trust/signing.ts';
 
@@ -43,6 +48,7 @@ const COUNTERS = {
   rotation: 'rotation_steps',
   volume: 'encrypted_volume_changes',
   secrets: 'imported_secret_changes',
+  read: 'secret_read_grants',
 } as const satisfies Record<ChangeKind, string>;
 
 export function approvalService(context: ServiceContext): ServiceRegistration<PeerClaims> {
@@ -50,7 +56,7 @@ export function approvalService(context: ServiceContext): ServiceRegistration<Pe
     approve: (request, call) => {
       const action = request.action?.action;
       const manifest = action?.case === 'manifest' ? action.value : undefined;
-      return inLargeTurn(manifest, call, () => approve(context, request));
+      return inLargeTurn(manifest, call, () => approve(context, request), request.attachments);
     },
 
     withdraw: async (request) => {
@@ -120,10 +126,18 @@ async function readApprove(
 ): Promise<ApproveOperation> {
   const operation = acceptable(() => approveFromWire(request));
   const { action } = operation;
+  if (action.kind === 'read') refuseOlderLeader(context, REVISIONS_SINCE);
   if (action.kind !== 'manifest') return operation;
   const checkSender = byApprovals(context, { ...operation, approvals: [operation.approval] });
-  const { bytes: manifest } = await acceptableManifest(context, action.manifest, checkSender);
-  return { ...operation, action: { kind: 'manifest', manifest } };
+  const { bytes: manifest, digest } = await acceptableManifest(
+    context,
+    action.manifest,
+    checkSender,
+  );
+  const attachments = await acceptableAttachments(context, request.attachments, () =>
+    checkSender(digest),
+  );
+  return { ...operation, action: { kind: 'manifest', manifest, attachments } };
 }
 
 function proposalToWire(

@@ -2,15 +2,17 @@
  * Parses the manifests that owners send, and checks that this replica and its leader accept them.
  */
 import {
+  decodeAttachments,
   FIRST_FORM_BYTES_MAX,
   manifestDigest,
   ManifestError,
+  type Attachments,
   type ValidatedManifest,
 } from '@witan/manifest';
-import { versionNeeded } from '@witan/state-machine';
 import {
   isPacked,
   packManifest,
+  PublicError,
   unpackManifest,
   type CallContext,
   ConcurrencyLimiter,
@@ -21,7 +23,7 @@ import type { PeerClaims } from '../../evidence/rules.ts';
 import { measureJson } from '../../json-size.ts';
 import { hostOf, type ServiceContext } from '../context.ts';
 import type { CheckSender } from './manifest-senders.ts';
-import { refusalOf, refuseForeignCoordinators, unacceptable } from '../refusals.ts';
+import { acceptable, refusalOf, refuseForeignCoordinators, unacceptable } from '../refusals.ts';
 
 /** One for the whole process, and never released early: parsing takes up to 100 MiB. */
 const LARGE_TURNS = new ConcurrencyLimiter(1, undefined, Infinity);
@@ -36,14 +38,16 @@ const CONTAINER_WEIGHT = 4;
 /** Maximum compressed size: a manifest and the rest of a response must fit in one message. */
 const PACKED_BYTES_MAX = 3 * 1024 * 1024;
 
-/** Runs a request immediately, or queues it if it has a large manifest. */
+/** Runs a request immediately, or queues it if it has a large manifest or large attachments. */
 export function inLargeTurn<Value>(
   received: Uint8Array | undefined,
   { peer, signal }: Pick<CallContext<PeerClaims>, 'peer' | 'signal'>,
   work: () => Promise<Value>,
+  attachments: Uint8Array = new Uint8Array(),
 ): Promise<Value> {
   const isLarge =
-    received !== undefined && (isPacked(received) || received.byteLength > SMALL_BYTES_MAX);
+    received !== undefined &&
+    (isPacked(received) || received.byteLength + attachments.byteLength > SMALL_BYTES_MAX);
   return isLarge ? LARGE_TURNS.run(hostOf(peer), signal, work) : work();
 }
 
@@ -77,8 +81,26 @@ export async function acceptableManifest(
     throw unacceptable(error);
   }
   await refuseForeignCoordinators(context, manifest);
-  refuseOlderLeader(context, manifest);
+  refuseOlderLeader(context, manifest.stateVersion);
   return manifest;
+}
+
+/**
+ * Decodes attachments, but not for a stranger (I10). Without first owners, anybody can still take
+ * over a cluster that has no manifest and then read its log, so it gets no values (I12).
+ */
+export async function acceptableAttachments(
+  { simulatedSelf }: Pick<ServiceContext, 'simulatedSelf'>,
+  received: Uint8Array,
+  checkSender: () => ReturnType<CheckSender>,
+): Promise<Attachments | undefined> {
+  if (received.byteLength === 0) return undefined;
+  const isOwned = (await checkSender()) === 'owner' || simulatedSelf;
+  const attachments = acceptable(() => decodeAttachments(received));
+  if (isOwned || attachments?.values.length === 0) return attachments;
+  const message = 'a cluster without first owners takes no values with its first manifest';
+  const fields = { nextStep: 'set a manifest with witan set, then rerun the command' };
+  throw new PublicError('FAILED_PRECONDITION', 'VALUES_NEED_MANIFEST', message, fields);
 }
 
 function weightOf(document: Uint8Array): number {
@@ -94,14 +116,13 @@ function refuseHeavy(document: Uint8Array): void {
 }
 
 /**
- * Checked here, because an older leader could not parse a manifest with new features and so could
+ * Checked here, because an older leader could not parse a request with new features and so could
  * not explain its rejection.
  */
-function refuseOlderLeader(context: ServiceContext, manifest: ValidatedManifest): void {
+export function refuseOlderLeader(context: ServiceContext, needed: number): void {
   const { cluster } = context.replica;
   const leader = cluster?.leader();
   const found = leader && cluster?.versions.versionOf(leader);
-  const needed = versionNeeded({ kind: 'set-manifest', manifestVersion: manifest.stateVersion });
   if (leader === undefined || found === undefined || found >= needed) return;
   throw refusalOf(tooOld({ slot: leader.slot, needed, found }));
 }

@@ -9,23 +9,24 @@ import { currentView, type ServiceContext } from '../context.ts';
 import { acceptable } from '../refusals.ts';
 import { anchorsOf } from './volume-admin.ts';
 
-/** Records in one page. Each takes at most 300 bytes. */
+/** Records in one page. Each takes at most 400 bytes. */
 const PAGE_RECORDS = 4096;
 
 export function secretService(context: ServiceContext): ServiceRegistration<PeerClaims> {
   return serviceRegistration<typeof SecretService, PeerClaims>(SecretService, {
     listSecrets: async ({ skip }) => {
-      const { secrets: table } = await currentView(context);
-      // Records are never removed or reordered, so an offset is a stable position.
-      const page = [...table.records()].slice(skip, skip + PAGE_RECORDS);
+      const records = (await currentView(context)).secrets.records();
+      const page = records.slice(skip, skip + PAGE_RECORDS);
       // Anybody can list secrets, so this names each field.
-      const secrets = page.map(({ name, version, value, timeMs }) => ({
+      const secrets = page.map(({ name, version, value, timeMs, given, leftOver = false }) => ({
         name,
         version: BigInt(version),
         deleted: value === undefined,
         timeMs: BigInt(timeMs),
+        application: given?.application ?? '',
+        leftOver,
       }));
-      return { ...anchorsOf(context), secrets, hasMore: skip + page.length < table.size };
+      return { ...anchorsOf(context), secrets, hasMore: skip + page.length < records.length };
     },
 
     changeSecrets: async (request) => {

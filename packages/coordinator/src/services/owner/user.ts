@@ -27,7 +27,7 @@ import {
 } from '../context.ts';
 import { historyOf } from '../trust/whole-history.ts';
 import { byApprovals } from './manifest-senders.ts';
-import { acceptableManifest, inLargeTurn } from './received-manifests.ts';
+import { acceptableAttachments, acceptableManifest, inLargeTurn } from './received-manifests.ts';
 import { acceptable } from '../refusals.ts';
 import { statusOf } from './status.ts';
 import { rootLinksOf } from '../trust/trust.ts';
@@ -41,7 +41,7 @@ const STATUS_MARK_MS = 500;
 export function userService(context: ServiceContext): ServiceRegistration<PeerClaims> {
   return serviceRegistration<typeof UserService, PeerClaims>(UserService, {
     setManifest: (request, call) =>
-      inLargeTurn(request.manifest, call, () => setManifest(context, request)),
+      inLargeTurn(request.manifest, call, () => setManifest(context, request), request.attachments),
 
     checkManifest: (request, call) =>
       inLargeTurn(request.manifest, call, () => checkManifest(context, request)),
@@ -88,12 +88,12 @@ async function setManifest(
 ): Promise<MessageInitShape<typeof SetManifestResponseSchema>> {
   const cluster = clusterOf(context);
   const received = acceptable(() => approvedFromWire(request));
-  const { bytes } = await acceptableManifest(
-    context,
-    request.manifest,
-    byApprovals(context, received),
+  const checkSender = byApprovals(context, received);
+  const { bytes, digest } = await acceptableManifest(context, request.manifest, checkSender);
+  const attachments = await acceptableAttachments(context, request.attachments, () =>
+    checkSender(digest),
   );
-  const operation = { kind: 'set-manifest', ...received, manifest: bytes } as const;
+  const operation = { kind: 'set-manifest', ...received, manifest: bytes, attachments } as const;
   if (request.noForward) refuseToForward(cluster);
   const { result } = await commit(context, operation, 'manifest-set');
   const view = cluster.state.machine;

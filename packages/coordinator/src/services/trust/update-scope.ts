@@ -5,7 +5,12 @@
 import { hash } from 'node:crypto';
 import { generation, type Slices } from '@witan/core';
 import { workloadsBehind, type Mesh, type ValidatedManifest } from '@witan/manifest';
-import { MANIFESTS_KEPT_BYTES_MAX, MANIFESTS_KEPT_MAX, type StateView } from '@witan/state-machine';
+import {
+  MANIFESTS_KEPT_BYTES_MAX,
+  MANIFESTS_KEPT_MAX,
+  revisionsInUse,
+  type StateView,
+} from '@witan/state-machine';
 import { isSimulated } from '../../evidence/simulated.ts';
 
 /** The digest of the part of a manifest that is in every pod's credentials. */
@@ -23,11 +28,13 @@ export function credentialsTag(view: StateView, workload: string): string {
   settings.set(manifest, common);
   const imported = entry.importedSecrets
     .map((name) => secrets.get(name))
-    .map(({ version, value }) => (value === undefined ? 0 : version));
+    .map(({ version, value, given }) => given?.value ?? (value === undefined ? 0 : version));
+  // During a rollout, a pod's values also depend on the other revisions.
+  const revisions = revisionsInUse(view, entry);
   // An update can end a rotation of the mesh CA, or bring the first mesh CA of a new seed.
   const { phase, active } = rotations.meshCa;
   const keys = [rotations.records.length, phase, rotations.seedOfMeshCa(view.generation, active)];
-  return digestOf([common, view.epoch, keys, entry.text, imported]);
+  return digestOf([common, view.epoch, keys, entry.text, imported, ...revisions]);
 }
 
 function digestOf(parts: readonly unknown[]): string {

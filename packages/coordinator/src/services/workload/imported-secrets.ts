@@ -1,5 +1,12 @@
 /** The imported secrets that the active manifest grants to an attested workload. */
-import type { StateView } from '@witan/state-machine';
+import {
+  decodeEvidence,
+  measuredConfigDigest,
+  readConfigDigestUnverified,
+  wantedConfigDigest,
+} from '@witan/attestation';
+import { bytesEqual, fromHex, type Crypto } from '@witan/core';
+import { revisionsInUse, secretsOfPod, type StateView } from '@witan/state-machine';
 import { PublicError } from '@witan/transport';
 import { clusterOf, currentView, type ServiceContext } from '../context.ts';
 import type { ReleasedSecret } from './secrets.ts';
@@ -7,15 +14,39 @@ import type { ReleasedSecret } from './secrets.ts';
 /** Secrets up to this total size are sent without delay. */
 const UNPACED_BYTES_MAX = 64 * 1024;
 
-/** The current versions of a workload's imported secrets. One without a value has version 0. */
+/**
+ * The digest of a pod's initdata, if its values depend on it. Azure's evidence has only a hash of
+ * it, so it is taken from the reference values.
+ *
+ * @param appraised evidence that was accepted for the workload
+ */
+export function initdataOf(
+  view: Pick<StateView, 'manifest'>,
+  name: string,
+  appraised: Uint8Array | undefined,
+  crypto: Crypto,
+): string | undefined {
+  const workload = view.manifest?.workloads.get(name);
+  if (!workload || !appraised || revisionsInUse(view, workload).length === 0) return undefined;
+  const evidence = decodeEvidence(appraised);
+  const measured = readConfigDigestUnverified(evidence);
+  const digest = workload.referenceValues
+    .filter(({ tee }) => tee === evidence.kind)
+    .map(wantedConfigDigest)
+    .find((one) => bytesEqual(measuredConfigDigest(evidence.kind, fromHex(one), crypto), measured));
+  // TDX pads a SHA-256 digest with zeros.
+  return digest?.replace(/(?<=^.{64})0+$/, '');
+}
+
+/** A pod's imported secrets. One without a value has version 0. */
 export function importedSecretsOf(
-  { manifest, secrets }: Pick<StateView, 'manifest' | 'secrets'>,
+  view: StateView,
   workload: string,
+  initdata: string | undefined,
 ): ReleasedSecret[] {
-  return (manifest?.workloads.get(workload)?.importedSecrets ?? []).map((name) => {
-    const { version, value } = secrets.get(name);
-    return value ? { name, version, value } : { name, version: 0, value: new Uint8Array() };
-  });
+  return secretsOfPod(view, workload, initdata).map(({ name, version, value }) =>
+    value ? { name, version, value } : { name, version: 0, value: new Uint8Array() },
+  );
 }
 
 /**
@@ -27,11 +58,14 @@ export function importedSecretsOf(
 export async function awaitSecrets(
   context: ServiceContext,
   workload: string,
+  evidence: Uint8Array | undefined,
   needsAll: boolean,
 ): Promise<void> {
-  const secrets = importedSecretsOf(clusterOf(context).state.machine, workload);
+  const secretsIn = (view: StateView): ReleasedSecret[] =>
+    importedSecretsOf(view, workload, initdataOf(view, workload, evidence, context.crypto));
+  const secrets = secretsIn(clusterOf(context).state.machine);
   if (needsAll && secrets.some(isMissing)) {
-    const missing = importedSecretsOf(await currentView(context), workload).find(isMissing);
+    const missing = secretsIn(await currentView(context)).find(isMissing);
     if (missing !== undefined) {
       const fields = { secret: missing.name, nextStep: `witan secret set ${missing.name}` };
       const message = 'an imported secret of the workload has no value';

@@ -50,7 +50,7 @@ import {
   type ServiceContext,
 } from '../context.ts';
 import { excerptOf, historyOf } from '../trust/whole-history.ts';
-import { awaitSecrets, importedSecretsOf } from './imported-secrets.ts';
+import { awaitSecrets, importedSecretsOf, initdataOf } from './imported-secrets.ts';
 import { releasedSecrets } from './secrets.ts';
 import { createTransitKeys, releasedTransitKeys } from './transit-keys.ts';
 import { trustTag, watcherOf } from '../trust/trust-watch.ts';
@@ -156,9 +156,10 @@ async function issueCredentials(
     const claims = await appraiseNow(context, peer);
     const name = chooseWorkload(claims, request.workload);
     await requireGpus(context, peer, [claims, name], request.gpus);
-    await awaitSecrets(context, name, request.needsAllSecrets);
+    await awaitSecrets(context, name, peer.evidence, request.needsAllSecrets);
     const instance = instanceOf(cluster.state.machine.manifest?.workloads.get(name), request);
     await createTransitKeys(context, name);
+    const initdata = initdataOf(cluster.state.machine, name, peer.evidence, context.crypto);
     const operation: Operation = {
       kind: 'issue',
       requestKey: keyOf(context, request.requestKey, spkiSha256, name, [
@@ -172,6 +173,7 @@ async function issueCredentials(
       servedBy: context.slot,
       measurement: mainMeasurement(claims.claims),
       instance,
+      initdata,
     };
     const written = await publicly(context.writer.execute(operation, WRITE_MS));
     await publicly(cluster.engine.waitApplied(written.index, { timeoutMs: READ_MS }));
@@ -186,7 +188,7 @@ async function issueCredentials(
     const refusal = refuseInstance(machine, name, instance);
     if (refusal !== undefined) throw volumeRefusal(refusal);
     context.counters.count('certificates_issued');
-    const recipient = { ...request, verifiableTypes: peer.verifiableTypes };
+    const recipient = { ...request, verifiableTypes: peer.verifiableTypes, initdata };
     return handOut(context, cluster, workload, record, recipient);
   }
   throw new PublicError('UNAVAILABLE', 'MANIFEST_CHANGING', 'the manifest keeps changing');
@@ -217,7 +219,7 @@ function isUnrotatedSince(
 }
 
 type Recipient = Pick<IssueCredentialsRequest, 'publicKey' | 'meshVersion'> &
-  Pick<AttestedPeer<PeerClaims>, 'verifiableTypes'>;
+  Pick<AttestedPeer<PeerClaims>, 'verifiableTypes'> & { readonly initdata?: string | undefined };
 
 /**
  * Builds the response for a committed record. It is synchronous, so that it reads a single state.
@@ -229,7 +231,7 @@ export function handOut(
   cluster: Cluster,
   workload: Workload,
   record: IssuedIdentity,
-  { publicKey, meshVersion, verifiableTypes }: Recipient,
+  { publicKey, meshVersion, verifiableTypes, initdata }: Recipient,
 ): MessageInitShape<typeof IssueCredentialsResponseSchema> {
   const authority = context.signing.meshCa(cluster);
   const { manifest, rootCertificate, historyPublicKey } = cluster.state.machine;
@@ -263,7 +265,7 @@ export function handOut(
         saltOf: (name, version) => saltOf(cluster.state.machine, `secret ${name}`, version),
       }),
     ],
-    importedSecrets: importedSecretsOf(cluster.state.machine, workload.name),
+    importedSecrets: importedSecretsOf(cluster.state.machine, workload.name, initdata),
     clusterId: clusterIdBytes(cluster),
     generation: BigInt(record.generation),
     historyPublicKey: historyPublicKey ?? new Uint8Array(0),

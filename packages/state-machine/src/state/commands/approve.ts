@@ -13,6 +13,7 @@ import {
   checkApproval,
   isRaw,
   PROPOSED_ACTION,
+  REVISIONS_SINCE,
   type Approval,
   type ChangeKind,
   type ProposedAction,
@@ -24,6 +25,8 @@ import * as limits from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
 import { liveApprovals, manifestSizeOf, type Proposal } from '../tables/proposals.ts';
 import { conflictOf, refused, type Refused } from '../refusals.ts';
+import { planRevisions } from '../revisions/update.ts';
+import { GRANT_READ } from './grant-read.ts';
 import { ROTATE } from './rotate.ts';
 import { SET_MANIFEST } from './set-manifest.ts';
 import { CHANGE_SLOTS } from './change-slots.ts';
@@ -68,6 +71,7 @@ const CHANGE_COMMANDS: { readonly [Kind in ChangeKind]: ChangeCommandType<Propos
     rotation: ROTATE,
     volume: CHANGE_VOLUME,
     secrets: CHANGE_SECRETS,
+    read: GRANT_READ,
   };
 
 /** Looks up the command that carries out a change. */
@@ -110,8 +114,9 @@ export const APPROVE: CommandType<ApproveCommand, ApprovalRecorded> = {
 /** @throws ManifestError if the approval is invalid */
 function record(
   { action, approval, timeMs }: ApproveCommand,
-  { view, proposals: table, crypto }: DecideContext,
+  context: DecideContext,
 ): Refused | Effect<ApprovalRecorded> {
+  const { view, proposals: table, crypto } = context;
   const active = view.manifest ?? { owners: [], updateThreshold: 0 };
   const type = changeTypeOf(action.kind);
   const rules = { active, isFirst: false, action: type.role, timeMs, crypto };
@@ -141,8 +146,10 @@ function record(
     const { PROPOSALS_PER_OWNER_MAX: most } = limits;
     return refused('PROPOSALS_FULL', 'approval', most, most + 1);
   }
+  const stored = isOpen ? before.action : withContent(action, timeMs, context);
+  if (stored.kind === 'refused') return stored;
   const owners = view.manifest?.owners.length ?? 1;
-  const bytes = manifestSizeOf(action);
+  const bytes = manifestSizeOf(stored);
   if (!isOpen && !table.hasRoomFor(bytes, owner, owners, timeMs)) {
     const most = Math.floor(limits.PROPOSALS_BYTES_MAX / owners);
     const expected = `at most ${most} bytes an owner; or set it with all approvals at once`;
@@ -151,7 +158,7 @@ function record(
   const proposal: Proposal = {
     id,
     previousTransition: view.head,
-    action,
+    action: stored,
     opener: isOpen ? before.opener : owner,
     approvals: [...live, approval],
   };
@@ -163,6 +170,21 @@ function record(
       events: approvedBy([approval], `proposal ${id} ${type.summary(action, crypto)}`),
     }),
   };
+}
+
+/** A proposal keeps exactly the content that its manifest adds, so later approvals need none. */
+function withContent(
+  action: ProposedAction,
+  timeMs: UnixMillis,
+  context: DecideContext,
+): ProposedAction | Refused {
+  if (action.kind !== 'manifest') return action;
+  const { attachments, ...plain } = action;
+  const manifest = context.parse(action.manifest);
+  // Earlier releases record such a proposal without further checks.
+  if (manifest.stateVersion < REVISIONS_SINCE) return plain;
+  const update = planRevisions(manifest, { attachments, timeMs }, context);
+  return 'kind' in update ? update : { ...plain, attachments: update.added };
 }
 
 /** Returns the number of approvals that an action needs under the active manifest. */

@@ -131,7 +131,11 @@ function refuseContent(
   return refused('SECRET_VALUE_DIFFERS', 'values', 'the approved values and salt', 'others');
 }
 
-function refuseFull(table: SecretsView, records: readonly SecretRecord[]): Refused | undefined {
+/** Refuses records that do not fit into the table. */
+export function refuseFull(
+  table: SecretsView,
+  records: readonly SecretRecord[],
+): Refused | undefined {
   let { size, bytes } = table;
   for (const record of records) {
     if (table.get(record.name).version === 0) size += 1;
@@ -150,7 +154,7 @@ function refuseFull(table: SecretsView, records: readonly SecretRecord[]): Refus
  * @param changed records that are about to replace those in the table
  */
 export function refuseLargeWorkload(
-  table: SecretsView,
+  table: Pick<SecretsView, 'get'>,
   workloads: Iterable<Workload>,
   changed: readonly SecretRecord[] = [],
 ): Refused | undefined {

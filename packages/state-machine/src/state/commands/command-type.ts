@@ -1,6 +1,12 @@
 /** The interface that each replicated command implements. See docs/development/extending.md. */
 import type { CanonicalWriter, Codec, Crypto, field, UnixMillis } from '@witan/core';
-import type { LeafEvent, ParseManifest, ProposedAction, RotationStep } from '@witan/manifest';
+import type {
+  Attached,
+  LeafEvent,
+  ParseManifest,
+  ProposedAction,
+  RotationStep,
+} from '@witan/manifest';
 import type { UnrenewedCertificates } from '../tables/unrenewed-certificates.ts';
 import type { Parts } from '../parts.ts';
 import type { Failure } from '../results.ts';
@@ -43,7 +49,7 @@ export interface ResultType<Result> {
 }
 
 /** The fields of a command or operation that affect which state version it needs. */
-export interface VersionedFields {
+export interface VersionedFields extends Attached {
   readonly step?: RotationStep;
   readonly action?: ProposedAction;
   /** The `stateVersion` of the manifest that the command carries. */

@@ -12,6 +12,7 @@ import {
   type Crypto,
   type Sha256Hex,
 } from '@witan/core';
+import { ATTACHMENTS } from '@witan/manifest';
 import {
   APPROVE,
   type ApprovalRecorded,
@@ -64,6 +65,18 @@ import {
   type ChangeSecretsCommand,
   type SecretsChanged,
 } from './change-secrets.ts';
+import {
+  GRANT_READ,
+  type GrantReadCode,
+  type GrantReadCommand,
+  type ReadGranted,
+} from './grant-read.ts';
+import {
+  RECORD_ACCESS,
+  type AccessRecorded,
+  type RecordAccessCode,
+  type RecordAccessCommand,
+} from './record-access.ts';
 import type { VolumeCode } from '../tables/volume-record.ts';
 import { USE_VOLUME, type UseVolumeCommand, type VolumeUsed } from './use-volume.ts';
 import {
@@ -91,7 +104,7 @@ export type {
  * proposes a command only when every member supports its version; after that, older replicas cannot
  * join (docs/development/decisions.md). A new cluster starts at version 0.
  */
-export const STATE_VERSION: number = 4;
+export const STATE_VERSION: number = 5;
 
 /** Changes nothing. It is its own result. */
 export interface NoopCommand {
@@ -121,7 +134,9 @@ export type Command =
   | SeedCandidateCommand
   | UseVolumeCommand
   | ChangeVolumeCommand
-  | ChangeSecretsCommand;
+  | ChangeSecretsCommand
+  | GrantReadCommand
+  | RecordAccessCommand;
 
 /** The result of an accepted command. */
 export type Success =
@@ -137,7 +152,9 @@ export type Success =
   | CandidateRecorded
   | VolumeUsed
   | VolumeChanged
-  | SecretsChanged;
+  | SecretsChanged
+  | ReadGranted
+  | AccessRecorded;
 
 /** Refusal codes that are specific to one command. */
 export type CommandCode =
@@ -150,7 +167,9 @@ export type CommandCode =
   | SeedCandidateCode
   | VolumeCode
   | ChangeVolumeCode
-  | ChangeSecretsCode;
+  | ChangeSecretsCode
+  | GrantReadCode
+  | RecordAccessCode;
 
 const COMMANDS: { readonly [One in Command as One['kind']]: TypeOf<One> } = {
   noop: NOOP,
@@ -166,6 +185,8 @@ const COMMANDS: { readonly [One in Command as One['kind']]: TypeOf<One> } = {
   'use-volume': USE_VOLUME,
   'change-volume': CHANGE_VOLUME,
   'change-secrets': CHANGE_SECRETS,
+  'grant-read': GRANT_READ,
+  'record-access': RECORD_ACCESS,
 };
 
 const PLAIN_KINDS = [
@@ -175,6 +196,8 @@ const PLAIN_KINDS = [
   'use-volume',
   'change-volume',
   'change-secrets',
+  'grant-read',
+  'record-access',
 ] as const;
 
 /** A command to which the leader adds only `timeMs`. It needs no code in the leader. */
@@ -190,12 +213,26 @@ type TypeOf<One> = One extends KeyedCommand
 /** The definitions of all commands. */
 export const COMMAND_TYPES: readonly CommandType<Command, Success>[] = Object.values(COMMANDS);
 
+/** Released commands with a field of state version 5. */
+export const EXTENDED_COMMANDS: readonly field.Member<Command>[] = [
+  field.extension(14, { ...SET_MANIFEST.codec, kind: 'set-manifest' }, 'attachments', ATTACHMENTS),
+  field.extension(
+    15,
+    { ...ISSUE_CERTIFICATE.codec, kind: 'issue-certificate' },
+    'initdata',
+    field.text(128),
+  ),
+];
+
 const COMMAND_LABEL = 'witan/command/v1';
 const COMMAND = field.union<Command>(
-  Object.entries<CommandType<Command, Success>>(COMMANDS).map(([kind, { tag, codec }]) => ({
-    tag,
-    codec: { ...codec, kind },
-  })),
+  [
+    ...EXTENDED_COMMANDS,
+    ...Object.entries<CommandType<Command, Success>>(COMMANDS).map(([kind, { tag, codec }]) => ({
+      tag,
+      codec: { ...codec, kind },
+    })),
+  ],
   () => badValue('another kind of command'),
 );
 

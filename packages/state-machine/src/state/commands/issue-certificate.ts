@@ -11,6 +11,7 @@ import {
 import { versionsOf, type LeafEvent } from '@witan/manifest';
 import type { KeyedCommandType } from './command-type.ts';
 import * as limits from '../../limits.ts';
+import { secretsOfPod } from '../revisions/secrets.ts';
 import type { StateView } from '../view.ts';
 import { POD_INSTANCE, type PodInstance } from '../tables/volume-table.ts';
 import { refuseInstance } from './use-volume.ts';
@@ -45,6 +46,8 @@ export interface IssueCertificateCommand extends Omit<IssuedIdentity, 'index'> {
   };
   /** Present only if the workload has `ordinals` or encrypted volumes. */
   readonly instance?: PodInstance | undefined;
+  /** The digest of the pod's initdata. Present only if the workload has `revisionsInUse`. */
+  readonly initdata?: string | undefined;
 }
 
 export interface Issued {
@@ -71,7 +74,7 @@ export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued
   tag: 2,
   since: () => 0,
   codec: field.checked(
-    field.variant<IssueCertificateCommand>('issue-certificate', {
+    field.variant<Omit<IssueCertificateCommand, 'initdata'>>('issue-certificate', {
       requestKey: REQUEST_KEY,
       workload: workloadName,
       spkiSha256: field.digest,
@@ -136,16 +139,13 @@ export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued
 };
 
 /** The certificate and the release of its secrets are logged before either is sent (I3). */
-function eventsOf(
-  { manifest, rotations, secrets: table }: StateView,
-  command: IssueCertificateCommand,
-): readonly LeafEvent[] {
+function eventsOf(view: StateView, command: IssueCertificateCommand): readonly LeafEvent[] {
   const { serial, workload, spkiSha256, evidenceSha256, notBeforeMs, notAfterMs } = command;
+  const { manifest, rotations } = view;
   const entry = manifest?.workloads.get(workload);
-  const imported = (entry?.importedSecrets ?? []).flatMap((name) => {
-    const { version, value } = table.get(name);
-    return value === undefined ? [] : [{ name, version }];
-  });
+  const imported = secretsOfPod(view, workload, command.initdata).flatMap(
+    ({ name, version, value }) => (value === undefined ? [] : [{ name, version }]),
+  );
   const derived = (entry?.secrets ?? []).flatMap((grant) => {
     const { name } = grant;
     const least = rotations.seeds.leastVersion(name);

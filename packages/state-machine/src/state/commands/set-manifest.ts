@@ -13,11 +13,13 @@ import {
   manifestDigest,
   nextTransition,
   RECOVERY_HEADER_BYTES_MAX,
+  REVISIONS_SINCE,
   SIGNATURE_BYTES,
   transitionHash,
   TRANSITIONS_MAX,
   withdrawnWorkloads,
   type Approval,
+  type Attached,
   type LeafEvent,
   type ManifestAction,
   type Transition,
@@ -29,15 +31,18 @@ import type { DecideContext } from './command-type.ts';
 import type { BootstrapKeys, NewGeneration } from '../tables/ledger.ts';
 import { CERTIFICATE_BYTES_MAX, PUBLIC_KEY_BYTES_MAX } from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
-import { OWNER_CHANGES, ownerChangesAfter } from '../tables/owner-changes.ts';
+import { changesOwners, OWNER_CHANGES, ownerChangesAfter } from '../tables/owner-changes.ts';
 import { nextShares } from '../tables/recovery-shares.ts';
 import { conflictOf, refused, type Refused } from '../refusals.ts';
+import { planRevisions, type RevisionsUpdate } from '../revisions/update.ts';
+import { GRANTS } from './grant-read.ts';
 import type { StateView } from '../view.ts';
 import { REQUEST_KEY } from '../../encoding/request-key.ts';
 import type { ApprovedCommand, ApprovedCommandType } from './approved-command.ts';
 
 /** The first manifest builds on `NO_TRANSITION`. */
-export interface SetManifestCommand extends ApprovedCommand<'set-manifest', ManifestAction> {
+export interface SetManifestCommand
+  extends ApprovedCommand<'set-manifest', ManifestAction>, Attached {
   /** DER. Present only with the first manifest. */
   readonly rootCertificate: Uint8Array | undefined;
   /** DER. The mesh CA of the new generation. */
@@ -60,7 +65,9 @@ export type SetManifestCode =
   /** Too few of the owners in the Coordinators' initdata approved the first manifest. */
   | 'FIRST_OWNERS_DIFFER'
   /** The history has reached its size limit. */
-  | 'HISTORY_FULL';
+  | 'HISTORY_FULL'
+  /** The revisions of all applications would exceed their size limit. */
+  | 'REVISIONS_FULL';
 
 /** Workloads per revocation entry. This is the first release's limit for a whole manifest. */
 const REVOKED_MAX = 1000;
@@ -70,8 +77,9 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
   kind: 'set-manifest',
   tag: 1,
   section: OWNER_CHANGES,
-  since: ({ manifestVersion = 0 }) => manifestVersion,
-  codec: field.variant<SetManifestCommand>('set-manifest', {
+  since: ({ manifestVersion = 0, attachments }) =>
+    Math.max(manifestVersion, attachments === undefined ? 0 : REVISIONS_SINCE),
+  codec: field.variant<Omit<SetManifestCommand, 'attachments'>>('set-manifest', {
     requestKey: REQUEST_KEY,
     manifest: field.bytes(MANIFEST_BYTES_MAX),
     previousTransition: field.digest,
@@ -116,9 +124,13 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
     if ('kind' in next) return next;
     const { generation, timeMs } = next.signed.transition;
     const ownerChanges = ownerChangesAfter(context.view, generation, next.manifest);
+    const endsGrants = changesOwners(context.view.manifest, next.manifest);
     return {
       result: { kind: 'manifest-set', generation, transitionHash: next.head },
-      apply({ ledger, lifecycle, issued, unrenewed, proposals, sections }) {
+      apply(state) {
+        const { ledger, lifecycle, issued, unrenewed, proposals, sections } = state;
+        next.revisions.apply(state);
+        if (endsGrants && sections.get(GRANTS) !== undefined) sections.set(GRANTS, []);
         ledger.append(next);
         if (ownerChanges !== undefined) sections.set(OWNER_CHANGES, ownerChanges);
         lifecycle.manifestSet(next, context.index, issued.values());
@@ -155,8 +167,8 @@ export function transitionFor(
 }
 
 /**
- * The checks of `nextGeneration` that do not need all approvals, for a dry run. A check that is
- * added there belongs here too.
+ * The checks of `nextGeneration` that need neither all approvals nor the attachments, for a dry
+ * run. A check that is added there belongs here too.
  *
  * @throws ManifestError if an approval is invalid, or if no owner may approve
  */
@@ -185,8 +197,9 @@ function refuseFullHistory({ generation }: StateView): Refused | undefined {
 /** @throws ManifestError if the manifest or the approvals are invalid */
 function nextGeneration(
   command: SetManifestCommand,
-  { view, proposals, parse, crypto }: DecideContext,
-): NewGeneration | Refused {
+  context: DecideContext,
+): (NewGeneration & { readonly revisions: RevisionsUpdate }) | Refused {
+  const { view, proposals, parse, crypto } = context;
   const full = refuseFullHistory(view);
   if (full !== undefined) return full;
   const content = contentOf(view, { kind: 'manifest', manifest: command.manifest }, crypto);
@@ -202,8 +215,8 @@ function nextGeneration(
     timeMs: command.timeMs,
     crypto,
   });
-  const tooLarge = refuseLargeWorkload(view.secrets, manifest.workloads.values());
-  if (tooLarge !== undefined) return tooLarge;
+  const revisions = planRevisions(manifest, command, context);
+  if ('kind' in revisions) return revisions;
   const transition = transitionFor(view, {
     manifestDigest: manifest.digest,
     approvals,
@@ -228,6 +241,7 @@ function nextGeneration(
     meshCaCertificate: command.meshCaCertificate,
     bootstrap,
     shares,
+    revisions,
     withdrawn: view.manifest === undefined ? [] : withdrawnWorkloads(view.manifest, manifest),
   };
 }

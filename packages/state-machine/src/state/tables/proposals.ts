@@ -19,6 +19,7 @@ import {
 } from '@witan/core';
 import {
   APPROVALS,
+  attachmentsSize,
   expiryOf,
   OWNERS_MAX,
   PROPOSED_ACTION,
@@ -76,9 +77,11 @@ function sizeOf(proposals: readonly Proposal[]): number {
   return sizes.reduce((sum, size) => sum + size, 0);
 }
 
-/** Returns the size of the proposed manifest in bytes, or 0 for other actions. */
+/** Returns the size of the proposed manifest with its attachments, or 0 for other actions. */
 export function manifestSizeOf(action: ProposedAction): number {
-  return action.kind === 'manifest' ? action.manifest.byteLength : 0;
+  return action.kind === 'manifest'
+    ? action.manifest.byteLength + attachmentsSize(action.attachments)
+    : 0;
 }
 
 /** Returns the approvals that have not expired at `timeMs`. */

@@ -739,6 +739,13 @@ export declare type SetManifestOperation = Message<"witan.peer.v1.SetManifestOpe
    * @generated from field: repeated witan.common.v1.Approval approvals = 4;
    */
   approvals: Approval[];
+
+  /**
+   * The documents and held values that the manifest adds (packages/manifest, encodeAttachments).
+   *
+   * @generated from field: bytes attachments = 5;
+   */
+  attachments: Uint8Array;
 };
 
 /**
@@ -815,6 +822,13 @@ export declare type IssueOperation = Message<"witan.peer.v1.IssueOperation"> & {
    * @generated from field: bytes volume_token_sha256 = 9;
    */
   volumeTokenSha256: Uint8Array;
+
+  /**
+   * Digest of the pod's initdata in hex, while its application has several accepted revisions.
+   *
+   * @generated from field: optional string initdata = 10;
+   */
+  initdata?: string | undefined;
 };
 
 /**

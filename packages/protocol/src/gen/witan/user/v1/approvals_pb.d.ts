@@ -65,6 +65,14 @@ export declare type ProposedAction = Message<"witan.user.v1.ProposedAction"> & {
      */
     value: SecretUpdate;
     case: "secrets";
+  } | {
+    /**
+     * Lets one owner read values (packages/manifest, READ_CHANGE).
+     *
+     * @generated from field: bytes read = 6;
+     */
+    value: Uint8Array;
+    case: "read";
   } | { case: undefined; value?: undefined };
 };
 
@@ -188,6 +196,13 @@ export declare type ApproveRequest = Message<"witan.user.v1.ApproveRequest"> & {
    * @generated from field: witan.common.v1.Approval approval = 4;
    */
   approval?: Approval | undefined;
+
+  /**
+   * The documents and held values that the manifest adds (packages/manifest, encodeAttachments).
+   *
+   * @generated from field: bytes attachments = 5;
+   */
+  attachments: Uint8Array;
 };
 
 /**
@@ -469,6 +484,13 @@ export declare type Proposal = Message<"witan.user.v1.Proposal"> & {
    * @generated from field: string secrets = 10;
    */
   secrets: string;
+
+  /**
+   * As in ProposedAction; empty for other changes.
+   *
+   * @generated from field: bytes read = 11;
+   */
+  read: Uint8Array;
 };
 
 /**

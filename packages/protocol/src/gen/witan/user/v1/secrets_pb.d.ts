@@ -114,6 +114,20 @@ export declare type ListSecretsResponse_Secret = Message<"witan.user.v1.ListSecr
    * @generated from field: uint64 time_ms = 4;
    */
   timeMs: bigint;
+
+  /**
+   * The application whose current revision gives the value; empty for none.
+   *
+   * @generated from field: string application = 5;
+   */
+  application: string;
+
+  /**
+   * Whether a revision has left the value, and no current one defines the secret.
+   *
+   * @generated from field: bool left_over = 6;
+   */
+  leftOver: boolean;
 };
 
 /**
@@ -238,7 +252,7 @@ export declare const ChangeSecretsResponseSchema: GenMessage<ChangeSecretsRespon
  */
 export declare const SecretService: GenService<{
   /**
-   * Lists the secrets in the order of their first use, one page at a time.
+   * Lists the secrets one page at a time. Only a manifest update changes their order.
    *
    * @generated from rpc witan.user.v1.SecretService.ListSecrets
    */

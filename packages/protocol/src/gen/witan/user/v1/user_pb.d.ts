@@ -55,6 +55,13 @@ export declare type SetManifestRequest = Message<"witan.user.v1.SetManifestReque
    * @generated from field: bool no_forward = 5;
    */
   noForward: boolean;
+
+  /**
+   * The documents and held values that the manifest adds (packages/manifest, encodeAttachments).
+   *
+   * @generated from field: bytes attachments = 6;
+   */
+  attachments: Uint8Array;
 };
 
 /**

@@ -1,0 +1,157 @@
+/** Gives owners the documents of revisions and, after logging it, held values. */
+import { hash, timingSafeEqual } from 'node:crypto';
+import { sha256Hex, toHex, type Sha256Hex } from '@witan/core';
+import {
+  accessBytes,
+  APPROVALS_MAX,
+  checkApproval,
+  checkSignature,
+  decodeValueRefs,
+  REVISIONS_SINCE,
+  type Access,
+  type ValueRef,
+} from '@witan/manifest';
+import { RevisionService, type ReadValuesRequest } from '@witan/protocol';
+import {
+  findContent,
+  findValue,
+  isGranted,
+  readNumber,
+  type StateView,
+} from '@witan/state-machine';
+import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
+import type { PeerClaims } from '../../evidence/rules.ts';
+import { oneApproval } from '../../peers/operation-wire.ts';
+import { malformed } from '../../peers/wire.ts';
+import { clusterOf, currentView, type ServiceContext } from '../context.ts';
+import { acceptable, unacceptable } from '../refusals.ts';
+import { commit } from '../write/commit.ts';
+import { refuseOlderLeader } from './received-manifests.ts';
+
+/** A response may exceed this by one item. */
+const PAGE_BYTES = 2 * 1024 * 1024;
+
+/** By value, so that naming a large one many times costs nothing. */
+const hashes = new WeakMap<Uint8Array, Uint8Array>();
+
+export function revisionService(context: ServiceContext): ServiceRegistration<PeerClaims> {
+  const { crypto } = context;
+  const marked = () => ({ highWaterMark: context.signing.mark(clusterOf(context)) });
+  return serviceRegistration<typeof RevisionService, PeerClaims>(RevisionService, {
+    getDocuments: async ({ signature, digests }, { peer: { channelBinding } }) => {
+      const view = await currentView(context);
+      const approval = acceptable(() => oneApproval(signature));
+      const owner = view.manifest?.owners.find(
+        (one) => one.fingerprint === approval.ownerFingerprint,
+      );
+      if (owner === undefined) throw unsigned();
+      const { clusterId } = view;
+      const content = accessBytes({ clusterId, channelBinding, purpose: 'documents', values: [] });
+      const found = acceptable(() => {
+        const use = 'witan-approval+jws';
+        checkSignature({ approval, owner, content, path: 'signature', use }, { crypto });
+        return digests.map((digest) => findContent(view, sha256Hex(toHex(digest)), crypto));
+      }).map((one) => (one === undefined || 'salt' in one ? undefined : one));
+      const page = pageOf(found, (one) => one?.byteLength ?? 0);
+      return {
+        ...marked(),
+        documents: page.filter((one) => one !== undefined),
+        count: page.length,
+      };
+    },
+
+    readValues: async (request, { peer: { channelBinding } }) => {
+      const view = await currentView(context);
+      const { refs, owners, isThreshold } = authenticate(context, view, request, {
+        channelBinding,
+        purpose: 'read',
+      });
+      const found = refs.map((ref) => {
+        const value = findValue(view, ref, crypto);
+        if (value !== undefined) return value;
+        const fields = { secret: ref.name, nextStep: 'witan secret list' };
+        throw new PublicError('NOT_FOUND', 'SECRET_NOT_SET', 'there is no such value', fields);
+      });
+      if (!isThreshold && !owners.some((one) => isGranted(view, one, found, context.clock.now())))
+        return { ...marked(), readNumber: BigInt(readNumber(view, owners[0], refs)) };
+      const page = pageOf(found, ({ value }) => value.byteLength);
+      const secrets = page.map(({ name, version }) => ({ name, version }));
+      const access = { owners, purpose: 'read', secrets, misses: undefined };
+      await commit(context, { kind: 'record-access', ...access }, 'access-recorded');
+      return { ...marked(), values: page.map(({ value, salt }) => ({ value, salt })) };
+    },
+
+    compareValues: async (request, { peer: { channelBinding } }) => {
+      const view = await currentView(context);
+      const { refs, owners, isThreshold } = authenticate(context, view, request, {
+        channelBinding,
+        purpose: 'compare',
+      });
+      const distinct = new Set(refs.map(({ name, digest }) => `${name} ${digest}`));
+      const results = refs.map((ref, at) => {
+        const candidate = request.candidates[at];
+        if (candidate?.byteLength !== 32 || distinct.size !== request.candidates.length)
+          throw unacceptable(malformed('candidates'));
+        const found = findValue(view, ref, crypto);
+        const isEqual = found !== undefined && timingSafeEqual(hashOf(found.value), candidate);
+        return { name: ref.name, version: found?.version ?? 0, isEqual };
+      });
+      const wrong = new Map<string, number>();
+      for (const { name, isEqual } of results)
+        wrong.set(name, (wrong.get(name) ?? 0) + Number(!isEqual));
+      const misses = isThreshold ? undefined : Math.max(...wrong.values());
+      const access = { owners, purpose: 'compare', secrets: results, misses };
+      await commit(context, { kind: 'record-access', ...access }, 'access-recorded');
+      return { ...marked(), equal: results.map(({ isEqual }) => isEqual) };
+    },
+  });
+}
+
+interface Authenticated {
+  readonly refs: readonly ValueRef[];
+  /** Distinct owners with the role `update`. */
+  readonly owners: readonly [Sha256Hex, ...Sha256Hex[]];
+  readonly isThreshold: boolean;
+}
+
+function authenticate(
+  context: ServiceContext,
+  { manifest, clusterId }: StateView,
+  request: Pick<ReadValuesRequest, 'signatures' | 'refs'>,
+  access: Pick<Access, 'channelBinding' | 'purpose'>,
+): Authenticated {
+  if (manifest === undefined) throw unsigned();
+  const refs = acceptable(() => decodeValueRefs(request.refs));
+  const content = accessBytes({ ...access, clusterId, values: refs });
+  const check = { active: manifest, isFirst: false, crypto: context.crypto };
+  const signers = request.signatures
+    .slice(0, APPROVALS_MAX)
+    .map((one) => acceptable(() => checkApproval(oneApproval(one), content, check, 'signatures')));
+  const [first, ...others] = new Set(signers.map(({ fingerprint }) => fingerprint));
+  if (first === undefined) throw unsigned();
+  // The host may have restored a manifest whose owners have been removed since (I12).
+  if (clusterOf(context).isUnconfirmed) {
+    const message = 'the cluster has recovered without its owners; run witan cluster confirm';
+    throw new PublicError('FAILED_PRECONDITION', 'MANIFEST_UNCONFIRMED', message);
+  }
+  refuseOlderLeader(context, REVISIONS_SINCE);
+  const owners = [first, ...others] as const;
+  return { refs, owners, isThreshold: owners.length >= manifest.updateThreshold };
+}
+
+function hashOf(value: Uint8Array): Uint8Array {
+  const digest = hashes.get(value) ?? hash('sha256', value, 'buffer');
+  hashes.set(value, digest);
+  return digest;
+}
+
+function pageOf<Item>(items: readonly Item[], sizeOf: (item: Item) => number): readonly Item[] {
+  let bytes = 0;
+  const last = items.findIndex((item) => (bytes += sizeOf(item)) > PAGE_BYTES);
+  return last === -1 ? items : items.slice(0, last + 1);
+}
+
+function unsigned(): PublicError {
+  const message = 'only an owner may read revisions and values';
+  return new PublicError('PERMISSION_DENIED', 'OWNER_SIGNATURE_MISSING', message);
+}
