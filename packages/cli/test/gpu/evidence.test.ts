@@ -14,6 +14,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { canonicalXml, parseXml } from '../../src/commands/evidence/gpu/canonical-xml.ts';
 import { checkTopology } from '../../src/commands/evidence/gpu/devices.ts';
 import { judgeNvidia } from '../../src/commands/evidence/gpu/judge.ts';
+import { readDevices } from '../../src/commands/evidence/gpu/sources.ts';
 import { signedRim } from '../../testing/gpu/signed-rim.ts';
 import { runNvidiaVectors } from '../../testing/gpu/vectors.ts';
 import { Desk, type Said } from '../support/desk.ts';
@@ -101,6 +102,17 @@ describe('real samples', DATA.needed, () => {
 });
 
 describe('simulated GPUs', () => {
+  it('are read from a list, as NVIDIA’s SDK saves it, whose nonces are not trusted', async () => {
+    const { nvidia } = JSON.parse(fromUtf8(vendor.evidence(new Uint8Array(32), 2))) as {
+      nvidia: { device_evidence_list: object[] };
+    };
+    const list = nvidia.device_evidence_list.map((one) => ({ ...one, nonce: NONCE }));
+    const file = await desk.write('list.json', `\uFEFF${JSON.stringify(list)}\r\n`);
+    expect(await readDevices(file)).toHaveLength(2);
+    expect((await desk.witan(['evidence', 'show', file])).stdout).toContain('Device 2');
+    expect((await verify(file, '--nonce', NONCE)).stdout).toMatch(/FAIL +GPU_NONCE/);
+  });
+
   it('are accepted only under a root that the user adds (I11), and with their values', async () => {
     const file = await desk.write('gpus.json', fromUtf8(vendor.evidence(new Uint8Array(32), 2)));
     const root = await desk.write(

@@ -3,9 +3,11 @@ import { AttestationError, parseGpuEvidence, type GpuDevice } from '@witan/attes
 import { normalizeTextFile } from '@witan/core';
 import { createHttpFetch, EndorsementsError, type EndorsementStoreOptions } from '@witan/evidence';
 import { wrongOption } from '../../../errors.ts';
+import { decodeContent } from '../encoding.ts';
 import { readEvidenceBytes } from '../evidence-file.ts';
 import { readBounded, unusable, type Source } from '../../../bounded-input.ts';
 import { rimIdsOf } from './devices.ts';
+import { nvidiaDocumentOf } from './recognise.ts';
 import { parseRim, RIM_BYTES_MAX, type Rim } from './rim.ts';
 
 /** Where RIMs come from. */
@@ -25,7 +27,8 @@ type Network = Pick<EndorsementStoreOptions, 'offline' | 'proxy'>;
 
 /** @throws CliError CLI_FILE_UNREADABLE */
 export async function readDevices(path: string): Promise<readonly GpuDevice[]> {
-  const bytes = normalizeTextFile(await readEvidenceBytes(path));
+  const file = await readEvidenceBytes(path);
+  const bytes = nvidiaDocumentOf(decodeContent(file))?.bytes ?? normalizeTextFile(file);
   return parsed({ path, what: 'GPU evidence' }, () => parseGpuEvidence(bytes).devices);
 }
 
