@@ -17,11 +17,24 @@ describe('notes of attempts', () => {
       take(failed('b:1', 'SEALED', '1, 2'));
       take({ kind: 'waiting', delayMs: 10 });
     }
-    expect(notes.map((note) => note.slice(0, 13))).toEqual(['Not yet: a:1:', 'Not yet: b:1:']);
+    expect(notes.map((note) => note.slice(0, 15))).toEqual(['Waiting for a:1', 'Waiting for b:1']);
+    expect(notes.join('')).not.toContain('CLIENT_');
     take(failed('a:1', 'FOUNDING', ''));
-    take({ kind: 'connected', endpoint: 'b:1', incarnation: 'ab' });
+    take({ kind: 'waiting', delayMs: 10 });
     expect(notes).toHaveLength(3);
     expect(notes[2]).toContain('reason=FOUNDING');
+  });
+
+  it.each([
+    ['CLIENT_CONFLICT', 0],
+    ['CLIENT_UNREACHABLE', 0],
+    ['CLIENT_HISTORY_INVALID', 1],
+  ] as const)('mention %s %d times if the next attempt succeeds', (code, count) => {
+    const notes: string[] = [];
+    const take = attemptNotes((text) => notes.push(text));
+    take({ kind: 'attempt-failed', endpoint: 'a:1', error: new ClientError(code) });
+    take({ kind: 'connected', endpoint: 'b:1', incarnation: 'ab' });
+    expect(notes).toHaveLength(count);
   });
 
   it('leave the last failure to whoever throws it', () => {

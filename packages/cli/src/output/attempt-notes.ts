@@ -1,32 +1,31 @@
 /**
- * Progress messages for client retries. Each distinct failure is reported once per endpoint; the
- * command itself reports the final failure.
+ * Progress messages for client retries. A failure is reported once per endpoint, and only if the
+ * client has to wait, or a replica fails verification. The command reports the final failure.
  */
-import type { ClientEvent } from '@witan/client';
-import { CodedError, describeError } from '@witan/core';
+import { isTrustFailure, type ClientError, type ClientEvent } from '@witan/client';
+import { describeError } from '@witan/core';
 
 /** @returns the event handler for one client */
 export function attemptNotes(note: (text: string) => void): (event: ClientEvent) => void {
   const told = new Map<string, string>();
-  let untold: { readonly endpoint: string; readonly error: unknown } | undefined;
-  const tell = (): void => {
-    if (untold === undefined) return;
-    const { endpoint, error } = untold;
-    untold = undefined;
-    const what = sameness(error);
-    if (told.get(endpoint) === what) return;
-    told.set(endpoint, what);
-    note(`Not yet: ${endpoint}: ${describeError(error)}\n`);
-  };
+  const untold = new Map<string, ClientError>();
   return (event) => {
-    tell();
-    if (event.kind === 'attempt-failed') untold = { endpoint: event.endpoint, error: event.error };
+    for (const [endpoint, error] of untold) {
+      const isRefused = isTrustFailure(error.code);
+      if (event.kind !== 'waiting' && !isRefused) continue;
+      untold.delete(endpoint);
+      if (told.get(endpoint) === sameness(error)) continue;
+      told.set(endpoint, sameness(error));
+      const text = describeError(error);
+      if (isRefused) note(`Skipping ${endpoint}: ${text}\n`);
+      else note(`Waiting for ${endpoint}: ${text.replace(`${error.code}: `, '')}\n`);
+    }
+    if (event.kind === 'attempt-failed') untold.set(event.endpoint, event.error);
   };
 }
 
 /** Deduplication key of a failure: its code and reasons. */
-function sameness(error: unknown): string {
-  if (!(error instanceof CodedError)) return String(error);
+function sameness(error: ClientError): string {
   const { reason, remoteCode, check } = error.fields;
   return [error.code, reason, remoteCode, check].map(String).join(' ');
 }
