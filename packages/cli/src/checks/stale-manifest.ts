@@ -78,6 +78,34 @@ async function returningIn(
 ): Promise<readonly Accepted[]> {
   const added = addedBy(active, next);
   if (added.size === 0) return [];
-  const formers = (await client.getManifests()).map(acceptedIn);
-  return [...added].filter(([id]) => formers.some((one) => one.has(id))).map(([, one]) => one);
+  const formers = await client.getManifests();
+  const accepted = formers.map(acceptedIn);
+  return [...added].flatMap(([id, item]) => {
+    if (!accepted.some((one) => one.has(id))) return [];
+    const isOfWorkloads = item.kind === 'guest-image' || item.kind === 'gpu-firmware';
+    return isOfWorkloads && !wasReplaced(id, formers) ? [] : [item];
+  });
+}
+
+/**
+ * Whether owners gave up a guest image or GPU firmware during its last period of use. What left the
+ * manifest only with whole applications was not given up.
+ *
+ * @param manifests newest first
+ */
+function wasReplaced(id: string, manifests: readonly ValidatedManifest[]): boolean {
+  /** Whether each application of the following manifest uses it. */
+  let later = new Map<string | undefined, boolean>();
+  for (const { workloads } of manifests) {
+    const uses = new Map<string | undefined, boolean>();
+    for (const [name, own] of Map.groupBy(workloads, ([, one]) => one.application)) {
+      const isUsed = acceptedIn({ coordinators: [], workloads: new Map(own) }).has(id);
+      if (isUsed && (name === undefined ? !later.get(name) : later.get(name) === false))
+        return true;
+      uses.set(name, isUsed);
+    }
+    if ([...later.values()].includes(true) && ![...uses.values()].includes(true)) break;
+    later = uses;
+  }
+  return false;
 }

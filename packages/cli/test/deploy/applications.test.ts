@@ -537,6 +537,20 @@ describe('rollback', () => {
     expect(allowed).toMatchObject({ code: 0, stderr: saying('DOWNGRADE') });
   });
 
+  it('calls a returning guest image a downgrade only if an application replaced it', async () => {
+    await deploy('shop', pod('orders'));
+    await sign('application', 'remove', 'shop');
+    const again = await deploy('blog', pod('posts'));
+    expect(again).toMatchObject(OK);
+    expect(again.stderr).not.toContain('DOWNGRADE');
+    await set('shop');
+    await writeValues({ measurement: ['cd'.repeat(48)] });
+    await deploy('blog-2', pod('posts', 2), '--upgrade-done');
+    await set('blog-2');
+    await sign('application', 'remove', 'shop');
+    expect((await set('shop')).stderr).toContain('DOWNGRADE: guest image');
+  });
+
   it('prints any earlier manifest, from the cluster or a copy with the right digest', async () => {
     for (const name of ['shop', 'blog', 'wiki']) await deploy(name, pod(name));
     const texts = test.fixture.cluster.manifests.map(({ bytes }) => fromUtf8(bytes));
