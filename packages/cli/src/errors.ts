@@ -94,6 +94,8 @@ const USAGE_ERRORS = {
     'a file or setting of the Kata release is invalid; correct the setting with --drop-in, or see docs/install/reference-values.md',
   CLI_POD_IMAGE_UNSAFE:
     'the host could take over this pod VM image; build it again with the expected kernel parameters (docs/install/azure.md)',
+  CLI_KEY_CLUSTER_INVALID:
+    'the cluster ID in the key file is damaged; correct the line with the ID that witan verify prints on another machine',
   CLI_KATA_UNSAFE:
     'the host could run code in this guest; change the setting on the nodes, and here with --drop-in (docs/install/reference-values.md)',
   CLI_KEY_LOCKED:
@@ -159,6 +161,12 @@ const REFUSED_ERRORS = {
     'the backup is not signed by the verified cluster; use a backup that was taken after the last seed rotation (docs/operate/backup.md)',
   CLI_BACKUP_ROOT_OUTDATED:
     'the backup is from before a root CA rotation, so clients and pods would reject the restored cluster; use a later backup, or restore with an empty --config-dir and replace all pods (docs/operate/backup.md)',
+  CLI_CLUSTER_SIMULATED:
+    'with --strict, a key without a cluster ID does not accept a simulated cluster; if you do want this trial, pass --cluster with its ID',
+  CLI_KEY_OF_OTHER_CLUSTER:
+    'the key file names another cluster; check the endpoint, or create a separate key for this cluster with witan owner create',
+  CLI_REFERENCE_VALUES_UNAPPROVED:
+    'too few owners have signed the published reference values; get the file from the owner who installed the cluster, review it, and pass --reference-values',
   CLI_CLUSTER_NOT_OWNED:
     'the active manifest does not go back to one that your key approved; get the manifest from another owner, and run witan verify --manifest FILE first',
   CLI_HELM_REVISION_UNSIGNED:

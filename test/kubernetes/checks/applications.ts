@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, readdirSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { COORDINATORS, Kubernetes, Owner, run, until } from '@witan/suite';
@@ -93,7 +93,9 @@ async function visibleToHost(): Promise<string> {
 async function fiveCommands(owner: Owner): Promise<void> {
   const install = 'install --simulated --apply';
   assert.notEqual((await owner.tryWitan(install.split(' '), /Waiting for the/)).code, 0);
-  await witan(owner, install);
+  const installed = await witan(owner, install);
+  const [, key = '', id] = /Back up (\S+):.*\nCluster ID: (\w+)/.exec(installed) ?? [];
+  assert.ok(readFileSync(key, 'utf8').endsWith(`Witan-Cluster: ${id}\n`));
   await witan(owner, `${SHOP} --mesh`);
   await witan(owner, BLOG);
   await witan(owner, 'doctor');

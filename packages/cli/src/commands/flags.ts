@@ -39,7 +39,7 @@ export const CLUSTER: Flags = {
   '--context <name>': 'context to use (default: the current context)',
   ...CONFIG_DIR,
   '--endorsements <dir>': 'cache of AMD and Intel certificates (default: $WITAN_ENDORSEMENTS)',
-  '--cluster <id>': 'use this verified cluster; "new" accepts one not seen before',
+  '--cluster <id>': 'use only this cluster; "new" accepts one not seen before',
   '--timeout <seconds>': { help: 'timeout in seconds', default: '30' },
 };
 

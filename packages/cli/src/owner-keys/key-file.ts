@@ -12,20 +12,20 @@ const ENCRYPTED = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: 4,ENCRYPTED
 /**
  * Reads a key, with its passphrase where it has one. Every refusal names the file.
  *
- * @param load what makes a key of the text
+ * @param load what makes a key of the decrypted text; it also gets the file as it is written
  * @throws CliError CLI_FILE_UNREADABLE, CLI_KEY_LOCKED; KeysError as `load`
  */
 export async function readKeyFile<Key>(
   context: CommandContext,
   path: string,
-  load: (pem: Secret) => Key,
+  load: (pem: Secret, written: string) => Key,
 ): Promise<Key> {
   const written = await readText(path, 'owner key');
   const pem = ENCRYPTED.test(written)
     ? await opened(context, path, written)
     : new Secret(utf8(written));
   try {
-    return load(pem);
+    return load(pem, written);
   } catch (error) {
     if (!(error instanceof KeysError)) throw error;
     const fields = { path, ...error.fields };

@@ -1,8 +1,9 @@
 /** Signers for owners: a key in a file or in a PKCS #11 token. */
-import type { Sha256Hex } from '@witan/core';
+import type { ClusterId, Sha256Hex } from '@witan/core';
 import { loadApprovalKey, ownerKeyKindOf, signJws, spkiFingerprint, spkiOf } from '@witan/keys';
 import type { ApprovalHeader, OwnerKeyKind } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
+import { clusterIn } from './cluster-line.ts';
 import { readKeyFile } from './key-file.ts';
 import { isTokenUri } from './token-uri.ts';
 import { tokenSigner } from './token.ts';
@@ -14,6 +15,8 @@ export interface Signer {
   /** Fingerprint of the public key. */
   readonly fingerprint: Sha256Hex;
   readonly kind: OwnerKeyKind;
+  /** The cluster that the key file names. */
+  readonly clusterId?: ClusterId | undefined;
   /** @returns a detached JWS */
   readonly sign: (header: ApprovalHeader, content: Uint8Array) => Promise<Uint8Array>;
 }
@@ -35,9 +38,13 @@ export async function openSigner(context: CommandContext, source: string): Promi
 
 async function open(context: CommandContext, source: string): Promise<Signer> {
   if (isTokenUri(source)) return await tokenSigner(context, source);
-  const key = await readKeyFile(context, source, loadApprovalKey);
+  const { key, clusterId } = await readKeyFile(context, source, (pem, written) => ({
+    key: loadApprovalKey(pem),
+    clusterId: clusterIn(written, source),
+  }));
   return {
     source,
+    clusterId,
     fingerprint: spkiFingerprint(spkiOf(key)),
     kind: ownerKeyKindOf(key),
     sign: (header, content) => signJws(key, header, content),

@@ -11,7 +11,7 @@ import {
   type FloorStore,
   type PinnedDeployment,
 } from '@witan/client';
-import { clusterId, describeError } from '@witan/core';
+import { clusterId, describeError, type ClusterId } from '@witan/core';
 import { systemClock } from '@witan/keys';
 import { readManifest } from '../manifests/manifest-file.ts';
 import { findTarget, settingsDirectory } from '../contexts/find.ts';
@@ -56,6 +56,33 @@ export async function pinnedDeployment(
       : await verifiedCluster(storeOf(context, options), options.cluster);
   context.pinned.cluster = found;
   return found;
+}
+
+/** The ID that `--cluster` gives. @throws IdError */
+export function namedCluster({ cluster }: ClusterOptions): ClusterId | undefined {
+  return cluster === undefined || cluster === 'new' ? undefined : clusterId(cluster);
+}
+
+/** The cluster that `--cluster` or the context names, if this machine has not verified it yet. */
+export async function unseenCluster(
+  context: CommandContext,
+  options: ClusterOptions,
+): Promise<ClusterId | undefined> {
+  const id = options.cluster ?? (await findTarget(context, options)).context?.cluster;
+  // `pinnedDeployment` reports a malformed ID, and suggests the known ones.
+  if (id === undefined || !/^[0-9a-f]{64}$/.test(id)) return undefined;
+  return (await storeOf(context, options).load(clusterId(id))) ? undefined : clusterId(id);
+}
+
+/** Whether the options select no verified cluster. @throws as `pinnedDeployment` */
+export async function isFirstContact(
+  context: CommandContext,
+  options: ClusterOptions,
+): Promise<boolean> {
+  return (
+    (await unseenCluster(context, options)) !== undefined ||
+    (await pinnedDeployment(context, options)) === undefined
+  );
 }
 
 async function pinnedBefore(

@@ -12,7 +12,7 @@ import { expectedApplication } from '../applications/expected.ts';
 import { readManifestFile, parseStored } from '../manifests/manifest-file.ts';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
-import { connect, expectationsOf, pinnedDeployment } from './connect.ts';
+import { connect, expectationsOf, pinnedDeployment, unseenCluster } from './connect.ts';
 
 export interface TrustOptions extends ClusterOptions {
   readonly manifest?: string;
@@ -40,7 +40,8 @@ export async function trusted(
   const file =
     options.manifest === undefined ? undefined : await readManifestFile(options.manifest);
   const expected = file?.manifest;
-  const pinned = await pinnedDeployment(context, options);
+  const unseen = expected && (await unseenCluster(context, options));
+  const pinned = unseen === undefined ? await pinnedDeployment(context, options) : undefined;
   const known = pinned === undefined ? undefined : parseStored(pinned.manifest);
   const coordinators = [
     ...(known?.coordinators ?? []),
@@ -52,7 +53,7 @@ export async function trusted(
       'no trusted manifest is available; pass --manifest FILE, or select a cluster with --cluster';
     throw new CliError('CLI_NOTHING_TO_TRUST', message);
   }
-  const held = pinned === undefined ? undefined : expectationsOf(pinned);
+  const held = pinned === undefined ? unseen && { clusterId: unseen } : expectationsOf(pinned);
   const client = await connect(context, options, coordinators, held);
   if (file?.application === undefined) return { client, expected, pinned };
   const part = expectedApplication(file.application, file.manifest, pinned !== undefined);

@@ -1,9 +1,11 @@
 /** The copy of an installation's reference values in Kubernetes, for the owners' other machines. */
 import { gunzipSync, gzipSync } from 'node:zlib';
+import { utf8 } from '@witan/core';
+import { OWNERS_MAX, parseDetachedJws, type ValidatedManifest } from '@witan/manifest';
 import type { Steps } from '../kubernetes/steps.ts';
 import { readText } from '../files.ts';
 import type { Signer } from '../owner-keys/signer.ts';
-import { signStatement } from './signed.ts';
+import { isSignedByOwner, signStatement } from './signed.ts';
 
 /** The name and namespace of an installation. */
 export interface Named {
@@ -14,7 +16,13 @@ export interface Named {
 /** Reference values as the host presents them. */
 export interface Published {
   readonly text: string;
-  readonly signature: string;
+  readonly signatures: readonly string[];
+}
+
+/** The cluster whose owners' signatures count. */
+interface Cluster {
+  readonly clusterId: string;
+  readonly manifest: ValidatedManifest;
 }
 
 interface ConfigMap {
@@ -25,23 +33,42 @@ interface ConfigMap {
 const VALUES = 'reference-values.json.gz';
 const BYTES_MAX = 16 * 1024 * 1024;
 
-/** Signs the file and stores it in a ConfigMap. @throws CliError CLI_KUBECTL_FAILED */
+/** The valid signatures of owners who may update the manifest, by fingerprint. */
+export function validSignatures(
+  { text, signatures }: Published,
+  { clusterId, manifest }: Cluster,
+): ReadonlyMap<string, string> {
+  const valid = signatures.filter((one) =>
+    isSignedByOwner(manifest, { purpose: 'installation', clusterId, text }, one),
+  );
+  return new Map(valid.map((one) => [parseDetachedJws(utf8(one))?.header.owner ?? '', one]));
+}
+
+/**
+ * Signs the file and stores it in a ConfigMap, with other owners' signatures of the same text.
+ *
+ * @throws CliError CLI_KUBECTL_FAILED
+ */
 export async function publishValues(
   steps: Steps,
   { name, namespace }: Named,
-  file: { readonly path: string; readonly clusterId: string; readonly signer: Signer },
+  file: Cluster & { readonly path: string; readonly signers: readonly Signer[] },
 ): Promise<void> {
-  const { path, clusterId, signer } = file;
+  const { path, clusterId, signers } = file;
   const text = await readText(path, 'reference values');
+  const signatures = [...((await fetchValues(steps, { name, namespace }))?.signatures ?? [])];
+  for (const signer of signers)
+    signatures.push(await signStatement(signer, { purpose: 'installation', clusterId, text }));
+  // Witan 0.3.0 reads only `signature`.
+  const [signature, ...others] = validSignatures({ text, signatures }, file).values();
+  if (signature === undefined) return;
   const labels = { 'app.kubernetes.io/name': 'witan', 'app.kubernetes.io/instance': name };
   await steps.applyQuietly([
     {
       apiVersion: 'v1',
       kind: 'ConfigMap',
       metadata: { name: `${name}-reference-values`, namespace, labels },
-      data: {
-        signature: await signStatement(signer, { purpose: 'installation', clusterId, text }),
-      },
+      data: { signature, cosignatures: others.join('\n') },
       binaryData: { [VALUES]: gzipSync(text).toString('base64') },
     },
   ]);
@@ -55,9 +82,11 @@ export async function fetchValues(
   const [found] = await steps.get<ConfigMap>(namespace, [`configmap/${name}-reference-values`]);
   const [packed, signature] = [found?.binaryData?.[VALUES], found?.data?.['signature']];
   if (typeof packed !== 'string' || typeof signature !== 'string') return undefined;
+  const more = found?.data?.['cosignatures'];
+  const others = typeof more === 'string' ? more.split('\n', OWNERS_MAX) : [];
   try {
     const bytes = gunzipSync(Buffer.from(packed, 'base64'), { maxOutputLength: BYTES_MAX });
-    return { text: bytes.toString(), signature };
+    return { text: bytes.toString(), signatures: [signature, ...others] };
   } catch {
     return undefined;
   }

@@ -3,30 +3,37 @@
  * or else those of a context, which are fetched from the cluster if they are missing.
  */
 import { dirname, join } from 'node:path';
-import type { SettledDeployment } from '@witan/client';
+import { ClientError, type SettledDeployment } from '@witan/client';
+import { developmentRootsOf } from '@witan/evidence';
 import { withVerified } from '../trust/trust.ts';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { readContexts, type NamedCluster, fullEndpoint } from '../contexts/file.ts';
 import { findTarget, settingsDirectory } from '../contexts/find.ts';
-import { kubeContextFor, remember } from '../contexts/remember.ts';
+import { kubeContextFor, remember, rememberTarget } from '../contexts/remember.ts';
 import type { Steps } from '../kubernetes/steps.ts';
 import { CliError, missingOption } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
 import { DEPLOY_DIRECTORY, REFERENCE_VALUES, SIMULATED_KEYS } from './file-names.ts';
+import { SIMULATED_WARNING } from '../output/printer.ts';
 import { openSigners } from '../owner-keys/signer.ts';
 import { configurationOf } from '../protections/documents.ts';
 import {
   parseReferenceValuesFile,
   readReferenceValues,
 } from '../reference-values/reference-values-file.ts';
-import { trustByOwnKey } from './first-contact.ts';
-import { fetchValues, type Named } from './published.ts';
-import { isSignedByOwner } from './signed.ts';
+import { unapprovedField } from './approved-values.ts';
+import { meetCluster, type ContactOptions } from './first-contact.ts';
+import { fetchValues, validSignatures, type Named } from './published.ts';
 import { keysIn, selectedContext, storedDirectory } from './stored.ts';
-import { storeOf } from '../trust/connect.ts';
+import { isFirstContact, storeOf } from '../trust/connect.ts';
+
+/** A published copy that only the manifest vouches for. Each command fetches and checks it anew. */
+const UNSIGNED_VALUES = 'unsigned-reference-values.json';
 
 /** Options that select an installation and its files. */
-export interface WorkspaceOptions extends ClusterOptions {
+export interface WorkspaceOptions extends ContactOptions {
+  /** Whether the command uses the Coordinators' own settings, which no manifest vouches for. */
+  readonly needsSettings?: boolean;
   readonly referenceValues?: string;
   readonly simulatedKeys?: string;
   readonly out?: string;
@@ -53,7 +60,8 @@ export async function openWorkspace(steps: Steps, options: WorkspaceOptions): Pr
   const hasFile = options.context === undefined && (await exists(REFERENCE_VALUES));
   const path = options.referenceValues ?? (hasFile ? REFERENCE_VALUES : undefined);
   if (path === undefined) return await openStored(steps, options, named);
-  const [service = ''] = (await readReferenceValues(path)).coordinatorEndpoints;
+  const { coordinatorEndpoints, coordinatorValues } = await readReferenceValues(path);
+  const [service = ''] = coordinatorEndpoints;
   const [name = '', namespace = ''] = service.split(/[.:]/);
   const endpoint = endpointOf({ name, namespace });
   const isSuperseded =
@@ -62,6 +70,7 @@ export async function openWorkspace(steps: Steps, options: WorkspaceOptions): Pr
     (await exists(join(storedDirectory(context, options, named.name), REFERENCE_VALUES)));
   if (isSuperseded) return await openStored(steps, options, named);
   if (options.context !== undefined) await findTarget(context, options);
+  if (developmentRootsOf(coordinatorValues).length > 0) steps.noteOnce(SIMULATED_WARNING.trimEnd());
   const target = options.endpoint ?? (options.context === undefined ? [endpoint] : undefined);
   return {
     directory: options.out ?? DEPLOY_DIRECTORY,
@@ -123,18 +132,23 @@ export async function openStored(
   const { context: _name, ...rest } = clusterOptionsIn(options);
   const place = { ...rest, endpoint: endpoints };
   const pinned = options.cluster ?? known?.cluster ?? (await pinnedAt(context, place));
-  const isFirst = pinned === undefined || pinned === 'new';
-  const id = isFirst ? await firstContact(steps, place, installed, keys) : pinned;
+  const wanted = { ...place, cluster: pinned ?? 'new', strict: options.strict === true };
+  const isFirst = await isFirstContact(context, wanted);
+  const id = isFirst ? await firstContact(steps, wanted, installed, keys) : wanted.cluster;
   const cluster = { ...place, cluster: id };
   const active = await withVerified(context, cluster, (_, deployment) =>
     Promise.resolve(deployment),
   );
+  if (active.simulated) steps.noteOnce(SIMULATED_WARNING.trimEnd());
   const kubeContext = await kubeContextFor(context, [endpointOf(installed)]);
   const contact = { endpoints: known?.endpoints ?? endpoints, cluster: id, kubeContext };
   const name = await remember(context, options, { ...contact, ...(known && { name: known.name }) });
   const directory = storedDirectory(context, options, name ?? id);
-  const referenceValues = join(directory, REFERENCE_VALUES);
-  await refreshValues(steps, installed, active, referenceValues);
+  const referenceValues = await refreshValues(steps, installed, active, {
+    ...options,
+    directory,
+    keys,
+  });
   const simulatedKeys = options.simulatedKeys ?? join(directory, SIMULATED_KEYS);
   return {
     directory,
@@ -172,40 +186,77 @@ async function pinnedAt(
   return all.find(({ endpoints }) => endpoints.some((one) => behind.includes(one)))?.clusterId;
 }
 
-async function firstContact(
+/** Pins the cluster that these keys own, unless the options select a verified one already. */
+export async function pinByKeys(
   steps: Steps,
   options: ClusterOptions,
+  keys: readonly string[],
+): Promise<ClusterOptions> {
+  const { context } = steps;
+  if (!(await isFirstContact(context, options))) return {};
+  const { endpoints, context: named } = await findTarget(context, options);
+  const wanted = { ...options, cluster: options.cluster ?? named?.cluster ?? 'new' };
+  const cluster = await firstContact(steps, wanted, await installationAt(context, endpoints), keys);
+  await rememberTarget(context, options, cluster);
+  return { cluster };
+}
+
+async function firstContact(
+  steps: Steps,
+  options: ContactOptions,
   installed: Named,
   keys: readonly string[],
 ): Promise<string> {
   const published = await fetchValues(steps, installed);
   if (published === undefined) throw notPublished(installed, 'none');
   const { coordinatorValues } = parseReferenceValuesFile(published.text);
-  const own = (await openSigners(steps.context, keys)).map(({ fingerprint }) => fingerprint);
-  const id = await trustByOwnKey(steps.context, options, coordinatorValues, own);
-  steps.noteOnce(`First contact: your key has approved the cluster ${id}, which is now pinned.`);
+  const id = await meetCluster(steps.context, options, coordinatorValues, keys);
+  if (id === undefined) throw new ClientError('CLIENT_NO_MANIFEST');
   return id;
 }
 
-/** Replaces a file that is missing, or that another owner's upgrade has outdated. */
+/**
+ * Replaces a file that is missing, or that another owner's upgrade has outdated. Fewer owners than
+ * the threshold must not choose what this machine signs.
+ *
+ * @returns the path of the reference values
+ */
 async function refreshValues(
   steps: Steps,
   installed: Named,
-  { clusterId, manifest }: SettledDeployment,
-  path: string,
-): Promise<void> {
+  active: SettledDeployment,
+  {
+    directory,
+    keys,
+    needsSettings,
+  }: WorkspaceOptions & { readonly directory: string; readonly keys: readonly string[] },
+): Promise<string> {
+  const { manifest } = active;
+  const path = join(directory, REFERENCE_VALUES);
   const listed = new Set(manifest.coordinators.map(configurationOf));
   const isCurrent = ({ coordinatorValues }: ReturnType<typeof parseReferenceValuesFile>): boolean =>
     coordinatorValues.some((one) => listed.has(configurationOf(one)));
-  if ((await exists(path)) && isCurrent(await readReferenceValues(path))) return;
+  if ((await exists(path)) && isCurrent(await readReferenceValues(path))) return path;
   const published = await fetchValues(steps, installed);
   if (published === undefined) throw notPublished(installed, 'none');
-  const { text, signature } = published;
-  if (!isSignedByOwner(manifest, { purpose: 'installation', clusterId, text }, signature))
+  const signed = validSignatures(published, active);
+  if (signed.size === 0)
     throw notPublished(installed, 'a copy that no current owner has signed for this cluster');
-  if (!isCurrent(parseReferenceValuesFile(text)))
+  const values = parseReferenceValuesFile(published.text);
+  if (!isCurrent(values))
     throw notPublished(installed, 'a copy whose Coordinators the manifest no longer lists');
-  await writeOutput({ path, content: text });
+  const isTrusted =
+    signed.size >= manifest.updateThreshold ||
+    (await openSigners(steps.context, keys)).some(({ fingerprint }) => signed.has(fingerprint));
+  if (!isTrusted) {
+    const unapproved = needsSettings ? 'settings' : unapprovedField(values, manifest, installed);
+    const counts = { expected: manifest.updateThreshold, found: signed.size };
+    if (unapproved !== undefined)
+      throw new CliError('CLI_REFERENCE_VALUES_UNAPPROVED', { fields: { ...counts, unapproved } });
+  }
+  const target = isTrusted ? path : join(directory, UNSIGNED_VALUES);
+  await writeOutput({ path: target, content: published.text });
+  return target;
 }
 
 function notPublished({ name, namespace }: Named, found: string): CliError {

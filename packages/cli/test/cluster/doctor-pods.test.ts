@@ -125,6 +125,13 @@ it('explains a listed pod that its guest policy or its initializer stops', async
     { found: expect.stringContaining('guest policy of nats refuses container app') as string },
     { next: 'kubectl logs --namespace shop db-5d9c7-a --container witan-initializer' },
   ]);
+  const pod = db.pod('a', { status: { initContainerStatuses: [crashing] } }) as {
+    metadata: object;
+  };
+  const renamed = { ...pod, metadata: { ...pod.metadata, name: '--a; $(b)' } };
+  expect(await problems(clusterWith(renamed))).toMatchObject([
+    { next: "kubectl logs --namespace shop 'a; $(b)' --container witan-initializer" },
+  ]);
 });
 
 it('warns of what it may not read, and of a workload that is exempt from the policy', async () => {

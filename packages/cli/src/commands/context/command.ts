@@ -21,7 +21,7 @@ export const CONTEXT_COMMANDS: readonly Definition[] = [
     description: 'create or update a context',
     flags: {
       '--endpoint <host:port>': repeatable('Coordinator, or kubernetes:NAMESPACE'),
-      '--cluster <id>': 'id of the cluster, where it was verified before',
+      '--cluster <id>': 'ID of the cluster',
       '--kube-context <name>':
         'kubeconfig context for kubernetes: endpoints (default: the current one)',
       ...CONFIG_DIR,

@@ -5,7 +5,7 @@ import type { Client } from '@witan/client';
 import { CodedError, describeError, printable } from '@witan/core';
 import { resolveAddress } from '@witan/transport';
 import { clientFor, type StatusOptions } from '../status/status.ts';
-import type { CommandContext } from '../../context.ts';
+import { timeoutMsOf, type CommandContext } from '../../context.ts';
 import { findTarget, settingsDirectory } from '../../contexts/find.ts';
 import { CliError } from '../../errors.ts';
 import { appraiseMembers, type MemberAppraisal } from '../../reference-values/member-appraisal.ts';
@@ -17,6 +17,7 @@ import { findingsOf, skippedIn, unreachable, type Finding } from './findings.ts'
 import { firmwareFindings } from './firmware.ts';
 import { readManifest } from '../../manifests/manifest-file.ts';
 import { endpointsOf } from '../../trust/connect.ts';
+import { Steps } from '../../kubernetes/steps.ts';
 
 /** Options of `witan doctor`. */
 export type DoctorOptions = StatusOptions & ApplicationOptions & CallOptions;
@@ -103,10 +104,11 @@ async function diagnose(context: CommandContext, options: DoctorOptions): Promis
 
 async function diagnoseCluster(
   context: CommandContext,
-  options: DoctorOptions,
+  given: DoctorOptions,
   endpoints: readonly string[],
 ): Promise<Diagnosis> {
   try {
+    const options = await afterFirstContact(context, given);
     const { client } = await clientFor(context, options);
     try {
       const answers = await client.getStatus();
@@ -139,6 +141,18 @@ async function diagnoseCluster(
     const probes = endpoints.map((endpoint) => probe(context, endpoint));
     return { findings: [failure('trust', error), ...(await Promise.all(probes))] };
   }
+}
+
+/** An owner's key is the trust anchor if nothing else is. */
+async function afterFirstContact(
+  context: CommandContext,
+  options: DoctorOptions,
+): Promise<DoctorOptions> {
+  const { ownerKey, manifest, referenceValues } = options;
+  if (ownerKey === undefined || (manifest ?? referenceValues) !== undefined) return options;
+  const { pinByKeys } = await import('../../workspace/workspace.ts');
+  const steps = new Steps(context, timeoutMsOf(options));
+  return { ...options, ...(await pinByKeys(steps, options, [ownerKey])) };
 }
 
 /** Compares the members with `--manifest` if it is given, and else with the active manifest. */

@@ -4,6 +4,7 @@ import { ADMISSION_POLICY, ADMISSION_POLICY_MINOR, ALLOW_UNPROTECTED } from '@wi
 import type { CommandContext } from '../../context.ts';
 import { initdataOf, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
 import { tryKubectl } from '../../kubectl/kubectl.ts';
+import { shellWord } from '../../output/shell-word.ts';
 import type { Finding } from './findings.ts';
 
 /** The pods of a cluster. */
@@ -101,7 +102,8 @@ function exemptions(workloads: Listed): readonly Finding[] {
 function exemption(object: KubeObject): readonly Finding[] {
   const { name, namespace, annotations } = object.metadata;
   if (annotations?.[ALLOW_UNPROTECTED] !== 'true' || initdataOf(object) === undefined) return [];
-  const target = `--namespace ${namespace} ${object.kind.toLowerCase()}/${name}`;
+  const resource = `${object.kind.toLowerCase().replace(/^-+/, '')}/${name}`;
+  const target = `--namespace ${shellWord(namespace ?? '')} ${shellWord(resource)}`;
   return [
     {
       check: 'admission',

@@ -7,6 +7,7 @@ import { initdataOf, isActive, type KubeObject } from '../../kubernetes/objects.
 import { lastLine } from '../../kubectl/kubectl.ts';
 import { configurationOf } from '../../protections/documents.ts';
 import type { Documents, Initdata } from '../../protections/documents.ts';
+import { shellWord } from '../../output/shell-word.ts';
 import type { Finding } from './findings.ts';
 import { originOf, workloadWith, type KnownManifests } from './origins.ts';
 
@@ -128,16 +129,20 @@ function notStarted({ status, metadata }: KubeObject, workload: Workload): Probl
     }
     if (name !== INITIALIZER_NAME || exit === undefined || exit.exitCode === 0) continue;
     const why = lastLine(exit.message ?? '') || `exit code ${exit.exitCode}`;
-    const target = `--namespace ${metadata.namespace} ${metadata.name}`;
-    const next = `kubectl logs ${target} --container ${name}`;
+    const next = `kubectl logs ${targetOf(metadata)} --container ${name}`;
     return { ...problem, reason: `the initializer of ${workload.name} fails: ${why}`, next };
   }
   return undefined;
 }
 
+/** The host chooses both names. Neither may become shell syntax or an option of kubectl. */
+function targetOf({ namespace = '', name }: KubeObject['metadata']): string {
+  return `--namespace ${shellWord(namespace)} ${shellWord(name.replace(/^-+/, ''))}`;
+}
+
 /** A pod that cannot be scheduled, mount a volume or pull an image never asks a Coordinator. */
 function stuck({ status, metadata }: KubeObject, workload: Workload): Problem | undefined {
-  const { name, namespace, creationTimestamp = '' } = metadata;
+  const { creationTimestamp = '' } = metadata;
   const isOld = Date.now() - Date.parse(creationTimestamp) > PENDING_MINUTES_MAX * 60_000;
   if (status?.phase !== 'Pending' || !isOld) return undefined;
   return {
@@ -145,7 +150,7 @@ function stuck({ status, metadata }: KubeObject, workload: Workload): Problem | 
     state: 'warning',
     workload,
     reason: `${workload.name} has not started within ${PENDING_MINUTES_MAX} minutes`,
-    next: `kubectl describe pod --namespace ${namespace} ${name}`,
+    next: `kubectl describe pod ${targetOf(metadata)}`,
   };
 }
 

@@ -2,7 +2,7 @@
  * `witan install --apply`: installs the Coordinators and sets a first manifest that has only
  * owners. Everything is stored with a context, and a rerun continues.
  */
-import { mkdir, rm } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setManifestFile } from '../../approvals/application-update.ts';
 import { ownerCreate } from '../owner/owner.ts';
@@ -22,7 +22,8 @@ import { exists, writeOutput } from '../../files.ts';
 import { readOwnership } from '../generate/owners.ts';
 import { kubectlFailed } from '../../kubectl/kubectl.ts';
 import { formatManifest } from '../../manifests/manifest-text.ts';
-import { openSigner } from '../../owner-keys/signer.ts';
+import { recordCluster } from '../../owner-keys/cluster-line.ts';
+import { openSigners } from '../../owner-keys/signer.ts';
 import { configurationOf } from '../../protections/documents.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
 import { syncInitdata } from '../../workspace/initdata.ts';
@@ -32,6 +33,7 @@ import { endpointOf, openStored, type Workspace } from '../../workspace/workspac
 import { REFERENCE_VALUES } from '../../workspace/file-names.ts';
 import { installOver, resolveInstallation, teeOf, writeValues } from './install.ts';
 import type { InstallOptions } from './install.ts';
+import { refusePredecessor, setAside } from './predecessor.ts';
 import { mergeOptions, settingsOfOptions } from './recorded-options.ts';
 import { readInstalled } from './reference-values.ts';
 import { shellWord } from '../../output/shell-word.ts';
@@ -39,7 +41,7 @@ import { connect } from '../../trust/connect.ts';
 import type { SimulatedTee } from '../../simulated-tee.ts';
 
 /** Parsed command-line options. */
-export interface ApplyOptions extends InstallOptions, Pick<ClusterOptions, 'timeout'> {
+export interface ApplyOptions extends InstallOptions, Pick<ClusterOptions, 'timeout' | 'cluster'> {
   readonly apply?: boolean;
   readonly ownerKey?: readonly string[];
 }
@@ -77,12 +79,14 @@ export async function installAndApply(
       installed,
       'Coordinators that witan install --apply did not set up here',
     );
+  if (live === undefined) await refusePredecessor(steps, installed, known, options);
   const contact = { endpoints, kubeContext, isCurrent: true, isNew: live === undefined };
   const saved = await remember(context, {}, { ...contact, ...(known && { name: known.name }) });
   if (saved === undefined)
     throw new CliError('CLI_FILE_NOT_WRITTEN', { fields: { what: 'contexts' } });
   const directory = storedDirectory(context, {}, saved);
   const job = { steps, options, installed, name: saved, directory };
+  if (live === undefined) await setAside(steps, directory);
   await mkdir(directory, { recursive: true, mode: 0o700 });
   if (live === undefined || isOwn) await applyCoordinators(job, simulatedTee, live);
   const cluster = live === undefined ? undefined : known?.cluster;
@@ -138,7 +142,6 @@ async function applyCoordinators(
 ): Promise<void> {
   const { steps, installed, directory } = job;
   const referenceValues = join(directory, REFERENCE_VALUES);
-  if (live === undefined) await rm(referenceValues, { force: true });
   const before = live && (await readInstalled(referenceValues));
   const owners =
     before && job.options.owner === undefined ? {} : { owner: await publicKeysOf(job) };
@@ -153,7 +156,6 @@ async function applyCoordinators(
   const text = made.installation.yaml;
   const objects = objectsIn([{ name: 'coordinators.yaml', text }], installed.namespace);
   if (live === undefined) {
-    await refuseOldVolumes(job);
     // Client-side, as `witan upgrade` applies them.
     const argv = ['apply', '--filename=-'];
     const { ok, errors } = await steps.query(argv, objects);
@@ -161,19 +163,6 @@ async function applyCoordinators(
   }
   steps.noteOnce(`Waiting for the Coordinators ${installed.namespace}/${installed.name}.`);
   await waitForPods(steps, { objects });
-}
-
-/** New Coordinators would find the state of the old ones, and wait for a recovery. */
-async function refuseOldVolumes({ steps, installed }: Job): Promise<void> {
-  const instance = `app.kubernetes.io/instance=${installed.name}`;
-  const selector = `--selector=app.kubernetes.io/name=witan,${instance}`;
-  const claims = await steps.get(installed.namespace, ['persistentvolumeclaims', selector]);
-  if (claims.length === 0) return;
-  const message =
-    'the volumes of an earlier installation still exist; to keep its state, apply its objects ' +
-    'again and run witan recover; otherwise delete these claims';
-  const fields = { claims: claims.map(({ metadata }) => metadata.name).join(', ') };
-  throw new CliError('CLI_INSTALLED_ALREADY', message, { fields });
 }
 
 /** @throws CliError CLI_APPROVALS_PENDING */
@@ -221,19 +210,21 @@ async function finish(job: Job): Promise<void> {
   const known = all.find((one) => one.name === name);
   const { timeout, ownerKey } = options;
   const given = { ...(timeout !== undefined && { timeout }), ...(ownerKey && { ownerKey }) };
-  const workspace: Workspace = await openStored(steps, given, known);
+  const workspace: Workspace = await openStored(steps, { ...given, needsSettings: true }, known);
   const { referenceValues, stored } = workspace;
   const [key = ''] = stored?.keys ?? [];
   if (stored === undefined) return;
   const { clusterId, manifest, simulated } = stored.active;
-  const signer = await openSigner(context, key);
-  await publishValues(steps, installed, { path: referenceValues, clusterId, signer });
+  if (ownerKey === undefined) await recordCluster(key, clusterId);
+  const signers = await openSigners(context, stored.keys);
+  await publishValues(steps, installed, { path: referenceValues, clusterId, manifest, signers });
   await syncInitdata(steps, directory, manifest, [installed.namespace]);
   await applyAdmissionPolicy(steps, await kubernetesVersion(steps));
   const report = await verifyCluster({ steps, workspace });
   context.printer.result<'Install'>(
     { ok: true, simulated, referenceValues, clusterId, context: name, ownerKey: key },
     `${verdictOf(report)}Back up ${key}: it approves changes and decrypts its recovery share.\n` +
+      `Cluster ID: ${clusterId}\n` +
       'Next: witan helm upgrade --install NAME CHART, ' +
       'or witan deploy --application NAME -f FILES\n',
   );

@@ -50,7 +50,7 @@ export const COORDINATOR_SETTINGS: Flags = {
   ...INSTALL_FILES,
 };
 
-const ONLY_WITH_APPLY = ['owner-key', 'timeout'];
+const ONLY_WITH_APPLY = ['owner-key', 'timeout', 'cluster'];
 const NOT_WITH_APPLY = [
   'helm',
   'kustomize',
@@ -70,6 +70,10 @@ export const INSTALL_COMMANDS: readonly Definition[] = [
         'with --apply: private key of an owner, instead of a new one',
       ),
       '--timeout <seconds>': 'with --apply: timeout of each step (default: 300)',
+      '--cluster <new>': {
+        help: 'with --apply: replace the cluster that is pinned for this namespace',
+        choices: ['new'],
+      },
       '--simulated': 'use a simulated TEE, which provides no protection (development only)',
       '--tee <kind>': 'TEE of the Coordinators: snp or tdx, or az-snp or az-tdx for peer pods',
       '--name <name>': 'name of the Kubernetes objects (default: witan)',

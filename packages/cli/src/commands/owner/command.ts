@@ -11,6 +11,7 @@ export const OWNER_COMMANDS: readonly Definition[] = [
         help: 'p256, p384, rsa3072, rsa4096, or ed25519 (cannot hold a recovery share)',
         default: 'p256',
       },
+      '--cluster <id>': 'record this cluster in the key file, to accept no other at first contact',
       '--out <dir>': { help: 'directory for the private and the public key', default: '.' },
     },
     example: 'witan owner create --name alice --out keys',

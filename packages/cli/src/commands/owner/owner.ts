@@ -1,15 +1,17 @@
 /** `witan owner create`: a key pair for an owner, who approves changes or holds a share. */
 import { join } from 'node:path';
-import { slotName } from '@witan/core';
+import { clusterId, concatBytes, slotName, utf8 } from '@witan/core';
 import { generateOwnerKeyPair, type OwnerKeyType } from '@witan/keys';
 import type { CommandContext } from '../../context.ts';
 import { wrongOption } from '../../errors.ts';
 import { refuseExisting, writeOutput } from '../../files.ts';
+import { clusterLine } from '../../owner-keys/cluster-line.ts';
 
 export interface OwnerCreateOptions {
   readonly name: string;
   readonly out: string;
   readonly type: string;
+  readonly cluster?: string;
 }
 
 const TYPES: readonly OwnerKeyType[] = ['p256', 'p384', 'rsa3072', 'rsa4096', 'ed25519'];
@@ -26,11 +28,12 @@ export async function ownerCreate(
     const fields = { option: '--type', expected: TYPES.join(', '), found: options.type };
     throw wrongOption(fields);
   }
+  const line = options.cluster === undefined ? '' : clusterLine(clusterId(options.cluster));
   const keyFile = join(options.out, `${name}.key.pem`);
   const publicFile = join(options.out, `${name}.pub.pem`);
   await refuseExisting([keyFile, publicFile]);
   const pair = generateOwnerKeyPair(type);
-  const content = pair.privateKeyPem.expose();
+  const content = concatBytes(pair.privateKeyPem.expose(), utf8(line));
   await writeOutput({ path: keyFile, content, mode: 0o600 });
   await writeOutput({ path: publicFile, content: pair.publicKeyPem });
   const use = type === 'ed25519' ? 'approves changes' : 'approves changes and decrypts a share';

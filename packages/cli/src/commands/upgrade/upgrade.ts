@@ -99,7 +99,7 @@ export async function upgrade(
     throw wrongOption({ option: 'replicas', expected: '3, 5 or 7', found: given.replicas });
   }
   const steps = new Steps(context, timeoutMsOf(given));
-  const workspace = await openWorkspace(steps, given);
+  const workspace = await openWorkspace(steps, { ...given, needsSettings: true });
   const options = completed(given, workspace);
   const values = await readReferenceValues(options.referenceValues);
   const installed = await readInstalled(options.referenceValues);
@@ -431,8 +431,14 @@ async function finish(
   await writeOutput({ path, content: manifest.bytes });
   const { installed, stored } = workspace;
   if (stored !== undefined || (await fetchValues(steps, installed)) !== undefined) {
-    const [signer] = await owners.signers(manifest);
-    if (signer) await publishValues(steps, installed, { path: referenceValues, clusterId, signer });
+    const signers = await owners.signers(manifest);
+    if (signers.length > 0)
+      await publishValues(steps, installed, {
+        path: referenceValues,
+        clusterId,
+        manifest,
+        signers,
+      });
   }
   const initdata = [dirname(referenceValues), ...directories];
   const trust = { ...clusterOptionsIn(options), manifest: path, initdata };
