@@ -30,7 +30,7 @@ function withdrawal(digit: string): Operation {
 function writerOf(
   node: Node | undefined,
   scheduler: VirtualScheduler,
-  execute: (operation: Operation) => Forwarded | Promise<Forwarded>,
+  execute: (operation: Operation, timeoutMs: number) => Forwarded | Promise<Forwarded>,
 ): Writer {
   const notReached = (): never => {
     throw new Error('nothing is prepared');
@@ -41,7 +41,9 @@ function writerOf(
     keepQuorum: (_cluster, _change, _timeoutMs, commit) => commit(),
     cluster: () => node?.replica.cluster,
     commands: { prepare, resultOf: notReached },
-    network: { execute: (_leader, operation) => Promise.resolve(execute(operation)) },
+    network: {
+      execute: (_leader, operation, timeoutMs) => Promise.resolve(execute(operation, timeoutMs)),
+    },
     scheduler,
   });
 }
@@ -79,6 +81,18 @@ describe('a writer', () => {
     const late = writer.execute(withdrawal('2'), 500).catch((error: unknown) => error);
     await world.scheduler.run(2_000);
     expect(await late).toMatchObject({ code: 'REPLICA_TIMED_OUT' });
+  });
+
+  it('gives large attachments the time to reach the leader', async () => {
+    const world = await founded();
+    const follower = world.live().find((node) => node !== world.leader());
+    const writer = writerOf(follower, world.scheduler, (_operation, timeoutMs) =>
+      timeoutMs < 4_000 ? { kind: 'failed', code: 'FORWARDING_FAILED' } : { kind: 'done', ...DONE },
+    );
+    const attachments = { documents: [new Uint8Array(1024 * 1024)], values: [] };
+    const written = writer.execute({ kind: 'set-manifest', attachments } as never, 5_000);
+    await world.scheduler.run(6_000);
+    expect(await written).toMatchObject(DONE);
   });
 
   it('tries again where the mark was not kept in time, and says so in the end', async () => {

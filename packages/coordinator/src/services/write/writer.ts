@@ -4,6 +4,7 @@
  * retry after a lost response returns the original result.
  */
 import { backoffMs } from '@witan/core';
+import { attachmentsSize } from '@witan/manifest';
 import {
   ReplicaError,
   stopped,
@@ -39,6 +40,8 @@ const BACKOFF = { minMs: 25, maxMs: 400 };
 const REFUSAL_MS = 500;
 /** Timeout of one attempt, on both the leader and the forwarding replica. */
 const ATTEMPT_MS = 2_500;
+/** Attachments extend it, because an attempt that times out has to send them all again. */
+const ATTACHED_BYTES_PER_MS = 512;
 /** Interval at which a forwarded write checks for a leader change. */
 const POLL_INTERVAL_MS = 50;
 
@@ -70,7 +73,7 @@ export class Writer {
       if (leftMs <= 0) throw notKept ?? timedOut(timeoutMs);
       const cluster = this.#cluster();
       const asked = cluster.leader();
-      const written = await this.#attempt(operation, Math.min(leftMs, ATTEMPT_MS)).catch(
+      const written = await this.#attempt(operation, Math.min(leftMs, attemptMs(operation))).catch(
         (error: unknown) => {
           if (!(error instanceof ReplicaError) || error.code !== 'REPLICA_NOT_KEPT') throw error;
           notKept = error;
@@ -83,7 +86,10 @@ export class Writer {
   }
 
   /** Runs the write here, or says who leads. For writes that another replica forwards. */
-  async executeHere(operation: Operation, timeoutMs: number = ATTEMPT_MS): Promise<Forwarded> {
+  async executeHere(
+    operation: Operation,
+    timeoutMs: number = attemptMs(operation),
+  ): Promise<Forwarded> {
     const cluster = this.#cluster();
     const leader = cluster.leader();
     if (cluster.status().role !== 'leader') {
@@ -185,6 +191,12 @@ export class Writer {
     }
     return cluster;
   }
+}
+
+function attemptMs(operation: Operation): number {
+  const change = operation.kind === 'approve' ? operation.action : operation;
+  const bytes = 'attachments' in change ? attachmentsSize(change.attachments) : 0;
+  return ATTEMPT_MS + Math.floor(bytes / ATTACHED_BYTES_PER_MS);
 }
 
 function timedOut(timeoutMs: number): ReplicaError {
