@@ -83,7 +83,8 @@ export function revisionsInUse(
 
 /**
  * The imported secrets of one pod. During a rollout the manifest grants those of all revisions, and
- * a pod gets only the names and values of its own.
+ * a pod gets only the names and values of its own. A pod that no record lists, such as a hook that
+ * runs before an upgrade, gets the current values, and those that only an accepted revision has.
  *
  * @param initdata the digest of the pod's initdata
  */
@@ -95,13 +96,15 @@ export function secretsOfPod(
   const workload = view.manifest?.workloads.get(workloadName);
   if (workload === undefined) return [];
   const { application = '', importedSecrets: granted } = workload;
+  let unlisted = granted.map((name) => view.secrets.get(name));
   for (const digest of revisionsInUse(view, workload)) {
     const record = recordOf(view.revisions, application, digest);
     const used = record?.pods.get(initdata);
+    unlisted = unlisted.map((one) => (one.value ? one : view.secrets.get(one.name, record)));
     if (used === undefined) continue;
     return granted
       .filter((name) => used.includes(name))
       .map((name) => view.secrets.get(name, record));
   }
-  return granted.map((name) => view.secrets.get(name));
+  return unlisted;
 }
