@@ -38,6 +38,7 @@ import {
   NO_TRANSITION,
   ManifestError,
   checkApprovals,
+  decodeAttachments,
   encodeRecoveryHeader,
   highWaterMarkBytes,
   isDealtTo,
@@ -61,6 +62,7 @@ import {
   type ValidatedManifest,
 } from '@witan/manifest';
 import type { SetManifestRequest } from '@witan/protocol';
+import { RevisionStore } from '@witan/state-machine/testing';
 import { PublicError } from '@witan/transport';
 import { TestLog, type ApprovedChange } from './audit.ts';
 import type { Loss } from './loss.ts';
@@ -92,6 +94,8 @@ export class TestCluster {
   readonly slotChanges: ApprovedChange[] = [];
   /** Of each kind in one answer. */
   changesPageMax = 256;
+  secretsPageMax = 4096;
+  readonly store: RevisionStore = new RevisionStore();
   /** While all its processes are gone. */
   loss: Loss | undefined;
   /** How far the cluster's clock is ahead of this machine's. */
@@ -223,6 +227,9 @@ export class TestCluster {
       throw new PublicError('ABORTED', 'CONFLICT', 'stale', fields);
     }
     const approvals = this.#check(manifest, request);
+    const refusal = this.store.update(manifest, decodeAttachments(request.attachments));
+    if (refusal)
+      throw new PublicError('PERMISSION_DENIED', refusal.code, 'refused', { ...refusal });
     const transition = nextTransition({
       clusterId: this.clusterId,
       epoch: this.epoch as Epoch,

@@ -45,6 +45,7 @@ import { markFromWire } from '../src/wire.ts';
 import { auditService } from './audit.ts';
 import type { TestCluster } from './cluster.ts';
 import { lostStatus, recoveryService } from './loss.ts';
+import { revisionService, secretService } from './secrets.ts';
 
 /** The plain form of a message: what a handler returns. */
 type Plain<Schema extends DescMessage> = Exclude<MessageInitShape<Schema>, MessageShape<Schema>>;
@@ -121,6 +122,8 @@ export async function startReplica(options: TestReplicaOptions): Promise<TestRep
         : [
             userService(cluster, faults, enter, options.slot),
             recoveryService(cluster, enter),
+            secretService(cluster, enter),
+            revisionService(cluster, enter),
             auditService(cluster, faults, enter),
           ],
     clock: systemClock,

@@ -26,3 +26,4 @@ export {
 export { AuditLog } from '../src/state/tables/audit-log.ts';
 export { LeafWindow } from '../src/state/tables/leaf-window.ts';
 export * from './revisions.ts';
+export { RevisionStore } from './revision-store.ts';
