@@ -142,15 +142,17 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
   it('builds on no revision that the host has replaced (I15)', async () => {
     const [first, second] = [host.stored('shop', 1), host.stored('shop', 2)];
     host.edit('shop', 2, { chart: first.chart });
-    await fails(host.helm('upgrade shop --reuse-values'), 'CLI_HELM_VALUES_UNAVAILABLE');
-    await fails(host.helm('rollback shop'), 'CLI_HELM_REVISION_UNSIGNED');
+    const unchanged = 'upgrade --install shop --reuse-values --dry-run';
+    expect(await succeeds(host.helm(unchanged))).not.toContain('Changes to');
+    host.edit('shop', 2, { manifest: first.manifest });
     await fails(host.helm('rollback shop 2'), 'CLI_HELM_REVISION_UNSIGNED');
     host.edit('shop', 2, { ...second, info: { status: 'pending-upgrade' } });
-    await fails(host.helm('rollback shop'), 'CLI_HELM_BUSY');
+    await fails(host.helm('upgrade shop'), 'CLI_HELM_BUSY');
     host.edit('shop', 2, second);
     // Helm finds no release among the ConfigMaps.
-    const hidden = host.helm('upgrade --install shop', { HELM_DRIVER: 'configmap' });
-    await fails(hidden, 'CLI_HELM_VALUES_UNAVAILABLE');
+    expect(await succeeds(host.helm(unchanged, { HELM_DRIVER: 'configmap' }))).not.toContain(
+      'Changes to',
+    );
     expect([await accepted('shop'), host.greeting('shop')]).toEqual([1, 'welcome']);
   });
 
@@ -158,7 +160,7 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     const before = await active();
     await fails(host.helm('upgrade shop --atomic --set failing=1,greeting=bye'), 'CLI_HELM_FAILED');
     expect(host.history('shop')).toEqual(['superseded', 'superseded', 'failed', 'deployed']);
-    expect(await active()).toEqual(before);
+    expect((await active()).workloads).toEqual(before.workloads);
   });
 
   it('deploys a large ConfigMap, and changes a Deployment to the strategy Recreate', async () => {
@@ -182,6 +184,77 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     expect([await accepted('web'), await accepted('shop')]).toEqual([1, 1]);
   });
 
+  /** Deploys a CronJob with a password as the application `job`. */
+  function deploy(
+    password: string,
+    flags: string = '',
+    argument: string = 'v1',
+  ): Promise<CommandResult> {
+    const metadata = { name: 'job' };
+    const containers = [
+      {
+        name: 'app',
+        image: IMAGE,
+        command: ['/app', argument],
+        envFrom: [{ secretRef: metadata }],
+      },
+    ];
+    const jobTemplate = { spec: { template: { spec: { restartPolicy: 'Never', containers } } } };
+    const items = [
+      { apiVersion: 'v1', kind: 'Secret', metadata, stringData: { password } },
+      {
+        apiVersion: 'batch/v1',
+        kind: 'CronJob',
+        metadata,
+        spec: { schedule: '@daily', jobTemplate },
+      },
+    ];
+    const file = host.write('job.json', { apiVersion: 'v1', kind: 'List', items });
+    const argv = `deploy --application job --all --runtime-class kata-qemu-snp ${flags}`
+      .trim()
+      .split(' ');
+    return host.witan([...argv, '-f', file, ...host.imageOptions(), ...ownKey()]);
+  }
+  const ownKey = (): readonly string[] => ['--owner-key', test.current.ownerKeyFile];
+  const passwordOfJob = async (): Promise<string> =>
+    (await ask('secret', 'get', 'default/job/password', ...ownKey())).stdout;
+
+  it('signs no weakening of a deployed application that no option names (I16)', async () => {
+    await succeeds(deploy(PASSWORD, '--hold-secrets'));
+    await succeeds(deploy(PASSWORD, '--mesh'));
+    const before = await active();
+    await succeeds(deploy(PASSWORD));
+    await fails(deploy('', '--namespace staging'), 'CLI_NAMESPACE_CHANGED');
+    await fails(deploy('another-password'), 'CLI_HELD_VALUE_CONFLICT');
+    await fails(deploy('', '', btoa(`admin:${PASSWORD}`)), 'CLI_HELD_VALUE_EXPOSED');
+    const { stderr } = await fails(ask('rollback', 'job', ...ownKey()), 'CLI_PROTECTION_DROPPED');
+    expect(stderr).toContain('--allow-weaker mesh');
+    expect(await active()).toEqual(before);
+  });
+
+  it('reports an old pod that stays, and restores a held value with a rollback', async () => {
+    const template = host.kubectl('get cronjob/job -o=jsonpath={.spec.jobTemplate.spec.template}');
+    const { metadata, spec } = JSON.parse(template) as Record<string, object>;
+    host.kubectl('create -f -', {
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { ...metadata, name: 'old' },
+      spec,
+    });
+    const { code } = await fails(
+      deploy('another-password', '--replace-secret default/job'),
+      'CLI_OLD_PODS_ACCEPTED',
+    );
+    expect([code, await accepted('job'), await passwordOfJob()]).toEqual([
+      6,
+      2,
+      'another-password',
+    ]);
+    await succeeds(ask('rollback', 'job', ...ownKey()));
+    await succeeds(ask('application', 'retire', 'job', ...ownKey()));
+    expect([await accepted('job'), await passwordOfJob()]).toEqual([1, PASSWORD]);
+  });
+
   it('waits for a second owner with exit code 6, and then continues', async () => {
     const manifest = await active();
     const publicKey = readFileSync(host.path('keys/bob.pub.pem'), 'utf8');
@@ -198,5 +271,33 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     await succeeds(host.helm('rollback shop 1'));
     expect(host.history('shop')).toHaveLength(5);
     expect(await accepted('shop')).toBe(1);
+  });
+
+  it('installs with two owners in three commands, and shows the second one the release', async () => {
+    const install = (machine: string): Promise<CommandResult> =>
+      host.helm('install blog --hold-secrets --set greeting=morning', {
+        WITAN_CONFIG_HOME: host.path(machine),
+      });
+    const propose = async (machine: string): Promise<string> =>
+      /--proposal (\w+)/.exec(
+        (await fails(install(machine), 'CLI_APPROVALS_PENDING')).stderr,
+      )?.[1] ?? '';
+    const id = await propose('first');
+    // A pipeline may try again before anybody has approved.
+    expect(await propose('second')).toBe(id);
+    const shown = await succeeds(
+      ask('approve', '--proposal', id, '--key', host.path('keys/bob.key.pem')),
+    );
+    for (const text of ['default/blog/password (generated', 'greeting="morning"', '--hold-secrets'])
+      expect(shown).toContain(text);
+    expect(shown).not.toMatch(/blog.*initdata not found/);
+    await succeeds(install('third'));
+    expect(host.greeting('blog')).toBe('morning');
+  });
+
+  it('gives one of two owners neither held values nor the chart’s values', async () => {
+    await fails(host.helm('upgrade shop --reuse-values --dry-run'), 'CLI_HELM_VALUES_UNAVAILABLE');
+    await fails(host.helm('leave shop'), 'CLI_APPROVALS_PENDING');
+    expect(host.seenByHost().includes(PASSWORD)).toBe(false);
   });
 });

@@ -24,6 +24,7 @@ interface Deployment {
 export interface StoredRelease {
   readonly info: { readonly status: string };
   readonly chart: object;
+  readonly manifest: string;
 }
 
 /** The only image, which no registry has. */

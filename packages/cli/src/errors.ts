@@ -23,6 +23,8 @@ const FAILED_ERRORS = {
     'the namespace has no Coordinators of this name; find them with kubectl get pods -A, and pass --endpoint kubernetes:NAMESPACE/NAME',
   CLI_NO_SHARES:
     'no owner holds a recovery share; give owners the recovery role, and set recoveryThreshold in the manifest',
+  CLI_REVISION_UNREADABLE:
+    'a revision record is missing or has an unknown format; upgrade the CLI, or, if a recovery lost the record, run witan application remove and deploy again',
   CLI_OLD_PODS_RUNNING:
     'pods of the previous version are still running, and would lose their identity; finish the rollout or delete these pods, then rerun the command',
   CLI_OUTPUT_OUTDATED:
@@ -74,17 +76,21 @@ const USAGE_ERRORS = {
     'a guest without systemd, such as Kata’s GPU guests, cannot have encrypted volumes, and needs cgroup v2 for the mesh; remove witan.dev/encrypted-volumes, add the kernel parameter cgroup_no_v1=all, or use another runtime class',
   CLI_TAG_MOVED:
     'a local file gives an image tag another digest than the application has; correct or remove that entry, or pass --resolve-tags to look up the tags again',
-  CLI_HELD_VALUE_CONFLICT:
-    'a held value does not fit what the chart renders, so nothing was changed; set the value in the chart’s values, or pass --keep-secret or --replace-secret',
-  CLI_HELD_VALUE_EXPOSED:
-    'the chart copies a held value into an object that the host reads, so nothing was changed; make the chart take it from the Secret, or exclude that Secret in the --config file',
   CLI_HELD_VALUE_NOT_ADOPTED:
     'only Kubernetes has these generated values, and the host has seen them, so nothing was changed; pass --adopt to hold them as they are, or --replace-secret to generate new ones',
+  CLI_HELD_VALUE_CONFLICT:
+    'these held values differ from the stored ones, so nothing was changed; pass the stored value again (for Helm, --reuse-values does), or name each secret with --keep-secret or --replace-secret',
+  CLI_NAMESPACE_CHANGED:
+    'the application runs in another namespace, so nothing was changed; pass its --namespace, give a second copy its own --application and workload names, or move it with --allow-namespace NAME',
+  CLI_PROTECTION_DROPPED:
+    'the change would weaken the application, so nothing was changed; restore the protection, or pass the option that the message names',
+  CLI_HELD_VALUE_EXPOSED:
+    'an object that the host reads has a copy of a held value, so nothing was changed; take the value from the Secret, or accept the copy with --expose-secret NAME',
   CLI_HELM_LOOKUP_UNTRUSTED:
     'the chart takes these fields from the cluster, where the host chooses them, so nothing was signed; set them in the values, or check them with --dry-run and pass --trust-lookup',
   CLI_HELM_MISSING: 'cannot start Helm; install Helm 3.13 or later, and put it on PATH',
   CLI_HELM_VALUES_UNAVAILABLE:
-    'the previous values cannot be reused, because no current owner has signed them or your key cannot decrypt them; pass all values with --values and --set, or pass --reset-values',
+    'the previous values cannot be reused, because no revision records them or the given keys may not read them; pass all values with --values and --set, or pass --reset-values',
   CLI_IMAGES_INVALID: 'the image list is invalid; pass the images.json that npm run images wrote',
   CLI_IMAGE_UNKNOWN:
     'no image is known for this build; build the images with npm run images, or pass --image',
@@ -133,7 +139,7 @@ const USAGE_ERRORS = {
   CLI_RESTORE_TARGET_IN_USE:
     'these Coordinators already serve a cluster, and nothing was sent; restore into a new installation with empty volumes',
   CLI_SECRETS_MISSING:
-    'the manifest is active, but nothing was applied because pods need secrets that have no value; import them with witan secret set, and run this command again',
+    'nothing was applied, because pods need secrets that have no value; import them with witan secret set, or leave a Secret to the host with held: false in the --config file',
   CLI_SECRET_DIFFERS:
     'your value or salt file differs from the proposal, and nothing was signed; compare them with the proposer, or use a new salt file to propose another value',
   CLI_SECRET_UNKNOWN: 'no workload uses this secret; check the name against the active manifest',
@@ -170,7 +176,7 @@ const REFUSED_ERRORS = {
   CLI_CLUSTER_NOT_OWNED:
     'the active manifest does not go back to one that your key approved; get the manifest from another owner, and run witan verify --manifest FILE first',
   CLI_HELM_REVISION_UNSIGNED:
-    'no current owner has installed this revision with witan helm, so nothing was changed; install its chart and values with witan helm upgrade',
+    'no retained record matches this revision in Helm’s storage, so nothing was changed; install its chart and values with witan helm upgrade',
   CLI_OTHER_FIRST_OWNERS:
     'these Coordinators were installed for other owners, and have stored nothing; restart them, and install them with the --owner keys of the first manifest',
   CLI_POLICY_REFUSES: 'the guest policy denies a request',
@@ -205,6 +211,8 @@ const UNSAFE_ERRORS = {
 const WAITING_ERRORS = {
   CLI_APPROVALS_PENDING:
     'other owners must approve the change; they can run the same command, or witan approve --proposal ID',
+  CLI_OLD_PODS_ACCEPTED:
+    'the update is applied, but the previous version stays accepted, because these pods still run it; replace them and run the command again, or run witan application retire',
   CLI_PREVIOUS_VALUES_ACCEPTED:
     'the update is applied, but the previous guest image or minimum TCB is still accepted, because these pods were not replaced; restart them on updated nodes, and rerun the command with --upgrade-done',
   CLI_RECOVERY_WAITING: 'the cluster is still sealed',

@@ -7,8 +7,15 @@ import { CliError } from '../errors.ts';
 import { withFormer } from '../manifests/former-manifest.ts';
 import { formatManifest } from '../manifests/manifest-text.ts';
 import { refuseTakenClaims, refuseTakenNames, type ClashOptions } from './clashes.ts';
-import { applicationsOf, contentsOf, documentOf, partOf } from './parts.ts';
-import type { Contents, Fields, MeshWorkloadJson, Part, WorkloadJson } from './parts.ts';
+import { applicationsOf, contentsOf, documentOf, partOf, rollingOutIn } from './parts.ts';
+import type {
+  Contents,
+  Fields,
+  MeshWorkloadJson,
+  Part,
+  RevisionList,
+  WorkloadJson,
+} from './parts.ts';
 import { parseStored } from '../manifests/manifest-file.ts';
 
 /** How an application's new part replaces the active one. */
@@ -17,30 +24,55 @@ export interface MergeOptions extends ClashOptions {
   readonly upgradeDone?: boolean | undefined;
 }
 
+/** An application's new part. */
+interface NewPart {
+  readonly part: Part;
+  /** The manifest that the part is from, which supplies a missing key broker. */
+  readonly source?: ValidatedManifest | undefined;
+}
+
 /**
  * Merges an application into the active manifest, whose owners, Coordinators and other settings
  * stay. The reference values of running pods stay too, until `upgradeDone`.
  *
- * @param source the manifest that the part is from, which supplies a missing key broker
  * @returns `active` itself if nothing changes
  * @throws CliError CLI_APPLICATION_CLASH
  */
 export function withApplication(
   active: ValidatedManifest,
   application: string,
-  { part, source }: { readonly part: Part; readonly source?: ValidatedManifest },
+  { part, source }: NewPart,
   options: MergeOptions = {},
 ): ValidatedManifest {
   const before = contentsOf(active);
+  const workloads = [...part.workloads].map(([name, now]) => {
+    const former = before.workloads.get(name)?.referenceValues;
+    const referenceValues = withFormer(now.referenceValues, former, options.upgradeDone);
+    return [name, { ...now, referenceValues }] as const;
+  });
+  const next = { ...part, workloads: new Map(workloads) };
+  const list = before.applications.get(application);
+  return withRevisions(active, application, { part: next, source, list }, options);
+}
+
+/**
+ * As `withApplication`, but with exactly the reference values of the part, and with this list of
+ * revisions, or none.
+ */
+export function withRevisions(
+  active: ValidatedManifest,
+  application: string,
+  { part, source, list }: NewPart & { readonly list: RevisionList | undefined },
+  options: ClashOptions = {},
+): ValidatedManifest {
+  const before = contentsOf(active);
+  const own = new Map(list === undefined ? [] : [[application, list]]);
+  const applications = replaced(before.applications, own, (name) => name === application);
   const needsBroker = [...part.workloads.values()].some((one) => 'brokerSecrets' in one);
   const keyBroker = active.keyBroker ?? (needsBroker ? source?.keyBroker : undefined);
   const settings = { ...before.settings, ...(keyBroker && { keyBroker }) };
-  const carried = withCarried(
-    withTightenedCalls(part, partOf(active, application)),
-    before,
-    options.upgradeDone,
-  );
-  return replace(active, application, { ...before, ...carried, settings }, options);
+  const carried = withCarried(withTightenedCalls(part, partOf(active, application)), before);
+  return replace(active, application, { ...before, ...carried, settings, applications }, options);
 }
 
 /** Whether merging this part would change nothing. */
@@ -72,13 +104,16 @@ export function withNamedApplications(
   const keyBroker = next.keyBroker ?? active.keyBroker;
   const settings = { ...given.settings, ...(keyBroker && { keyBroker }) };
   const meshSettings = { ...before.meshSettings, ...given.meshSettings };
-  return replace(active, undefined, { ...given, settings, meshSettings }, options);
+  const { applications } = before;
+  return replace(active, undefined, { ...given, settings, meshSettings, applications }, options);
 }
 
 /** @throws CliError CLI_APPLICATION_DROPPED if a whole manifest lacks an active application */
 export function refuseDropping(active: ValidatedManifest, next: ValidatedManifest): void {
   const listed = new Set(applicationsOf(next));
-  const missing = applicationsOf(active).filter((name) => !listed.has(name));
+  const missing = applicationsOf(active).filter((name) =>
+    active.applications.has(name) ? !next.applications.has(name) : !listed.has(name),
+  );
   if (missing.length === 0) return;
   throw new CliError('CLI_APPLICATION_DROPPED', { fields: { applications: missing.join(', ') } });
 }
@@ -144,14 +179,12 @@ function withAddresses(part: Part, active: ValidatedManifest): Omit<Part, 'workl
 }
 
 /** Adds what running pods still need, and what owners decided in the active manifest (I15). */
-function withCarried(part: Part, active: Part, isDone: boolean | undefined): Part {
-  const rollingOut = new Set<string>();
+function withCarried(part: Part, active: Part): Part {
+  const rollingOut = new Set(rollingOutIn(part));
   const workloads = [...part.workloads].map(([name, now]) => {
     const before = active.workloads.get(name);
     if (before === undefined) return [name, now] as const;
-    const referenceValues = withFormer(now.referenceValues, before.referenceValues, isDone);
-    if (referenceValues.length > now.referenceValues.length) rollingOut.add(name);
-    return [name, { ...now, referenceValues, ...ownersEdits(now, before) }] as const;
+    return [name, { ...now, ...ownersEdits(now, before) }] as const;
   });
   const meshWorkloads = [...part.meshWorkloads].map(([name, now]) => {
     const before = active.meshWorkloads.get(name);

@@ -48,8 +48,19 @@ export interface Part {
   readonly services: ReadonlyMap<string, ServiceJson>;
 }
 
+/** An entry of `applications`: the digests of an application's revision records. */
+export interface RevisionList {
+  /** The last revision that was rolled out successfully, or the first one. */
+  readonly current: Sha256Hex;
+  /** Other revisions whose pods may still run. */
+  readonly accepted?: readonly Sha256Hex[];
+  /** All retained revisions, starting with the one that was rolled out last. */
+  readonly revisions: readonly Sha256Hex[];
+}
+
 /** The contents of a manifest. */
 export interface Contents extends Part {
+  readonly applications: ReadonlyMap<string, RevisionList>;
   /** Owners, Coordinators and all other fields that belong to no workload. */
   readonly settings: Fields;
   /** The fields of `mesh` that belong to no workload. */
@@ -57,6 +68,7 @@ export interface Contents extends Part {
 }
 
 interface Document extends Fields {
+  readonly applications?: Readonly<Record<string, RevisionList>>;
   readonly workloads: Readonly<Record<string, WorkloadJson>>;
   readonly mesh?: Fields & {
     readonly workloads: Readonly<Record<string, MeshWorkloadJson>>;
@@ -90,11 +102,13 @@ const parsed = new WeakMap<ManifestBytes, Contents>();
 export function contentsOf(manifest: ManifestBytes): Contents {
   const known = parsed.get(manifest);
   if (known !== undefined) return known;
-  const { workloads, mesh, ...settings } = JSON.parse(fromUtf8(manifest.bytes)) as Document;
+  const document = JSON.parse(fromUtf8(manifest.bytes)) as Document;
+  const { workloads, mesh, applications = {}, ...settings } = document;
   const { workloads: meshWorkloads = {}, services = {}, ...meshSettings } = mesh ?? {};
   const contents = {
     settings,
     meshSettings,
+    applications: new Map<string, RevisionList>(Object.entries(applications)),
     workloads: new Map(Object.entries(workloads)),
     meshWorkloads: new Map<string, MeshWorkloadJson>(Object.entries(meshWorkloads)),
     services: new Map<string, ServiceJson>(Object.entries(services)),
@@ -114,7 +128,9 @@ export function documentOf(contents: Contents): Fields {
   };
   const hasMesh = meshWorkloads.size + services.size + Object.keys(meshSettings).length > 0;
   const workloads = Object.fromEntries(contents.workloads);
-  return { apiVersion, coordinators, workloads, ...(hasMesh && { mesh }), ...others };
+  const { applications } = contents;
+  const lists = applications.size > 0 && { applications: Object.fromEntries(applications) };
+  return { apiVersion, coordinators, workloads, ...(hasMesh && { mesh }), ...lists, ...others };
 }
 
 /** @param application undefined for the workloads that belong to none */
@@ -131,9 +147,9 @@ export function partOf(manifest: ManifestBytes, application: string | undefined)
 }
 
 /** The names of a manifest's applications, sorted. */
-export function applicationsOf({ workloads }: Pick<ValidatedManifest, 'workloads'>): string[] {
+export function applicationsOf({ workloads, applications }: ValidatedManifest): string[] {
   const names = [...workloads.values()].flatMap(({ application }) => application ?? []);
-  return [...new Set(names)].toSorted();
+  return [...new Set([...names, ...applications.keys()])].toSorted();
 }
 
 /** The digest of the initdata that an entry of reference values expects. */
@@ -208,5 +224,29 @@ export function changedApplications(
   after: ValidatedManifest,
 ): readonly (string | undefined)[] {
   const names = new Set([undefined, ...applicationsOf(before), ...applicationsOf(after)]);
-  return [...names].filter((name) => !isDeepStrictEqual(partOf(before, name), partOf(after, name)));
+  return [...names].filter((name) => !isSameIn(before, after, name));
+}
+
+/** Whether two manifests have the same part and the same revisions for an application. */
+export function isSameIn(
+  one: ManifestBytes,
+  other: ManifestBytes,
+  application: string | undefined,
+): boolean {
+  const [left, right] = [one, other].map((manifest) => [
+    partOf(manifest, application),
+    contentsOf(manifest).applications.get(application ?? ''),
+  ]);
+  return isDeepStrictEqual(left, right);
+}
+
+/** A workload's first entry of reference values is that of its newest pods. */
+export function newestPods(part: Part): Part {
+  const workloads = [...part.workloads].map(([name, one]) => {
+    const newest = initdataIn(one.referenceValues[0]);
+    const end = one.referenceValues.findIndex((entry) => initdataIn(entry) !== newest);
+    const referenceValues = end === -1 ? one.referenceValues : one.referenceValues.slice(0, end);
+    return [name, { ...one, referenceValues }] as const;
+  });
+  return { ...part, workloads: new Map(workloads) };
 }

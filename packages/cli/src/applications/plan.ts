@@ -1,19 +1,25 @@
 /** Determines the manifest that an owner signs for a file, and checks it against the history. */
-import { isDeepStrictEqual } from 'node:util';
 import type { ReferenceValues } from '@witan/attestation';
 import type { Client, Deployment, SettledDeployment } from '@witan/client';
-import type { ValidatedManifest, Workload } from '@witan/manifest';
+import type { Attachments, ValidatedManifest, Workload } from '@witan/manifest';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { readBase, type ManifestBase } from '../manifests/manifest-base.ts';
 import { loosenedBy, measurementsOf, refuseDowngrades } from '../protections/downgrades.ts';
+import type { Documents } from '../protections/documents.ts';
 import { firmwareOf } from '../protections/gpu-items.ts';
 import { adviceOnCalls, refuseForbiddenCalls } from './calls.ts';
 import { ADOPT, adviceOnOverlaps, clash } from './clashes.ts';
 import type { ManifestFile } from '../manifests/manifest-file.ts';
 import { bytesBefore, manifestsBefore, openHistory } from './history.ts';
 import { isActive, withApplication, withNamedApplications } from './merge.ts';
-import { applicationsOf, changedApplications, otherSettings, ownerText } from './parts.ts';
+import {
+  applicationsOf,
+  changedApplications,
+  isSameIn,
+  otherSettings,
+  ownerText,
+} from './parts.ts';
 import { contentsOf, partOf, revisionOf, type ManifestBytes, type WorkloadJson } from './parts.ts';
 
 /** A cluster, and the command that is about to change it. */
@@ -33,6 +39,10 @@ export interface Plan {
   readonly advice: readonly string[];
   /** The whole manifest that the owner gave, if applications were added to it. */
   readonly file?: ValidatedManifest;
+  /** The records and values that the manifest adds. */
+  readonly attachments?: Attachments | undefined;
+  /** Initdata that may be in no file. */
+  readonly documents?: Documents;
 }
 
 /** The options of `set` and `approve` that name a file. */
@@ -165,8 +175,7 @@ async function refuseReverting(
   { context, options, client, deployment }: Target<SettledDeployment>,
   next: ValidatedManifest,
 ): Promise<void> {
-  const isAsIn = (manifest: ManifestBytes, name: string): boolean =>
-    isDeepStrictEqual(partOf(manifest, name), partOf(next, name));
+  const isAsIn = (manifest: ManifestBytes, name: string): boolean => isSameIn(manifest, next, name);
   const changed = applicationsOf(next).filter((name) => !isAsIn(deployment.manifest, name));
   if (changed.length === 0) return;
   const history = await openHistory(context, options, client);
@@ -273,7 +282,11 @@ async function retiredItems(
   return retired;
 }
 
-function adviceOnSettings(active: ValidatedManifest, file: ValidatedManifest): readonly string[] {
+/** Names the settings of an application file that do not take effect. */
+export function adviceOnSettings(
+  active: ValidatedManifest,
+  file: ValidatedManifest,
+): readonly string[] {
   const names = otherSettings(active, file).filter(
     (key) => key !== 'keyBroker' || active.keyBroker,
   );

@@ -7,7 +7,8 @@ import type { CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { unknownName } from '../unknown-name.ts';
 import { adviceOnCalls } from '../applications/calls.ts';
-import { readManifestFile } from '../manifests/manifest-file.ts';
+import type { Signer } from '../owner-keys/signer.ts';
+import { readManifestFile, type ManifestFile } from '../manifests/manifest-file.ts';
 import {
   bytesAt,
   bytesBefore,
@@ -16,16 +17,17 @@ import {
   openHistory,
   type ManifestHistory,
 } from '../applications/history.ts';
-import { isActive, withApplication } from '../applications/merge.ts';
+import { isActive, withApplication, withRevisions } from '../applications/merge.ts';
 import {
   applicationsOf,
   contentsOf,
-  initdataIn,
+  newestPods,
   NO_PART,
   partOf,
   revisionOf,
   rollingOutIn,
   type Part,
+  type RevisionList,
 } from '../applications/parts.ts';
 import { checkApplication, checkedPlan, planFile } from '../applications/plan.ts';
 import type { FileOptions, Plan, Target } from '../applications/plan.ts';
@@ -53,73 +55,81 @@ export async function setManifestFile(
 }
 
 /**
- * Drops the reference values of all but the newest pods of an application. If `options.manifest` is
- * its application file, exactly those stay, and a later update of the application is a conflict.
+ * Drops the reference values of all but the newest pods of an application.
  *
- * @param except workloads that keep all their reference values
+ * @param file if it is the application's, exactly its pods stay, and a later update is a conflict
  */
-export async function retireApplication(
-  context: CommandContext,
+export function planRetirement(
+  active: ValidatedManifest,
   application: string,
-  options: UpdateOptions,
-  except: readonly string[] = [],
-): Promise<Updated> {
-  const file =
-    options.manifest === undefined ? undefined : await readManifestFile(options.manifest);
-  return await change(context, options, ({ deployment: { manifest: active } }) => {
-    const now = existingPart(active, application);
-    const isOwn = file?.application === application;
-    const newest = isOwn ? partOf(file.manifest, application) : newestPods(now);
-    const kept = [...now.workloads].filter(([name]) => except.includes(name));
-    const part = { ...newest, workloads: new Map([...newest.workloads, ...kept]) };
-    if (!isActive(active, application, part)) {
-      const message = 'the application was updated again, so its pods were not retired';
-      throw new CliError('CLI_TRANSITION_STALE', message, { fields: { application } });
-    }
-    const manifest = withApplication(active, application, { part }, { upgradeDone: true });
-    return { manifest, application, advice: [] };
-  });
+  file: ManifestFile | undefined,
+): Plan {
+  const now = existingPart(active, application);
+  const part =
+    file?.application === application ? partOf(file.manifest, application) : newestPods(now);
+  if (!isActive(active, application, part)) {
+    const message = 'the application was updated again, so its pods were not retired';
+    throw new CliError('CLI_TRANSITION_STALE', message, { fields: { application } });
+  }
+  const list = settledList(active, application);
+  return { manifest: withRevisions(active, application, { part, list }), application, advice: [] };
+}
+
+function settledList({ applications }: ValidatedManifest, name: string): RevisionList | undefined {
+  const list = applications.get(name);
+  return list && { current: list.current, revisions: list.revisions };
 }
 
 /** Removes an application's workloads and Services. Its secrets and volumes stay in the cluster. */
 export function removeApplication(
   context: CommandContext,
   application: string,
-  options: UpdateOptions,
+  options: UpdateOptions & { readonly keepsRevisions?: boolean },
 ): Promise<Updated> {
   return change(context, options, ({ deployment: { manifest: active } }) => {
-    existingPart(active, application);
-    const manifest = withApplication(active, application, { part: NO_PART });
+    if (!active.applications.has(application)) existingPart(active, application);
+    const list = options.keepsRevisions === true ? settledList(active, application) : undefined;
+    const manifest = withRevisions(active, application, { part: NO_PART, list });
     return { manifest, application, advice: adviceOnCalls(active, manifest) };
   });
 }
 
 /** Returns an application to an earlier generation. Running pods stay valid until retired. */
-export function rollBackApplication(
-  context: CommandContext,
+export async function planRollback(
+  target: Target<SettledDeployment>,
   application: string,
   options: RollbackOptions,
-): Promise<Updated> {
-  return change(context, options, async (target) => {
-    const { client, deployment } = target;
-    const history = await openHistory(context, options, client);
-    const generation =
-      options.to === undefined
-        ? await previousGeneration(history, deployment, application)
-        : generationIn(history, '--to', options.to);
-    const source = await manifestAt(history, generation);
-    const pods = newestPods(existingPart(source, application, `generation ${generation}`));
-    const part = await withoutRetired(history, generation, pods);
-    const manifest = withApplication(deployment.manifest, application, { part, source }, options);
-    context.printer.note(`Application ${application} returns to generation ${generation}.\n`);
-    return await checkedPlan(target, { manifest, application }, options);
-  });
+): Promise<Plan> {
+  const { context, client, deployment } = target;
+  const history = await openHistory(context, options, client);
+  const generation =
+    options.to === undefined
+      ? await previousGeneration(history, deployment, application)
+      : generationIn(history, '--to', options.to);
+  const earlier = await partAt(history, generation, application);
+  const manifest = withApplication(deployment.manifest, application, earlier, options);
+  context.printer.note(`Application ${application} returns to generation ${generation}.\n`);
+  return await checkedPlan(target, { manifest, application }, options);
 }
 
-function change(
+/** The newest pods that an application had in a generation, and that generation's manifest. */
+export async function partAt(
+  history: ManifestHistory,
+  generation: number,
+  application: string,
+): Promise<{ readonly part: Part; readonly source: ValidatedManifest }> {
+  const source = await manifestAt(history, generation);
+  const pods = newestPods(existingPart(source, application, `generation ${generation}`));
+  return { part: await withoutRetired(history, generation, pods), source };
+}
+
+/** Plans, signs and sends a change of the active manifest. */
+export function change(
   context: CommandContext,
   options: UpdateOptions,
-  plan: (target: Target<SettledDeployment>) => Plan | Promise<Plan>,
+  plan: (
+    target: Target<SettledDeployment> & { readonly signers: readonly Signer[] },
+  ) => Plan | Promise<Plan>,
 ): Promise<Updated> {
   return submit(context, options, undefined, async ({ deployment, ...target }) => {
     if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
@@ -180,15 +190,4 @@ function existingPart(
   if (part.workloads.size > 0) return part;
   const names = { found: application, known: applicationsOf(manifest) };
   throw unknownName('CLI_APPLICATION_UNKNOWN', `${where} has no such application`, names);
-}
-
-/** A workload's first entry of reference values is that of its newest pods. */
-function newestPods(part: Part): Part {
-  const workloads = [...part.workloads].map(([name, one]) => {
-    const newest = initdataIn(one.referenceValues[0]);
-    const end = one.referenceValues.findIndex((entry) => initdataIn(entry) !== newest);
-    const referenceValues = end === -1 ? one.referenceValues : one.referenceValues.slice(0, end);
-    return [name, { ...one, referenceValues }] as const;
-  });
-  return { ...part, workloads: new Map(workloads) };
 }

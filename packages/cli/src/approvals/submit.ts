@@ -1,11 +1,10 @@
 /** Shows the next manifest to its signers, signs it and sends it to the cluster. */
-import { isDeepStrictEqual } from 'node:util';
 import { ClientError, type Client, type Deployment, type PinnedDeployment } from '@witan/client';
 import type { Sha256Hex } from '@witan/core';
 import { diffManifests, type Approval, type ValidatedManifest } from '@witan/manifest';
 import { type ManifestFile, parseStored } from '../manifests/manifest-file.ts';
 import { storeManifest } from '../applications/history.ts';
-import { partOf } from '../applications/parts.ts';
+import { isSameIn, partOf } from '../applications/parts.ts';
 import type { Plan, Target } from '../applications/plan.ts';
 import { reviewOfChange } from '../applications/review.ts';
 import { warnOfRefusingPods } from '../trust/binding-files.ts';
@@ -130,7 +129,7 @@ function isUntouched(application: string, before: Deployment, after: Deployment)
   if (after.kind === 'founded') return false;
   const now = partOf(after.manifest, application);
   if (before.kind === 'founded') return now.workloads.size === 0;
-  return isDeepStrictEqual(partOf(before.manifest, application), now);
+  return isSameIn(before.manifest, after.manifest, application);
 }
 
 /** @throws CliError CLI_KEY_NOT_AN_OWNER, CLI_THRESHOLD_NOT_MET */
@@ -155,7 +154,7 @@ async function carryOut(attempt: Attempt, plan: Plan): Promise<Updated> {
   refuseLockout(manifest, options.allowNoUpdates);
   if (deployment.kind === 'settled') noteClocks(context, deployment.mark.timeMs);
   const keys = ownersOf(attempt.signers, active ?? manifest, { othersFollow: true });
-  const documents = await readDocuments(options);
+  const documents = await documentsFor(options, plan);
   const review = await reviewOfPlan(attempt, plan, documents);
   if (deployment.kind === 'settled' && deployment.manifest.digest === manifest.digest) {
     showReview(context, review);
@@ -175,7 +174,7 @@ async function carryOut(attempt: Attempt, plan: Plan): Promise<Updated> {
     return { ...dryRunOf(deployment, changes), manifest, review };
   }
   await confirmRemoval(attempt, plan);
-  const outcome = await signAndSend(attempt, manifest, keys);
+  const outcome = await signAndSend(attempt, plan, keys);
   if (plan.application !== undefined) await keepDocuments(context, options, manifest, documents);
   return { ...outcome, manifest, review };
 }
@@ -183,15 +182,20 @@ async function carryOut(attempt: Attempt, plan: Plan): Promise<Updated> {
 /** The list of protections for a planned manifest, checked against the cluster's history. */
 export async function reviewOfPlan(
   { options, client, deployment }: Target & { readonly options: UpdateOptions },
-  { manifest, application, advice, file }: Plan,
+  plan: Plan,
   known?: Documents,
 ): Promise<Review> {
-  const documents = known ?? (await readDocuments(options));
+  const { manifest, application, advice, file } = plan;
+  const documents = known ?? (await documentsFor(options, plan));
   const listed = reviewOfChange(deployment, manifest, documents, application);
   const proposed = { client, deployment, manifest, ...(file && { file }) };
   // The base of an application file has been checked by its plan.
   const review = await checkAgainstHistory(listed, proposed, application ? {} : options);
   return { ...review, advice: [...review.advice, ...advice] };
+}
+
+async function documentsFor(options: UpdateOptions, plan: Plan): Promise<Documents> {
+  return new Map([...(await readDocuments(options)), ...(plan.documents ?? [])]);
 }
 
 /** Asks on a terminal. The workloads of a named application are removed on purpose. */
@@ -213,7 +217,7 @@ export async function confirmRemoval(
 
 async function signAndSend(
   attempt: Attempt,
-  manifest: ValidatedManifest,
+  { manifest, attachments }: Plan,
   keys: readonly OwnerKey[],
 ): Promise<Outcome> {
   const { context, options, client, deployment, given } = attempt;
@@ -231,11 +235,18 @@ async function signAndSend(
   const pending = { where: options, manifest, approvals };
   context.printer.note(await warnOfRefusingPods(client, deployment, pending));
   if (before !== undefined) await storeManifest(context, options, active);
+  const attached = { manifest, ...(attachments && { attachments }) };
   if (waits) {
-    const result = await sendEach(client, change, approvals);
+    const action = { kind: 'manifest', ...attached } as const;
+    const result = await sendEach(client, { ...change, action }, approvals);
     return pendingOf(result, await client.getDeployment(), { manifest, active, names });
   }
-  const result = await client.setManifest({ clusterId, previousTransition, manifest, approvals });
+  const result = await client.setManifest({
+    clusterId,
+    previousTransition,
+    ...attached,
+    approvals,
+  });
   await storeManifest(context, options, manifest);
   const dealt = dealtSince(before?.recoveryHeader, result.recoveryHeader);
   const directory = options.shares ?? sharesDirectory(context, options, clusterId);

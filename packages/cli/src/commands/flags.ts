@@ -73,3 +73,11 @@ export const DENIED_CALLS: Flags = {
   '--owner-key <file>': 'key of an owner, to show denied calls (default: the key of the context)',
   '--no-calls': 'do not show denied calls',
 };
+
+/** The flags that name what an upgrade or a rollback may undo. */
+export const RESTORING: Flags = {
+  '--replace-secret <name>': repeatable('held value to replace, as NAMESPACE/SECRET[/KEY]'),
+  '--keep-secret <name>': repeatable('held value that stays, although another one is given'),
+  '--allow-namespace <name>': repeatable('namespace in which the application does not run yet'),
+  '--allow-weaker <id>': repeatable('protection that the application may lose'),
+};

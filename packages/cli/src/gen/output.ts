@@ -79,6 +79,8 @@ export interface Output {
 
   readonly HelmUninstall: Output['Helm'];
 
+  readonly HelmLeave: Output['Helm'];
+
   readonly HelmTest: Output['Helm'];
 
   readonly Deploy: { readonly "protections"?: Output['Protections'] | undefined; readonly "ok": boolean; readonly "folder": string; readonly "manifest": string; readonly "ownerKey"?: string | undefined; readonly "dryRun"?: boolean | undefined; readonly "serverChecked"?: boolean | undefined; readonly "generation"?: number | undefined; readonly "oldPods"?: readonly (string)[] | undefined; readonly "deployments"?: readonly (string)[] | undefined; readonly "changes"?: readonly (Output['Change'])[] | undefined };

@@ -24,9 +24,17 @@ export async function storeInitdata(
   objects: readonly KubeObject[],
   isWanted: (digest: string) => boolean = () => true,
 ): Promise<void> {
-  for (const { digest, bytes } of objects.flatMap((one) => initdataOf(one) ?? [])) {
+  const found = objects
+    .flatMap((one) => initdataOf(one) ?? [])
+    .filter((one) => isWanted(one.digest));
+  await storeDocuments(directory, new Map(found.map((one) => [one.digest, one])));
+}
+
+/** Stores each document under its digest. */
+export async function storeDocuments(directory: string, documents: Documents): Promise<void> {
+  for (const [digest, { bytes }] of documents) {
     const path = join(directory, 'initdata', digest);
-    if (isWanted(digest) && !(await exists(path))) await writeUnsynced({ path, content: bytes });
+    if (!(await exists(path))) await writeUnsynced({ path, content: bytes });
   }
 }
 

@@ -7,17 +7,14 @@ import { fromUtf8, utf8 } from '@witan/core';
 import { toYaml } from '@witan/kubernetes';
 import type { ValidatedManifest } from '@witan/manifest';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { withApplication } from '../../src/applications/merge.ts';
+import { withApplication, withRevisions } from '../../src/applications/merge.ts';
 import { NO_PART, partOf } from '../../src/applications/parts.ts';
-import type { Updated } from '../../src/approvals/application-update.ts';
 import { stateOf } from '../../src/commands/dashboard/state.ts';
-import { retireOldPods } from '../../src/commands/deploy/rollout.ts';
-import type { Session } from '../../src/commands/deploy/session.ts';
+import { settledPart } from '../../src/rollout/old-pods.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import type { Said } from '../support/desk.ts';
 import { deployment, IMAGE } from '../support/generate-fixture.ts';
-import { surroundings } from '../support/surroundings.ts';
-import { parseStored } from '../../src/manifests/manifest-file.ts';
+import { parseStored, readManifestFile } from '../../src/manifests/manifest-file.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 interface Document extends Record<string, unknown> {
@@ -364,21 +361,19 @@ describe('a rollout with new reference values', () => {
   const entries = (): readonly number[] => [podsOf('web').length, podsOf('db').length];
   const listed = async (): Promise<string> => (await read('application', 'list')).stdout;
 
-  /** @returns the notes */
-  async function retire(upgradeDone = false, isRollback = false): Promise<string> {
-    const { context, notes } = surroundings({ WITAN_CONFIG_HOME: path('config') });
-    const session = {
-      steps: { context, pods: () => [], noteOnce: (text: string) => context.printer.note(text) },
-      workspace: { cluster: { endpoint: test.endpoints().slice(1) }, directory: path('shop-2') },
-      keys: [path('alice.key.pem')],
-    } as unknown as Session;
-    const rollout = {
-      namespaces: ['shop'],
-      ...(!isRollback && { manifest: path('shop-2', 'manifest.json') }),
+  /** The last step of a rollout. @returns the workloads that wait for `--upgrade-done` */
+  async function retire(upgradeDone = false): Promise<string> {
+    const { manifest } = await readManifestFile(path('shop-2', 'manifest.json'));
+    const { part, unreplaced } = settledPart(
+      partOf(manifest, 'shop'),
+      partOf(active(), 'shop'),
+      new Set(),
       upgradeDone,
-    };
-    await retireOldPods(session, 'shop', { manifest: active() } as Updated, rollout);
-    return notes.join('');
+    );
+    const next = withRevisions(active(), 'shop', { part, list: undefined });
+    await test.desk.write('retired.json', fromUtf8(next.bytes));
+    expect(await test.set('retired.json')).toMatchObject(OK);
+    return unreplaced.join(', ');
   }
 
   it.each([
@@ -390,8 +385,7 @@ describe('a rollout with new reference values', () => {
     await writeValues(values);
     expect(await deploy('shop-2', pod('web', web) + pod('db'))).toMatchObject(OK);
 
-    const error = { code: 'CLI_PREVIOUS_VALUES_ACCEPTED', exitCode: 6, fields: { workloads } };
-    await expect(retire()).rejects.toMatchObject(error);
+    expect(await retire()).toBe(workloads);
     expect([entries(), await listed()]).toEqual([counts, saying('accepted')]);
     expect((await sign('application', 'retire', 'shop')).stderr).toContain(
       `stay accepted for ${workloads}.`,
@@ -406,7 +400,7 @@ describe('a rollout with new reference values', () => {
     await writeValues({ measurement: [NEXT] });
     await deploy('shop-2', pod('web', 2) + pod('db'));
     expect(await sign('rollback', 'shop', '--to', '1')).toMatchObject(OK);
-    expect(await retire(false, true)).toContain('stay accepted for db.');
+    expect((await sign('application', 'retire', 'shop')).stderr).toContain('stay accepted for db.');
     expect(entries()).toEqual([1, 2]);
   });
 
@@ -423,7 +417,7 @@ describe('a rollout with new reference values', () => {
 
     // A Helm revision records the generation in which it was approved.
     expect(await sign('rollback', 'shop', '--to', '2')).toMatchObject(OK);
-    await retire(false, true);
+    await sign('application', 'retire', 'shop');
     expect([podsOf('web'), podsOf('db')]).toEqual(settled);
   });
 

@@ -5,11 +5,8 @@ import { trusted, type TrustOptions } from '../../trust/trust.ts';
 import type { CommandContext } from '../../context.ts';
 import { SIMULATED_WARNING, table } from '../../output/printer.ts';
 import { applicationsOf, partOf, rollingOutIn } from '../../applications/parts.ts';
-import {
-  removeApplication,
-  retireApplication,
-  rollBackApplication,
-} from '../../approvals/application-update.ts';
+import { removeApplication } from '../../approvals/application-update.ts';
+import { retireApplication, rollBackApplication } from '../../rollout/rollback.ts';
 import type { RollbackOptions, UpdateOptions } from '../../approvals/application-update.ts';
 
 /** @throws ClientError CLIENT_NO_MANIFEST and others; CliError */

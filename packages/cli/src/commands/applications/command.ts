@@ -1,11 +1,11 @@
 /** Defines `witan application` and `witan rollback`. */
 import { UPDATE_CODES, VERIFY_CODES } from '../../exit-codes.ts';
 import { command, group, repeatable, type Definition, type Flags } from '../define.ts';
-import { CLUSTER, MANIFEST, UPDATE, VERBOSE } from '../flags.ts';
+import { CLUSTER, MANIFEST, RESTORING, UPDATE, VERBOSE } from '../flags.ts';
 
 const CHANGE: Flags = {
   ...UPDATE,
-  '--dry-run': 'show what would change, and send nothing; needs no keys',
+  '--dry-run': 'show what would change, and send nothing',
   ...VERBOSE,
   ...MANIFEST,
   ...CLUSTER,
@@ -49,6 +49,7 @@ export const APPLICATIONS_COMMANDS: readonly Definition[] = [
       '--allow-downgrade': 'allow a retired guest image, or looser platform requirements',
       '--adopt': 'take over workload names that a removed application has used since',
       '--share-secret <name>': repeatable('secret that another application also uses'),
+      ...RESTORING,
       ...CHANGE,
     },
     example: 'witan rollback shop --owner-key alice.key.pem',

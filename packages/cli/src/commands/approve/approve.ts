@@ -16,6 +16,8 @@ import type { ClusterOptions, CommandContext } from '../../context.ts';
 import { keepDealt } from '../../shares/dealt-shares.ts';
 import { CliError } from '../../errors.ts';
 import { refuseExisting, writeOutput } from '../../files.ts';
+import { openSigners } from '../../owner-keys/signer.ts';
+import { withRecords } from '../../revisions/proposal.ts';
 import { describeReview, showReview } from '../../protections/review.ts';
 import type { ValueOptions } from '../../secrets/values.ts';
 import { nearestNames, unknownName } from '../../unknown-name.ts';
@@ -187,7 +189,11 @@ async function signAndSend(
   given.printer.note(change.note);
   const next = change.action.kind === 'manifest' ? change.action.manifest : undefined;
   const target = { context: given, options, client, deployment };
-  const planned = next && (plan ?? (await proposedPlan(target, next)));
+  let planned = next && (plan ?? (await proposedPlan(target, next)));
+  if (planned !== undefined && deployment.kind === 'settled') {
+    const signers = await openSigners(given, options.key === undefined ? [] : [options.key]);
+    planned = await withRecords({ context: given, client, deployment, signers }, planned);
+  }
   const review = planned && (await reviewOfPlan(target, planned));
   const context = review === undefined ? given : showReview(given, review);
   const summary = `${change.summary}${review === undefined ? '' : describeReview(review)}`;

@@ -1,6 +1,7 @@
 /** Defines `witan deploy`. */
 import { UPDATE_CODES } from '../../exit-codes.ts';
 import { command, repeatable, required, type Definition, type Flags } from '../define.ts';
+import { RESTORING } from '../flags.ts';
 import { WORKLOAD_SETTINGS } from '../generate/flags.ts';
 import { configuredOptions } from '../generate/command.ts';
 import type { DeployOptions } from './deploy.ts';
@@ -17,6 +18,16 @@ export const INSTALLATION: Flags = {
   '--simulated-keys <file>':
     'keys of the simulated TEE, which are copied to the workloads’ namespaces (default: ' +
     'next to the reference values, else from the cluster)',
+};
+
+/** The flags of a new revision that each name a weakening. */
+export const WEAKENING: Flags = {
+  '--no-mesh': 'take the pods out of the mesh (default: as the previous revision)',
+  '--no-hold-secrets': 'give held Secrets to the host (default: as the previous revision)',
+  '--no-strict': 'stop using --strict (default: as the previous revision)',
+  '--expose-secret <name>': repeatable('held value of which the host may read a copy'),
+  '--allow-lost-writes': 'allow writable claims that are not encrypted, whose writes are lost',
+  ...RESTORING,
 };
 
 export const DEPLOY_COMMANDS: readonly Definition[] = [
@@ -47,6 +58,7 @@ export const DEPLOY_COMMANDS: readonly Definition[] = [
       '-R, --recursive': 'also read subdirectories',
       '-l, --selector <labels>': 'also make the pods with these labels confidential',
       ...WORKLOAD_SETTINGS,
+      ...WEAKENING,
     },
     example: 'witan deploy --application shop -f app/',
     exitCodes: UPDATE_CODES,

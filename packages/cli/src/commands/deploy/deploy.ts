@@ -2,119 +2,193 @@
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { SecretKey } from '@witan/kubernetes';
+import { clash } from '../../applications/clashes.ts';
 import { setManifestFile, type Updated } from '../../approvals/application-update.ts';
-import { generate, type GenerateOptions, type GenerateResult } from '../generate/generate.ts';
-import { withVerified } from '../../trust/trust.ts';
 import { timeoutMsOf, type CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
-import { writeOutput } from '../../files.ts';
-import { readInstalled } from '../install/reference-values.ts';
-import { shellWord } from '../../output/shell-word.ts';
+import { exists } from '../../files.ts';
 import { currentNamespace } from '../../kubectl/kubeconfig.ts';
-import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
-import { storeInitdata } from '../../workspace/initdata.ts';
-import { openWorkspace } from '../../workspace/workspace.ts';
-import {
-  applyAdmissionPolicy,
-  copySimulatedKeys,
-  createNamespace,
-} from '../../rollout/namespaces.ts';
 import { isKind, objectsIn, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
-import { deleteRecreated, planChanges, type Plan } from '../../rollout/plan.ts';
+import { Steps } from '../../kubernetes/steps.ts';
+import { checkApplicationName } from '../../manifests/manifest-file.ts';
+import { shellWord } from '../../output/shell-word.ts';
+import { reviewToJson } from '../../protections/review.ts';
+import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
+import { chooseHeld, type Offer } from '../../revisions/held-values.ts';
+import { Revisions } from '../../revisions/store.ts';
+import { createNamespace } from '../../rollout/namespaces.ts';
+import { planChanges, type Plan } from '../../rollout/plan.ts';
 import {
   applyFlags,
   dryRunOnServer,
   previewOnServer,
   refuseOldPods,
+  type ApplyMode,
 } from '../../rollout/preflight.ts';
-import type { ApplyMode } from '../../rollout/preflight.ts';
-import { asStep, resultOf, withoutResult } from '../../rollout/results.ts';
-import { generateOptions, namespacesOf, needsPrivileges, requireApproved } from './rollout.ts';
-import { retireOldPods, signingOptions, verifyCluster } from './rollout.ts';
-import { importSecrets, isImportable, requireSecrets, storedSecrets } from './secrets.ts';
+import { openRecorded } from '../../rollout/recorded.ts';
+import { asStep, withoutResult, type Result } from '../../rollout/results.ts';
+import { RevisionSteps } from '../../rollout/revision-steps.ts';
+import { rollOut, type ManifestSteps } from '../../rollout/rollout.ts';
+import { requireStored } from '../../rollout/secrets.ts';
 import {
   activeFile,
-  openSession,
+  requireApproved,
+  signingOptions,
+  withReader,
   type Session,
-  type SessionOptions,
-  withCluster,
-} from './session.ts';
-import { Steps } from '../../kubernetes/steps.ts';
-import { switchToRecreate } from '../../rollout/strategy.ts';
+} from '../../rollout/session.ts';
 import { waitForPods } from '../../rollout/wait.ts';
+import { droppedProtections, refuseWeakenings } from '../../rollout/weakening.ts';
 import { connect } from '../../trust/connect.ts';
+import { withVerified } from '../../trust/trust.ts';
+import { storeInitdata } from '../../workspace/initdata.ts';
+import { openWorkspace } from '../../workspace/workspace.ts';
+import { generate, type GenerateOptions, type GenerateResult } from '../generate/generate.ts';
+import { readInstalled } from '../install/reference-values.ts';
+import { claimOptions, generateOptions, generateRevision, isImportable } from './next-revision.ts';
+import { namespacesOf, needsPrivileges, refuseCopies, withInherited } from './next-revision.ts';
+import type { RevisionOptions } from './next-revision.ts';
+import { openSession, type SessionOptions } from './session.ts';
+import { verifyCluster } from './verification.ts';
 
 /** Parsed command-line options. */
-export interface DeployOptions extends GenerateOptions, SessionOptions {
+export interface DeployOptions extends GenerateOptions, RevisionOptions, SessionOptions {
   /** Deletes and recreates Pods and Jobs that cannot be updated in place. */
   readonly recreate?: boolean;
   readonly clientSide?: boolean;
   readonly yes?: boolean;
 }
 
+type Options = DeployOptions & { readonly namespace: string };
+
+/** Generated objects that have passed the checks for weakenings. */
+interface Deployment {
+  readonly generated: GenerateResult;
+  /** For a dry run of a whole manifest, what `generate` reports. */
+  readonly files?: Result<'Generate'> | undefined;
+  readonly objects: readonly KubeObject[];
+  readonly change: ManifestSteps;
+}
+
 /** @throws CliError, ClientError, and those of `generate` */
 export async function deploy(context: CommandContext, options: DeployOptions): Promise<void> {
   const steps = new Steps(context, timeoutMsOf(options));
   const workspace = await openWorkspace(steps, options);
-  const { env, signal, printer, kubernetes } = context;
-  const { kubeContext } = kubernetes;
+  const {
+    env,
+    signal,
+    kubernetes: { kubeContext },
+  } = context;
+  const { application, dryRun = false } = options;
   const namespace = options.namespace ?? (await currentNamespace(env, { signal, kubeContext }));
-  if (options.dryRun === true) {
-    const scratch = await mkdtemp(join(tmpdir(), 'witan-dry-run-'));
-    try {
-      const session = await openSession(steps, workspace, options, { namespace, scratch });
-      await dryRun(session, options, namespace);
-    } finally {
-      await rm(scratch, { recursive: true, force: true });
-    }
-    return;
+  const scratch = dryRun ? await mkdtemp(join(tmpdir(), 'witan-dry-run-')) : undefined;
+  try {
+    if (!dryRun) await mkdir(workspace.directory, { recursive: true });
+    const needsActive = application !== undefined && options.cluster !== 'new';
+    if (
+      needsActive &&
+      workspace.stored === undefined &&
+      !(await exists(activeFile(workspace.directory)))
+    )
+      await waitForCoordinators({ steps, workspace }, options);
+    const session = await openSession(steps, workspace, options, {
+      namespace,
+      scratch,
+      needsActive,
+    });
+    const deployment =
+      application === undefined
+        ? await wholeManifest(session, { ...options, namespace })
+        : await nextRevision(session, { ...options, namespace }, application);
+    await (dryRun ? preview : carryOut)(session, options, deployment);
+  } finally {
+    if (scratch !== undefined) await rm(scratch, { recursive: true, force: true });
   }
-  await mkdir(workspace.directory, { recursive: true });
-  const opened = await openSession(steps, workspace, options, { namespace });
-  const generated = await generateFor(opened, options, namespace);
-  const objects = objectsIn(generated.files, namespace);
+}
+
+async function carryOut(
+  opened: Session,
+  options: DeployOptions,
+  deployment: Deployment,
+): Promise<void> {
+  const { steps, workspace } = opened;
+  const { context } = steps;
+  const { generated, objects, change } = deployment;
   await storeInitdata(workspace.directory, objects);
-  const plan = await planChanges(steps, objects, options.recreate === true);
-  await check(opened, options, generated, plan);
-  const { session, updated } = await approve(opened, options, generated);
-  await importMissing(session, options, generated);
-  await requireSecrets(session, updated.manifest, options.application);
-  await apply(session, options, generated, { ...plan, count: objects.length });
-  await waitForPods(steps, { objects: plan.apply, digests: namespacesOf(generated) });
+  const { session, retired } = await rollOut(opened, change, {
+    isDryRun: false,
+    waits: true,
+    isSimulated: generated.simulated,
+    async validate() {
+      const plan = await planChanges(steps, objects, options.recreate === true);
+      await check(opened, options, generated, plan);
+      if (opened.active === undefined && options.cluster !== 'new')
+        await waitForCoordinators(opened, options);
+      return plan;
+    },
+    apply: (plan) => apply(opened, modeOf(options), deployment, plan),
+  });
   const { manifest } = generated;
-  const { application, upgradeDone } = options;
-  const rollout = { namespaces: [...namespacesOf(generated).values()], manifest, upgradeDone };
-  const retired =
-    application !== undefined && (await retireOldPods(session, application, updated, rollout));
   const report = await asStep(context, 'verify', verifyCluster(session, manifest));
-  printer.note(await scaleHint(session, manifest));
+  context.printer.note(await scaleHint(session, manifest));
   const [key = ''] = session.keys;
   const keep = `Keep ${key}: it approves changes and decrypts its share.\n`;
   const { protections } = report.value;
-  printer.result<'Deploy'>(
+  context.printer.result<'Deploy'>(
     { ok: true, folder: workspace.directory, manifest, ownerKey: key, ...retired, protections },
     report.text + (workspace.stored === undefined ? keep : ''),
   );
 }
 
-function optionsFor(session: Session, options: DeployOptions, namespace: string): GenerateOptions {
-  const { application, out = session.workspace.directory, file } = options;
-  const made = application === undefined ? ['made'] : ['applications', application];
-  const isNew = options.cluster === 'new' && session.workspace.stored === undefined;
-  const settings = { ...options, namespace, ...(isNew && { upgradeDone: true }) };
-  return { ...generateOptions(session, settings), file, out: join(out, ...made) };
+/** A whole manifest is compared with the files of the last run, which needs no Coordinator. */
+async function preview(
+  session: Session,
+  options: DeployOptions,
+  deployment: Deployment,
+): Promise<void> {
+  const { steps, workspace } = session;
+  const {
+    generated: { manifest, deployments },
+    objects,
+    change,
+    files,
+  } = deployment;
+  const mode = {
+    ...modeOf(options),
+    mayRecreate: options.recreate === true,
+    created: [...change.pods.values()],
+  };
+  const serverChecked = await previewOnServer(steps, objects, mode);
+  const about = {
+    ok: true,
+    dryRun: true,
+    manifest,
+    deployments,
+    folder: workspace.directory,
+    serverChecked,
+  };
+  if (files !== undefined) {
+    steps.context.printer.result<'Deploy'>({ ...files.value, ...about }, files.text);
+    return;
+  }
+  const { json, review } = await change.add(session, true);
+  const result = { ...about, changes: json.changes, protections: reviewToJson(review) };
+  steps.context.printer.result<'Deploy'>(result, 'Dry run: nothing was changed.\n');
 }
 
 async function generateFor(
   session: Session,
-  options: DeployOptions,
-  namespace: string,
+  options: Options,
+  context: CommandContext = withoutResult(session.steps.context),
 ): Promise<GenerateResult> {
-  const { context } = session.steps;
+  const { application, out = session.workspace.directory, file, dryRun = false } = options;
+  const made = application === undefined ? ['made'] : ['applications', application];
   const isNew = options.cluster === 'new' && session.workspace.stored === undefined;
-  const pin = isNew && { newCluster: await newClusterId(session, options) };
-  const settings = { ...optionsFor(session, options, namespace), ...pin };
-  return await asStep(context, 'generate', generate(withoutResult(context), settings));
+  const settings = generateOptions(session, { ...options, ...(isNew && { upgradeDone: true }) });
+  const pin = isNew && !dryRun && { newCluster: await newClusterId(session, options) };
+  const step = generate(context, { ...settings, ...pin, file, out: join(out, ...made) });
+  return await asStep(session.steps.context, 'generate', step);
 }
 
 /**
@@ -138,7 +212,7 @@ async function newClusterId(session: Session, options: DeployOptions): Promise<s
  * terminating and would be rejected. If some never start, the next step reports why.
  */
 async function waitForCoordinators(
-  { steps, workspace }: Session,
+  { steps, workspace }: Pick<Session, 'steps' | 'workspace'>,
   { endpoint }: DeployOptions,
 ): Promise<void> {
   if (endpoint !== undefined) return;
@@ -172,61 +246,86 @@ async function check(
   await dryRunOnServer(steps, plan, modeOf(options));
 }
 
-/** @returns a session that names the cluster, which may have been new until now */
-async function approve(
-  session: Session,
-  options: DeployOptions,
-  { manifest, out }: GenerateResult,
-): Promise<{ readonly session: Session; readonly updated: Updated }> {
-  const { steps, workspace, active } = session;
-  if (active === undefined && options.cluster !== 'new')
-    await waitForCoordinators(session, options);
-  const { application, yes = false } = options;
-  // Updates of other applications do not conflict with this one.
-  const previous = active && application === undefined && { previous: active.transitionHash };
-  const signing = { ...signingOptions(session), manifest, application, yes, ...previous };
-  const sent = await asStep(steps.context, 'set', setManifestFile(steps.context, signing));
-  const updated = requireApproved(session, sent, out);
-  await writeOutput({ path: activeFile(workspace.directory), content: updated.manifest.bytes });
-  for (const { owner, file } of updated.json.recovery?.shares ?? [])
-    steps.noteOnce(`Recovery share of ${owner}: ${file}`);
-  return { session: withCluster(session, updated), updated };
+/** Workloads of no application have no revisions, and `--upgrade-done` retires their old pods. */
+async function wholeManifest(opened: Session, options: Options): Promise<Deployment> {
+  const { steps, active } = opened;
+  let files: Deployment['files'];
+  const result = (value: object, text: string): void => {
+    files = { value, text } as Result<'Generate'>;
+  };
+  const shown = { ...steps.context, printer: { ...steps.context.printer, result } };
+  const more = {
+    claims: claimOptions(opened, options, []),
+    releasesHeld: options.holdSecrets === false,
+  };
+  const generated = await generateFor(
+    opened,
+    { ...options, ...more },
+    options.dryRun === true ? shown : undefined,
+  );
+  const { manifest, merged, documents, part, out } = generated;
+  await refuseCopies(generated, options);
+  if (active !== undefined)
+    refuseWeakenings(droppedProtections(active.manifest, merged, undefined, documents), options);
+  const add = async (session: Session): Promise<Updated> => {
+    const previous = active && { previous: active.transitionHash };
+    const signing = {
+      ...signingOptions(session),
+      manifest,
+      yes: options.yes === true,
+      ...previous,
+    };
+    const sent = await asStep(steps.context, 'set', setManifestFile(steps.context, signing));
+    return requireApproved(session, sent, ` --initdata ${shellWord(out)}`);
+  };
+  const require = (session: Session): Promise<void> => requireStored(session, part);
+  const change = { application: undefined, pods: namespacesOf(generated), add, require };
+  return { generated, files, change, objects: objectsIn(generated.files, options.namespace) };
 }
 
-/** A value that is stored already stays, because the file may have a stand-in for it. */
-async function importMissing(
-  session: Session,
-  { application }: DeployOptions,
-  { held }: GenerateResult,
-): Promise<void> {
-  if (application === undefined || held.length === 0) return;
-  const stored = await storedSecrets(session);
-  const isFilled = ({ namespace, secret }: (typeof held)[number]): boolean =>
-    held.some(
-      (one) => one.namespace === namespace && one.secret === secret && one.value.length > 0,
+function nextRevision(session: Session, given: Options, application: string): Promise<Deployment> {
+  return withReader(session, async (reader) => {
+    const recorded = await openRecorded(
+      session,
+      await Revisions.of(checkApplicationName(application), reader),
     );
-  const missing = held.filter((key) => !stored.has(key.name) && isImportable(key) && isFilled(key));
-  await importSecrets(session, new Map(missing.map(({ name, value }) => [name, value])));
-  if (held.some((key) => stored.has(key.name) && isFilled(key)))
-    session.steps.noteOnce(
-      'Held values that are stored already stay; witan secret set changes them.',
-    );
+    const { current } = recorded.revisions;
+    if (current?.helm !== undefined && given.adopt !== true) {
+      const nextStep = 'use witan helm or another --application, or pass --adopt to take it over';
+      throw clash(`the Helm release ${current.helm.release}`, application, nextStep);
+    }
+    const options = withInherited(given, current);
+    const { next, ...made } = await generateRevision(session, recorded, options, {
+      generate: (more) => generateFor(session, { ...options, ...more }),
+      chooseHeld: async (keys) => {
+        await recorded.stored.read(recorded.stored.own, false);
+        return await chooseHeld(recorded, offersIn(keys), options);
+      },
+    });
+    return { ...made, change: new RevisionSteps(session, next) };
+  });
 }
 
-/** @param plan with the number of objects in the generated files */
+/** A Secret without any value only lists its keys. Any other value may be a stand-in too. */
+function offersIn(keys: readonly SecretKey[]): readonly Offer[] {
+  const secretOf = ({ namespace, secret }: SecretKey): string => `${namespace}/${secret}`;
+  const filled = new Set(keys.filter(({ value }) => value.length > 0).map(secretOf));
+  return keys.map((key) => ({
+    ...key,
+    origin: isImportable(key) && filled.has(secretOf(key)) ? 'supplied' : 'kept',
+    inputs: [],
+    doubt: 'the files have another value',
+  }));
+}
+
 async function apply(
-  { steps, workspace, version }: Session,
-  options: DeployOptions,
-  generated: GenerateResult,
-  plan: Plan & { readonly count: number },
+  { steps }: Session,
+  mode: ApplyMode,
+  { generated, objects }: Deployment,
+  plan: Plan,
 ): Promise<void> {
-  if (generated.simulated)
-    await copySimulatedKeys(steps, workspace, [...namespacesOf(generated).values()]);
-  if (options.application !== undefined) await applyAdmissionPolicy(steps, version);
-  await deleteRecreated(steps, plan);
-  await switchToRecreate(steps, plan.apply);
-  const command = ['apply', ...applyFlags(modeOf(options))];
-  if (plan.apply.length === plan.count) {
+  const command = ['apply', ...applyFlags(mode)];
+  if (plan.apply.length === objects.length) {
     const files = generated.deployments.flatMap((path) => ['--filename', path]);
     await steps.kubectl([...command, ...files]);
   } else if (plan.apply.length > 0) {
@@ -257,21 +356,4 @@ async function scaleHint({ steps, workspace, keys }: Session, manifest: string):
     `${options.replicas}. Applying it before this command has succeeded can lose the quorum.\n` +
     `Next: witan cluster scale ${[options.replicas, ...flags].map(shellWord).join(' ')}\n`
   );
-}
-
-/** Runs only `generate --dry-run` and the server-side checks. */
-async function dryRun(session: Session, options: DeployOptions, namespace: string): Promise<void> {
-  const { steps, workspace } = session;
-  let files: GenerateResult['files'] = [];
-  let created: readonly string[] = [];
-  const preview = resultOf<'Generate'>(steps.context, async (context) => {
-    const generated = await generate(context, optionsFor(session, options, namespace));
-    ({ files } = generated);
-    created = [...namespacesOf(generated).values()];
-  });
-  const { value, text } = await asStep(steps.context, 'generate', preview);
-  const mode = { ...modeOf(options), mayRecreate: options.recreate === true, created };
-  const serverChecked = await previewOnServer(steps, objectsIn(files, namespace), mode);
-  const result = { ...value, folder: workspace.directory, serverChecked };
-  steps.context.printer.result<'Deploy'>(result, text);
 }

@@ -1,7 +1,7 @@
 /** What `witan deploy` and `witan helm` know before they change anything. */
+import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClientError, memoryFloorStore, type SettledDeployment } from '@witan/client';
-import type { Updated } from '../../approvals/application-update.ts';
 import { trusted, withVerified } from '../../trust/trust.ts';
 import { ownerCreate } from '../owner/owner.ts';
 import type { CommandContext } from '../../context.ts';
@@ -14,7 +14,8 @@ import { syncInitdata } from '../../workspace/initdata.ts';
 import type { Workspace, WorkspaceOptions } from '../../workspace/workspace.ts';
 import { withoutResult } from '../../rollout/results.ts';
 import type { Steps } from '../../kubernetes/steps.ts';
-import { kubernetesVersion, type KubernetesVersion } from '../../rollout/version.ts';
+import { activeFile, type Owners, type Session } from '../../rollout/session.ts';
+import { kubernetesVersion } from '../../rollout/version.ts';
 import { connect, pinnedDeployment } from '../../trust/connect.ts';
 
 /** Options about the owners and the active manifest. */
@@ -24,28 +25,6 @@ export interface SessionOptions extends WorkspaceOptions {
   readonly recoveryOwner?: readonly string[];
   /** A manifest to trust the Coordinators by, instead of the one that was deployed last. */
   readonly keep?: string;
-}
-
-/** One run against an installation. */
-export interface Session extends Owners {
-  readonly steps: Steps;
-  readonly workspace: Workspace;
-  /** Undefined before the first manifest. */
-  readonly active: SettledDeployment | undefined;
-  /** A file with the manifest that the change builds on, if there is one. */
-  readonly keep: string | undefined;
-  readonly version: KubernetesVersion | undefined;
-  /** The registry from which the Coordinators of a context were installed, or empty. */
-  readonly registry: string;
-}
-
-/** Files with the keys of owners. */
-interface Owners {
-  /** Private keys that approve. */
-  readonly keys: readonly string[];
-  readonly publicKeys: readonly string[];
-  /** Whether the options list owners, who then replace those of the active manifest. */
-  readonly areListed: boolean;
 }
 
 /** Where a session works. */
@@ -89,15 +68,12 @@ export async function openSession(
   if (active !== undefined) {
     await writeOutput({ path: keep, content: active.manifest.bytes });
     const namespaces = [namespace, installed.namespace];
-    if (stored !== undefined || scratch === undefined)
-      await syncInitdata(steps, directory, active.manifest, namespaces);
+    // New pods inherit settings from the initdata beside `keep`, in a dry run too.
+    if (scratch !== undefined && (await exists(join(directory, 'initdata'))))
+      await cp(join(directory, 'initdata'), join(scratch, 'initdata'), { recursive: true });
+    await syncInitdata(steps, scratch ?? directory, active.manifest, namespaces);
   }
   return { ...base, active, keep };
-}
-
-/** The copy of the manifest that was active when a command last looked. */
-export function activeFile(directory: string): string {
-  return join(directory, 'manifest-in-force.json');
 }
 
 /** The manifest may have changed since, so it only names the Coordinators to trust. */
@@ -159,10 +135,4 @@ async function ownersOf(
     publicKeys: [join(out, `${name}.pub.pem`), ...files],
     areListed,
   };
-}
-
-/** The session after its manifest was set. It names the cluster, which may have been new. */
-export function withCluster(session: Session, { json }: Updated): Session {
-  const cluster = { ...session.workspace.cluster, cluster: json.clusterId };
-  return { ...session, workspace: { ...session.workspace, cluster } };
 }

@@ -17,8 +17,6 @@ export interface RenderedChart {
   readonly notes: string;
   /** Added to those of Chart.yaml. */
   readonly annotations?: Readonly<Record<string, string>>;
-  /** The annotation `witan.dev/release`. */
-  readonly record?: string;
   /** The contents of values.yaml, which a later `helm upgrade --reuse-values` builds on. */
   readonly defaults?: ChartValues | undefined;
 }
@@ -33,7 +31,6 @@ export async function writeChart(directory: string, chart: RenderedChart): Promi
   const annotations = {
     ...fieldsOf(metadata['annotations']),
     ...chart.annotations,
-    ...(chart.record && { 'witan.dev/release': chart.record }),
   };
   await write(directory, 'Chart.yaml', jsonForHelm({ ...metadata, apiVersion: 'v2', annotations }));
   if (chart.defaults) await write(directory, 'values.yaml', jsonForHelm(chart.defaults));

@@ -8,8 +8,8 @@ import {
   type Flags,
   type RunContext,
 } from '../define.ts';
-import { CONFIG_DIR } from '../flags.ts';
-import { INSTALLATION } from '../deploy/command.ts';
+import { CONFIG_DIR, RESTORING } from '../flags.ts';
+import { INSTALLATION, WEAKENING } from '../deploy/command.ts';
 import { WORKLOAD_SETTINGS } from '../generate/flags.ts';
 import { configuredOptions } from '../generate/command.ts';
 import type { HelmOptions, Invocation } from './release.ts';
@@ -35,9 +35,7 @@ const CHART: Flags = {
   // For Helm, -l means --labels.
   '--selector <labels>': 'also make the pods with these labels confidential',
   ...WORKLOAD_SETTINGS,
-  '--no-mesh': 'take the release out of the mesh (default: as the previous revision)',
-  '--no-hold-secrets': 'stop holding all Secrets (default: as the previous revision)',
-  '--no-strict': 'stop using --strict (default: as the previous revision)',
+  ...WEAKENING,
   '--upgrade-done': 'stop accepting the previous guest image or minimum TCB for unchanged pods',
   '--trust-lookup': 'sign what the chart reads from the cluster, which the host chooses',
 };
@@ -73,6 +71,9 @@ export const HELM_COMMANDS: readonly Definition[] = [
       ...RELEASE,
       ...ROLLOUT,
       '--allow-downgrade': 'allow guest images or platforms that owners have retired since',
+      '--share-secret <name>': repeatable('secret that another application also uses'),
+      '--upgrade-done': 'stop accepting the previous guest image or minimum TCB for unchanged pods',
+      ...RESTORING,
       ...CONFIG_DIR,
     },
     notes: HELM_NOTES,
@@ -98,6 +99,22 @@ export const HELM_COMMANDS: readonly Definition[] = [
       for (const one of (await import('./releases.ts')).byRelease(await invocationOf(context)))
         await (await import('./uninstall.ts')).helmUninstall(context, one);
     },
+  }),
+  command('helm leave', {
+    description: 'hand a release back to plain Helm, which gives its held values to the host',
+    flags: {
+      ...RELEASE,
+      ...ROLLOUT,
+      '--expose-secret <name>': repeatable('held value that another application uses too'),
+      '--allow-weaker <id>': repeatable('kind of data or key that the release may lose'),
+      ...CONFIG_DIR,
+    },
+    notes: HELM_NOTES,
+    passThrough: '<release>',
+    example: 'witan helm leave shop',
+    exitCodes: UPDATE_CODES,
+    run: async (context) =>
+      (await import('./leave.ts')).helmLeave(context, await invocationOf(context)),
   }),
   command('helm test', {
     description: 'run the tests of a release',

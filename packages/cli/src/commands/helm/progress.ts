@@ -1,35 +1,30 @@
 /**
- * Remembers a run of `witan helm` until it has finished, so that the same command continues it:
- * with the same random values, which other owners may have approved, and without a second revision.
+ * Remembers a run of `witan helm` until it has finished, so that the same command continues it
+ * without a second revision in Helm. Without this file, the command runs Helm again.
  */
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pause } from '@witan/client';
-import type { DeploymentFile } from '@witan/kubernetes';
-import type { Session } from '../deploy/session.ts';
+import type { Session } from '../../rollout/session.ts';
+import type { Revisions } from '../../revisions/store.ts';
 import { CliError } from '../../errors.ts';
 import { writeOutput } from '../../files.ts';
 import type { Helm, Revision } from './client.ts';
-import { readRecord } from './record.ts';
+import type { ReleaseJob } from './release.ts';
 
 /** An unfinished run. It holds no held value. */
 export interface Progress {
-  readonly run: string;
   /** The process that works on it; absent once that has stopped by itself. */
   readonly pid?: number;
-  /** A digest of the command and its input. */
+  /** The verb, with the operand of a rollback. */
   readonly command: string;
+  /** The digest of the revision that it rolls out. */
+  readonly record: string;
   /** The release's last revision when the run began; 0 for none. */
   readonly base: number;
-  /** Whether it installs a release that is new. */
-  readonly isFirst?: boolean;
-  /** The generated objects of an installation or upgrade. */
-  readonly files?: readonly DeploymentFile[];
   /** The revision that a rollback returns to. */
   readonly target?: number;
-  /** Held keys whose new values the running pods lack. */
-  readonly replaced?: readonly string[];
 }
 
 /** The state of a release, after an interrupted run has been cleaned up. */
@@ -50,9 +45,10 @@ function pathOf({ workspace }: Session, { namespace, release }: Helm): string {
 
 /** @throws CliError CLI_HELM_BUSY, CLI_HELM_FAILED, CLI_KUBECTL_FAILED */
 export async function startRun(
-  session: Session,
-  helm: Helm,
-  { isDryRun, isRollback = false }: { readonly isDryRun: boolean; readonly isRollback?: boolean },
+  { session, helm, isDryRun }: ReleaseJob,
+  listed: readonly Revision[],
+  { all }: Revisions,
+  isRollback: boolean = false,
 ): Promise<Start> {
   const saved = await readFile(pathOf(session, helm), 'utf8')
     .then((text) => JSON.parse(text) as Progress)
@@ -61,13 +57,18 @@ export async function startRun(
     const message = 'another witan helm is changing this release; wait for it';
     throw new CliError('CLI_HELM_BUSY', message, { fields: { pid: saved.pid } });
   }
-  let history = await helm.history();
+  let history = listed;
   if (saved !== undefined && isPending(history.at(-1))) {
     await pause(STOPPING_MS, session.steps.context.signal);
     history = await helm.history();
   }
   const last = history.at(-1);
-  const isOwn = saved && last && (await isMadeBy(session, helm, saved, last));
+  const isOwn =
+    saved &&
+    last &&
+    saved.record === all[0]?.digest &&
+    last.revision === saved.base + 1 &&
+    !last.status.startsWith('uninstall');
   if (isOwn === true && last !== undefined && last.status !== 'deployed') {
     // A rollback needs the interrupted upgrade, in order to delete the objects that it has added.
     if (isDryRun || (isRollback && saved?.target === undefined))
@@ -76,7 +77,8 @@ export async function startRun(
     await session.steps.kubectl(deletion(session, helm, last));
     return { history: history.slice(0, -1), unfinished: saved, isApplied: false };
   }
-  if (last !== undefined && isPending(last)) {
+  // As in Helm, a rollback is the way out of an interrupted upgrade.
+  if (last !== undefined && isPending(last) && !isRollback) {
     const command = `kubectl ${deletion(session, helm, last).join(' ')}`;
     throw new CliError('CLI_HELM_BUSY', { fields: { status: last.status, command } });
   }
@@ -86,18 +88,6 @@ export async function startRun(
 
 function isPending(revision: Revision | undefined): boolean {
   return revision?.status.startsWith('pending-') === true;
-}
-
-/** A rollback copies the record of its target. */
-async function isMadeBy(
-  { active }: Session,
-  helm: Helm,
-  { base, run, target }: Progress,
-  { revision, status }: Revision,
-): Promise<boolean> {
-  if (revision !== base + 1 || status.startsWith('uninstall')) return false;
-  const expected = target === undefined ? run : (await readRecord(helm, active, target))?.run;
-  return expected !== undefined && (await readRecord(helm, active, revision))?.run === expected;
 }
 
 /** Helm has no command for this. The objects of the revision stay, and the next one adopts them. */
@@ -120,11 +110,13 @@ async function isRunning(pid: number): Promise<boolean> {
 }
 
 /** Continues the unfinished run if it was the same command, or else begins a new one. */
-export function progressFor({ history, unfinished }: Start, command: string): Progress {
-  if (unfinished?.command === command) return unfinished;
-  const base = history.at(-1)?.revision ?? 0;
-  const replaced = unfinished?.replaced ?? [];
-  return { run: randomUUID(), command, base, replaced };
+export function progressFor(
+  { history, unfinished }: Start,
+  command: string,
+  record: string,
+): Progress {
+  if (unfinished?.command === command && unfinished.record === record) return unfinished;
+  return { command, record, base: history.at(-1)?.revision ?? 0 };
 }
 
 /**
@@ -132,11 +124,11 @@ export function progressFor({ history, unfinished }: Start, command: string): Pr
  * succeeded or Helm has failed.
  */
 export async function tracked<Value>(
-  session: Session,
-  helm: Helm,
+  { session, helm, isDryRun }: ReleaseJob,
   progress: Progress,
   body: () => Promise<Value>,
 ): Promise<Value> {
+  if (isDryRun) return await body();
   const path = pathOf(session, helm);
   const save = (content: Progress): Promise<void> =>
     writeOutput({ path, content: JSON.stringify(content), mode: 0o600 });
@@ -148,9 +140,8 @@ export async function tracked<Value>(
   } catch (error) {
     const hasFailed = error instanceof CliError && error.code === 'CLI_HELM_FAILED';
     const { pid: _stopped, ...rest } = progress;
-    const { base, isFirst = false } = rest;
     const isOver = hasFailed && !session.steps.context.signal.aborted;
-    await save(isOver ? { run: randomUUID(), command: '', base, isFirst } : rest);
+    await (isOver ? rm(path, { force: true }) : save(rest));
     throw error;
   }
 }

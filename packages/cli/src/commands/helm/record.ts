@@ -1,139 +1,195 @@
-/**
- * What `witan helm` stores with each revision. The host controls Helm's storage, so the record is
- * signed, and values that include held ones are encrypted to the owners.
- */
-import { createPublicKey } from 'node:crypto';
+/** What a revision records of a Helm release: its values and its rendering. */
 import { gunzipSync, gzipSync } from 'node:zlib';
-import type { SettledDeployment } from '@witan/client';
-import { isObject } from '@witan/core';
-import { loadApprovalKey } from '@witan/keys';
-import type { Owner } from '@witan/manifest';
-import { generalDecrypt, GeneralEncrypt, type GeneralJWE } from 'jose';
-import type { Session } from '../deploy/session.ts';
-import { readKeyFile } from '../../owner-keys/key-file.ts';
-import { openSigner } from '../../owner-keys/signer.ts';
-import { isTokenUri } from '../../owner-keys/token-uri.ts';
-import { configurationOf } from '../../protections/documents.ts';
-import { isSignedByOwner, signStatement } from '../../workspace/signed.ts';
-import type { Helm } from './client.ts';
+import { fieldsOf, inKeyOrder, isObject, utf8 } from '@witan/core';
+import type { DeploymentFile } from '@witan/kubernetes';
+import { valuesName } from '@witan/manifest';
+import { CliError } from '../../errors.ts';
+import { readJson } from '../../revisions/details.ts';
+import type { Recorded } from '../../revisions/held-values.ts';
+import type { Revision } from '../../revisions/revision.ts';
+import type { NewRevision, Revisions } from '../../revisions/store.ts';
+import type { ValueRef } from '../../secrets/read.ts';
+import type { ChartValues } from './values.ts';
 
-/** Values of a chart. */
-export type ChartValues = Readonly<Record<string, unknown>>;
-
-/** The part of a record that can reveal held values. */
+/** The input of a rendering. It can reveal held values. */
 export interface Inputs {
   /** The values that the user supplied. */
   readonly config: ChartValues;
   /** The chart's own values. */
   readonly defaults: ChartValues;
-  /** By name of each held key: the digest of the supplied value, and the stored version. */
-  readonly held: Readonly<Record<string, { readonly digest: string; readonly version: number }>>;
+  /** A digest of the chart. */
+  readonly chart?: string;
 }
 
-/** The record of one revision. */
-export interface ReleaseRecord {
-  readonly release: string;
-  readonly namespace: string;
-  readonly application: string;
-  /** Identifies the run of `witan helm` that created the revision. */
-  readonly run: string;
-  /** The generation of the manifest in which its pods were approved. */
-  readonly generation: number;
-  /** The digests of its pods' initdata, by workload. */
-  readonly pods: Readonly<Record<string, string>>;
-  /** The number of the revision that it was signed for. A rollback copies it to a later one. */
-  readonly revision: number;
-  /** The generation of the revision that it has replaced, or else its own. */
-  readonly previous: number;
-  /** The names of the protective options that were given. */
-  readonly options: readonly string[];
-  readonly hasValues: boolean;
-  readonly inputs?: Inputs;
-  /** Instead of `inputs`; absent too if no owner's key can decrypt. */
-  readonly encrypted?: GeneralJWE;
+/** A rendering without its held values. */
+export interface RecordedRendering {
+  /** The contents of Chart.yaml. */
+  readonly metadata: ChartValues;
+  readonly files: readonly DeploymentFile[];
+  /** Objects of earlier revisions that Helm leaves in place. */
+  readonly kept: readonly DeploymentFile[];
 }
 
-/** The annotation of the stored chart that holds the record. */
-export const RECORD_ANNOTATION = 'witan.dev/release';
+/** Names the application in Helm's storage. The application's record has to confirm it. */
+export const APPLICATION_ANNOTATION = 'witan.dev/application';
+const VALUES_FILE = 'values';
+const RENDERING_FILE = 'rendering';
+const HIDDEN = '<hidden>';
+const VALUES_BYTES_MAX = 32 * 1024 * 1024;
+const ANY = Number.MAX_SAFE_INTEGER;
 
-/** @returns the signature and the record, separated by a space */
-export async function signRecord(
-  { steps, keys }: Session,
-  clusterId: string,
-  record: ReleaseRecord,
-): Promise<string> {
-  const text = JSON.stringify(record);
-  const signer = await openSigner(steps.context, keys[0] ?? '');
-  return `${await signStatement(signer, { purpose: 'helm-release', clusterId, text })} ${text}`;
+/** The values of a revision, if only a threshold of owners may read them. */
+export function valuesRef(revision: Revision | undefined): readonly ValueRef[] {
+  const { application = '', values: digest } = revision ?? {};
+  return digest === undefined ? [] : [{ name: valuesName(application), digest }];
 }
 
-/** @returns undefined unless a current owner has signed one for this release and this cluster */
-export async function readRecord(
-  helm: Helm,
-  active: SettledDeployment | undefined,
-  revision: number | undefined,
-): Promise<ReleaseRecord | undefined> {
-  if (active === undefined || revision === undefined) return undefined;
-  const template = `{{ index .Release.Chart.Metadata.Annotations "${RECORD_ANNOTATION}" }}`;
-  const argv = ['get', 'all', helm.release, `--revision=${revision}`, `--template=${template}`];
-  const [, signature = '', text = ''] =
-    /^(\S+) (.*)$/s.exec((await helm.output(argv)).trim()) ?? [];
-  const statement = { purpose: 'helm-release', clusterId: active.clusterId, text } as const;
-  if (!isSignedByOwner(active.manifest, statement, signature)) return undefined;
-  const record = JSON.parse(text) as ReleaseRecord;
-  return record.release === helm.release && record.namespace === helm.namespace
-    ? record
-    : undefined;
+/** @returns undefined if the revision has none, or if they were not read */
+export async function inputsOf(
+  { revisions, stored }: Recorded,
+  revision: Revision,
+): Promise<Inputs | undefined> {
+  const [ref] = valuesRef(revision);
+  const packed = ref && stored.peek(ref);
+  const bytes = packed
+    ? gunzipSync(packed, { maxOutputLength: VALUES_BYTES_MAX })
+    : (await revisions.files([revision], VALUES_FILE)).get(VALUES_FILE);
+  if (bytes === undefined) return undefined;
+  const { config, defaults } = readJson(bytes, (top) => top.object().value);
+  if (isShownAs(config, revision.helm?.shownValues))
+    return { config: fieldsOf(config), defaults: fieldsOf(defaults) };
+  const message = 'the recorded values are not those that its signers saw; pass --reset-values';
+  throw new CliError('CLI_REVISION_UNREADABLE', message, { fields: { path: revision.digest } });
+}
+
+/** The first of these revisions that was made from the same chart and values. */
+export async function madeFrom(
+  { revisions, stored }: Recorded,
+  inputs: Inputs,
+  candidates: readonly (Revision | undefined)[],
+): Promise<Revision | undefined> {
+  const value = packInputs(inputs);
+  await stored.compare(candidates.flatMap(valuesRef).map((ref) => ({ ...ref, value })));
+  const plain = revisions.addFiles(new Map([[VALUES_FILE, jsonOf(inputs)]])).get(VALUES_FILE);
+  return candidates.find(
+    (one) =>
+      stored.is(valuesRef(one)[0], value) || one?.files.get(VALUES_FILE)?.join() === plain?.join(),
+  );
 }
 
 /**
- * Whether the manifest still accepts the pods of a record. The host can present any record that an
- * owner has ever signed, and the next revision must not build on a retired one (I15).
+ * Adds a release to a draft. If it holds a Secret, its values are as confidential as that.
+ *
+ * @param secrets the held values, none of whose parts is shown to signers
  */
-export function isAccepted(
-  { active }: Pick<Session, 'active'>,
-  { application, pods }: ReleaseRecord,
-): boolean {
-  const listed = Object.entries(pods).flatMap(([name, digest]) => {
-    const workload = active?.manifest.workloads.get(name);
-    if (workload?.application !== application) return [];
-    return workload.referenceValues.some((one) => configurationOf(one) === digest);
-  });
-  // An upgrade that failed has already removed the workloads that its chart lacks.
-  return listed.length > 0 && listed.every(Boolean);
+export async function withHelmRelease(
+  recorded: Recorded,
+  draft: NewRevision,
+  release: { readonly release: string; readonly namespace: string; readonly revision: number },
+  {
+    inputs,
+    rendering,
+    secrets = [],
+  }: {
+    readonly inputs: Inputs | undefined;
+    readonly rendering?: RecordedRendering;
+    readonly secrets?: readonly Uint8Array[];
+  },
+): Promise<NewRevision> {
+  const { revisions } = recorded;
+  const { application, current, unfinished, proposed } = revisions;
+  const isHeld = draft.secrets.size > 0 || draft.options.includes('--hold-secrets');
+  const files = new Map<string, Uint8Array>();
+  if (rendering !== undefined) files.set(RENDERING_FILE, packRendering(rendering));
+  if (inputs !== undefined && !isHeld) files.set(VALUES_FILE, jsonOf(inputs));
+  const plain = {
+    ...draft,
+    files: new Map([...draft.files, ...revisions.addFiles(files)]),
+    helm: { ...release, shownValues: inputs?.config },
+  };
+  if (inputs === undefined || !isHeld) return plain;
+  const same = await madeFrom(recorded, inputs, [proposed, unfinished, current]);
+  if (same?.values !== undefined)
+    return {
+      ...plain,
+      values: same.values,
+      helm: { ...release, shownValues: same.helm?.shownValues },
+    };
+  const visible = rendering?.files.map(({ text }) => text).join('\n') ?? '';
+  const hidden = Buffer.concat(secrets).toString();
+  const paths = new Set([...draft.held.values()].flatMap((one) => one.inputs));
+  const isPublic = (text: string, path: string): boolean =>
+    !paths.has(path) && visible.includes(text) && !hidden.includes(text);
+  const helm = { ...release, shownValues: fieldsOf(redact(inputs.config, [], isPublic)) };
+  return {
+    ...plain,
+    helm,
+    values: revisions.addValue(valuesName(application), packInputs(inputs)),
+  };
 }
 
-/** Encrypts to every owner who may update. Nothing can be encrypted to an Ed25519 key. */
-export async function encryptInputs(
-  inputs: Inputs,
-  owners: readonly Owner[],
-): Promise<Pick<ReleaseRecord, 'encrypted'>> {
-  const able = owners.filter((one) => one.roles.includes('update') && one.keyKind !== 'ed25519');
-  if (able.length === 0) return {};
-  const jwe = new GeneralEncrypt(gzipSync(JSON.stringify(inputs)));
-  jwe.setProtectedHeader({ enc: 'A256GCM' });
-  for (const { publicKey, keyKind, fingerprint: kid } of able) {
-    const key = createPublicKey({ key: Buffer.from(publicKey), format: 'der', type: 'spki' });
-    const alg = keyKind === 'rsa' ? 'RSA-OAEP-256' : 'ECDH-ES+A256KW';
-    jwe.addRecipient(key).setUnprotectedHeader({ alg, kid });
-  }
-  return { encrypted: await jwe.encrypt() };
+/** @returns undefined for a revision that 0.3.0 or `witan deploy` made */
+export async function renderingOf(
+  revisions: Revisions,
+  revision: Revision | undefined,
+): Promise<RecordedRendering | undefined> {
+  const bytes = revision && (await revisions.files([revision], RENDERING_FILE)).get(RENDERING_FILE);
+  return (
+    bytes &&
+    readJson(bytes, (field) => {
+      const top = field.object();
+      const filesIn = (name: string): readonly DeploymentFile[] =>
+        top
+          .field(name)
+          .list(0, ANY)
+          .map((file) => {
+            const [first = '', ...lines] = file.list(1, ANY).map((line) => line.string());
+            return { name: first, text: lines.join('\n') };
+          });
+      return {
+        metadata: top.field('metadata').object().value,
+        files: filesIn('files'),
+        kept: filesIn('kept'),
+      };
+    })
+  );
 }
 
-/** @returns undefined if none of the session's keys can decrypt them */
-export async function openInputs(
-  { steps: { context }, keys }: Session,
-  record: ReleaseRecord | undefined,
-): Promise<Inputs | undefined> {
-  const { inputs, encrypted } = record ?? {};
-  if (encrypted === undefined) return inputs;
-  for (const path of keys.filter((one) => !isTokenUri(one))) {
-    const { fingerprint } = await openSigner(context, path);
-    if (!encrypted.recipients.some(({ header }) => header?.kid === fingerprint)) continue;
-    const key = await readKeyFile(context, path, loadApprovalKey);
-    const { plaintext } = await generalDecrypt(encrypted, key);
-    const opened: unknown = JSON.parse(gunzipSync(plaintext).toString());
-    if (isObject(opened)) return opened as unknown as Inputs;
-  }
-  return undefined;
+/** Each file is a list of its name and its lines, so that revisions share unchanged chunks. */
+function packRendering({ metadata, files, kept }: RecordedRendering): Uint8Array {
+  const linesOf = ({ name, text }: DeploymentFile): readonly string[] => [
+    name,
+    ...text.split('\n'),
+  ];
+  return jsonOf({ metadata, files: files.map(linesOf), kept: kept.map(linesOf) });
+}
+
+function packInputs(inputs: Inputs): Uint8Array {
+  return gzipSync(jsonOf(inputs));
+}
+
+function jsonOf(value: object): Uint8Array {
+  return utf8(JSON.stringify(value, inKeyOrder, 1));
+}
+
+function redact(
+  value: unknown,
+  path: readonly string[],
+  isPublic: (text: string, path: string) => boolean,
+): unknown {
+  if (Array.isArray(value))
+    return value.map((one, at) => redact(one, [...path, `${at}`], isPublic));
+  if (isObject(value))
+    return Object.fromEntries(
+      Object.entries(value).map(([key, one]) => [key, redact(one, [...path, key], isPublic)]),
+    );
+  if (typeof value !== 'string' && typeof value !== 'number') return value;
+  return isPublic(String(value), path.join('.')) ? value : HIDDEN;
+}
+
+function isShownAs(value: unknown, shown: unknown): boolean {
+  if (!isObject(value) && !Array.isArray(value)) return shown === HIDDEN || shown === value;
+  const entries = new Map(isObject(shown) || Array.isArray(shown) ? Object.entries(shown) : []);
+  const own = Object.entries(value);
+  return own.length === entries.size && own.every(([key, one]) => isShownAs(one, entries.get(key)));
 }

@@ -1,18 +1,15 @@
-/** What every verb of `witan helm` does first and last. */
+/** What every verb of `witan helm` does first. */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Updated } from '../../approvals/application-update.ts';
 import type { CommandContext } from '../../context.ts';
-import { initdataOf, type KubeObject } from '../../kubernetes/objects.ts';
-import { retireOldPods, verdictOf, verifyCluster } from '../deploy/rollout.ts';
-import { openSession, type Session, type SessionOptions } from '../deploy/session.ts';
+import type { KubeObject } from '../../kubernetes/objects.ts';
+import { openSession, type SessionOptions } from '../deploy/session.ts';
+import type { Session } from '../../rollout/session.ts';
 import { Steps } from '../../kubernetes/steps.ts';
-import { waitForPods } from '../../rollout/wait.ts';
 import { wrongOption } from '../../errors.ts';
 import { currentNamespace } from '../../kubectl/kubeconfig.ts';
 import { KubernetesPods } from '../../kubectl/pods.ts';
-import type { Output } from '../../output/printer.ts';
 import { openWorkspace } from '../../workspace/workspace.ts';
 import {
   isOn,
@@ -22,10 +19,10 @@ import {
   type HelmArguments,
 } from './arguments.ts';
 import { Helm } from './client.ts';
-import type { GenerateSettings } from '../generate/config-file.ts';
+import type { RevisionOptions } from '../deploy/next-revision.ts';
 
 /** Parsed command-line options. */
-export interface HelmOptions extends GenerateSettings, SessionOptions {
+export interface HelmOptions extends RevisionOptions, SessionOptions {
   readonly kubeContext?: string;
   readonly kubeconfig?: string;
   readonly recreate?: boolean;
@@ -139,50 +136,4 @@ async function namespaceOf(context: CommandContext, options: HelmOptions): Promi
 /** Whether only a hook creates the object. */
 export function isHook({ metadata }: KubeObject): boolean {
   return metadata.annotations?.['helm.sh/hook'] !== undefined;
-}
-
-/** What a verb reports. */
-export interface ReleaseResult {
-  readonly json: Output['Helm'];
-  readonly text: string;
-}
-
-/** Waits for the pods of a revision, retires those of earlier ones, and verifies the cluster. */
-export async function settle(
-  { session, helm, given, options }: ReleaseJob,
-  change: {
-    readonly application: string;
-    readonly updated: Updated;
-    readonly objects: readonly KubeObject[];
-    /** The file whose contents must be active. */
-    readonly manifest?: string;
-  },
-): Promise<ReleaseResult> {
-  const { application, updated, objects, manifest } = change;
-  const { release, namespace } = helm;
-  const regular = objects.filter((one) => !isHook(one));
-  const digests = new Map(
-    regular.flatMap((one) => {
-      const digest = initdataOf(one)?.digest;
-      return digest === undefined ? [] : [[digest, one.metadata.namespace] as const];
-    }),
-  );
-  const mode = given.flags.findLast(({ name }) => name === '--wait')?.value;
-  const waits = options.wait !== false && mode !== 'false' && mode !== 'hookOnly';
-  if (waits) await waitForPods(session.steps, { objects: regular, digests });
-  const namespaces = [namespace, ...digests.values()];
-  const { generation, oldPods } = await retireOldPods(session, application, updated, {
-    ...change,
-    upgradeDone: options.upgradeDone,
-    namespaces,
-  });
-  const report = await verifyCluster(session, manifest);
-  const revision = (await helm.history()).at(-1)?.revision ?? 0;
-  const { protections } = report.value;
-  return {
-    json: { ok: true, release, namespace, application, revision, generation, oldPods, protections },
-    text:
-      `Release ${namespace}/${release} is at revision ${revision}, in generation ${generation}.\n` +
-      verdictOf(report),
-  };
 }

@@ -1,20 +1,34 @@
 /**
- * `witan helm rollback`. The application returns to a generation of the verified history. Helm's
- * stored objects are never signed, because the host can change them.
+ * `witan helm rollback`. The pods and values come from the application's records. Helm's stored
+ * objects are never signed, because the host can change them.
  */
-import { rollBackApplication } from '../../approvals/application-update.ts';
+import { openHistory } from '../../applications/history.ts';
+import { partAt } from '../../approvals/application-update.ts';
 import type { CommandContext } from '../../context.ts';
-import { objectsIn } from '../../kubernetes/objects.ts';
-import { deleteRecreated, planChanges } from '../../rollout/plan.ts';
-import { requireApproved, signingOptions } from '../deploy/rollout.ts';
-import { requireSecrets } from '../deploy/secrets.ts';
-import { switchToRecreate } from '../../rollout/strategy.ts';
 import { CliError, wrongOption } from '../../errors.ts';
-import { storeInitdata } from '../../workspace/initdata.ts';
+import { initdataOf, objectsIn, podOf, type KubeObject } from '../../kubernetes/objects.ts';
+import type { Recorded } from '../../revisions/held-values.ts';
+import type { NewRevision } from '../../revisions/store.ts';
+import { digestOf, podsIn } from '../../rollout/old-pods.ts';
+import { planChanges } from '../../rollout/plan.ts';
+import { revisionOfPart } from '../../rollout/recorded.ts';
+import { RevisionSteps } from '../../rollout/revision-steps.ts';
+import { restoreRevision } from '../../rollout/rollback.ts';
+import { rollOut } from '../../rollout/rollout.ts';
+import { withReader } from '../../rollout/session.ts';
+import { findApplication, report, requireOwn, waits } from './application.ts';
 import { wordsOf } from './arguments.ts';
+import { checkFlags } from './install.ts';
+import { describes, migrate, readStored } from './migration.ts';
 import { progressFor, startRun, tracked, type Start } from './progress.ts';
-import { isAccepted, readRecord, type ReleaseRecord } from './record.ts';
-import { isHook, settle, withRelease, type Invocation, type ReleaseJob } from './release.ts';
+import { isHook, withRelease, type Invocation, type ReleaseJob } from './release.ts';
+
+/** A revision in Helm's storage, with its record. */
+interface Target {
+  readonly number: number;
+  readonly record: NewRevision;
+  readonly objects: readonly KubeObject[];
+}
 
 const OPERANDS = { counts: [1, 2], expected: 'RELEASE, and optionally REVISION' };
 
@@ -22,111 +36,160 @@ const OPERANDS = { counts: [1, 2], expected: 'RELEASE, and optionally REVISION' 
 export async function helmRollback(context: CommandContext, invocation: Invocation): Promise<void> {
   await withRelease(context, invocation, OPERANDS, async (job) => {
     const { session, helm, given, options, isDryRun } = job;
-    const { steps } = session;
     const { release, namespace } = helm;
-    const start = await startRun(session, helm, { isDryRun, isRollback: true });
-    const begun = progressFor(start, `rollback ${given.operands[1] ?? '0'}`);
-    const target = begun.target ?? chooseTarget(job, start);
+    await checkFlags(job, 'rollback');
+    const history = await helm.history();
+    const command = `rollback ${given.operands[1] ?? '0'}`;
+    const { start, target, next } = await withReader(session, async (reader) => {
+      const recorded = await findApplication(job, reader, history);
+      requireOwn(job, recorded.revisions);
+      const begun = await startRun(job, history, recorded.revisions, true);
+      const chosen = await chooseTarget(job, recorded, begun, command);
+      const { record, objects } = chosen;
+      const revision = (begun.history.at(-1)?.revision ?? 0) + 1;
+      const copy = { ...record, helm: record.helm && { ...record.helm, revision } };
+      return {
+        start: begun,
+        target: chosen,
+        next: await restoreRevision(recorded, copy, options, objects),
+      };
+    });
+    const { number, objects } = target;
+    const { application, digest } = next.revision;
+    const progress = progressFor(start, command, digest);
     const last = start.history.at(-1);
-    const isCurrent = last?.revision === target && last.status === 'deployed';
-    const isApplied = isCurrent || (start.isApplied && begun === start.unfinished);
-    const record = await readRecord(helm, session.active, target);
-    if (record === undefined)
-      throw new CliError('CLI_HELM_REVISION_UNSIGNED', { fields: { release, revision: target } });
-    await refuseSubstitute(job, start, { record, target });
-    const { application } = record;
-    const texts = ['manifest', 'hooks'].map(async (name) => ({
-      name,
-      text: await helm.output(['get', name, release, `--revision=${target}`]),
-    }));
-    const objects = objectsIn(await Promise.all(texts), namespace);
-    await storeInitdata(session.workspace.directory, objects);
-    const regular = objects.filter((one) => !isHook(one));
-    const plan = await planChanges(steps, isApplied ? [] : regular, options.recreate === true);
+    const isCurrent = last?.revision === number && last.status === 'deployed';
+    const isApplied = isCurrent || (start.isApplied && progress === start.unfinished);
     const reason = start.history.length === 1 ? ', because it has no earlier one' : '';
     const what = isCurrent
-      ? `stays at revision ${target}${reason}`
-      : `returns to revision ${target}`;
-    steps.noteOnce(`Release ${namespace}/${release} ${what}.`);
-    const { allowDowngrade = false } = options;
-    const signing = { ...signingOptions(session), to: String(record.generation), allowDowngrade };
-    if (isDryRun) {
-      await rollBackApplication(steps.context, application, { ...signing, dryRun: true });
-      const result = { ok: true, dryRun: true, release, namespace, application };
-      context.printer.result<'Helm'>(result, 'Dry run: nothing was changed.\n');
-      return;
-    }
-    const { json, text } = await tracked(session, helm, { ...begun, target }, async () => {
-      const updated = requireApproved(
-        session,
-        await rollBackApplication(steps.context, application, signing),
-      );
-      if (!isApplied) {
-        await requireSecrets(session, updated.manifest, application);
-        await deleteRecreated(steps, plan);
-        await switchToRecreate(steps, regular);
-        await helm.show([
-          'rollback',
-          release,
-          String(target),
-          job.timeout,
-          ...wordsOf(given.flags),
-        ]);
-      }
-      return await settle(job, { application, updated, objects });
-    });
-    context.printer.result<'Helm'>(json, text);
+      ? `stays at revision ${number}${reason}`
+      : `returns to revision ${number}`;
+    session.steps.noteOnce(`Release ${namespace}/${release} ${what}.`);
+    const regular = objects.filter((one) => !isHook(one));
+    const argv = ['rollback', release, String(number), job.timeout, ...wordsOf(given.flags)];
+    const done = await tracked(job, { ...progress, target: number }, () =>
+      rollOut(session, new RevisionSteps(session, next), {
+        isDryRun,
+        isSimulated: false,
+        waits: waits(job),
+        hooks: objects.filter(isHook),
+        validate: async () =>
+          isApplied
+            ? { apply: regular, recreate: [] }
+            : await planChanges(session.steps, regular, options.recreate === true),
+        apply: async () => {
+          if (!isApplied) await helm.show(argv);
+        },
+      }),
+    );
+    await report(job, done, { application, revision: isCurrent ? number : progress.base + 1 });
   });
 }
 
 /**
- * The host numbers the revisions, and could present any earlier one as the target (I15).
+ * By default, the revision before the last change. Unlike Helm, it skips revisions that failed.
  *
- * @throws CliError CLI_HELM_REVISION_UNSIGNED
+ * @throws CliError CLI_USAGE, CLI_HELM_REVISION_UNSIGNED
  */
-async function refuseSubstitute(
-  { session, helm, given }: ReleaseJob,
-  { history }: Start,
-  { record, target }: { readonly record: ReleaseRecord; readonly target: number },
-): Promise<void> {
-  const [, wanted = '0'] = given.operands;
-  if (isAccepted(session, record) || wanted === String(record.revision)) return;
-  if (wanted === '0') {
-    const deployed = history.findLast(({ status }) => status === 'deployed');
-    const current = await readRecord(helm, session.active, deployed?.revision);
-    if (current && isAccepted(session, current) && record.generation >= current.previous) return;
-  }
-  const { release } = helm;
-  const message =
-    `revision ${target} has the pods of revision ${record.revision}, from generation ` +
-    `${record.generation}, so nothing was changed; if you want those, run witan helm rollback ` +
-    `${release} ${record.revision}`;
-  throw new CliError('CLI_HELM_REVISION_UNSIGNED', message, {
-    fields: { release, revision: target },
-  });
-}
-
-/**
- * By default, the revision before the last change. Unlike Helm, it skips revisions that failed. It
- * is the current one if an upgrade stopped before it reached Helm, or if there is no other.
- *
- * @throws CliError CLI_USAGE
- */
-function chooseTarget({ helm, given }: ReleaseJob, start: Start): number {
-  const { history, unfinished, isApplied } = start;
-  const [, wanted = '0'] = given.operands;
-  const usable = history.filter(({ status }) => ['superseded', 'deployed'].includes(status));
-  const [previous, current] = [usable.at(-2), usable.at(-1)];
+async function chooseTarget(
+  job: ReleaseJob,
+  recorded: Recorded,
+  { history, unfinished }: Start,
+  command: string,
+): Promise<Target> {
+  const { release, namespace } = job.helm;
+  const { revisions } = recorded;
+  const wanted = String(
+    (unfinished?.command === command && unfinished.target) || (job.given.operands[1] ?? 0),
+  );
+  const usable = history.filter(({ status }) =>
+    ['superseded', 'deployed', 'uninstalled'].includes(status),
+  );
   if (wanted !== '0' && history.length > 0) {
-    const found = history.find(({ revision }) => String(revision) === wanted);
-    if (found !== undefined) return found.revision;
     const expected = `one of ${history.map(({ revision }) => revision).join(', ')}`;
-    throw wrongOption({ option: 'REVISION', expected, found: wanted.slice(0, 20) });
+    if (!history.some(({ revision }) => String(revision) === wanted))
+      throw wrongOption({ option: 'REVISION', expected, found: wanted.slice(0, 20) });
+    const found = await targetAt(job, recorded, Number(wanted));
+    if (found !== undefined) return found;
+    throw new CliError('CLI_HELM_REVISION_UNSIGNED', { fields: { release, revision: wanted } });
   }
-  if (current === undefined) {
-    const fields = { release: helm.release, namespace: helm.namespace };
-    throw new CliError('CLI_USAGE', 'no revision of this release was ever deployed', { fields });
+  if (usable.length === 0)
+    throw new CliError('CLI_USAGE', 'no revision of this release was ever deployed', {
+      fields: { release, namespace },
+    });
+  const isSettled =
+    revisions.unfinished === undefined && usable.at(-1) === history.at(-1) && usable.length > 1;
+  // The host numbers the revisions, and must not choose an older one (I15).
+  const allowed: readonly NewRevision[] = revisions.successful.slice(0, isSettled ? 2 : 1);
+  const candidates = usable.slice(0, isSettled ? -1 : undefined).toReversed();
+  for (const { revision } of candidates) {
+    const after = isSettled && allowed.length === 1 ? usable.at(-1)?.revision : 0;
+    const found = await targetAt(job, recorded, revision, after);
+    if (found === undefined) break;
+    if (allowed.includes(found.record) || !('digest' in found.record)) return found;
   }
-  const isUnfinished = current !== history.at(-1) || (unfinished !== undefined && !isApplied);
-  return (isUnfinished ? current : (previous ?? current)).revision;
+  const revision = candidates[0]?.revision ?? 0;
+  throw new CliError('CLI_HELM_REVISION_UNSIGNED', { fields: { release, revision } });
+}
+
+/**
+ * A revision that changed nothing, such as Helm's own rollback of a failed upgrade, has the record
+ * of an earlier one.
+ *
+ * @param after if the user has named no revision: the one that is rolled back, or 0 if the target
+ *   must have a record in the Coordinators
+ */
+async function targetAt(
+  job: ReleaseJob,
+  recorded: Recorded,
+  number: number,
+  after?: number,
+): Promise<Target | undefined> {
+  const { helm, session } = job;
+  const { revisions } = recorded;
+  const texts = ['manifest', 'hooks'].map(async (name) => ({
+    name,
+    text: await helm.output(['get', name, helm.release, `--revision=${number}`]),
+  }));
+  const objects = objectsIn(await Promise.all(texts), helm.namespace);
+  const numberOf = (one: NewRevision): number => one.helm?.revision ?? Infinity;
+  const earlier = revisions.all.filter((one) => numberOf(one) <= number);
+  const [latest] = earlier.toSorted((one, other) => numberOf(other) - numberOf(one));
+  const settled = revisions.successful.find((one) => earlier.includes(one));
+  const pods = objects
+    .filter(podOf)
+    .map(digestOf)
+    .filter((digest) => digest !== '');
+  const matches = ({ part }: NewRevision): boolean => {
+    const accepted = podsIn(part);
+    return pods.every((digest) => accepted.has(digest));
+  };
+  const candidates = latest && numberOf(latest) === number ? [latest, settled] : [settled, latest];
+  const record = candidates.find((one) => one !== undefined && matches(one));
+  if (record !== undefined) return { number, record, objects };
+  if (settled !== undefined || after === 0 || revisions.reader === undefined) return undefined;
+  // The revision is from 0.3.0, so its pods come from the history of manifests.
+  const { record: signed } = await readStored(job, number);
+  const { record: later } = await readStored(job, after);
+  const isPrevious =
+    later &&
+    revisions.current &&
+    describes(later, revisions.current) &&
+    (signed?.generation ?? 0) >= later.previous;
+  if (
+    signed?.application !== revisions.application ||
+    !(after ? isPrevious : signed.revision === number)
+  )
+    return undefined;
+  const history = await openHistory(
+    session.steps.context,
+    session.workspace.cluster,
+    revisions.reader.client,
+  );
+  const { part } = await partAt(history, signed.generation, revisions.application);
+  const documents = objects.flatMap((one) => initdataOf(one) ?? []);
+  const draft = revisionOfPart(revisions, part, new Map(documents.map((one) => [one.digest, one])));
+  return matches(draft)
+    ? { number, objects, record: await migrate(session, recorded, draft, signed) }
+    : undefined;
 }

@@ -1,15 +1,17 @@
 /** `witan helm uninstall` and `witan helm test`. */
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { withRevisions } from '../../applications/merge.ts';
+import { applicationsOf, NO_PART } from '../../applications/parts.ts';
 import { removeApplication } from '../../approvals/application-update.ts';
 import type { CommandContext } from '../../context.ts';
-import { requireApproved, signingOptions } from '../deploy/rollout.ts';
+import { requireApproved, signingOptions, withReader } from '../../rollout/session.ts';
 import { CliError } from '../../errors.ts';
 import { writeOutput } from '../../files.ts';
 import { isOn, wordsOf } from './arguments.ts';
-import { readRecord } from './record.ts';
+import { checkFlags } from './install.ts';
 import { withRelease, type Invocation, type ReleaseJob } from './release.ts';
-import { applicationOf, isInManifest } from './settings.ts';
+import { findApplication, isOwn, requireOwn } from './application.ts';
 
 const OPERANDS = { counts: [1], expected: 'RELEASE' };
 
@@ -27,42 +29,58 @@ export async function helmUninstall(
     const { session, helm, given, isDryRun } = job;
     const { release, namespace } = helm;
     const path = join(session.workspace.directory, 'runs', `${namespace}.${release}.uninstall`);
-    const last = (await helm.history()).at(-1);
-    const record = await readRecord(helm, session.active, last?.revision);
+    await checkFlags(job, 'uninstall');
+    const history = await helm.history();
+    const last = history.at(-1);
     const unfinished = await readFile(path, 'utf8').catch(() => undefined);
-    const application = job.options.application ?? record?.application ?? unfinished;
+    const application = await withReader(session, async (reader) => {
+      const named = job.options.application ?? unfinished;
+      const options = { ...job.options, ...(named !== undefined && { application: named }) };
+      const { revisions } = await findApplication({ ...job, options }, reader, history);
+      if (named !== undefined) requireOwn(job, revisions);
+      if (named !== undefined || isOwn(job, revisions)) return revisions.application;
+      if (revisions.current !== undefined && revisions.current.helm === undefined) {
+        session.steps.noteOnce(
+          `Warning: the application ${revisions.application} stays in the manifest, because no ` +
+            'record says that it is this release. To remove it, run this command with --application.',
+        );
+      }
+      return undefined;
+    });
     if (last === undefined && application === undefined && !isOn(given, '--ignore-not-found'))
       throw notFound(job);
+    const keepsHistory = isOn(given, '--keep-history');
+    // Another application's rules can prevent the removal, which must not fail after Helm's part.
+    if (session.active !== undefined && application !== undefined)
+      withRevisions(session.active.manifest, application, { part: NO_PART, list: undefined });
     if (!isDryRun && application !== undefined) await writeOutput({ path, content: application });
     if (last !== undefined && !isDryRun && !(last.status === 'uninstalled' && unfinished))
       await helm.show(['uninstall', release, job.timeout, ...wordsOf(given.flags)]);
-    const generation = await remove(job, application);
+    await removeRelease(job, application, keepsHistory);
     if (!isDryRun) await rm(path, { force: true });
-    const result = { ok: true, release, namespace, application, generation };
-    const done = generation === undefined ? '' : `Application ${application} is removed.\n`;
-    context.printer.result<'Helm'>(
-      { ...result, ...(isDryRun && { dryRun: true }) },
-      isDryRun ? 'Dry run: nothing was changed.\n' : done,
-    );
   });
 }
 
-async function remove(
-  job: ReleaseJob,
+/** Takes the application out of the manifest, and prints the result. */
+export async function removeRelease(
+  { session, helm: { release, namespace }, isDryRun }: ReleaseJob,
   application: string | undefined,
-): Promise<number | undefined> {
-  const { session, isDryRun } = job;
-  if (application === undefined && isInManifest(job, applicationOf(job))) {
-    session.steps.noteOnce(
-      `Warning: the application ${applicationOf(job)} stays in the manifest, ` +
-        'because no owner has signed that it is this release. ' +
-        'To remove it, run this command with --application.',
-    );
-  }
-  if (application === undefined || !isInManifest(job, application)) return undefined;
-  const options = { ...signingOptions(session), yes: true, dryRun: isDryRun };
-  const removed = await removeApplication(session.steps.context, application, options);
-  return requireApproved(session, removed).generation;
+  keepsRevisions: boolean,
+): Promise<void> {
+  const {
+    steps: { context },
+    active,
+  } = session;
+  const options = { ...signingOptions(session), yes: true, dryRun: isDryRun, keepsRevisions };
+  const isListed =
+    application !== undefined && active && applicationsOf(active.manifest).includes(application);
+  const removed = isListed ? await removeApplication(context, application, options) : undefined;
+  const generation = removed && requireApproved(session, removed).generation;
+  const done = generation === undefined ? '' : `Application ${application} is removed.\n`;
+  context.printer.result<'Helm'>(
+    { ok: true, release, namespace, application, generation, ...(isDryRun && { dryRun: true }) },
+    isDryRun ? 'Dry run: nothing was changed.\n' : done,
+  );
 }
 
 function notFound({ helm: { release, namespace } }: ReleaseJob): CliError {

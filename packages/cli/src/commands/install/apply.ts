@@ -13,7 +13,7 @@ import { kubeContextFor, remember } from '../../contexts/remember.ts';
 import { applyAdmissionPolicy, createNamespace } from '../../rollout/namespaces.ts';
 import { initdataOf, objectsIn, type KubeObject } from '../../kubernetes/objects.ts';
 import { withoutResult } from '../../rollout/results.ts';
-import { verdictOf, verifyCluster } from '../deploy/rollout.ts';
+import { verdictOf, verifyCluster } from '../deploy/verification.ts';
 import { Steps } from '../../kubernetes/steps.ts';
 import { kubernetesVersion } from '../../rollout/version.ts';
 import { waitForPods } from '../../rollout/wait.ts';

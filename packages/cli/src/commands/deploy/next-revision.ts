@@ -1,0 +1,228 @@
+/** Generates an application's next revision from Kubernetes objects, for `deploy` and `helm`. */
+import { rm } from 'node:fs/promises';
+import { findCopies, type SecretKey } from '@witan/kubernetes';
+import { onlyApplication } from '../../applications/parts.ts';
+import { CliError, missingOption } from '../../errors.ts';
+import { objectsIn, type KubeObject } from '../../kubernetes/objects.ts';
+import { recordsFor } from '../../protections/launches.ts';
+import {
+  isNamed,
+  type HeldOptions,
+  type HeldValues,
+  type Recorded,
+} from '../../revisions/held-values.ts';
+import type { Revision } from '../../revisions/revision.ts';
+import { INITDATA_FILE, type NewRevision } from '../../revisions/store.ts';
+import { podsOf } from '../../rollout/recorded.ts';
+import type { Next } from '../../rollout/revision-steps.ts';
+import type { Session } from '../../rollout/session.ts';
+import {
+  PROTECTIVE,
+  refuseWeakerRevision,
+  type WeakeningOptions,
+} from '../../rollout/weakening.ts';
+import { usersOf } from '../../secrets/users.ts';
+import type { GenerateSettings } from '../generate/config-file.ts';
+import type { GenerateOptions, GenerateResult } from '../generate/generate.ts';
+
+/** The options of a command that makes a revision. */
+export interface RevisionOptions
+  extends GenerateSettings, HeldOptions, Pick<WeakeningOptions, 'allowWeaker' | 'allowNamespace'> {
+  readonly exposeSecret?: readonly string[];
+  readonly allowLostWrites?: boolean;
+}
+
+/** What differs between `deploy` and `helm`. */
+interface Generator {
+  readonly generate: (more: Partial<GenerateOptions>) => Promise<GenerateResult>;
+  readonly chooseHeld: (keys: readonly SecretKey[]) => Promise<HeldValues> | HeldValues;
+  readonly complete?: (draft: NewRevision, objects: readonly KubeObject[]) => Promise<NewRevision>;
+}
+
+/** A revision with its Kubernetes objects. */
+export interface Generated {
+  readonly next: Next;
+  readonly generated: GenerateResult;
+  readonly objects: readonly KubeObject[];
+}
+
+const EXPOSE = '--expose-secret=';
+const RUNTIME_CLASS = '--runtime-class=';
+
+/** Adds the options of the current revision: a forgotten flag must not remove a protection (I13). */
+export function withInherited<Options extends RevisionOptions>(
+  options: Options,
+  current: Revision | undefined,
+): Options {
+  const before = current?.options ?? [];
+  if (before.includes('--config') && options.config === undefined) {
+    const expected = 'the configuration file, as for the previous revision';
+    throw missingOption({ option: '--config', expected, found: 'nothing' });
+  }
+  const valuesOf = (flag: string): readonly string[] =>
+    before.filter((one) => one.startsWith(flag)).map((one) => one.slice(flag.length));
+  const switches = Object.entries(PROTECTIVE).filter(([, name]) => before.includes(`--${name}`));
+  const [runtimeClass] = valuesOf(RUNTIME_CLASS);
+  return {
+    ...Object.fromEntries(switches.map(([key]) => [key, true])),
+    ...(runtimeClass !== undefined && { runtimeClass }),
+    ...options,
+    exposeSecret: [...new Set([...valuesOf(EXPOSE), ...(options.exposeSecret ?? [])])].toSorted(),
+  };
+}
+
+/** The options as a revision records them. */
+export function recordedOptions(options: RevisionOptions): readonly string[] {
+  const { mesh, holdSecrets, strict, config, runtimeClass, exposeSecret = [] } = options;
+  return [
+    mesh === true && '--mesh',
+    holdSecrets === true && '--hold-secrets',
+    strict === true && '--strict',
+    config !== undefined && '--config',
+    runtimeClass !== undefined && RUNTIME_CLASS + runtimeClass,
+    ...exposeSecret.map((name) => EXPOSE + name),
+  ].filter((one) => one !== false);
+}
+
+/** Completes the user's options for `generate` with what the session knows. */
+export function generateOptions(
+  { steps, workspace, keep, version, publicKeys, areListed, registry }: Session,
+  { owner: _named, ...settings }: GenerateSettings,
+): GenerateSettings {
+  const kubernetes = settings.kubernetes ?? (version && `1.${version.oldest}`);
+  if (kubernetes === undefined)
+    steps.noteOnce('Warning: the Kubernetes version is unknown, so native sidecars are not used.');
+  const { upgradeDone: _done, ...first } = settings;
+  const always: Partial<GenerateOptions> = {
+    referenceValues: workspace.referenceValues,
+    isApplied: true,
+    ...(settings.registry === undefined && registry !== '' && { registry }),
+    ...(kubernetes !== undefined && { kubernetes }),
+    ...((keep === undefined || areListed) && publicKeys.length > 0 && { owner: publicKeys }),
+  };
+  return keep === undefined ? { ...first, ...always } : { ...settings, ...always, keep };
+}
+
+/**
+ * Nothing is signed or sent yet.
+ *
+ * @throws CliError for a weakening that no option names, and those of `generate`
+ */
+export async function generateRevision(
+  session: Session,
+  recorded: Recorded,
+  options: RevisionOptions & { readonly namespace: string },
+  generator: Generator,
+): Promise<Generated> {
+  const { revisions, stored } = recorded;
+  const { current, all } = revisions;
+  let held: HeldValues = { secrets: new Map(), held: new Map() };
+  const granted = session.active === undefined ? [] : usersOf(session.active.manifest).keys();
+  const generated = await generator.generate({
+    // A tag keeps the digest that it had last.
+    pinnedTags: new Map(
+      [...all.toReversed(), current, revisions.unfinished].flatMap((one) => [...(one?.tags ?? [])]),
+    ),
+    storedSecrets: [...new Set([...stored.names, ...granted])],
+    releasesHeld: options.holdSecrets === false,
+    claims: claimOptions(session, options, all),
+    identifyHeld: async (keys) => {
+      held = await generator.chooseHeld(keys);
+      const own = [...held.held].filter(([, { serial }]) => serial > 0);
+      return new Map(own.map(([name, { serial }]) => [name, String(serial)]));
+    },
+  });
+  const known = stored.own.flatMap((ref) => {
+    const value = held.secrets.has(ref.name) ? stored.peek(ref) : undefined;
+    return value === undefined ? [] : { name: ref.name, value };
+  });
+  await refuseCopies(generated, options, known);
+  const objects = objectsIn(generated.files, options.namespace);
+  const draft = { ...draftOf(recorded, generated, options), ...held };
+  const revision = revisions.add((await generator.complete?.(draft, objects)) ?? draft);
+  const { documents, source, base } = generated;
+  const allowed = { ...base, upgradeDone: options.upgradeDone === true };
+  const next = { ...recorded, revision, documents, source, allowed };
+  refuseWeakerRevision(next, options, objects);
+  return { next, generated, objects };
+}
+
+/** Lets `generate` encrypt new claims, and stop for those whose writes would be lost. */
+export function claimOptions(
+  { steps }: Session,
+  { allowLostWrites = false }: RevisionOptions,
+  earlier: readonly Revision[],
+): NonNullable<GenerateOptions['claims']> {
+  return {
+    encrypted: [...new Set(earlier.flatMap(({ encryptedClaims }) => encryptedClaims))],
+    existing: (namespace) => steps.get(namespace, ['persistentvolumeclaims,statefulsets']),
+    allowLostWrites,
+  };
+}
+
+/** @param stored values that the input may no longer have @throws CliError CLI_HELD_VALUE_EXPOSED */
+export async function refuseCopies(
+  { files, held, out }: GenerateResult,
+  { exposeSecret, dryRun }: RevisionOptions,
+  stored: readonly Pick<SecretKey, 'name' | 'value'>[] = [],
+): Promise<void> {
+  const searched = [...stored, ...held].filter(
+    ({ name, value }) => value.length > 0 && !isNamed(name, exposeSecret),
+  );
+  const [copy] = findCopies(files, new Map(searched.map(({ name, value }) => [name, value])));
+  if (copy === undefined) return;
+  // The generated files have the copy too.
+  if (dryRun !== true) await rm(out, { recursive: true, force: true });
+  throw new CliError('CLI_HELD_VALUE_EXPOSED', { fields: { ...copy } });
+}
+
+function draftOf(
+  { revisions }: Recorded,
+  generated: GenerateResult,
+  options: RevisionOptions,
+): Omit<NewRevision, keyof HeldValues> {
+  const { part, tags, encryptedClaims, workloads, documents, merged } = generated;
+  const pods = podsOf(part);
+  const launches = recordsFor(
+    { ...onlyApplication(merged, revisions.application), coordinators: [] },
+    documents,
+  );
+  const files = [...documents].filter(
+    ([digest, one]) => pods.has(digest) || launches.includes(one),
+  );
+  return {
+    part,
+    pods,
+    tags,
+    encryptedClaims,
+    namespaces: [...new Set(namespacesOf(generated).values())].toSorted(),
+    options: recordedOptions(options),
+    objects: new Map(workloads.map(({ name, object }) => [name, object])),
+    files: revisions.addFiles(
+      new Map(
+        files
+          .map(([digest, { bytes }]) => [INITDATA_FILE + digest, bytes] as const)
+          .toSorted(([one], [other]) => (one < other ? -1 : 1)),
+      ),
+    ),
+    values: undefined,
+    helm: undefined,
+  };
+}
+
+/** False for a value that is malformed, or that stands in for one, as in a SOPS file. */
+export function isImportable({ isValid, placeholder }: SecretKey): boolean {
+  return isValid && placeholder?.isCertain !== true;
+}
+
+/** The namespace of each workload, by the digest of its initdata. */
+export function namespacesOf({ workloads }: GenerateResult): ReadonlyMap<string, string> {
+  return new Map(
+    workloads.map(({ hostData, object }) => [hostData, object.split(/[ /]/)[1] ?? '']),
+  );
+}
+
+/** Whether a pod needs the Pod Security level `privileged`. */
+export function needsPrivileges({ simulated, workloads }: GenerateResult): boolean {
+  return workloads.some((one) => !simulated || one.isMeshed || one.encryptedVolumes.length > 0);
+}

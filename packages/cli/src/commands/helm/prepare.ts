@@ -1,0 +1,311 @@
+/** Makes the next revision of a release from its chart. Nothing is signed or sent yet. */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { isObject } from '@witan/core';
+import { readSources, secretKeysIn, withoutHeld, type DeploymentFile } from '@witan/kubernetes';
+import type { KubeObject } from '../../kubernetes/objects.ts';
+import { selectSecrets } from '../../kubernetes/selection.ts';
+import { Problems } from '../../problems.ts';
+import { chooseHeld, isNamed, type Offer, type Recorded } from '../../revisions/held-values.ts';
+import type { NewRevision } from '../../revisions/store.ts';
+import { digestOf } from '../../rollout/old-pods.ts';
+import { withoutResult } from '../../rollout/results.ts';
+import {
+  generateRevision,
+  isImportable,
+  recordedOptions,
+  type Generated,
+} from '../deploy/next-revision.ts';
+import { generate, type GenerateOptions, type GenerateResult } from '../generate/generate.ts';
+import { isOn } from './arguments.ts';
+import { maskNotes, secretValuesIn } from './held.ts';
+import { digestOfInput, type Start } from './progress.ts';
+import { inputsOf, madeFrom, renderingOf, valuesRef, withHelmRelease } from './record.ts';
+import type { Inputs, RecordedRendering } from './record.ts';
+import type { ReleaseJob } from './release.ts';
+import { previewChart, renderChart, type ChartSource } from './render/index.ts';
+import { chooseSettings, type Settings } from './settings.ts';
+import { flagsWithValues, reusesValues, valuesToStore, type Previous } from './values.ts';
+
+/** A revision that is ready for approval. */
+export interface Prepared extends Generated {
+  readonly rendering: RecordedRendering;
+  readonly definitions: readonly DeploymentFile[];
+  readonly inputs: Inputs;
+  /** Without held values. */
+  readonly notes: string;
+}
+
+/** What is known before the chart is rendered. */
+interface Request extends Recorded {
+  readonly job: ReleaseJob;
+  readonly start: Start;
+  readonly settings: Settings;
+  readonly source: ChartSource;
+  readonly previous: Previous | undefined;
+}
+
+/** @throws CliError, ClientError, and those of `generate` */
+export async function prepare(
+  job: ReleaseJob,
+  recorded: Recorded,
+  start: Start,
+  isFirst: boolean,
+): Promise<Prepared> {
+  const { helm, given } = job;
+  const { revisions, stored } = recorded;
+  const settings = await chooseSettings(job, revisions);
+  await stored.read([...stored.own, ...valuesRef(revisions.current)], false);
+  const previous = isFirst ? undefined : await previousOf(job, recorded);
+  const flags = await flagsWithValues(given, previous, helm.files);
+  const request = {
+    ...recorded,
+    job,
+    start,
+    settings,
+    previous,
+    source: { chart: given.operands[1] ?? '', flags },
+  };
+  return (await resume(request)) ?? (await renderAnew(request));
+}
+
+/** The values that the release has now. Helm's storage has a copy, which the host can change. */
+async function previousOf(job: ReleaseJob, recorded: Recorded): Promise<Previous> {
+  const {
+    revisions: { current },
+    stored,
+  } = recorded;
+  if (current?.helm?.shownValues === undefined) return { hasValues: true, inputs: undefined };
+  const hasValues = Object.keys(current.helm.shownValues).length > 0;
+  if (hasValues && reusesValues(job.given) && !job.isDryRun)
+    await stored.read([...stored.own, ...valuesRef(current)], true);
+  const isReset = isOn(job.given, '--reset-values');
+  const inputs = await inputsOf(recorded, current).catch((error: unknown) => {
+    if (!isReset) throw error;
+    return undefined;
+  });
+  // The other signers did not see the defaults, so one owner could have chosen them.
+  const defaults =
+    job.session.active?.manifest.updateThreshold === 1 ? (inputs?.defaults ?? {}) : {};
+  return {
+    hasValues,
+    inputs: inputs || !hasValues ? { config: inputs?.config ?? {}, defaults } : undefined,
+  };
+}
+
+/**
+ * A repeated command installs the rendering that owners have approved, with its random values.
+ *
+ * @returns undefined unless this command has made a revision whose rollout is unfinished
+ */
+async function resume(request: Request): Promise<Prepared | undefined> {
+  const { job, start, revisions, settings } = request;
+  const last = start.history.at(-1);
+  const candidates = [revisions.proposed, revisions.all[0]].filter(
+    (one) =>
+      one?.helm !== undefined &&
+      isDeepStrictEqual(one.options, recordedOptions(settings)) &&
+      (one.helm.revision > (last?.revision ?? 0) ||
+        one.digest === start.unfinished?.record ||
+        one === revisions.promoted),
+  );
+  // The chart and the values do not show what these change.
+  const hasOtherInput =
+    job.given.flags.some(({ name }) => name === '--post-renderer') || job.options.trustLookup;
+  if (candidates.length === 0 || hasOtherInput === true) return undefined;
+  const preview = await previewChart(job, request.source, request.stored.names);
+  const inputs = await inputsIn(request, preview);
+  const same = await madeFrom(request, inputs, candidates);
+  const rendering = await renderingOf(revisions, same);
+  if (same === undefined || rendering === undefined) return undefined;
+  const made = await generateRevision(job.session, request, settings, {
+    generate: (more) => generatePods(request, rendering, more),
+    chooseHeld: () => ({ secrets: same.secrets, held: same.held }),
+    complete: (draft, objects) => complete(request, draft, objects, { inputs, rendering }),
+  });
+  if (made.next.revision !== same) return undefined;
+  return {
+    ...made,
+    rendering,
+    inputs,
+    definitions: preview.definitions,
+    notes: notesOf(request, preview, same),
+  };
+}
+
+async function renderAnew(request: Request): Promise<Prepared> {
+  const { job, revisions, settings, previous } = request;
+  const { namespace } = job.helm;
+  const rendered = await render(request);
+  const inputs = await inputsIn(request, rendered);
+  const names = new Set(rendered.held.keys());
+  const [files = [], kept = []] = [rendered.files, rendered.kept].map((one) =>
+    withoutHeld(one, namespace, names),
+  );
+  const rendering = { metadata: rendered.metadata, files, kept };
+  let offers: readonly Offer[] = [];
+  const made = await generateRevision(job.session, request, settings, {
+    generate: (more) => generatePods(request, rendered, more),
+    chooseHeld: (keys) => {
+      offers = keys.map((key) => {
+        const { origin = 'kept', inputs: paths = [] } =
+          (isImportable(key) && rendered.held.get(key.name)) || {};
+        const lost = revisions.current?.held
+          .get(key.name)
+          ?.inputs.filter((path) => !hasPath(inputs.config, path));
+        const doubt = lost?.length ? `the values no longer set ${lost.join(', ')}` : undefined;
+        const isReused =
+          reusesValues(job.given) &&
+          paths.every((path) =>
+            isDeepStrictEqual(
+              valueAt(inputs.config, path),
+              valueAt(previous?.inputs?.config, path),
+            ),
+          );
+        return { ...key, origin, inputs: paths, doubt, isReused };
+      });
+      return chooseHeld(request, offers, settings);
+    },
+    complete: (draft, objects) =>
+      complete(request, draft, objects, {
+        inputs,
+        rendering,
+        secrets: offers.map(({ value }) => value),
+      }),
+  });
+  const notes = notesOf(request, rendered, made.next.revision);
+  return { ...made, rendering, inputs, definitions: rendered.definitions, notes };
+}
+
+async function render(request: Request): ReturnType<typeof renderChart> {
+  const { job, start, revisions, stored, settings, source, previous } = request;
+  const { current } = revisions;
+  const last = start.history.at(-1);
+  const isUpgrade = last !== undefined && last.status !== 'uninstalled';
+  const before = await renderingOf(revisions, current);
+  const own = new Map(stored.own.map((ref) => [ref.name, stored.peek(ref)]));
+  return await renderChart(job, {
+    source,
+    revision: (last?.revision ?? 0) + 1,
+    isUpgrade,
+    previous: before && [...before.files, ...before.kept],
+    stored: own,
+    otherHeld: stored.names.filter((name) => !own.has(name)),
+    readStored: async (names) => {
+      const refs = names.flatMap((name) => stored.refOf(name) ?? []);
+      await stored.read([...stored.own, ...valuesRef(current), ...refs], !job.isDryRun);
+      return stored.require(refs);
+    },
+    heldIn: (files) => {
+      const problems = new Problems();
+      const { sources } = selectSecrets(
+        readSources(files, problems.report),
+        { ...settings, storedSecrets: stored.names },
+        problems,
+      );
+      const keys = secretKeysIn(sources, settings.namespace, problems.report);
+      return new Set(keys.filter(({ isHeld }) => isHeld).map(({ name }) => name));
+    },
+    isReplaced: (name) => isNamed(name, settings.replaceSecret),
+    isKept: (name) => isNamed(name, settings.keepSecret),
+    isExposed: (name) => isNamed(name, settings.exposeSecret),
+    previousInputs: new Map([...(current?.held ?? [])].map(([name, { inputs }]) => [name, inputs])),
+    previousConfig: previous?.inputs?.config,
+  });
+}
+
+async function inputsIn(
+  { job, previous, source }: Request,
+  rendered: Inputs & Pick<RecordedRendering, 'metadata'>,
+): Promise<Inputs> {
+  const { replaceSecret, keepSecret, config } = job.options;
+  const paths = [source.chart, config ?? ''];
+  const chart = await digestOfInput([rendered.metadata, replaceSecret, keepSecret], paths);
+  return { ...valuesToStore(job.given, previous, rendered), chart };
+}
+
+async function generatePods(
+  { job: { session, isDryRun }, settings, revisions }: Request,
+  { files, kept }: Pick<RecordedRendering, 'files' | 'kept'>,
+  more: Partial<GenerateOptions>,
+): Promise<GenerateResult> {
+  const out = join(session.workspace.directory, 'applications', revisions.application);
+  if (!isDryRun) await rm(out, { recursive: true, force: true });
+  // A test pod outside of Witan could not read a held value.
+  const usesHeld =
+    settings.shareSecret !== undefined ||
+    [...files, ...kept].some(({ text }) => text.includes('witan.dev/held'));
+  const options = {
+    ...settings,
+    ...(usesHeld && { selectsTests: true }),
+    ...more,
+    file: [],
+    input: [...files, ...kept],
+    out,
+  };
+  return await generate(withoutResult(session.steps.context), options);
+}
+
+function complete(
+  request: Request,
+  draft: NewRevision,
+  objects: readonly KubeObject[],
+  contents: Parameters<typeof withHelmRelease>[3],
+): Promise<NewRevision> {
+  const { release, namespace } = request.job.helm;
+  const revision = (request.start.history.at(-1)?.revision ?? 0) + 1;
+  return withHelmRelease(
+    request,
+    withoutEarlyHooks(draft, objects),
+    { release, namespace, revision },
+    contents,
+  );
+}
+
+/**
+ * A hook that runs before an upgrade finds the previous Secrets, unless those are hooks too. A pod
+ * that its record does not list gets the current values, which are the same.
+ */
+function withoutEarlyHooks(draft: NewRevision, objects: readonly KubeObject[]): NewRevision {
+  const early = objects.filter(({ metadata }) => {
+    const events = metadata.annotations?.['helm.sh/hook'] ?? '';
+    return /pre-(?:upgrade|rollback)/.test(events) && !/post-(?:upgrade|rollback)/.test(events);
+  });
+  const secrets = early
+    .filter(({ kind }) => kind === 'Secret')
+    .map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
+  const digests = new Set(early.map(digestOf));
+  const pods = [...draft.pods].filter(
+    ([digest, names]) => !digests.has(digest) || names.some((name) => isNamed(name, secrets)),
+  );
+  return { ...draft, pods: new Map(pods) };
+}
+
+function notesOf(
+  { job }: Request,
+  { notes, files }: { readonly notes: string; readonly files: readonly DeploymentFile[] },
+  { secrets }: NewRevision,
+): string {
+  if (notes === '' || secrets.size === 0) return notes;
+  const values = secretValuesIn(files, job.helm.namespace);
+  return maskNotes(
+    notes,
+    [...secrets.keys()].flatMap((name) => values.get(name) ?? []),
+  );
+}
+
+function hasPath(values: unknown, path: string): boolean {
+  return (valueAt(values, path) ?? '') !== '';
+}
+
+/** @param path keys joined with dots, which keys can contain too */
+function valueAt(values: unknown, path: string): unknown {
+  const entries = isObject(values) || Array.isArray(values) ? Object.entries(values) : [];
+  return entries
+    .filter(([key]) => `${path}.`.startsWith(`${key}.`))
+    .map(([key, one]: [string, unknown]) =>
+      key === path ? one : valueAt(one, path.slice(key.length + 1)),
+    )
+    .find((one) => one !== undefined);
+}

@@ -1,0 +1,153 @@
+/** Returns an application to an earlier revision, and finishes a rollout without Kubernetes. */
+import type { SettledDeployment } from '@witan/client';
+import { generationIn, openHistory } from '../applications/history.ts';
+import { isActive, withRevisions } from '../applications/merge.ts';
+import { newestPods, partOf, type Part } from '../applications/parts.ts';
+import type { Target } from '../applications/plan.ts';
+import { change, partAt, planRetirement, planRollback } from '../approvals/application-update.ts';
+import type { RollbackOptions, Updated, UpdateOptions } from '../approvals/application-update.ts';
+import type { CommandContext } from '../context.ts';
+import { CliError, missingOption } from '../errors.ts';
+import type { KubeObject } from '../kubernetes/objects.ts';
+import { readManifestFile } from '../manifests/manifest-file.ts';
+import { readDocuments } from '../protections/documents.ts';
+import { describeRevision } from '../revisions/describe.ts';
+import { restoreHeld, type HeldOptions, type Recorded } from '../revisions/held-values.ts';
+import { Revisions, type NewRevision } from '../revisions/store.ts';
+import { StoredValues } from '../revisions/stored-values.ts';
+import type { Reader } from '../secrets/read.ts';
+import { podsIn, settledPart } from './old-pods.ts';
+import { revisionOfPart } from './recorded.ts';
+import { planRevision, requireValues, type Next } from './revision-steps.ts';
+import { refuseWeakerRevision, type WeakeningOptions } from './weakening.ts';
+
+/** The options that name what a rollback may undo. */
+export type RestoreOptions = HeldOptions & WeakeningOptions & Next['allowed'];
+
+/**
+ * A new revision with the contents of an earlier one.
+ *
+ * @param objects its Kubernetes objects, if they are known
+ * @throws CliError CLI_PROTECTION_DROPPED, CLI_NAMESPACE_CHANGED, CLI_HELD_VALUE_CONFLICT
+ */
+export async function restoreRevision(
+  recorded: Recorded,
+  earlier: NewRevision,
+  options: RestoreOptions,
+  objects: readonly KubeObject[] = [],
+): Promise<Next> {
+  const { revisions } = recorded;
+  const revision = revisions.add({ ...earlier, ...restoreHeld(recorded, earlier, options) });
+  const { current = revision, accepted } = revisions;
+  const documents = await revisions.initdata([revision, current, ...accepted]);
+  const next = { ...recorded, revision, documents, allowed: options };
+  refuseWeakerRevision(next, options, objects);
+  return next;
+}
+
+/** `witan rollback`. Running pods stay valid, with their held values, until they are retired. */
+export function rollBackApplication(
+  context: CommandContext,
+  application: string,
+  options: RollbackOptions & RestoreOptions,
+): Promise<Updated> {
+  return change(context, options, async (target) => {
+    const revisions = await revisionsOf(target, application);
+    const { current, accepted } = revisions;
+    if (current === undefined) return await planRollback(target, application, options);
+    const recorded = { revisions, stored: await StoredValues.of(revisions) };
+    const earlier = await chooseRevision(target, revisions, options.to);
+    const next = await restoreRevision(recorded, earlier, options);
+    requireValues(next);
+    const active = partOf(target.deployment.manifest, application);
+    const { part } = settledPart(next.revision.part, active, podsIn(active), false);
+    const list = revisions.listWith(next.revision, next.revision, [current, ...accepted]);
+    return await planRevision(target, next, { part, list });
+  });
+}
+
+/** `witan application retire`. It also makes an unfinished revision the current one. */
+export async function retireApplication(
+  context: CommandContext,
+  application: string,
+  options: UpdateOptions,
+): Promise<Updated> {
+  const file =
+    options.manifest === undefined ? undefined : await readManifestFile(options.manifest);
+  return await change(context, options, async (target) => {
+    const active = target.deployment.manifest;
+    const listed = active.applications.get(application);
+    if (listed?.current === listed?.revisions[0]) return planRetirement(active, application, file);
+    const revisions = await revisionsOf(target, application);
+    const { unfinished } = revisions;
+    const now = partOf(active, application);
+    if (unfinished === undefined || !hasNewestPods(unfinished, now))
+      return planRetirement(active, application, file);
+    const { part } = settledPart(
+      unfinished.part,
+      now,
+      new Set(),
+      file?.application === application,
+    );
+    const list = revisions.listWith(unfinished, unfinished, []);
+    const manifest = withRevisions(active, application, { part, list });
+    return {
+      manifest,
+      application,
+      advice: describeRevision(revisions.current, unfinished, manifest),
+    };
+  });
+}
+
+/** `witan set` can add pods that no revision has. */
+function hasNewestPods({ part }: NewRevision, active: Part): boolean {
+  const newest = podsIn(newestPods(active));
+  return [...podsIn(part)].every((digest) => newest.has(digest));
+}
+
+function revisionsOf(reader: Reader, application: string): Promise<Revisions> {
+  if (reader.signers.length > 0 || !reader.deployment.manifest.applications.has(application))
+    return Revisions.of(application, reader);
+  const expected = 'the key of an owner, which reads the application’s revisions';
+  throw missingOption({ option: '--owner-key', expected, found: 'nothing' });
+}
+
+async function chooseRevision(
+  {
+    context,
+    options,
+    client,
+    deployment,
+  }: Target<SettledDeployment> & { readonly options: UpdateOptions },
+  revisions: Revisions,
+  to: string | undefined,
+): Promise<NewRevision> {
+  const {
+    application,
+    unfinished,
+    successful: [current, previous],
+  } = revisions;
+  const fields = { application };
+  if (to === undefined) {
+    const isSettled =
+      !unfinished && current && isActive(deployment.manifest, application, current.part);
+    const found = isSettled === true ? previous : current;
+    if (found !== undefined) return found;
+    const message = 'the application has not changed since its first revision; pass --to';
+    throw new CliError('CLI_USAGE', message, { fields });
+  }
+  const history = await openHistory(context, options, client);
+  const generation = generationIn(history, '--to', to);
+  const { part, source } = await partAt(history, generation, application);
+  const [digest] = source.applications.get(application)?.revisions ?? [];
+  const found = revisions.all.find((one) => one.digest === digest);
+  if (found !== undefined && hasNewestPods(found, part)) return found;
+  if (found === undefined && digest !== undefined) {
+    const message = 'the revision of that generation is no longer kept; deploy its sources again';
+    throw new CliError('CLI_MANIFEST_NOT_RETAINED', message, { fields: { ...fields, generation } });
+  }
+  // Those pods were set without a record, and used the current values.
+  const { secrets, held, options: kept } = current ?? {};
+  const own = revisionOfPart(revisions, part, await readDocuments(options));
+  return { ...own, ...(secrets && held && kept && { secrets, held, options: kept }) };
+}

@@ -1,0 +1,94 @@
+/**
+ * The rollout of `witan deploy`, `helm upgrade` and `helm rollback`. It validates first, only adds
+ * to the manifest until the new pods run, and then retires the old ones (I16).
+ */
+import type { Updated } from '../approvals/submit.ts';
+import { writeOutput } from '../files.ts';
+import type { KubeObject } from '../kubernetes/objects.ts';
+import { applyAdmissionPolicy, copySimulatedKeys } from './namespaces.ts';
+import { digestOf } from './old-pods.ts';
+import { deleteRecreated, type Plan } from './plan.ts';
+import { activeFile, withCluster, type Session } from './session.ts';
+import { switchToRecreate } from './strategy.ts';
+import { waitForPods } from './wait.ts';
+
+/** The steps of a rollout in the Coordinators. */
+export interface ManifestSteps {
+  /** Undefined for the workloads that belong to none. */
+  readonly application: string | undefined;
+  /** The namespace of each new pod, by the digest of its initdata. */
+  readonly pods: ReadonlyMap<string, string>;
+  /** Shows the change, and adds the new pods to the manifest. */
+  readonly add: (session: Session, isDryRun: boolean) => Promise<Updated>;
+  /** Checks what owners can supply only once the manifest is active. */
+  readonly require?: (session: Session) => Promise<void>;
+  /** Runs between the apply and the wait. */
+  readonly unblock?: (session: Session, objects: readonly KubeObject[]) => Promise<void>;
+  /** @param isUndone whether Kubernetes is back at the previous revision */
+  readonly fail?: (session: Session, isUndone: boolean) => Promise<void>;
+  readonly retire?: (session: Session, waits: boolean) => Promise<Retired>;
+}
+
+/** The steps of a rollout in Kubernetes. */
+export interface ApplySteps {
+  /** Everything that can fail before the manifest changes. */
+  readonly validate: () => Promise<Plan>;
+  readonly apply: (plan: Plan) => Promise<void>;
+  /** After `apply` has failed: whether it has restored the previous revision. */
+  readonly isUndone?: () => Promise<boolean>;
+  /** Objects whose pods the rollout does not wait for. */
+  readonly hooks?: readonly KubeObject[];
+  readonly isDryRun: boolean;
+  readonly waits: boolean;
+  /** Whether the pods need the Secret of a simulated TEE. */
+  readonly isSimulated: boolean;
+}
+
+/** The end of a rollout. */
+export interface Retired {
+  readonly generation: number | undefined;
+  /** The pods for which an earlier version stays accepted. */
+  readonly oldPods: readonly string[];
+}
+
+/** The result of a rollout. */
+export interface RolledOut {
+  /** Names the cluster, which may have been new. */
+  readonly session: Session;
+  readonly updated: Updated;
+  readonly retired?: Retired | undefined;
+}
+
+/** A dry run takes the same path until the first signature. @throws CliError, ClientError */
+export async function rollOut(
+  opened: Session,
+  manifest: ManifestSteps,
+  kubernetes: ApplySteps,
+): Promise<RolledOut> {
+  const plan = await kubernetes.validate();
+  const updated = await manifest.add(opened, kubernetes.isDryRun);
+  if (kubernetes.isDryRun) return { session: opened, updated };
+  const session = withCluster(opened, updated);
+  const { steps, workspace, version } = session;
+  await writeOutput({ path: activeFile(workspace.directory), content: updated.manifest.bytes });
+  for (const { owner, file } of updated.json.recovery?.shares ?? [])
+    steps.noteOnce(`Recovery share of ${owner}: ${file}`);
+  try {
+    await manifest.require?.(session);
+    if (kubernetes.isSimulated)
+      await copySimulatedKeys(steps, workspace, [...manifest.pods.values()]);
+    if (manifest.application !== undefined) await applyAdmissionPolicy(steps, version);
+    await deleteRecreated(steps, plan);
+    await switchToRecreate(steps, plan.apply);
+    await kubernetes.apply(plan);
+  } catch (error) {
+    if (!steps.context.signal.aborted)
+      await manifest.fail?.(session, (await kubernetes.isUndone?.()) === true);
+    throw error;
+  }
+  await manifest.unblock?.(session, plan.apply);
+  const digests = new Map(manifest.pods);
+  for (const hook of kubernetes.hooks ?? []) digests.delete(digestOf(hook));
+  if (kubernetes.waits) await waitForPods(steps, { objects: plan.apply, digests });
+  return { session, updated, retired: await manifest.retire?.(session, kubernetes.waits) };
+}

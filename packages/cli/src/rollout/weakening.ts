@@ -1,0 +1,186 @@
+/** Stops a change that weakens an application, unless an option names the weakening (I16). */
+import { ALLOW_UNPROTECTED } from '@witan/kubernetes';
+import { INITDATA_ANNOTATION, type ValidatedManifest } from '@witan/manifest';
+import { withRevisions } from '../applications/merge.ts';
+import { titleOf, type KubeObject } from '../kubernetes/objects.ts';
+import { CliError } from '../errors.ts';
+import type { Documents } from '../protections/documents.ts';
+import { missingIn, reviewOf } from '../protections/review.ts';
+import type { Details } from '../revisions/details.ts';
+import type { Next } from './revision-steps.ts';
+
+/** The options that name a weakening. */
+export interface WeakeningOptions {
+  /** IDs from the list of protections, names of options, or `confidential`. */
+  readonly allowWeaker?: readonly string[];
+  readonly allowNamespace?: readonly string[];
+  readonly mesh?: boolean;
+  readonly holdSecrets?: boolean;
+  readonly strict?: boolean;
+  readonly policy?: boolean;
+  readonly anyCluster?: boolean;
+  readonly allowDowngrade?: boolean;
+}
+
+/** A protection that a change drops. */
+export interface Weakening {
+  readonly id: string;
+  readonly text: string;
+}
+
+/** The switches that stay on until their `--no-` form is given. */
+export const PROTECTIVE = { mesh: 'mesh', holdSecrets: 'hold-secrets', strict: 'strict' } as const;
+
+/**
+ * Items that say nothing about the change: other checks cover platforms and claims, and the rest
+ * depends on the cluster's owners or on which files this machine has.
+ */
+const NOT_COMPARED = new Set([
+  'initdata',
+  'default-policy',
+  'kernel-parameters',
+  'lost-writes',
+  'volume-escrow',
+  'former-owners',
+  'former-approvers',
+  'simulated',
+  'debug',
+  'migration',
+  'isolation',
+  'minimum-tcb',
+  'tcb-status',
+  'registers',
+  'boot-additions',
+]);
+
+/** @throws CliError CLI_PROTECTION_DROPPED */
+export function refuseWeakenings(found: readonly Weakening[], options: WeakeningOptions): void {
+  const named: Readonly<Record<string, boolean>> = {
+    mesh: options.mesh === false,
+    'hold-secrets': options.holdSecrets === false,
+    strict: options.strict === false,
+    policy: options.policy === false,
+    binding: options.anyCluster === true,
+    gpu: options.allowDowngrade === true,
+  };
+  const open = found.filter(({ id }) => named[id] !== true && !options.allowWeaker?.includes(id));
+  if (open.length === 0) return;
+  const fields = {
+    found: open.map(({ text }) => text).join('; '),
+    option: [...new Set(open.map(({ id }) => `--allow-weaker ${id}`))].join(' '),
+  };
+  throw new CliError('CLI_PROTECTION_DROPPED', { fields });
+}
+
+/** Derived secrets and volumes belong to a workload's name, in whichever namespace it runs. */
+function refuseOtherNamespace(
+  before: readonly string[],
+  after: readonly string[],
+  { allowNamespace = [] }: WeakeningOptions,
+): void {
+  const added = after.filter((one) => !before.includes(one) && !allowNamespace.includes(one));
+  if (before.length === 0 || added.length === 0) return;
+  const fields = { expected: before.join(', '), found: added.join(', ') };
+  throw new CliError('CLI_NAMESPACE_CHANGED', { fields });
+}
+
+/** @param plain the objects of `after` that have pods which are not confidential */
+function droppedDecisions(
+  before: Details,
+  after: Details,
+  plain: readonly string[],
+): readonly Weakening[] {
+  const isDropped = (id: string): boolean =>
+    before.options.includes(`--${id}`) && !after.options.includes(`--${id}`);
+  return [
+    ...Object.values(PROTECTIVE)
+      .filter(isDropped)
+      .map((id) => ({ id, text: `--${id} is no longer on` })),
+    ...[...before.objects.values()]
+      .filter((title) => plain.includes(title))
+      .map((title) => ({ id: 'confidential', text: `${title} is no longer confidential` })),
+  ];
+}
+
+/** Compares what is enforced for the newest pods of an application in two manifests (I13). */
+export function droppedProtections(
+  before: ValidatedManifest,
+  after: ValidatedManifest,
+  application: string | undefined,
+  documents: Documents,
+): readonly Weakening[] {
+  const old = missingByWorkload(before, application, documents);
+  return [...missingByWorkload(after, application, documents)].flatMap(([name, missing]) => {
+    // A new workload is compared with the others of its application.
+    const peers = old.has(name) ? [name] : application === undefined ? [] : [...old.keys()];
+    if (peers.length === 0) return [];
+    const known = new Set(peers.flatMap((peer) => old.get(peer) ?? []).map(({ id }) => id));
+    // Without a known, current policy, the old pods had none of the protections that it enforces.
+    const wasOpen = known.has('initdata') || known.has('policy');
+    const isNew = ({ id }: Weakening): boolean =>
+      !known.has(id) && !NOT_COMPARED.has(id) && (!wasOpen || id === 'binding');
+    const isUnmeshed =
+      before.mesh?.workloads.has(name) === true && !after.mesh?.workloads.has(name);
+    const volumes = (before.workloads.get(name)?.encryptedVolumes ?? []).filter(
+      (one) => !after.workloads.get(name)?.encryptedVolumes.includes(one),
+    );
+    return [
+      ...missing.filter(isNew),
+      ...(isUnmeshed ? [{ id: 'mesh', text: 'leaves the mesh' }] : []),
+      ...volumes.map((one) => ({
+        id: 'encrypted-volumes',
+        text: `loses the encrypted volume ${one}`,
+      })),
+    ].map(({ id, text }) => ({ id, text: `${name}: ${text}` }));
+  });
+}
+
+function missingByWorkload(
+  manifest: ValidatedManifest,
+  application: string | undefined,
+  documents: Documents,
+): ReadonlyMap<string, readonly Weakening[]> {
+  const newest = [...manifest.workloads]
+    .filter(([, one]) => one.application === application)
+    .map(
+      ([name, one]) =>
+        [name, { ...one, referenceValues: one.referenceValues.slice(0, 1) }] as const,
+    );
+  const items = missingIn(
+    reviewOf({ ...manifest, coordinators: [], workloads: new Map(newest) }, documents),
+  );
+  return new Map(
+    newest.map(([name]) => [name, items.filter(({ subjects }) => subjects.includes(name))]),
+  );
+}
+
+/** The objects whose pods are not confidential, unless their annotation says that this is meant. */
+function plainIn(objects: readonly KubeObject[]): readonly string[] {
+  const isPlain = (one: KubeObject): boolean =>
+    !JSON.stringify(one).includes(`"${INITDATA_ANNOTATION}":`) &&
+    one.metadata.annotations?.[ALLOW_UNPROTECTED] !== 'true';
+  return objects.filter(isPlain).map(titleOf);
+}
+
+/**
+ * The one check of a new revision against the current one.
+ *
+ * @param objects those of the new revision, if they are known
+ * @throws CliError CLI_NAMESPACE_CHANGED, CLI_PROTECTION_DROPPED
+ */
+export function refuseWeakerRevision(
+  { revisions, revision, documents, source, allowed }: Next,
+  options: WeakeningOptions,
+  objects: readonly KubeObject[],
+): void {
+  const { application, current, unfinished, reader } = revisions;
+  if (current === undefined || reader === undefined) return;
+  refuseOtherNamespace(current.namespaces, revision.namespaces, options);
+  const active = reader.deployment.manifest;
+  const only = ({ part }: Details): ValidatedManifest =>
+    withRevisions(active, application, { part, source, list: undefined }, allowed);
+  // A protection counts from the moment that its revision has succeeded.
+  const before = (unfinished ?? revisions.promoted) === undefined ? active : only(current);
+  const dropped = droppedProtections(before, only(revision), application, documents);
+  refuseWeakenings([...droppedDecisions(current, revision, plainIn(objects)), ...dropped], options);
+}
