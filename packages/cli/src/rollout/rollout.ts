@@ -2,9 +2,12 @@
  * The rollout of `witan deploy`, `helm upgrade` and `helm rollback`. It validates first, only adds
  * to the manifest until the new pods run, and then retires the old ones (I16).
  */
+import { clusterId } from '@witan/core';
 import type { Updated } from '../approvals/submit.ts';
 import { writeOutput } from '../files.ts';
 import type { KubeObject } from '../kubernetes/objects.ts';
+import { recordCluster } from '../owner-keys/cluster-line.ts';
+import { keysIn } from '../workspace/stored.ts';
 import { applyAdmissionPolicy, copySimulatedKeys } from './namespaces.ts';
 import { digestOf } from './old-pods.ts';
 import { deleteRecreated, type Plan } from './plan.ts';
@@ -71,6 +74,10 @@ export async function rollOut(
   const session = withCluster(opened, updated);
   const { steps, workspace, version } = session;
   await writeOutput({ path: activeFile(workspace.directory), content: updated.manifest.bytes });
+  // The key that this workspace has created belongs to the cluster from its first manifest on.
+  if (updated.generation === 1)
+    for (const path of await keysIn(workspace.directory))
+      await recordCluster(path, clusterId(updated.json.clusterId));
   for (const { owner, file } of updated.json.recovery?.shares ?? [])
     steps.noteOnce(`Recovery share of ${owner}: ${file}`);
   try {

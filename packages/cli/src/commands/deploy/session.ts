@@ -1,22 +1,21 @@
 /** What `witan deploy` and `witan helm` know before they change anything. */
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ClientError, memoryFloorStore, type SettledDeployment } from '@witan/client';
+import { ClientError, type SettledDeployment } from '@witan/client';
 import { trusted, withVerified } from '../../trust/trust.ts';
 import { ownerCreate } from '../owner/owner.ts';
 import type { CommandContext } from '../../context.ts';
 import { exists, readText, writeOutput } from '../../files.ts';
 import { readInstalled } from '../install/reference-values.ts';
-import { openSigners } from '../../owner-keys/signer.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
-import { trustByOwnKey } from '../../workspace/first-contact.ts';
+import { meetCluster } from '../../workspace/first-contact.ts';
 import { syncInitdata } from '../../workspace/initdata.ts';
 import type { Workspace, WorkspaceOptions } from '../../workspace/workspace.ts';
 import { withoutResult } from '../../rollout/results.ts';
 import type { Steps } from '../../kubernetes/steps.ts';
 import { activeFile, type Owners, type Session } from '../../rollout/session.ts';
 import { kubernetesVersion } from '../../rollout/version.ts';
-import { connect, pinnedDeployment } from '../../trust/connect.ts';
+import { isFirstContact } from '../../trust/connect.ts';
 
 /** Options about the owners and the active manifest. */
 export interface SessionOptions extends WorkspaceOptions {
@@ -59,7 +58,7 @@ export async function openSession(
   const known = options.keep ?? ((await exists(last)) ? last : undefined);
   const keep = activeFile(scratch ?? directory);
   const isUnknown = stored === undefined && known === undefined;
-  const found = isUnknown && needsActive ? await findActive(base) : stored?.active;
+  const found = isUnknown && needsActive ? await findActive(base, options) : stored?.active;
   if (isUnknown && found === undefined) return { ...base, active: undefined, keep: undefined };
   if (stored === undefined && known !== undefined)
     await writeOutput({ path: keep, content: await readText(known, 'manifest') });
@@ -93,18 +92,18 @@ async function fetchActive(
 }
 
 /** @returns undefined before the first manifest @throws CliError CLI_CLUSTER_NOT_OWNED */
-async function findActive({
-  steps: { context },
-  workspace: { cluster, referenceValues },
-  keys,
-}: Pick<Session, 'steps' | 'workspace' | 'keys'>): Promise<SettledDeployment | undefined> {
-  if ((await pinnedDeployment(context, cluster)) === undefined) {
+async function findActive(
+  {
+    steps: { context },
+    workspace: { cluster, referenceValues },
+    keys,
+  }: Pick<Session, 'steps' | 'workspace' | 'keys'>,
+  { strict = false }: SessionOptions,
+): Promise<SettledDeployment | undefined> {
+  if (await isFirstContact(context, cluster)) {
     const { coordinatorValues } = await readReferenceValues(referenceValues);
-    const client = await connect(context, cluster, coordinatorValues, {}, memoryFloorStore());
-    const { kind } = await client.getDeployment().finally(() => client.close());
-    if (kind === 'founded') return undefined;
-    const own = (await openSigners(context, keys)).map(({ fingerprint }) => fingerprint);
-    await trustByOwnKey(context, cluster, coordinatorValues, own);
+    const id = await meetCluster(context, { ...cluster, strict }, coordinatorValues, keys);
+    if (id === undefined) return undefined;
   }
   return await withVerified(context, cluster, (_, deployment) => Promise.resolve(deployment));
 }
