@@ -9,7 +9,7 @@ unpacked=(promtool:prometheus docker-registry:docker-registry etcd:etcd-server e
 # From conda-forge into $tools, because Debian lacks them or needs many dependencies for them.
 conda=(vault:vault opa:opa traefik:traefik skopeo:skopeo kubectl:kubernetes-client zsh:zsh
   fish:fish pwsh:powershell cargo-clippy:rust helm:kubernetes-helm
-  kube-apiserver:kubernetes-server)
+  helmfile:helmfile kube-apiserver:kubernetes-server)
 
 has() { command -v "$1" >/dev/null; }
 
