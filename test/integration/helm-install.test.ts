@@ -97,7 +97,7 @@ const failure = (code: string, found: string): object => ({
   fields: { found: expect.stringContaining(found) as string },
 });
 
-function installationTests(program: string, index: number): void {
+function updateTests(program: string, index: number): void {
   it('replaces a port, the type of a volume and the source of a variable', async () => {
     const release = new Release(program).with();
     const service = (port: number): object =>
@@ -136,6 +136,22 @@ function installationTests(program: string, index: number): void {
     for (const one of fixed('b'))
       await expect(release.preview(one)).rejects.toThrow('would reject');
   });
+}
+
+function storageTests(program: string): void {
+  it('keeps the white space at the end of every document', async () => {
+    const release = new Release(program).with();
+    const map = (metadata: string, block: string): string =>
+      `apiVersion: v1\nkind: ConfigMap\nmetadata: { ${metadata} }\ndata:\n  a: ${block}`;
+    const text = [
+      '',
+      map('name: a', '|+\n    one\n\n'),
+      map('name: b, annotations: { helm.sh/hook: pre-install }', '|\n    two \n'),
+      map('name: c', '|+\n    three\n'),
+    ].join('---\n');
+    await (await release.prepare([], { files: [{ name: 'all.yaml', text }] })).run();
+    expect(release.get('configmap a b c', '.items[*].data.a')).toBe('one\n\n two \n three\n');
+  });
 
   it('installs a release just below the limit, and refuses one above it', async () => {
     const release = new Release(program).with();
@@ -155,6 +171,11 @@ function installationTests(program: string, index: number): void {
     expect(values).toEqual({ text, usual: text });
     expect(release.notes.join('')).toContain('NOTES:\n{{ a }}');
   });
+}
+
+function installationTests(program: string, index: number): void {
+  updateTests(program, index);
+  storageTests(program);
 
   it('creates all kinds in crds, but only after the checks', async () => {
     const release = new Release(program).with(object('ConfigMap', 'foreign'));

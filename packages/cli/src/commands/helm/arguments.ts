@@ -3,8 +3,6 @@ import { wrongOption } from '../../errors.ts';
 import { DRY_RUN_MODES, hasValue, IDLE_MODES, OFF, ON, REPLACED, SHORT } from './flag-sets.ts';
 import { SHARED_SWITCHES, SOURCE_SWITCHES, SOURCE_WITH_VALUE, VALUE_FLAGS } from './flag-sets.ts';
 
-export { VALUE_FLAGS };
-
 /** One of Helm's flags, under its long name if it is known. */
 export interface Flag {
   readonly name: string;

@@ -41,8 +41,17 @@ export async function writeChart(directory: string, chart: RenderedChart): Promi
   const ordered = chart.files.toSorted((left, right) => (left.name < right.name ? -1 : 1));
   for (const [index, { name, text }] of ordered.entries()) {
     const base = (name.split('/').at(-1) ?? '').replace(/\.\w+$/, '').replaceAll(/[^\w-]/g, '-');
-    await writeTemplate(subchart, `${String(index).padStart(4, '0')}-${base}.yaml`, text);
+    await writeTemplate(subchart, `${String(index).padStart(4, '0')}-${base}.yaml`, closed(text));
   }
+}
+
+/**
+ * Ends each document with a comment. Helm 3 trims documents and Helm 4 adds a line break, which
+ * would change a block scalar at the end after it was measured.
+ */
+function closed(text: string): string {
+  const documents = text.split(/(?<=\n)(?=---(?:\s|$))/);
+  return documents.map((one) => `${one}${one.endsWith('\n') ? '' : '\n'}#\n`).join('');
 }
 
 /** The template reads the text from files, because it may contain braces. */

@@ -1,11 +1,22 @@
 /** Runs a command of Helm that changes no release, with its own input, output and exit code. */
 import { spawn } from 'node:child_process';
 import { fstatSync } from 'node:fs';
+import type { Readable } from 'node:stream';
 import { describeError } from '@witan/core';
 import { CliError } from '../../errors.ts';
 import { EXIT } from '../../exit-codes.ts';
-import type { RunOptions } from '../../run.ts';
 import type { HelmCall } from './route.ts';
+
+/** The environment and the streams of the CLI. */
+interface Caller {
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly stdin?: Readable;
+  readonly stdout: (text: string) => void;
+  readonly stdoutBytes?: (bytes: Uint8Array) => void;
+  readonly stderr: (text: string) => void;
+  readonly isOutputTerminal?: boolean;
+  readonly signal?: AbortSignal;
+}
 
 const NOTES: Readonly<Record<string, string>> = {
   template: 'Note: these are the chart’s own objects, without Witan’s protections.\n',
@@ -13,7 +24,7 @@ const NOTES: Readonly<Record<string, string>> = {
 };
 
 /** Never rejects. @returns the exit code */
-export function passThrough({ verb, forHelm }: HelmCall, options: RunOptions): Promise<number> {
+export function passThrough({ verb, forHelm }: HelmCall, options: Caller): Promise<number> {
   const { stdin, stdout, stdoutBytes, stderr, signal, isOutputTerminal } = options;
   const output = isOutputTerminal === true ? 'inherit' : 'pipe';
   const child = spawn('helm', forHelm, {

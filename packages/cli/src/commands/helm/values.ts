@@ -5,7 +5,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isObject, fieldsOf } from '@witan/core';
 import { CliError } from '../../errors.ts';
-import { isOn, renderingFlags, VALUE_FLAGS, type Flag, type HelmArguments } from './arguments.ts';
+import { isOn, renderingFlags, type Flag, type HelmArguments } from './arguments.ts';
+import { VALUE_FLAGS } from './flag-sets.ts';
 import type { PrivateFiles } from './private-files.ts';
 import { assignmentsIn, withPipesRead } from './value-files.ts';
 
