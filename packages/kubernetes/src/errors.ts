@@ -23,6 +23,8 @@ const ERRORS = {
     'the pod needs the key broker, whose address is unknown; install the Coordinators with --key-broker, or pass --key-broker NAME:PORT to generate',
   KUBERNETES_KIND_UNSUPPORTED:
     'this kind requests confidential pods without a standard pod template; use a kind with a pod template, or remove the object',
+  KUBERNETES_OPERATOR_PODS:
+    'Witan cannot protect pods that an operator creates; run the program without its operator, or accept the resource in the configuration file (docs/deploy/operators.md)',
   KUBERNETES_FIELD_MISSING: 'a required field is missing',
   KUBERNETES_FIELD_WRONG_TYPE:
     'a field has the wrong type; quote strings that look like numbers or booleans',

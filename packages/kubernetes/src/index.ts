@@ -80,6 +80,7 @@ export {
 export { ImageLock } from './image-lock.ts';
 export { readConfig, type WorkloadRule } from './adapt/config.ts';
 export { encryptClaims, type ClaimHistory } from './adapt/claims.ts';
+export { checkCustomResources } from './adapt/custom-resources.ts';
 export { findCopies } from './held/copies/index.ts';
 export { withoutHeld, withSecretValues } from './held/edit-values.ts';
 export { externalSecrets, holdExternal } from './held/external.ts';

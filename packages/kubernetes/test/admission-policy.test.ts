@@ -87,6 +87,23 @@ describe('the admission policy', needed, () => {
     expect(kubectl('delete', 'deployment/other').status).toBe(0);
   });
 
+  it('refuses kubectl apply of the original file, which merges, but not of the generated one', () => {
+    const secret = (password: string, held?: string): object => ({
+      apiVersion: 'v1',
+      kind: 'Secret',
+      metadata: { name: 'shop', ...(held && { annotations: { 'witan.dev/held': held } }) },
+      stringData: { password, user: held === 'true' ? '' : 'admin' },
+    });
+    const generated = injected('Deployment', 'shop');
+    expect(send('apply', [generated, secret('', 'true')], '--server-side')).toBe('');
+    const errors = send('apply', [workload('Deployment', 'shop'), secret('hunter2')]);
+    for (const kind of ['Deployment', 'Secret'])
+      expect(errors).toContain(`${REFUSAL} ${kind} shop.`);
+    expect(send('apply', [generated, secret('', 'true'), secret('', 'password')])).toBe('');
+    expect(send('apply', [secret('hunter2', 'password')])).toContain(REFUSAL);
+    expect(send('apply', [secret('hunter2', 'false'), secret('another')])).toBe('');
+  }, 120_000);
+
   it('fails a plain helm upgrade until the command in its message has run', () => {
     const upgrade = (object: object) => {
       const chart = join(server.directory, 'shop');

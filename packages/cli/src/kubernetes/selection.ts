@@ -85,7 +85,11 @@ export function selectWorkloads(
   return selected.sources;
 }
 
-function rulesOfOptions({ selector, all = false }: SelectionOptions): readonly WorkloadRule[] {
+/** The rule for `--all` or `--selector`. @throws CliError CLI_USAGE */
+export function rulesOfOptions({
+  selector,
+  all = false,
+}: SelectionOptions): readonly WorkloadRule[] {
   const rule = {
     position: undefined,
     confidential: true,

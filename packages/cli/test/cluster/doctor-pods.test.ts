@@ -56,6 +56,36 @@ it('names the generation of a retired pod, and a pod without Witan, by applicati
   ]);
 });
 
+it("lists ordinary pods in the applications' namespaces by owning kind", async () => {
+  await accept(test, db);
+  const pod = (namespace: string, name: string): object => ({
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { namespace, name, ownerReferences: [{ kind: 'Cluster', name: 'pg' }] },
+  });
+  const cluster = clusterWith(
+    db.pod('a'),
+    pod('shop', 'pg-1'),
+    pod('shop', 'pg-2'),
+    pod('x', 'pg-3'),
+  );
+  const argv = [
+    'verify',
+    '--pods',
+    '--manifest',
+    test.desk.path('manifest.json'),
+    ...test.endpoints(),
+  ];
+  const verified = await test.desk.witan(argv, undefined, await kubectlWith(test, cluster));
+  for (const { stdout, stderr } of [verified, await doctor(cluster)]) {
+    expect(stdout + stderr).toContain(
+      'pods pg-1, pg-2 in shop, owned by kind Cluster: not confidential',
+    );
+    expect(stdout + stderr).not.toContain('pg-3');
+  }
+  expect(verified.code).toBe(0);
+});
+
 it('does not call an application healthy if it could not look at its pods', async () => {
   await accept(test, blog);
   const unchecked = 'Application blog: no problems found; not checked: pods';

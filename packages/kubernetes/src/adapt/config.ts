@@ -13,6 +13,7 @@ import {
 } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
 import type { SecretRule } from '../held/secrets.ts';
+import { CALLERS_ANNOTATION } from '../mesh/other-applications.ts';
 import { mapIn } from '../objects/pods.ts';
 import { locatorOf, type Locate } from '../problems/locate.ts';
 import { attempt, type Position, type Report } from '../report.ts';
@@ -136,7 +137,7 @@ function fits(text: string, [first = '', ...others]: readonly string[]): boolean
 
 /** Annotations are strings. The file may also have a number, a boolean or a list. */
 function annotationValue(key: string, located: Located): string {
-  const known: readonly string[] = annotationKeys();
+  const known: readonly string[] = [...annotationKeys(), CALLERS_ANNOTATION].toSorted();
   if (!known.includes(key) && (key.startsWith(PREFIX) || !/[./]/.test(key))) {
     throw invalid({ ...located, value: key }, known.join(', '));
   }

@@ -8,6 +8,9 @@ import type { Source } from '../yaml/source.ts';
 import { withChanges, type Change } from '../yaml/source-changes.ts';
 import type { Subject, WorkloadRule } from './config.ts';
 import { withoutEmptyFields } from '../yaml/empty-fields.ts';
+import { namedObjects, type NamedObject } from '../checks/deployment.ts';
+import { CALLERS_ANNOTATION } from '../mesh/other-applications.ts';
+import { customGroupOf } from './custom-resources.ts';
 import { isHelmTest } from '../objects/helm.ts';
 import { RULE_ANNOTATIONS } from '../mesh/annotations.ts';
 import { hasOneTemplate } from '../mesh/rule-annotations.ts';
@@ -46,8 +49,35 @@ export function selectPods(
       (found) => attempt(report, () => changesOf(object, found, selection, used)) ?? [],
     ),
   );
-  const unused = selection.rules.filter((rule) => !used.has(rule));
-  return { sources: withChanges(sources, changes), unused };
+  const objects = namedObjects(sources, selection.namespace);
+  const custom = objects.filter((one) => customGroupOf(one) !== undefined);
+  const callers = selection.rules.flatMap((rule) => callersChanges(rule, objects, report));
+  const isForOthers = ({ confidential, annotations, matches }: WorkloadRule): boolean =>
+    confidential === undefined
+      ? Object.keys(annotations).join() === CALLERS_ANNOTATION
+      : !confidential && custom.some(matches);
+  const unused = selection.rules.filter((rule) => !used.has(rule) && !isForOthers(rule));
+  return { sources: withChanges(sources, [...changes, ...callers]), unused };
+}
+
+/** This one annotation goes to the Services that a rule matches. */
+function callersChanges(
+  { annotations, matches, path, position }: WorkloadRule,
+  objects: readonly NamedObject[],
+  report: Report,
+): readonly Change[] {
+  const value = annotations[CALLERS_ANNOTATION];
+  if (value === undefined) return [];
+  const services = objects.filter((one) => one.type === 'Service' && matches(one));
+  if (services.length === 0) {
+    const expected = `a match for at least one Service, which gets ${CALLERS_ANNOTATION}`;
+    report(
+      new KubernetesError('KUBERNETES_FIELD_INVALID', { path, expected, found: 'no match' }),
+      position,
+    );
+  }
+  const place = ['metadata', 'annotations', CALLERS_ANNOTATION];
+  return services.map(({ document, at }) => ({ document, path: [...at, ...place], value }));
 }
 
 function changesOf(
@@ -88,7 +118,9 @@ function changesOf(
     path: [...object.at, ...found.path, ...keys],
     value,
   });
-  const annotations = rules.flatMap((rule) => Object.entries(rule.annotations));
+  const annotations = rules
+    .flatMap((rule) => Object.entries(rule.annotations))
+    .filter(([key]) => key !== CALLERS_ANNOTATION);
   // Refuses annotations that are not a map before they are changed.
   mapIn(mapIn(template, 'metadata'), 'annotations');
   return [

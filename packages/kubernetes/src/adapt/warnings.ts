@@ -14,10 +14,10 @@ import { withoutEmptyFields } from '../yaml/empty-fields.ts';
 import { copiedClaims, unsupportedDevices } from './devices.ts';
 import { misplacedAnnotations } from './misplaced.ts';
 import { defaultLimits, relatedIn } from './related.ts';
-import { injectionRequests } from './webhooks.ts';
+import { injectionRequests, reloaderRequests } from './webhooks.ts';
 import { attempt, type Warning } from '../report.ts';
 
-const POD_CHECKS = [injectionRequests, defaultLimits, copiedClaims];
+const POD_CHECKS = [injectionRequests, reloaderRequests, defaultLimits, copiedClaims];
 
 export type { Warning };
 

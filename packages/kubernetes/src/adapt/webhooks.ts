@@ -1,4 +1,4 @@
-/** Finds requests to well-known admission webhooks, whose additions a guest policy refuses. */
+/** Finds requests to well-known webhooks and controllers, whose additions a guest policy refuses. */
 import { keyPath, type Fields, type Located } from '../fields.ts';
 import { mapIn, type ConfidentialPod } from '../objects/pods.ts';
 import type { Related } from './related.ts';
@@ -21,6 +21,7 @@ const REQUESTS = new RegExp(
     'azure.workload.identity/use',
   ].join('|')})$`,
 );
+const RELOADER = /^(?:(?:secret|configmap)\.)?reloader\.stakater\.com\/(?:auto|search|reload)$/;
 const OFF: ReadonlySet<unknown> = new Set(['false', 'disabled', '', null]);
 
 /** One warning for each request. The webhook may not be installed, so this is no error. */
@@ -43,6 +44,19 @@ export function injectionRequests(pod: ConfidentialPod, related: Related): reado
         'the guest policy refuses added containers, mounts and environment variables; turn the ' +
         'injection off, and write its additions into the pod',
     }));
+}
+
+/** By default, Reloader restarts a workload by adding an environment variable to it. */
+export function reloaderRequests({ object, template, name }: ConfidentialPod): readonly Warning[] {
+  const paths = [object.top, template].flatMap((owner) => {
+    const { value, path } = mapIn(mapIn(owner, 'metadata'), 'annotations');
+    const keys = Object.keys(value).filter((key) => RELOADER.test(key) && !OFF.has(value[key]));
+    return keys.map((key) => keyPath(path, key));
+  });
+  const text =
+    `Reloader adds an environment variable to ${object.kind} ${name}, which the guest policy ` +
+    'refuses; remove the annotation, or run Reloader with --reload-strategy=annotations';
+  return paths.slice(0, 1).map((path) => ({ path, text }));
 }
 
 function requestsIn(owner: Located<Fields>): readonly (Located & { readonly key: string })[] {

@@ -25,7 +25,8 @@ export function blockedApiClients(deployment: CheckedDeployment): readonly Warni
     if (binding === undefined || !hasToken(deployment, client)) return [];
     const text =
       `${binding.title} gives ${client.title} access to the Kubernetes API, which the mesh ` +
-      `blocks; add "${MESH_ANNOTATIONS.egress}: ${API_SERVER}" to it`;
+      `blocks; add "${MESH_ANNOTATIONS.egress}: ${API_SERVER}" to it. The host controls ` +
+      'every answer of the API server, so a program that is configured from there obeys the host';
     return [{ path: binding.top.path, text }];
   });
 }

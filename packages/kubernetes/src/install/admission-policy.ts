@@ -4,7 +4,7 @@
  * API server.
  */
 import { INITDATA_ANNOTATION } from '@witan/manifest';
-import { INITIALIZER_NAME } from '../objects/names.ts';
+import { HELD_ANNOTATION, INITIALIZER_NAME } from '../objects/names.ts';
 import type { Explained } from './document.ts';
 
 /** Name of the policy and its binding. All installations in a cluster share them. */
@@ -16,13 +16,17 @@ export const ALLOW_UNPROTECTED: string = 'witan.dev/allow-unprotected';
 
 const API_VERSION = 'admissionregistration.k8s.io/v1';
 
-/** The resources whose pod template can change, by API group. A Job's is immutable. */
+/** Secrets, and the resources whose pod template can change, by API group. */
 const RESOURCES: Readonly<Record<string, readonly string[]>> = {
-  '': ['replicationcontrollers'],
+  '': ['replicationcontrollers', 'secrets'],
   apps: ['daemonsets', 'deployments', 'replicasets', 'statefulsets'],
   batch: ['cronjobs'],
   'argoproj.io': ['rollouts'],
 };
+
+/** A client-side `kubectl apply` records its file here. */
+const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
+const IS_SECRET = `request.resource.resource == 'secrets'`;
 
 const MESSAGE = [
   `'This update would remove Witan from ' + request.kind.kind + ' ' + request.name`,
@@ -52,12 +56,15 @@ export function admissionPolicy(kubernetesMinor: number): readonly Explained[] {
     matchConstraints: { resourceRules },
     // The update has no trace of Witan, so only the stored object shows that it was protected.
     matchConditions: [
-      { name: 'was-protected', expression: isInjected('oldObject') },
+      {
+        name: 'was-protected',
+        expression: `${IS_SECRET} ? ${isHeld('oldObject')} : ${isInjected('oldObject')}`,
+      },
       { name: 'not-released', expression: `!${isReleased('oldObject')}` },
     ],
     validations: [
       {
-        expression: `${isInjected('object')} || ${isReleased('object')}`,
+        expression: `${isReleased('object')} || (${IS_SECRET} ? !${appliesHeldValue()} : ${staysInjected()})`,
         messageExpression: MESSAGE,
         reason: 'Forbidden',
       },
@@ -96,5 +103,33 @@ function isInjected(object: string): string {
 
 /** CEL: whether an object may lose its injection. */
 function isReleased(object: string): string {
-  return `(${object}.metadata.?annotations[?'${ALLOW_UNPROTECTED}'].orValue('') == 'true')`;
+  return `(${annotation(object, ALLOW_UNPROTECTED)} == 'true')`;
+}
+
+/** CEL: `kubectl apply` merges a plain file into the object, so the result still looks injected. */
+function staysInjected(): string {
+  const isGenerated = `${annotation('object', LAST_APPLIED)}.contains('${INITIALIZER_NAME}')`;
+  return `(${isInjected('object')} && (!${isApply()} || ${isGenerated}))`;
+}
+
+/** CEL: whether `kubectl apply` writes a value into a key that stays held. */
+function appliesHeldValue(): string {
+  const mark = annotation('object', HELD_ANNOTATION);
+  const isHeldKey = `(${mark} == 'true' || k in ${mark}.findAll('[-._a-zA-Z0-9]+'))`;
+  const hasValue = 'size(dyn(object).data[k]) > 0';
+  return `(${isApply()} && dyn(object).?data.orValue({}).exists(k, ${hasValue} && ${isHeldKey}))`;
+}
+
+/** CEL: whether the update comes from `kubectl apply` of another file than the last. */
+function isApply(): string {
+  const [now, before] = ['object', 'oldObject'].map((one) => annotation(one, LAST_APPLIED));
+  return `(${now} != '' && ${now} != ${before})`;
+}
+
+function isHeld(object: string): string {
+  return `!(${annotation(object, HELD_ANNOTATION)} in ['', 'false'])`;
+}
+
+function annotation(object: string, key: string): string {
+  return `${object}.metadata.?annotations[?'${key}'].orValue('')`;
 }

@@ -93,6 +93,17 @@ describe('a held Secret', () => {
     });
   });
 
+  it('runs under its policy if only the Coordinators have it', async () => {
+    const [pod = ''] = deployment({
+      container: { envFrom: [{ secretRef: { name: 'db' } }] },
+    }).split('---');
+    const held = new Map([['password', 'default/db/password']]);
+    const externalSecrets = [{ namespace: 'default', name: 'db', held }];
+    const [guest] = await guestsOf(pod, { [IMAGE]: { Cmd: ['/app'] } }, { externalSecrets });
+    expect(guest?.rego).toContain('password=<witan-secret:db/password>');
+    expect(guest && refusalsOf(guest)).toEqual([]);
+  });
+
   it('is mounted read-only, unless a mount point has to be created in it', () => {
     const mountOf = (container: object): unknown => {
       const [pod] = parseAllDocuments(transform(deployment({ container })).yaml);

@@ -17,7 +17,7 @@ import { callFindings, type OpenKey } from './calls.ts';
 import type { Finding } from './findings.ts';
 import { readPods, type LivePods } from './kubernetes.ts';
 import { workloadWith } from './origins.ts';
-import { activePods, namespaceOf, podFindings } from './pods.ts';
+import { activePods, namespaceOf, ordinaryPodFindings, podFindings } from './pods.ts';
 import { recentRefusals, refusalFindings } from './refusals.ts';
 import { approvalFindings, secretFindings } from './waiting.ts';
 import { parseStored } from '../../manifests/manifest-file.ts';
@@ -134,7 +134,7 @@ export async function diagnoseApplications(
   const compared =
     live === undefined
       ? notCompared(surroundings)
-      : [...podFindings(pods, expected), ...live.findings];
+      : [...podFindings(pods, expected), ...ordinaryPodFindings(pods, expected), ...live.findings];
   // A pod that Kubernetes lists is reported once, with its name.
   const others = refusals.filter(({ initdataDigest = '' }) => !strangers.has(initdataDigest));
   const findings = [

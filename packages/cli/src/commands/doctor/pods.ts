@@ -5,9 +5,9 @@ import type { ValidatedManifest, Workload } from '@witan/manifest';
 import { fieldsOf } from '@witan/core';
 import { initdataOf, isActive, type KubeObject } from '../../kubernetes/objects.ts';
 import { lastLine } from '../../kubectl/kubectl.ts';
+import { shellWord } from '../../output/shell-word.ts';
 import { configurationOf } from '../../protections/documents.ts';
 import type { Documents, Initdata } from '../../protections/documents.ts';
-import { shellWord } from '../../output/shell-word.ts';
 import type { Finding } from './findings.ts';
 import { originOf, workloadWith, type KnownManifests } from './origins.ts';
 
@@ -64,14 +64,42 @@ export function podFindings(pods: readonly Pod[], expected: Expected): readonly 
   const groups = Map.groupBy(problems, ({ pod, reason }) => `${pod.namespace} ${reason}`);
   return [...groups.values()].flatMap((same) =>
     same.slice(0, 1).map(({ check, state, workload, reason, next, pod }): Finding => {
-      const names = same.slice(0, PODS_NAMED_MAX).map((one) => one.pod.name);
-      const more = same.length > names.length ? ` and ${same.length - names.length} more` : '';
-      const who = `${same.length === 1 ? 'pod' : 'pods'} ${names.join(', ')}${more}`;
+      const who = podList(same.map((one) => one.pod.name));
       const { application } = workload ?? {};
       const found = `${who} in ${pod.namespace}: ${reason}`;
       return { check, state, found, next, ...(application && { application }) };
     }),
   );
+}
+
+/**
+ * Lists the other pods in the workloads' namespaces, such as those that an operator creates. This
+ * catches mistakes only, because the host can hide a pod.
+ */
+export function ordinaryPodFindings(pods: readonly Pod[], expected: Expected): readonly Finding[] {
+  const places = placesOf(expected);
+  const namespaces = new Set(places.map(({ namespace }) => namespace));
+  const ordinary = pods
+    .filter(({ object, initdata }) => namespaces.has(object.metadata.namespace) && !initdata)
+    .filter((pod) => unprotected(pod, places) === undefined)
+    .map(({ object }) => object.metadata);
+  const groups = Map.groupBy(
+    ordinary,
+    ({ namespace, ownerReferences: [owner] = [] }) =>
+      `in ${namespace}, ${owner === undefined ? 'without an owner' : `owned by kind ${owner.kind}`}`,
+  );
+  return [...groups].map(([where, same]) => ({
+    check: 'ordinary',
+    state: 'warning',
+    found: `${podList(same.map(({ name }) => name))} ${where}: not confidential`,
+    next: 'if they handle confidential data, see docs/deploy/operators.md',
+  }));
+}
+
+function podList(all: readonly string[]): string {
+  const names = all.slice(0, PODS_NAMED_MAX);
+  const more = all.length > names.length ? ` and ${all.length - names.length} more` : '';
+  return `${all.length === 1 ? 'pod' : 'pods'} ${names.join(', ')}${more}`;
 }
 
 /** The same conditions as in the admission policy. */

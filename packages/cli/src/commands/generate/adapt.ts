@@ -1,8 +1,9 @@
 /** Decides which pods are confidential, which Secrets are held and which claims are encrypted. */
-import { encryptClaims, holdExternal, secretKeysIn } from '@witan/kubernetes';
+import { checkCustomResources, encryptClaims, holdExternal, secretKeysIn } from '@witan/kubernetes';
 import type { ClaimHistory, HeldKeys, SecretKey, Source } from '@witan/kubernetes';
 import { minorOf } from '../../kubectl/kubernetes-version.ts';
 import {
+  rulesOfOptions,
   selectSecrets,
   selectWorkloads,
   type SelectionOptions,
@@ -10,10 +11,13 @@ import {
 import type { FormerManifest } from '../../manifests/former-manifest.ts';
 import type { Problems } from '../../problems.ts';
 import type { ReferenceValuesFile } from '../../reference-values/reference-values-file.ts';
+import { checkKinds } from './kinds.ts';
 
 /** The options that these decisions depend on. */
 export interface AdaptOptions extends SelectionOptions {
   readonly namespace?: string;
+  /** Refuses what would be left to the host. */
+  readonly strict?: boolean;
   /** The cluster's version, such as `1.34`. */
   readonly kubernetes?: string;
   /** With it, new claims are encrypted, and other writable volumes are refused. */
@@ -44,8 +48,11 @@ export async function adapt(
 ): Promise<Adapted> {
   const { namespace = 'default', storedSecrets: stored, secretRules: rules = [] } = options;
   const { report } = problems;
+  const misspelled = checkKinds(given, options, report);
   const secrets = selectSecrets(given, { ...options, namespace }, problems);
   const sources = selectWorkloads(secrets.sources, { ...options, namespace }, values, problems);
+  const selection = [...rulesOfOptions(options), ...(options.rules ?? [])];
+  const custom = checkCustomResources(sources, { ...options, namespace, rules: selection }, report);
   const holding = { namespace, rules, holdsAll: options.holdSecrets === true };
   const external =
     stored &&
@@ -61,7 +68,11 @@ export async function adapt(
     externalSecrets: external?.secrets ?? [],
     encryptedClaims: claims?.encrypted ?? [],
     kubernetesMinor,
-    warnings: [secrets, external, claims].flatMap((one) => one?.warnings ?? []),
+    warnings: [
+      ...misspelled,
+      ...custom,
+      ...[secrets, external, claims].flatMap((one) => one?.warnings ?? []),
+    ],
   };
 }
 

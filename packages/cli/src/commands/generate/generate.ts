@@ -105,8 +105,6 @@ export interface GenerateOptions
   readonly manifestDir?: string;
   /** Path of the configuration file, whose options have been merged into these. */
   readonly config?: string;
-  /** Refuses what would be left to the host. */
-  readonly strict?: boolean;
   readonly mesh?: boolean;
   /** File with the accepted GPU firmware. Without it, GPUs are not attested. */
   readonly gpuValues?: string;

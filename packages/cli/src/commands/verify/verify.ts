@@ -21,6 +21,8 @@ import {
   rowOfLeaf,
 } from '../../output/leaves.ts';
 import { describeEnforcement, enforcementOf, type Enforcement } from './policies.ts';
+import type { Finding } from '../doctor/findings.ts';
+import { printable } from '@witan/core';
 import { writeOutput } from '../../files.ts';
 import { SIMULATED_WARNING, table, type Output } from '../../output/printer.ts';
 import { inCluster } from '../../protections/cluster-items.ts';
@@ -48,7 +50,7 @@ export interface VerifyOptions extends TrustOptions, Pick<DocumentOptions, 'init
   readonly verbose?: boolean;
   /** Writes an HTML report to this file. */
   readonly report?: string;
-  /** Whether the report compares pods with the manifest; see `ApplicationOptions`. */
+  /** Whether to compare pods with the manifest; see `ApplicationOptions`. */
   readonly pods?: boolean;
 }
 
@@ -90,16 +92,14 @@ export async function verify(context: CommandContext, options: VerifyOptions): P
     json,
     describe(report, { isPinned, nameOf, verbose, workloads, keeper, review, protections }),
   );
+  const findings = checked.ok
+    ? await diagnose(context, options, { client, answers: statuses }, application?.name)
+    : undefined;
   if (options.report !== undefined) {
     // Loaded lazily, because most runs write no report.
     const { verdictPage } = await import('./verdict-page.ts');
-    const { diagnoseActive } = await import('../doctor/applications.ts');
-    const all = checked.ok
-      ? await diagnoseActive(context, options, { client, answers: statuses })
-      : undefined;
-    const { name = '' } = application ?? {};
     const page = verdictPage(report, {
-      findings: all?.findings.filter((one) => name === '' || (one.application ?? name) === name),
+      findings,
       manifest: active ?? known,
       documents,
       nameOf,
@@ -111,6 +111,26 @@ export async function verify(context: CommandContext, options: VerifyOptions): P
   }
   requireVerified(report);
 }
+
+/** The findings for the report. Those about pods are also printed, but decide nothing. */
+async function diagnose(
+  context: CommandContext,
+  options: VerifyOptions,
+  cluster: { readonly client: Client; readonly answers: readonly EndpointStatus[] },
+  name: string | undefined,
+): Promise<readonly Finding[] | undefined> {
+  if (options.report === undefined && options.pods !== true) return undefined;
+  const { diagnoseActive } = await import('../doctor/applications.ts');
+  const { findings } = await diagnoseActive(context, options, cluster);
+  const own = findings.filter((one) => name === undefined || (one.application ?? name) === name);
+  for (const { check, state, found } of own) {
+    if (state !== 'ok' && POD_CHECKS.includes(check))
+      context.printer.note(`Warning: ${printable(found)}\n`);
+  }
+  return own;
+}
+
+const POD_CHECKS = ['applications', 'pods', 'refused', 'unprotected', 'pending', 'ordinary'];
 
 const NO_MANIFEST: Review = {
   items: [
