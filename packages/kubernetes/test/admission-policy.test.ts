@@ -87,7 +87,7 @@ describe('the admission policy', needed, () => {
     expect(kubectl('delete', 'deployment/other').status).toBe(0);
   });
 
-  it('refuses kubectl apply of the original file, which merges, but not of the generated one', () => {
+  it('refuses kubectl apply of the original file, but not of the generated one', () => {
     const secret = (password: string, held?: string): object => ({
       apiVersion: 'v1',
       kind: 'Secret',

@@ -1,5 +1,5 @@
 /** The reasons why a persistent volume is not encrypted by default. */
-import { mapsAt } from '../checks/deployment.ts';
+import { mapsAt } from '../objects/named.ts';
 import { asText, containersOf, field, optionalList } from '../fields.ts';
 import { NATIVE_SIDECARS_MINOR } from '../inject/native-sidecars.ts';
 import {
@@ -29,15 +29,14 @@ export interface Obstacle {
 /** Kubernetes cannot change the mode of a claim. */
 export const EXISTS_UNENCRYPTED: Obstacle = {
   reason: 'Kubernetes reports that its claim already exists with a file system',
-  remedy:
-    "use a claim or StatefulSet with a new name, and copy the data with the application's own tools",
+  remedy: "use a claim or StatefulSet with a new name, and copy the data with the program's tools",
 };
 
 const KINDS: readonly string[] = ['StatefulSet', 'Deployment', 'Job', 'Pod'];
 /** With one of these, a new claim can get a disk that has data. */
 const DATA_SOURCES: readonly string[] = ['dataSource', 'dataSourceRef', 'volumeName', 'selector'];
 const NO_WRITES = 'mount it with readOnly: true, or use an emptyDir';
-const OWN_CLAIM = `give each pod its own ReadWriteOnce claim, as a StatefulSet does; or ${NO_WRITES}`;
+const OWN_CLAIM = `give each pod its own ReadWriteOnce claim, or ${NO_WRITES}`;
 
 /** Judges by the files alone. @returns undefined if the volume can be encrypted */
 export function obstacleOf(

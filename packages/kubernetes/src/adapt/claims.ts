@@ -3,7 +3,7 @@
  * in memory, and loses them with the pod (I16).
  */
 import { fieldsOf } from '@witan/core';
-import { fromEach, mapsAt, namedObjects } from '../checks/deployment.ts';
+import { fromEach, mapsAt, namedObjects } from '../objects/named.ts';
 import { clip, KubernetesError } from '../errors.ts';
 import { containersOf, objectsIn, type Fields } from '../fields.ts';
 import { lostWritesOf } from '../inject/volumes/lost-writes.ts';

@@ -1,5 +1,5 @@
 /** Names or refuses the custom resources whose pods Witan cannot protect. */
-import { fromEach, namedObjects, type NamedObject } from '../checks/deployment.ts';
+import { fromEach, namedObjects, type NamedObject } from '../objects/named.ts';
 import { clip, KubernetesError } from '../errors.ts';
 import { keyPath } from '../fields.ts';
 import { controllerOf } from '../objects/operators.ts';
@@ -48,7 +48,7 @@ function check(
   const isDecided = rule?.position !== undefined && rule.confidential === hasConfidential;
   const title = `${clip(kind)} ${clip(namespace)}/${clip(name)}`;
   const setting = (value: boolean): string =>
-    `"workloads: [{ match: { kind: ${clip(kind)} }, confidential: ${value} }]" in the --config file`;
+    `"workloads: [{ match: { kind: ${clip(kind)} }, confidential: ${value} }]" in --config`;
   const refuse = (expected: string, found: string): readonly string[] => {
     const fields = { path: keyPath(top.path, 'kind'), expected, found };
     report(new KubernetesError('KUBERNETES_OPERATOR_PODS', fields));

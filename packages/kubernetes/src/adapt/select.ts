@@ -8,7 +8,7 @@ import type { Source } from '../yaml/source.ts';
 import { withChanges, type Change } from '../yaml/source-changes.ts';
 import type { Subject, WorkloadRule } from './config.ts';
 import { withoutEmptyFields } from '../yaml/empty-fields.ts';
-import { namedObjects, type NamedObject } from '../checks/deployment.ts';
+import { namedObjects, type NamedObject } from '../objects/named.ts';
 import { CALLERS_ANNOTATION } from '../mesh/other-applications.ts';
 import { customGroupOf } from './custom-resources.ts';
 import { isHelmTest } from '../objects/helm.ts';

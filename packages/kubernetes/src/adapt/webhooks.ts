@@ -1,4 +1,4 @@
-/** Finds requests to well-known webhooks and controllers, whose additions a guest policy refuses. */
+/** Finds requests to known webhooks and controllers, whose additions a guest policy refuses. */
 import { keyPath, type Fields, type Located } from '../fields.ts';
 import { mapIn, type ConfidentialPod } from '../objects/pods.ts';
 import type { Related } from './related.ts';

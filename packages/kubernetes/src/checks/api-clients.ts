@@ -4,8 +4,8 @@ import type { Warning } from '../report.ts';
 import { optionalList } from '../fields.ts';
 import { MESH_ANNOTATIONS } from '../mesh/annotations.ts';
 import { mapIn, textIn } from '../objects/pods.ts';
-import { fromEach, mapsAt } from './deployment.ts';
-import type { CheckedDeployment, CheckedPod, NamedObject } from './deployment.ts';
+import { fromEach, mapsAt, type NamedObject } from '../objects/named.ts';
+import type { CheckedDeployment, CheckedPod } from './deployment.ts';
 
 const API_SERVER = 'kubernetes.default.svc:443';
 const API_SERVER_ENTRY = /^kubernetes\.default(?:\.svc(?:\..+)?)?:443$/;

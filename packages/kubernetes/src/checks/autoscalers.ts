@@ -3,7 +3,8 @@ import type { Warning } from '../report.ts';
 import { keyPath } from '../fields.ts';
 import { mapIn, textIn } from '../objects/pods.ts';
 import { numberIn } from '../policy/container/security.ts';
-import { fromEach, mapsAt, type CheckedDeployment, type CheckedPod } from './deployment.ts';
+import { fromEach, mapsAt } from '../objects/named.ts';
+import type { CheckedDeployment, CheckedPod } from './deployment.ts';
 
 /** The field with the most replicas, and its default, by the type of the autoscaler. */
 const LIMITS: ReadonlyMap<string, readonly [key: string, fallback: number]> = new Map([

@@ -2,7 +2,8 @@
 import { isObject } from '@witan/core';
 import type { Fields, Located } from '../fields.ts';
 import { mapIn, textIn } from '../objects/pods.ts';
-import { fromEach, mapsAt, type CheckedDeployment, type NamedObject } from './deployment.ts';
+import { fromEach, mapsAt, type NamedObject } from '../objects/named.ts';
+import type { CheckedDeployment } from './deployment.ts';
 import { containerPorts, exposureOf, podPort, portsOf, protocolOf, targetsOf } from './ports.ts';
 import type { Inflow } from './ports.ts';
 

@@ -6,9 +6,10 @@ import { containersOf, type Fields, type Located } from '../fields.ts';
 import { secretsIn } from '../held/secrets.ts';
 import { HOST_PREFIX, HELD_ANNOTATION } from '../objects/names.ts';
 import { mapIn, textIn } from '../objects/pods.ts';
+import { productsOf } from '../objects/producers.ts';
 import { readContents } from '../policy/contents.ts';
-import { fromEach, mapsAt } from './deployment.ts';
-import type { CheckedDeployment, CheckedPod, NamedObject } from './deployment.ts';
+import { fromEach, mapsAt, type NamedObject } from '../objects/named.ts';
+import type { CheckedDeployment, CheckedPod } from './deployment.ts';
 import {
   isFinal,
   KATA_SEALED,
@@ -29,18 +30,6 @@ interface Use {
   readonly volume: string | undefined;
 }
 
-/** Custom resources from which a controller makes a Secret, with the field that names it. */
-const PRODUCERS: ReadonlyMap<string, readonly [parent: string, key: string]> = new Map([
-  ['SealedSecret.bitnami.com', ['metadata', 'name']],
-  ['ExternalSecret.external-secrets.io', ['spec.target', 'name']],
-  ['Certificate.cert-manager.io', ['spec', 'secretName']],
-  ['VaultStaticSecret.secrets.hashicorp.com', ['spec.destination', 'name']],
-  ['VaultDynamicSecret.secrets.hashicorp.com', ['spec.destination', 'name']],
-  ['VaultPKISecret.secrets.hashicorp.com', ['spec.destination', 'name']],
-  ['SopsSecret.isindir.github.com', ['spec.secretTemplates[]', 'name']],
-  ['SecretProviderClass.secrets-store.csi.x-k8s.io', ['spec.secretObjects[]', 'secretName']],
-  ['OnePasswordItem.onepassword.com', ['metadata', 'name']],
-]);
 /** Annotations and labels that make a controller fill an object. */
 const FILL_REQUESTS: readonly string[] = [
   'secret-generator.v1.mittwald.de/autogenerate',
@@ -63,11 +52,13 @@ export function lateValues(deployment: CheckedDeployment): readonly Warning[] {
     usesOfObject.get(JSON.stringify([namespace, kind, name])) ?? [];
   return fromEach(deployment.objects, (object) => {
     const { type, namespace, name } = object;
-    const texts = PRODUCERS.has(type)
-      ? productsOf(object).flatMap((secret) =>
-          ofProduct(deployment, object, secret, used(namespace, 'Secret', secret)),
-        )
-      : [...ofValues(deployment, object, used(namespace, type, name)), ...ofEncrypted(object)];
+    const products = productsOf(object);
+    const texts =
+      products.length > 0
+        ? products.flatMap((secret) =>
+            ofProduct(deployment, object, secret, used(namespace, 'Secret', secret)),
+          )
+        : [...ofValues(deployment, object, used(namespace, type, name)), ...ofEncrypted(object)];
     return texts.map((text) => ({ path: object.top.path, text }));
   });
 }
@@ -181,14 +172,6 @@ function isMeasured({ kind, top }: NamedObject, { volume, keys }: Use): boolean 
 
 function titlesOf(uses: readonly Use[]): string {
   return [...new Set(uses.map(({ user }) => user.title))].join(', ');
-}
-
-/** The names of the Secrets that a controller makes from an object. */
-export function productsOf({ type, top, name }: NamedObject): readonly string[] {
-  if (!PRODUCERS.has(type)) return [];
-  const [parent = '', key = ''] = PRODUCERS.get(type) ?? [];
-  const names = mapsAt(top, parent).flatMap((one) => textIn(one, key) ?? []);
-  return names.length > 0 ? names : [name];
 }
 
 function ofProduct(

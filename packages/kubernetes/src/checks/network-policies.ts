@@ -4,8 +4,8 @@ import { keyPath, optionalList, type Fields, type Located } from '../fields.ts';
 import { KEY_BROKER_PORT } from '../install/key-broker.ts';
 import { GRPC_PORT } from '../install/settings.ts';
 import { mapIn, textIn } from '../objects/pods.ts';
-import { fromEach, isSelected, mapsAt } from './deployment.ts';
-import type { CheckedDeployment, CheckedPod } from './deployment.ts';
+import { fromEach, mapsAt } from '../objects/named.ts';
+import { isSelected, type CheckedDeployment, type CheckedPod } from './deployment.ts';
 import { protocolOf } from './ports.ts';
 
 /** A destination that a pod needs in order to start. */

@@ -2,8 +2,8 @@
 import type { Warning } from '../report.ts';
 import { optionalList, containersOf, type Fields, type Located } from '../fields.ts';
 import { mapIn, templatesOf } from '../objects/pods.ts';
-import { fromEach, mapsAt } from './deployment.ts';
-import type { CheckedDeployment, NamedObject } from './deployment.ts';
+import { fromEach, mapsAt, type NamedObject } from '../objects/named.ts';
+import type { CheckedDeployment } from './deployment.ts';
 import { portsOf, targetsOf } from './ports.ts';
 
 /** A host name in a URL, before a port, or after an option such as `-h`. */

@@ -3,8 +3,8 @@ import { containersOf, type Fields, type Located } from '../fields.ts';
 import { selectorOf } from '../mesh/selection.ts';
 import { readService } from '../mesh/services.ts';
 import { mapIn } from '../objects/pods.ts';
-import { mapsAt } from './deployment.ts';
-import type { CheckedDeployment, CheckedPod, NamedObject } from './deployment.ts';
+import { mapsAt, type NamedObject } from '../objects/named.ts';
+import type { CheckedDeployment, CheckedPod } from './deployment.ts';
 
 /** A port of a pod. */
 export interface PodPort {

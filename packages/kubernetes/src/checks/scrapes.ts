@@ -1,8 +1,8 @@
 /** Finds the ports of pods in the mesh that Prometheus is asked to scrape. */
 import { field, optionalList, type Fields, type Located } from '../fields.ts';
 import { mapIn } from '../objects/pods.ts';
-import { fromEach, isSelected, mapsAt } from './deployment.ts';
-import type { CheckedDeployment, CheckedPod, NamedObject } from './deployment.ts';
+import { fromEach, mapsAt, type NamedObject } from '../objects/named.ts';
+import { isSelected, type CheckedDeployment, type CheckedPod } from './deployment.ts';
 import { containerPorts, podPort, podsBehind, portsOf, protocolOf, targetsOf } from './ports.ts';
 import type { Inflow, PodPort } from './ports.ts';
 

@@ -2,7 +2,8 @@
 import { keyPath } from '../fields.ts';
 import { MESH_ANNOTATIONS } from '../mesh/annotations.ts';
 import type { Warning } from '../report.ts';
-import { fromEach, type CheckedDeployment, type CheckedPod } from './deployment.ts';
+import { fromEach } from '../objects/named.ts';
+import type { CheckedDeployment, CheckedPod } from './deployment.ts';
 import { containerPorts, portsOf, protocolOf, targetsOf, type PodPort } from './ports.ts';
 
 /** A port in an annotation. */

@@ -4,8 +4,8 @@
  */
 import { textList } from '@witan/core';
 import { heldName, isHeldName } from '@witan/manifest';
-import { fromEach, namedObjects, type NamedObject } from '../checks/deployment.ts';
-import { productsOf } from '../checks/late-values.ts';
+import { fromEach, namedObjects, type NamedObject } from '../objects/named.ts';
+import { productsOf } from '../objects/producers.ts';
 import { clip, KubernetesError } from '../errors.ts';
 import { invalid } from '../fields.ts';
 import type { HeldKeys } from '../policy/contents.ts';

@@ -1,5 +1,5 @@
 /** Finds pods that are not confidential but use a held key, for which Kubernetes has no value. */
-import { fromEach, namedObjects } from '../checks/deployment.ts';
+import { fromEach, namedObjects } from '../objects/named.ts';
 import { KubernetesError } from '../errors.ts';
 import { heldInPod } from '../inject/credentials/secret-uses.ts';
 import type { RelatedObjects } from '../inject/injector.ts';

@@ -1,6 +1,6 @@
 /** Lists the references of a deployment's pods to Secrets. */
 import { textList } from '@witan/core';
-import { fromEach, mapsAt, type NamedObject } from '../checks/deployment.ts';
+import { fromEach, mapsAt, type NamedObject } from '../objects/named.ts';
 import { containersOf, type Fields, type Located } from '../fields.ts';
 import { isOwnContainer } from '../inject/index.ts';
 import { CHANGING } from '../inject/volumes/pinned-contents.ts';

@@ -64,7 +64,9 @@ export function admissionPolicy(kubernetesMinor: number): readonly Explained[] {
     ],
     validations: [
       {
-        expression: `${isReleased('object')} || (${IS_SECRET} ? !${appliesHeldValue()} : ${staysInjected()})`,
+        expression:
+          `${isReleased('object')} || ` +
+          `(${IS_SECRET} ? !${appliesHeldValue()} : ${staysInjected()})`,
         messageExpression: MESSAGE,
         reason: 'Forbidden',
       },

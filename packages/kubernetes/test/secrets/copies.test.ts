@@ -150,7 +150,10 @@ metadata:
 spec:
   runtimeClassName: kata-qemu-snp
   containers:
-    - { name: app, image: "${IMAGE}", args: [t0ken-in-args], volumeMounts: [{ name: db, mountPath: /db }] }
+    - name: app
+      image: ${IMAGE}
+      args: [t0ken-in-args]
+      volumeMounts: [{ name: db, mountPath: /db }]
   volumes: [{ name: db, secret: { secretName: db } }]
 `;
 

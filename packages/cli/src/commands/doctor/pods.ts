@@ -83,11 +83,10 @@ export function ordinaryPodFindings(pods: readonly Pod[], expected: Expected): r
     .filter(({ object, initdata }) => namespaces.has(object.metadata.namespace) && !initdata)
     .filter((pod) => unprotected(pod, places) === undefined)
     .map(({ object }) => object.metadata);
-  const groups = Map.groupBy(
-    ordinary,
-    ({ namespace, ownerReferences: [owner] = [] }) =>
-      `in ${namespace}, ${owner === undefined ? 'without an owner' : `owned by kind ${owner.kind}`}`,
-  );
+  const groups = Map.groupBy(ordinary, ({ namespace, ownerReferences }) => {
+    const kind = ownerReferences?.[0]?.kind;
+    return `in ${namespace}, ${kind === undefined ? 'without an owner' : `owned by kind ${kind}`}`;
+  });
   return [...groups].map(([where, same]) => ({
     check: 'ordinary',
     state: 'warning',

@@ -1,4 +1,4 @@
-/** Finds a misspelled `kind` or `apiVersion`, with which Witan would pass an object on unchanged. */
+/** Finds a misspelled `kind` or `apiVersion`, with which Witan could overlook an object. */
 import { fieldsOf } from '@witan/core';
 import { KubernetesError, objectsOf, type Report, type Source } from '@witan/kubernetes';
 import type { SelectionOptions } from '../../kubernetes/selection.ts';
@@ -60,7 +60,8 @@ export function checkKinds(
     const { field, meant, isOverlooked } = mistake;
     const [path, found] = [`${object.top.path} ${field}`, object[field].slice(0, 80)];
     if (!isOverlooked || !needsProtection(object, meant, options)) {
-      return `${path} ${found} is unknown to Kubernetes${meant === undefined ? '' : `; did you mean ${meant}?`}`;
+      const hint = meant === undefined ? '' : `; did you mean ${meant}?`;
+      return `${path} ${found} is unknown to Kubernetes${hint}`;
     }
     const expected = `${meant ?? 'a built-in kind'}; otherwise Witan cannot protect this object`;
     report(new KubernetesError('KUBERNETES_FIELD_INVALID', { path, expected, found }));

@@ -5,8 +5,11 @@ import type { Needle } from './search.ts';
 
 const SENSITIVE_KEY = /pass|pwd|secret|token|key|credential|cookie|auth|salt|seed/i;
 /** The last word of a key whose value names something. */
-const NAMING_KEY =
-  /(?:^|[-_.])(?:(?:pg|db)?(?:(?:user|host)?name|user|database|hosts?)|db|namespace|e?mail|bucket|region|domain)$/i;
+const NAMING_KEY = new RegExp(
+  '(?:^|[-_.])(?:pg|db)?' +
+    '(?:(?:user|host)?name|user|database|hosts?|db|namespace|e?mail|bucket|region|domain)$',
+  'i',
+);
 const LOCATING_KEY = /(?:url|uri|endpoint|addr|address|server|path|file|dir|type|mode|method)s?$/i;
 const NAME = /^[\w.@:,-]{1,253}$/;
 const WORD = /^(?:[A-Za-z][a-z]{0,11}|[A-Z]{1,12})$/;
