@@ -32,6 +32,17 @@ export interface Command extends HelmOptions {
 }
 
 let count = 0;
+const discovery = new Map<string, ReturnType<Steps['query']>>();
+
+/** Asks for the cluster's kinds only once, because no test changes them. */
+class CachingSteps extends Steps {
+  override query(argv: readonly string[]): ReturnType<Steps['query']> {
+    const [verb = ''] = argv;
+    const result = discovery.get(verb) ?? super.query(argv);
+    if (verb.startsWith('api-')) discovery.set(verb, result);
+    return result;
+  }
+}
 
 export class ChartRelease {
   readonly namespace: string = `render-${(count += 1)}`;
@@ -121,7 +132,7 @@ export class ChartRelease {
       this.renderings += 1;
       return against(path);
     };
-    const session = { steps: new Steps(context, 60_000), version: { full: 'v1.34.3' } };
+    const session = { steps: new CachingSteps(context, 60_000), version: { full: 'v1.34.3' } };
     const given = parseArguments(argv.split(' ').filter(Boolean), 'upgrade');
     return { session, helm, given, options, scratch: this.directory } as unknown as ReleaseJob;
   }

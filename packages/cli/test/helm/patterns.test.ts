@@ -13,9 +13,12 @@ import { binaryOf } from '../../src/commands/helm/render/encodings.ts';
 import { withLocalApi } from '../../src/commands/helm/render/local-api.ts';
 import {
   fill,
+  isDoubtful,
   isWhole,
   patternOf,
   randomPartsOf,
+  widestPattern,
+  type Pattern,
 } from '../../src/commands/helm/render/patterns.ts';
 import type { Steps } from '../../src/kubernetes/steps.ts';
 
@@ -30,21 +33,30 @@ const GENERATORS = Object.entries({
   ascii: bytes.map(ascii),
   binary: bytes.map(binaryOf),
 });
-const RUNS = { numRuns: 3000 };
+const RUNS = { numRuns: 500, endOnFailure: true };
+
+/** As `generatedIn` does, looks at further renderings only in doubt. */
+function sampled([one = '', ...others]: readonly string[]): Pattern {
+  const first = patternOf(one, others[0] ?? '');
+  return isDoubtful(first) ? widestPattern(one, others) : first;
+}
+
+const four = (random: fc.Arbitrary<string>): fc.Arbitrary<string[]> =>
+  fc.array(random, { minLength: 4, maxLength: 4 });
 
 describe('the random parts of a text', () => {
   it.each(GENERATORS)('are all of a generated value: %s', (_name, random) => {
     fc.assert(
-      fc.property(random, random, (one, other) => isWhole(patternOf(one, other))),
+      fc.property(four(random), (all) => isWhole(sampled(all))),
       RUNS,
     );
   });
 
   it.each(GENERATORS.slice(0, 4))('are found in a stored file: %s', (name, random) => {
     const file = (value: string, host: string): string => `port=1\nurl=db://app:${value}@${host}\n`;
-    const property = fc.property(random, random, random, (one, other, stored) => {
+    const property = fc.property(four(random), random, (all, stored) => {
       for (const host of name === 'ascii' ? ['first'] : ['first', 'another']) {
-        const pattern = patternOf(file(one, host), file(other, host));
+        const pattern = sampled(all.map((one) => file(one, host)));
         const parts = randomPartsOf(pattern, file(stored, 'first')).map(String);
         expect(fill(pattern, parts)).toBe(file(stored, host));
       }

@@ -1,7 +1,15 @@
 /** Compares renderings, and tells the effect of another scenario from chance and time. */
 import { withoutHeld } from '@witan/kubernetes';
 import { documentOf, ofKind, type Document, type Field } from './documents.ts';
-import { isReordered, patternOf, type Pattern } from './patterns.ts';
+import {
+  fill,
+  isDoubtful,
+  isReordered,
+  patternOf,
+  randomPartsOf,
+  widestPattern,
+  type Pattern,
+} from './patterns.ts';
 import type { Rendering } from './renderer.ts';
 import type { Run } from './run.ts';
 
@@ -34,12 +42,28 @@ export function differences(one: Rendering, other: Rendering): readonly Differen
   });
 }
 
-/** Renders a second time, unless that was done before. */
+/** Renders a second time, unless that was done before, and more often if the result is unclear. */
 export async function generatedIn(run: Run, rendering: Rendering): Promise<readonly Generated[]> {
-  return differences(rendering, await run.renderer.repeat(rendering)).flatMap((field) => {
-    if (field.before === undefined || field.after === undefined) return [];
-    const pattern = patternOf(field.text, field.after);
-    return pattern.random.length === 0 ? [] : { ...field, ...pattern, again: field.after };
+  const generated = differences(rendering, await run.renderer.repeat(rendering)).flatMap(
+    (field) => {
+      if (field.before === undefined || field.after === undefined) return [];
+      const pattern = patternOf(field.text, field.after);
+      return pattern.random.length === 0 ? [] : { ...field, ...pattern, again: field.after };
+    },
+  );
+  const fitsStored = (field: Generated): boolean => {
+    const value = run.stored.get(field.name);
+    return value !== undefined && fill(field, randomPartsOf(field, value).map(String)) === value;
+  };
+  if (!generated.some((one) => one.name !== '' && isDoubtful(one) && !fitsStored(one)))
+    return generated;
+  const more: Difference[] = [];
+  for (let round = 0; round < CONFIRMATIONS; round += 1)
+    more.push(...differences(rendering, await run.renderer.render(rendering.scenario)));
+  const samples = Map.groupBy(more, ({ id }) => id);
+  return generated.map((field) => {
+    const others = (samples.get(field.id) ?? []).flatMap(({ after }) => after ?? []);
+    return { ...field, ...widestPattern(field.text, [field.again, ...others]) };
   });
 }
 

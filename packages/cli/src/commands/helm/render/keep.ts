@@ -4,7 +4,7 @@
  */
 import { BCRYPT, rehash } from './bcrypt.ts';
 import { credentialIn, formattedLike } from './certificates.ts';
-import { isAnnotation, type Generated } from './differences.ts';
+import { isAnnotation, visibleOf, type Generated } from './differences.ts';
 import { objectsLike, textIn } from './documents.ts';
 import { DIGEST, substitute, withDecoded } from './encodings.ts';
 import { likelyPasswords } from './inputs.ts';
@@ -43,18 +43,10 @@ export async function keepGenerated(
   const kept = existing.filter(({ name }) => !request.isReplaced(name));
   if (kept.length === 0) return new Map();
   const sourcesOf = derivations(run, rendering, existing);
-  const uses = Map.groupBy(
-    generated.flatMap(({ random }) => random.flatMap((part) => [part, ...sourcesOf(part)])),
-    (part) => part,
-  );
-  const isAlone = (field: Generated): boolean =>
-    held.has(field.name) &&
-    isWhole(field) &&
-    suppliedParts(run, rendering, field).length === 0 &&
-    field.random.every(
-      (part) => !isBlock(part) && uses.get(part)?.length === 1 && sourcesOf(part).length === 0,
-    );
-  await stored.read(kept.filter((one) => !isAlone(one)).map(({ name }) => name));
+  const unread = kept.filter(({ name }) => stored.get(name) === undefined);
+  const isAlone =
+    unread.length === 0 ? () => true : independence(run, rendering, { held, generated }, sourcesOf);
+  await stored.read(unread.filter((one) => !isAlone(one)).map(({ name }) => name));
   const earlier = new Map(kept.map((one) => [one, randomPartsOf(one, stored.answer(one.name))]));
   const replacements = replacementsOf(existing, earlier);
   const credentials = await keptCredentials(run, generated, earlier, { held, frozen });
@@ -180,4 +172,28 @@ function rebuilt(
     return run.stored.answer(field.name);
   }
   return fill(field, parts);
+}
+
+/** Tells whether a held key can keep its value unread: it is all random, and nothing else uses it. */
+function independence(
+  run: Run,
+  rendering: Rendering,
+  { held, generated }: { readonly held: Keys['held']; readonly generated: readonly Generated[] },
+  sourcesOf: Parts['sourcesOf'],
+): (field: Generated) => boolean {
+  const installed = [
+    ...generated.filter(({ name }) => held.has(name)),
+    ...visibleOf(run, rendering.documents, held, generated),
+  ];
+  const uses = Map.groupBy(
+    installed.flatMap(({ random }) => random.flatMap((part) => [part, ...sourcesOf(part)])),
+    (part) => part,
+  );
+  return (field) =>
+    held.has(field.name) &&
+    isWhole(field) &&
+    suppliedParts(run, rendering, field).length === 0 &&
+    field.random.every(
+      (part) => !isBlock(part) && uses.get(part)?.length === 1 && sourcesOf(part).length === 0,
+    );
 }

@@ -43,6 +43,24 @@ export function patternOf(one: string, other: string): Pattern {
     : { fixed, random };
 }
 
+/** Whether punctuation next to a random part may be random too, and has agreed by chance. */
+export function isDoubtful(pattern: Pattern): boolean {
+  const { fixed, random } = pattern;
+  const withNeighbors = (part: string, at: number): boolean =>
+    /[^A-Za-z0-9]/.test(part) ||
+    /[+/]\w?$/.test(fixed[at] ?? '') ||
+    /^[+/]/.test(fixed[at + 1] ?? '');
+  return !isWhole(pattern) && random.some((part, at) => !isBlock(part) && withNeighbors(part, at));
+}
+
+/** Of the patterns that several other renderings give, the one with the least fixed text. */
+export function widestPattern(one: string, others: readonly string[]): Pattern {
+  const size = ({ fixed }: Pattern): number => fixed.join('').length;
+  return others
+    .map((other) => patternOf(one, other))
+    .reduce((best, next) => (size(next) < size(best) ? next : best));
+}
+
 /** Whether nothing of the text is fixed. */
 export function isWhole({ fixed }: Pattern): boolean {
   return fixed.length === 2 && fixed.join('').trim() === '';
@@ -150,7 +168,7 @@ function exactParts({ fixed, random }: Pattern, earlier: string): readonly strin
   return fill({ fixed, random }, parts) === earlier ? parts : undefined;
 }
 
-/** The tokens of this length that have the same neighbours, and the same context on one side. */
+/** The tokens of this length that have the same neighbors, and the same context on one side. */
 function partsBetween(text: string, before: string, after: string, length: number): string[] {
   const left = before.slice(before.lastIndexOf('\n') + 1).slice(-4 * CONTEXT_CHARACTERS);
   const right = after.slice(0, CONTEXT_CHARACTERS).split('\n', 1)[0] ?? '';
