@@ -145,6 +145,8 @@ const USAGE_ERRORS = {
   CLI_SECRET_UNKNOWN: 'no workload uses this secret; check the name against the active manifest',
   CLI_SEED_COMMITMENT_DIFFERS:
     "the cluster's next seed does not match the given commitment; compare the commitment in witan rotate status with the other owners",
+  CLI_PODS_TOO_OLD:
+    'running pods of version 0.3.0 or earlier cannot follow a seed rotation under this manifest, and would stop renewing; deploy these workloads with this version and retry five minutes later, or pass --strand-old-pods and replace their pods afterwards',
   CLI_SEED_NOT_PREPARED:
     'the cluster has not recorded a next seed yet; run witan rotate seed prepare, and wait until witan rotate status shows the commitment',
   CLI_SIGNATURE_INVALID:

@@ -173,7 +173,7 @@ export interface Client extends PodClient {
   /** Uploads a backup to every endpoint. Each must be a replica without state. */
   restoreBackup(file: Uint8Array): Promise<void>;
   /** The rotation history and the status of each rotation. */
-  getRotations(): Promise<RotationsAnswer>;
+  getRotations(options?: { readonly withStranded?: boolean }): Promise<RotationsAnswer>;
   /** The current root CAs. The active one must be the root of the last verified response. */
   getRootCertificates(): Promise<RootCertificates>;
   /** Submits a rotation step. Retries with the same request key until it gets a response. */
@@ -254,7 +254,7 @@ class CoordinatorClient extends PodCalls implements Client {
       const { history } = await fetchHistory(attempt, this.#anchors, this.#settings);
       const found: ManifestsOfHistory = new Map();
       const hashes = history.hashes.slice(0, to);
-      await fetchManifests(attempt, { hashes }, found, this.#settings, undefined, from);
+      await fetchManifests(attempt, { hashes }, found, this.#settings, from);
       return [...found.values()];
     });
   }
@@ -366,9 +366,11 @@ class CoordinatorClient extends PodCalls implements Client {
     return this.#calls.run((attempt) => fetchRecoveryHeader(attempt, this.#anchors, cluster));
   }
 
-  saveBackup(): Promise<SavedBackup> {
+  async saveBackup(): Promise<SavedBackup> {
     const { crypto } = this.#settings;
-    return this.#calls.runPinned((attempt) => fetchBackup(attempt, this.#anchors, crypto));
+    // Stores the floor, which the backup must not be below. An outdated backup job keeps working.
+    await this.#calls.getDeployment('cluster');
+    return await this.#calls.runPinned((attempt) => fetchBackup(attempt, this.#anchors, crypto));
   }
 
   async restoreBackup(file: Uint8Array): Promise<void> {
@@ -377,8 +379,8 @@ class CoordinatorClient extends PodCalls implements Client {
     if (failed !== undefined) throw failed.error;
   }
 
-  getRotations(): Promise<RotationsAnswer> {
-    return this.#calls.run(fetchRotations);
+  getRotations(options?: { readonly withStranded?: boolean }): Promise<RotationsAnswer> {
+    return this.#calls.run((attempt) => fetchRotations(attempt, options?.withStranded));
   }
 
   getRootCertificates(): Promise<RootCertificates> {

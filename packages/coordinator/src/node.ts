@@ -28,6 +28,7 @@ import { withAddresses, type CoordinatorConfig } from './config.ts';
 import { CoordinatorError } from './errors.ts';
 import { KeeperAccess } from './floor/access.ts';
 import { floorGauges, CheckpointWriter } from './floor/checkpoint-writer.ts';
+import { OldPods } from './monitoring/old-pods.ts';
 import { watchFirstManifest } from './first-owners.ts';
 import { checkSlots, parseInitdata, readUnmeasured, type CoordinatorInitdata } from './initdata.ts';
 import { openKeyBroker } from './key-broker/listener.ts';
@@ -390,6 +391,7 @@ class Wiring {
       signing: this.#signing,
       revocationsOf: rememberRevocations(systemClock),
       trustWatch: this.#trustWatch,
+      oldPods: new OldPods(),
       calls: new CallStore({
         mesh: () => this.#active.manifest?.mesh,
         peers: () =>

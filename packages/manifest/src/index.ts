@@ -20,6 +20,7 @@ export { NO_TRANSITION, SIGNATURE_BYTES } from './records.ts';
 export { diffManifests, type ManifestChange } from './document/diff.ts';
 export type { JsonArray, JsonObject, JsonValue } from './document/json.ts';
 export { privateMemberOf } from './document/jwk.ts';
+export { parseKnownPart } from './document/known-part.ts';
 export { manifestDigest, parseManifest, type ParseOptions } from './document/parse.ts';
 export { ipAddressKey, isDnsName, isLabel, isWildcard } from './document/names.ts';
 export { dnsNamesOf, hasOrdinal, SINGLE_ORDINAL } from './document/instances.ts';

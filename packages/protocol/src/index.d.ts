@@ -3,6 +3,7 @@ export * from './gen/spiffe/workloadapi_pb.js';
 export * from './gen/witan/common/v1/calls_pb.js';
 export * from './gen/witan/common/v1/common_pb.js';
 export * from './gen/witan/peer/v1/calls_pb.js';
+export * from './gen/witan/peer/v1/old_pods_pb.js';
 export * from './gen/witan/peer/v1/clock_pb.js';
 export * from './gen/witan/peer/v1/lead_pb.js';
 export * from './gen/witan/peer/v1/peer_pb.js';

@@ -6,7 +6,13 @@
 import { parseReferenceValues } from '@witan/attestation';
 import { fromUtf8, utf8 } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
-import { isLabel, ManifestError, parseManifest, type ValidatedManifest } from '@witan/manifest';
+import {
+  isLabel,
+  ManifestError,
+  parseKnownPart,
+  parseManifest,
+  type ValidatedManifest,
+} from '@witan/manifest';
 import { wrongOption } from '../errors.ts';
 import { readNormalized } from '../files.ts';
 import { formatManifest } from './manifest-text.ts';
@@ -57,6 +63,11 @@ export async function readManifest(path: string): Promise<ValidatedManifest> {
 /** Also takes an application file, as a manifest with that application alone. */
 export function parseStored(bytes: Uint8Array): ValidatedManifest {
   return parseManifestFile(bytes).manifest;
+}
+
+/** The Coordinators and owners of a pinned manifest, which may be of a later version. */
+export function parsePinned(bytes: Uint8Array): Pick<ValidatedManifest, 'coordinators' | 'owners'> {
+  return parseKnownPart(bytes, { parseReferenceValues, crypto: nodeCrypto }, false);
 }
 
 function parse(bytes: Uint8Array): ValidatedManifest {

@@ -2,14 +2,14 @@
 import type { VerifiedRecovery } from '@witan/client';
 import type { Trusted } from './trust.ts';
 import { table, type Output } from '../output/printer.ts';
-import { parseStored } from '../manifests/manifest-file.ts';
+import { parsePinned } from '../manifests/manifest-file.ts';
 
 /** Names of owners by fingerprint, as far as the manifests that the user has say them. */
 export function ownerNames({
   expected,
   pinned,
 }: Pick<Trusted, 'expected' | 'pinned'>): (fingerprint: string) => string | undefined {
-  const known = pinned === undefined ? [] : parseStored(pinned.manifest).owners;
+  const known = pinned === undefined ? [] : parsePinned(pinned.manifest).owners;
   const owners = [...known, ...(expected?.owners ?? [])];
   const names = new Map(owners.map(({ name, fingerprint }) => [String(fingerprint), name]));
   return (fingerprint) => names.get(fingerprint);

@@ -9,7 +9,7 @@ import {
 } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import { expectedApplication } from '../applications/expected.ts';
-import { readManifestFile, parseStored } from '../manifests/manifest-file.ts';
+import { readManifestFile, parsePinned } from '../manifests/manifest-file.ts';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { connect, expectationsOf, pinnedDeployment, unseenCluster } from './connect.ts';
@@ -42,7 +42,7 @@ export async function trusted(
   const expected = file?.manifest;
   const unseen = expected && (await unseenCluster(context, options));
   const pinned = unseen === undefined ? await pinnedDeployment(context, options) : undefined;
-  const known = pinned === undefined ? undefined : parseStored(pinned.manifest);
+  const known = pinned === undefined ? undefined : parsePinned(pinned.manifest);
   const coordinators = [
     ...(known?.coordinators ?? []),
     ...(expected?.coordinators ?? []),

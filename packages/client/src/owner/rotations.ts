@@ -48,6 +48,8 @@ export interface SeedProgress {
   readonly slotsLeft: readonly string[];
   /** Keys and secrets that still derive from a previous seed. */
   readonly neededBy: readonly string[];
+  /** Workloads with running pods that are too old to follow. Absent if none, or not asked for. */
+  readonly stranded?: readonly string[];
 }
 
 /** The status of all rotations, read from one consistent state. */
@@ -84,9 +86,16 @@ export interface RotateRequest {
 const TEXT_CHARS_MAX = 100;
 
 /** @throws ClientError; errors of the channel */
-export async function fetchRotations(attempt: Attempt): Promise<RotationsAnswer> {
+export async function fetchRotations(
+  attempt: Attempt,
+  withStranded: boolean = false,
+): Promise<RotationsAnswer> {
   const { connection, timeoutMs } = attempt;
-  const wire = await connection.unary(RotationService.method.getRotations, {}, { timeoutMs });
+  const wire = await connection.unary(
+    RotationService.method.getRotations,
+    { withStranded },
+    { timeoutMs },
+  );
   return {
     clusterId: clusterIdFromWire(wire.clusterId),
     epoch: Number(wire.epoch),
@@ -173,6 +182,7 @@ function seedFromWire(wire: SeedStatus | undefined): SeedProgress {
     commitment: commitment.byteLength === 32 ? toHex(commitment) : undefined,
     slotsLeft: wire?.slotsLeft.map(plain) ?? [],
     neededBy: wire?.neededBy.map(plain) ?? [],
+    ...(wire !== undefined && wire.stranded.length > 0 && { stranded: wire.stranded.map(plain) }),
   };
 }
 

@@ -5,6 +5,7 @@ import { isSimulatedCertificate } from '@witan/keys';
 import {
   ManifestError,
   NO_TRANSITION,
+  parseKnownPart,
   parseManifest,
   type HighWaterMark,
   type RecoveryHeader,
@@ -71,6 +72,9 @@ export interface SettledDeployment extends DeploymentBase {
 /** A cluster as described by one verified response. */
 export type Deployment = FoundedDeployment | SettledDeployment;
 
+/** What a caller has to understand of a manifest. Only `everything` refuses unknown fields. */
+type ManifestNeeds = 'everything' | 'workloads' | 'cluster';
+
 /**
  * Asks one replica and verifies its response.
  *
@@ -79,6 +83,7 @@ export type Deployment = FoundedDeployment | SettledDeployment;
 export async function fetchDeployment(
   attempt: Attempt,
   settings: AppraisalSettings,
+  needs: ManifestNeeds = 'everything',
 ): Promise<Deployment> {
   const { connection, timeoutMs, endpoint } = attempt;
   const answer = await connection.unary(UserService.method.getDeployment, {}, { timeoutMs });
@@ -102,7 +107,7 @@ export async function fetchDeployment(
     }
     return { kind: 'founded', ...base, transitionHash: NO_TRANSITION };
   }
-  const manifest = readManifest(await unpackManifest(answer.manifest), settings.crypto);
+  const manifest = readManifest(await unpackManifest(answer.manifest), settings.crypto, needs);
   const { mark } = markFromWire(answer.highWaterMark);
   checkConsistent(answer, mark);
   const { historyPublicKey } = answer;
@@ -128,11 +133,30 @@ export async function fetchDeployment(
 }
 
 /** @throws ClientError CLIENT_MANIFEST_INVALID */
-export function readManifest(bytes: Uint8Array, crypto: Crypto): ValidatedManifest {
+export function readManifest(
+  bytes: Uint8Array,
+  crypto: Crypto,
+  needs: ManifestNeeds = 'everything',
+): ValidatedManifest {
+  const options = { parseReferenceValues, crypto };
   try {
-    return parseManifest(bytes, { parseReferenceValues, crypto });
+    try {
+      return parseManifest(bytes, options);
+    } catch (error) {
+      if (needs === 'everything' || !(error instanceof ManifestError)) throw error;
+      return parseKnownPart(bytes, options, needs === 'workloads');
+    }
   } catch (cause) {
     if (!(cause instanceof ManifestError)) throw cause;
+    const nextStep =
+      'this client is too old for the cluster; install the version of its Coordinators';
+    const isNewer = cause.code === 'MANIFEST_UNKNOWN_FIELD';
+    if (isNewer)
+      throw new ClientError('CLIENT_MANIFEST_INVALID', {
+        ...cause.fields,
+        expected: 'a known field',
+        nextStep,
+      });
     throw new ClientError('CLIENT_MANIFEST_INVALID', cause.fields, cause);
   }
 }

@@ -1,6 +1,11 @@
 /** Fetches the manifests of a verified history that the cluster still retains. */
-import type { Sha256Hex } from '@witan/core';
-import { transitionHash, type ValidatedManifest, type VerifiedHistory } from '@witan/manifest';
+import type { Crypto, Sha256Hex } from '@witan/core';
+import {
+  manifestDigest,
+  transitionHash,
+  type ValidatedManifest,
+  type VerifiedHistory,
+} from '@witan/manifest';
 import { unpackManifest } from '@witan/transport';
 import type { Attempt } from '../connection/connector.ts';
 import type { AppraisalSettings } from '../trust/coordinator-verifier.ts';
@@ -18,22 +23,43 @@ export interface GenerationRange {
 /** Manifests by the hash of the transition that set them. */
 export type ManifestsOfHistory = Map<Sha256Hex, ValidatedManifest>;
 
+/** How manifests are fetched, and what is kept of each. */
+interface Reading<Part> {
+  readonly ask: AskHistory;
+  readonly read: (bytes: Uint8Array, crypto: Crypto) => Part;
+  /** The lowest generation to fetch. */
+  readonly oldest: number | undefined;
+}
+
+/** `fetchManifestParts` for an owner, who reads whole manifests. */
+export function fetchManifests(
+  attempt: Attempt,
+  history: Pick<VerifiedHistory, 'hashes'>,
+  found: ManifestsOfHistory,
+  settings: AppraisalSettings,
+  oldest?: number,
+): Promise<void> {
+  return fetchManifestParts(attempt, history, found, settings, {
+    ask: askAsOwner,
+    read: readManifest,
+    oldest,
+  });
+}
+
 /**
  * Adds the manifests that are not among `found` yet, from the newest down to the first one that the
  * replica does not keep. One request for each, because a manifest may fill half a message.
  *
  * @param history verified; manifests of transitions whose hashes it does not have are left out
- * @param oldest the lowest generation to fetch
  * @throws ClientError CLIENT_HISTORY_INVALID for a manifest that its transition does not name,
  *   CLIENT_MANIFEST_INVALID; RemoteError, TransportError
  */
-export async function fetchManifests(
+export async function fetchManifestParts<Part>(
   { connection, timeoutMs }: Attempt,
   { hashes }: Pick<VerifiedHistory, 'hashes'>,
-  found: ManifestsOfHistory,
+  found: Map<Sha256Hex, Part>,
   { crypto }: AppraisalSettings,
-  ask: AskHistory = askAsOwner,
-  oldest: number = 1,
+  { ask, read, oldest = 1 }: Reading<Part>,
 ): Promise<void> {
   const endsAtMs = performance.now() + timeoutMs;
   for (let generation = hashes.length; generation >= oldest; generation -= 1) {
@@ -50,9 +76,9 @@ export async function fetchManifests(
     const { transition } = transitionFromWire(record.transition);
     const check = `manifest of generation ${generation}`;
     refuseOther(check, hash, transitionHash(transition, crypto));
-    const manifest = readManifest(await unpackManifest(record.manifest), crypto);
-    refuseOther(check, transition.manifestDigest, manifest.digest);
-    found.set(hash, manifest);
+    const bytes = await unpackManifest(record.manifest);
+    refuseOther(check, transition.manifestDigest, manifestDigest(bytes, crypto));
+    found.set(hash, read(bytes, crypto));
   }
 }
 

@@ -3,7 +3,7 @@
  * thief of the previous seed could sign one too. So the owners' approval of the next key is also
  * verified, against the manifest of that time, which is reached from the floor by approvals alone.
  */
-import { bytesEqual } from '@witan/core';
+import { bytesEqual, type Crypto, type Sha256Hex } from '@witan/core';
 import {
   checkApprovalsOfHistory,
   checkSeedApprovals,
@@ -12,6 +12,7 @@ import {
 } from '@witan/manifest';
 import type { Anchors } from '../connection/anchors.ts';
 import type { Attempt } from '../connection/connector.ts';
+import { readApproved } from '../trust/approved-builds.ts';
 import type { AppraisalSettings } from '../trust/coordinator-verifier.ts';
 import { ClientError } from '../errors.ts';
 import {
@@ -20,7 +21,7 @@ import {
   type AskHistory,
   type FetchedHistory,
 } from '../connection/history.ts';
-import { fetchManifests, type ManifestsOfHistory } from './manifests.ts';
+import { fetchManifestParts } from './manifests.ts';
 
 /** Whether a response may have been rejected only because the history key was rotated. */
 export function mayBeLaterKey(error: unknown): boolean {
@@ -47,10 +48,14 @@ export async function followSeeds(
   const { clusterId } = fetched.answer;
   const { historyPublicKey: pinned, floor } = anchors.knownOf(clusterId);
   if (pinned === undefined || bytesEqual(pinned, fetched.keys.newest)) return false;
-  const manifests: ManifestsOfHistory = new Map();
-  // A pod has little memory, and no manifest before its floor decides anything here.
+  const manifests = new Map<Sha256Hex, ApprovalRules>();
+  // No manifest before a pod's floor decides anything here.
   const oldest = ask === askAsWorkload ? floor?.generation : undefined;
-  await fetchManifests(attempt, fetched.history, manifests, settings, ask, oldest);
+  await fetchManifestParts(attempt, fetched.history, manifests, settings, {
+    ask,
+    read: rulesIn,
+    oldest,
+  });
   const seen = fetched.keys.all.findIndex((key) => bytesEqual(key, pinned));
   const unchecked = uncheckedOf(fetched, manifests, settings);
   const generations = unchecked.generations.filter(
@@ -68,10 +73,16 @@ export async function followSeeds(
   return true;
 }
 
+/** Keeps only the update rule: a manifest can be large, and written for a later version (I14). */
+function rulesIn(manifest: Uint8Array, crypto: Crypto): ApprovalRules {
+  const { approvers } = readApproved(manifest, crypto);
+  return { owners: approvers?.owners ?? [], updateThreshold: approvers?.threshold ?? 0 };
+}
+
 /** @throws ClientError CLIENT_HISTORY_INVALID for an invalid approval */
 function uncheckedOf(
   { history, keys }: FetchedHistory,
-  manifests: ManifestsOfHistory,
+  manifests: ReadonlyMap<Sha256Hex, ApprovalRules>,
   { crypto }: AppraisalSettings,
 ) {
   const manifestOf = (generation: number): ApprovalRules | undefined => {

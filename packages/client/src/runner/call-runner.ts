@@ -69,8 +69,8 @@ export class CallRunner {
   }
 
   /** Fetches and pins the cluster's description of itself. */
-  getDeployment(): Promise<Deployment> {
-    return this.run((attempt) => fetchDeployment(attempt, this.settings), {
+  getDeployment(needs?: 'cluster'): Promise<Deployment> {
+    return this.run((attempt) => fetchDeployment(attempt, this.settings, needs), {
       pins: true,
       manifestOf: (deployment) => (deployment.kind === 'settled' ? deployment : undefined),
     });

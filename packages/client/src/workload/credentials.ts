@@ -118,7 +118,7 @@ export async function fetchCredentials(
     { timeoutMs },
   );
   const { mark } = markFromWire(wire.highWaterMark);
-  const manifest = readManifest(wire.manifest, settings.crypto);
+  const manifest = readManifest(wire.manifest, settings.crypto, 'workloads');
   await checkListed(connection.peer, manifest.coordinators, settings);
   const generation = generationFromWire(wire.generation);
   if (generation > mark.generation) {

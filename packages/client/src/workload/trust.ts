@@ -68,7 +68,7 @@ export async function fetchTrust(
   const waitMs = Math.ceil(Math.max(0, Math.min(request.waitMs ?? 0, timeoutMs / 2)));
   const wire = await connection.unary(
     WorkloadService.method.getTrust,
-    { workload, changedFrom, waitMs, meshVersion: MESH_VERSION },
+    { workload, changedFrom, waitMs, meshVersion: MESH_VERSION, ignoresUnknownFields: true },
     { timeoutMs, ...(signal && { signal }) },
   );
   checkAuthorities(wire.rootCertificate, wire.meshCaCertificate, clock.now());

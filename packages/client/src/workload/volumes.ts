@@ -210,7 +210,7 @@ async function verify(
   wire: VolumeAnchors | undefined,
 ): Promise<Omit<VolumeOutcome<never>, 'result'>> {
   if (wire === undefined) throw malformed('anchors', 'a cluster and its state', 'nothing');
-  const manifest = readManifest(wire.manifest, settings.crypto);
+  const manifest = readManifest(wire.manifest, settings.crypto, 'cluster');
   await checkListed(connection.peer, manifest.coordinators, settings);
   return { mark: markFromWire(wire.highWaterMark).mark, manifest };
 }

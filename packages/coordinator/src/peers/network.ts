@@ -15,7 +15,7 @@ import {
   type SlotName,
 } from '@witan/core';
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import { CallCopyService, PeerService } from '@witan/protocol';
+import { CallCopyService, OldPodService, PeerService } from '@witan/protocol';
 import type { CallCursor, CallPage, LeadRequestSchema } from '@witan/protocol';
 import {
   isSameInstance,
@@ -174,6 +174,13 @@ export class PeerNetwork implements PeerCalls {
     if (incarnation !== member.incarnation) return undefined;
     const [method, request] = [CallCopyService.method.copyCalls, after ? { after } : {}];
     return (await connection.unary(method, request, { timeoutMs: GREET_MS })).page;
+  }
+
+  /** The workloads whose pods at a member cannot read a manifest of this state version. */
+  async listOldPods(slot: SlotName, stateVersion: number): Promise<readonly string[]> {
+    const { connection } = await this.#line(slot);
+    const method = OldPodService.method.listOldPods;
+    return (await connection.unary(method, { stateVersion }, { timeoutMs: GREET_MS })).workloads;
   }
 
   async recover(

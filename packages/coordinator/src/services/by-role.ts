@@ -8,6 +8,7 @@ import { backupService } from './owner/backup.ts';
 import { clusterService } from './owner/cluster.ts';
 import type { ServiceContext } from './context.ts';
 import { leadService } from './lead.ts';
+import { oldPodService } from './peer/old-pods.ts';
 import { clockService, peerService, stopService } from './peer/peer.ts';
 import { recoveryService } from './owner/recovery.ts';
 import { revisionService } from './owner/revisions.ts';
@@ -30,6 +31,7 @@ export function servicesByRole(
       stopService(context),
       clockService(context),
       callCopyService(context),
+      oldPodService(context),
     ],
     initializer: [
       workloadService(context),

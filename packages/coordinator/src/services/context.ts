@@ -7,6 +7,7 @@ import type { StateView } from '@witan/state-machine';
 import type { Metrics } from '@witan/telemetry';
 import { networkOf, PublicError, type AttestedPeer } from '@witan/transport';
 import type { CallStore } from '../calls/store.ts';
+import type { OldPods } from '../monitoring/old-pods.ts';
 import type { PeerClaims, Rules } from '../evidence/rules.ts';
 import type { PeerNetwork } from '../peers/network.ts';
 import type { FloorState } from '../floor/checkpoint-writer.ts';
@@ -23,9 +24,10 @@ export interface ServiceContext {
   readonly revocationsOf: RevocationsOf;
   readonly trustWatch: TrustWatch;
   readonly calls: CallStore;
+  readonly oldPods: OldPods;
   readonly rules: Rules;
   readonly slot: SlotName;
-  readonly network: Pick<PeerNetwork, 'heardFrom' | 'askLeader'>;
+  readonly network: Pick<PeerNetwork, 'heardFrom' | 'askLeader' | 'listOldPods'>;
   readonly crypto: Crypto;
   readonly parseManifest: ParseManifest;
   readonly clock: Clock;
@@ -140,4 +142,12 @@ export const clusterIdBytes = (cluster: Cluster): Uint8Array => fromHex(cluster.
 /** Identifies a caller by address, because new keys cost nothing. */
 export function hostOf({ remoteAddress }: Pick<AttestedPeer<PeerClaims>, 'remoteAddress'>): string {
   return networkOf(remoteAddress.slice(0, remoteAddress.lastIndexOf(':')));
+}
+
+/** @throws PublicError NOT_A_MEMBER */
+export function requireMember({ replica }: ServiceContext, peer: AttestedPeer<PeerClaims>): void {
+  const members = replica.cluster?.members() ?? [];
+  if (members.some(({ incarnation }) => incarnation === peer.spkiSha256)) return;
+  const message = 'only cluster members may call this method';
+  throw new PublicError('FAILED_PRECONDITION', 'NOT_A_MEMBER', message);
 }

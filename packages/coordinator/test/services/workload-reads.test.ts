@@ -7,6 +7,7 @@ import type { ServiceContext } from '../../src/services/context.ts';
 import { rememberRevocations } from '../../src/services/trust/revocations.ts';
 import { Signing } from '../../src/services/trust/signing.ts';
 import { trustTag, TrustWatch } from '../../src/services/trust/trust-watch.ts';
+import { OldPods } from '../../src/monitoring/old-pods.ts';
 import { workloadService } from '../../src/services/workload/workload.ts';
 import { LeaderState } from '../support/state.ts';
 
@@ -29,7 +30,13 @@ async function connect() {
   };
   const [signing, trustWatch] = [new Signing(clock), new TrustWatch()];
   const revocationsOf = rememberRevocations(clock);
-  const context = { replica: { cluster }, signing, trustWatch, revocationsOf };
+  const context = {
+    replica: { cluster },
+    signing,
+    trustWatch,
+    revocationsOf,
+    oldPods: new OldPods(),
+  };
   const { methods } = workloadService(context as unknown as ServiceContext);
   const peer = { claims: { kind: 'workload', generation: 1, workloads: ['web'] } };
   const call = (name: 'getTrust' | 'followHistory', request: Record<string, unknown>) => {
@@ -61,4 +68,17 @@ it('holds a later trust request without a quorum, but never answers it (I5)', as
   expect(readBarrier).not.toHaveBeenCalled();
   trustWatch.stop();
   await expect(held).rejects.toMatchObject(NO_QUORUM);
+});
+
+it('remembers older pods by what they can read, until they stop asking (I14)', () => {
+  const pods = new OldPods();
+  pods.note(['second'], { meshVersion: 0, ignoresUnknownFields: false }, 0);
+  pods.note(['third'], { meshVersion: 1, ignoresUnknownFields: false }, 60_000);
+  pods.note(['third', 'current'], { meshVersion: 1, ignoresUnknownFields: true }, 60_000);
+  expect([3, 4, 5].map((version) => pods.below(version, 60_000))).toEqual([
+    [],
+    ['second'],
+    ['second', 'third'],
+  ]);
+  expect(pods.below(5, 300_000)).toEqual(['third']);
 });

@@ -76,7 +76,7 @@ const TOP_FIELDS = [
   'renewOnUpdate',
   'applications',
 ];
-const WORKLOAD_FIELDS = [
+export const WORKLOAD_FIELDS: readonly string[] = [
   'referenceValues',
   'dnsNames',
   'ipAddresses',
@@ -89,7 +89,7 @@ const WORKLOAD_FIELDS = [
   'importedSecrets',
   'application',
 ];
-const OWNER_FIELDS = ['name', 'publicKey', 'roles'];
+export const OWNER_FIELDS: readonly string[] = ['name', 'publicKey', 'roles'];
 const OWNER_ROLES: readonly OwnerRole[] = ['update', 'recovery', 'membership', 'auditor'];
 
 /**

@@ -58,8 +58,6 @@ export async function saveBackup(
   const listed = referenceValues === undefined ? [] : await readCoordinatorValues(referenceValues);
   const { client } = await trusted(context, options, listed);
   try {
-    // Stores the floor, which the backup must not be below.
-    await client.getDeployment();
     const { file, header } = await client.saveBackup();
     await writeOutput({ path, content: file, mode: 0o600 });
     const deleted =

@@ -61,6 +61,7 @@ export const ROTATE_COMMANDS: readonly Definition[] = [
     description: 'rotate the seed and all derived keys; STEP is prepare, activate, then retire',
     flags: {
       '--commitment <hex>': 'with activate: fail unless the next seed has this commitment',
+      '--strand-old-pods': 'proceed even if pods of an earlier version would stop renewing',
       ...MANIFEST,
       ...APPROVAL,
       ...CLUSTER,

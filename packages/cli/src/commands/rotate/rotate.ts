@@ -26,6 +26,7 @@ import type { TrustOptions } from '../../trust/trust.ts';
 
 export interface RotateOptions extends TrustOptions, CollectOptions {
   readonly force?: boolean;
+  readonly strandOldPods?: boolean;
   /** Commitment to the next seed, 64 hex digits. */
   readonly commitment?: string;
 }
@@ -49,7 +50,9 @@ export async function rotate(
     const deployment = await client.getDeployment();
     if (deployment.kind === 'founded') throw noManifest();
     noteClocks(context, deployment.mark.timeMs);
-    const before = await client.getRotations();
+    const withStranded = words === 'seed prepare' || words === ACTIVATE_SEED;
+    const before = await client.getRotations({ withStranded });
+    refuseStranding(context, before.seed, options);
     const step =
       words === CONFIRM
         ? confirmationOf(deployment)
@@ -79,6 +82,18 @@ export async function rotate(
     );
     if (deals(step)) await keepDealt(context, options, client, deployment);
   });
+}
+
+/** @throws CliError CLI_PODS_TOO_OLD unless the owner accepts that such pods stop (I14) */
+function refuseStranding(
+  { printer }: CommandContext,
+  { stranded }: SeedProgress,
+  { strandOldPods }: RotateOptions,
+): void {
+  if (stranded === undefined) return;
+  const workloads = stranded.join(', ');
+  if (strandOldPods !== true) throw new CliError('CLI_PODS_TOO_OLD', { fields: { workloads } });
+  printer.note(`After the activation, replace the pods of: ${workloads}.\n`);
 }
 
 /** The owner vouches for the deployment, which was verified against this machine's floor. */

@@ -21,6 +21,7 @@ import type { PeerClaims } from '../../evidence/rules.ts';
 import { changeFromWire } from '../../peers/operation-wire.ts';
 import { commit } from '../write/commit.ts';
 import { clusterIdBytes, clusterOf, currentView, type ServiceContext } from '../context.ts';
+import { strandedWorkloads } from '../peer/old-pods.ts';
 import { acceptable } from '../refusals.ts';
 import { tokenKeysOf } from '../trust/token-keys.ts';
 
@@ -30,8 +31,10 @@ const NEEDED_SHOWN = 64;
 const WORKLOADS_SHOWN = 64;
 
 export function rotationService(context: ServiceContext): ServiceRegistration<PeerClaims> {
+  const findStranded = strandedWorkloads(context);
   return serviceRegistration<typeof RotationService, PeerClaims>(RotationService, {
-    getRotations: async () => {
+    getRotations: async ({ withStranded }) => {
+      const stranded = withStranded ? await findStranded() : [];
       const view = await currentView(context);
       const cluster = clusterOf(context);
       const { rotations, manifest } = view;
@@ -43,7 +46,7 @@ export function rotationService(context: ServiceContext): ServiceRegistration<Pe
         records: rotations.records.map(recordToWire),
         root: caToWire(view, rotations.root, now),
         meshCa: caToWire(view, rotations.meshCa, now),
-        seed: seedToWire(view),
+        seed: seedToWire(view, stranded),
         rootCertificates: [view.rootCertificate, rotations.root.beside].filter(
           (one) => one !== undefined,
         ),
@@ -124,12 +127,16 @@ function caToWire(
   };
 }
 
-function seedToWire(view: StateView): MessageInitShape<typeof SeedStatusSchema> {
+function seedToWire(
+  view: StateView,
+  stranded: string[],
+): MessageInitShape<typeof SeedStatusSchema> {
   const { phase, number, candidate } = view.rotations.seeds;
   return {
     phase,
     number: BigInt(number),
     ...(candidate && { commitment: fromHex(candidate.commitment) }),
+    stranded,
     slotsLeft: phase === 'prepared' ? [...seedHoldersMissing(view)] : [],
     neededBy: phase === 'activated' ? seedDependencies(view).slice(0, NEEDED_SHOWN) : [],
   };

@@ -9,7 +9,7 @@ import {
 import { CallCopyService, CallReportService, CallService } from '@witan/protocol';
 import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../../evidence/rules.ts';
-import { clusterOf, currentView, type ServiceContext } from '../context.ts';
+import { clusterOf, currentView, requireMember, type ServiceContext } from '../context.ts';
 import { acceptable } from '../refusals.ts';
 import { appraiseNow, chooseWorkload } from './workload.ts';
 
@@ -37,11 +37,7 @@ export function callReportService(context: ServiceContext): ServiceRegistration<
 export function callCopyService(context: ServiceContext): ServiceRegistration<PeerClaims> {
   return serviceRegistration<typeof CallCopyService, PeerClaims>(CallCopyService, {
     copyCalls: ({ after }, { peer }) => {
-      const members = context.replica.cluster?.members() ?? [];
-      if (!members.some(({ incarnation }) => incarnation === peer.spkiSha256)) {
-        const message = 'only cluster members may call this method';
-        throw new PublicError('FAILED_PRECONDITION', 'NOT_A_MEMBER', message);
-      }
+      requireMember(context, peer);
       return Promise.resolve({ page: context.calls.page(after) });
     },
   });

@@ -157,6 +157,13 @@ export declare type SeedStatus = Message<"witan.user.v1.SeedStatus"> & {
    * @generated from field: repeated string needed_by = 5;
    */
   neededBy: string[];
+
+  /**
+   * Workloads with running pods that are too old to follow a seed rotation, at most 64.
+   *
+   * @generated from field: repeated string stranded = 6;
+   */
+  stranded: string[];
 };
 
 /**
@@ -166,11 +173,17 @@ export declare type SeedStatus = Message<"witan.user.v1.SeedStatus"> & {
 export declare const SeedStatusSchema: GenMessage<SeedStatus>;
 
 /**
- * Nothing to choose yet.
+ * What to include.
  *
  * @generated from message witan.user.v1.GetRotationsRequest
  */
 export declare type GetRotationsRequest = Message<"witan.user.v1.GetRotationsRequest"> & {
+  /**
+   * Whether to ask all members for `SeedStatus.stranded`.
+   *
+   * @generated from field: bool with_stranded = 1;
+   */
+  withStranded: boolean;
 };
 
 /**

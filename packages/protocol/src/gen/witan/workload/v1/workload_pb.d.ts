@@ -381,6 +381,13 @@ export declare type GetTrustRequest = Message<"witan.workload.v1.GetTrustRequest
    * @generated from field: uint32 mesh_version = 4;
    */
   meshVersion: number;
+
+  /**
+   * Whether the caller follows a seed rotation under manifests of later versions. Since 0.4.0.
+   *
+   * @generated from field: bool ignores_unknown_fields = 5;
+   */
+  ignoresUnknownFields: boolean;
 };
 
 /**
