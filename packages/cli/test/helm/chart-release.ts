@@ -79,9 +79,9 @@ export class ChartRelease {
 
   /** Puts objects into the real cluster. */
   apply(text: string): void {
-    const namespace = `apiVersion: v1\nkind: Namespace\nmetadata: { name: ${this.namespace} }\n---\n`;
+    const head = `apiVersion: v1\nkind: Namespace\nmetadata: { name: ${this.namespace} }\n---\n`;
     const argv = ['apply', '--server-side', '--validate=false', '-n', this.namespace, '-f', '-'];
-    const { status, stderr } = this.#server.run('kubectl', argv, namespace + text);
+    const { status, stderr } = this.#server.run('kubectl', argv, head + text);
     if (status !== 0) throw new Error(stderr);
   }
 

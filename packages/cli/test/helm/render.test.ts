@@ -19,7 +19,8 @@ type Data = Readonly<Record<string, string>>;
 type Chart = (template: string) => ChartRelease;
 
 const object = (kind: string, name: string, rest: string, annotations = ''): string =>
-  `\n---\napiVersion: v1\nkind: ${kind}\nmetadata: { name: ${name}, annotations: { ${annotations} } }\n${rest}\n`;
+  `\n---\napiVersion: v1\nkind: ${kind}\n` +
+  `metadata: { name: ${name}, annotations: { ${annotations} } }\n${rest}\n`;
 const dataOf = (data: Data, filter: string): string =>
   ['data:', ...Object.entries(data).map(([key, one]) => `  ${key}: {{ ${one} | ${filter} }}`)].join(
     '\n',
@@ -43,7 +44,8 @@ const sha256 = (text: string): string => createHash('sha256').update(text).diges
 /** Each of these defines `$p`. */
 const SUPPLIED = '{{ $p := .Values.password }}';
 const RANDOM = '{{ $p := .Values.password | default (randAlphaNum 20) }}';
-const LOOKED_UP = `{{ $p := ${found('Secret', 'db', 'password')} | b64dec | default .Values.password }}
+const LOOKED_UP = `{{ $p := ${found('Secret', 'db', 'password')} | b64dec }}
+{{ $p = $p | default .Values.password }}
 {{ if and .Release.IsUpgrade (not $p) }}{{ fail "pass the current password" }}{{ end }}
 {{ $p = $p | default (randAlphaNum 20) }}`;
 const PASSWORD = secret({ password: '$p' });
@@ -98,7 +100,8 @@ function renderingTests(chart: Chart): void {
     const definition = (group: string): string => `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: { name: toys.${group} }
-spec: { group: ${group}, names: { kind: Toy, plural: toys }, versions: [{ name: v1, served: true }] }`;
+spec: { group: ${group}, names: { kind: Toy, plural: toys },
+  versions: [{ name: v1, served: true }] }`;
     const toy = object('Toy', 'one', 'old: {{ lookup "a.test/v1" "Toy" "x" "one" | len }}');
     const release = chart(check + toy.replace('v1', 'a.test/v1'));
     const dependencies = 'dependencies: [{ name: extra, version: 1.0.0, condition: more }]';
@@ -129,7 +132,9 @@ spec: { group: ${group}, names: { kind: Toy, plural: toys }, versions: [{ name: 
     await release.up(`--repo ${url} --version 1.0.0`).finally(() => repository.close());
     expect([release.renderings, ...paths]).toEqual([2, '/index.yaml', '/shop-1.0.0.tgz']);
   });
+}
 
+function valueTests(chart: Chart): void {
   it('answers lookup from the stored values, whatever the cluster has', async () => {
     const release = chart(LOOKED_UP + secret({ password: '$p', url: URL }));
     await release.up();
@@ -145,7 +150,9 @@ spec: { group: ${group}, names: { kind: Toy, plural: toys }, versions: [{ name: 
 
   it('finds a copy of a value from any flag', async () => {
     const release = chart(
-      `{{ $p := index .Values.a 0 "b.pin" | toString }}${PASSWORD}${settings({ x: '$p | adler32sum' })}`,
+      `{{ $p := index .Values.a 0 "b.pin" | toString }}` +
+        PASSWORD +
+        settings({ x: '$p | adler32sum' }),
     );
     const file = release.write('../values.json', '{ "a": [{ "b.pin": 1234 }] }');
     await expectStop(release.up(`--values ${file}`), EXPOSED);
@@ -269,7 +276,7 @@ function passwordTests(chart: Chart, start: string): void {
     expect(release.printed).toContain('the host has seen');
   });
 
-  it('comes from the Coordinators for a release of 0.3.0, and never from a placeholder', async () => {
+  it('of 0.3.0 comes from the Coordinators, never from a placeholder', async () => {
     const release = chart(start + PASSWORD);
     release.revision = 1;
     release.apply(live('held-by-witan-0123'));
@@ -375,7 +382,8 @@ function certificateTests(chart: Chart): void {
 
 function untouchedTests(chart: Chart): void {
   const hook = RANDOM + secret({ password: '$p' }, 'helm.sh/hook: pre-install');
-  const kept = `{{ if .Release.IsInstall }}${RANDOM}${secret({ password: '$p' }, 'helm.sh/resource-policy: keep')}{{ end }}`;
+  const lasting = secret({ password: '$p' }, 'helm.sh/resource-policy: keep');
+  const kept = `{{ if .Release.IsInstall }}${RANDOM}${lasting}{{ end }}`;
 
   describe.each([
     ['an installation hook', hook, 0],
@@ -477,12 +485,16 @@ describe('rendering a chart', { ...needs, timeout: 300_000 }, () => {
   const helm3 = process.env['WITAN_TEST_HELM3'];
   const chart: Chart = (template) => new ChartRelease(server, helm, template);
   beforeAll(() => (server = new ApiServer()).start(), 200_000);
-  afterAll(() => server.stop());
+  afterAll(() => server.stop(), 60_000);
 
-  describe('with Helm 4', () => renderingTests(chart));
+  describe('with Helm 4', () => {
+    renderingTests(chart);
+    valueTests(chart);
+  });
   describe('with Helm 3', skipUnless(helm3 !== undefined, 'WITAN_TEST_HELM3 is not set'), () => {
     const older: Chart = (template) => new ChartRelease(server, helm3 ?? '', template);
     renderingTests(older);
+    valueTests(older);
 
     it('keeps all objects if a post-renderer drops the comments', async () => {
       const release = older(RANDOM + PASSWORD + settings({ a: '1' }) + pod('helm.sh/hook: test'));
@@ -496,11 +508,25 @@ describe('rendering a chart', { ...needs, timeout: 300_000 }, () => {
       ]);
     });
   });
-  describe('lookup', () => lookupTests(chart));
-  describe('a random password', () => passwordTests(chart, RANDOM));
-  describe('a password that the chart looks up', () => passwordTests(chart, LOOKED_UP));
-  describe('held values', () => keepingTests(chart));
-  describe('certificates', () => certificateTests(chart));
-  describe('existing objects', () => untouchedTests(chart));
-  describe('copies', () => copyTests(chart));
+  describe('lookup', () => {
+    lookupTests(chart);
+  });
+  describe('a random password', () => {
+    passwordTests(chart, RANDOM);
+  });
+  describe('a password that the chart looks up', () => {
+    passwordTests(chart, LOOKED_UP);
+  });
+  describe('held values', () => {
+    keepingTests(chart);
+  });
+  describe('certificates', () => {
+    certificateTests(chart);
+  });
+  describe('existing objects', () => {
+    untouchedTests(chart);
+  });
+  describe('copies', () => {
+    copyTests(chart);
+  });
 });

@@ -138,9 +138,7 @@ async function refuseEffects(
       ),
       [one],
     );
-    run.warn(
-      `the chart accepts no other value for ${name}, so only common encodings of it were searched for`,
-    );
+    run.warn(`the chart accepts no other value for ${name}, so unusual copies of it may be missed`);
   }
 }
 

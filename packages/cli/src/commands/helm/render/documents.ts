@@ -114,7 +114,7 @@ function commentsIn(node: unknown): readonly string[] {
   ];
 }
 
-/** Splits YAML streams. Helm's `# Source` comments only name files, as a post-renderer drops them. */
+/** Splits YAML streams. `# Source` comments only name files, as a post-renderer can drop them. */
 export function documentsIn(
   files: readonly DeploymentFile[],
   namespace: string,

@@ -184,6 +184,7 @@ async function refuseInfluenceOnHeld(
   const names = [...released, ...affected];
   if (names.length === 0) return;
   const message =
-    'the host would choose these held values, or whether they are held, which --trust-lookup does not allow; set them in the chart’s values';
+    'the host would choose these held values, or whether they are held, ' +
+    'which --trust-lookup does not allow; set them in the chart’s values';
   throw new CliError('CLI_HELM_LOOKUP_UNTRUSTED', message, { fields: { found: listed(names) } });
 }

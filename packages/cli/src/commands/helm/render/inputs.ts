@@ -111,7 +111,7 @@ function isChanged({ request }: Run, { path, value }: Input): boolean {
 }
 
 /**
- * Stops if the user has supplied a new secret, and a key keeps its stored value instead: because the
+ * Stops if the user supplies a new secret, and a key keeps its stored value instead: because the
  * chart prefers what it looks up, renders the key only at installation, or hides it behind a salt.
  *
  * @param kept the names of the keys that keep their stored values

@@ -75,7 +75,7 @@ export async function keepGenerated(
   return new Map(texts);
 }
 
-/** A digest that `--expose-secret` allows may cover more than the value, so it is not recomputed. */
+/** An exposed digest may cover more than the value, so it is not recomputed. */
 function recordedDigests(
   { recorded }: Run,
   fields: readonly Generated[],
@@ -127,7 +127,7 @@ function derivations(
   };
 }
 
-/** A key that has nothing but a password decides it, also for the URLs and files that contain it. */
+/** A key with only a password decides it, also for the URLs and files that contain it. */
 function replacementsOf(
   existing: readonly Generated[],
   earlier: ReadonlyMap<Generated, readonly (string | undefined)[]>,
@@ -174,7 +174,7 @@ function rebuilt(
   return fill(field, parts);
 }
 
-/** Tells whether a held key can keep its value unread: it is all random, and nothing else uses it. */
+/** Whether a held key can keep its value unread: it is all random, and nothing else uses it. */
 function independence(
   run: Run,
   rendering: Rendering,

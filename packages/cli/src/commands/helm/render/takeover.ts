@@ -65,7 +65,7 @@ function takenValues(
   for (const field of generated) {
     const { name } = field;
     const live = values.get(name) ?? '';
-    const options = `the value in the chart’s values, witan secret set, or --replace-secret ${name}`;
+    const options = `a supplied value, witan secret set, or --replace-secret ${name}`;
     if (live.includes(PLACEHOLDER)) {
       if (!request.isUpgrade) continue;
       const expected = held.has(name) ? options : `--hold-secrets, or --replace-secret ${name}`;
