@@ -8,7 +8,7 @@ debian=(git:git npm:npm openssl:openssl ip:iproute2 nft:nftables swtpm:swtpm xz:
 unpacked=(promtool:prometheus docker-registry:docker-registry etcd:etcd-server etcdctl:etcd-client)
 # From conda-forge into $tools, because Debian lacks them or needs many dependencies for them.
 conda=(vault:vault opa:opa traefik:traefik skopeo:skopeo kubectl:kubernetes-client zsh:zsh
-  fish:fish pwsh:powershell cargo-clippy:rust helm:kubernetes-helm
+  fish:fish pwsh:powershell cargo-clippy:rust helm:kubernetes-helm=4
   helmfile:helmfile kube-apiserver:kubernetes-server)
 
 has() { command -v "$1" >/dev/null; }
@@ -49,15 +49,25 @@ install_conda() {
   done
 }
 
+# The comparison with Helm also runs under Helm 3, which it finds by the name helm3.
+install_helm3() {
+  has helm3 && return
+  micromamba create -y -q -p "$tools/helm3" -c conda-forge kubernetes-helm=3 >/dev/null &&
+    mv "$tools/helm3/bin/helm" "$tools/helm3/bin/helm3"
+  PATH=$PATH:$tools/helm3/bin
+}
+
 # Fails, and names them, when any tools are still missing afterwards.
 install_tools() {
   local absent
   install_debian
   install_conda
+  install_helm3
   mapfile -t absent < <(missing "${debian[@]}" "${unpacked[@]}" "${conda[@]}")
   compgen -G '/usr/lib/*/faketime' >/dev/null || absent+=(libfaketime)
   [ -d "$WITAN_CT_SOURCES" ] || absent+=(golang-github-google-certificate-transparency-dev)
   [ -x "$tools/nodejs/bin/node" ] || absent+=(nodejs=22)
+  has helm3 || absent+=(kubernetes-helm=3)
   [ ${#absent[@]} -eq 0 ] && return 0
   echo "could not install: ${absent[*]}; this needs root, apt-get and micromamba" >&2
   return 1

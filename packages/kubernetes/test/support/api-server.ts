@@ -5,8 +5,8 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts, launchEtcd, loopbackMembers } from '@witan/devcluster/servers';
-import { assert, vi } from 'vitest';
 
 /** Whether a program is on the PATH. */
 export function isInstalled(program: string): boolean {
@@ -47,10 +47,13 @@ export class ApiServer {
       'current-context': 'test',
     };
     this.#write('kubeconfig', JSON.stringify(config));
-    await vi.waitFor(
-      () => assert.equal(this.run('kubectl', ['get', '--raw', '/readyz']).stdout, 'ok'),
-      { timeout: 180_000, interval: 1_000 },
-    );
+    const deadline = performance.now() + 180_000;
+    for (;;) {
+      await sleep(1_000);
+      const { stdout, stderr } = this.run('kubectl', ['get', '--raw', '/readyz']);
+      if (stdout === 'ok') return;
+      if (performance.now() > deadline) throw new Error(`kube-apiserver is not ready: ${stderr}`);
+    }
   }
 
   /** Runs a client of this server. */
