@@ -229,6 +229,7 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     await fails(deploy('', '', btoa(`admin:${PASSWORD}`)), 'CLI_HELD_VALUE_EXPOSED');
     const { stderr } = await fails(ask('rollback', 'job', ...ownKey()), 'CLI_PROTECTION_DROPPED');
     expect(stderr).toContain('--allow-weaker mesh');
+    await fails(host.helm('install job'), 'CLI_APPLICATION_CLASH');
     expect(await active()).toEqual(before);
   });
 
@@ -273,7 +274,7 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     expect(await accepted('shop')).toBe(1);
   });
 
-  it('installs with two owners in three commands, and shows the second one the release', async () => {
+  it('installs with two owners in three commands, and shows the release to both', async () => {
     const install = (machine: string): Promise<CommandResult> =>
       host.helm('install blog --hold-secrets --set greeting=morning', {
         WITAN_CONFIG_HOME: host.path(machine),
@@ -293,6 +294,22 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     expect(shown).not.toMatch(/blog.*initdata not found/);
     await succeeds(install('third'));
     expect(host.greeting('blog')).toBe('morning');
+  });
+
+  it('builds on no revision that Helm has undone, and continues a rollback elsewhere', async () => {
+    const approve = async (line: string, machine: string): Promise<void> => {
+      const said = host.helm(line, { WITAN_CONFIG_HOME: host.path(machine) });
+      const [, id = ''] = /--proposal (\w+)/.exec((await fails(said, 'CLI_APPROVALS_PENDING')).stderr) ?? [];
+      await succeeds(ask('approve', '--proposal', id, '--key', host.path('keys/bob.key.pem')));
+    };
+    const failing = 'upgrade blog --atomic --set failing=1';
+    await approve(failing, 'first');
+    await fails(host.helm(failing), 'CLI_HELM_FAILED');
+    const both = `${ownKey().join(' ')} --owner-key ${host.path('keys/bob.key.pem')}`;
+    await succeeds(host.helm(`upgrade blog --reuse-values --set greeting=evening ${both}`));
+    await approve('rollback blog', 'second');
+    await approve('rollback blog', 'third');
+    expect([host.greeting('blog'), await accepted('blog')]).toEqual(['morning', 1]);
   });
 
   it('gives one of two owners neither held values nor the chart’s values', async () => {

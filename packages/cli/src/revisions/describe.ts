@@ -25,7 +25,8 @@ export function describeRevision(
     if (entry?.value === former?.value && entry?.version === former?.version) return [];
     const verb = before?.secrets.has(name) === true ? 'Replaces' : 'Sets';
     const origin = ORIGINS[after.held.get(name)?.origin ?? 'stored'];
-    return `${verb} the held value ${name} (${origin}), used by ${users.get(name)?.join(', ') ?? 'no workload'}.`;
+    const workloads = users.get(name)?.join(', ') ?? 'no workload';
+    return `${verb} the held value ${name} (${origin}), used by ${workloads}.`;
   });
   const tagsOf = (one?: Draft): readonly string[] =>
     [...(one?.tags ?? [])].map((tag) => tag.join('@'));
@@ -59,9 +60,12 @@ function differences(
     added: after.filter((one) => !old.has(one)),
     removed: [...old].filter((one) => !now.has(one)),
   });
-  // Another owner may have written this text.
-  const printable = (text: string): string => text.replaceAll(/\p{C}/gu, '?');
   return lists.flatMap(([verb, items]) =>
     items.length === 0 ? [] : `${title} ${verb}: ${items.map(printable).join(', ')}`,
   );
+}
+
+/** Removes control characters from a text that another owner may have written. */
+export function printable(text: string): string {
+  return text.replaceAll(/\p{C}/gu, '?');
 }

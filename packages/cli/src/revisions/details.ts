@@ -22,6 +22,8 @@ export interface HelmRelease {
   readonly namespace: string;
   /** Helm's number for it. Later upgrades that change nothing have the same record. */
   readonly revision: number;
+  /** For a rollback, the number of the revision that it returns to. */
+  readonly target?: number | undefined;
   /** The user's values, with strings that may be secret left out. Undefined if they are unknown. */
   readonly shownValues: Fields | undefined;
 }
@@ -150,6 +152,7 @@ function parseRelease(field: JsonField): HelmRelease {
     release: helm.field('release').string(),
     namespace: helm.field('namespace').string(),
     revision: helm.field('revision').integer(0, ANY),
+    target: helm.optional('target')?.integer(0, ANY),
     shownValues: helm.optional('shownValues')?.object().value,
   };
 }

@@ -95,7 +95,8 @@ export function restoreHeld(
     if (isNamed(name, options.keepSecret)) return { entry: now, source };
     if (entry === undefined) {
       const imported = revisions.all.flatMap(({ held }) => held.get(name)?.importedVersion ?? []);
-      const isLost = imported.some((version) => version > (source.importedVersion ?? Infinity));
+      const isOverwritten = status?.leftOver === true && status.version !== source.importedVersion;
+const isLost = isOverwritten || imported.some((version) => version > (source.importedVersion ?? Infinity));
       return isLost
         ? { conflict: 'the value of that revision is no longer stored' }
         : { entry, source };
@@ -155,6 +156,8 @@ function decide(recorded: Recorded, offer: Offer, options: HeldOptions): Decisio
     const isSupplied = origin === 'supplied' && value.length > 0 && offer.isReused !== true;
     return isSupplied ? { conflict: SET_BY_HAND } : 'keep';
   }
+  if (status?.leftOver === true && !revisions.all.some(({ secrets }) => secrets.has(name)))
+    return { conflict: 'the stored value is the only copy from an earlier installation' };
   if (offer.doubt !== undefined) return { conflict: offer.doubt };
   const before = revisions.current?.held.get(name)?.origin;
   const isReset = origin === 'default' && before !== 'default';
@@ -172,9 +175,10 @@ function kept({ revisions, stored }: Recorded, { name, value, origin, inputs }: 
   const status = stored.statuses.get(name);
   const holder = status ? revisions.current : revisions.all.find((one) => refIn(one, name));
   const choice = { entry: holder?.secrets.get(name), source: holder?.held.get(name) ?? IMPORTED };
-  if (origin === 'kept' || !stored.is(stored.refOf(name), value)) return choice;
   const importedVersion = status?.application === undefined ? status?.version : undefined;
-  return { ...choice, source: { ...choice.source, origin, inputs, importedVersion } };
+  if (origin !== 'kept' && stored.is(stored.refOf(name), value))
+    return { ...choice, source: { ...choice.source, origin, inputs, importedVersion } };
+  return status?.leftOver ? { ...choice, source: { ...choice.source, importedVersion } } : choice;
 }
 
 function replaced({ revisions, stored }: Recorded, { name, value, origin, inputs }: Offer): Choice {

@@ -17,6 +17,8 @@ export type NewRevision = Omit<Draft, 'application' | 'salt' | 'base'>;
 
 /** Starts the names of the files with initdata and launch records, before their digests. */
 export const INITDATA_FILE = 'initdata/';
+/** A chart's objects, as JSON with one line for each of theirs. */
+export const RENDERING_FILE = 'rendering';
 const SUCCESSFUL_KEPT = 10;
 /** A failed revision may have generated a password that is in use. */
 const FAILED_KEPT = 5;

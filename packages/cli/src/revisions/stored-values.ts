@@ -29,9 +29,10 @@ export class StoredValues {
     return [...this.statuses.values()].filter(({ deleted }) => !deleted).map(({ name }) => name);
   }
 
-  /** The values of the names that the application's revisions define. */
+  /** The values of the names that the application defines, or that only its revisions have. */
   get own(): readonly ValueRef[] {
-    const names = new Set(this.#revisions.all.flatMap(({ secrets }) => [...secrets.keys()]));
+    const { all, current, unfinished } = this.#revisions;
+    const names = new Set(all.flatMap((one) => [...one.secrets.keys()].filter((name) => one === current || one === unfinished || !this.statuses.has(name))));
     return [...names].toSorted().flatMap((name) => this.refOf(name) ?? []);
   }
 

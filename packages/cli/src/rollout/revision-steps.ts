@@ -196,6 +196,9 @@ export class RevisionSteps implements ManifestSteps {
     const live = [revision, revisions.current ?? revision, ...revisions.accepted];
     const [active, own] = [this.#activePart(), podsIn(target.part)];
     const old = new Set([...podsIn(active)].filter((digest) => !own.has(digest)));
+    // A hook that its record does not list would get the new values, so it never stays.
+    for (const one of live)
+      for (const digest of podsIn(one.part)) if (!one.pods.has(digest)) old.delete(digest);
     const pods = await remainingPods(
       session.steps,
       live.flatMap((one) => one.namespaces),
@@ -236,7 +239,7 @@ export class RevisionSteps implements ManifestSteps {
         };
       },
     );
-    this.#last = requireApproved(session, updated);
+    this.#last = requireApproved(session, updated, { isLast: true });
   }
 
   #pendingList(): RevisionList {

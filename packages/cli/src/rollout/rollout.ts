@@ -2,7 +2,7 @@
  * The rollout of `witan deploy`, `helm upgrade` and `helm rollback`. It validates first, only adds
  * to the manifest until the new pods run, and then retires the old ones (I16).
  */
-import { clusterId } from '@witan/core';
+import { clusterId, describeError } from '@witan/core';
 import type { Updated } from '../approvals/submit.ts';
 import { writeOutput } from '../files.ts';
 import type { KubeObject } from '../kubernetes/objects.ts';
@@ -90,7 +90,7 @@ export async function rollOut(
     await kubernetes.apply(plan);
   } catch (error) {
     if (!steps.context.signal.aborted)
-      await manifest.fail?.(session, (await kubernetes.isUndone?.()) === true);
+      await restore(session, manifest, kubernetes);
     throw error;
   }
   await manifest.unblock?.(session, plan.apply);
@@ -98,4 +98,13 @@ export async function rollOut(
   for (const hook of kubernetes.hooks ?? []) digests.delete(digestOf(hook));
   if (kubernetes.waits) await waitForPods(steps, { objects: plan.apply, digests });
   return { session, updated, retired: await manifest.retire?.(session, kubernetes.waits) };
+}
+
+/** Its own failure, such as a missing approval, must not hide that of the apply. */
+async function restore(session: Session, manifest: ManifestSteps, kubernetes: ApplySteps): Promise<void> {
+  try {
+    await manifest.fail?.(session, (await kubernetes.isUndone?.()) === true);
+  } catch (error) {
+    session.steps.noteOnce(`Warning: the failed revision stays accepted: ${describeError(error)}`);
+  }
 }

@@ -50,12 +50,13 @@ export function signingOptions({ workspace, keys }: Session): UpdateOptions {
 }
 
 /** @throws CliError CLI_APPROVALS_PENDING */
-export function requireApproved({ steps }: Session, updated: Updated, flags: string = ''): Updated {
+export function requireApproved({ steps }: Session, updated: Updated, { flags = '', isLast = false }: { readonly flags?: string; readonly isLast?: boolean } = {}): Updated {
   if (updated.status === 'set') steps.noteOnce(`Generation ${updated.generation} is active.`);
   if (updated.sharesError !== undefined) throw updated.sharesError;
   if (updated.status !== 'pending') return updated;
   const command = `witan approve --proposal ${updated.proposal ?? ''} --owner-key KEY${flags}`;
-  const message = 'other owners must approve the change; when they have, run this command again';
+  const next = isLast ? 'that completes the rollout' : 'when they have, run this command again';
+ const message = `other owners must approve the change; ${next}`;
   throw new CliError('CLI_APPROVALS_PENDING', message, { fields: { command } });
 }
 

@@ -1,12 +1,16 @@
 /** Stops a change that weakens an application, unless an option names the weakening (I16). */
+import { fieldsOf } from '@witan/core';
 import { ALLOW_UNPROTECTED } from '@witan/kubernetes';
-import { INITDATA_ANNOTATION, type ValidatedManifest } from '@witan/manifest';
+import { heldName, INITDATA_ANNOTATION, type ValidatedManifest } from '@witan/manifest';
 import { withRevisions } from '../applications/merge.ts';
-import { titleOf, type KubeObject } from '../kubernetes/objects.ts';
+import { initdataIn } from '../applications/parts.ts';
+import { isKind, titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import { CliError } from '../errors.ts';
 import type { Documents } from '../protections/documents.ts';
 import { missingIn, reviewOf } from '../protections/review.ts';
 import type { Details } from '../revisions/details.ts';
+import type { Revision } from '../revisions/revision.ts';
+import { INITDATA_FILE } from '../revisions/store.ts';
 import type { Next } from './revision-steps.ts';
 
 /** The options that name a weakening. */
@@ -110,7 +114,7 @@ export function droppedProtections(
   documents: Documents,
 ): readonly Weakening[] {
   const old = missingByWorkload(before, application, documents);
-  return [...missingByWorkload(after, application, documents)].flatMap(([name, missing]) => {
+  const weaker = [...missingByWorkload(after, application, documents)].flatMap(([name, missing]) => {
     // A new workload is compared with the others of its application.
     const peers = old.has(name) ? [name] : application === undefined ? [] : [...old.keys()];
     if (peers.length === 0) return [];
@@ -133,6 +137,11 @@ export function droppedProtections(
       })),
     ].map(({ id, text }) => ({ id, text: `${name}: ${text}` }));
   });
+  // Helm deletes the claim of a workload that a forgotten value has turned off.
+  const removed = [...before.workloads.values()]
+    .filter(({ name, encryptedVolumes }) => old.has(name) && encryptedVolumes.length > 0 && !after.workloads.has(name))
+    .map(({ name }) => ({ id: 'encrypted-volumes', text: `${name} is removed with its encrypted volumes` }));
+  return [...weaker, ...removed];
 }
 
 function missingByWorkload(
@@ -162,6 +171,26 @@ function plainIn(objects: readonly KubeObject[]): readonly string[] {
   return objects.filter(isPlain).map(titleOf);
 }
 
+/** A first record is made from the initdata that Kubernetes has, which the host can withhold. */
+function unknownPods({ part, files }: Details): readonly Weakening[] {
+  return [...part.workloads]
+    .filter(([, one]) => !files.has(INITDATA_FILE + initdataIn(one.referenceValues[0])))
+    .map(([name]) => ({ id: 'initdata', text: `the images, namespace and protections of ${name} are unknown, and may change` }));
+}
+
+/** The keys that were held, and whose Secret now goes to the host without a mark that says so. */
+function releasedSecrets(formers: readonly Revision[], next: Revision, objects: readonly KubeObject[]): readonly Weakening[] {
+  return objects
+    .filter((one) => isKind(one, 'Secret') && !one.metadata.annotations?.['witan.dev/held'])
+    .flatMap((one) => {
+      const { data, stringData } = fieldsOf(one);
+      const keys = Object.keys({ ...fieldsOf(data), ...fieldsOf(stringData) });
+      return keys.map((key) => heldName(one.metadata.namespace, one.metadata.name, key));
+    })
+    .filter((name) => !next.secrets.has(name) && formers.some(({ secrets }) => secrets.has(name)))
+    .map((name) => ({ id: 'hold-secrets', text: `${name} is no longer held` }));
+}
+
 /**
  * The one check of a new revision against the current one.
  *
@@ -182,5 +211,10 @@ export function refuseWeakerRevision(
   // A protection counts from the moment that its revision has succeeded.
   const before = (unfinished ?? revisions.promoted) === undefined ? active : only(current);
   const dropped = droppedProtections(before, only(revision), application, documents);
-  refuseWeakenings([...droppedDecisions(current, revision, plainIn(objects)), ...dropped], options);
+  const formers = revision === current || unfinished === undefined ? [current] : [current, unfinished];
+  refuseWeakenings([
+    ...(revision === current ? [] : unknownPods(current)),
+    ...droppedDecisions(current, revision, plainIn(objects)),
+    ...releasedSecrets(formers, revision, objects),
+    ...dropped], options);
 }

@@ -10,6 +10,12 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { withApplication, withRevisions } from '../../src/applications/merge.ts';
 import { NO_PART, partOf } from '../../src/applications/parts.ts';
 import { stateOf } from '../../src/commands/dashboard/state.ts';
+import { readDocuments } from '../../src/protections/documents.ts';
+import { Revisions, type NewRevision } from '../../src/revisions/store.ts';
+import { StoredValues } from '../../src/revisions/stored-values.ts';
+import { revisionOfPart } from '../../src/rollout/recorded.ts';
+import { refuseWeakerRevision } from '../../src/rollout/weakening.ts';
+import type { Reader } from '../../src/secrets/read.ts';
 import { settledPart } from '../../src/rollout/old-pods.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import type { Said } from '../support/desk.ts';
@@ -429,6 +435,31 @@ describe('a rollout with new reference values', () => {
     expect(entries()).toEqual([2, 2]);
     await retire();
     expect(entries()).toEqual([1, 1]);
+  });
+});
+
+describe('a weaker revision (I16)', () => {
+  const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { namespace: 'shop', name: 'db' }, data: { key: '' } };
+
+  it.each<readonly [string, Partial<NewRevision>, Fields]>([
+    ['initdata', { files: new Map() }, {}],
+    ['hold-secrets', { secrets: new Map([['shop/db/key', undefined]]) }, {}],
+    ['encrypted-volumes', {}, { encryptedVolumes: ['data'] }],
+    ['confidential', { objects: new Map([['db', 'Deployment shop/db']]) }, {}],
+  ])('needs --allow-weaker %s', async (id, recorded, entry) => {
+    await deploy('shop', pod('web') + pod('db'));
+    await edit(({ workloads }) => Object.assign(workloads['db'] ?? {}, entry));
+    const documents = await readDocuments({ manifest: path('shop/manifest.json') });
+    const revisions = new Revisions('shop', { deployment: { manifest: active() } } as Reader);
+    const first = revisionOfPart(revisions, partOf(active(), 'shop'), documents);
+    revisions.begin({ ...first, ...recorded });
+    const workloads = new Map([...first.part.workloads].filter(([name]) => name === 'web'));
+    const revision = revisions.add({ ...first, part: { ...first.part, workloads } });
+    const next = { revisions, revision, documents, stored: new StoredValues(revisions, []), allowed: {} };
+    const objects = [secret, { ...secret, apiVersion: 'apps/v1', kind: 'Deployment' }];
+    const fields: unknown = expect.objectContaining({ option: `--allow-weaker ${id}` });
+    expect(() => refuseWeakerRevision(next, {}, objects)).toThrow(expect.objectContaining({ fields }));
+    expect(() => refuseWeakerRevision(next, { allowWeaker: [id] }, objects)).not.toThrow();
   });
 });
 

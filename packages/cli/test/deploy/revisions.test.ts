@@ -118,6 +118,9 @@ describe('a record', () => {
     expect(next.helm?.shownValues).toEqual({ ...shown, debug: true });
     expect([...next.files.keys()]).toEqual(['rendering']);
     expect(await inputsOf(recorded, next)).toEqual(contents.inputs);
+    revisions.current = next;
+    const withoutSecret = await withHelmRelease(recorded, EMPTY, release, contents);
+    expect([withoutSecret.values, withoutSecret.files.has('values')]).toEqual([next.values, false]);
     const forged = { ...next, helm: { ...release, shownValues: shown } };
     expect(await inputsOf(recorded, forged).catch(codeOf)).toBe('CLI_REVISION_UNREADABLE');
   });
@@ -160,6 +163,15 @@ describe('a held value (I16)', () => {
     const revisions = await installed();
     const chosen = chooseHeld(recordedWith(revisions, status), offers, options);
     expect(await chosen.then((held) => valueIn(revisions, held), codeOf)).toBe(expected);
+  });
+
+  it('stays if it is the only copy from an earlier installation', async () => {
+    const recorded = recordedWith(new Revisions('shop', undefined), { leftOver: true });
+    expect(await chooseHeld(recorded, offer('second'), {}).catch(codeOf)).toBe(CONFLICT);
+    const target = await chooseHeld(recorded, offer('', { origin: 'kept' }), {});
+    expect(restoreHeld(recorded, target, {})).toEqual(target);
+    const later = recordedWith(recorded.revisions, { leftOver: true, version: 2 });
+    expect(() => restoreHeld(later, target, {})).toThrow(expect.objectContaining({ code: CONFLICT }));
   });
 
   it('gives the pods of two failed upgrades different identities', async () => {

@@ -276,7 +276,7 @@ async function wholeManifest(opened: Session, options: Options): Promise<Deploym
       ...previous,
     };
     const sent = await asStep(steps.context, 'set', setManifestFile(steps.context, signing));
-    return requireApproved(session, sent, ` --initdata ${shellWord(out)}`);
+    return requireApproved(session, sent, { flags: ` --initdata ${shellWord(out)}` });
   };
   const require = (session: Session): Promise<void> => requireStored(session, part);
   const change = { application: undefined, pods: namespacesOf(generated), add, require };

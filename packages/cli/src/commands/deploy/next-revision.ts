@@ -49,7 +49,7 @@ export interface Generated {
 const EXPOSE = '--expose-secret=';
 const RUNTIME_CLASS = '--runtime-class=';
 
-/** Adds the options of the current revision: a forgotten flag must not remove a protection (I13). */
+/** Adds the current revision's options: a forgotten flag must not remove a protection (I13). */
 export function withInherited<Options extends RevisionOptions>(
   options: Options,
   current: Revision | undefined,
@@ -160,7 +160,7 @@ export function claimOptions(
   };
 }
 
-/** @param stored values that the input may no longer have @throws CliError CLI_HELD_VALUE_EXPOSED */
+/** @param stored values that the input may lack @throws CliError CLI_HELD_VALUE_EXPOSED */
 export async function refuseCopies(
   { files, held, out }: GenerateResult,
   { exposeSecret, dryRun }: RevisionOptions,

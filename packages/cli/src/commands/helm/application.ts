@@ -1,14 +1,17 @@
 /** The application of a release, from finding its revisions to the report of a rollout. */
+import { dirname } from 'node:path';
 import { CliError } from '../../errors.ts';
+import { objectsIn, type KubeObject } from '../../kubernetes/objects.ts';
 import { checkApplicationName } from '../../manifests/manifest-file.ts';
 import type { Recorded } from '../../revisions/held-values.ts';
 import { Revisions } from '../../revisions/store.ts';
 import { openRecorded } from '../../rollout/recorded.ts';
 import type { RolledOut } from '../../rollout/rollout.ts';
 import type { Reader } from '../../secrets/read.ts';
+import { storeInitdata } from '../../workspace/initdata.ts';
 import { verdictOf, verifyCluster } from '../deploy/verification.ts';
 import { isOn } from './arguments.ts';
-import type { Revision } from './client.ts';
+import type { Helm, Revision } from './client.ts';
 import { describes, migrate, readStored } from './migration.ts';
 import type { ReleaseJob } from './release.ts';
 
@@ -33,6 +36,9 @@ export async function findApplication(
   const other =
     application === name || options.application ? named : await Revisions.of(application, reader);
   const revisions = record !== undefined || isOwn(job, other) ? other : named;
+  // Kubernetes has no object with the initdata of a hook that has finished.
+  if (record !== undefined && deployed !== undefined && session.keep !== undefined)
+    await storeInitdata(dirname(session.keep), await storedObjects(helm, deployed.revision));
   return await openRecorded(session, revisions, async (first, recorded) => {
     if (record?.application !== revisions.application) return first;
     // The options of any record only add protections. Its values must be the current ones.
@@ -44,6 +50,15 @@ export async function findApplication(
     };
     return await migrate(session, recorded, first, known);
   });
+}
+
+/** The objects and hooks of a revision in Helm's storage. */
+export async function storedObjects(helm: Helm, revision: number): Promise<readonly KubeObject[]> {
+  const texts = ['manifest', 'hooks'].map(async (name) => ({
+    name,
+    text: await helm.output(['get', name, helm.release, `--revision=${revision}`]),
+  }));
+  return objectsIn(await Promise.all(texts), helm.namespace);
 }
 
 /** Release names are unique only in a namespace. @throws CliError CLI_APPLICATION_CLASH */

@@ -9,6 +9,7 @@ import { PrivateFiles } from './private-files.ts';
 export interface Revision {
   readonly revision: number;
   readonly status: string;
+  readonly description?: string;
 }
 
 /** The result of a run. */

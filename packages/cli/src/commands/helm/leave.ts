@@ -46,7 +46,7 @@ export async function helmLeave(context: CommandContext, invocation: Invocation)
       const rendering = await renderingOf(revisions, revisions.current);
       if (!isOwn(job, revisions) || !revisions.current || !rendering || revisions.unfinished) {
         const message =
-          'the release has no finished revision of this version; run witan helm upgrade or rollback first';
+          'the release has no finished revision; run witan helm upgrade or rollback first';
         throw new CliError('CLI_USAGE', message, {
           fields: { release: helm.release, namespace: helm.namespace },
         });

@@ -3,8 +3,8 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { isObject } from '@witan/core';
-import { readSources, secretKeysIn, withoutHeld, type DeploymentFile } from '@witan/kubernetes';
-import type { KubeObject } from '../../kubernetes/objects.ts';
+import { readSources, secretKeysIn, withoutHeld, type DeploymentFile, type SecretKey } from '@witan/kubernetes';
+import { objectsIn, type KubeObject } from '../../kubernetes/objects.ts';
 import { selectSecrets } from '../../kubernetes/selection.ts';
 import { Problems } from '../../problems.ts';
 import { chooseHeld, isNamed, type Offer, type Recorded } from '../../revisions/held-values.ts';
@@ -24,9 +24,9 @@ import { digestOfInput, type Start } from './progress.ts';
 import { inputsOf, madeFrom, renderingOf, valuesRef, withHelmRelease } from './record.ts';
 import type { Inputs, RecordedRendering } from './record.ts';
 import type { ReleaseJob } from './release.ts';
-import { previewChart, renderChart, type ChartSource } from './render/index.ts';
+import { previewChart, renderChart, type ChartSource, type HeldOrigin } from './render/index.ts';
 import { chooseSettings, type Settings } from './settings.ts';
-import { flagsWithValues, reusesValues, valuesToStore, type Previous } from './values.ts';
+import { flagsWithValues, jsonForHelm, reusesValues, valuesToStore, type Previous } from './values.ts';
 
 /** A revision that is ready for approval. */
 export interface Prepared extends Generated {
@@ -87,7 +87,7 @@ async function previousOf(job: ReleaseJob, recorded: Recorded): Promise<Previous
   });
   // The other signers did not see the defaults, so one owner could have chosen them.
   const defaults =
-    job.session.active?.manifest.updateThreshold === 1 ? (inputs?.defaults ?? {}) : {};
+    hasSeveralSigners(job) ? {} : (inputs?.defaults ?? {});
   return {
     hasValues,
     inputs: inputs || !hasValues ? { config: inputs?.config ?? {}, defaults } : undefined,
@@ -102,18 +102,14 @@ async function previousOf(job: ReleaseJob, recorded: Recorded): Promise<Previous
 async function resume(request: Request): Promise<Prepared | undefined> {
   const { job, start, revisions, settings } = request;
   const last = start.history.at(-1);
-  const candidates = [revisions.proposed, revisions.all[0]].filter(
-    (one) =>
-      one?.helm !== undefined &&
-      isDeepStrictEqual(one.options, recordedOptions(settings)) &&
-      (one.helm.revision > (last?.revision ?? 0) ||
-        one.digest === start.unfinished?.record ||
-        one === revisions.promoted),
-  );
-  // The chart and the values do not show what these change.
-  const hasOtherInput =
-    job.given.flags.some(({ name }) => name === '--post-renderer') || job.options.trustLookup;
-  if (candidates.length === 0 || hasOtherInput === true) return undefined;
+  // The chart and the values do not show what these change, and that may be the fix for a crash.
+  const hasOtherInput = job.options.trustLookup === true || job.given.flags.some(({ name }) => name === '--post-renderer');
+  const candidates = [revisions.proposed, revisions.all[0]].filter((one) => {
+    if (!one?.helm || !isDeepStrictEqual(one.options, recordedOptions(settings))) return false;
+    if (one.helm.revision > (last?.revision ?? 0)) return !hasOtherInput || hasSeveralSigners(job);
+    return !hasOtherInput && (one.digest === start.unfinished?.record || one === revisions.promoted);
+  });
+  if (candidates.length === 0) return undefined;
   const preview = await previewChart(job, request.source, request.stored.names);
   const inputs = await inputsIn(request, preview);
   const same = await madeFrom(request, inputs, candidates);
@@ -125,6 +121,7 @@ async function resume(request: Request): Promise<Prepared | undefined> {
     complete: (draft, objects) => complete(request, draft, objects, { inputs, rendering }),
   });
   if (made.next.revision !== same) return undefined;
+  job.session.steps.noteOnce('Continuing with the objects that this command rendered earlier.');
   return {
     ...made,
     rendering,
@@ -135,7 +132,7 @@ async function resume(request: Request): Promise<Prepared | undefined> {
 }
 
 async function renderAnew(request: Request): Promise<Prepared> {
-  const { job, revisions, settings, previous } = request;
+  const { job, settings } = request;
   const { namespace } = job.helm;
   const rendered = await render(request);
   const inputs = await inputsIn(request, rendered);
@@ -148,23 +145,7 @@ async function renderAnew(request: Request): Promise<Prepared> {
   const made = await generateRevision(job.session, request, settings, {
     generate: (more) => generatePods(request, rendered, more),
     chooseHeld: (keys) => {
-      offers = keys.map((key) => {
-        const { origin = 'kept', inputs: paths = [] } =
-          (isImportable(key) && rendered.held.get(key.name)) || {};
-        const lost = revisions.current?.held
-          .get(key.name)
-          ?.inputs.filter((path) => !hasPath(inputs.config, path));
-        const doubt = lost?.length ? `the values no longer set ${lost.join(', ')}` : undefined;
-        const isReused =
-          reusesValues(job.given) &&
-          paths.every((path) =>
-            isDeepStrictEqual(
-              valueAt(inputs.config, path),
-              valueAt(previous?.inputs?.config, path),
-            ),
-          );
-        return { ...key, origin, inputs: paths, doubt, isReused };
-      });
+      offers = keys.map((key) => offerOf(request, key, rendered.held.get(key.name), inputs));
       return chooseHeld(request, offers, settings);
     },
     complete: (draft, objects) =>
@@ -178,6 +159,19 @@ async function renderAnew(request: Request): Promise<Prepared> {
   return { ...made, rendering, inputs, definitions: rendered.definitions, notes };
 }
 
+function offerOf({ job, revisions, previous }: Request, key: SecretKey, found: HeldOrigin | undefined, { config }: Inputs): Offer {
+  const { origin = 'kept', inputs = [] } = (isImportable(key) && found) || {};
+  const isSame = (path: string): boolean =>
+    isDeepStrictEqual(valueAt(config, path), valueAt(previous?.inputs?.config, path));
+  const offer = { ...key, origin, inputs, isReused: reusesValues(job.given) && inputs.every(isSame) };
+  const before = revisions.current?.held.get(key.name)?.inputs ?? [];
+  const lost = before.filter((path) => !hasPath(config, path)).join(', ');
+  if (lost !== '') return { ...offer, doubt: `the values no longer set ${lost}` };
+  // One owner could have recorded another password than the one that the pods got.
+  const isUnseen = offer.isReused && origin === 'supplied' && hasSeveralSigners(job);
+  return isUnseen ? { ...offer, doubt: 'the reused values yield another one' } : offer;
+}
+
 async function render(request: Request): ReturnType<typeof renderChart> {
   const { job, start, revisions, stored, settings, source, previous } = request;
   const { current } = revisions;
@@ -189,7 +183,7 @@ async function render(request: Request): ReturnType<typeof renderChart> {
     source,
     revision: (last?.revision ?? 0) + 1,
     isUpgrade,
-    previous: before && [...before.files, ...before.kept],
+    previous: before && trustedPart(job, [...before.files, ...before.kept]),
     stored: own,
     otherHeld: stored.names.filter((name) => !own.has(name)),
     readStored: async (names) => {
@@ -213,6 +207,20 @@ async function render(request: Request): ReturnType<typeof renderChart> {
     previousInputs: new Map([...(current?.held ?? [])].map(([name, { inputs }]) => [name, inputs])),
     previousConfig: previous?.inputs?.config,
   });
+}
+
+/** One owner of several could have recorded other pods than those that the others approved. */
+function trustedPart(job: ReleaseJob, files: readonly DeploymentFile[]): readonly DeploymentFile[] {
+  if (!hasSeveralSigners(job)) return files;
+  return files.map((file) => {
+    const texts = objectsIn([file], job.helm.namespace).map(jsonForHelm);
+    const others = texts.filter((text) => !text.includes('"containers":'));
+    return others.length === texts.length ? file : { ...file, text: others.join('---\n') };
+  });
+}
+
+function hasSeveralSigners({ session }: ReleaseJob): boolean {
+  return (session.active?.manifest.updateThreshold ?? 1) > 1;
 }
 
 async function inputsIn(
@@ -258,8 +266,7 @@ function complete(
   return withHelmRelease(
     request,
     withoutEarlyHooks(draft, objects),
-    { release, namespace, revision },
-    contents,
+    { release, namespace, revision }, { ...contents, releasesHeld: request.settings.holdSecrets === false },
   );
 }
 

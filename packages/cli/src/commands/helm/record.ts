@@ -7,7 +7,7 @@ import { CliError } from '../../errors.ts';
 import { readJson } from '../../revisions/details.ts';
 import type { Recorded } from '../../revisions/held-values.ts';
 import type { Revision } from '../../revisions/revision.ts';
-import type { NewRevision, Revisions } from '../../revisions/store.ts';
+import { RENDERING_FILE, type NewRevision, type Revisions } from '../../revisions/store.ts';
 import type { ValueRef } from '../../secrets/read.ts';
 import type { ChartValues } from './values.ts';
 
@@ -33,7 +33,6 @@ export interface RecordedRendering {
 /** Names the application in Helm's storage. The application's record has to confirm it. */
 export const APPLICATION_ANNOTATION = 'witan.dev/application';
 const VALUES_FILE = 'values';
-const RENDERING_FILE = 'rendering';
 const HIDDEN = '<hidden>';
 const VALUES_BYTES_MAX = 32 * 1024 * 1024;
 const ANY = Number.MAX_SAFE_INTEGER;
@@ -89,16 +88,19 @@ export async function withHelmRelease(
   {
     inputs,
     rendering,
-    secrets = [],
+    secrets = [], releasesHeld = false,
   }: {
     readonly inputs: Inputs | undefined;
     readonly rendering?: RecordedRendering;
     readonly secrets?: readonly Uint8Array[];
+readonly releasesHeld?: boolean;
   },
 ): Promise<NewRevision> {
   const { revisions } = recorded;
   const { application, current, unfinished, proposed } = revisions;
-  const isHeld = draft.secrets.size > 0 || draft.options.includes('--hold-secrets');
+  // Reused values can have the password of a Secret that is no longer rendered.
+ const wereHeld = current?.values !== undefined && !releasesHeld;
+ const isHeld = wereHeld || draft.secrets.size > 0 || draft.options.includes('--hold-secrets');
   const files = new Map<string, Uint8Array>();
   if (rendering !== undefined) files.set(RENDERING_FILE, packRendering(rendering));
   if (inputs !== undefined && !isHeld) files.set(VALUES_FILE, jsonOf(inputs));

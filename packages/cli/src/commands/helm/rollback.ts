@@ -6,7 +6,7 @@ import { openHistory } from '../../applications/history.ts';
 import { partAt } from '../../approvals/application-update.ts';
 import type { CommandContext } from '../../context.ts';
 import { CliError, wrongOption } from '../../errors.ts';
-import { initdataOf, objectsIn, podOf, type KubeObject } from '../../kubernetes/objects.ts';
+import { initdataOf, podOf, type KubeObject } from '../../kubernetes/objects.ts';
 import type { Recorded } from '../../revisions/held-values.ts';
 import type { NewRevision } from '../../revisions/store.ts';
 import { digestOf, podsIn } from '../../rollout/old-pods.ts';
@@ -16,7 +16,7 @@ import { RevisionSteps } from '../../rollout/revision-steps.ts';
 import { restoreRevision } from '../../rollout/rollback.ts';
 import { rollOut } from '../../rollout/rollout.ts';
 import { withReader } from '../../rollout/session.ts';
-import { findApplication, report, requireOwn, waits } from './application.ts';
+import { findApplication, report, requireOwn, storedObjects, waits } from './application.ts';
 import { wordsOf } from './arguments.ts';
 import { checkFlags } from './install.ts';
 import { describes, migrate, readStored } from './migration.ts';
@@ -47,7 +47,7 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
       const chosen = await chooseTarget(job, recorded, begun, command);
       const { record, objects } = chosen;
       const revision = (begun.history.at(-1)?.revision ?? 0) + 1;
-      const copy = { ...record, helm: record.helm && { ...record.helm, revision } };
+      const copy = { ...record, helm: record.helm && { ...record.helm, revision, target: chosen.number } };
       return {
         start: begun,
         target: chosen,
@@ -99,9 +99,10 @@ async function chooseTarget(
 ): Promise<Target> {
   const { release, namespace } = job.helm;
   const { revisions } = recorded;
-  const wanted = String(
-    (unfinished?.command === command && unfinished.target) || (job.given.operands[1] ?? 0),
-  );
+  // A repeated command continues its rollback, also on another machine, unless Helm has failed.
+  const begun = history.at(-1)?.status === 'failed' ? undefined : revisions.unfinished?.helm?.target;
+  const named = command === 'rollback 0' ? begun : job.given.operands[1];
+  const wanted = String((unfinished?.command === command ? unfinished.target : named) ?? 0);
   const usable = history.filter(({ status }) =>
     ['superseded', 'deployed', 'uninstalled'].includes(status),
   );
@@ -147,11 +148,7 @@ async function targetAt(
 ): Promise<Target | undefined> {
   const { helm, session } = job;
   const { revisions } = recorded;
-  const texts = ['manifest', 'hooks'].map(async (name) => ({
-    name,
-    text: await helm.output(['get', name, helm.release, `--revision=${number}`]),
-  }));
-  const objects = objectsIn(await Promise.all(texts), helm.namespace);
+  const objects = await storedObjects(helm, number);
   const numberOf = (one: NewRevision): number => one.helm?.revision ?? Infinity;
   const earlier = revisions.all.filter((one) => numberOf(one) <= number);
   const [latest] = earlier.toSorted((one, other) => numberOf(other) - numberOf(one));

@@ -7,6 +7,7 @@ import { removeApplication } from '../../approvals/application-update.ts';
 import type { CommandContext } from '../../context.ts';
 import { requireApproved, signingOptions, withReader } from '../../rollout/session.ts';
 import { CliError } from '../../errors.ts';
+import type { Recorded } from '../../revisions/held-values.ts';
 import { writeOutput } from '../../files.ts';
 import { isOn, wordsOf } from './arguments.ts';
 import { checkFlags } from './install.ts';
@@ -33,23 +34,25 @@ export async function helmUninstall(
     const history = await helm.history();
     const last = history.at(-1);
     const unfinished = await readFile(path, 'utf8').catch(() => undefined);
+    let keepsHistory = isOn(given, '--keep-history');
     const application = await withReader(session, async (reader) => {
       const named = job.options.application ?? unfinished;
       const options = { ...job.options, ...(named !== undefined && { application: named }) };
-      const { revisions } = await findApplication({ ...job, options }, reader, history);
+      const recorded = await findApplication({ ...job, options }, reader, history);
+ const { revisions } = recorded;
+ keepsHistory ||= isOwn(job, revisions) && hasOnlyCopy(job, recorded);
       if (named !== undefined) requireOwn(job, revisions);
       if (named !== undefined || isOwn(job, revisions)) return revisions.application;
       if (revisions.current !== undefined && revisions.current.helm === undefined) {
         session.steps.noteOnce(
           `Warning: the application ${revisions.application} stays in the manifest, because no ` +
-            'record says that it is this release. To remove it, run this command with --application.',
+            'record says that it is this release. To remove it, pass --application.',
         );
       }
       return undefined;
     });
     if (last === undefined && application === undefined && !isOn(given, '--ignore-not-found'))
       throw notFound(job);
-    const keepsHistory = isOn(given, '--keep-history');
     // Another application's rules can prevent the removal, which must not fail after Helm's part.
     if (session.active !== undefined && application !== undefined)
       withRevisions(session.active.manifest, application, { part: NO_PART, list: undefined });
@@ -59,6 +62,20 @@ export async function helmUninstall(
     await removeRelease(job, application, keepsHistory);
     if (!isDryRun) await rm(path, { force: true });
   });
+}
+
+/** Only current values outlast an application, but a claim may need those of a failed upgrade. */
+function hasOnlyCopy({ session }: ReleaseJob, { revisions, stored }: Recorded): boolean {
+  const { application, unfinished } = revisions;
+  const names = [...(unfinished?.held ?? [])]
+    .filter(([name, { origin }]) => origin === 'generated' && !stored.statuses.has(name))
+    .map(([name]) => name);
+  if (names.length === 0) return false;
+  session.steps.noteOnce(
+    `The revisions stay for a reinstallation, because only they have ${names.join(', ')}. ` +
+      `To delete them, run witan application remove ${application}.`,
+  );
+  return true;
 }
 
 /** Takes the application out of the manifest, and prints the result. */

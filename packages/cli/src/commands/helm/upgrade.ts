@@ -1,4 +1,6 @@
 /** `witan helm install` and `witan helm upgrade`. */
+import { clash } from '../../applications/clashes.ts';
+import { partOf } from '../../applications/parts.ts';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { objectsIn, titleOf } from '../../kubernetes/objects.ts';
@@ -11,6 +13,7 @@ import { withReader } from '../../rollout/session.ts';
 import { needsPrivileges } from '../deploy/next-revision.ts';
 import { findApplication, report, requireOwn, waits } from './application.ts';
 import { isOn } from './arguments.ts';
+import type { Revision } from './client.ts';
 import { withPlaceholders } from './held.ts';
 import { checkFlags, prepareInstall } from './install.ts';
 import { prepare, type Prepared } from './prepare.ts';
@@ -19,6 +22,7 @@ import { APPLICATION_ANNOTATION } from './record.ts';
 import { isHook, withRelease, type Invocation, type ReleaseJob } from './release.ts';
 
 const OPERANDS = { counts: [2], expected: 'RELEASE and CHART' };
+const TAKE_OVER = 'pass another --application, or --adopt with all values and protective options';
 
 /** @throws CliError, ClientError, and those of `generate` */
 export async function helmUpgrade(context: CommandContext, invocation: Invocation): Promise<void> {
@@ -34,12 +38,13 @@ export async function helmUpgrade(context: CommandContext, invocation: Invocatio
       const last = begun.history.at(-1);
       const exists = last !== undefined && last.status !== 'uninstalled';
       checkVerb(job, invocation.verb, exists, begun.isApplied);
-      const { unfinished, current } = revisions;
-      // Helm builds on a revision that it has deployed, even if its pods have not become ready.
-      if (last?.status === 'deployed' && last.revision >= (unfinished?.helm?.revision ?? Infinity))
-        revisions.promote();
-      // The record decides whether there are values to reuse, because the host can hide a release.
-      const isFirst = invocation.verb === 'install' || (!exists && current === undefined);
+      const { unfinished, current, application } = revisions;
+      if (current !== undefined && current.helm === undefined && job.options.adopt !== true)
+        throw clash('pods that no record assigns to this release', application, TAKE_OVER);
+      if (isDeployed(unfinished?.helm?.revision, last)) revisions.promote();
+      // The manifest decides whether there are values to reuse: the host can hide a release.
+      const runs = reader && partOf(reader.deployment.manifest, application).workloads.size > 0;
+      const isFirst = invocation.verb === 'install' || (!exists && runs !== true);
       return { start: begun, prepared: await prepare(job, recorded, begun, isFirst) };
     });
     const { next, generated } = prepared;
@@ -53,6 +58,13 @@ export async function helmUpgrade(context: CommandContext, invocation: Invocatio
     const manifest = generated.workloads.length > 0 ? generated.manifest : undefined;
     await report(job, done, { application, revision: progress.base + 1, manifest });
   });
+}
+
+/** Helm builds on a revision that it has deployed, even if its pods have not become ready. */
+function isDeployed(number: number | undefined, last: Revision | undefined): boolean {
+  if (number === undefined || last?.status !== 'deployed') return false;
+  const isRetry = last.revision > number && last.description?.startsWith('Rollback to ') !== true;
+  return last.revision === number || isRetry;
 }
 
 /** Helm would refuse these only after the manifest has changed. */
