@@ -34,7 +34,6 @@ export const SLOW: readonly string[] = [
   'packages/cli/test/**/{kubernetes,pages,process-ends,recover,signers,softhsm}.test.ts',
   'packages/cli/test/generate/generate.test.ts',
   'packages/cli/test/deploy/helm-values.test.ts',
-  'packages/cli/test/helm/render.test.ts',
   'packages/cli/test/gpu/values.test.ts',
   'packages/cli/test/deploy/applications.test.ts',
   'packages/cli/test/{evidence/evidence-vectors,owners/volume-image}.test.ts',

@@ -299,7 +299,8 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
   it('builds on no revision that Helm has undone, and continues a rollback elsewhere', async () => {
     const approve = async (line: string, machine: string): Promise<void> => {
       const said = host.helm(line, { WITAN_CONFIG_HOME: host.path(machine) });
-      const [, id = ''] = /--proposal (\w+)/.exec((await fails(said, 'CLI_APPROVALS_PENDING')).stderr) ?? [];
+      const [, id = ''] =
+        /--proposal (\w+)/.exec((await fails(said, 'CLI_APPROVALS_PENDING')).stderr) ?? [];
       await succeeds(ask('approve', '--proposal', id, '--key', host.path('keys/bob.key.pem')));
     };
     const failing = 'upgrade blog --atomic --set failing=1';

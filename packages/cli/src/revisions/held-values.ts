@@ -4,7 +4,7 @@
  */
 import { clash } from '../applications/clashes.ts';
 import { CliError } from '../errors.ts';
-import type { ValueRef } from '../secrets/read.ts';
+import type { ValueRef } from '../approvals/read-values.ts';
 import type { HeldSource } from './details.ts';
 import type { Draft } from './revision.ts';
 import type { Revisions } from './store.ts';
@@ -96,7 +96,8 @@ export function restoreHeld(
     if (entry === undefined) {
       const imported = revisions.all.flatMap(({ held }) => held.get(name)?.importedVersion ?? []);
       const isOverwritten = status?.leftOver === true && status.version !== source.importedVersion;
-const isLost = isOverwritten || imported.some((version) => version > (source.importedVersion ?? Infinity));
+      const isLost =
+        isOverwritten || imported.some((version) => version > (source.importedVersion ?? Infinity));
       return isLost
         ? { conflict: 'the value of that revision is no longer stored' }
         : { entry, source };

@@ -6,7 +6,7 @@ import { overlapOf } from '../applications/overlap.ts';
 import { contentsOf, partOf } from '../applications/parts.ts';
 import type { Plan } from '../applications/plan.ts';
 import { CliError } from '../errors.ts';
-import type { Reader } from '../secrets/read.ts';
+import type { Reader } from '../approvals/read-values.ts';
 import { describeRevision, describeValues, printable } from './describe.ts';
 import type { Revision } from './revision.ts';
 import { RENDERING_FILE, Revisions } from './store.ts';
@@ -42,7 +42,8 @@ export async function withRecords(reader: Reader, plan: Plan): Promise<Plan> {
         ...describeRevision(before.current, revision, plan.manifest),
         ...describeValues(before.current, revision),
       );
-    for (const revision of added) advice.push(...(await describeRendering(after, before.current, revision)));
+    for (const revision of added)
+      advice.push(...(await describeRendering(after, before.current, revision)));
     const earlier = [before.current ?? [], before.accepted].flat();
     for (const entry of await after.initdata([...earlier, ...shown])) documents.set(...entry);
   }
@@ -50,17 +51,26 @@ export async function withRecords(reader: Reader, plan: Plan): Promise<Plan> {
 }
 
 /** Later upgrades take the answers to `lookup`, and the objects that Helm keeps, from it. */
-async function describeRendering(store: Revisions, before: Revision | undefined, after: Revision): Promise<readonly string[]> {
+async function describeRendering(
+  store: Revisions,
+  before: Revision | undefined,
+  after: Revision,
+): Promise<readonly string[]> {
   const linesOf = async (revision: Revision | undefined): Promise<readonly string[]> => {
     const files = await store.files(revision === undefined ? [] : [revision], RENDERING_FILE);
-    return Buffer.from(files.get(RENDERING_FILE) ?? []).toString().split('\n');
+    return Buffer.from(files.get(RENDERING_FILE) ?? [])
+      .toString()
+      .split('\n');
   };
   const [old, lines] = [await linesOf(before), await linesOf(after)];
   if (!after.files.has(RENDERING_FILE) || isDeepStrictEqual(old, lines)) return [];
   if (store.reader?.context.printer.isVerbose !== true)
     return ['The recorded objects change, and later upgrades build on them; see --verbose.'];
   const known = new Set(old);
-  return ['Recorded objects:', ...lines.map((one) => (known.has(one) ? ' ' : '+') + printable(one))];
+  return [
+    'Recorded objects:',
+    ...lines.map((one) => (known.has(one) ? ' ' : '+') + printable(one)),
+  ];
 }
 
 /** A rollback signs the entries of a record, so signers must have seen them in a manifest. */

@@ -96,7 +96,11 @@ export function unpack(digests: readonly Sha256Hex[], chunks: Chunks): Uint8Arra
 /** Whether two revisions differ only in their position in the history. */
 export function hasSameContent(one: Draft, other: Draft): boolean {
   const [left, right] = [one, other].map(({ secrets, values, helm, files, ...rest }) => {
-    const position = { salt: '', base: undefined, helm: helm && { ...helm, revision: 0, target: 0 } };
+    const position = {
+      salt: '',
+      base: undefined,
+      helm: helm && { ...helm, revision: 0, target: 0 },
+    };
     const details = detailsJson({ ...rest, ...position, files: new Map() }, []);
     return [JSON.stringify(details, inKeyOrder), secrets, values, files];
   });

@@ -8,7 +8,7 @@ import { contentsOf, type RevisionList } from '../applications/parts.ts';
 import { CliError } from '../errors.ts';
 import { parseStored } from '../manifests/manifest-file.ts';
 import { documentsOf, type Documents } from '../protections/documents.ts';
-import { fetchDocuments, type Reader } from '../secrets/read.ts';
+import { fetchDocuments, type Reader } from '../approvals/read-values.ts';
 import { hasSameContent, openRevision, packFiles, sealRevision, unpack } from './revision.ts';
 import type { Chunks, Draft, Revision } from './revision.ts';
 

@@ -2,7 +2,7 @@
 import type { SecretStatus } from '@witan/client';
 import { bytesEqual } from '@witan/core';
 import { CliError } from '../errors.ts';
-import { compareValues, readValues, type ValueRef } from '../secrets/read.ts';
+import { compareValues, readValues, type ValueRef } from '../approvals/read-values.ts';
 import type { Revisions } from './store.ts';
 
 /** A guess of a stored value. */
@@ -32,7 +32,13 @@ export class StoredValues {
   /** The values of the names that the application defines, or that only its revisions have. */
   get own(): readonly ValueRef[] {
     const { all, current, unfinished } = this.#revisions;
-    const names = new Set(all.flatMap((one) => [...one.secrets.keys()].filter((name) => one === current || one === unfinished || !this.statuses.has(name))));
+    const names = new Set(
+      all.flatMap((one) =>
+        [...one.secrets.keys()].filter(
+          (name) => one === current || one === unfinished || !this.statuses.has(name),
+        ),
+      ),
+    );
     return [...names].toSorted().flatMap((name) => this.refOf(name) ?? []);
   }
 

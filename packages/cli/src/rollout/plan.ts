@@ -28,6 +28,7 @@ export async function planChanges(
   steps: Steps,
   objects: readonly KubeObject[],
   mayRecreate: boolean,
+  { isForHelm = false }: { readonly isForHelm?: boolean | undefined } = {},
 ): Promise<Plan> {
   const wanted = objects.filter((object) => {
     const hook = unusedHook(object);
@@ -39,7 +40,7 @@ export async function planChanges(
   const actions = new Map<KubeObject, Action>();
   for (const live of await steps.live(named)) {
     const object = named.find((one) => titleOf(one) === titleOf(live));
-    if (object !== undefined) actions.set(object, await actionFor(steps, object, live));
+    if (object !== undefined) actions.set(object, await actionFor(steps, object, live, isForHelm));
   }
   const recreate = wanted.filter((object) => actions.get(object) === 'recreate');
   if (recreate.length > 0 && !mayRecreate) {
@@ -55,7 +56,12 @@ function unusedHook({ metadata }: KubeObject): string | undefined {
   return typeof hook !== 'string' || /install|upgrade/.test(hook) ? undefined : hook;
 }
 
-async function actionFor(steps: Steps, object: KubeObject, live: KubeObject): Promise<Action> {
+async function actionFor(
+  steps: Steps,
+  object: KubeObject,
+  live: KubeObject,
+  isForHelm: boolean,
+): Promise<Action> {
   const { state } = progressOf(live);
   if (state === 'failed') return 'recreate';
   const [before, after] = [initdataOf(live), initdataOf(object)];
@@ -66,7 +72,8 @@ async function actionFor(steps: Steps, object: KubeObject, live: KubeObject): Pr
   }
   // Running a Job again just because the Coordinators have changed could repeat a migration.
   const isSameWork = isDeepStrictEqual(applicationOf(before?.spec), applicationOf(after?.spec));
-  if (state !== 'completed' || !isSameWork) return 'recreate';
+  // Helm cannot skip an object.
+  if (isForHelm || state !== 'completed' || !isSameWork) return 'recreate';
   steps.noteOnce(
     `Skipping ${titleOf(object)}: it has completed, and its containers are unchanged.`,
   );

@@ -84,7 +84,7 @@ export async function previewOnServer(
     return false;
   };
   try {
-    const { apply, recreate } = await planChanges(steps, objects, mayRecreate);
+    const { apply, recreate } = await planChanges(steps, objects, mayRecreate, mode);
     // For Helm, the dry run itself reports them, also to a user who may not read namespaces.
     const namespaces = [...new Set(mode.isForHelm === true ? [] : created)].map((name) => ({
       apiVersion: 'v1',

@@ -15,7 +15,7 @@ import { describeRevision } from '../revisions/describe.ts';
 import { restoreHeld, type HeldOptions, type Recorded } from '../revisions/held-values.ts';
 import { Revisions, type NewRevision } from '../revisions/store.ts';
 import { StoredValues } from '../revisions/stored-values.ts';
-import type { Reader } from '../secrets/read.ts';
+import type { Reader } from '../approvals/read-values.ts';
 import { podsIn, settledPart } from './old-pods.ts';
 import { revisionOfPart } from './recorded.ts';
 import { planRevision, requireValues, type Next } from './revision-steps.ts';

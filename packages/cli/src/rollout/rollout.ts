@@ -89,8 +89,7 @@ export async function rollOut(
     await switchToRecreate(steps, plan.apply);
     await kubernetes.apply(plan);
   } catch (error) {
-    if (!steps.context.signal.aborted)
-      await restore(session, manifest, kubernetes);
+    if (!steps.context.signal.aborted) await restore(session, manifest, kubernetes);
     throw error;
   }
   await manifest.unblock?.(session, plan.apply);
@@ -101,7 +100,11 @@ export async function rollOut(
 }
 
 /** Its own failure, such as a missing approval, must not hide that of the apply. */
-async function restore(session: Session, manifest: ManifestSteps, kubernetes: ApplySteps): Promise<void> {
+async function restore(
+  session: Session,
+  manifest: ManifestSteps,
+  kubernetes: ApplySteps,
+): Promise<void> {
   try {
     await manifest.fail?.(session, (await kubernetes.isUndone?.()) === true);
   } catch (error) {

@@ -5,7 +5,7 @@ import type { Updated, UpdateOptions } from '../approvals/submit.ts';
 import { CliError } from '../errors.ts';
 import type { Steps } from '../kubernetes/steps.ts';
 import { openSigners } from '../owner-keys/signer.ts';
-import type { Reader } from '../secrets/read.ts';
+import type { Reader } from '../approvals/read-values.ts';
 import { trusted } from '../trust/trust.ts';
 import type { Workspace } from '../workspace/workspace.ts';
 import type { KubernetesVersion } from './version.ts';
@@ -50,13 +50,17 @@ export function signingOptions({ workspace, keys }: Session): UpdateOptions {
 }
 
 /** @throws CliError CLI_APPROVALS_PENDING */
-export function requireApproved({ steps }: Session, updated: Updated, { flags = '', isLast = false }: { readonly flags?: string; readonly isLast?: boolean } = {}): Updated {
+export function requireApproved(
+  { steps }: Session,
+  updated: Updated,
+  { flags = '', isLast = false }: { readonly flags?: string; readonly isLast?: boolean } = {},
+): Updated {
   if (updated.status === 'set') steps.noteOnce(`Generation ${updated.generation} is active.`);
   if (updated.sharesError !== undefined) throw updated.sharesError;
   if (updated.status !== 'pending') return updated;
   const command = `witan approve --proposal ${updated.proposal ?? ''} --owner-key KEY${flags}`;
   const next = isLast ? 'that completes the rollout' : 'when they have, run this command again';
- const message = `other owners must approve the change; ${next}`;
+  const message = `other owners must approve the change; ${next}`;
   throw new CliError('CLI_APPROVALS_PENDING', message, { fields: { command } });
 }
 

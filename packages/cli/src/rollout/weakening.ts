@@ -114,33 +114,41 @@ export function droppedProtections(
   documents: Documents,
 ): readonly Weakening[] {
   const old = missingByWorkload(before, application, documents);
-  const weaker = [...missingByWorkload(after, application, documents)].flatMap(([name, missing]) => {
-    // A new workload is compared with the others of its application.
-    const peers = old.has(name) ? [name] : application === undefined ? [] : [...old.keys()];
-    if (peers.length === 0) return [];
-    const known = new Set(peers.flatMap((peer) => old.get(peer) ?? []).map(({ id }) => id));
-    // Without a known, current policy, the old pods had none of the protections that it enforces.
-    const wasOpen = known.has('initdata') || known.has('policy');
-    const isNew = ({ id }: Weakening): boolean =>
-      !known.has(id) && !NOT_COMPARED.has(id) && (!wasOpen || id === 'binding');
-    const isUnmeshed =
-      before.mesh?.workloads.has(name) === true && !after.mesh?.workloads.has(name);
-    const volumes = (before.workloads.get(name)?.encryptedVolumes ?? []).filter(
-      (one) => !after.workloads.get(name)?.encryptedVolumes.includes(one),
-    );
-    return [
-      ...missing.filter(isNew),
-      ...(isUnmeshed ? [{ id: 'mesh', text: 'leaves the mesh' }] : []),
-      ...volumes.map((one) => ({
-        id: 'encrypted-volumes',
-        text: `loses the encrypted volume ${one}`,
-      })),
-    ].map(({ id, text }) => ({ id, text: `${name}: ${text}` }));
-  });
+  const weaker = [...missingByWorkload(after, application, documents)].flatMap(
+    ([name, missing]) => {
+      // A new workload is compared with the others of its application.
+      const peers = old.has(name) ? [name] : application === undefined ? [] : [...old.keys()];
+      if (peers.length === 0) return [];
+      const known = new Set(peers.flatMap((peer) => old.get(peer) ?? []).map(({ id }) => id));
+      // Without a known, current policy, the old pods had none of the protections that it enforces.
+      const wasOpen = known.has('initdata') || known.has('policy');
+      const isNew = ({ id }: Weakening): boolean =>
+        !known.has(id) && !NOT_COMPARED.has(id) && (!wasOpen || id === 'binding');
+      const isUnmeshed =
+        before.mesh?.workloads.has(name) === true && !after.mesh?.workloads.has(name);
+      const volumes = (before.workloads.get(name)?.encryptedVolumes ?? []).filter(
+        (one) => !after.workloads.get(name)?.encryptedVolumes.includes(one),
+      );
+      return [
+        ...missing.filter(isNew),
+        ...(isUnmeshed ? [{ id: 'mesh', text: 'leaves the mesh' }] : []),
+        ...volumes.map((one) => ({
+          id: 'encrypted-volumes',
+          text: `loses the encrypted volume ${one}`,
+        })),
+      ].map(({ id, text }) => ({ id, text: `${name}: ${text}` }));
+    },
+  );
   // Helm deletes the claim of a workload that a forgotten value has turned off.
   const removed = [...before.workloads.values()]
-    .filter(({ name, encryptedVolumes }) => old.has(name) && encryptedVolumes.length > 0 && !after.workloads.has(name))
-    .map(({ name }) => ({ id: 'encrypted-volumes', text: `${name} is removed with its encrypted volumes` }));
+    .filter(
+      ({ name, encryptedVolumes }) =>
+        old.has(name) && encryptedVolumes.length > 0 && !after.workloads.has(name),
+    )
+    .map(({ name }) => ({
+      id: 'encrypted-volumes',
+      text: `${name} is removed with its encrypted volumes`,
+    }));
   return [...weaker, ...removed];
 }
 
@@ -175,11 +183,18 @@ function plainIn(objects: readonly KubeObject[]): readonly string[] {
 function unknownPods({ part, files }: Details): readonly Weakening[] {
   return [...part.workloads]
     .filter(([, one]) => !files.has(INITDATA_FILE + initdataIn(one.referenceValues[0])))
-    .map(([name]) => ({ id: 'initdata', text: `the images, namespace and protections of ${name} are unknown, and may change` }));
+    .map(([name]) => ({
+      id: 'initdata',
+      text: `the images, namespace and protections of ${name} are unknown, and may change`,
+    }));
 }
 
 /** The keys that were held, and whose Secret now goes to the host without a mark that says so. */
-function releasedSecrets(formers: readonly Revision[], next: Revision, objects: readonly KubeObject[]): readonly Weakening[] {
+function releasedSecrets(
+  formers: readonly Revision[],
+  next: Revision,
+  objects: readonly KubeObject[],
+): readonly Weakening[] {
   return objects
     .filter((one) => isKind(one, 'Secret') && !one.metadata.annotations?.['witan.dev/held'])
     .flatMap((one) => {
@@ -211,10 +226,15 @@ export function refuseWeakerRevision(
   // A protection counts from the moment that its revision has succeeded.
   const before = (unfinished ?? revisions.promoted) === undefined ? active : only(current);
   const dropped = droppedProtections(before, only(revision), application, documents);
-  const formers = revision === current || unfinished === undefined ? [current] : [current, unfinished];
-  refuseWeakenings([
-    ...(revision === current ? [] : unknownPods(current)),
-    ...droppedDecisions(current, revision, plainIn(objects)),
-    ...releasedSecrets(formers, revision, objects),
-    ...dropped], options);
+  const formers =
+    revision === current || unfinished === undefined ? [current] : [current, unfinished];
+  refuseWeakenings(
+    [
+      ...(revision === current ? [] : unknownPods(current)),
+      ...droppedDecisions(current, revision, plainIn(objects)),
+      ...releasedSecrets(formers, revision, objects),
+      ...dropped,
+    ],
+    options,
+  );
 }

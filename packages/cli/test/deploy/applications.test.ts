@@ -15,7 +15,7 @@ import { Revisions, type NewRevision } from '../../src/revisions/store.ts';
 import { StoredValues } from '../../src/revisions/stored-values.ts';
 import { revisionOfPart } from '../../src/rollout/recorded.ts';
 import { refuseWeakerRevision } from '../../src/rollout/weakening.ts';
-import type { Reader } from '../../src/secrets/read.ts';
+import type { Reader } from '../../src/approvals/read-values.ts';
 import { settledPart } from '../../src/rollout/old-pods.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import type { Said } from '../support/desk.ts';
@@ -439,7 +439,12 @@ describe('a rollout with new reference values', () => {
 });
 
 describe('a weaker revision (I16)', () => {
-  const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { namespace: 'shop', name: 'db' }, data: { key: '' } };
+  const secret = {
+    apiVersion: 'v1',
+    kind: 'Secret',
+    metadata: { namespace: 'shop', name: 'db' },
+    data: { key: '' },
+  };
 
   it.each<readonly [string, Partial<NewRevision>, Fields]>([
     ['initdata', { files: new Map() }, {}],
@@ -455,10 +460,18 @@ describe('a weaker revision (I16)', () => {
     revisions.begin({ ...first, ...recorded });
     const workloads = new Map([...first.part.workloads].filter(([name]) => name === 'web'));
     const revision = revisions.add({ ...first, part: { ...first.part, workloads } });
-    const next = { revisions, revision, documents, stored: new StoredValues(revisions, []), allowed: {} };
+    const next = {
+      revisions,
+      revision,
+      documents,
+      stored: new StoredValues(revisions, []),
+      allowed: {},
+    };
     const objects = [secret, { ...secret, apiVersion: 'apps/v1', kind: 'Deployment' }];
     const fields: unknown = expect.objectContaining({ option: `--allow-weaker ${id}` });
-    expect(() => refuseWeakerRevision(next, {}, objects)).toThrow(expect.objectContaining({ fields }));
+    expect(() => refuseWeakerRevision(next, {}, objects)).toThrow(
+      expect.objectContaining({ fields }),
+    );
     expect(() => refuseWeakerRevision(next, { allowWeaker: [id] }, objects)).not.toThrow();
   });
 });

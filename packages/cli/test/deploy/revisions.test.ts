@@ -171,7 +171,9 @@ describe('a held value (I16)', () => {
     const target = await chooseHeld(recorded, offer('', { origin: 'kept' }), {});
     expect(restoreHeld(recorded, target, {})).toEqual(target);
     const later = recordedWith(recorded.revisions, { leftOver: true, version: 2 });
-    expect(() => restoreHeld(later, target, {})).toThrow(expect.objectContaining({ code: CONFLICT }));
+    expect(() => restoreHeld(later, target, {})).toThrow(
+      expect.objectContaining({ code: CONFLICT }),
+    );
   });
 
   it('gives the pods of two failed upgrades different identities', async () => {

@@ -7,7 +7,7 @@ import type { Recorded } from '../../revisions/held-values.ts';
 import { Revisions } from '../../revisions/store.ts';
 import { openRecorded } from '../../rollout/recorded.ts';
 import type { RolledOut } from '../../rollout/rollout.ts';
-import type { Reader } from '../../secrets/read.ts';
+import type { Reader } from '../../approvals/read-values.ts';
 import { storeInitdata } from '../../workspace/initdata.ts';
 import { verdictOf, verifyCluster } from '../deploy/verification.ts';
 import { isOn } from './arguments.ts';

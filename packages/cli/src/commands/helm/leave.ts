@@ -63,7 +63,9 @@ export async function helmLeave(context: CommandContext, invocation: Invocation)
     if (plain !== undefined) {
       const objects = objectsIn(plain.files, helm.namespace);
       const regular = objects.filter((one) => !isHook(one));
-      const plan = await planChanges(steps, regular, options.recreate === true);
+      const plan = await planChanges(steps, regular, options.recreate === true, {
+        isForHelm: true,
+      });
       const annotations = { [APPLICATION_ANNOTATION]: current.application };
       const install = await prepareInstall(job, {
         ...plain,

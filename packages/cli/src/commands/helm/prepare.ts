@@ -3,7 +3,13 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { isObject } from '@witan/core';
-import { readSources, secretKeysIn, withoutHeld, type DeploymentFile, type SecretKey } from '@witan/kubernetes';
+import {
+  readSources,
+  secretKeysIn,
+  withoutHeld,
+  type DeploymentFile,
+  type SecretKey,
+} from '@witan/kubernetes';
 import { objectsIn, type KubeObject } from '../../kubernetes/objects.ts';
 import { selectSecrets } from '../../kubernetes/selection.ts';
 import { Problems } from '../../problems.ts';
@@ -26,7 +32,13 @@ import type { Inputs, RecordedRendering } from './record.ts';
 import type { ReleaseJob } from './release.ts';
 import { previewChart, renderChart, type ChartSource, type HeldOrigin } from './render/index.ts';
 import { chooseSettings, type Settings } from './settings.ts';
-import { flagsWithValues, jsonForHelm, reusesValues, valuesToStore, type Previous } from './values.ts';
+import {
+  flagsWithValues,
+  jsonForHelm,
+  reusesValues,
+  valuesToStore,
+  type Previous,
+} from './values.ts';
 
 /** A revision that is ready for approval. */
 export interface Prepared extends Generated {
@@ -86,8 +98,7 @@ async function previousOf(job: ReleaseJob, recorded: Recorded): Promise<Previous
     return undefined;
   });
   // The other signers did not see the defaults, so one owner could have chosen them.
-  const defaults =
-    hasSeveralSigners(job) ? {} : (inputs?.defaults ?? {});
+  const defaults = hasSeveralSigners(job) ? {} : (inputs?.defaults ?? {});
   return {
     hasValues,
     inputs: inputs || !hasValues ? { config: inputs?.config ?? {}, defaults } : undefined,
@@ -103,11 +114,15 @@ async function resume(request: Request): Promise<Prepared | undefined> {
   const { job, start, revisions, settings } = request;
   const last = start.history.at(-1);
   // The chart and the values do not show what these change, and that may be the fix for a crash.
-  const hasOtherInput = job.options.trustLookup === true || job.given.flags.some(({ name }) => name === '--post-renderer');
+  const hasOtherInput =
+    job.options.trustLookup === true ||
+    job.given.flags.some(({ name }) => name === '--post-renderer');
   const candidates = [revisions.proposed, revisions.all[0]].filter((one) => {
     if (!one?.helm || !isDeepStrictEqual(one.options, recordedOptions(settings))) return false;
     if (one.helm.revision > (last?.revision ?? 0)) return !hasOtherInput || hasSeveralSigners(job);
-    return !hasOtherInput && (one.digest === start.unfinished?.record || one === revisions.promoted);
+    return (
+      !hasOtherInput && (one.digest === start.unfinished?.record || one === revisions.promoted)
+    );
   });
   if (candidates.length === 0) return undefined;
   const preview = await previewChart(job, request.source, request.stored.names);
@@ -159,11 +174,21 @@ async function renderAnew(request: Request): Promise<Prepared> {
   return { ...made, rendering, inputs, definitions: rendered.definitions, notes };
 }
 
-function offerOf({ job, revisions, previous }: Request, key: SecretKey, found: HeldOrigin | undefined, { config }: Inputs): Offer {
+function offerOf(
+  { job, revisions, previous }: Request,
+  key: SecretKey,
+  found: HeldOrigin | undefined,
+  { config }: Inputs,
+): Offer {
   const { origin = 'kept', inputs = [] } = (isImportable(key) && found) || {};
   const isSame = (path: string): boolean =>
     isDeepStrictEqual(valueAt(config, path), valueAt(previous?.inputs?.config, path));
-  const offer = { ...key, origin, inputs, isReused: reusesValues(job.given) && inputs.every(isSame) };
+  const offer = {
+    ...key,
+    origin,
+    inputs,
+    isReused: reusesValues(job.given) && inputs.every(isSame),
+  };
   const before = revisions.current?.held.get(key.name)?.inputs ?? [];
   const lost = before.filter((path) => !hasPath(config, path)).join(', ');
   if (lost !== '') return { ...offer, doubt: `the values no longer set ${lost}` };
@@ -266,7 +291,8 @@ function complete(
   return withHelmRelease(
     request,
     withoutEarlyHooks(draft, objects),
-    { release, namespace, revision }, { ...contents, releasesHeld: request.settings.holdSecrets === false },
+    { release, namespace, revision },
+    { ...contents, releasesHeld: request.settings.holdSecrets === false },
   );
 }
 

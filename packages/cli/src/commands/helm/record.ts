@@ -8,7 +8,7 @@ import { readJson } from '../../revisions/details.ts';
 import type { Recorded } from '../../revisions/held-values.ts';
 import type { Revision } from '../../revisions/revision.ts';
 import { RENDERING_FILE, type NewRevision, type Revisions } from '../../revisions/store.ts';
-import type { ValueRef } from '../../secrets/read.ts';
+import type { ValueRef } from '../../approvals/read-values.ts';
 import type { ChartValues } from './values.ts';
 
 /** The input of a rendering. It can reveal held values. */
@@ -88,19 +88,20 @@ export async function withHelmRelease(
   {
     inputs,
     rendering,
-    secrets = [], releasesHeld = false,
+    secrets = [],
+    releasesHeld = false,
   }: {
     readonly inputs: Inputs | undefined;
     readonly rendering?: RecordedRendering;
     readonly secrets?: readonly Uint8Array[];
-readonly releasesHeld?: boolean;
+    readonly releasesHeld?: boolean;
   },
 ): Promise<NewRevision> {
   const { revisions } = recorded;
   const { application, current, unfinished, proposed } = revisions;
   // Reused values can have the password of a Secret that is no longer rendered.
- const wereHeld = current?.values !== undefined && !releasesHeld;
- const isHeld = wereHeld || draft.secrets.size > 0 || draft.options.includes('--hold-secrets');
+  const wereHeld = current?.values !== undefined && !releasesHeld;
+  const isHeld = wereHeld || draft.secrets.size > 0 || draft.options.includes('--hold-secrets');
   const files = new Map<string, Uint8Array>();
   if (rendering !== undefined) files.set(RENDERING_FILE, packRendering(rendering));
   if (inputs !== undefined && !isHeld) files.set(VALUES_FILE, jsonOf(inputs));

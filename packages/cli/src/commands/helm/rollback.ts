@@ -47,7 +47,10 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
       const chosen = await chooseTarget(job, recorded, begun, command);
       const { record, objects } = chosen;
       const revision = (begun.history.at(-1)?.revision ?? 0) + 1;
-      const copy = { ...record, helm: record.helm && { ...record.helm, revision, target: chosen.number } };
+      const copy = {
+        ...record,
+        helm: record.helm && { ...record.helm, revision, target: chosen.number },
+      };
       return {
         start: begun,
         target: chosen,
@@ -76,7 +79,9 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
         validate: async () =>
           isApplied
             ? { apply: regular, recreate: [] }
-            : await planChanges(session.steps, regular, options.recreate === true),
+            : await planChanges(session.steps, regular, options.recreate === true, {
+                isForHelm: true,
+              }),
         apply: async () => {
           if (!isApplied) await helm.show(argv);
         },
@@ -100,7 +105,8 @@ async function chooseTarget(
   const { release, namespace } = job.helm;
   const { revisions } = recorded;
   // A repeated command continues its rollback, also on another machine, unless Helm has failed.
-  const begun = history.at(-1)?.status === 'failed' ? undefined : revisions.unfinished?.helm?.target;
+  const begun =
+    history.at(-1)?.status === 'failed' ? undefined : revisions.unfinished?.helm?.target;
   const named = command === 'rollback 0' ? begun : job.given.operands[1];
   const wanted = String((unfinished?.command === command ? unfinished.target : named) ?? 0);
   const usable = history.filter(({ status }) =>

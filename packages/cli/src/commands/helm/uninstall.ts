@@ -39,8 +39,8 @@ export async function helmUninstall(
       const named = job.options.application ?? unfinished;
       const options = { ...job.options, ...(named !== undefined && { application: named }) };
       const recorded = await findApplication({ ...job, options }, reader, history);
- const { revisions } = recorded;
- keepsHistory ||= isOwn(job, revisions) && hasOnlyCopy(job, recorded);
+      const { revisions } = recorded;
+      keepsHistory ||= isOwn(job, revisions) && hasOnlyCopy(job, recorded);
       if (named !== undefined) requireOwn(job, revisions);
       if (named !== undefined || isOwn(job, revisions)) return revisions.application;
       if (revisions.current !== undefined && revisions.current.helm === undefined) {

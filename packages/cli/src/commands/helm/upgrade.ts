@@ -127,7 +127,7 @@ async function applySteps(
         created,
       });
       await install.check();
-      return await planChanges(steps, regular, mayRecreate);
+      return await planChanges(steps, regular, mayRecreate, { isForHelm: true });
     },
     async apply() {
       if (isApplied) return;

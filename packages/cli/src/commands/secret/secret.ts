@@ -16,7 +16,7 @@ import { table } from '../../output/printer.ts';
 import { openSigners } from '../../owner-keys/signer.ts';
 import { brokerValueWarnings } from '../../secrets/broker-values.ts';
 import { setsNames } from '../../secrets/proposal.ts';
-import { readValues as readStored } from '../../secrets/read.ts';
+import { readValues as readStored } from '../../approvals/read-values.ts';
 import { usersOf } from '../../secrets/users.ts';
 import { checkCount, checkName, readValues, saltFor } from '../../secrets/values.ts';
 import type { ValueOptions, Values } from '../../secrets/values.ts';

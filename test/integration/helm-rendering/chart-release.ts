@@ -8,18 +8,21 @@ import {
   withoutHeld,
   type DeploymentFile,
 } from '@witan/kubernetes';
-import type { ApiServer } from '../../../kubernetes/test/support/api-server.ts';
-import { parseArguments, renderingFlags } from '../../src/commands/helm/arguments.ts';
-import { Helm } from '../../src/commands/helm/client.ts';
-import type { HelmOptions, ReleaseJob } from '../../src/commands/helm/release.ts';
+import type { ApiServer } from '../../../packages/kubernetes/test/support/api-server.ts';
+import {
+  parseArguments,
+  renderingFlags,
+} from '../../../packages/cli/src/commands/helm/arguments.ts';
+import { Helm } from '../../../packages/cli/src/commands/helm/client.ts';
+import type { HelmOptions, ReleaseJob } from '../../../packages/cli/src/commands/helm/release.ts';
 import {
   renderChart,
   type RenderedRelease,
   type RenderRequest,
-} from '../../src/commands/helm/render/index.ts';
-import type { CommandContext } from '../../src/context.ts';
-import { objectsIn } from '../../src/kubernetes/objects.ts';
-import { Steps } from '../../src/kubernetes/steps.ts';
+} from '../../../packages/cli/src/commands/helm/render/index.ts';
+import type { CommandContext } from '../../../packages/cli/src/context.ts';
+import { objectsIn } from '../../../packages/cli/src/kubernetes/objects.ts';
+import { Steps } from '../../../packages/cli/src/kubernetes/steps.ts';
 
 /** How one command differs from a plain upgrade. Keys are named without their namespace. */
 export interface Command extends HelmOptions {

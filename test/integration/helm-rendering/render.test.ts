@@ -8,10 +8,10 @@ import type { AddressInfo } from 'node:net';
 import { basename, join } from 'node:path';
 import { skipUnless } from '@witan/testkit/needs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ApiServer, isInstalled } from '../../../kubernetes/test/support/api-server.ts';
-import { rehash } from '../../src/commands/helm/render/bcrypt.ts';
-import { previewChart } from '../../src/commands/helm/render/index.ts';
-import { objectsIn } from '../../src/kubernetes/objects.ts';
+import { ApiServer, isInstalled } from '../../../packages/kubernetes/test/support/api-server.ts';
+import { rehash } from '../../../packages/cli/src/commands/helm/render/bcrypt.ts';
+import { previewChart } from '../../../packages/cli/src/commands/helm/render/index.ts';
+import { objectsIn } from '../../../packages/cli/src/kubernetes/objects.ts';
 import { ChartRelease } from './chart-release.ts';
 
 /** From a key to a template expression. */

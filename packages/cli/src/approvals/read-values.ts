@@ -2,8 +2,8 @@
 import type { Candidate, Client, SettledDeployment, SignedRequest } from '@witan/client';
 import type { Sha256Hex } from '@witan/core';
 import { VALUES_PER_READ_MAX, type ValueRef } from '@witan/manifest';
-import { readChange } from '../approvals/change.ts';
-import { sendEach } from '../approvals/one-by-one.ts';
+import { readChange } from './change.ts';
+import { sendEach } from './one-by-one.ts';
 import { approveWith, ownersOf, type OwnerKey } from '../checks/owner-keys.ts';
 import type { CommandContext } from '../context.ts';
 import { CliError, missingOption } from '../errors.ts';
