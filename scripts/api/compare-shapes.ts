@@ -82,7 +82,8 @@ class Comparison {
     if (source !== 'library' || added.length === 0) return lost;
     return [
       ...lost,
-      `${path} can now be ${added.map((one) => (isObject(one) ? 'an object' : (one as string))).join(' or ')}`,
+      `${path} can now be ` +
+        added.map((one) => (isObject(one) ? 'an object' : (one as string))).join(' or '),
     ];
   }
 

@@ -49,7 +49,8 @@ function addMessage({ typeName, fields, nestedEnums, nestedMessages }: DescMessa
     fields.map((field) => {
       const type =
         field.message?.name ?? field.enum?.name ?? ScalarType[field.scalar ?? 0]?.toLowerCase();
-      return `${field.name}=${field.number}:${type}${['list', 'map'].includes(field.fieldKind) ? '[]' : ''}`;
+      const suffix = ['list', 'map'].includes(field.fieldKind) ? '[]' : '';
+      return `${field.name}=${field.number}:${type}${suffix}`;
     }),
   );
   for (const one of nestedEnums) addEnum(one);

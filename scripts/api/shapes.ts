@@ -29,7 +29,7 @@ export const OPAQUE = '(opaque)';
 
 /**
  * @param entries absolute paths of modules, by name
- * @returns `MODULE value NAME` and `MODULE type NAME` for each export, and the targets of references
+ * @returns `MODULE value NAME` and `MODULE type NAME` for each export, and the referenced types
  */
 export function exportedShapes(entries: Readonly<Record<string, string>>): Members {
   const directory = mkdtempSync(join(tmpdir(), 'witan-api-'));

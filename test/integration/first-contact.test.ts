@@ -173,10 +173,11 @@ describe('first contact', { ...needed, timeout: 280_000 }, () => {
     expect(await preview('alice', '', machine)).toMatchObject({ code: 0 });
   });
 
-  it('gives a new installation a new key, and replaces a pinned cluster on request (I16)', async () => {
+  it('uses a new key, and replaces a pinned cluster only on request (I16)', async () => {
     const machine = newMachine();
     const guest = host.write('guest.json', { coordinators: values['coordinators'] });
-    const install = `install --apply -n next --tee snp --image ${IMAGE} --reference-values-from ${guest}`;
+    const inputs = `--image ${IMAGE} --reference-values-from ${guest}`;
+    const install = `install --apply -n next --tee snp ${inputs}`;
     const key = (name: string): string =>
       `${machine.WITAN_CONFIG_HOME}/installations/${name}/keys/owner.key.pem`;
     expect(await local(install, machine)).toContain('Waiting for the');

@@ -8,7 +8,11 @@ const OPTIONAL = 0x58;
 const TABLE: number = OPTIONAL + 240;
 
 /** The command line of `sampleUnifiedImage`. */
-export const SAMPLE_COMMAND_LINE: string = `roothash=${'ab'.repeat(32)} systemd.gpt_auto=0 nohibernate`;
+export const SAMPLE_COMMAND_LINE: string = [
+  `roothash=${'ab'.repeat(32)}`,
+  'systemd.gpt_auto=0',
+  'nohibernate',
+].join(' ');
 
 /** @param changes sections to add, replace or, with undefined, leave out */
 export function sampleUnifiedImage(

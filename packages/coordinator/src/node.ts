@@ -28,7 +28,7 @@ import { withAddresses, type CoordinatorConfig } from './config.ts';
 import { CoordinatorError } from './errors.ts';
 import { KeeperAccess } from './floor/access.ts';
 import { floorGauges, CheckpointWriter } from './floor/checkpoint-writer.ts';
-import { OldPods } from './monitoring/old-pods.ts';
+import { OldPods } from './evidence/old-pods.ts';
 import { watchFirstManifest } from './first-owners.ts';
 import { checkSlots, parseInitdata, readUnmeasured, type CoordinatorInitdata } from './initdata.ts';
 import { openKeyBroker } from './key-broker/listener.ts';

@@ -82,6 +82,8 @@ describe('an existing Job or Pod', () => {
       apply: outcome === 'skipped' ? [] : wanted,
       recreate: outcome === 'recreated' ? wanted : [],
     });
+    const { recreate } = await planChanges(steps, wanted, true, { isForHelm: true });
+    expect(recreate).toEqual(outcome === 'applied' ? [] : wanted);
   });
 
   it('is never deleted without --recreate', async () => {

@@ -7,7 +7,7 @@ import type { StateView } from '@witan/state-machine';
 import type { Metrics } from '@witan/telemetry';
 import { networkOf, PublicError, type AttestedPeer } from '@witan/transport';
 import type { CallStore } from '../calls/store.ts';
-import type { OldPods } from '../monitoring/old-pods.ts';
+import type { OldPods } from '../evidence/old-pods.ts';
 import type { PeerClaims, Rules } from '../evidence/rules.ts';
 import type { PeerNetwork } from '../peers/network.ts';
 import type { FloorState } from '../floor/checkpoint-writer.ts';

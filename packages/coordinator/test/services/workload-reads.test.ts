@@ -7,7 +7,7 @@ import type { ServiceContext } from '../../src/services/context.ts';
 import { rememberRevocations } from '../../src/services/trust/revocations.ts';
 import { Signing } from '../../src/services/trust/signing.ts';
 import { trustTag, TrustWatch } from '../../src/services/trust/trust-watch.ts';
-import { OldPods } from '../../src/monitoring/old-pods.ts';
+import { OldPods } from '../../src/evidence/old-pods.ts';
 import { workloadService } from '../../src/services/workload/workload.ts';
 import { LeaderState } from '../support/state.ts';
 

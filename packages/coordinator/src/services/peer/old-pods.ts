@@ -2,7 +2,7 @@
 import { OldPodService } from '@witan/protocol';
 import { serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../../evidence/rules.ts';
-import { listed } from '../../monitoring/old-pods.ts';
+import { listed } from '../../evidence/old-pods.ts';
 import { clusterOf, requireMember, type ServiceContext } from '../context.ts';
 
 export function oldPodService(context: ServiceContext): ServiceRegistration<PeerClaims> {
