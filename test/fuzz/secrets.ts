@@ -1,7 +1,17 @@
-/** The parsers of changes of imported secrets, for `npm run fuzz`. */
-import { bytesEqual, utf8 } from '@witan/core';
-import { secretChangeOfText, secretChangeText } from '@witan/manifest';
+/** The parsers of imported secrets and revisions, for `npm run fuzz`. */
+import { bytesEqual, field, utf8 } from '@witan/core';
+import {
+  ATTACHMENTS,
+  decodeAttachments,
+  decodeReadAction,
+  decodeRevision,
+  encodeRevision,
+  READ_CHANGE,
+  secretChangeOfText,
+  secretChangeText,
+} from '@witan/manifest';
 import { decodeCommand, encodeCommand } from '../../packages/state-machine/src/index.ts';
+import { heldValue, revisionOf } from '../../packages/state-machine/testing/revisions.ts';
 import { deleteSecret, setSecrets } from '../../packages/state-machine/testing/secrets.ts';
 import { foundedState } from '../../packages/state-machine/testing/support.ts';
 import type { Target } from './client/targets.ts';
@@ -35,5 +45,31 @@ export function secretTargets(): readonly Target[] {
     run: (bytes) =>
       bytesEqual(encodeCommand(decodeCommand(bytes)), bytes) ? undefined : 'a second encoding',
   };
-  return [text, command];
+  return [text, command, ...revisionTargets()];
+}
+
+function revisionTargets(): readonly Target[] {
+  const target = <Value>(
+    decode: (bytes: Uint8Array) => Value,
+    encode: (value: Value) => Uint8Array,
+    seed: NoInfer<Value>,
+  ): Target => ({
+    name: decode.name,
+    seeds: [encode(seed)],
+    errors: ['ManifestError'],
+    secrets: [VALUE],
+    run: (bytes) => (bytesEqual(encode(decode(bytes)), bytes) ? undefined : 'a second encoding'),
+  });
+  const revision = revisionOf('shop', {
+    secrets: { 'api-key': [1, VALUE], 'shop/db/tls.key': undefined },
+    documents: ['one', 'two'],
+    pods: { a0: ['api-key'], b1: [] },
+  });
+  const values = [heldValue('values:shop', VALUE), { name: 'api-key' }];
+  const read = { kind: 'read', reader: revision.digest, number: 1, values } as const;
+  return [
+    target(decodeRevision, encodeRevision, revision.record),
+    target(decodeAttachments, (one) => field.encode(field.trailing(ATTACHMENTS), one), revision),
+    target(decodeReadAction, (one) => READ_CHANGE.toMessage(one), read),
+  ];
 }

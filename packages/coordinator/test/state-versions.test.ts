@@ -7,6 +7,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Node } from '@witan/replica/testing';
 import { STATE_VERSION, versionNeeded } from '@witan/state-machine';
+import { revisionOf } from '@witan/state-machine/testing';
 import type { Operation } from '../src/commands/operations.ts';
 import { RotatingWorld, type Asked } from './support/rotating-world.ts';
 
@@ -63,6 +64,21 @@ describe('what a member of an older build could not apply', () => {
     await world.whole();
     expect(inUse(world)).toEqual([NEEDED, NEEDED, NEEDED]);
     await expectOneState(world);
+  });
+
+  it('includes attachments and the log of reads, for a member of state version 4', async () => {
+    const world = new RotatingWorld(2);
+    await world.foundOf({ 'witan-2': 4 });
+    const operations = [
+      { ...(await world.changeTo({})), attachments: revisionOf('shop') },
+      { kind: 'record-access', owners: [], purpose: 'read', secrets: [], misses: undefined },
+    ] as readonly Operation[];
+    for (const one of operations)
+      expect(await world.ask(world.leading(), one)).toMatchObject(refusal('witan-2', '4', 5));
+    await replace(world, 'witan-2', STATE_VERSION);
+    for (const one of operations) await world.ask(world.leading(), one);
+    await expectOneState(world);
+    expect([inUse(world), world.stateOf(world.leading()).generation]).toEqual([[5, 5, 5], 2]);
   });
 
   it('is not brought into use by somebody without the owners’ word', async () => {

@@ -2,6 +2,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { finishSlices, generation, utf8 } from '@witan/core';
 import { manifestFor, meshExcerpt, meshViewOf, readMesh, type Workload } from '@witan/manifest';
+import { applicationsOf, attachmentsOf, revisionOf } from '@witan/state-machine/testing';
 import fc from 'fast-check';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ClusterRevocations } from '../src/services/trust/revocations.ts';
@@ -15,6 +16,8 @@ import {
 import { LeaderState } from './support/state.ts';
 
 const NEW_NAME = { w1: { dnsNames: ['new'] } };
+/** Two values with one version, as after a rollback. */
+const REVISIONS = ['one', 'two'].map((value) => revisionOf('w3', { secrets: { w3: [1, value] } }));
 
 /** A chain of applications, each of which calls the next, and one workload outside the mesh. */
 async function chain(count: number, hasAllLists = true) {
@@ -35,7 +38,11 @@ async function chain(count: number, hasAllLists = true) {
     }));
     return leader.must(
       'manifest-set',
-      leader.set({ ...entries, plain: {}, ...changes }, { mesh, renewOnUpdate: 'changed', ...top }),
+      leader.set(
+        { ...entries, plain: {}, ...changes },
+        { mesh, renewOnUpdate: 'changed', ...top },
+        attachmentsOf(REVISIONS),
+      ),
     );
   };
   await set();
@@ -73,6 +80,15 @@ it('renews only the workloads that receive an imported secret', async () => {
   secrets.put({ name: 'w3', version: 1, value: utf8('value') });
   Object.assign(secrets, { revision: 7 });
   expect(await outcome()).toEqual({ woken: ['w3'], renewed: ['w3'] });
+});
+
+it('renews only the workloads whose held value an update changes', async () => {
+  const { machine, set, outcome } = await chain(5);
+  await set({}, { applications: applicationsOf(REVISIONS) });
+  expect(await outcome()).toEqual({ woken: ['w3'], renewed: ['w3'] });
+  const before = credentialsTag(machine, 'w3');
+  await set({}, { applications: applicationsOf(REVISIONS.toReversed()) });
+  expect(credentialsTag(machine, 'w3')).not.toBe(before);
 });
 
 it.for<[string, object]>([

@@ -16,6 +16,7 @@ import {
   COMMAND_TYPES,
   decodeCommand,
   encodeCommand,
+  EXTENDED_COMMANDS,
   isResult,
   StateMachine,
   type ApplyResult,
@@ -23,6 +24,7 @@ import {
 import { RESULT_TYPES } from '../src/state/results.ts';
 import { Sections, type Section, type TableSection } from '../src/encoding/sections.ts';
 import { nodeCrypto as crypto } from '../testing/support.ts';
+import { REVISIONS } from '../src/state/tables/revision-table.ts';
 import { SecretTable } from '../src/state/tables/secret-table.ts';
 
 /** One command as the state machine of 347d056 applied it. Bytes are hex. Never regenerate. */
@@ -43,9 +45,9 @@ const parseManifest = rememberingParser({
 });
 
 it.each([
-  ['commands', COMMAND_TYPES.map(({ tag }) => tag)],
+  ['commands', [...COMMAND_TYPES, ...EXTENDED_COMMANDS].map(({ tag }) => tag)],
   ['results', RESULT_TYPES.flatMap(({ tag }) => tag ?? [])],
-  ['sections', COMMAND_TYPES.flatMap(({ section }) => section?.tag ?? [])],
+  ['sections', [REVISIONS.tag, ...COMMAND_TYPES.flatMap(({ section }) => section?.tag ?? [])]],
 ])('has no tag twice among %s', (_, tags) => {
   expect(tags).toEqual([...new Set(tags)]);
 });

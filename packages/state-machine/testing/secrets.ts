@@ -22,9 +22,13 @@ export function setSecrets(
 }
 
 /** A command that deletes the current version of a secret. */
-export function deleteSecret(view: StateView, name: string): ChangeSecretsCommand {
+export function deleteSecret(
+  view: StateView,
+  name: string,
+  by: readonly TestKey[] = [owner],
+): ChangeSecretsCommand {
   const secrets = [{ name, version: Math.max(1, view.secrets.get(name).version) }];
-  return approved(view, { action: 'delete', secrets }, [owner]);
+  return approved(view, { action: 'delete', secrets }, by);
 }
 
 function approved(

@@ -24,6 +24,7 @@ import {
   manifestDigest,
   rotationBytes,
   type Approval,
+  type Attachments,
   type RotationStep,
 } from '@witan/manifest';
 import {
@@ -63,7 +64,11 @@ export class LeaderState {
   }
 
   /** Sets a manifest with these workloads, each with what a pod's measured document gives it. */
-  async set(workloads: Readonly<Record<string, object>>, top: object = {}): Promise<CommandResult> {
+  async set(
+    workloads: Readonly<Record<string, object>>,
+    top: object = {},
+    attachments?: Attachments,
+  ): Promise<CommandResult> {
     const { head: previousTransition } = this.machine;
     const manifest = this.#manifest(workloads, top);
     const digest = manifestDigest(manifest, nodeCrypto);
@@ -77,6 +82,7 @@ export class LeaderState {
       kind: 'set-manifest',
       requestKey: this.newKey(),
       manifest,
+      attachments,
       previousTransition,
       approvals,
     });
