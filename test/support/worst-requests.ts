@@ -95,6 +95,16 @@ function worstOfFields(schema: DescMessage): readonly WorstRequest[] {
     .map(({ name, bytes }) => ({ name, bytes: () => Buffer.concat([ordinary(schema), bytes()]) }));
 }
 
+/** A manifest update may be larger than other requests. Each of these fills one of its fields. */
+export function largestUpdates(schema: DescMessage): readonly Uint8Array[] {
+  if (schema.field['attachments'] === undefined) return [];
+  const text = emptyObjects((SERVER_LIMITS.perRole.client.updateBytesMax ?? 0) - 4096);
+  const requestKey = encodeField(1, new Uint8Array(16));
+  return schema.fields
+    .filter(({ scalar }) => scalar === ScalarType.BYTES)
+    .map(({ number }) => Buffer.concat([ordinary(schema), requestKey, encodeField(number, text)]));
+}
+
 /** For each field at any depth: the longest list, the longest value, and JSON that expands. */
 export function worstRequests(schema: DescMessage): readonly WorstRequest[] {
   const unknown = { name: 'unknown fields', bytes: () => repeated(UNKNOWN_FIELD, Infinity) };

@@ -36,6 +36,7 @@ import {
   statusOf,
 } from '../../support/raw-caller.ts';
 import {
+  largestUpdates,
   OPEN_METHODS,
   ordinary,
   worstRequests,
@@ -193,6 +194,20 @@ describe(
         }
       },
     );
+
+    it('takes the largest manifest updates', async () => {
+      const bodies = OPEN_METHODS.flatMap(({ path, method }) =>
+        largestUpdates(method.input).map((bytes) => ({ path, body: framed(bytes) })),
+      );
+      const send = (session: ClientHttp2Session, number: number): Promise<unknown> => {
+        const { path, body } = bodies[number % bodies.length] as (typeof bodies)[number];
+        return statusOf(startCall(session, path).end(body));
+      };
+      // One at a time, they are not evicted before they are decoded.
+      for (const at of bodies.keys()) await send(await sessionAs('client'), at);
+      await saturate('client', send);
+      await expectBounded();
+    }, 300_000);
 
     it('takes requests that never end', async () => {
       const body = framed(Buffer.alloc(perRole.client.messageBytesMax)).subarray(0, -1);

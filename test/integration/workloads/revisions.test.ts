@@ -1,9 +1,9 @@
 /** Revisions and their held values with real Coordinators and initializers, and two owners. */
-import { randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { parseReferenceValues, wantedConfigDigest } from '@witan/attestation';
+import { parseReferenceValues } from '@witan/attestation';
 import type { Client } from '@witan/client';
 import { fromUtf8, utf8 } from '@witan/core';
 import {
@@ -22,6 +22,8 @@ import {
   revisionOf,
   type TestRevision,
 } from '@witan/state-machine/testing';
+import type { ProgramSpec } from '@witan/tee-sim';
+import { skipUnless } from '@witan/testkit/needs';
 import { approveWith, ownersOf } from '../../../packages/cli/src/checks/owner-keys.ts';
 import type { CommandContext } from '../../../packages/cli/src/context.ts';
 import { openSigners } from '../../../packages/cli/src/owner-keys/signer.ts';
@@ -32,7 +34,10 @@ import {
   type Reader,
 } from '../../../packages/cli/src/secrets/read.ts';
 import { runWitan, useDeployment } from '../../support/deployment.ts';
+import { hasCommit, releasedProgram } from '../../support/release.ts';
 
+const RELEASE = '0da65d28';
+const needsHistory = skipUnless(await hasCommit(RELEASE), 'this clone lacks the release commit');
 const test = useDeployment({ recoveryOwners: { bob: 'p384' } });
 const MIB = 1024 * 1024;
 const LONG = { timeout: 240_000 };
@@ -43,11 +48,9 @@ const BOTH = ['alice', 'bob'];
 
 let client: Client;
 let base: {
-  workloads: Record<string, { referenceValues: object[] }>;
+  workloads: Record<string, { referenceValues: { measurement: string[] }[] }>;
   owners: { roles: string[] }[];
 };
-/** The initdata of the two sample workloads stands for two revisions of one. */
-let samples: string[];
 let first: TestRevision;
 let second: TestRevision;
 let podCount = 0;
@@ -84,13 +87,20 @@ async function signed(applications: object, ...names: readonly string[]) {
   return { ...place, manifest, approvals: await approveWith(keys, content) };
 }
 
+async function initdataOf(revision: 0 | 1): Promise<Uint8Array> {
+  return Buffer.concat([await test.current.initdata('orders'), utf8('\n'.repeat(revision))]);
+}
+
 /** The imported secrets that a new pod of the first or second revision gets. */
-async function delivered(revision: 0 | 1): Promise<readonly (string | undefined)[]> {
+async function delivered(
+  revision: 0 | 1,
+  program: ProgramSpec | string = 'initializer',
+): Promise<readonly (string | undefined)[]> {
   const { cluster } = test.current;
   const name = `pod-${(podCount += 1)}`;
-  const initdata = await test.current.initdata(samples[revision] as 'orders');
+  const initdata = await initdataOf(revision);
   const options = { name, initdata, endpoints: cluster.endpoints, output: path(name) };
-  const { exit, log } = await runInitializer(cluster, { ...options, args: ['--once'] });
+  const { exit, log } = await runInitializer(cluster, { ...options, program, args: ['--once'] });
   expect(exit.exitCode, log).toBe(0);
   const read = (one: string) => readFile(path(name, 'secrets', one), 'utf8').catch(() => undefined);
   return await Promise.all(['password', 'added'].map(read));
@@ -130,13 +140,10 @@ beforeAll(async () => {
   const { cluster, manifestFile } = test.current;
   base = JSON.parse(await readFile(manifestFile, 'utf8')) as typeof base;
   for (const owner of base.owners) owner.roles = ['update', 'recovery'];
-  samples = Object.keys(base.workloads);
-  const lists = Object.values(base.workloads).map(({ referenceValues }) => referenceValues);
-  const [one = '', two = ''] = lists.map(([values]) =>
-    wantedConfigDigest(parseReferenceValues(values, '')).slice(0, 64),
-  );
+  const [values = { measurement: [] }] = base.workloads['orders']?.referenceValues ?? [];
+  const [one, two] = [hash('sha256', await initdataOf(0)), hash('sha256', await initdataOf(1))];
   const orders = {
-    referenceValues: lists.flat(),
+    referenceValues: [one, two].map((hostData) => ({ ...structuredClone(values), hostData })),
     application: 'shop',
     importedSecrets: ['password', 'added'],
   };
@@ -212,6 +219,20 @@ it('keeps a proposal with 8 MiB through the loss of the leader', LONG, async () 
   expect(await approve('bob', [])).toBe(true);
   await expectIntact();
 });
+
+it(
+  'serves the initializer of 0.3.0 the values of its revision',
+  { ...LONG, ...needsHistory },
+  async () => {
+    const program = await releasedProgram(RELEASE, path('release'), 'initializer');
+    const released = await test.current.cluster.tee.measure(program);
+    for (const one of base.workloads['orders']?.referenceValues ?? [])
+      one.measurement.push(released);
+    await client.setManifest(await signed(applicationsOf([first], [second]), ...BOTH));
+    expect(await delivered(1, program)).toEqual([NEW, '']);
+    await rm(path('release'), { recursive: true });
+  },
+);
 
 it('keeps an approved read across updates, but only for the approved value', async () => {
   const read = async (value: string) =>

@@ -23,7 +23,8 @@ import {
   revisionOf,
   setManifest,
 } from '@witan/state-machine/testing';
-import { azureGuest } from '@witan/tee-sim/testing';
+import { inProcessTdxProvider } from '@witan/tee-sim';
+import { azureGuest, commonHost } from '@witan/tee-sim/testing';
 import { approvalMessage } from '@witan/transport';
 import type { PlainOperation } from '../../src/commands/operations.ts';
 import type { ServiceContext } from '../../src/services/context.ts';
@@ -180,7 +181,16 @@ it.for(['snp', 'tdx', 'az-snp', 'az-tdx'] as const)('finds a pod’s initdata on
     ]),
     applications: new Map([['shop', { current: revision.digest, accepted: [held.digest] }]]),
   } as never;
-  const evidence = await azureGuest({ tee }, 'new').provider.collect(new Uint8Array(64));
+  const [zeros, mrConfigId] = [new Uint8Array(48), fromHex(`${digests[1]}`.padEnd(96, '0'))];
+  const provider =
+    tee === 'tdx'
+      ? inProcessTdxProvider(commonHost().tdx, {
+          mrTd: zeros,
+          rtmrs: [zeros, zeros, zeros, zeros],
+          mrConfigId,
+        })
+      : azureGuest({ tee }, 'new').provider;
+  const evidence = await provider.collect(new Uint8Array(64));
   expect(evidence.kind).toBe(tee);
   expect(initdataOf({ manifest }, 'web', encodeEvidence(evidence), crypto)).toBe(digests[1]);
 });
