@@ -22,6 +22,8 @@ interface Layer {
 interface PackageRules {
   readonly layer: string;
   readonly imports: readonly string[];
+  /** Further packages that only its tests and its `testing` entry may import. */
+  readonly testImports?: readonly string[];
   readonly npm: Readonly<Record<string, string>>;
   /** Parts that may be imported without the rest, and the reason. */
   readonly entries?: Readonly<Record<string, string>>;
@@ -198,6 +200,7 @@ function judgeWorkspace(
     return isTest ? undefined : 'a package imports its own files by relative paths';
   }
   if (table.packages[name]?.imports.includes(imported) === true) return undefined;
+  if (isTest && table.packages[name]?.testImports?.includes(imported) === true) return undefined;
   const development = table.packages[imported]?.layer === 'development';
   if (isTest && development) return undefined;
   return `${name} may not import ${bare}`;

@@ -469,7 +469,7 @@ class CoordinatorClient extends PodCalls implements Client {
     return outcome.report;
   }
 
-  /** Nothing is pinned before the first manifest, so the attested replica then checks its owners. */
+  /** Nothing is pinned before the first manifest, so the replica then checks its owners. */
   async #checkAttached(
     attempt: Attempt,
     { clusterId, previousTransition }: SetManifestRequest | ApproveRequest,

@@ -1,4 +1,4 @@
-/** `npm run bench -- revisions`: what the revisions of many applications add to a replica's state. */
+/** `npm run bench -- revisions`: what the revisions of many applications add to a replica. */
 import { hash, randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -20,7 +20,7 @@ import { figure, tellFigures, type Figure } from '../cluster/measure.ts';
 const USAGE = `Usage: npm run bench -- revisions [--applications N] [--json]
 
 Stores ten revisions of N applications (default: 100, at most 200) with five workloads each in the
-state machine, and compares its memory and snapshot with those of the same manifests without records.
+state machine, and compares its memory and snapshot with the same manifests without records.
 
 Example: npm run -s bench -- revisions --applications 10
 `;

@@ -96,10 +96,7 @@ export function revisionService(context: ServiceContext): ServiceRegistration<Pe
         const isEqual = found !== undefined && timingSafeEqual(hashOf(found.value), candidate);
         return { name: ref.name, version: found?.version ?? 0, isEqual };
       });
-      const wrong = new Map<string, number>();
-      for (const { name, isEqual } of results)
-        wrong.set(name, (wrong.get(name) ?? 0) + Number(!isEqual));
-      const misses = isThreshold ? undefined : Math.max(...wrong.values());
+      const misses = isThreshold ? undefined : missesOf(results);
       const access = { owners, purpose: 'compare', secrets: results, misses };
       await commit(context, { kind: 'record-access', ...access }, 'access-recorded');
       return { ...marked(), equal: results.map(({ isEqual }) => isEqual) };
@@ -137,6 +134,14 @@ function authenticate(
   refuseOlderLeader(context, REVISIONS_SINCE);
   const owners = [first, ...others] as const;
   return { refs, owners, isThreshold: owners.length >= manifest.updateThreshold };
+}
+
+/** The most wrong guesses at one name. */
+function missesOf(results: readonly { name: string; isEqual: boolean }[]): number {
+  const wrong = new Map<string, number>();
+  for (const { name, isEqual } of results)
+    wrong.set(name, (wrong.get(name) ?? 0) + Number(!isEqual));
+  return Math.max(...wrong.values());
 }
 
 function hashOf(value: Uint8Array): Uint8Array {

@@ -90,7 +90,9 @@ export const RECORD_ACCESS: CommandType<RecordAccessCommand, AccessRecorded> = {
         return refused('APPROVAL_UNKNOWN_OWNER', 'owners', 'an owner in the manifest', owner);
       // Also for a right guess, or the refusal itself would be the answer.
       if (misses === undefined || countOf(owner) < COMPARISON_MISSES_MAX) continue;
-      const expected = `fewer than ${COMPARISON_MISSES_MAX} comparisons that differ; a manifest update or an approved witan secret get resets the count`;
+      const expected =
+        `fewer than ${COMPARISON_MISSES_MAX} comparisons that differ; ` +
+        'a manifest update or an approved witan secret get resets the count';
       return refused('COMPARISONS_EXHAUSTED', owner, expected, countOf(owner));
     }
     const summary = `secret ${purpose} ${valuesSummary(secrets)}`;

@@ -1,6 +1,6 @@
 /**
- * The content that the active manifest's revisions refer to, stored once per digest, and an index of
- * the secrets that its current revisions define. Only a manifest update changes it.
+ * The content that the active manifest's revisions refer to, stored once per digest, and an index
+ * of the secrets that its current revisions define. Only a manifest update changes it.
  */
 import {
   badValue,
