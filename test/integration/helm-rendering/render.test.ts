@@ -12,6 +12,7 @@ import { ApiServer, isInstalled } from '../../../packages/kubernetes/test/suppor
 import { rehash } from '../../../packages/cli/src/commands/helm/render/bcrypt.ts';
 import { previewChart } from '../../../packages/cli/src/commands/helm/render/index.ts';
 import { objectsIn } from '../../../packages/cli/src/kubernetes/objects.ts';
+import { findHelm } from '../../helm/programs.ts';
 import { ChartRelease } from './chart-release.ts';
 
 /** From a key to a template expression. */
@@ -482,7 +483,7 @@ const needs = skipUnless(hasServer, 'helm, kubectl, kube-apiserver or etcd is no
 
 describe('rendering a chart', { ...needs, timeout: 300_000 }, () => {
   const helm = spawnSync('sh', ['-c', 'command -v helm'], { encoding: 'utf8' }).stdout.trim();
-  const helm3 = process.env['WITAN_TEST_HELM3'];
+  const helm3 = findHelm(3);
   const chart: Chart = (template) => new ChartRelease(server, helm, template);
   beforeAll(() => (server = new ApiServer()).start(), 200_000);
   afterAll(() => server.stop(), 60_000);
@@ -491,7 +492,7 @@ describe('rendering a chart', { ...needs, timeout: 300_000 }, () => {
     renderingTests(chart);
     valueTests(chart);
   });
-  describe('with Helm 3', skipUnless(helm3 !== undefined, 'WITAN_TEST_HELM3 is not set'), () => {
+  describe('with Helm 3', skipUnless(helm3 !== undefined, 'helm3 is not installed'), () => {
     const older: Chart = (template) => new ChartRelease(server, helm3 ?? '', template);
     renderingTests(older);
     valueTests(older);
