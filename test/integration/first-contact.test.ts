@@ -99,7 +99,7 @@ describe('first contact', { ...needed, timeout: 280_000 }, () => {
       ownerKeyFile,
       ...options,
     ]);
-    id = String((result as Json)['clusterId']);
+    id = String(result['clusterId']);
     await publish('alice');
   }, 240_000);
   afterAll(() => host.server.stop());

@@ -219,7 +219,9 @@ describe('a release', { ...needed, timeout: 280_000 }, () => {
   }, 240_000);
   afterAll(() => server.stop());
 
-  describe('with Helm', () => installationTests('helm', 0));
+  describe('with Helm', () => {
+    installationTests('helm', 0);
+  });
   describe('with Helm 3', skipUnless(isInstalled('helm3'), 'not installed: helm3'), () => {
     beforeAll(() => {
       const directory = `${server.directory}/bin/helm3`;

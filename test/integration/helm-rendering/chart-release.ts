@@ -25,7 +25,7 @@ import { objectsIn } from '../../../packages/cli/src/kubernetes/objects.ts';
 import { Steps } from '../../../packages/cli/src/kubernetes/steps.ts';
 
 /** How one command differs from a plain upgrade. Keys are named without their namespace. */
-export interface Command extends HelmOptions {
+export interface Command extends Partial<HelmOptions> {
   readonly holds?: boolean;
   readonly replace?: string;
   readonly keepStored?: string;

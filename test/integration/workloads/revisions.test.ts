@@ -32,7 +32,7 @@ import {
   fetchDocuments,
   readValues,
   type Reader,
-} from '../../../packages/cli/src/secrets/read.ts';
+} from '../../../packages/cli/src/approvals/read-values.ts';
 import { runWitan, useDeployment } from '../../support/deployment.ts';
 import { hasCommit, releasedProgram } from '../../support/release.ts';
 

@@ -205,7 +205,7 @@ export function readChange(deployment: SettledDeployment, action: ReadAction): C
     const which = digest === undefined ? 'current value' : `stored value ${digest.slice(0, 8)}`;
     return `  read        ${name}, ${which}\n`;
   });
-  const done = `${owner?.name ?? action.reader} can read these values for ${READ_GRANT_HOURS} hours`;
+  const done = `${owner?.name ?? action.reader} can read the values for ${READ_GRANT_HOURS} hours`;
   const lines = `${rows.join('')}  effect      ${done}.\n`;
   const content = READ_CHANGE.signedBytes(action, { ...position, slots: [] }, nodeCrypto);
   return changeOf(position, content, {

@@ -41,6 +41,8 @@ export interface ApplySteps {
   readonly isUndone?: () => Promise<boolean>;
   /** Objects whose pods the rollout does not wait for. */
   readonly hooks?: readonly KubeObject[];
+  /** The command that returns to the previous revision, if there is one. */
+  readonly rollback?: string | undefined;
   readonly isDryRun: boolean;
   readonly waits: boolean;
   /** Whether the pods need the Secret of a simulated TEE. */
@@ -95,7 +97,13 @@ export async function rollOut(
   await manifest.unblock?.(session, plan.apply);
   const digests = new Map(manifest.pods);
   for (const hook of kubernetes.hooks ?? []) digests.delete(digestOf(hook));
-  if (kubernetes.waits) await waitForPods(steps, { objects: plan.apply, digests });
+  if (kubernetes.waits) {
+    await waitForPods(steps, { objects: plan.apply, digests }).catch((error: unknown) => {
+      if (kubernetes.rollback !== undefined)
+        steps.noteOnce(`To return to the previous revision: ${kubernetes.rollback}`);
+      throw error;
+    });
+  }
   return { session, updated, retired: await manifest.retire?.(session, kubernetes.waits) };
 }
 

@@ -80,7 +80,8 @@ describe('arguments', () => {
       isOn(parseArguments([`--reset-values${value}`], 'upgrade'), '--reset-values');
     const values = ['', '=1', '=T', '=True', '=0', '=f', '=False', '=FALSE'];
     expect(values.filter(on)).toEqual(values.slice(0, 4));
-    for (const wrong of ['=no', '=', '=none']) expect(() => on(wrong)).toThrow();
+    for (const wrong of ['=no', '=', '=none'])
+      expect(() => on(wrong)).toThrow(expect.objectContaining({ code: 'CLI_USAGE' }));
   });
 
   it('may join short flags', () => {
@@ -91,17 +92,22 @@ describe('arguments', () => {
   it('have the durations of Helm', () => {
     const durations = ['0', '0s', '90', '1h2m3s', '.5m', '1500ms'];
     expect(durations.map(secondsIn)).toEqual([0, 0, 90, 3723, 30, 2]);
-    for (const wrong of ['', '-1s', '5x', '1m30']) expect(() => secondsIn(wrong)).toThrow();
+    for (const wrong of ['', '-1s', '5x', '1m30'])
+      expect(() => secondsIn(wrong)).toThrow(expect.objectContaining({ code: 'CLI_USAGE' }));
   });
 
   it('may name several releases to uninstall', () => {
     const split = (line: string, options = {}): readonly string[] =>
-      byRelease({ verb: 'uninstall', argv: line.split(' '), options }).map(({ argv }) =>
-        argv.join(' '),
-      );
+      byRelease({
+        verb: 'uninstall',
+        argv: line.split(' '),
+        options: { shares: true, policy: true, ...options },
+      }).map(({ argv }) => argv.join(' '));
     expect(split('a --cascade orphan b')).toEqual(['a --cascade=orphan', 'b --cascade=orphan']);
     expect(split('a B')).toEqual(['a B']);
-    expect(() => split('a b', { application: 'a' })).toThrow();
+    expect(() => split('a b', { application: 'a' })).toThrow(
+      expect.objectContaining({ code: 'CLI_USAGE' }),
+    );
   });
 
   it('lose no character when they are split into assignments', () => {
@@ -121,6 +127,8 @@ it.each(['TOKEN', 'APISERVER', 'ASUSER', 'ASGROUPS', 'CAFILE', 'INSECURE_SKIP_TL
   (name) => {
     const harmless = { HELM_KUBECONTEXT: 'a', HELM_KUBEINSECURE_SKIP_TLS_VERIFY: 'false' };
     refuseHelmCredentials({ [`HELM_KUBE${name}`]: '', ...harmless });
-    expect(() => refuseHelmCredentials({ [`HELM_KUBE${name}`]: 'true' })).toThrow();
+    expect(() => refuseHelmCredentials({ [`HELM_KUBE${name}`]: 'true' })).toThrow(
+      expect.objectContaining({ code: 'CLI_USAGE' }),
+    );
   },
 );

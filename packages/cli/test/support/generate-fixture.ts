@@ -117,6 +117,7 @@ export class GenerateFixture {
       lock: desk.path('witan.lock'),
       initializerImage: INITIALIZER,
       policy: true,
+      shares: true,
       application: 'shop',
       isApplied: true,
       storedSecrets: [],

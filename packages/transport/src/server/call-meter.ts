@@ -30,7 +30,7 @@ interface BaseCall extends Pick<ServerInterceptingCall, 'getHost'> {
 /** The interceptor must be a server's first. */
 export function meterCalls(
   accountOf: (session: Http2Session) => Account,
-  limits: ConnectionLimits,
+  limits: Pick<ConnectionLimits, 'messageBytesMax' | 'updateBytesMax'>,
 ): ServerInterceptor {
   return ({ requestStream, path }, given) => {
     const raised = UPDATES.includes(path) ? limits.updateBytesMax : undefined;

@@ -163,7 +163,7 @@ function notStarted({ status, metadata }: KubeObject, workload: Workload): Probl
 }
 
 /** The host chooses both names. Neither may become shell syntax or an option of kubectl. */
-function targetOf({ namespace = '', name }: KubeObject['metadata']): string {
+function targetOf({ namespace, name }: KubeObject['metadata']): string {
   return `--namespace ${shellWord(namespace)} ${shellWord(name.replace(/^-+/, ''))}`;
 }
 

@@ -79,9 +79,10 @@ function splitByKind(
 ): { readonly known: readonly DeploymentFile[]; readonly unknown: readonly KubeObject[] } {
   if (definitions.length === 0) return { known: files, unknown: [] };
   const parts = files.map((file) => {
-    const { known = [], unknown = [] } = Object.groupBy(objectsIn([file], namespace), (one) =>
-      isDefinedBy(one, definitions) ? 'unknown' : 'known',
+    const groups = Map.groupBy(objectsIn([file], namespace), (one) =>
+      isDefinedBy(one, definitions),
     );
+    const [known = [], unknown = []] = [groups.get(false), groups.get(true)];
     const text = unknown.length === 0 ? file.text : known.map(jsonForHelm).join('---\n');
     return { file: { name: file.name, text }, unknown };
   });

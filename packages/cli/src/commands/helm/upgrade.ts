@@ -115,6 +115,7 @@ async function applySteps(
     isSimulated: generated.simulated,
     waits: waits(job),
     hooks: others,
+    rollback: next.revisions.current && `witan helm rollback ${helm.release} -n ${helm.namespace}`,
     async validate() {
       if (isApplied) return { apply: regular, recreate: [] };
       if (!isDryRun) await createNamespace(steps, helm.namespace, needsPrivileges(generated));

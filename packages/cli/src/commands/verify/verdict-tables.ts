@@ -61,7 +61,7 @@ function thresholdRows(manifest: ValidatedManifest): readonly (readonly string[]
 function measurementsOf(values: ReferenceValues): string {
   if ('hardware' in values) {
     const pcrs = Object.entries(values.pcrs).map(
-      ([pcr, list]) => `PCR ${pcr} ${list.join(' or ')}`,
+      ([pcr, list]: [string, readonly string[]]) => `PCR ${pcr} ${list.join(' or ')}`,
     );
     return `${pcrs.join('; ')}; paravisor ${measurementsOf(values.hardware) || 'by its signer'}`;
   }

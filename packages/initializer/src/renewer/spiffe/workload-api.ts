@@ -46,7 +46,9 @@ type Profile = 'x509' | 'jwt';
 export class WorkloadApi {
   readonly #accounts = new WeakMap<Http2Session, Account>();
   readonly #server = new Server({
-    interceptors: [meterCalls((session) => this.#accountOf(session), REQUEST_BYTES_MAX)],
+    interceptors: [
+      meterCalls((session) => this.#accountOf(session), { messageBytesMax: REQUEST_BYTES_MAX }),
+    ],
     'grpc.enable_channelz': 0,
   });
   readonly #injector: ReturnType<Server['createConnectionInjector']>;
