@@ -201,7 +201,12 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     ];
     const jobTemplate = { spec: { template: { spec: { restartPolicy: 'Never', containers } } } };
     const items = [
-      { apiVersion: 'v1', kind: 'Secret', metadata, stringData: { password } },
+      {
+        apiVersion: 'v1',
+        kind: 'Secret',
+        metadata,
+        stringData: password === 'renamed' ? { other: password } : { password },
+      },
       {
         apiVersion: 'batch/v1',
         kind: 'CronJob',
@@ -220,13 +225,20 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     (await ask('secret', 'get', 'default/job/password', ...ownKey())).stdout;
 
   it('signs no weakening of a deployed application that no option names (I16)', async () => {
-    await succeeds(deploy(PASSWORD, '--hold-secrets'));
+    const containers = [{ name: 'unused', envFrom: [{ secretRef: { name: 'job' } }] }];
+    host.kubectl('create deployment reader --image=unused --replicas=0');
+    const patch = JSON.stringify({ spec: { template: { spec: { containers } } } });
+    host.kubectl(`patch deployment/reader --patch=${patch}`);
+    const shared = await fails(deploy(PASSWORD, '--hold-secrets'), 'CLI_PROTECTION_DROPPED');
+    expect(shared.stderr).toContain('default/reader gets a placeholder');
+    await succeeds(deploy(PASSWORD, '--hold-secrets --allow-weaker other-users'));
     await succeeds(deploy(PASSWORD, '--mesh'));
     const before = await active();
     await succeeds(deploy(PASSWORD));
     await fails(deploy('', '--namespace staging'), 'CLI_NAMESPACE_CHANGED');
     await fails(deploy('another-password'), 'CLI_HELD_VALUE_CONFLICT');
     await fails(deploy('', '', btoa(`admin:${PASSWORD}`)), 'CLI_HELD_VALUE_EXPOSED');
+    await fails(deploy('renamed', '', PASSWORD), 'CLI_HELD_VALUE_EXPOSED');
     const { stderr } = await fails(ask('rollback', 'job', ...ownKey()), 'CLI_PROTECTION_DROPPED');
     expect(stderr).toContain('--allow-weaker mesh');
     await fails(host.helm('install job'), 'CLI_APPLICATION_CLASH');

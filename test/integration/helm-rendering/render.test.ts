@@ -277,6 +277,14 @@ function passwordTests(chart: Chart, start: string): void {
     expect(release.printed).toContain('the host has seen');
   });
 
+  it('of plain Helm is not replaced by one from an earlier installation', async () => {
+    const release = chart(start + PASSWORD);
+    release.revision = 1;
+    release.apply(live('inUseNow'));
+    release.others.set('db/password', 'leftOver');
+    await expectStop(release.up('', { adopt: true }), CONFLICT);
+  });
+
   it('of 0.3.0 comes from the Coordinators, never from a placeholder', async () => {
     const release = chart(start + PASSWORD);
     release.revision = 1;

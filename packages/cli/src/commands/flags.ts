@@ -78,6 +78,7 @@ export const DENIED_CALLS: Flags = {
 export const RESTORING: Flags = {
   '--replace-secret <name>': repeatable('held value to replace, as NAMESPACE/SECRET[/KEY]'),
   '--keep-secret <name>': repeatable('held value that stays, although another one is given'),
+  '--expose-secret <name>': repeatable('held value of which the host may read a copy'),
   '--allow-namespace <name>': repeatable('namespace in which the application does not run yet'),
   '--allow-weaker <id>': repeatable('protection that the application may lose'),
 };

@@ -2,7 +2,7 @@
 import { appendFile } from 'node:fs/promises';
 import { clusterId, type ClusterId } from '@witan/core';
 import { CliError } from '../errors.ts';
-import { readText } from '../files.ts';
+import { readText, writeOutput } from '../files.ts';
 
 const LABEL = 'Witan-Cluster:';
 
@@ -42,4 +42,12 @@ export async function recordCluster(path: string, id: ClusterId): Promise<void> 
   } catch (cause) {
     throw new CliError('CLI_FILE_NOT_WRITTEN', { fields: { path }, cause });
   }
+}
+
+/** As `recordCluster`, but also for a key whose cluster has been replaced. */
+export async function moveToCluster(path: string, id: ClusterId): Promise<void> {
+  const text = await readText(path, 'owner key');
+  const former = clusterIn(text, path);
+  if (former === undefined || former === id) await recordCluster(path, id);
+  else await writeOutput({ path, content: text.replaceAll(former, id), mode: 0o600 });
 }

@@ -22,7 +22,7 @@ export interface HelmRelease {
   readonly namespace: string;
   /** Helm's number for it. Later upgrades that change nothing have the same record. */
   readonly revision: number;
-  /** For a rollback, the number of the revision that it returns to. */
+  /** For a rollback without a number, the revision that it returns to. */
   readonly target?: number | undefined;
   /** The user's values, with strings that may be secret left out. Undefined if they are unknown. */
   readonly shownValues: Fields | undefined;

@@ -75,7 +75,12 @@ export function revisionOfPart(revisions: Revisions, all: Part, documents: Docum
     tags: new Map(tags),
     files: revisions.addFiles(new Map(known.map((one) => [INITDATA_FILE + one.digest, one.bytes]))),
     encryptedClaims: [],
-    objects: new Map(),
+    objects: new Map(
+      subjects.map(({ workload, kind, namespace, name }) => [
+        String(workload),
+        `${String(kind)} ${String(namespace)}/${String(name)}`,
+      ]),
+    ),
     secrets: new Map(),
     held: new Map(),
     values: undefined,

@@ -263,7 +263,8 @@ export class RevisionSteps implements ManifestSteps {
     const [last, now] = [this.#last.manifest, deployment.manifest];
     if (last ? isSameIn(last, now, application) : !applicationsOf(now).includes(application))
       return;
-    const message = 'another command has changed the application meanwhile; run this one again';
+    const flags = last === undefined ? ', without --cluster new' : '';
+    const message = `another command has changed the application; run this one again${flags}`;
     throw new CliError('CLI_TRANSITION_STALE', message, { fields: { application } });
   }
 }

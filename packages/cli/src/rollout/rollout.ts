@@ -6,7 +6,7 @@ import { clusterId, describeError } from '@witan/core';
 import type { Updated } from '../approvals/submit.ts';
 import { writeOutput } from '../files.ts';
 import type { KubeObject } from '../kubernetes/objects.ts';
-import { recordCluster } from '../owner-keys/cluster-line.ts';
+import { moveToCluster } from '../owner-keys/cluster-line.ts';
 import { keysIn } from '../workspace/stored.ts';
 import { applyAdmissionPolicy, copySimulatedKeys } from './namespaces.ts';
 import { digestOf } from './old-pods.ts';
@@ -79,7 +79,7 @@ export async function rollOut(
   // The key that this workspace has created belongs to the cluster from its first manifest on.
   if (updated.generation === 1)
     for (const path of await keysIn(workspace.directory))
-      await recordCluster(path, clusterId(updated.json.clusterId));
+      await moveToCluster(path, clusterId(updated.json.clusterId));
   for (const { owner, file } of updated.json.recovery?.shares ?? [])
     steps.noteOnce(`Recovery share of ${owner}: ${file}`);
   try {

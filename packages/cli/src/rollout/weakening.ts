@@ -3,14 +3,14 @@ import { fieldsOf } from '@witan/core';
 import { ALLOW_UNPROTECTED } from '@witan/kubernetes';
 import { heldName, INITDATA_ANNOTATION, type ValidatedManifest } from '@witan/manifest';
 import { withRevisions } from '../applications/merge.ts';
-import { initdataIn } from '../applications/parts.ts';
+import { initdataIn, partOf } from '../applications/parts.ts';
 import { isKind, titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import { CliError } from '../errors.ts';
 import type { Documents } from '../protections/documents.ts';
 import { missingIn, reviewOf } from '../protections/review.ts';
 import type { Details } from '../revisions/details.ts';
-import type { Revision } from '../revisions/revision.ts';
 import { INITDATA_FILE } from '../revisions/store.ts';
+import { refuseExposingShared } from './other-users.ts';
 import type { Next } from './revision-steps.ts';
 
 /** The options that name a weakening. */
@@ -18,6 +18,7 @@ export interface WeakeningOptions {
   /** IDs from the list of protections, names of options, or `confidential`. */
   readonly allowWeaker?: readonly string[];
   readonly allowNamespace?: readonly string[];
+  readonly exposeSecret?: readonly string[];
   readonly mesh?: boolean;
   readonly holdSecrets?: boolean;
   readonly strict?: boolean;
@@ -189,21 +190,15 @@ function unknownPods({ part, files }: Details): readonly Weakening[] {
     }));
 }
 
-/** The keys that were held, and whose Secret now goes to the host without a mark that says so. */
-function releasedSecrets(
-  formers: readonly Revision[],
-  next: Revision,
-  objects: readonly KubeObject[],
-): readonly Weakening[] {
+/** The keys of the Secrets among these objects, as `NAMESPACE/SECRET/KEY`. */
+export function secretNamesIn(objects: readonly KubeObject[]): readonly string[] {
   return objects
-    .filter((one) => isKind(one, 'Secret') && !one.metadata.annotations?.['witan.dev/held'])
+    .filter((one) => isKind(one, 'Secret'))
     .flatMap((one) => {
       const { data, stringData } = fieldsOf(one);
       const keys = Object.keys({ ...fieldsOf(data), ...fieldsOf(stringData) });
       return keys.map((key) => heldName(one.metadata.namespace, one.metadata.name, key));
-    })
-    .filter((name) => !next.secrets.has(name) && formers.some(({ secrets }) => secrets.has(name)))
-    .map((name) => ({ id: 'hold-secrets', text: `${name} is no longer held` }));
+    });
 }
 
 /**
@@ -224,15 +219,28 @@ export function refuseWeakerRevision(
   const only = ({ part }: Details): ValidatedManifest =>
     withRevisions(active, application, { part, source, list: undefined }, allowed);
   // A protection counts from the moment that its revision has succeeded.
-  const before = (unfinished ?? revisions.promoted) === undefined ? active : only(current);
+  const isInstalled = partOf(active, application).workloads.size > 0;
+  const before =
+    isInstalled && (unfinished ?? revisions.promoted) === undefined ? active : only(current);
   const dropped = droppedProtections(before, only(revision), application, documents);
   const formers =
     revision === current || unfinished === undefined ? [current] : [current, unfinished];
+  const isReleased = (name: string): boolean =>
+    !revision.secrets.has(name) && formers.some(({ secrets }) => secrets.has(name));
+  refuseExposingShared(
+    active,
+    application,
+    secretNamesIn(objects).filter(isReleased),
+    options.exposeSecret,
+  );
+  const unmarked = objects.filter(({ metadata }) => !metadata.annotations?.['witan.dev/held']);
   refuseWeakenings(
     [
       ...(revision === current ? [] : unknownPods(current)),
       ...droppedDecisions(current, revision, plainIn(objects)),
-      ...releasedSecrets(formers, revision, objects),
+      ...secretNamesIn(unmarked)
+        .filter(isReleased)
+        .map((name) => ({ id: 'hold-secrets', text: `${name} is no longer held` })),
       ...dropped,
     ],
     options,

@@ -225,6 +225,11 @@ describe('deploy', () => {
       expect(refused.stderr).toContain('--cluster new');
       expect(await deploy('--cluster', 'new')).toMatchObject({ code: 0 });
       expect(next.cluster.manifests).toHaveLength(1);
+      expect(await test.desk.read('out/keys/owner.key.pem')).toContain(next.cluster.clusterId);
+      // A machine with a copy of the directory does not go back to the replaced cluster (I12).
+      await isRunBy(test.fixture);
+      const elsewhere = await deploy('--config-dir', test.desk.path('other'));
+      expect(elsewhere.stderr).toContain('CLIENT_OTHER_CLUSTER');
     } finally {
       await next.close();
     }

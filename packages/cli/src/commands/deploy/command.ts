@@ -25,7 +25,6 @@ export const WEAKENING: Flags = {
   '--no-mesh': 'take the pods out of the mesh (default: as the previous revision)',
   '--no-hold-secrets': 'give held Secrets to the host (default: as the previous revision)',
   '--no-strict': 'stop using --strict (default: as the previous revision)',
-  '--expose-secret <name>': repeatable('held value of which the host may read a copy'),
   '--allow-lost-writes': 'allow writable claims that are not encrypted, whose writes are lost',
   ...RESTORING,
 };

@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises';
 import { findCopies, type SecretKey } from '@witan/kubernetes';
 import { onlyApplication } from '../../applications/parts.ts';
 import { CliError, missingOption } from '../../errors.ts';
-import { objectsIn, type KubeObject } from '../../kubernetes/objects.ts';
+import { objectsIn, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
 import { recordsFor } from '../../protections/launches.ts';
 import {
   isNamed,
@@ -13,12 +13,15 @@ import {
 } from '../../revisions/held-values.ts';
 import type { Revision } from '../../revisions/revision.ts';
 import { INITDATA_FILE, type NewRevision } from '../../revisions/store.ts';
+import { readersOf } from '../../rollout/other-users.ts';
 import { podsOf } from '../../rollout/recorded.ts';
 import type { Next } from '../../rollout/revision-steps.ts';
 import type { Session } from '../../rollout/session.ts';
 import {
   PROTECTIVE,
+  refuseWeakenings,
   refuseWeakerRevision,
+  secretNamesIn,
   type WeakeningOptions,
 } from '../../rollout/weakening.ts';
 import { usersOf } from '../../secrets/users.ts';
@@ -117,13 +120,12 @@ export async function generateRevision(
   const { revisions, stored } = recorded;
   const { current, all } = revisions;
   let held: HeldValues = { secrets: new Map(), held: new Map() };
-  const granted = session.active === undefined ? [] : usersOf(session.active.manifest).keys();
   const generated = await generator.generate({
     // A tag keeps the digest that it had last.
     pinnedTags: new Map(
       [...all.toReversed(), current, revisions.unfinished].flatMap((one) => [...(one?.tags ?? [])]),
     ),
-    storedSecrets: [...new Set([...stored.names, ...granted])],
+    storedSecrets: [...new Set([...stored.names, ...grantedIn(session.active)])],
     releasesHeld: options.holdSecrets === false,
     claims: claimOptions(session, options, all),
     identifyHeld: async (keys) => {
@@ -132,19 +134,54 @@ export async function generateRevision(
       return new Map(own.map(([name, { serial }]) => [name, String(serial)]));
     },
   });
-  const known = stored.own.flatMap((ref) => {
-    const value = held.secrets.has(ref.name) ? stored.peek(ref) : undefined;
-    return value === undefined ? [] : { name: ref.name, value };
-  });
-  await refuseCopies(generated, options, known);
   const objects = objectsIn(generated.files, options.namespace);
+  await refuseCopies(generated, options, await formerValues(recorded, held, objects, options));
   const draft = { ...draftOf(recorded, generated, options), ...held };
   const revision = revisions.add((await generator.complete?.(draft, objects)) ?? draft);
   const { documents, source, base } = generated;
   const allowed = { ...base, upgradeDone: options.upgradeDone === true };
   const next = { ...recorded, revision, documents, source, allowed };
   refuseWeakerRevision(next, options, objects);
+  await refusePlaceholders(session, next, objects, options);
   return { next, generated, objects };
+}
+
+/** The stored values that must stay from the host, also those of a Secret that is gone now. */
+async function formerValues(
+  { revisions, stored }: Recorded,
+  { secrets }: HeldValues,
+  objects: readonly KubeObject[],
+  { holdSecrets }: RevisionOptions,
+): Promise<readonly Pick<SecretKey, 'name' | 'value'>[]> {
+  const present = new Set(secretNamesIn(objects));
+  const names = new Set(revisions.all.flatMap((one) => [...one.secrets.keys()]));
+  const refs = [...names]
+    .filter((name) => secrets.has(name) || (!present.has(name) && holdSecrets !== false))
+    .flatMap((name) => stored.refOf(name) ?? []);
+  await stored.read(refs, false);
+  return refs.map((ref) => ({ name: ref.name, value: stored.peek(ref) ?? new Uint8Array() }));
+}
+
+/** Kubernetes has no real value for a held key, and other workloads may read it from there. */
+async function refusePlaceholders(
+  { steps, active }: Session,
+  { revisions: { current }, revision }: Next,
+  objects: readonly KubeObject[],
+  options: RevisionOptions,
+): Promise<void> {
+  const granted = new Set([...(current?.secrets.keys() ?? []), ...grantedIn(active)]);
+  const added = [...revision.secrets.keys()].filter((name) => !granted.has(name));
+  const own = new Set([...objects.map(titleOf), ...(current?.objects.values() ?? [])]);
+  const others = (await readersOf(steps, added)).filter((title) => !own.has(title));
+  const text = 'gets a placeholder until it is deployed with --share-secret';
+  refuseWeakenings(
+    others.map((title) => ({ id: 'other-users', text: `${title} ${text}` })),
+    options,
+  );
+}
+
+function grantedIn(active: Session['active']): readonly string[] {
+  return active === undefined ? [] : [...usersOf(active.manifest).keys()];
 }
 
 /** Lets `generate` encrypt new claims, and stop for those whose writes would be lost. */

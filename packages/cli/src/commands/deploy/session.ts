@@ -5,6 +5,8 @@ import { ClientError, type SettledDeployment } from '@witan/client';
 import { trusted, withVerified } from '../../trust/trust.ts';
 import { ownerCreate } from '../owner/owner.ts';
 import type { CommandContext } from '../../context.ts';
+import { CliError } from '../../errors.ts';
+import { readManifest } from '../../manifests/manifest-file.ts';
 import { exists, readText, writeOutput } from '../../files.ts';
 import { readInstalled } from '../install/reference-values.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
@@ -63,7 +65,7 @@ export async function openSession(
   if (stored === undefined && known !== undefined)
     await writeOutput({ path: keep, content: await readText(known, 'manifest') });
   const isNew = stored === undefined && options.cluster === 'new';
-  const active = isNew ? undefined : (found ?? (await fetchActive(steps, workspace, keep)));
+  const active = isNew ? undefined : (found ?? (await fetchActive(base, options, keep)));
   if (active !== undefined) {
     await writeOutput({ path: keep, content: active.manifest.bytes });
     const namespaces = [namespace, installed.namespace];
@@ -77,10 +79,24 @@ export async function openSession(
 
 /** The manifest may have changed since, so it only names the Coordinators to trust. */
 async function fetchActive(
-  { context }: Steps,
-  { cluster }: Workspace,
+  {
+    steps: { context },
+    workspace: { cluster },
+    keys,
+  }: Pick<Session, 'steps' | 'workspace' | 'keys'>,
+  { strict = false }: SessionOptions,
   manifest: string,
 ): Promise<SettledDeployment> {
+  if (await isFirstContact(context, cluster)) {
+    const { coordinators } = await readManifest(manifest);
+    await meetCluster(context, { ...cluster, strict }, coordinators, keys).catch(
+      (error: unknown) => {
+        if (!(error instanceof CliError) || error.code !== 'CLI_CLUSTER_NOT_OWNED') throw error;
+        // A new owner has approved nothing yet, so the file must be the active manifest.
+        return withVerified(context, { ...cluster, manifest }, () => Promise.resolve());
+      },
+    );
+  }
   const { client } = await trusted(context, { ...cluster, manifest });
   try {
     const deployment = await client.getDeployment();

@@ -5,6 +5,8 @@ import { objectsIn, type KubeObject } from '../../kubernetes/objects.ts';
 import { checkApplicationName } from '../../manifests/manifest-file.ts';
 import type { Recorded } from '../../revisions/held-values.ts';
 import { Revisions } from '../../revisions/store.ts';
+import { planChanges, type Plan } from '../../rollout/plan.ts';
+import { previewOnServer } from '../../rollout/preflight.ts';
 import { openRecorded } from '../../rollout/recorded.ts';
 import type { RolledOut } from '../../rollout/rollout.ts';
 import type { Reader } from '../../approvals/read-values.ts';
@@ -75,6 +77,17 @@ export function requireOwn(job: ReleaseJob, revisions: Revisions): void {
   throw new CliError('CLI_APPLICATION_CLASH', message, {
     fields: { application, release, namespace },
   });
+}
+
+/** Has Kubernetes check the objects that Helm is about to apply. */
+export async function validate(
+  { session: { steps }, helm, options, isDryRun }: ReleaseJob,
+  objects: readonly KubeObject[],
+): Promise<Plan> {
+  const [mayRecreate, created] = [options.recreate === true, isDryRun ? [helm.namespace] : []];
+  const mode = { namespace: [], isForHelm: true, mayRecreate, created };
+  await previewOnServer(steps, objects, mode);
+  return await planChanges(steps, objects, mayRecreate, mode);
 }
 
 /** Whether the command waits for the pods. */

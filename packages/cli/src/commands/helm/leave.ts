@@ -3,15 +3,15 @@ import { ALLOW_UNPROTECTED, withSecretValues } from '@witan/kubernetes';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { objectsIn, podOf, type KubeObject } from '../../kubernetes/objects.ts';
-import { isNamed, type Recorded } from '../../revisions/held-values.ts';
+import type { Recorded } from '../../revisions/held-values.ts';
 import type { Revision } from '../../revisions/revision.ts';
 import { deleteRecreated, planChanges } from '../../rollout/plan.ts';
+import { refuseExposingShared } from '../../rollout/other-users.ts';
 import { namesIn, requireSecrets } from '../../rollout/secrets.ts';
 import { withReader } from '../../rollout/session.ts';
 import { waitForPods } from '../../rollout/wait.ts';
 import { refuseWeakenings } from '../../rollout/weakening.ts';
-import { usersOf } from '../../secrets/users.ts';
-import { findApplication, isOwn, waits } from './application.ts';
+import { findApplication, isOwn, validate, waits } from './application.ts';
 import { isPlaceholder, liveValues, writeBack } from './held.ts';
 import { checkFlags, prepareInstall } from './install.ts';
 import {
@@ -52,7 +52,9 @@ export async function helmLeave(context: CommandContext, invocation: Invocation)
         });
       }
       await refuseLosses(job, revisions.current);
-      // A dry run sends nothing, because even a check would show the values to the host.
+      // The host gets no value before these checks have passed.
+      const checked = objectsIn(rendering.files, helm.namespace).filter((one) => !isHook(one));
+      await validate(job, checked);
       return {
         current: revisions.current,
         plain: isDryRun ? undefined : await withValues(job, recorded, revisions.current, rendering),
@@ -93,7 +95,10 @@ export async function helmLeave(context: CommandContext, invocation: Invocation)
 }
 
 /** @throws CliError CLI_PROTECTION_DROPPED, CLI_HELD_VALUE_EXPOSED, CLI_SECRETS_MISSING */
-async function refuseLosses(job: ReleaseJob, { part, secrets }: Revision): Promise<void> {
+async function refuseLosses(
+  job: ReleaseJob,
+  { application, part, secrets }: Revision,
+): Promise<void> {
   const {
     session: { active },
     options,
@@ -104,13 +109,8 @@ async function refuseLosses(job: ReleaseJob, { part, secrets }: Revision): Promi
       .map(([, id]) => ({ id, text: `${name} loses access to its ${id.replace('-', ' ')}` })),
   );
   refuseWeakenings(lost, options);
-  for (const [secret, users] of active === undefined ? [] : usersOf(active.manifest)) {
-    const workloads = users.filter((name) => !part.workloads.has(name)).join(', ');
-    if (!secrets.has(secret) || workloads === '' || isNamed(secret, options.exposeSecret)) continue;
-    const message =
-      'the host would read a value that another application uses; pass --expose-secret NAME';
-    throw new CliError('CLI_HELD_VALUE_EXPOSED', message, { fields: { secret, workloads } });
-  }
+  if (active !== undefined)
+    refuseExposingShared(active.manifest, application, [...secrets.keys()], options.exposeSecret);
   const used = new Set(
     [...part.workloads.values()].flatMap((one) => namesIn(one, 'importedSecrets')),
   );

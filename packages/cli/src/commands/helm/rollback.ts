@@ -10,13 +10,19 @@ import { initdataOf, podOf, type KubeObject } from '../../kubernetes/objects.ts'
 import type { Recorded } from '../../revisions/held-values.ts';
 import type { NewRevision } from '../../revisions/store.ts';
 import { digestOf, podsIn } from '../../rollout/old-pods.ts';
-import { planChanges } from '../../rollout/plan.ts';
 import { revisionOfPart } from '../../rollout/recorded.ts';
 import { RevisionSteps } from '../../rollout/revision-steps.ts';
 import { restoreRevision } from '../../rollout/rollback.ts';
 import { rollOut } from '../../rollout/rollout.ts';
 import { withReader } from '../../rollout/session.ts';
-import { findApplication, report, requireOwn, storedObjects, waits } from './application.ts';
+import {
+  findApplication,
+  report,
+  requireOwn,
+  storedObjects,
+  validate,
+  waits,
+} from './application.ts';
 import { wordsOf } from './arguments.ts';
 import { checkFlags } from './install.ts';
 import { describes, migrate, readStored } from './migration.ts';
@@ -47,9 +53,10 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
       const chosen = await chooseTarget(job, recorded, begun, command);
       const { record, objects } = chosen;
       const revision = (begun.history.at(-1)?.revision ?? 0) + 1;
+      const resumed = command === 'rollback 0' ? chosen.number : undefined;
       const copy = {
         ...record,
-        helm: record.helm && { ...record.helm, revision, target: chosen.number },
+        helm: record.helm && { ...record.helm, revision, target: resumed },
       };
       return {
         start: begun,
@@ -77,11 +84,7 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
         waits: waits(job),
         hooks: objects.filter(isHook),
         validate: async () =>
-          isApplied
-            ? { apply: regular, recreate: [] }
-            : await planChanges(session.steps, regular, options.recreate === true, {
-                isForHelm: true,
-              }),
+          isApplied ? { apply: regular, recreate: [] } : await validate(job, regular),
         apply: async () => {
           if (!isApplied) await helm.show(argv);
         },

@@ -66,8 +66,8 @@ export async function helmUninstall(
 
 /** Only current values outlast an application, but a claim may need those of a failed upgrade. */
 function hasOnlyCopy({ session }: ReleaseJob, { revisions, stored }: Recorded): boolean {
-  const { application, unfinished } = revisions;
-  const names = [...(unfinished?.held ?? [])]
+  const { application, all } = revisions;
+  const names = [...new Map(all.flatMap(({ held }) => [...held]))]
     .filter(([name, { origin }]) => origin === 'generated' && !stored.statuses.has(name))
     .map(([name]) => name);
   if (names.length === 0) return false;

@@ -5,13 +5,11 @@ import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { objectsIn, titleOf } from '../../kubernetes/objects.ts';
 import { createNamespace } from '../../rollout/namespaces.ts';
-import { planChanges } from '../../rollout/plan.ts';
-import { previewOnServer } from '../../rollout/preflight.ts';
 import { RevisionSteps } from '../../rollout/revision-steps.ts';
 import { rollOut, type ApplySteps } from '../../rollout/rollout.ts';
 import { withReader } from '../../rollout/session.ts';
 import { needsPrivileges } from '../deploy/next-revision.ts';
-import { findApplication, report, requireOwn, waits } from './application.ts';
+import { findApplication, report, requireOwn, validate, waits } from './application.ts';
 import { isOn } from './arguments.ts';
 import type { Revision } from './client.ts';
 import { withPlaceholders } from './held.ts';
@@ -92,7 +90,6 @@ async function applySteps(
     session: { steps },
     helm,
     given,
-    options,
     isDryRun,
   } = job;
   const { next, generated, rendering, definitions, inputs, notes } = prepared;
@@ -119,16 +116,9 @@ async function applySteps(
     async validate() {
       if (isApplied) return { apply: regular, recreate: [] };
       if (!isDryRun) await createNamespace(steps, helm.namespace, needsPrivileges(generated));
-      const mayRecreate = options.recreate === true;
-      const created = isDryRun ? [helm.namespace] : [];
-      await previewOnServer(steps, regular, {
-        namespace: [],
-        isForHelm: true,
-        mayRecreate,
-        created,
-      });
+      const plan = await validate(job, regular);
       await install.check();
-      return await planChanges(steps, regular, mayRecreate, { isForHelm: true });
+      return plan;
     },
     async apply() {
       if (isApplied) return;

@@ -96,6 +96,9 @@ async function installed(
     : await job.session.steps.live([field.object]);
   const part = randomPartsOf(field, textIn(objects, field))[at] ?? '';
   const credential = credentialIn(part);
-  const isValid = isRecorded || (isPlainCredential(part) && belongTogether(credential, partner));
+  // With a free choice of the exponent, anyone can make an RSA key that verifies a signature.
+  const isUsual = (credential?.key.asymmetricKeyDetails?.publicExponent ?? 65_537n) === 65_537n;
+  const isValid =
+    isRecorded || (isUsual && isPlainCredential(part) && belongTogether(credential, partner));
   return isValid ? credential : undefined;
 }

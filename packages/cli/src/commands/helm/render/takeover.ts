@@ -37,12 +37,18 @@ export async function takeOver(run: Run, fresh: Rendering): Promise<readonly Doc
   const isOpen = (name: string): boolean =>
     Boolean(values.get(name)) && !isStored(name) && !request.isReplaced(name);
   const keys = [...keysIn(own).values()];
+  const known = keys
+    .map(({ name }) => name)
+    .filter((name) => isStored(name) && !request.stored.has(name));
+  await refuseStale(run, fresh, known, values);
   const differs = keys.some(({ name, text }) => isOpen(name) && values.get(name) !== text);
   const generated = (differs ? await generatedIn(run, fresh) : []).filter((one) =>
     isOpen(one.name),
   );
   const taken = takenValues(run, generated, values, held);
   await refuseInjection(run, fresh, own, taken);
+  const open = [...taken.keys()].filter((name) => !held.has(name));
+  if (open.length > 0) run.warn(`the host has supplied these generated values: ${open.join(', ')}`);
   for (const [name, text] of taken) if (held.has(name)) stored.adopt(name, text);
   if (!request.isUpgrade) return [];
   const existing = new Set(live.map(titleOf));
@@ -53,6 +59,32 @@ export async function takeOver(run: Run, fresh: Rendering): Promise<readonly Doc
       keys.map(({ id, name, text }) => [id, isStored(name) ? '' : (taken.get(name) ?? text)]),
     ),
   );
+}
+
+/** A value from an earlier installation must not replace the one that plain pods use now. */
+async function refuseStale(
+  run: Run,
+  fresh: Rendering,
+  names: readonly string[],
+  values: ReadonlyMap<string, string>,
+): Promise<void> {
+  const { request, stored } = run;
+  const open = names.filter(
+    (name) =>
+      !(values.get(name) || PLACEHOLDER).includes(PLACEHOLDER) &&
+      !request.isReplaced(name) &&
+      request.isKept?.(name) !== true,
+  );
+  if (open.length === 0) return;
+  const supplied = keysIn(fresh.documents);
+  await stored.read(open);
+  for (const name of open) {
+    if (stored.get(name) === values.get(name)) run.warn(`the host has seen ${name}; change it`);
+    else if (supplied.get(name)?.text !== values.get(name)) {
+      const expected = `witan secret delete ${name} and --adopt, or --keep-secret ${name}`;
+      throw conflict(name, 'Kubernetes has another value than the stored one', expected);
+    }
+  }
 }
 
 function takenValues(
@@ -76,7 +108,7 @@ function takenValues(
     else if (held.has(name))
       throw conflict(name, 'the value in Kubernetes is not one that the chart generates', options);
   }
-  const adopted = [...taken.keys()].filter((name) => held.has(name));
+  const adopted = [...taken.keys()].filter((name) => held.has(name) || job.options.strict);
   if (adopted.length > 0 && job.options.adopt !== true)
     throw new CliError('CLI_HELD_VALUE_NOT_ADOPTED', { fields: { found: adopted.join(', ') } });
   return taken;
