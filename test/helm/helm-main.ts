@@ -122,6 +122,7 @@ async function playAll(runs: readonly Run[], options: Options): Promise<number> 
   try {
     const build = options.witan ? buildAt(options.witan) : await buildCheckout(directory);
     installation = await Installation.start(join(directory, 'cluster'), [build]);
+    if (options.charts !== undefined) installation.useSimulatedPods();
     await servers.start();
     const failed = [];
     for (const { title, major, sequence } of runs) {

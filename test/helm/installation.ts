@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs';
 import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { upCluster, waitForStatuses, type DevCluster } from '@witan/devcluster';
+import { SIMULATED_SECRET } from '@witan/kubernetes';
 import { INITDATA_ANNOTATION } from '@witan/manifest';
 import type { Build } from './builds.ts';
 import type { Pod } from './objects.ts';
@@ -68,10 +69,27 @@ export class Installation {
     return stdout;
   }
 
+  /**
+   * Generates pods as after `witan install --simulated`, instead of for Kata. Their claims are not
+   * encrypted, so the initializer needs no block device.
+   */
+  useSimulatedPods(): void {
+    const simulated = { secretName: SIMULATED_SECRET, runtimeClassName: 'kata-qemu-snp' };
+    this.updateReferenceValues({ simulated });
+  }
+
+  updateReferenceValues(changes: object): void {
+    const path = this.cluster.layout.referenceValues;
+    const values = JSON.parse(readFileSync(path, 'utf8')) as object;
+    writeFileSync(path, JSON.stringify({ ...values, ...changes }));
+  }
+
   /** Gives each reference a digest and a configuration, so that no registry is needed. */
   provideImages(references: readonly string[]): void {
     const pinned = references.map((name) => (name.includes('@') ? name : `${name}@${DIGEST}`));
-    const configurations = Object.fromEntries(pinned.map((name) => [name, IMAGE_CONFIG]));
+    const configurations = Object.fromEntries(
+      [...references, ...pinned].map((name) => [name, IMAGE_CONFIG]),
+    );
     writeFileSync(this.path('images.json'), JSON.stringify(configurations));
   }
 

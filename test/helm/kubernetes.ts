@@ -39,6 +39,7 @@ export class Kubernetes {
     await this.#server.start({
       // These wait for controllers: for service accounts, and to remove finalizers.
       'disable-admission-plugins': 'ServiceAccount,StorageObjectInUseProtection',
+      'allow-privileged': 'true',
       'service-cluster-ip-range': '10.96.0.0/16',
       // Keeps the watches open for a day.
       'min-request-timeout': '86400',
