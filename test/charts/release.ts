@@ -11,7 +11,7 @@ import { print } from '../kata/runner.ts';
 import type { Application, Setup, Shop } from './application.ts';
 import { Client } from './client.ts';
 import { serveImages, type Image } from './images/index.ts';
-import { scan, type Finding } from './scan.ts';
+import { scan, type Finding, type Scope } from './scan.ts';
 
 /** A running node, and the charts to install on it. */
 export interface Site extends Workspace, Omit<Setup, 'secret'> {
@@ -28,7 +28,8 @@ export const IN_GUEST: readonly RegExp[] = [
   /\/volumes\/[\da-f-]{36}$/,
 ];
 
-const CLIENT: Image = {
+/** The image of the test's own pod. */
+export const CLIENT: Image = {
   name: 'registry.example.com/shop/client',
   layer: 'node',
   files: { 'client.mts': 'client-main.ts' },
@@ -58,6 +59,20 @@ export async function addVolumes({ directory }: Site, count: number): Promise<vo
 /** Helm compresses its releases, and Kubernetes stores Secrets as they are. */
 export function placeOf({ path, form }: Finding): string {
   return path.startsWith('/run/etcd/') ? `etcd ${form}` : 'node';
+}
+
+/**
+ * etcd, which is in /run, and the files of the kubelet, containerd, the logs and the claims.
+ * `isolate.sh` has given the node its own /run, /var/lib and /var/log.
+ */
+export function nodeScope(
+  { directory }: Workspace,
+  skipped: readonly RegExp[],
+  sinceMs: number,
+): Scope {
+  const own = ['node', 'volumes'].map((name) => join(directory, name));
+  const except = [/^\/run\/netns$/, /io\.containerd\.content\.v1\.content$/, ...skipped];
+  return { directories: ['/run', '/var/lib', '/var/log', ...own], except, sinceMs };
 }
 
 /** See above. Its name is `shop`, and its secrets are new. */
@@ -139,8 +154,7 @@ export class Release implements Setup {
   }
 
   /**
-   * Searches etcd, which is in /run, and the files of the kubelet, containerd, the logs and the
-   * claims. `isolate.sh` has given the node its own /run, /var/lib and /var/log.
+   * Searches the node for the release's secrets.
    *
    * @param inGuest paths that a confidential pod would have inside its guest
    * @param more other values to search for, by name
@@ -149,10 +163,7 @@ export class Release implements Setup {
     inGuest: readonly RegExp[],
     more: Readonly<Record<string, string>> = {},
   ): readonly Finding[] {
-    const own = ['node', 'volumes'].map((name) => join(this.#site.directory, name));
-    const except = [/^\/run\/netns$/, /io\.containerd\.content\.v1\.content$/, ...inGuest];
-    const directories = ['/run', '/var/lib', '/var/log', ...own];
     const values = new Map([...this.secrets, ...Object.entries(more)]);
-    return scan({ directories, except, sinceMs: this.#createdMs }, values);
+    return scan(nodeScope(this.#site, inGuest, this.#createdMs), values);
   }
 }

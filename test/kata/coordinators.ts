@@ -9,7 +9,8 @@ import { clusterOf, WAIT_MS } from './cluster.ts';
 import { DIST, REGISTRY_URL } from './registry.ts';
 import { atMostOnce, step, type Rig } from './rig.ts';
 
-const VALUES = 'witan-reference-values.json';
+/** The reference values, in the owner's directory. */
+export const VALUES = 'witan-reference-values.json';
 const DEVICE = '"/dev/witan-data"';
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');

@@ -88,7 +88,8 @@ start socat -u UNIX-RECV:/run/syslog -
 start etcd --data-dir /run/etcd --log-level error
 start containerd --config containerd.toml
 start kube-apiserver --etcd-servers http://127.0.0.1:2379 \
-  --feature-gates WatchList=false,SizeBasedListCostEstimate=false \
+  --feature-gates WatchList=false,SizeBasedListCostEstimate=false,MutatingAdmissionPolicy=true \
+  --runtime-config admissionregistration.k8s.io/v1beta1=true \
   --advertise-address "$address" --tls-cert-file server.crt --tls-private-key-file server.key \
   --token-auth-file tokens --allow-privileged --service-cluster-ip-range 10.96.0.0/16 \
   --service-account-issuer https://kubernetes.default.svc --service-account-key-file server.key \

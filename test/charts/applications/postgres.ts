@@ -10,7 +10,7 @@ import { eventually, PATIENT, scraped, type Application, type Shop } from '../ap
 
 /** Runs a query as the superuser, with the `psql` of the image. */
 export async function query(
-  shop: Shop,
+  shop: Pick<Shop, 'client' | 'cache'>,
   password: string,
   database: string,
   sql: string,
@@ -27,6 +27,15 @@ export async function query(
     relay.close();
     upstream.destroy();
   }
+}
+
+/** Shows that a successful query has needed its password. */
+export async function assertRefusesWrongPassword(
+  shop: Pick<Shop, 'client' | 'cache'>,
+): Promise<void> {
+  await assert.rejects(query(shop, 'wrong', 'postgres', 'SELECT 1'), (error) =>
+    describeError(error).includes('password authentication failed'),
+  );
 }
 
 /** The password that the chart has generated, as another pod gets it from the chart's Secret. */
@@ -68,8 +77,6 @@ export const postgres: Application = {
     const password = await superuserPassword(shop);
     const sql = "SELECT rolname FROM pg_roles WHERE rolname = 'miniflux'";
     assert.equal(await eventually(() => query(shop, password, 'postgres', sql)), 'miniflux');
-    await assert.rejects(query(shop, 'wrong', 'postgres', sql), (error) =>
-      describeError(error).includes('password authentication failed'),
-    );
+    await assertRefusesWrongPassword(shop);
   },
 };

@@ -32,21 +32,27 @@ function packedLayer(cache: string, name: string): Layer {
   return { purpose: name, diffId, blob: readFileSync(`${path}.tar.gz`) };
 }
 
-/** Adds images to the registry, and makes it the mirror from which `witan` reads them. */
+/**
+ * Adds images to the registry, and makes it the mirror from which `witan` reads them.
+ *
+ * @returns their references, with digests
+ */
 export async function serveImages(
   registry: Registry,
   cache: string,
   images: readonly Image[],
-): Promise<void> {
+): Promise<readonly string[]> {
   process.env['WITAN_IMAGE_MIRROR'] = REGISTRIES.map((one) => `${one}=${REGISTRY_URL}`).join(',');
   process.env['WITAN_IMAGE_CACHE'] = process.env['WITAN_IMAGE_PROXY'] = 'none';
   const base = packedLayer(cache, 'base');
+  const references: string[] = [];
   for (const { name, layer, files = {}, entrypoint } of images) {
     const own = Object.entries(files).map(([path, file]) => {
       return { path, mode: 0o755, content: readFileSync(join(import.meta.dirname, file)) };
     });
     const packed = layer === undefined || layer === 'node' ? [] : [packedLayer(cache, layer)];
     const layers = layer === 'node' ? registry.nodeLayers() : [base, ...packed];
-    await registry.add(name, own, { entrypoint, layers });
+    references.push(await registry.add(name, own, { entrypoint, layers }));
   }
+  return references;
 }

@@ -7,7 +7,7 @@ export POSTGRES_USER=postgres POSTGRES_DB=postgres LANG=en_US.utf8
 if [ ! -s "$PGDATA/PG_VERSION" ]; then
   printf %s "$POSTGRES_PASSWORD" | initdb --pwfile /dev/stdin --no-sync --wal-segsize 1
   pg_ctl start --wait --timeout 300 --options "-c listen_addresses=''"
-  for script in /docker-entrypoint-initdb.d/*.sh; do "$script"; done
+  for script in /docker-entrypoint-initdb.d/*.sh; do [ ! -e "$script" ] || "$script"; done
   pg_ctl stop --wait --timeout 300
 fi
 exec "$@"

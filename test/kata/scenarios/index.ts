@@ -2,6 +2,7 @@
 import { policyMutants } from '../policy/mutants.ts';
 import type { Scenario } from '../rig.ts';
 import { agentAsInitScenario } from '../vm/agent-as-init.ts';
+import { helmScenario } from '../vm/helm.ts';
 import { kernelParametersScenario } from '../vm/kernel-parameters.ts';
 import { postgresScenario } from '../vm/postgres.ts';
 import { runtimeRsScenario } from '../vm/runtime-rs.ts';
@@ -25,4 +26,5 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'vm-runtime-rs': runtimeRsScenario,
   'vm-agent-as-init': agentAsInitScenario,
   'vm-postgres': postgresScenario,
+  'vm-helm': helmScenario,
 };

@@ -1,6 +1,7 @@
 /** Deploys meshed pods, of which some run in virtual machines. Their Coordinator runs natively. */
 import assert from 'node:assert/strict';
-import type { Owner } from '@witan/suite';
+import { join } from 'node:path';
+import { run, type Owner } from '@witan/suite';
 import { clusterOf } from '../cluster.ts';
 import { installCoordinators } from '../coordinators.ts';
 import { step, type Rig } from '../rig.ts';
@@ -28,8 +29,23 @@ async function deploy(rig: Rig, owner: Owner, yaml: string): Promise<void> {
   const made = owner.read('made/app.yaml');
   // A virtual machine gets all layers on one disk when it starts.
   for (const [, image = ''] of made.matchAll(/\bimage"?: ?"?([^\s",]+)/g)) registry.layersOf(image);
-  // Probes every second would take all of an emulated processor. Their timing is not measured.
-  await owner.cluster.apply(made.replaceAll(/(?<key>periodSeconds"?: ?)1\b/g, '$<key>15'));
+  await owner.cluster.apply(made);
+}
+
+/** Lets the pods of one class boot, and returns a function that lists their machines. */
+export async function bootClass(
+  rig: Rig,
+  runtimeClass: ClassName,
+): Promise<() => readonly Machine[]> {
+  await clusterOf(rig);
+  await run('kubectl', ['apply', '-f', join(import.meta.dirname, 'slow-probes.yaml')]);
+  const all = machinesOf(rig);
+  const before = all.launched.length;
+  const machines = (): readonly Machine[] =>
+    all.launched.slice(before).filter((one) => one.runtimeClass === runtimeClass);
+  all.treat = (name) => (name === runtimeClass ? 'boot' : 'refuse');
+  await step(`set up ${runtimeClass}`, () => setUpClass(rig, runtimeClass));
+  return machines;
 }
 
 /** Deploys an application, runs `body`, and removes the pods again. */
@@ -38,12 +54,7 @@ export async function withApplication(
   { namespace, runtimeClass, yaml }: Application,
   body: (owner: Owner, machines: () => readonly Machine[]) => Promise<void>,
 ): Promise<void> {
-  const all = machinesOf(rig);
-  const before = all.launched.length;
-  const machines = (): readonly Machine[] =>
-    all.launched.slice(before).filter((one) => one.runtimeClass === runtimeClass);
-  all.treat = (name) => (name === runtimeClass ? 'boot' : 'refuse');
-  await step(`set up ${runtimeClass}`, () => setUpClass(rig, runtimeClass));
+  const machines = await bootClass(rig, runtimeClass);
   const owner = await installCoordinators(rig, namespace, 1);
   try {
     await step('generated and set the manifest', () => deploy(rig, owner, yaml));

@@ -1,19 +1,19 @@
 /** The example PostgreSQL, in the mesh and on an encrypted volume, keeps a row for its next pod. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { closeSync, openSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { Kubernetes, until, type Owner } from '@witan/suite';
+import { until, type Owner } from '@witan/suite';
 import { digestOf } from '../../../scripts/images/layer.ts';
 import { clusterOf, NATIVE_CLASS } from '../cluster.ts';
 import { REPOSITORY, step, type Rig } from '../rig.ts';
 import { missingFor } from './classes.ts';
 import { EMULATED_MS, recordMachine, withApplication } from './deployment.ts';
+import { checkDisk, withVolume } from './volume.ts';
 
 const CLASS = 'kata-qemu-tdx';
 const MIB = 1024 * 1024;
-const DISK_MIB = 256;
 const DATA = '/var/lib/postgresql/data';
 
 /** Stands in for the official image's entrypoint, with a copy in place of initdb. */
@@ -72,33 +72,6 @@ function yamlWith(image: string): string {
   return `${example}---\n${JSON.stringify(client)}\n`;
 }
 
-/** Offers a file to claims as a block device, while `body` runs. */
-async function withVolume(file: string, body: () => Promise<void>): Promise<void> {
-  const losetup = (...args: string[]): string => execFileSync('losetup', args).toString().trim();
-  writeFileSync(file, '');
-  truncateSync(file, DISK_MIB * MIB);
-  const device = losetup('--find', '--show', file);
-  // The kernel frees a detached device when its last user closes it.
-  const handle = openSync(device, 'r');
-  losetup('--detach', device);
-  const anyNode = { matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'Exists' }] };
-  const spec = {
-    volumeMode: 'Block',
-    accessModes: ['ReadWriteOnce'],
-    capacity: { storage: '1Gi' },
-    local: { path: device },
-    nodeAffinity: { required: { nodeSelectorTerms: [anyNode] } },
-  };
-  const volume = { apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name: 'data' }, spec };
-  await new Kubernetes('default').apply(JSON.stringify(volume));
-  await body().finally(() => {
-    // The kubelet holds the device with a loop device of its own, which would outlive the test.
-    const holders = losetup('--associated', device, '--noheadings', '--output=NAME');
-    if (holders !== '') losetup('--detach', ...holders.split('\n'));
-    closeSync(handle);
-  });
-}
-
 /** Waits until the client has read the row from a server that did not start at `former`. */
 async function readRow({ cluster }: Owner, former = ''): Promise<readonly [string, string]> {
   const read = async (): Promise<readonly [string, string] | undefined> => {
@@ -107,15 +80,6 @@ async function readRow({ cluster }: Owner, former = ''): Promise<readonly [strin
     return started === former ? undefined : [note, started];
   };
   return await until("a row in the client's log", EMULATED_MS, read, 5_000);
-}
-
-function checkDisk(file: string, note: string): void {
-  const disk = readFileSync(file);
-  for (const text of [note, 'PG_VERSION', 'pg_catalog']) {
-    assert.ok(!disk.includes(text), `the disk has the plaintext ${text}`);
-  }
-  const bytes = gzipSync(disk, { level: 1 }).length;
-  assert.ok(bytes > 20 * MIB, `the disk compresses to ${bytes} bytes, and so lacks the database`);
 }
 
 export async function postgresScenario(rig: Rig): Promise<string | void> {
@@ -134,7 +98,7 @@ export async function postgresScenario(rig: Rig): Promise<string | void> {
         assert.equal((await readRow(owner, started))[0], note);
         assert.ok(machines().length > count, 'the pod has a new virtual machine');
       });
-      await step('the disk has no plaintext', () => Promise.resolve(checkDisk(file, note)));
+      await step('the disk has no plaintext', () => Promise.resolve(checkDisk(file, [note])));
     }),
   );
 }
