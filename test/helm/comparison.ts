@@ -21,7 +21,12 @@ export interface Verdict {
   readonly faults: readonly string[];
   /** What the command printed on Witan's side. */
   readonly output: string;
+  /** Plain Helm could not roll back, so the remaining steps do not fit its history. */
+  readonly isStuck: boolean;
 }
+
+/** Helm cannot roll back to an object that exists, but that its newest revision lacks. */
+const ROLLBACK_FAILURE = /no \w+ with the name "\S+" found|original object .* not found/;
 
 /** Each side has an API server of its own, so that all names can be the same. */
 export class Servers {
@@ -81,6 +86,7 @@ export class Comparison {
     return {
       faults: [...faults, ...exposedBy(step, witan.objects)],
       output: witan.stderr + witan.stdout,
+      isStuck: ROLLBACK_FAILURE.test(helm?.stderr ?? ''),
     };
   }
 
@@ -92,7 +98,7 @@ export class Comparison {
   }
 
   #ofBoth(step: Step, helm: Observation, witan: Observation): readonly string[] {
-    if (helm.ok === (step.fails === true)) {
+    if (helm.ok === (step.fails === true) && !ROLLBACK_FAILURE.test(helm.stderr)) {
       return [`the step is wrong: plain Helm ${helm.ok ? 'succeeded' : `failed: ${helm.stderr}`}`];
     }
     if (helm.ok !== witan.ok) return [`only ${witan.ok ? 'Helm' : 'Witan'} failed`];

@@ -97,13 +97,14 @@ async function play(
   let hasPassed = true;
   for (const step of steps) {
     print(`  ${step.name}: ${(step.witan ?? step.helm).join(' ').replace(CHART, 'CHART')}`);
-    const { faults, output } = await comparison.run(step);
+    const { faults, output, isStuck } = await comparison.run(step);
     const errors = faults.length > 0 ? output.match(/^(witan|Next|Error): .*/gm) : [];
     const lines = options.verbose ? output.trimEnd().split('\n') : errors;
     for (const line of lines ?? []) print(`    | ${line}`);
     for (const fault of faults) print(`    FAULT ${fault}`);
     hasPassed &&= faults.length === 0;
-    if (!hasPassed && !options['keep-going']) break;
+    if (isStuck) print('    Plain Helm cannot roll back, so the sequence ends here.');
+    if (isStuck || (!hasPassed && !options['keep-going'])) break;
   }
   return hasPassed;
 }

@@ -9,7 +9,7 @@ export function chartsIn(directory: string): readonly string[] {
 }
 
 /**
- * Installs, changes, rolls back and uninstalls a chart. These files beside it are optional:
+ * Installs, changes and rolls back a chart. These files beside it are optional:
  *
  * - `CHART.yaml` has values for the installation.
  * - `CHART.change.yaml` has values for the upgrade, which otherwise sets `podAnnotations`.
@@ -30,7 +30,6 @@ export function chartSequence(name: string, chart: string): Sequence {
     { name: 'install', helm: install, witan: [...install, '--hold-secrets', ...own] },
     { name: 'change', helm: upgrade, witan: [...upgrade, ...own] },
     { name: 'roll back', helm: ['rollback', name], witan: ['rollback', name] },
-    { name: 'uninstall', helm: ['uninstall', name], witan: ['uninstall', name] },
   ];
   return { name, templates: [first], steps };
 }

@@ -150,11 +150,10 @@ class Planner {
   leave(): void {
     if (this.#isShared) this.share();
     if (this.#revisions.at(-1)?.number !== this.#last) this.rollBack();
-    // A rollback to the current revision stores it again.
-    const helm = ['rollback', this.release, `${this.#last}`];
+    // Leaving is an upgrade with the same values, and runs its hooks.
+    const helm = ['upgrade', this.release, CHART, '--reuse-values'];
     this.steps.push({ name: 'leave', helm, witan: ['leave', this.release] });
-    const flags = ['--reuse-values', '--set=greeting=goodbye'];
-    this.steps.push({ name: 'plain upgrade', helm: ['upgrade', this.release, CHART, ...flags] });
+    this.steps.push({ name: 'plain upgrade', helm: [...helm, '--set=greeting=goodbye'] });
   }
 
   uninstall(): void {
