@@ -29,13 +29,15 @@ export function start(
       output[stream] += text;
     });
   }
-  return {
-    outcome: once(child, 'close').then(([code]) => ({ ok: code === 0, ...output })),
-    signal: (name) => {
-      const isRunning = child.exitCode === null && child.signalCode === null;
-      if (isRunning && child.pid !== undefined) process.kill(-child.pid, name);
-    },
+  const signal = (name: NodeJS.Signals): void => {
+    const isRunning = child.exitCode === null && child.signalCode === null;
+    if (isRunning && child.pid !== undefined) process.kill(-child.pid, name);
   };
+  // The group does not get the signal that interrupts the test.
+  const kill = (): void => signal('SIGKILL');
+  process.once('exit', kill);
+  const closed = once(child, 'close').finally(() => process.off('exit', kill));
+  return { signal, outcome: closed.then(([code]) => ({ ok: code === 0, ...output })) };
 }
 
 /** The path of `helm3`, `helm4` or `helm`, whichever has this major version. */
