@@ -222,7 +222,11 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
   }
   const ownKey = (): readonly string[] => ['--owner-key', test.current.ownerKeyFile];
   const passwordOfJob = async (): Promise<string> =>
-    (await ask('secret', 'get', 'default/job/password', ...ownKey())).stdout;
+    (
+      await host.witan(['secret', 'get', 'default/job/password', ...ownKey()], {
+        WITAN_CONFIG_HOME: host.path('reader'),
+      })
+    ).stdout;
 
   it('signs no weakening of a deployed application that no option names (I16)', async () => {
     const containers = [{ name: 'unused', envFrom: [{ secretRef: { name: 'job' } }] }];

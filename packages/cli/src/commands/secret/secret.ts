@@ -9,7 +9,9 @@ import type { SecretVersion } from '@witan/manifest';
 import { secretsChange, type Change } from '../../approvals/change.ts';
 import { collect, reportGiven, sendEach, type CollectOptions } from '../../approvals/one-by-one.ts';
 import { noteClocks } from '../../checks/clocks.ts';
-import type { ClusterOptions, CommandContext } from '../../context.ts';
+import { timeoutMsOf, type ClusterOptions, type CommandContext } from '../../context.ts';
+import { Steps } from '../../kubernetes/steps.ts';
+import { pinByKeys } from '../../workspace/workspace.ts';
 import { CliError, missingOption } from '../../errors.ts';
 import { exists } from '../../files.ts';
 import { table } from '../../output/printer.ts';
@@ -71,14 +73,17 @@ export async function secretList(context: CommandContext, options: TrustOptions)
 export async function secretGet(
   context: CommandContext,
   name: string,
-  options: ClusterOptions & Pick<CollectOptions, 'ownerKey'>,
+  options: ClusterOptions & Pick<CollectOptions, 'ownerKey'> & { readonly manifest?: string },
 ): Promise<void> {
   checkName(name);
   const signers = await openSigners(
     context,
     options.ownerKey ?? (await storedKeys(context, options)),
   );
-  await withClient(context, options, async (client) => {
+  const { ownerKey, manifest } = options;
+  const steps = new Steps(context, timeoutMsOf(options));
+  const pinned = ownerKey && manifest === undefined && (await pinByKeys(steps, options, ownerKey));
+  await withClient(context, { ...options, ...pinned }, async (client) => {
     const found = await find(client);
     storedVersions(found, [name]);
     const read = await readStored({ ...found, context, signers }, [{ name }], { propose: true });
