@@ -63,7 +63,6 @@ install_tools() {
   install_debian
   install_conda
   install_helm3
-  WITAN_TEST_HELM3=$(command -v helm3) && export WITAN_TEST_HELM3
   mapfile -t absent < <(missing "${debian[@]}" "${unpacked[@]}" "${conda[@]}")
   compgen -G '/usr/lib/*/faketime' >/dev/null || absent+=(libfaketime)
   [ -d "$WITAN_CT_SOURCES" ] || absent+=(golang-github-google-certificate-transparency-dev)

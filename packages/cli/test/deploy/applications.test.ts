@@ -450,7 +450,7 @@ describe('a weaker revision (I16)', () => {
     ['initdata', { files: new Map() }, {}],
     ['hold-secrets', { secrets: new Map([['shop/db/key', undefined]]) }, {}],
     ['encrypted-volumes', {}, { encryptedVolumes: ['data'] }],
-    ['confidential', { objects: new Map([['db', 'Deployment shop/db']]) }, {}],
+    ['confidential', {}, {}],
   ])('needs --allow-weaker %s', async (id, recorded, entry) => {
     await deploy('shop', pod('web') + pod('db'));
     await edit(({ workloads }) => Object.assign(workloads['db'] ?? {}, entry));
@@ -467,7 +467,8 @@ describe('a weaker revision (I16)', () => {
       stored: new StoredValues(revisions, []),
       allowed: {},
     };
-    const objects = [secret, { ...secret, apiVersion: 'apps/v1', kind: 'Deployment' }];
+    const plain = { ...secret, apiVersion: 'apps/v1', kind: 'Deployment' };
+    const objects = [id === 'confidential' ? plain : secret];
     const fields: unknown = expect.objectContaining({ option: `--allow-weaker ${id}` });
     expect(() => refuseWeakerRevision(next, {}, objects)).toThrow(
       expect.objectContaining({ fields }),
