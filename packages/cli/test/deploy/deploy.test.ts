@@ -112,7 +112,8 @@ describe('deploy', () => {
     const error = { code: 'CLI_PREVIOUS_VALUES_ACCEPTED' };
     expect([waiting.code, JSON.parse(waiting.stdout)]).toMatchObject([6, { ok: false, error }]);
     const done = await deploy(...argv, '--upgrade-done');
-    expect([done.code, JSON.parse(done.stdout)]).toMatchObject([0, { generation: 3, oldPods: [] }]);
+    // Generation 3 has made the revision current, with both guest images.
+    expect([done.code, JSON.parse(done.stdout)]).toMatchObject([0, { generation: 4, oldPods: [] }]);
     expect(await counted()).toMatchObject({ storefront: 1 });
   }, 180_000);
 
