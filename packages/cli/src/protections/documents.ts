@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { wantedConfigDigest, type ReferenceValues } from '@witan/attestation';
-import { CodedError, fieldsOf, fromUtf8 } from '@witan/core';
+import { CodedError, fieldsOf, fromUtf8, LruMap } from '@witan/core';
 import { rulesOf, type Rules } from '@witan/kubernetes';
 import {
   AGENT_POLICY_ENTRY,
@@ -81,12 +81,18 @@ async function readSmall(path: string): Promise<Uint8Array | undefined> {
   return await readFile(path).catch(() => undefined);
 }
 
+/** Each step of a rollout reads the same documents again. */
+const known = new LruMap<string, Initdata>(32 * 1024 * 1024, ({ bytes }) => bytes.length);
+
 /** Leaves out what is not valid initdata. */
 export function documentsOf(files: readonly Uint8Array[]): Documents {
   return new Map(
     files.flatMap((bytes) => {
-      const parsed = parse(bytes);
-      return parsed === undefined ? [] : [[digestOf(bytes), parsed] as const];
+      const digest = digestOf(bytes);
+      const parsed = known.get(digest) ?? parse(bytes);
+      if (parsed === undefined) return [];
+      known.set(digest, parsed);
+      return [[digest, parsed] as const];
     }),
   );
 }
