@@ -162,9 +162,10 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
         file: 'packages/coordinator/src/services/workload/imported-secrets.ts',
         changes: [
           [
-            'const { version, value } = secrets.get(name);',
-            'const { version, value } = secrets.get(name);' +
-              "console.debug('imported', name, Buffer.from(value ?? []).toString('base64'));",
+            'return secretsOfPod(view, workload, initdata)',
+            'for (const { name, value } of secretsOfPod(view, workload, initdata))' +
+              "console.debug('imported', name, Buffer.from(value ?? []).toString('base64'));" +
+              'return secretsOfPod(view, workload, initdata)',
           ],
         ],
       },

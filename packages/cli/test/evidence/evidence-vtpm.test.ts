@@ -139,8 +139,8 @@ describe('a vTPM', needsSwtpm, () => {
       source: 'swtpm',
       call: async (nonce) => {
         const report = await renew(Buffer.concat([nonce], 64));
-        const quote = await tpm.quote(nonce, [4, 8, 9, 11, 12]);
-        const tpmQuote = { ...quote, pcrs: [once, once, once, once, zero].map(fromHex) };
+        const quote = await tpm.quote(nonce, [2, 4, 8, 9, 11, 12]);
+        const tpmQuote = { ...quote, pcrs: [zero, once, once, once, once, zero].map(fromHex) };
         return { kind: 'done', result: encodeAzureEvidence({ ...report, tpmQuote }) };
       },
     });
