@@ -1,5 +1,5 @@
 /** Renders the revisions of a release with real Helm, and keeps what the Coordinators would. */
-import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, writeFileSync, symlinkSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import {
   holdAll,
@@ -122,7 +122,10 @@ export class ChartRelease {
 
   job(argv: string, options: Command = {}): ReleaseJob {
     const home = this.#server.directory;
-    const PATH = dirname(this.#helm) + delimiter + (process.env['PATH'] ?? '');
+    // The program may have another name, such as helm3.
+    const bin = mkdtempSync(join(home, 'bin-'));
+    symlinkSync(this.#helm, join(bin, 'helm'));
+    const PATH = bin + delimiter + (process.env['PATH'] ?? '');
     const context = {
       env: { PATH, HOME: home, KUBECONFIG: join(home, 'kubeconfig') },
       printer: { note: (text: string) => (this.printed += text) },
