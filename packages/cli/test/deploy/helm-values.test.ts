@@ -23,10 +23,14 @@ describe('Helm', { ...needed, timeout: 120_000 }, () => {
   const open = (): Helm => new Helm(surroundings(env()).context, 'shop', 'shop', desk.directory);
 
   /** What the chart sees, with `piped: 1` on standard input. */
-  async function valuesFor(line: string, config?: ChartValues): Promise<unknown> {
+  async function valuesFor(
+    line: string,
+    config?: ChartValues,
+    defaults: ChartValues = {},
+  ): Promise<unknown> {
     const helm = open();
     const argv = line.split(' ').map((word) => word.replace('FILE', desk.path('base.yaml')));
-    const previous = config && { hasValues: true, inputs: { config, defaults: {} } };
+    const previous = config && { hasValues: true, inputs: { config, defaults } };
     const stdin = Readable.from([Buffer.from('piped: 1')]);
     const streams = { stdin, write: () => undefined, isTerminal: false, isOutputTaken: false };
     const flags = await withStreams(streams, () =>
@@ -59,6 +63,11 @@ describe('Helm', { ...needed, timeout: 120_000 }, () => {
     const line = String.raw`${flag} --set a=null,new=null,b.c\.d=Null --set-json e=null`;
     const values = await valuesFor(line, { a: 1, b: { 'c.d': 1, text }, e: {} });
     expect(values).toEqual({ new: null, b: { text } });
+  });
+
+  it('does not supply a default that is null', async () => {
+    const values = await valuesFor('--reuse-values', {}, { ports: { plain: 1, secure: null } });
+    expect(values).toEqual({ ports: { plain: 1 } });
   });
 
   it('reuses no binary value that it has damaged (I16)', async () => {

@@ -42,7 +42,8 @@ export async function flagsWithValues(
   const { config, flags } = withoutUnset(old.config, renderingFlags(given));
   refuseDamaged(config, flags);
   const reused: Flag[] = [];
-  for (const values of isOn(given, '--reuse-values') ? [old.defaults, config] : [config])
+  const defaults = withoutNulls(old.defaults);
+  for (const values of isOn(given, '--reuse-values') ? [defaults, config] : [config])
     reused.push({ name: '--values', value: await files.add(jsonForHelm(values)) });
   return [...reused, ...(await withPipesRead(flags, files))];
 }
@@ -68,6 +69,14 @@ function reusedInputs(given: HelmArguments, previous: Previous | undefined): Inp
   if (!isOn(given, '--reuse-values') && !previous.hasValues) return undefined;
   if (previous.inputs === undefined) throw new CliError('CLI_HELM_VALUES_UNAVAILABLE');
   return previous.inputs;
+}
+
+/** Helm treats a supplied null differently from a default one, and a schema may reject it. */
+function withoutNulls(values: ChartValues): ChartValues {
+  const entries = Object.entries(values).filter(([, value]) => value !== null);
+  return Object.fromEntries(
+    entries.map(([key, value]) => [key, isObject(value) ? withoutNulls(value) : value]),
+  );
 }
 
 /** `--set key=null` and an earlier value of that key cancel each other. */
