@@ -43,6 +43,7 @@ export {
   type VersionsView,
 } from './state/commands/versions.ts';
 export * from './state/view.ts';
+export { usageOf, type Usage } from './state/usage.ts';
 export {
   isHeldBy,
   mayCreate,

@@ -325,7 +325,7 @@ export function notYetKept(reason = 'no response yet'): ReplicaError {
 function urgentOf({ state, epoch }: Cluster): string {
   const { generation, recoveryHead, rotations, slots, members } = state.machine;
   const incarnations = members.map(({ incarnation }) => incarnation).toSorted();
-  return [epoch, recoveryHead, generation, rotations.records.length, slots, incarnations].join(' ');
+  return [epoch, recoveryHead, generation, rotations.count, slots, incarnations].join(' ');
 }
 
 function isAbove(state: LogPosition, mark: LogPosition): boolean {

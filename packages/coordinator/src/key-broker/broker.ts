@@ -107,7 +107,7 @@ async function currentScope(context: ServiceContext): Promise<Scope> {
     const message = 'the active manifest has no keyBroker';
     throw new PublicError('UNAVAILABLE', 'KEY_BROKER_DISABLED', message);
   }
-  const steps = rotations.records.length;
+  const steps = rotations.count;
   const seed = seedInUse((number) => seedOf(cluster, number), rotations.seeds.number);
   return {
     manifest,
@@ -115,7 +115,7 @@ async function currentScope(context: ServiceContext): Promise<Scope> {
     checkUnchanged: () => {
       const now = clusterOf(context).state.machine;
       const isSame =
-        now.epoch === epoch && now.head === head && now.rotations.records.length === steps;
+        now.epoch === epoch && now.head === head && now.rotations.count === steps;
       if (!isSame) throw sessionInvalid();
     },
   };

@@ -23,7 +23,7 @@ export async function approvedChangesOf(
   return {
     rotations: pageOf(rotations.records, request.rotationsFrom).map(rotationToWire),
     slotChanges: pageOf(slotChanges, request.slotsFrom).map(slotsToWire),
-    rotationCount: BigInt(rotations.records.length),
+    rotationCount: BigInt(rotations.count),
     slotChangeCount: BigInt(slotChanges.length),
     ...(manifest === undefined ? {} : { highWaterMark: context.signing.mark(clusterOf(context)) }),
   };

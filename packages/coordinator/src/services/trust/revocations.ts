@@ -56,7 +56,7 @@ export function trustVersion(
 ): number {
   // After a loss, the same count can stand for other secrets. All members must agree on the number.
   const start = view.versions.inUse >= SALTS_SINCE ? lossEpochOf(view) * NUMBERS_PER_EPOCH : 0;
-  return start + view.generation + view.rotations.records.length + view.secrets.revision;
+  return start + view.generation + view.rotations.count + view.secrets.revision;
 }
 
 /** A revoked certificate. */

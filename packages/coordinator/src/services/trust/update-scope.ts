@@ -33,7 +33,7 @@ export function credentialsTag(view: StateView, workload: string): string {
   const revisions = revisionsInUse(view, entry);
   // An update can end a rotation of the mesh CA, or bring the first mesh CA of a new seed.
   const { phase, active } = rotations.meshCa;
-  const keys = [rotations.records.length, phase, rotations.seedOfMeshCa(view.generation, active)];
+  const keys = [rotations.count, phase, rotations.seedOfMeshCa(view.generation, active)];
   return digestOf([common, view.epoch, keys, entry.text, imported, ...revisions]);
 }
 

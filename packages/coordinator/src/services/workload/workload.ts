@@ -166,7 +166,7 @@ async function issueCredentials(
       kind: 'issue',
       requestKey: keyOf(context, request.requestKey, spkiSha256, name, [
         claims.generation,
-        cluster.state.machine.rotations.records.length + cluster.state.machine.secrets.revision,
+        cluster.state.machine.rotations.count + cluster.state.machine.secrets.revision,
       ]),
       workload: name,
       spkiSha256,

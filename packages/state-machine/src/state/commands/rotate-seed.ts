@@ -113,7 +113,7 @@ export function seedLinkFor(
   }
   const { clusterId, epoch, generation, head: previousTransition, rotations } = view;
   const { number, digest: seedDigest, historyPublicKey } = candidate;
-  const steps = rotations.records.length;
+  const steps = rotations.count;
   const place = { clusterId, epoch, generation, previousTransition, steps };
   return { ...place, number, seedDigest, historyPublicKey, approvals, timeMs };
 }

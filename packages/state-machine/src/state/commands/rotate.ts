@@ -103,7 +103,7 @@ export const ROTATE: Definition = approvedCommand<RotateCommand, Rotated, Rotati
       refuseLeftBehind(view, step, timeMs) ??
       activatedSeed(view, command, { approvals, index, crypto });
     if (seed !== undefined && 'kind' in seed) return seed;
-    const number = view.rotations.records.length + 1;
+    const number = view.rotations.count + 1;
     const version = versionAfter(view, step);
     const record = { number, step, version, transition: view.head, approvals, timeMs, index };
     const isSeedNew = step.target === 'seed' && step.step !== 'prepare';
@@ -136,7 +136,7 @@ export const ROTATE: Definition = approvedCommand<RotateCommand, Rotated, Rotati
  */
 function refuseStep(view: StateView, { step, number }: RotationAction): Refused | undefined {
   const { rotations, manifest } = view;
-  const taken = rotations.records.length;
+  const taken = rotations.count;
   if (manifest === undefined) {
     return refused('ROTATION_NEEDS_MANIFEST', 'manifest', 'a manifest in force', 'none');
   }

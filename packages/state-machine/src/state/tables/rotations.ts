@@ -89,6 +89,8 @@ const CA = field.struct<CaState>({
 
 /** Read access to the rotation state. */
 export interface RotationsView {
+  /** Number of steps so far. */
+  readonly count: number;
   readonly records: readonly RotationRecord[];
   readonly root: CaState;
   readonly meshCa: CaState;
@@ -115,6 +117,10 @@ export class Rotations implements RotationsView {
 
   constructor(seeds: Seeds = new Seeds()) {
     this.seeds = seeds;
+  }
+
+  get count(): number {
+    return this.#records.at(-1)?.number ?? 0;
   }
 
   get records(): readonly RotationRecord[] {
