@@ -29,7 +29,7 @@ import type { Revision } from '../revisions/revision.ts';
 import { deleteStuckPods, digestOf, podsIn, remainingPods, settledPart } from './old-pods.ts';
 import type { ManifestSteps, Retired } from './rollout.ts';
 import { requireSecrets, requireStored } from './secrets.ts';
-import { requireApproved, signingOptions, type Session } from './session.ts';
+import { requireApproved, signingOptions, writeActive, type Session } from './session.ts';
 
 /** A revision that is about to be rolled out. */
 export interface Next extends Recorded {
@@ -240,6 +240,7 @@ export class RevisionSteps implements ManifestSteps {
       },
     );
     this.#last = requireApproved(session, updated, { isLast: true });
+    await writeActive(session, updated);
   }
 
   #pendingList(): RevisionList {

@@ -4,14 +4,13 @@
  */
 import { clusterId, describeError } from '@witan/core';
 import type { Updated } from '../approvals/submit.ts';
-import { writeOutput } from '../files.ts';
 import type { KubeObject } from '../kubernetes/objects.ts';
 import { moveToCluster } from '../owner-keys/cluster-line.ts';
 import { keysIn } from '../workspace/stored.ts';
 import { applyAdmissionPolicy, copySimulatedKeys } from './namespaces.ts';
 import { digestOf } from './old-pods.ts';
 import { deleteRecreated, type Plan } from './plan.ts';
-import { activeFile, withCluster, type Session } from './session.ts';
+import { withCluster, writeActive, type Session } from './session.ts';
 import { switchToRecreate } from './strategy.ts';
 import { waitForPods } from './wait.ts';
 
@@ -75,7 +74,7 @@ export async function rollOut(
   if (kubernetes.isDryRun) return { session: opened, updated };
   const session = withCluster(opened, updated);
   const { steps, workspace, version } = session;
-  await writeOutput({ path: activeFile(workspace.directory), content: updated.manifest.bytes });
+  await writeActive(session, updated);
   // The key that this workspace has created belongs to the cluster from its first manifest on.
   if (updated.generation === 1)
     for (const path of await keysIn(workspace.directory))

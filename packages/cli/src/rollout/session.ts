@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { SettledDeployment } from '@witan/client';
 import type { Updated, UpdateOptions } from '../approvals/submit.ts';
 import { CliError } from '../errors.ts';
+import { writeOutput } from '../files.ts';
 import type { Steps } from '../kubernetes/steps.ts';
 import { openSigners } from '../owner-keys/signer.ts';
 import type { Reader } from '../approvals/read-values.ts';
@@ -35,6 +36,11 @@ export interface Owners {
 /** The copy of the manifest that was active when a command last looked. */
 export function activeFile(directory: string): string {
   return join(directory, 'manifest-in-force.json');
+}
+
+/** Must follow every update, because `--cluster new` builds on this copy. */
+export async function writeActive({ workspace }: Session, { manifest }: Updated): Promise<void> {
+  await writeOutput({ path: activeFile(workspace.directory), content: manifest.bytes });
 }
 
 /** The session after its manifest was set. It names the cluster, which may have been new. */
