@@ -140,8 +140,10 @@ describe('a floor keeper', needsEtcd, () => {
     await waitForStatuses(current.cluster, 'the keeper was asked in vain', (all) =>
       all.every(({ floorKeeper }) => (floorKeeper?.failure ?? '') !== ''),
     );
-    const before = await runWitan('floor', 'get', ...options);
-    expect(before.stdout).toContain('FLOOR_KEEPER_REFUSED');
+    // A request that fails while a TLS handshake is in progress reports an unreachable keeper.
+    await expect
+      .poll(async () => (await runWitan('floor', 'get', ...options)).stdout, { timeout: 60_000 })
+      .toContain('FLOOR_KEEPER_REFUSED');
     const identity = await runWitan('floor', 'identity', ...options);
     expect(identity.code, identity.stderr).toBe(0);
     await etcd.trust(identity.stdout);
