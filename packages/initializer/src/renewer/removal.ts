@@ -10,7 +10,7 @@ import { writeOutput, type OutputDirectory } from '../shared/files/files.ts';
 import { meshFiles, type MeshedPod } from '../shared/files/mesh-rules.ts';
 import { crlFiles } from '../shared/output.ts';
 import type { OwnCluster } from '../shared/own-cluster.ts';
-import { isListed } from './renew.ts';
+import { isListed } from './rule.ts';
 
 /**
  * If the pod's certificate is revoked, writes the CRLs and mesh rules that allow nothing.

@@ -1,15 +1,14 @@
 /**
  * Renews credentials for as long as the workload runs. Keeps a request for the trust bundle open,
  * which a Coordinator answers when something changes, and polls Coordinators that answer at once.
- * Requests new credentials when a third of their lifetime is left or the bundle's version changes:
- * a rotation proceeds only once every workload has renewed. The bundle can exempt a pod that an
- * update does not change. The private key stays the same.
+ * `rule.ts` decides when to request new credentials. The private key stays the same.
  */
 import { randomInt, X509Certificate } from 'node:crypto';
 import { ClientError, pause, type Trust, type TrustRequest } from '@witan/client';
-import { bytesEqual, explainError, backoffMs } from '@witan/core';
+import { explainError, backoffMs } from '@witan/core';
 import { nodeRandom } from '@witan/keys';
 import type { CurrentCredentials } from '../shared/session.ts';
+import { isDueAt, isListed, mustRenew, renewAfterMs, type Validity } from './rule.ts';
 
 /** Dependencies and settings of the renewal loop. */
 export interface RenewalOptions {
@@ -38,12 +37,22 @@ const SETTLE_MS = 1_000;
 const SETTLE_MS_MAX = 10_000;
 /** Minimum interval and timeout of the checks that `checkNow` requests. */
 const CHECK_NOW = { intervalMs: 1_000, timeoutMs: 5_000 };
-/** The renewal loop of one pod. All times are on the monotonic clock. */
+/** While the pod's clock and the cluster's disagree, each new certificate is issued in vain. */
+const INVALID_BACKOFF = { firstMs: 1_000, factor: 4, checksMax: 10 };
+/** A pod whose replica is too full to hold its request tries another after this many polls. */
+const POLLS_PER_REPLICA = 60;
+
+/** The renewal loop of one pod. Times that end in `Ms` are on the monotonic clock. */
 export class Renewal {
   readonly #options: RenewalOptions;
   #current: CurrentCredentials;
   /** The tag that came with the certificate. */
   #issuedTag: string | undefined;
+  #validity: Validity;
+  #receivedAt = Date.now();
+  /** New certificates in a row that were invalid here, and when to request the next. */
+  #invalid = { count: 0, retryMs: 0 };
+  #polls = 0;
   /** When to renew at the latest. */
   #dueMs: number;
   /** When to renew because the bundle has changed. */
@@ -60,14 +69,16 @@ export class Renewal {
     this.#options = options;
     this.#current = first;
     this.#issuedTag = first.trust.keeps?.tag;
-    this.#dueMs = performance.now() + dueInMs(first);
+    this.#validity = validityOf(first);
+    this.#dueMs = performance.now() + renewAfterMs(this.#validity, this.#receivedAt);
   }
 
   /** Takes over a certificate that another process obtained, under an unknown bundle version. */
   static async takeOver(current: CurrentCredentials, options: RenewalOptions): Promise<Renewal> {
     const renewal = new Renewal(current, options);
     await options.writeTrust(current.trust);
-    renewal.#dueMs = Math.min(renewal.#dueMs, performance.now() + options.checkMs);
+    const delayMs = Math.min(options.checkMs, (current.notAfter - Date.now()) / 2);
+    renewal.#dueMs = performance.now() + delayMs;
     if (!isIssuedBy(current.certificate, current.trust.meshCas[0])) renewal.#scheduleRenewal();
     return renewal;
   }
@@ -88,7 +99,7 @@ export class Renewal {
         stderr(`witan-initializer: not renewed, valid until ${until}: ${explainError(error)}\n`);
         failures += 1;
         const delayMs = backoffMs(failures, { minMs: MIN_WAIT_MS, maxMs: checkMs }, nodeRandom);
-        await this.#sleep(delayMs);
+        await pause(delayMs, this.#interrupt.signal);
       }
     }
   }
@@ -122,18 +133,17 @@ export class Renewal {
     const { checkMs, signal } = this.#options;
     const { isWatched } = this.#current.trust;
     const early = checkMs * (1 - (JITTER * randomInt(1000)) / 1000);
-    const untilDueMs = Math.min(this.#dueMs, this.#settledMs) - performance.now();
+    const untilDueMs = this.#untilDueMs();
     const waitMs = Math.max(0, Math.min(early, untilDueMs));
     this.#interrupt = new AbortController();
-    if (!isWatched && !this.#isRequestDue && waitMs > 0) await this.#sleep(waitMs);
+    if (!isWatched && !this.#isRequestDue && waitMs > 0) await this.#awaitPoll(waitMs);
     if (signal.aborted) return;
     const requested = this.#isRequestDue ? this.#requested : undefined;
     const isWatching = isWatched && !this.#isRequestDue && waitMs > 0;
     this.#isRequestDue = false;
     const trust = await (isWatching ? this.#watch(early, untilDueMs) : this.#options.trust({}));
     if (trust !== undefined) await this.#accept(trust);
-    const isDue = performance.now() >= Math.min(this.#dueMs, this.#settledMs);
-    if (trust === undefined || isDue) await this.#renew();
+    if (trust === undefined || this.#untilDueMs() <= 0) await this.#renew();
     requested?.resolve();
   }
 
@@ -158,11 +168,6 @@ export class Renewal {
 
   async #accept(trust: Trust): Promise<void> {
     const before = this.#current.trust;
-    // After a restore, a cluster can reach the same version again with another CA.
-    const isNew =
-      trust.version !== before.version ||
-      trust.keeps?.tag !== before.keeps?.tag ||
-      !isSame(trust.meshCas, before.meshCas);
     // Owners can retire a CA once its last holder was issued a new certificate, which that pod may
     // not have loaded yet.
     const isRetired =
@@ -171,15 +176,10 @@ export class Renewal {
     // Even if it is unchanged: the host can rerun the initializer and delay its response.
     await this.#options.writeTrust(trust);
     this.#current = { ...this.#current, trust };
-    if (isNew && !this.#mayKeep()) this.#scheduleRenewal();
-  }
-
-  #mayKeep(): boolean {
-    const { certificate, generation, trust } = this.#current;
-    const { keeps, revocationLists } = trust;
-    if (keeps === undefined || generation === undefined) return false;
-    const isCurrent = keeps.tag === this.#issuedTag && generation >= keeps.generation;
-    return isCurrent && !isListed(certificate, revocationLists);
+    const { certificate, generation } = this.#current;
+    const isRevoked = isListed(certificate, trust.revocationLists);
+    const held = { generation, issuedTag: this.#issuedTag, isRevoked };
+    if (mustRenew(held, before, trust)) this.#scheduleRenewal();
   }
 
   #scheduleRenewal(): void {
@@ -190,39 +190,41 @@ export class Renewal {
     this.#dueMs = Math.min(this.#dueMs, now + SETTLE_MS_MAX);
   }
 
-  async #renew(): Promise<void> {
-    this.#current = await this.#options.renew();
-    this.#issuedTag = this.#current.trust.keeps?.tag;
-    this.#dueMs = performance.now() + Math.max(MIN_WAIT_MS, dueInMs(this.#current));
-    this.#settledMs = Number.POSITIVE_INFINITY;
+  /** The wall clock is read anew each time, so a jump that is undone costs no renewal. */
+  #untilDueMs(): number {
+    const isDue = isDueAt(this.#validity, this.#receivedAt, Date.now());
+    const dueMs = isDue ? 0 : Math.min(this.#dueMs, this.#settledMs);
+    return Math.max(dueMs, this.#invalid.retryMs) - performance.now();
   }
 
-  /** Waits without a connection, because Coordinators limit their number. */
-  async #sleep(delayMs: number): Promise<void> {
-    this.#options.disconnect();
+  async #renew(): Promise<void> {
+    this.#current = await this.#options.renew().catch((error: unknown) => {
+      if (error instanceof ClientError && error.code === 'CLIENT_CERTIFICATE_INVALID') {
+        const { firstMs, factor, checksMax } = INVALID_BACKOFF;
+        const { count } = this.#invalid;
+        const delayMs = Math.min(firstMs * factor ** count, checksMax * this.#options.checkMs);
+        this.#invalid = { count: count + 1, retryMs: performance.now() + delayMs };
+      }
+      throw error;
+    });
+    this.#issuedTag = this.#current.trust.keeps?.tag;
+    [this.#validity, this.#receivedAt] = [validityOf(this.#current), Date.now()];
+    this.#dueMs = performance.now() + renewAfterMs(this.#validity, this.#receivedAt);
+    this.#settledMs = Number.POSITIVE_INFINITY;
+    this.#invalid = { count: 0, retryMs: 0 };
+  }
+
+  async #awaitPoll(delayMs: number): Promise<void> {
+    this.#polls += 1;
+    if (this.#polls % POLLS_PER_REPLICA === 0) this.#options.disconnect();
     await pause(delayMs, this.#interrupt.signal);
   }
 }
 
-/** Milliseconds until a third of the certificate's lifetime is left. */
-function dueInMs({ notAfter }: CurrentCredentials): number {
-  return Math.max(0, ((notAfter - Date.now()) * 2) / 3);
+function validityOf({ certificate, notAfter }: CurrentCredentials): Validity {
+  return { notBefore: Date.parse(new X509Certificate(certificate).validFrom), notAfter };
 }
 
 function isIssuedBy(certificate: Uint8Array, ca: Uint8Array | undefined): boolean {
   return ca !== undefined && new X509Certificate(certificate).checkIssued(new X509Certificate(ca));
-}
-
-/** Whether a CRL contains the certificate's serial number, which is 16 random bytes. */
-export function isListed(certificate: Uint8Array, lists: readonly Uint8Array[]): boolean {
-  const serial = Buffer.from(new X509Certificate(certificate).serialNumber, 'hex');
-  return lists.some((list) => Buffer.from(list).includes(serial));
-}
-
-function isSame(one: readonly Uint8Array[], other: readonly Uint8Array[]): boolean {
-  const pairs = one.map((bytes, at) => [bytes, other[at]] as const);
-  return (
-    one.length === other.length &&
-    pairs.every(([left, right]) => right !== undefined && bytesEqual(left, right))
-  );
 }

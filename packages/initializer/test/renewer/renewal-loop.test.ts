@@ -6,16 +6,23 @@ import { createRootCertificate, randomSerial } from '@witan/keys';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Renewal } from '../../src/renewer/renew.ts';
 
+// Fake timers do not cover node:timers/promises.
+vi.mock(import('@witan/client'), async (original) => ({
+  ...(await original()),
+  pause: (delayMs: number) => new Promise<void>((resolve) => void setTimeout(resolve, delayMs)),
+}));
+
 const DAY_MS = 86_400_000;
 const serial = randomSerial();
-const certificate = createRootCertificate({
-  rootKey: generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey,
-  clusterId: clusterId('c1'.repeat(32)),
-  serial,
-  notBefore: unixMillis(Date.now() - DAY_MS),
-  notAfter: unixMillis(Date.now() + DAY_MS),
-  simulated: true,
-});
+const issue = (): Uint8Array =>
+  createRootCertificate({
+    rootKey: generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey,
+    clusterId: clusterId('c1'.repeat(32)),
+    serial,
+    notBefore: unixMillis(Date.now() - DAY_MS),
+    notAfter: unixMillis(Date.now() + DAY_MS),
+    simulated: true,
+  });
 
 function trustOf(version: number, revocationLists: readonly Uint8Array[] = []): Trust {
   const none = { roots: [], meshCas: [], chain: [], mesh: undefined };
@@ -29,13 +36,14 @@ function trustOf(version: number, revocationLists: readonly Uint8Array[] = []): 
   };
 }
 
-function start(first: Trust = trustOf(1)) {
+function start(first: Trust = trustOf(1), lifetimeMs = DAY_MS) {
   const events: string[] = [];
   let [current, answer] = [first, (): void => undefined];
   let responses = 0;
+  const issued = vi.fn<() => void>();
   const held = () => ({
-    certificate,
-    notAfter: Date.now() + DAY_MS,
+    certificate: issue(),
+    notAfter: Date.now() + lifetimeMs,
     trust: current,
     generation: current.version,
   });
@@ -51,7 +59,10 @@ function start(first: Trust = trustOf(1)) {
     signal: stop.signal,
     stderr: (text) => events.push(text),
     trust: (request) => trust(request).then((found) => ((responses += 1), found)),
-    renew: () => Promise.resolve(events.push(`certificate ${current.version}`)).then(held),
+    renew: () =>
+      Promise.resolve(events.push(`certificate ${current.version}`))
+        .then(issued)
+        .then(held),
     writeTrust: ({ version }) => Promise.resolve(void events.push(`lists ${version}`)),
     disconnect: () => events.push('disconnect'),
   });
@@ -60,7 +71,7 @@ function start(first: Trust = trustOf(1)) {
     current = next;
     answer();
   };
-  return { renewal, events, change, responses: () => responses };
+  return { renewal, events, change, issued, responses: () => responses };
 }
 
 let stop: AbortController;
@@ -159,4 +170,49 @@ it('writes the token keys that upgraded Coordinators send under the same version
   change({ ...trustOf(1), tokenKeys: [Uint8Array.of(1)] });
   await vi.advanceTimersByTimeAsync(2_000);
   expect(events).toEqual(['lists 1']);
+});
+
+it.each([31, 2, -31])('renews once after all clocks have jumped by %i days', async (days) => {
+  const { issued } = start(trustOf(1), 7 * DAY_MS);
+  vi.setSystemTime(Date.now() + days * DAY_MS);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(issued).toHaveBeenCalledTimes(1);
+  await vi.advanceTimersByTimeAsync(600_000);
+  expect(issued).toHaveBeenCalledTimes(1);
+});
+
+it('renews a certificate of seven days after one, even if the clock is set back', async () => {
+  const { issued } = start(trustOf(1), 7 * DAY_MS);
+  await vi.advanceTimersByTimeAsync(DAY_MS - 1_000);
+  expect(issued).not.toHaveBeenCalled();
+  vi.setSystemTime(Date.now() - DAY_MS / 2);
+  await vi.advanceTimersByTimeAsync(2_000);
+  expect(issued).toHaveBeenCalledTimes(1);
+});
+
+it('asks rarely while only its own clock is wrong, and still follows revocations', async () => {
+  const { issued, events, change } = start({ ...trustOf(1), keeps });
+  issued.mockRejectedValue(new ClientError('CLIENT_CERTIFICATE_INVALID'));
+  vi.setSystemTime(Date.now() + 31 * DAY_MS);
+  await vi.advanceTimersByTimeAsync(3_600_000);
+  change({ ...trustOf(2), keeps });
+  await vi.advanceTimersByTimeAsync(0);
+  expect(events.at(-1)).toBe('lists 2');
+  vi.setSystemTime(Date.now() - 31 * DAY_MS);
+  await vi.advanceTimersByTimeAsync(3_600_000);
+  expect(issued).toHaveBeenCalledTimes(11);
+  expect(events).not.toContain('disconnect');
+});
+
+it('does not spin if every new certificate looks almost expired', async () => {
+  const { issued } = start(trustOf(1), 1_000);
+  await vi.advanceTimersByTimeAsync(600_000);
+  expect(issued).toHaveBeenCalledTimes(6);
+});
+
+it('polls a full replica on one connection, and tries another after an hour', async () => {
+  const { events } = start({ ...trustOf(1), isWatched: false });
+  await vi.advanceTimersByTimeAsync(3_700_000);
+  expect(events.filter((event) => event === 'check').length).toBeGreaterThan(60);
+  expect(events.filter((event) => event === 'disconnect')).toHaveLength(1);
 });
