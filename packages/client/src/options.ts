@@ -5,6 +5,7 @@ import type { Clock, ClusterId, Crypto, Random } from '@witan/core';
 import type { FirstOwners, Floor, SeenRecovery, TreeHead } from '@witan/manifest';
 import type { ChannelIdentity, ChannelProver } from '@witan/transport';
 import type { ApprovedBuilds } from './trust/approved-builds.ts';
+import type { SharedConnection } from './connection/shared-connection.ts';
 import type { ClientError } from './errors.ts';
 import type { FloorStore } from './store/store.ts';
 import type { VerifiedPart } from './store/verified-part.ts';
@@ -46,6 +47,8 @@ export interface ClientOptions {
   readonly firstOwners?: FirstOwners;
   /** Persists verified deployments and their floors. Default: nothing is stored. */
   readonly store?: FloorStore;
+  /** For the clients of one pod: their common connection, which their `close` leaves open. */
+  readonly shared?: SharedConnection;
   /** This client's TLS key. Default: a new key. */
   readonly identity?: ChannelIdentity;
   /** Provides evidence, to connect as an initializer. Default: connect as a client without it. */

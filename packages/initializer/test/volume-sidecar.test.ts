@@ -1,6 +1,7 @@
 /** The volume sidecar's program, without the kernel's part. */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { PodClient } from '@witan/client';
 import { expect, it, vi } from 'vitest';
 import { runSidecar } from '../src/volumes/sidecar.ts';
 import { bind, directory, initialize, output, setManifest } from './support/pod.ts';
@@ -27,4 +28,20 @@ it.each(['--renew', '--renew-only'])('serves existing credentials with %s', asyn
   expect(await initialize(['--volumes', flag], { env })).toEqual({ code: 0, stderr: '' });
   expect(files).toEqual(expect.arrayContaining(['api.sock', 'ready']));
   expect(await readdir(directory)).not.toContain('ready');
+});
+
+it('attests once for all of its checks', async () => {
+  const claims = [{ name: 'data', uid: 0, gid: 0, mounts: [{ name: 'all', subPath: '' }] }];
+  await setManifest();
+  await initialize();
+  const rootCertificatePem = String(await output('ca.pem'));
+  await bind({ rootCertificatePem }, { volumes: { ordinals: false, claims } });
+  await setManifest();
+  vi.mocked(runSidecar).mockImplementation(async ({ withCoordinator, signal }) => {
+    for (let check = 0; check < 3; check += 1)
+      await withCoordinator(signal, async (one) => void (await (one as PodClient).getTrust()));
+    return 'stopped';
+  });
+  const { code, stderr } = await initialize(['--volumes']);
+  expect([code, stderr.match(/: attested /g)?.length]).toEqual([0, 1]);
 });

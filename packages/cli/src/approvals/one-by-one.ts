@@ -11,6 +11,7 @@ import { CliError } from '../errors.ts';
 import { storedKeys } from '../workspace/stored.ts';
 import type { Change } from './change.ts';
 import { secondsOf, signAs, summaryPathOf, type Signed, type SigningOptions } from './signing.ts';
+import { allowingForSkew } from '../checks/clocks.ts';
 
 /** Options shared by these commands. */
 export interface CollectOptions extends Omit<SigningOptions, 'key'>, ClusterOptions {
@@ -73,7 +74,8 @@ export async function collect(
   }
   const signers = await openSigners(context, ownerKey);
   const keys = ownersOf(signers, active, { action, othersFollow: propose });
-  const seconds = secondsOf(expiresIn ?? (propose ? WAITING : AT_ONCE));
+  const usual = allowingForSkew(context, secondsOf(propose ? WAITING : AT_ONCE));
+  const seconds = expiresIn === undefined ? usual : secondsOf(expiresIn);
   const approvals = await approveWith(keys, content, seconds);
   const names = keys.map(({ name }) => name);
   return { kind: propose ? 'one-by-one' : 'together', approvals, names };

@@ -23,6 +23,7 @@ import { readInput, readNormalized, refuseExisting, writeOutput } from '../files
 import { openSigner } from '../owner-keys/signer.ts';
 import { STANDARD_STREAM } from '../stdio/streams.ts';
 import { nearestNames } from '../unknown-name.ts';
+import { allowingForSkew } from '../checks/clocks.ts';
 
 /** Where the signature comes from. */
 export interface SigningOptions {
@@ -110,7 +111,7 @@ async function signHere(
   if (owner === undefined || !mayApprove(owner, active, what)) {
     throw notAnOwner(path, active, what, found);
   }
-  const signature = await signer.sign(headerFor(owner, options, what), what.content);
+  const signature = await signer.sign(headerFor(context, owner, options, what), what.content);
   return { kind: 'signed', owner, approval: { ownerFingerprint: found, signature } };
 }
 
@@ -140,8 +141,16 @@ function notAnOwner(
   return new CliError('CLI_KEY_NOT_AN_OWNER', message, { fields, nearest });
 }
 
-function headerFor(owner: Owner, options: SigningOptions, { use, usual }: ToSign): ApprovalHeader {
-  const seconds = secondsOf(options.expiresIn ?? usual?.(owner) ?? '7d');
+function headerFor(
+  context: CommandContext,
+  owner: Owner,
+  { expiresIn }: SigningOptions,
+  { use, usual }: ToSign,
+): ApprovalHeader {
+  const seconds =
+    expiresIn === undefined
+      ? allowingForSkew(context, secondsOf(usual?.(owner) ?? '7d'))
+      : secondsOf(expiresIn);
   return {
     algorithm: jwsAlgorithmOf(owner.keyKind),
     expiresSeconds: Math.floor(Date.now() / 1000) + seconds,
@@ -156,13 +165,14 @@ export function summaryPathOf(prepared: string): string {
 }
 
 async function prepareAt(
-  { printer }: CommandContext,
+  context: CommandContext,
   path: string,
   owner: Owner,
   options: SigningOptions,
   what: ToSign,
 ): Promise<Signed> {
-  const header = headerFor(owner, options, what);
+  const { printer } = context;
+  const header = headerFor(context, owner, options, what);
   const summaryPath = summaryPathOf(path);
   await refuseExisting([path, summaryPath]);
   const until = new Date(header.expiresSeconds * 1000).toISOString();

@@ -1,4 +1,5 @@
-/** Warns about clock skew, because the leader's clock decides expiry (I5). */
+/** Handles clock skew, because the leader's clock decides expiry (I5). */
+import { APPROVAL_LIFETIME_MS_MAX } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
 
 const CLOCKS_APART_MS = 5 * 60_000;
@@ -10,7 +11,20 @@ export function noteClocks({ printer }: CommandContext, clusterMs: number): void
   const minutes = Math.round(Math.abs(apartMs) / 60_000);
   const side = apartMs < 0 ? 'behind' : 'ahead of';
   printer.note(
-    `This machine's clock is ${minutes} minutes ${side} the cluster's: approvals may be ` +
-      'rejected as expired or too long-lived.\n',
+    `This machine's clock is ${minutes} minutes ${side} the cluster's: approvals without ` +
+      '--expires-in are dated so that the cluster accepts them.\n',
   );
+}
+
+/**
+ * Adjusts an approval's default lifetime, so that a wrong clock on either side locks out no owner.
+ * The later clock counts, because the replica that responded may not be the leader.
+ *
+ * @returns seconds from now on this machine's clock
+ */
+export function allowingForSkew({ clients = [] }: CommandContext, seconds: number): number {
+  const aheadMs = clients.findLast(({ clockAheadMs }) => clockAheadMs !== 0)?.clockAheadMs ?? 0;
+  if (Math.abs(aheadMs) < CLOCKS_APART_MS) return seconds;
+  const latestMs = aheadMs + APPROVAL_LIFETIME_MS_MAX - CLOCKS_APART_MS;
+  return Math.floor(Math.min(Math.max(0, aheadMs) + seconds * 1000, latestMs) / 1000);
 }

@@ -142,21 +142,27 @@ describe('clocks that are far apart', () => {
   it.each([
     [2 * HOUR_MS, 'behind', 'APPROVAL_EXPIRED'],
     [-31 * 24 * HOUR_MS, 'ahead of', 'APPROVAL_EXPIRY_TOO_FAR'],
-  ])('are told before, and named in the refusal: ahead by %d ms', async (ahead, side, code) => {
-    expect((await set('first.json', ...keys())).code).toBe(0);
-    fixture.cluster.clockAheadMs = ahead;
-    const minutes = Math.round(Math.abs(ahead) / 60_000);
-    const alice = ['--key', desk.path('alice.key.pem'), '--out', desk.path('alice.jws')];
-    const told = await approve('next.json', ...alice);
-    expect(told.code).toBe(0);
-    expect(told.stderr).toContain(`clock is ${minutes} minutes ${side} the cluster's`);
-    const refused = await set('next.json', ...keys());
-    expect(refused.stderr).toContain(`${minutes} minutes ${side}`);
-    const { error } = JSON.parse(refused.stdout) as { error: { code: string; fields: object } };
-    expect(JSON.stringify(error)).toContain(code);
-    expect(JSON.stringify(error.fields)).toContain('by the leader');
-    expect(fixture.cluster.manifests).toHaveLength(1);
-  });
+  ])(
+    'lock out no owner, and change no explicit expiry: ahead by %d ms',
+    async (ahead, side, code) => {
+      expect((await set('first.json', ...keys())).code).toBe(0);
+      fixture.cluster.clockAheadMs = ahead;
+      const minutes = Math.round(Math.abs(ahead) / 60_000);
+      const alice = ['--key', desk.path('alice.key.pem'), '--out', desk.path('alice.jws')];
+      const told = await approve('next.json', ...alice, '--expires-in', '1h');
+      expect(told.code).toBe(0);
+      expect(told.stderr).toContain(`clock is ${minutes} minutes ${side} the cluster's`);
+      const given = ['--approval', desk.path('alice.jws'), ...keys().slice(2)];
+      const refused = await set('next.json', ...given);
+      expect(refused.stderr).toContain(`${minutes} minutes ${side}`);
+      const { error } = JSON.parse(refused.stdout) as { error: { code: string; fields: object } };
+      expect(JSON.stringify(error)).toContain(code);
+      expect(JSON.stringify(error.fields)).toContain('by the leader');
+      expect(fixture.cluster.manifests).toHaveLength(1);
+      expect(await set('next.json', ...keys())).toMatchObject({ code: 0 });
+      expect(fixture.cluster.manifests).toHaveLength(2);
+    },
+  );
 
   it('are no matter within a few minutes', async () => {
     fixture.cluster.clockAheadMs = 60_000;

@@ -30,13 +30,17 @@ it("keeps the saved one, the newest others, and all that are not this cluster's"
   const desk = await Desk.open();
   onTestFinished(() => desk.close());
   const kept = {
-    'saved.backup': backup(OURS, 1),
+    'saved.backup': backup(OURS, 10),
     'b.backup': backup(OURS, 9),
     'lost.backup': backup(LOST, 2),
     'text.backup': 'text',
     'archive.bin': backup(OURS, 2),
   };
-  const files = { ...kept, 'a.backup': backup(OURS, 8), 'c.backup': backup(OURS, 7) };
+  const files = {
+    ...kept,
+    'a.backup': backup(OURS, 8),
+    'clock-was-ahead.backup': backup(OURS, 99),
+  };
   for (const [name, content] of Object.entries(files)) await writeFile(desk.path(name), content);
   await pruneBackups(desk.path('saved.backup'), OURS, parseKeep('2'));
   const left = (await readdir(desk.directory)).filter((name) => name in files);

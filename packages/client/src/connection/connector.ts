@@ -111,6 +111,7 @@ export class Connector {
    * @throws ClientError
    */
   async run<Value>(operation: (attempt: Attempt) => Promise<Value>): Promise<Value> {
+    this.#options.shared?.throwIfRefused();
     const ended = new AbortController();
     const slow = setTimeout(() => {
       this.#options.onEvent?.({ kind: 'slow', ended: ended.signal });
@@ -164,10 +165,10 @@ export class Connector {
           const delayMs = Math.min(withJitter(outcome.retryAfterMs, this.random), asksMs);
           if (!(await this.#pause(delayMs, endsAtMs))) throw giveUp();
           // Retrying on the open connection saves the cluster an attestation.
-          if (this.#current !== undefined) break;
+          if (this.#endpoint !== undefined) break;
         }
       }
-      if (allRefused) throw giveUp();
+      if (allRefused) throw this.#refusedByAll(giveUp());
       const refused = outcomes.error();
       if (refused.code === 'CLIENT_NOT_SERVED') {
         // The reason can change. Asking costs a connection, so do it at growing intervals.
@@ -198,10 +199,20 @@ export class Connector {
     throw outcome.error;
   }
 
-  /** Closes the cached connection. */
+  /** Closes the cached connection, unless it is shared. */
   close(): void {
     this.#current?.connection.close('client closed');
     this.#current = undefined;
+  }
+
+  /** Of the open connection. */
+  get #endpoint(): string | undefined {
+    return (this.#options.shared ?? this.#current)?.endpoint;
+  }
+
+  #refusedByAll(error: ClientError): ClientError {
+    this.#options.shared?.refused(error);
+    return error;
   }
 
   async #attempt<Value>(
@@ -210,13 +221,17 @@ export class Connector {
     operation: (attempt: Attempt) => Promise<Value>,
   ): Promise<{ readonly kind: 'done'; readonly value: Value } | Failure> {
     const startedAtMs = performance.now();
+    const { shared } = this.#options;
+    // Running pods rely on keepalive: after a rotation, all of them would leave a busy replica.
+    const isImpatient = times.rival !== undefined && shared?.endpoint === undefined;
     let endpoint = first;
+    let connected: Connected<CoordinatorClaims> | undefined;
     try {
-      const connected = await this.#connect(first, times);
+      connected = await this.#connect(first, times);
+      this.#asksUntilMs = Infinity;
       ({ endpoint } = connected);
       const connectMs = performance.now() - startedAtMs;
       const leftMs = Math.max(1, times.leftMs - connectMs);
-      const isImpatient = times.rival !== undefined;
       const attempt = { ...connected, timeoutMs: leftMs, isImpatient, connectMs };
       const value = await operation({ ...attempt, gpuEvidence: this.#options.gpuEvidence });
       return { kind: 'done', value };
@@ -225,7 +240,8 @@ export class Connector {
         return { kind: 'final', error: new ClientError('CLIENT_ABORTED', {}, caught) };
       }
       const failure = failureOf(caught, endpoint);
-      if (this.#current === undefined) this.#updateAdmission(failure, startedAtMs);
+      if (this.#endpoint === undefined) this.#updateAdmission(failure, startedAtMs);
+      if (connected !== undefined) shared?.failed(connected, failure, times.leftMs);
       // Do not start with a failed replica next time.
       const isUsable = failure.kind === 'final' || failure.kind === 'deferred';
       if (!isUsable && this.#current?.endpoint === endpoint) this.close();
@@ -248,7 +264,22 @@ export class Connector {
   }
 
   async #connect(first: string, times: Times): Promise<Connected<CoordinatorClaims>> {
+    const { shared, signal } = this.#options;
+    if (shared !== undefined) {
+      const dial = (leftMs: number) => this.#dial(first, { ...times, leftMs });
+      return await shared.get(dial, times.leftMs, signal);
+    }
     if (this.#current?.endpoint === first) return this.#current;
+    const current = await this.#dial(first, times);
+    this.close();
+    this.#current = current;
+    void current.connection.closed.then(() => {
+      if (this.#current === current) this.#current = undefined;
+    });
+    return current;
+  }
+
+  async #dial(first: string, times: Times): Promise<Connected<CoordinatorClaims>> {
     const { prover, onEvent, locate, approvedBuilds } = this.#options;
     const options: ConnectOptions<CoordinatorClaims> = {
       ...(await this.#connectOptions(first, times)),
@@ -263,12 +294,6 @@ export class Connector {
     const { endpoint, connection } = await (approvedBuilds === undefined
       ? dial(options)
       : connectApproved(approvedBuilds, dial, options, this.settings, times.leftMs));
-    this.close();
-    this.#current = { endpoint, connection };
-    this.#asksUntilMs = Infinity;
-    void connection.closed.then(() => {
-      if (this.#current?.connection === connection) this.#current = undefined;
-    });
     onEvent?.({ kind: 'connected', endpoint, incarnation: connection.peer.spkiSha256 });
     if (connection.peer.claims?.claims.simulated === true) {
       onEvent?.({ kind: 'simulated-tee', endpoint });
@@ -325,7 +350,7 @@ export class Connector {
 
   /** The replica in use first, then the others in random order. */
   #order(): readonly string[] {
-    const current = this.#current?.endpoint;
+    const current = this.#endpoint;
     const others = this.endpoints.filter((endpoint) => endpoint !== current);
     const order = shuffled(others, this.random);
     return current === undefined ? order : [current, ...order];

@@ -84,7 +84,7 @@ export async function sendManifest(
   const hash = transitionHash(transition.transition, settings.crypto);
   checkTransition(transition, request, wire.historyPublicKey, settings);
   checkMark(mark, transition, hash);
-  checkAuthorities(wire.rootCertificate, wire.meshCaCertificate, settings.clock.now());
+  checkAuthorities(wire.rootCertificate, wire.meshCaCertificate);
   const simulated =
     isSimulated(manifest, wire.rootCertificate) ||
     connection.peer.claims?.claims.simulated === true;

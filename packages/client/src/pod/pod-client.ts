@@ -20,6 +20,8 @@ import { volumeCalls, type RunVolumeCall, type VolumeCalls } from '../workload/v
 export interface PodClient extends VolumeCalls {
   /** The client's current expectations of the deployment. */
   readonly known: Expectations;
+  /** How far the clock of the replica that responded last is ahead of this one; 0 if unknown. */
+  readonly clockAheadMs: number;
   /** For initializers: needs a prover. */
   issueCredentials(request: CredentialsRequest): Promise<Credentials>;
   /** For initializers: a JWT-SVID, which the caller validates with its trust bundle. */
@@ -75,6 +77,10 @@ export class PodCalls implements PodClient {
     return this.#anchors.known;
   }
 
+  get clockAheadMs(): number {
+    return this.#calls.clockAheadMs;
+  }
+
   async issueCredentials(request: CredentialsRequest): Promise<Credentials> {
     const requestKey = this.#calls.requestKey();
     const credentials = await this.#calls.runAsWorkload<Credentials>(
@@ -115,13 +121,11 @@ export class PodCalls implements PodClient {
 
   async getTrust(request: TrustRequest = {}): Promise<Trust> {
     const endsAtMs = performance.now() + (request.waitMs ?? 0);
-    const ask = (attempt: Attempt, signal = request.signal): ReturnType<typeof fetchTrust> => {
-      const rest = { ...request, ...(signal && { signal }), waitMs: endsAtMs - performance.now() };
-      return fetchTrust(attempt, rest, this.#settings);
+    const ask = (attempt: Attempt): ReturnType<typeof fetchTrust> => {
+      const rest = { ...request, waitMs: endsAtMs - performance.now() };
+      return fetchTrust(attempt, rest);
     };
-    const { trust, mark } = await (request.isHedged === true
-      ? this.#calls.hedge(ask, request.signal)
-      : this.#calls.runAsWorkload(ask, PIN));
+    const { trust, mark } = await this.#calls.runAsWorkload(ask, PIN);
     if (trust.keeps) this.#calls.options.approvedBuilds?.confirm(mark, trust.keeps.tag);
     return trust;
   }

@@ -113,7 +113,7 @@ export async function fetchDeployment(
   const { historyPublicKey } = answer;
   const recovery = checkNewestRecovery(answer.recovery, mark, historyPublicKey, settings.crypto);
   await checkListed(connection.peer, manifest.coordinators, settings);
-  checkAuthorities(answer.rootCertificate, answer.meshCaCertificate, settings.clock.now());
+  checkAuthorities(answer.rootCertificate, answer.meshCaCertificate);
   const header = recoveryHeaderFromWire(answer.recoveryHeader, base.clusterId, manifest);
   return {
     kind: 'settled',

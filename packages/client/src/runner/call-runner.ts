@@ -13,7 +13,6 @@ import { checkFirstOwners, fetchFirstTransition } from '../responses/first-manif
 import { askAsOwner, askAsWorkload } from '../connection/history.ts';
 import type { ClientOptions } from '../options.ts';
 import { ResponseGuard, type CheckedState } from '../responses/response-guard.ts';
-import { ConnectorPair, type HedgedRequest } from '../connection/standby.ts';
 import { recordOf, type SeenManifest } from '../responses/to-record.ts';
 
 const REQUEST_KEY_BYTES = 16;
@@ -43,29 +42,24 @@ export class CallRunner {
   readonly settings: AppraisalSettings;
   readonly anchors: Anchors;
   readonly guard: ResponseGuard;
-  #connector: Connector;
-  #pair: ConnectorPair | undefined;
+  readonly connector: Connector;
+  /** By the last verified response. */
+  clockAheadMs = 0;
   #recalled: Promise<void> | undefined;
   #isOwnersCluster = false;
 
   /** @throws ClientError CLIENT_ENDPOINTS_INVALID */
   constructor(options: ClientOptions) {
     this.options = options;
-    this.#connector = new Connector(options, () => this.anchors.known.clusterId);
-    this.settings = this.#connector.settings;
+    this.connector = new Connector(options, () => this.anchors.known.clusterId);
+    this.settings = this.connector.settings;
     this.anchors = new Anchors(options.expected ?? {}, this.settings.crypto);
     const ask = options.prover === undefined ? askAsOwner : askAsWorkload;
     this.guard = new ResponseGuard(this.anchors, this.settings, ask);
   }
 
-  /** The connector that gets the next request. */
-  get connector(): Connector {
-    return this.#connector;
-  }
-
   close(): void {
-    this.#connector.close();
-    this.#pair?.close();
+    this.connector.close();
   }
 
   /** Fetches and pins the cluster's description of itself. */
@@ -79,7 +73,7 @@ export class CallRunner {
   /** Runs an operation on some replica, and keeps what its responses have proved. */
   async run<Value>(operation: Operation<Value>, keep: Keep<Value> = {}): Promise<Value> {
     await this.recallOnce();
-    const { value, states } = await this.#connector.run((attempt) =>
+    const { value, states } = await this.connector.run((attempt) =>
       this.guard.run(attempt, operation, keep.otherFloor),
     );
     if (keep.checksOnly === true) return value;
@@ -103,23 +97,6 @@ export class CallRunner {
       await this.#checkOwners(attempt, 'workload');
       return await operation(attempt);
     }, keep);
-  }
-
-  /** Asks two replicas. The one that responds first gets the following requests. */
-  async hedge<Value>(request: HedgedRequest<Value>, signal?: AbortSignal): Promise<Value> {
-    // The checks of the first contact run once, on one connection.
-    if (this.#pair === undefined) await this.runAsWorkload(() => Promise.resolve());
-    this.#pair ??= new ConnectorPair(
-      this.#connector,
-      new Connector(this.options, () => this.anchors.known.clusterId),
-    );
-    const { value: checked, connector } = await this.#pair.race(
-      (attempt, ended) => this.guard.run(attempt, (guarded) => request(guarded, ended)),
-      signal,
-    );
-    this.#connector = connector;
-    await this.keep(checked.states, true);
-    return checked.value;
   }
 
   /** Accepts the Coordinator builds of a verified manifest from now on. */
@@ -156,7 +133,7 @@ export class CallRunner {
 
   /** A new idempotency key. */
   requestKey(): Uint8Array {
-    return this.#connector.random.bytes(REQUEST_KEY_BYTES);
+    return this.connector.random.bytes(REQUEST_KEY_BYTES);
   }
 
   /** Raises the floor to the states of an operation that has succeeded, and stores it. */
@@ -166,11 +143,14 @@ export class CallRunner {
     if (seen !== undefined) await this.#checkFirstContact(cluster);
     if (pins) this.anchors.bind(cluster);
     else if (this.anchors.knownOf(cluster).historyPublicKey === undefined) return;
-    for (const state of states) this.anchors.accept(state);
+    for (const state of states) {
+      this.anchors.accept(state);
+      this.clockAheadMs = state.mark.mark.timeMs - this.settings.clock.now();
+    }
     const { store } = this.options;
     if (store === undefined) return;
     const known = this.anchors.knownOf(cluster);
-    const { endpoints } = this.#connector;
+    const { endpoints } = this.connector;
     const record = recordOf({ known, states, seen, endpoints }, await store.load(cluster));
     if (record !== undefined) await store.save(record);
   }

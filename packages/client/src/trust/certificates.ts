@@ -28,19 +28,19 @@ export function readCertificate(what: string, der: Uint8Array): X509Certificate 
 }
 
 /**
- * Checks root and mesh CA.
+ * Checks root and mesh CA. Attestation and the pinned keys authenticate them, so their dates do
+ * not matter here: a wrong clock must not lock out owners, or keep revocations from a pod.
  *
  * @throws ClientError CLIENT_CERTIFICATE_INVALID
  */
 export function checkAuthorities(
   rootDer: Uint8Array,
   meshCaDer: Uint8Array,
-  now: UnixMillis,
 ): { readonly root: X509Certificate; readonly meshCa: X509Certificate } {
   const root = readCertificate('root certificate', rootDer);
   const meshCa = readCertificate('mesh CA certificate', meshCaDer);
-  checkLink('root certificate', root, root, now);
-  checkLink('mesh CA certificate', meshCa, root, now);
+  checkLink('root certificate', root, root);
+  checkLink('mesh CA certificate', meshCa, root);
   if (!root.ca || !meshCa.ca) throw invalid('CA certificates', 'a CA certificate', 'none');
   return { root, meshCa };
 }
@@ -50,11 +50,14 @@ export function checkLink(
   what: string,
   certificate: X509Certificate,
   issuer: X509Certificate,
-  now: UnixMillis,
 ): void {
   if (!certificate.checkIssued(issuer) || !certificate.verify(issuer.publicKey)) {
     throw invalid(what, `issued by ${oneLine(issuer.subject)}`, oneLine(certificate.issuer));
   }
+}
+
+/** @throws ClientError CLIENT_CERTIFICATE_INVALID */
+export function checkDates(what: string, certificate: X509Certificate, now: UnixMillis): void {
   const { validFromDate, validToDate } = certificate;
   if (now < validFromDate.getTime() || now > validToDate.getTime()) {
     const found = `${validFromDate.toISOString()} to ${validToDate.toISOString()}`;

@@ -24,6 +24,7 @@ import { WorkloadService, type IssueCredentialsResponse } from '@witan/protocol'
 import {
   alternativeNamesOf,
   checkAuthorities,
+  checkDates,
   checkLink,
   invalid,
   readCertificate,
@@ -190,9 +191,12 @@ function checkCertificates(
 ): UnixMillis {
   const now = clock.now();
   const what = 'workload certificate';
-  const { meshCa } = checkAuthorities(wire.rootCertificate, wire.meshCaCertificate, now);
+  const { root, meshCa } = checkAuthorities(wire.rootCertificate, wire.meshCaCertificate);
   const leaf = readCertificate(what, wire.certificate);
-  checkLink(what, leaf, meshCa, now);
+  checkLink(what, leaf, meshCa);
+  checkDates('root certificate', root, now);
+  checkDates('mesh CA certificate', meshCa, now);
+  checkDates(what, leaf, now);
   if (leaf.ca) throw invalid(what, 'not a CA certificate', 'a CA certificate');
   if (!bytesEqual(spkiOfCertificate(leaf), publicKey)) {
     throw invalid(what, 'the key of this workload', 'another key');

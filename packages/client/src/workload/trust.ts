@@ -9,7 +9,6 @@ import {
 import { WorkloadService, type Trust as WireTrust } from '@witan/protocol';
 import { checkAuthorities, readCertificate } from '../trust/certificates.ts';
 import type { Attempt } from '../connection/connector.ts';
-import type { AppraisalSettings } from '../trust/coordinator-verifier.ts';
 import { ClientError } from '../errors.ts';
 import { markFromWire } from '../wire.ts';
 import { tokenKeysFromWire } from './tokens.ts';
@@ -46,7 +45,7 @@ export interface TrustRequest {
   readonly changedFrom?: string;
   /** Maximum wait in milliseconds, after which the unchanged bundle is returned. Default: 0. */
   readonly waitMs?: number;
-  /** Ask two replicas and take the first response. Keeps a second connection open. */
+  /** Accepted for compatibility, and has no effect. */
   readonly isHedged?: boolean;
   /** Cancels the request with CLIENT_ABORTED, and keeps the connection. */
   readonly signal?: AbortSignal;
@@ -60,7 +59,6 @@ export interface TrustRequest {
 export async function fetchTrust(
   attempt: Attempt,
   request: TrustRequest,
-  { clock }: AppraisalSettings,
 ): Promise<{ readonly trust: Trust; readonly mark: HighWaterMark }> {
   const { connection, timeoutMs } = attempt;
   const { workload = '', changedFrom = '', signal } = request;
@@ -71,7 +69,7 @@ export async function fetchTrust(
     { workload, changedFrom, waitMs, meshVersion: MESH_VERSION, ignoresUnknownFields: true },
     { timeoutMs, ...(signal && { signal }) },
   );
-  checkAuthorities(wire.rootCertificate, wire.meshCaCertificate, clock.now());
+  checkAuthorities(wire.rootCertificate, wire.meshCaCertificate);
   const trust = trustFromWire(wire.trust, wire.rootCertificate, wire.meshCaCertificate);
   return { trust, mark: markFromWire(wire.highWaterMark).mark };
 }

@@ -13,6 +13,7 @@ const COPY_INTERVAL_MS = 2000;
 /** More than a full table has. A peer that keeps receiving reports cannot hold up a reader. */
 const PAGES_MAX = 64;
 
+const CLOCK_SKEW_MS = 300_000;
 /** The store's view of the replica. */
 export interface CallStoreOptions {
   /** The mesh of the active manifest. */
@@ -41,8 +42,9 @@ export class CallStore {
   /** Ignores workloads that are not in the mesh. */
   add(calls: readonly ObservedCall[]): void {
     const mesh = this.#currentMesh();
+    const latestMs = this.#options.clock.now() + CLOCK_SKEW_MS;
     for (const call of calls)
-      if (mesh?.workloads.has(call.workload) === true) this.#table.add(call);
+      if (mesh?.workloads.has(call.workload) === true) this.#table.add(call, latestMs);
   }
 
   page(after: CallCursor | undefined): MessageInitShape<typeof CallPageSchema> {

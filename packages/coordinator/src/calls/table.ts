@@ -49,8 +49,13 @@ export class CallTable {
   };
   #sequence = 0;
 
-  /** A denied call replaces an older one if there is no room. A carried one is never replaced. */
-  add(call: ObservedCall): void {
+  /**
+   * A denied call replaces an older one if there is no room. A carried one is never replaced.
+   *
+   * @param latestMs later times are from a clock that was ahead, and count as the oldest
+   */
+  add(call: ObservedCall, latestMs: number = Infinity): void {
+    const timeOf = ({ timeMs }: ObservedCall): number => (timeMs > latestMs ? 0 : timeMs);
     const type = CALL_KINDS[call.kind];
     const group = this.#groups.get(groupOf(call)) ?? new Map<string, Entry>();
     let replaced = group.get(callKey(call));
@@ -59,11 +64,11 @@ export class CallTable {
     if (replaced === undefined && (isGroupFull || all.size >= TOTAL_MAX[type])) {
       if (type === 'carried') return this.add({ ...call, kind: 'overflow', name: '', port: 0 });
       [replaced] = isGroupFull
-        ? [...group.values()].toSorted((one, two) => one.call.timeMs - two.call.timeMs)
+        ? [...group.values()].toSorted((one, two) => timeOf(one.call) - timeOf(two.call))
         : all;
     }
     // Only news changes the table, so copying between replicas comes to an end.
-    if (replaced !== undefined && replaced.call.timeMs >= call.timeMs) return;
+    if (replaced !== undefined && timeOf(replaced.call) >= timeOf(call)) return;
     if (replaced !== undefined) this.#delete(replaced);
     this.#sequence += 1;
     const entry = { call, sequence: this.#sequence };

@@ -184,3 +184,11 @@ describe('the services', () => {
     await expect(copy('member')).resolves.toMatchObject({ page: { hasMore: false } });
   });
 });
+
+it('replaces a call that was dated while the clock was ahead', () => {
+  const table = new CallTable();
+  const started = { workload: 'web', kind: 'started', name: '', port: 0 } as const;
+  table.add({ ...started, timeMs: 900 }, 1_000);
+  table.add({ ...started, timeMs: 5 }, 10);
+  expect(table.page(undefined).calls).toEqual([{ ...started, timeMs: 5 }]);
+});

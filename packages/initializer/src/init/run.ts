@@ -23,16 +23,11 @@ export async function run(invocation: Invocation): Promise<number> {
     const { settings, initdata, signal, stderr } = pod;
     const session = new Session(pod);
     const tokens = new TokenSource(pod);
-    try {
-      await session.checkSettings();
-      const tokenFiles = new TokenFiles(initdata.tokenFiles, outputOf(settings), tokens);
-      const first = await initialize(pod, session, tokenFiles);
-      if (typeof first === 'number') return first;
-      return (await waitForFiles(settings, signal, stderr)) ? EXIT_OK : EXIT_GAVE_UP;
-    } finally {
-      session.disconnect();
-      tokens.close();
-    }
+    await session.checkSettings();
+    const tokenFiles = new TokenFiles(initdata.tokenFiles, outputOf(settings), tokens);
+    const first = await initialize(pod, session, tokenFiles);
+    if (typeof first === 'number') return first;
+    return (await waitForFiles(settings, signal, stderr)) ? EXIT_OK : EXIT_GAVE_UP;
   });
 }
 

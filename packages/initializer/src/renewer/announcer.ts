@@ -24,7 +24,7 @@ export interface Announcer {
 /** @throws InitializerError INITIALIZER_SOCKET_FAILED, INITIALIZER_OUTPUT_FAILED */
 export async function openAnnouncer(
   settings: Settings,
-  tokens: { readonly issue: AskCoordinator; close(): void },
+  tokens: { readonly issue: AskCoordinator },
   stderr: (text: string) => void,
 ): Promise<Announcer> {
   const { workloadApi, outputDirectory, outputGroup, readyFile, transitPort } = settings;
@@ -33,7 +33,7 @@ export async function openAnnouncer(
   const tell = async (): Promise<boolean> => {
     const identity = await readIdentity(outputDirectory);
     if (identity !== undefined) api.publish(identity);
-    ready?.follow(identity?.notAfter ?? 0);
+    ready?.follow(identity);
     return identity !== undefined;
   };
   // Load the files of an earlier process first, so that they are ready for the first caller.
@@ -71,7 +71,6 @@ export async function openAnnouncer(
       await closeSocket?.();
       closeTransit?.();
       api.close();
-      tokens.close();
       ready?.close();
     },
   };

@@ -4,9 +4,10 @@
  */
 import { rmSync, writeFileSync } from 'node:fs';
 import { InitializerError } from '../errors.ts';
+import { isValidAt, type Validity } from './rule.ts';
 
-/** Maximum interval between expiry checks, because the wall clock can be changed. */
-const POLL_INTERVAL_MS = 60_000;
+/** Maximum interval between checks, because the wall clock can be changed. */
+const POLL_INTERVAL_MS = 5_000;
 
 /** Tracks the current certificate. All steps are synchronous, so they cannot interleave. */
 export class ReadyFile {
@@ -18,32 +19,34 @@ export class ReadyFile {
   }
 
   /**
-   * @param notAfter expiry of the certificate, in Unix milliseconds; 0 if there is none
+   * @param validity of the certificate; undefined if there is none
    * @throws InitializerError INITIALIZER_OUTPUT_FAILED
    */
-  follow(notAfter: number): void {
+  follow(validity: Validity | undefined): void {
     clearTimeout(this.#timer);
-    const leftMs = notAfter - Date.now();
+    const now = Date.now();
+    const isValid = validity !== undefined && isValidAt(validity, now);
+    const leftMs = isValid ? validity.notAfter - now : Infinity;
+    if (validity !== undefined) this.#lookIn(Math.min(leftMs, POLL_INTERVAL_MS), validity);
     try {
-      if (leftMs > 0) writeFileSync(this.#path, `${new Date(notAfter).toISOString()}\n`);
+      if (isValid) writeFileSync(this.#path, `${new Date(validity.notAfter).toISOString()}\n`);
       else rmSync(this.#path, { force: true });
     } catch (cause) {
       const message = 'the readiness file cannot be kept; check its directory and the free space';
       const options = { fields: { path: this.#path }, cause };
       throw new InitializerError('INITIALIZER_OUTPUT_FAILED', message, options);
     }
-    if (leftMs > 0) this.#lookIn(Math.min(leftMs, POLL_INTERVAL_MS), notAfter);
   }
 
   /** Removes the file, because nothing would remove it at expiry after this process exits. */
   close(): void {
-    this.follow(0);
+    this.follow(undefined);
   }
 
-  #lookIn(delayMs: number, notAfter: number): void {
+  #lookIn(delayMs: number, validity: Validity): void {
     this.#timer = setTimeout(() => {
       try {
-        this.follow(notAfter);
+        this.follow(validity);
       } catch {
         // The next renewal writes to the same path and reports the error.
       }

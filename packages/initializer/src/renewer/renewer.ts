@@ -16,6 +16,7 @@ export class Renewer {
   readonly #announcer: Announcer;
   #live: WrittenCredentials | undefined;
   #isRemoved = false;
+  #lastError: unknown;
 
   /** @param privateKey the key of the certificate that another process has written */
   constructor(pod: Pod, announcer: Announcer, privateKey: KeyObject | undefined) {
@@ -35,19 +36,17 @@ export class Renewer {
   }
 
   async keepRenewed(first: CurrentCredentials, isTakenOver: boolean): Promise<void> {
-    const { settings, signal, stderr, initdata } = this.#pod;
+    const { settings, signal, stderr, connection } = this.#pod;
     // A short --timeout applies only until the first response.
-    if (this.session.timeoutMs < ATTEMPT_MS) this.session.disconnect();
-    this.session.timeoutMs = ATTEMPT_MS;
+    this.session.setTimeout(ATTEMPT_MS);
     const options: RenewalOptions = {
       checkMs: settings.checkMs,
       signal,
       stderr,
       renew: () => this.session.renew(),
-      // A proxy has two seconds to cut a connection, even if its replica is frozen.
-      trust: (request) => this.#watch({ ...request, isHedged: initdata.mesh !== undefined }),
+      trust: (request) => this.#watch(request),
       writeTrust: (trust) => this.session.writeTrust(trust),
-      disconnect: () => this.session.disconnect(),
+      disconnect: () => connection.close(),
     };
     const renewal = isTakenOver
       ? await Renewal.takeOver(first, options)
@@ -62,7 +61,9 @@ export class Renewer {
       this.#isRemoved = false;
       return trust;
     } catch (error) {
-      if (isRefused(error)) await this.#refused();
+      // Between attestations, the connection repeats its last refusal.
+      if (isRefused(error) && error !== this.#lastError) await this.#refused();
+      this.#lastError = error;
       throw error;
     }
   }

@@ -27,6 +27,10 @@ export interface Held {
 
 type Bundle = Pick<Trust, 'version' | 'keeps' | 'meshCas'>;
 
+export function isValidAt({ notBefore, notAfter }: Validity, now: number): boolean {
+  return notBefore <= now && now < notAfter;
+}
+
 /** How long to keep a new certificate: two thirds of its remaining time, and at most a day. */
 export function renewAfterMs({ notBefore, notAfter }: Validity, receivedAt: number): number {
   const leastMs = Math.max(AGE_MS_MIN, (notAfter - notBefore) * LIFETIME_SHARE_MIN);

@@ -71,9 +71,10 @@ async function renew(
     await renewer.keepRenewed(first, written !== undefined);
     return EXIT_OK;
   } finally {
-    session.disconnect();
     ended.abort();
-    tokens.close();
-    await Promise.all([sidecar?.close(), refreshing]);
+    // The proxy's last report needs the connection. Closing it then ends a request for a token.
+    await sidecar?.close();
+    pod.connection.close();
+    await refreshing;
   }
 }

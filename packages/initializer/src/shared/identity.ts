@@ -18,7 +18,8 @@ export interface Identity {
   readonly revocationLists: readonly Uint8Array[];
   /** The JWT bundle; undefined if the Coordinators issue no JWT-SVIDs. */
   readonly tokenKeys: TokenKeySet | undefined;
-  /** Expiry of the certificate, in Unix milliseconds. */
+  /** Validity of the certificate, in Unix milliseconds. */
+  readonly notBefore: number;
   readonly notAfter: number;
 }
 
@@ -44,6 +45,7 @@ export async function readIdentity(directory: string): Promise<Identity | undefi
       roots: Buffer.concat(blocksOf(ca)),
       revocationLists: blocksOf(crl),
       tokenKeys: jwks === '' ? undefined : (JSON.parse(jwks) as TokenKeySet),
+      notBefore: Date.parse(own.validFrom),
       notAfter: Date.parse(own.validTo),
     };
   } catch {

@@ -6,6 +6,7 @@ import {
   type ClientEvent,
   type ClientOptions,
   type CredentialsRequest,
+  type SharedConnection,
 } from '@witan/client';
 import { explainError } from '@witan/core';
 import {
@@ -43,6 +44,8 @@ export interface Pod {
   readonly initdata: WorkloadInitdata;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cluster: OwnCluster;
+  /** The process's only attested connection. */
+  readonly connection: SharedConnection;
   readonly evidenceProvider: EvidenceProvider<EvidenceKind>;
   readonly gpuProvider?: PodGpus;
   readonly endorsements: ProgramEndorsements;
@@ -69,11 +72,12 @@ export function outputOf({ outputDirectory, outputGroup }: Settings): OutputDire
   return { directory: outputDirectory, group: outputGroup };
 }
 
-/** A client that attests this pod, and accepts only the pod's own cluster. */
+/** A client of the pod's own cluster. It uses the pod's connection, and needs no closing. */
 export async function clientFor(pod: Pod, timeoutMs: number): Promise<PodClient> {
   const evidenceProvider = pod.endorsements.provider(pod.evidenceProvider);
   return createPodClient({
     ...connectionOptions(pod, timeoutMs),
+    shared: pod.connection,
     prover: {
       evidenceTypes: [evidenceProvider.kind],
       prove: async (reportData, proveSignal) =>

@@ -21,7 +21,7 @@ export async function retry(
   const deadlineMs = performance.now() + settings.timeoutMs;
   for (let count = 1; ; count += 1) {
     try {
-      session.timeoutMs = Math.min(deadlineMs - performance.now(), ATTEMPT_MS);
+      session.setTimeout(Math.min(deadlineMs - performance.now(), ATTEMPT_MS));
       const result = await attempt();
       if (typeof result !== 'string') return result;
       stderr(`witan-initializer: ${result}; set the manifest that witan generate wrote\n`);

@@ -29,8 +29,7 @@ export class Session {
   readonly #privateKey: KeyObject;
   readonly #onWritten: (() => Promise<void>) | undefined;
   #client: PodClient | undefined;
-  /** The request timeout of the next connection. */
-  timeoutMs: number = ATTEMPT_MS;
+  #timeoutMs = ATTEMPT_MS;
 
   /** @param privateKey default: a new key */
   constructor(pod: Pod, privateKey?: KeyObject, onWritten?: () => Promise<void>) {
@@ -42,25 +41,24 @@ export class Session {
 
   /** Fails on invalid settings, which a retry would not fix. @throws ClientError */
   async checkSettings(): Promise<void> {
-    (await clientFor(this.#pod, ATTEMPT_MS)).close();
+    await clientFor(this.#pod, ATTEMPT_MS);
   }
 
   /** Gets a first certificate, or the reason why the manifest does not allow the pod to start. */
   async start(): Promise<CurrentCredentials | string> {
     const { initdata } = this.#pod;
     const mismatch = initdata.mesh && meshMismatch(initdata, (await this.trust({})).mesh);
-    if (mismatch === undefined) return await this.#issueFirst();
-    this.disconnect();
-    return mismatch;
+    return mismatch ?? (await this.#issueFirst());
   }
 
   async renew(): Promise<CurrentCredentials> {
     return await this.#write(await this.#issue(false));
   }
 
-  disconnect(): void {
-    this.#client?.close();
-    this.#client = undefined;
+  /** Sets the timeout of the following requests. */
+  setTimeout(timeoutMs: number): void {
+    if (timeoutMs !== this.#timeoutMs) this.#client = undefined;
+    this.#timeoutMs = timeoutMs;
   }
 
   trust(request: TrustRequest): Promise<Trust> {
@@ -73,7 +71,6 @@ export class Session {
     const credentials = await this.#issue(true);
     const missing = missingSecrets(credentials.importedSecrets, this.#pod.initdata);
     if (missing.length === 0) return await this.#write(credentials);
-    this.disconnect();
     return `the workload does not receive the imported secrets ${missing.join(', ')}`;
   }
 
@@ -133,7 +130,7 @@ export class Session {
   }
 
   async #ask<Value>(use: (client: PodClient) => Promise<Value>): Promise<Value> {
-    const client = this.#client ?? (await clientFor(this.#pod, this.timeoutMs));
+    const client = this.#client ?? (await clientFor(this.#pod, this.#timeoutMs));
     this.#client = client;
     try {
       const value = await use(client);
@@ -141,8 +138,9 @@ export class Session {
       await this.#pod.cluster.requireNewest(client.known);
       return value;
     } catch (error) {
-      const isCancelled = error instanceof ClientError && error.code === 'CLIENT_ABORTED';
-      if (!isCancelled) this.disconnect();
+      const code = error instanceof ClientError ? error.code : undefined;
+      // A new client starts from what the pod's other containers have verified by then.
+      if (code !== 'CLIENT_ABORTED') this.#client = undefined;
       throw error;
     }
   }

@@ -5,6 +5,7 @@ import {
   measuredConfigDigest,
   readConfigDigestUnverified,
 } from '@witan/attestation';
+import { SharedConnection } from '@witan/client';
 import { bytesEqual, explainError, toHex } from '@witan/core';
 import { nodeCrypto, systemClock } from '@witan/keys';
 import { standaloneReportData } from '@witan/transport';
@@ -27,7 +28,10 @@ const SHARED_FLOOR_WARNING =
   'initializer; omit --floor and WITAN_FLOOR to prevent that\n';
 
 /** What a program gets before anything is verified. */
-export interface Invocation extends Omit<Pod, 'initdata' | 'cluster' | 'endorsements' | 'signal'> {
+export interface Invocation extends Omit<
+  Pod,
+  'initdata' | 'cluster' | 'connection' | 'endorsements' | 'signal'
+> {
   readonly shutdown: Shutdown;
 }
 
@@ -40,7 +44,7 @@ export async function loadInitdata(invocation: Invocation): Promise<WorkloadInit
   return initdata;
 }
 
-/** Keeps the sources of endorsements open during `use`, and returns its exit code. */
+/** Keeps the connection and the endorsement sources open during `use`, and returns its exit code. */
 export async function withPod(
   invocation: Invocation,
   initdata: WorkloadInitdata,
@@ -56,11 +60,20 @@ export async function withPod(
       stderr(describeEndorsement(event));
     },
   });
+  const connection = new SharedConnection();
   try {
     if (settings.floorDirectory !== '' && !settings.volumes) stderr(SHARED_FLOOR_WARNING);
     const cluster = new OwnCluster(initdata, settings);
-    return await use({ ...invocation, initdata, endorsements, cluster, signal: shutdown.signal });
+    return await use({
+      ...invocation,
+      initdata,
+      endorsements,
+      cluster,
+      connection,
+      signal: shutdown.signal,
+    });
   } finally {
+    connection.close();
     endorsements.close();
   }
 }

@@ -44,8 +44,7 @@ async function keepVolumes(pod: Pod): Promise<number> {
     timeoutMs: settings.once ? 0 : settings.timeoutMs,
     log: (line) => pod.stderr(`witan-initializer: ${line}\n`),
     withCoordinator: async (stop, use, timeoutMs = ATTEMPT_MS) => {
-      const client = await clientFor({ ...pod, signal: stop }, timeoutMs);
-      await use(client).finally(() => client.close());
+      await use(await clientFor({ ...pod, signal: stop }, timeoutMs));
     },
   });
   return { stopped: EXIT_OK, 'gave-up': EXIT_GAVE_UP, refused: EXIT_REFUSED }[outcome];

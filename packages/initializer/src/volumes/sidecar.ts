@@ -33,7 +33,7 @@ export interface SidecarOptions {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
   readonly log: (line: string) => void;
-  /** Runs `use` with a client that connects on its first call, and stops when `signal` aborts. */
+  /** Runs `use` with a client that stops when `signal` aborts. */
   readonly withCoordinator: (
     signal: AbortSignal,
     use: (coordinator: VolumeCoordinator) => Promise<void>,

@@ -39,7 +39,7 @@ describe('an initializer that renews', () => {
     for (const { faults } of fixture.replicas) faults.lifetimeMs = 3_000;
     const first = { cert: '', key: '' };
     const read = async (name: string): Promise<string> => (await output(name)).toString();
-    const { code } = await renewing(
+    const { code, stderr } = await renewing(
       async () => {
         first.cert ||= await read('cert.pem');
         first.key ||= await read('key.pem');
@@ -48,6 +48,7 @@ describe('an initializer that renews', () => {
       () => undefined,
     );
     expect(code).toBe(0);
+    expect(stderr.match(/: attested /g)).toHaveLength(1);
     expect(await read('key.pem')).toBe(first.key);
     const leaf = new X509Certificate(await read('cert.pem'));
     expect(leaf.checkPrivateKey(createPrivateKey(first.key))).toBe(true);

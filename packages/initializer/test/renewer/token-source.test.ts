@@ -1,6 +1,6 @@
 /** When the token source replaces its client. An integration test uses a cluster. */
 import { ClientError, type Client, type ClientErrorCode } from '@witan/client';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { clientFor, type Pod } from '../../src/shared/pod.ts';
 import { TokenSource } from '../../src/shared/tokens/source.ts';
 
@@ -17,9 +17,8 @@ function failingOnce(code: ClientErrorCode) {
   issueToken.mockRejectedValueOnce(new ClientError(code)).mockResolvedValue('token');
   vi.mocked(clientFor)
     .mockReset()
-    .mockResolvedValue({ issueToken, close: () => undefined } as never);
+    .mockResolvedValue({ issueToken } as never);
   const source = new TokenSource({ cluster } as unknown as Pod);
-  onTestFinished(() => source.close());
   return { source, cluster, issueToken };
 }
 

@@ -20,6 +20,7 @@ const [KEY, OTHER_KEY] = [newKey(), newKey()];
 const ID = 'spiffe://witan-1/workload/web';
 const NONE = new Uint8Array();
 const IDENTITY: Identity = {
+  notBefore: 0,
   spiffeId: ID,
   trustDomain: 'witan-1',
   chain: NONE,

@@ -29,8 +29,11 @@ export async function pruneBackups(
     const header = (await readBackupFile(path).catch(() => undefined))?.header;
     if (header?.floor.clusterId === clusterId) others.push({ path, savedAtMs: header.timeMs });
   }
+  // A backup that is dated after this one is from before the clock was set back.
+  const nowMs = (await readBackupFile(saved)).header.timeMs;
+  const rank = (atMs: number): number => Number(atMs > nowMs);
   const old = others
-    .toSorted((a, b) => b.savedAtMs - a.savedAtMs)
+    .toSorted((a, b) => rank(a.savedAtMs) - rank(b.savedAtMs) || b.savedAtMs - a.savedAtMs)
     .slice(keep - 1)
     .map(({ path }) => path);
   for (const path of old) {

@@ -5,10 +5,7 @@ import { CallReporter } from './reporter.ts';
 
 const TIMEOUT_MS = 5000;
 
-/**
- * Each report has a connection of its own, so it neither disturbs a renewal nor occupies a replica
- * afterwards. It does not use the pod's signal, because the last report follows the shutdown.
- */
+/** Reports do not use the pod's signal, because the last one follows the shutdown. */
 export function startReporter(pod: Pod, credentials: LiveCredentials): CallReporter {
   const reporter = new CallReporter({
     epoch: () => pod.cluster.floor?.epoch,
@@ -17,7 +14,7 @@ export function startReporter(pod: Pod, credentials: LiveCredentials): CallRepor
       const own = { signal: AbortSignal.timeout(timeoutMs), stderr: () => undefined };
       const client = await clientFor({ ...pod, ...own }, timeoutMs);
       const report = { workload: pod.initdata.workload, calls };
-      await client.reportCalls(report).finally(() => client.close());
+      await client.reportCalls(report);
     },
   });
   // Owners tighten the rules only once they know that a silent workload makes no calls.

@@ -31,6 +31,7 @@ import {
 import { meterCalls, type Account } from '@witan/transport';
 import { BUFFERS } from '../../shared/buffers.ts';
 import type { Identity } from '../../shared/identity.ts';
+import { isValidAt } from '../rule.ts';
 import { JwtProfile, type AskCoordinator, type Refusal } from './jwt-profile.ts';
 
 /** Required metadata key. It guards against server-side request forgery. */
@@ -149,7 +150,7 @@ export class WorkloadApi {
     const refusal = refusalOf(metadata);
     if (refusal !== undefined) return refusal;
     const identity = this.#identity;
-    if (identity === undefined || identity.notAfter <= Date.now()) {
+    if (identity === undefined || !isValidAt(identity, Date.now())) {
       return { code: Status.UNAVAILABLE, details: 'this pod has no valid certificate; try again' };
     }
     if (profile === 'x509' || identity.tokenKeys !== undefined) return identity;

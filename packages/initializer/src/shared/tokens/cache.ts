@@ -23,9 +23,21 @@ const MARGIN_MS = 10_000;
 /** How long a caller waits for a replacement while the cached token is still usable. */
 const PATIENCE_MS = 1_000;
 
+/** The period in which a token is not replaced, in Unix milliseconds. */
+export interface Freshness {
+  readonly receivedAt: number;
+  readonly refreshAt: number;
+}
+
+/** After the clock was set back, a token appears to be issued in the future. */
+export function isFresh(period: Freshness | undefined): boolean {
+  const now = Date.now();
+  return period !== undefined && period.receivedAt <= now && now < period.refreshAt;
+}
+
 export class TokenCache {
   readonly #issue: IssueToken;
-  #cached = new Map<string, Token & { readonly refreshAt: number }>();
+  #cached = new Map<string, Token & Freshness>();
   readonly #pending = new Map<string, Promise<Token>>();
 
   constructor(issue: IssueToken) {
@@ -42,7 +54,7 @@ export class TokenCache {
       const token = this.#cached.get(key);
       return token !== undefined && Date.now() < token.notAfter - MARGIN_MS ? token : undefined;
     };
-    if (Date.now() < (this.#cached.get(key)?.refreshAt ?? 0)) return usable();
+    if (isFresh(this.#cached.get(key))) return usable();
     if (!this.#pending.has(key) && this.#pending.size >= PENDING_MAX) return usable();
     const fresh = this.#pending.get(key) ?? this.#refresh(key, audiences);
     if (usable() === undefined) return await fresh;
@@ -61,7 +73,7 @@ export class TokenCache {
       .then((token) => {
         cached.delete(key);
         const refreshAt = Math.min((Date.now() + token.notAfter) / 2, token.notAfter - MARGIN_MS);
-        cached.set(key, { ...token, refreshAt });
+        cached.set(key, { ...token, receivedAt: Date.now(), refreshAt });
         const [oldest = key] = cached.keys();
         if (cached.size > CACHED_MAX) cached.delete(oldest);
         return token;

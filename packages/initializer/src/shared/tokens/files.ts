@@ -6,7 +6,7 @@ import { explainError, type JsonField } from '@witan/core';
 import { validateJwtSvid } from '@witan/keys';
 import { removeFile, writeOutput, type OutputDirectory } from '../files/files.ts';
 import { readIdentity } from '../identity.ts';
-import { isRefused } from './cache.ts';
+import { isFresh, isRefused, type Freshness } from './cache.ts';
 
 /** One file in the directory `tokens`. */
 export interface TokenFile {
@@ -41,8 +41,7 @@ export class TokenFiles {
   readonly #files: readonly TokenFile[];
   readonly #output: OutputDirectory;
   readonly #source: Source;
-  /** When the files are due, in Unix milliseconds. */
-  #refreshAt = 0;
+  #freshness: Freshness | undefined;
 
   constructor(files: readonly TokenFile[], output: OutputDirectory, source: Source) {
     this.#files = files;
@@ -62,14 +61,14 @@ export class TokenFiles {
       ]);
       refreshAt = Math.min(refreshAt, (Date.now() + notAfter) / 2);
     }
-    this.#refreshAt = refreshAt;
+    this.#freshness = { receivedAt: Date.now(), refreshAt };
   }
 
   /** Replaces the tokens after half of their lifetime, until `signal` aborts. Never rejects. */
   async keepFresh(signal: AbortSignal, stderr: (text: string) => void): Promise<void> {
     while (this.#files.length > 0 && !signal.aborted) {
       try {
-        if (Date.now() >= this.#refreshAt) await this.write();
+        if (!isFresh(this.#freshness)) await this.write();
       } catch (error) {
         if (signal.aborted) return;
         stderr(`witan-initializer: the token files were not refreshed: ${explainError(error)}\n`);

@@ -1,13 +1,8 @@
-/**
- * Requests JWT-SVIDs over a connection of their own, with a short timeout, so that they neither
- * wait for a renewal nor disturb one. A pod that uses no tokens never opens it.
- */
+/** Requests JWT-SVIDs, with a short timeout because an application is waiting. */
 import { ClientError, type PodClient } from '@witan/client';
 import { allowingForVtpm, clientFor, podInstance, type Pod } from '../pod.ts';
 
 const TIMEOUT_MS = 10_000;
-/** The connection outlasts the interval at which a token in use is replaced. */
-const IDLE_MS = 300_000;
 
 type PodRequest = Omit<Parameters<PodClient['issueToken']>[0], 'audiences'>;
 type Send<Value> = (client: PodClient, pod: PodRequest) => Promise<Value>;
@@ -15,8 +10,7 @@ type Send<Value> = (client: PodClient, pod: PodRequest) => Promise<Value>;
 export class TokenSource {
   readonly #pod: Pod;
   #client: PodClient | undefined;
-  #idle: NodeJS.Timeout | undefined;
-  /** Requests take turns: concurrent ones would each attest a new connection after a failure. */
+  /** Requests take turns, to leave room on the connection for the renewer's calls. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(pod: Pod) {
@@ -43,15 +37,7 @@ export class TokenSource {
     return token;
   }
 
-  close(): void {
-    clearTimeout(this.#idle);
-    this.#client?.close();
-    this.#client = undefined;
-  }
-
   async #ask<Value>(send: Send<Value>): Promise<Value> {
-    clearTimeout(this.#idle);
-    this.#idle = setTimeout(() => this.close(), IDLE_MS).unref();
     // The renewer may have seen a newer state since this client was created (I6).
     const pod = { ...(await podInstance(this.#pod)), floor: this.#pod.cluster.floor };
     this.#client ??= await clientFor(this.#pod, await allowingForVtpm(this.#pod, TIMEOUT_MS));
@@ -59,7 +45,8 @@ export class TokenSource {
       return await send(this.#client, pod);
     } catch (error) {
       // A new client starts from the keys and the floor that the renewer has verified by then.
-      if (!(error instanceof ClientError && error.code === 'CLIENT_REQUEST_REFUSED')) this.close();
+      if (!(error instanceof ClientError && error.code === 'CLIENT_REQUEST_REFUSED'))
+        this.#client = undefined;
       throw error;
     }
   }
