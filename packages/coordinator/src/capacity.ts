@@ -21,5 +21,5 @@ export interface Capacity {
 export function capacityFor(limitBytes: number): Capacity {
   const fitting = limitBytes > 0 ? Math.floor(limitBytes / MIB) * CONNECTIONS_PER_MIB : Infinity;
   const connectionsMax = Math.min(Math.max(fitting, CONNECTIONS_MIN), SERVER_LIMITS.connectionsMax);
-  return { connectionsMax, watchesMax: Math.floor((connectionsMax * 5) / 6) };
+  return { connectionsMax, watchesMax: Math.floor((connectionsMax * 7) / 8) };
 }

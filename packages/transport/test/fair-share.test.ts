@@ -135,3 +135,16 @@ it('closes an idle client, but not during a call, and no pod', async () => {
   await fixture.event('connection-closed', 2);
   expect(fixture.server.connections().map(({ peer }) => peer.role)).toEqual(['initializer']);
 });
+
+it('evicts an idle pod before an older one that waits for a response', async () => {
+  const [asked, answer] = [Promise.withResolvers<void>(), Promise.withResolvers<object>()];
+  const handlers = { ...userHandlers, getStatus: () => (asked.resolve(), answer.promise) };
+  const services = () => [serviceRegistration(UserService, handlers)];
+  const fixture = await serve({ limits: { connectionsMax: 2 }, services });
+  const call = status(await fixture.connect('initializer'));
+  await fixture.connect('initializer');
+  await Promise.all([asked.promise, fixture.event('connection-established', 2)]);
+  await fixture.connect('initializer');
+  answer.resolve({});
+  expect(await call).toBe('NO_ERROR');
+});

@@ -75,11 +75,11 @@ it('spreads many responses over event loop iterations', async () => {
 });
 
 it.for([
-  [128, 1024, 853],
-  [1024, 3072, 2560],
-  [2048, 6144, 5120],
-  [2 ** 44, 6144, 5120],
-  [0, 6144, 5120],
+  [128, 1024, 896],
+  [1024, 3072, 2688],
+  [2048, 6144, 5376],
+  [2 ** 44, 6144, 5376],
+  [0, 6144, 5376],
 ] as const)('fits into a memory limit of %d MiB (I10)', ([mib, connectionsMax, watchesMax]) => {
   expect(capacityFor(mib * 2 ** 20)).toEqual({ connectionsMax, watchesMax });
 });

@@ -36,6 +36,8 @@ export class ConcurrencyLimiter {
   /** Non-empty queues by source, in round-robin order. */
   readonly #sources = new Map<string, Waiting[]>();
   #atWork = 0;
+  /** A moving average of the time for which a permit is held. */
+  #heldMs = 0;
 
   /**
    * @param nowMs a monotonic clock
@@ -67,9 +69,12 @@ export class ConcurrencyLimiter {
     if (this.#atWork < this.#atOnceMax) this.#atWork += 1;
     else await this.#wait(source, signal);
     let isOver = false;
+    const beganMs = this.#nowMs();
     const passOn = (): void => {
-      if (!isOver) this.#next();
+      if (isOver) return;
       isOver = true;
+      this.#heldMs += (this.#nowMs() - beganMs - this.#heldMs) / this.#atOnceMax;
+      this.#next();
     };
     const timer = this.#turnMsMax === Infinity ? undefined : setTimeout(passOn, this.#turnMsMax);
     try {
@@ -78,6 +83,11 @@ export class ConcurrencyLimiter {
       clearTimeout(timer);
       passOn();
     }
+  }
+
+  /** The recent interval at which permits become free while all are in use. */
+  get spacingMs(): number {
+    return this.#heldMs / this.#atOnceMax;
   }
 
   /** The number of queued callers that would start before a new one from this source. */

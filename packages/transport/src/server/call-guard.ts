@@ -8,6 +8,7 @@ import { CALL_BYTES, RESPONSE_COPIES } from './call-meter.ts';
 import type { Account, MemoryBudget } from './memory-budget.ts';
 import { countElements } from './message-elements.ts';
 import { ConcurrencyLimiter } from '../admission/concurrency-limiter.ts';
+import { TurnGate } from '../admission/turn-gate.ts';
 import { malformedRequest, PublicError } from './public-error.ts';
 
 /** Twice the longest list that a request may have. */
@@ -17,6 +18,8 @@ const ELEMENT_BYTES = 256;
 const CLIENT_HANDLERS_MAX = 8;
 /** A handler that takes longer is waiting for a quorum, and makes way for the next. */
 const CLIENT_TURN_MS = 500;
+/** Handlers of workloads that start in one iteration of the event loop. */
+const WORKLOAD_CALLS_PER_TURN = 16;
 /** Smaller responses never wait. */
 const LARGE_RESPONSE_BYTES = 64 * 1024;
 /** Large responses to workloads wait while they would fill more of the budget than this. */
@@ -62,6 +65,7 @@ export function checkElements(schema: DescMessage, request: Uint8Array): number 
 export class CallGuards {
   readonly #memory: MemoryBudget;
   readonly #clients = new ConcurrencyLimiter(CLIENT_HANDLERS_MAX, undefined, CLIENT_TURN_MS);
+  readonly #workloads = new TurnGate(WORKLOAD_CALLS_PER_TURN);
   /** The requests of all running handlers. A handler can outlast its connection and account. */
   #runningBytes = 0;
   readonly #runningBytesBySource = new Map<string, number>();
@@ -75,9 +79,11 @@ export class CallGuards {
     return {
       account,
       serve: (schema, request, signal, work) => {
-        const run = (): ReturnType<typeof work> =>
-          this.#run(source, account, schema, request, work);
-        return role === 'client' ? this.#clients.run(source, signal, run) : run();
+        const run = (handle: typeof work): ReturnType<typeof work> =>
+          this.#run(source, account, schema, request, handle);
+        return role === 'client'
+          ? this.#clients.run(source, signal, () => run(work))
+          : run(() => this.#workloads.pass().then(work));
       },
       respond: async (encode, send) => {
         let bytes = 0;

@@ -4,6 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import { TransportError } from '../errors.ts';
+import type { Activity } from './activity.ts';
 import { callerOf, type Caller } from './fair-share.ts';
 import type { FrameSocket } from '../handshake/frame-socket.ts';
 
@@ -15,6 +16,8 @@ export class Attempt {
   readonly caller: Caller;
   readonly startedAtMs: number = performance.now();
   frames: FrameSocket | undefined;
+  /** Set once the connection is established. */
+  activity: Activity | undefined;
   failure: TransportError | undefined;
   state: 'handshake' | 'failed' | 'established' = 'handshake';
   /** Exempt from eviction: its handshake is being processed, or it is an attested replica. */

@@ -285,11 +285,17 @@ class Listener<Claims> implements AttestedServer<Claims> {
     } else if (this.#attempts.size > connectionsMax) {
       const fields = { expected: connectionsMax };
       const error = new TransportError('TOO_MANY_CONNECTIONS', fields);
-      this.#evict([...this.#attempts.values()], error);
+      // An idle pod returns at its next poll. One that waits for a change would return at once.
+      const nowMs = performance.now();
+      const activeMs = ({ activity }: Attempt): number => activity?.lastActiveMs(nowMs) ?? nowMs;
+      this.#evict(
+        [...this.#attempts.values()].sort((a, b) => activeMs(a) - activeMs(b)),
+        error,
+      );
     }
   }
 
-  /** @param attempts oldest first; the last is the new one, which is never protected */
+  /** @param attempts most expendable first; the last is the new one, which is never protected */
   #evict(attempts: readonly Attempt[], error: TransportError): void {
     const evicted = chooseEvicted(attempts.filter(({ isProtected }) => !isProtected));
     assert(evicted !== undefined, 'the new connection can be evicted');
@@ -467,6 +473,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
     this.#handshakes.delete(attempt);
     this.#admission.release(attempt.raw);
     attempt.state = 'established';
+    attempt.activity = connection.activity;
     attempt.isProtected = result.role === 'replica';
     if (result.role === 'client') this.#addClient(connection, attempt.caller);
     this.#connections.add(connection);

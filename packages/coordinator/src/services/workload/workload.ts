@@ -65,12 +65,12 @@ const ATTEMPTS_MAX = 4;
 const AT_ONCE_MAX = 32;
 /** A request is deferred if this many are ahead of it in the queue. */
 const QUEUED_MAX = 64;
-/** Deferred requests return at 500 per second, about what the batches can take. */
+/** Deferred requests return as fast as they are served, and at most 500 per second. */
 const RETRY_SPACING_MS = 2;
 
 export function workloadService(context: ServiceContext): ServiceRegistration<PeerClaims> {
   const turns = new ConcurrencyLimiter(AT_ONCE_MAX);
-  const retries = new RetrySchedule(RETRY_SPACING_MS);
+  const retries = new RetrySchedule(RETRY_SPACING_MS, turns);
   /** Connections that got a confirmed response here, which shows that this replica keeps up. */
   const answered = new WeakSet<AttestedPeer<PeerClaims>>();
   return serviceRegistration<typeof WorkloadService, PeerClaims>(WorkloadService, {
