@@ -170,7 +170,6 @@ export const WORKLOAD_ITEMS: Items<Initdata> = {
     return [
       ...missingFor(unmetIn(initdata)?.encryptedVolumes, 'data can miss its encrypted volume'),
       ...when(isOn && isInPlace(initdata, 'encryptedVolumes'), 'ok', text),
-      ...when(isOn, 'host', `the host can replay old sectors of the encrypted volumes ${names}`),
     ];
   },
   variables: hostInputs('variable', 'host', 'the host sets the environment variables'),

@@ -128,7 +128,6 @@ const MINOR: readonly Row[] = [
   ['exec', 'probe and hook commands', 'make sure that they are harmless at any time'],
   ['logs', 'Witan’s logs', '', /output of (?:witan-[a-z-]+(?:, |$))+$/],
   ['logs', 'container output', 'log no secrets, or remove the container from witan.dev/logs'],
-  ['encrypted-volumes', 'sector replay', 'keep backups, and check freshness in the application'],
   ['volume-keys', 'volume rollback', 'keep backups, and check freshness in the application'],
   ['floor-keeper', 'floor keeper', 'add a floor keeper (docs/operate/floor-keeper.md)'],
   [

@@ -14,7 +14,7 @@ export const VOLUME_ITEMS: Items<VolumeUse & { readonly document: Initdata | und
       unusedBy(use.document, use),
       'pods get the keys of a volume that they do not encrypt',
     ),
-    ['host', 'encrypted volumes have no rollback protection'],
+    ['host', 'encrypted volumes have no rollback protection: the host can replay old sectors'],
   ],
   'volume-escrow': ({ owners }) =>
     when(

@@ -144,6 +144,7 @@ it('lists nothing as missing for the pod as it was generated', () => {
   for (const id of ['own-containers', 'mesh', 'encrypted-volumes', 'contents']) {
     expect(items).toContainEqual(expect.stringContaining(`ok ${id}: `));
   }
+  expect(items.filter((item) => /replay|rollback/.test(item))).toHaveLength(1);
   expect(items.join()).toContain('mounted at app:/data, prepare:/data');
   expect(items.join()).toContain(`run the image ${OWN_IMAGE}`);
 });
