@@ -129,6 +129,7 @@ it(
     await vi.waitFor(() => later('rotate', 'seed', 'activate'), WAIT);
     await vi.waitFor(() => expect(read('pod/secrets/database')).not.toBe(secret), WAIT);
     expect(await save('second.backup')).toMatchObject({ code: 0 });
-    expect((await runWitan('manifest', ...job)).stderr).toContain('too old');
+    for (const command of ['manifest', 'verify'])
+      expect((await runWitan(command, ...job)).stderr).toContain('too old');
   },
 );

@@ -2,7 +2,7 @@
 import { ClientError, type Client, type Deployment, type PinnedDeployment } from '@witan/client';
 import type { Sha256Hex } from '@witan/core';
 import { diffManifests, type Approval, type ValidatedManifest } from '@witan/manifest';
-import { type ManifestFile, parseStored } from '../manifests/manifest-file.ts';
+import { type ManifestFile, parseAccepted } from '../manifests/manifest-file.ts';
 import { storeManifest } from '../applications/history.ts';
 import { isSameIn, partOf } from '../applications/parts.ts';
 import type { Plan, Target } from '../applications/plan.ts';
@@ -97,7 +97,7 @@ export async function submit(
   const keys = options.ownerKey ?? (given.length > 0 ? [] : await storedKeys(context, options));
   const signers = await openSigners(context, keys);
   // Check the keys before connecting; they are checked again against the active manifest.
-  const known = pinned === undefined ? file?.manifest : parseStored(pinned.manifest);
+  const known = pinned === undefined ? file?.manifest : parseAccepted(pinned.manifest);
   if (known !== undefined) checkSigners({ options, signers, given }, known);
   const reached = await reach(context, options, file?.manifest, pinned);
   const { client } = reached;
@@ -313,7 +313,7 @@ async function reach(
   pinned: PinnedDeployment | undefined,
 ): Promise<Pick<Target, 'client' | 'deployment'>> {
   if (pinned !== undefined) {
-    const { coordinators } = parseStored(pinned.manifest);
+    const { coordinators } = parseAccepted(pinned.manifest);
     const client = await connect(context, options, coordinators, expectationsOf(pinned));
     return { client, deployment: await orClose(client) };
   }

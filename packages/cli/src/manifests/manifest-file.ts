@@ -4,6 +4,7 @@
  * with such a file by mistake.
  */
 import { parseReferenceValues } from '@witan/attestation';
+import { ClientError } from '@witan/client';
 import { fromUtf8, utf8 } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import {
@@ -63,6 +64,20 @@ export async function readManifest(path: string): Promise<ValidatedManifest> {
 /** Also takes an application file, as a manifest with that application alone. */
 export function parseStored(bytes: Uint8Array): ValidatedManifest {
   return parseManifestFile(bytes).manifest;
+}
+
+/** A manifest that the Coordinators have accepted, so an unknown field is no typing error. */
+export function parseAccepted(bytes: Uint8Array): ValidatedManifest {
+  try {
+    return parse(bytes);
+  } catch (error) {
+    if (!(error instanceof ManifestError) || error.code !== 'MANIFEST_UNKNOWN_FIELD') throw error;
+    throw new ClientError('CLIENT_MANIFEST_INVALID', {
+      ...error.fields,
+      expected: 'a known field',
+      nextStep: 'this client is too old for the cluster; install the version of its Coordinators',
+    });
+  }
 }
 
 /** The Coordinators and owners of a pinned manifest, which may be of a later version. */

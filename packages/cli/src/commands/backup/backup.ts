@@ -21,7 +21,7 @@ import { checkRoot, checkSigner, readBackupFile, type BackupFile } from './file.
 import { readCoordinatorValues } from '../../reference-values/reference-values-file.ts';
 import { parseKeep, pruneBackups } from './prune.ts';
 import { checkTarget } from './target.ts';
-import { parseStored, readManifest } from '../../manifests/manifest-file.ts';
+import { parseAccepted, readManifest } from '../../manifests/manifest-file.ts';
 import { connect, storeOf, verifiedCluster } from '../../trust/connect.ts';
 
 /** Options of `witan backup save`. */
@@ -112,7 +112,7 @@ export async function restoreBackup(
     checkRoot(backup, pinned);
   }
   context.printer.note(summaryOf(path, header, pinned).text + describeConsequences(backup, pinned));
-  const latest = pinned && parseStored(pinned.manifest);
+  const latest = pinned && parseAccepted(pinned.manifest);
   const isLatest = pinned?.floor.transitionHash === transitionHash;
   const restored = backup.contents?.manifest ?? (isLatest ? latest : undefined);
   const check = (manifest: ValidatedManifest): Promise<string> =>

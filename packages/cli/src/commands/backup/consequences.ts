@@ -4,7 +4,7 @@ import type { PinnedDeployment } from '@witan/client';
 import { diffManifests, type BackupHeader, type ValidatedManifest } from '@witan/manifest';
 import { describeDiff } from '../../approvals/changes.ts';
 import { rotationOf, type BackupFile, type Contents } from './file.ts';
-import { parseStored } from '../../manifests/manifest-file.ts';
+import { parseAccepted } from '../../manifests/manifest-file.ts';
 
 const NAMES_SHOWN = 20;
 
@@ -62,7 +62,7 @@ function manifests({ header, contents }: BackupFile, pinned: PinnedDeployment | 
     return `its manifest, generation ${generation}; this machine has seen no later one\n`;
   }
   if (contents === undefined) return returns;
-  const latest = parseStored(pinned.manifest);
+  const latest = parseAccepted(pinned.manifest);
   const changes = diffManifests(latest, contents.manifest);
   const diff = describeDiff(changes, undefined, 'the last verified manifest');
   return returns + `${returning(latest, contents.manifest)}${diff}`.replaceAll(/^(?=.)/gm, '    ');

@@ -13,7 +13,7 @@ import {
 import { describeError, type ClusterId } from '@witan/core';
 import { encodeShare, type RecoveryShare } from '@witan/keys';
 import { FLOOR_KEEPER_GIVEN_UP, isLossName } from '@witan/manifest';
-import { readManifestFile, parseStored } from '../../manifests/manifest-file.ts';
+import { readManifestFile, parseAccepted } from '../../manifests/manifest-file.ts';
 import type { ValidatedManifest } from '@witan/manifest';
 import { unknownSlot } from '../cluster/cluster.ts';
 import { trusted, type TrustOptions } from '../../trust/trust.ts';
@@ -186,7 +186,7 @@ async function planOf(
     const expected = 'a whole manifest, because a sealed cluster cannot merge an application';
     throw wrongOption({ option: '--manifest', expected, found: `application ${file.application}` });
   }
-  const manifest = file?.manifest ?? (pinned && parseStored(pinned.manifest));
+  const manifest = file?.manifest ?? (pinned && parseAccepted(pinned.manifest));
   if (manifest === undefined) {
     const message = 'no trusted manifest is available; pass --manifest FILE';
     throw new CliError('CLI_NOTHING_TO_TRUST', message);
@@ -199,7 +199,7 @@ async function planOf(
   }
   return {
     clusterId,
-    active: pinned === undefined ? manifest : parseStored(pinned.manifest),
+    active: pinned === undefined ? manifest : parseAccepted(pinned.manifest),
     manifest,
     expected: pinned === undefined ? { clusterId } : expectationsOf(pinned),
     floor: isWithout ? undefined : pinned?.floor,

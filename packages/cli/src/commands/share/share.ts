@@ -34,7 +34,7 @@ import {
 import { unknownName } from '../../unknown-name.ts';
 import { refuseTerminal, STANDARD_STREAM } from '../../stdio/streams.ts';
 import { trusted, type Trusted, type TrustOptions } from '../../trust/trust.ts';
-import { parseStored } from '../../manifests/manifest-file.ts';
+import { parseAccepted } from '../../manifests/manifest-file.ts';
 
 export interface ShareGetOptions extends TrustOptions {
   readonly owner?: readonly string[];
@@ -274,7 +274,7 @@ async function sharesOfDisks(
     'The cluster is waiting for recovery. These shares come from its disks, and are ' +
     'unverified until you decrypt and submit one.\n';
   context.printer.note(text);
-  const manifest = expected ?? parseStored(pinned.manifest);
+  const manifest = expected ?? parseAccepted(pinned.manifest);
   const simulated = isSimulated(manifest, pinned.rootCertificate);
   return { header, deployment: { clusterId, simulated, manifest } };
 }

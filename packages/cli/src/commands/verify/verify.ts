@@ -40,7 +40,7 @@ import {
 import { describeRecoveries, ownerNames, recoveriesToJson } from '../../trust/recoveries.ts';
 import { withStoredInitdata } from '../../workspace/stored.ts';
 import { requireVerified, trusted, type TrustOptions } from '../../trust/trust.ts';
-import { parseStored } from '../../manifests/manifest-file.ts';
+import { parseAccepted } from '../../manifests/manifest-file.ts';
 
 /** Options of `witan verify`. */
 export interface VerifyOptions extends TrustOptions, Pick<DocumentOptions, 'initdata'> {
@@ -62,7 +62,7 @@ export async function verify(context: CommandContext, options: VerifyOptions): P
   const documents = await readDocuments(await withStoredInitdata(context, options));
   const trust = await trusted(context, options);
   const { client, expected, application, pinned } = trust;
-  const known = expected ?? (pinned === undefined ? undefined : parseStored(pinned.manifest));
+  const known = expected ?? (pinned === undefined ? undefined : parseAccepted(pinned.manifest));
   const { checked, statuses, ...found } = await ask(client, application?.part ?? expected, known);
   const active = found.active && onlyApplication(found.active, application?.name);
   const listed =
