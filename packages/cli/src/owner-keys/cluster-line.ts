@@ -1,5 +1,5 @@
 /** The line in a key file that names the key's cluster. PEM readers ignore text after the key. */
-import { appendFile } from 'node:fs/promises';
+import { appendFile, realpath } from 'node:fs/promises';
 import { clusterId, type ClusterId } from '@witan/core';
 import { CliError } from '../errors.ts';
 import { readText, writeOutput } from '../files.ts';
@@ -48,6 +48,8 @@ export async function recordCluster(path: string, id: ClusterId): Promise<void> 
 export async function moveToCluster(path: string, id: ClusterId): Promise<void> {
   const text = await readText(path, 'owner key');
   const former = clusterIn(text, path);
-  if (former === undefined || former === id) await recordCluster(path, id);
-  else await writeOutput({ path, content: text.replaceAll(former, id), mode: 0o600 });
+  if (former === undefined || former === id) return await recordCluster(path, id);
+  // Replacing a link would leave a copy of the private key in its place.
+  const content = text.replaceAll(former, id);
+  await writeOutput({ path: await realpath(path), content, mode: 0o600 });
 }

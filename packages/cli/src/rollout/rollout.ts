@@ -5,7 +5,7 @@
 import { clusterId, describeError } from '@witan/core';
 import type { Updated } from '../approvals/submit.ts';
 import type { KubeObject } from '../kubernetes/objects.ts';
-import { moveToCluster } from '../owner-keys/cluster-line.ts';
+import { moveToCluster, recordCluster } from '../owner-keys/cluster-line.ts';
 import { keysIn } from '../workspace/stored.ts';
 import { applyAdmissionPolicy, copySimulatedKeys } from './namespaces.ts';
 import { digestOf } from './old-pods.ts';
@@ -76,9 +76,10 @@ export async function rollOut(
   const { steps, workspace, version } = session;
   await writeActive(session, updated);
   // The key that this workspace has created belongs to the cluster from its first manifest on.
+  const bind = opened.workspace.cluster.cluster === 'new' ? moveToCluster : recordCluster;
   if (updated.generation === 1)
     for (const path of await keysIn(workspace.directory))
-      await moveToCluster(path, clusterId(updated.json.clusterId));
+      await bind(path, clusterId(updated.json.clusterId));
   for (const { owner, file } of updated.json.recovery?.shares ?? [])
     steps.noteOnce(`Recovery share of ${owner}: ${file}`);
   try {

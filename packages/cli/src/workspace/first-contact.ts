@@ -25,7 +25,7 @@ export interface ContactOptions extends ClusterOptions {
  *
  * @throws CliError CLI_KEY_OF_OTHER_CLUSTER if the keys disagree
  */
-function withClusterOf(options: ContactOptions, signers: readonly Signer[]): ContactOptions {
+export function withClusterOf(options: ContactOptions, signers: readonly Signer[]): ContactOptions {
   const [cluster, other] = new Set(signers.flatMap(({ clusterId }) => clusterId ?? []));
   if (cluster === undefined || namedCluster(options) !== undefined) return options;
   if (other === undefined) return { ...options, cluster };

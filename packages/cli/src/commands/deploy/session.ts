@@ -10,11 +10,12 @@ import { readManifest } from '../../manifests/manifest-file.ts';
 import { exists, readText, writeOutput } from '../../files.ts';
 import { readInstalled } from '../install/reference-values.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
-import { meetCluster } from '../../workspace/first-contact.ts';
+import { meetCluster, withClusterOf } from '../../workspace/first-contact.ts';
 import { syncInitdata } from '../../workspace/initdata.ts';
 import type { Workspace, WorkspaceOptions } from '../../workspace/workspace.ts';
 import { withoutResult } from '../../rollout/results.ts';
 import type { Steps } from '../../kubernetes/steps.ts';
+import { openSigners } from '../../owner-keys/signer.ts';
 import { activeFile, type Owners, type Session } from '../../rollout/session.ts';
 import { kubernetesVersion } from '../../rollout/version.ts';
 import { isFirstContact } from '../../trust/connect.ts';
@@ -89,13 +90,16 @@ async function fetchActive(
 ): Promise<SettledDeployment> {
   if (await isFirstContact(context, cluster)) {
     const { coordinators } = await readManifest(manifest);
-    await meetCluster(context, { ...cluster, strict }, coordinators, keys).catch(
-      (error: unknown) => {
-        if (!(error instanceof CliError) || error.code !== 'CLI_CLUSTER_NOT_OWNED') throw error;
-        // A new owner has approved nothing yet, so the file must be the active manifest.
-        return withVerified(context, { ...cluster, manifest }, () => Promise.resolve());
-      },
-    );
+    const contact = withClusterOf({ ...cluster, strict }, await openSigners(context, keys));
+    const id = await meetCluster(context, contact, coordinators, keys).catch((error: unknown) => {
+      if (!(error instanceof CliError) || error.code !== 'CLI_CLUSTER_NOT_OWNED') throw error;
+      // A new owner has approved nothing yet, so the file must be the active manifest.
+      return withVerified(context, { ...contact, manifest }, (_, { clusterId }) =>
+        Promise.resolve(clusterId),
+      );
+    });
+    // Nothing is pinned, so the host could present any cluster to the next connection (I12).
+    if (id === undefined) throw new ClientError('CLIENT_NO_MANIFEST');
   }
   const { client } = await trusted(context, { ...cluster, manifest });
   try {
