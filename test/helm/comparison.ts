@@ -5,6 +5,7 @@ import {
   differencesOf,
   GeneratedValues,
   isIntended,
+  optionForIgnored,
   withSharedPassword,
   type Difference,
 } from './differences.ts';
@@ -49,6 +50,7 @@ export class Comparison {
   readonly #generated: GeneratedValues;
   /** Witan's side after the previous step. */
   #before: Snapshot = new Map();
+  #helmBefore: Snapshot = new Map();
 
   private constructor(helm: Side, witan: Side, generated: GeneratedValues) {
     this.#helm = helm;
@@ -77,14 +79,20 @@ export class Comparison {
   }
 
   async run(step: Step): Promise<Verdict> {
-    const [helm, witan] = await Promise.all([
+    const [helm, first] = await Promise.all([
       step.isRefused === true ? undefined : perform(this.#helm, step),
       perform(this.#witan, step),
     ]);
+    const option = helm && optionForIgnored(first.stderr, this.#helmBefore, helm.snapshot);
+    const ofStop = option ? this.#ofRefusal(first) : [];
+    const witan = option
+      ? await perform(this.#witan, { ...step, witan: [...(step.witan ?? []), option] })
+      : first;
+    this.#helmBefore = helm?.snapshot ?? this.#helmBefore;
     const faults = helm === undefined ? this.#ofRefusal(witan) : this.#ofBoth(step, helm, witan);
     this.#before = witan.snapshot;
     return {
-      faults: [...faults, ...exposedBy(step, witan.objects)],
+      faults: [...ofStop, ...faults, ...exposedBy(step, witan.objects)],
       output: witan.stderr + witan.stdout,
       isStuck: ROLLBACK_FAILURE.test(helm?.stderr ?? ''),
     };

@@ -62,6 +62,25 @@ export function isIntended(difference: Difference, snapshot: Snapshot): boolean 
   return Object.values(INTENDED).some((rule) => rule(difference, snapshot));
 }
 
+/**
+ * A chart that prefers the password that it looks up ignores a new one. Helm succeeds, and Witan
+ * stops until `--keep-secret` names the Secret.
+ *
+ * @param before Helm's side before the step, which must really have ignored the value
+ * @returns that option, if Witan's error is this one
+ */
+export function optionForIgnored(
+  stderr: string,
+  before: Snapshot,
+  after: Snapshot,
+): string | undefined {
+  if (!stderr.includes('an upgrade of this chart ignores the value')) return undefined;
+  const [, namespace, secret, key] = /\bsecret=([\w-]+)\/([\w.-]+)\/([\w.-]+)/.exec(stderr) ?? [];
+  const place = `Secret/${secret} data.${key}`;
+  const isIgnored = before.has(place) && before.get(place) === after.get(place);
+  return isIgnored ? `--keep-secret=${namespace}/${secret}` : undefined;
+}
+
 /** A release that shares a Secret gets a new value only when the revision with it has succeeded. */
 export function withSharedPassword(helm: Snapshot, { unfinished }: Step): Snapshot {
   const applied = helm.get(`Secret/${unfinished?.release} data.password`);

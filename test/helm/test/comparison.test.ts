@@ -1,7 +1,7 @@
 /** The comparison does not excuse faults. */
 import { describe, expect, it } from 'vitest';
 import { exposedBy } from '../comparison.ts';
-import { GeneratedValues, isIntended } from '../differences.ts';
+import { GeneratedValues, isIntended, optionForIgnored } from '../differences.ts';
 import { seededSequence } from '../sequences.ts';
 
 const APP = 'StatefulSet/db spec.template.spec.containers[app]';
@@ -35,6 +35,14 @@ describe('generated values', () => {
     expect(values.explains({ place: 'token', helm: 'h1', witan: 'w1' })).toBe(true);
     expect(values.explains({ place, helm, witan })).toBe(isAccepted);
   });
+});
+
+it('accepts a stop for an ignored password only if Helm has ignored it', () => {
+  const error = 'secret=shop/db/password found=an upgrade of this chart ignores the value password';
+  const side = (value: string) => new Map([['Secret/db data.password', value]]);
+  expect(optionForIgnored(error, side('old'), side('old'))).toBe('--keep-secret=shop/db');
+  expect(optionForIgnored(error, side('old'), side('new'))).toBeUndefined();
+  expect(optionForIgnored('secret=shop/db/password', side('old'), side('old'))).toBeUndefined();
 });
 
 it('reports a release that Witan does not protect', () => {
